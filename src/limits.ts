@@ -163,4 +163,5 @@ assertRelation(
   limits.respBulkBytesMax < limits.respRequestBytesMax && limits.respRequestBytesMax < limits.frameBytesMax,
   'respBulkBytesMax < respRequestBytesMax < frameBytesMax',
 );
+assertRelation(limits.shardsMax <= 64, 'a shard number leaves 4 bits of a cursor to a cluster client');
 assertRelation(limits.shardsMax < 0xffff, 'a shard number fits its u16, 0xffff stands for none');

@@ -71,8 +71,8 @@ describe('with the option cluster', () => {
   });
   afterAll(() => cluster[Symbol.asyncDispose]());
   beforeEach(async () => {
-    await lead(cluster, 'abc');
     await a.flushall();
+    await move('abc');
   });
 
   test('single requests, pipelines, transactions and scripts are redirected', async () => {
@@ -138,6 +138,51 @@ describe('with the option cluster', () => {
     expect(own).toContain(await node.randomkey());
     await node.flushall();
     expect((await a.keys('*')).sort()).toEqual(KEYS.filter((key) => !own.includes(key)));
+  });
+
+  /** Moves the leaders, and waits until each port redirects to them. */
+  async function move(leaders: string): Promise<void> {
+    await lead(cluster, leaders);
+    for (const store of cluster.stores) {
+      const expected = [...leaders].map((name) =>
+        name === store.name ? ':0' : expect.stringContaining(`:${portOf(cluster.store(name))}`),
+      );
+      await expect
+        .poll(() => repliesOf(portOf(store), 'EXISTS b; EXISTS c; EXISTS a'), PATIENT)
+        .toEqual([...expected, '+OK', '']);
+    }
+  }
+
+  test('a client with an old list of masters misses no key', async () => {
+    await fill(a);
+    await move('abb');
+    const first = connect(a);
+    await first.ping();
+    await move('abc');
+    // ioredis connects to most masters only at their first command.
+    const masters = [first, connect(b)];
+    const found = async (read: (node: Redis) => Promise<string[]>) =>
+      new Set((await Promise.all(masters.map(read))).flat(2)).size;
+    expect.soft(await found((node) => node.scanStream({ count: 50 }).toArray())).toBe(KEYS.length);
+    expect.soft(await found((node) => node.keys('*'))).toBe(KEYS.length);
+    expect.soft(String(await ask(first, 'DBSIZE'))).toMatch(/^TRYAGAIN/);
+    expect(await first.dbsize()).toBe(await connect(a).dbsize());
+    await Promise.all(masters.map((node) => node.flushall()));
+    expect(await a.dbsize()).toBe(0);
+  });
+
+  test('a cursor keeps its shards on a new connection, after one of them has moved', async () => {
+    await fill(a);
+    await move('abb');
+    const own = await connect(b).keys('*');
+    let [cursor, keys] = await connect(b).scan(0);
+    await move('abc');
+    for (const node = connect(b); cursor !== '0'; ) {
+      const [next, page] = await node.scan(cursor, 'COUNT', 50);
+      cursor = next;
+      keys.push(...page);
+    }
+    expect(own.filter((key) => !keys.includes(key)).length).toBe(0);
   });
 
   test('a subscription and a blocked client continue when their shard moves', async () => {

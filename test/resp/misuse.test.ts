@@ -28,7 +28,6 @@ test.each(['RESET', 'AUTH root', 'CLIENT REPLY ON'])(
 
 test('a monitor that has lost its user is disconnected', async () => {
   const store = await storeWith({ password: 'root' });
-  const admin = createRedis(store);
   const redis = createRedis(store).on('error', () => {});
   await redis.ping();
   // ioredis sends no commands for a monitor, and must not see these replies.

@@ -154,6 +154,7 @@ export class RespServer {
     else this.#users.permissionsOf(client);
     client.origin.usesPort = origin === 'loopback' || origin === 'network';
     client.cluster.isEnabled = client.origin.usesPort && this.#dependencies.discovery?.isCluster === true;
+    if (client.cluster.isEnabled) client.cluster.firstTopology = this.#dependencies.recentTopology?.();
     const dispatcher = dispatcherOf(client, this.context());
     const events = {
       onInput: (bytes: number) => {

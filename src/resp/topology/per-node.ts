@@ -2,6 +2,7 @@
  * Commands that cluster clients send to each master. Their rows have the flag `PerNode`. With the option
  * `resp.cluster`, they only use the shards of this master. Otherwise each key would appear several times, and a second
  * `FUNCTION LOAD` would fail. The same holds for keyspace events, to which cluster clients subscribe on each master.
+ * `coverage.ts` explains which further shards are included after the masters have changed.
  */
 
 import { requestOf } from '../../commands/client-api.js';
@@ -11,11 +12,20 @@ import { shardOfSlot } from '../../engine/router.js';
 import { HoldfastError } from '../../errors.js';
 import { type Encoded, native } from '../../native/addon.js';
 import * as encode from '../../resp-codec/encode.js';
-import { decodeReplies, decodeReply } from '../../resp-codec/reply.js';
+import { decodeOrThrow, decodeReplies, decodeReply, splitArray } from '../../resp-codec/reply.js';
 import { nextTurn } from '../../timers.js';
 import type { Client, ServerContext } from '../client.js';
+import { excerpt } from '../command.js';
 import type { ClientRequest } from '../connection/blocked.js';
-import { lacksMajority, readableShards, whyNoMaster } from './view.js';
+import { ALL_SHARDS_MARK, coveredShards, joinCursor, markOf, splitCursor } from './coverage.js';
+import {
+  lacksMajority,
+  passesBarrier,
+  presentTopology,
+  readableShards,
+  type Topology,
+  whyNoMaster,
+} from './view.js';
 
 /** The cursor at which the scan of one shard begins and ends. */
 const FIRST_CURSOR = '0';
@@ -24,6 +34,9 @@ const STEP_KEYS = 1_000;
 const EVENT_CHANNEL = /^__key(space|event)@\d+__:/;
 const NO_SHARDS = encode.error(
   "READONLY You can't write against a read only replica. This peer leads no shard",
+);
+const MASTERS_CHANGED = encode.error(
+  'TRYAGAIN the masters have changed; read the slots again, and send the command to all masters',
 );
 
 /** Runs a request on the shards of this master. After `READONLY`, a replica reads the shards of its master. */
@@ -37,26 +50,105 @@ export function executeOnOwnShards(
   const run = (changes = {}) =>
     server.executor.execute({ ...request, ...changes }, client.protocol, strategy);
   const topology = server.recentTopology?.();
-  if (topology === undefined || topology.self.shards.length === topology.masters.length) return run();
-  const { self, masters, status } = topology;
-  // No master would include the keys of a shard without a leader.
-  if (masters.includes(undefined)) {
-    const lost = masters.findIndex((master, shard) => master === undefined && lacksMajority(status, shard));
-    const reason = whyNoMaster(topology, lost < 0 ? masters.indexOf(undefined) : lost);
-    return encode.error(`${lost < 0 ? 'TRYAGAIN' : 'CLUSTERDOWN'} ${reason}`);
-  }
-  if (command.write) {
-    if (self.shards.length > 0) return run({ shards: self.shards });
+  if (topology === undefined) return run();
+  const { self, masters } = topology;
+  if (masters.length === 1 && masters[0] === self) return run();
+  if (masters.includes(undefined)) return noMasterError(topology);
+  if (command.write && self.shards.length === 0) {
     // `FUNCTION` goes through the log, but a master without shards can run its subcommands that only read.
     const changes = command.subcommands.length === 0 || subcommandOf(command, argv[1])?.write;
     return changes ? NO_SHARDS : run();
   }
-  const shards = readableShards(topology, client);
-  if (shards.length === masters.length) return run();
-  if (command.name !== 'scan') return readShards(request, shards, client, server);
-  const cursor = nextCursor(argv[1]?.toString('latin1', 0, 32) ?? '', shards);
-  if (cursor === undefined) return encode.array([encode.bulk('0'), encode.array([])]);
-  return run({ argv: [argv[0], cursor, ...argv.slice(2)] });
+  if (command.name === 'scan') {
+    if (masters.length > 1) return scan(argv, run, topology, client, server);
+    // The cursor of a single shard has no room for a mark. A scan that has begun is completed.
+    if (excerpt(argv[1]) !== FIRST_CURSOR) return run();
+  }
+  const runOn = (shards: readonly number[]) => {
+    if (shards.length === masters.length) return run();
+    return command.write ? run({ shards }) : readShards(request, shards, client, server);
+  };
+  if (command.name === 'function' || command.name === 'randomkey')
+    return runOn(readableShards(topology, client));
+  return runOnCovered(command.name, runOn, topology, client, server);
+}
+
+/** No master would include the keys of a shard without a leader. */
+function noMasterError(topology: Topology): string {
+  const { masters, status } = topology;
+  const lost = masters.findIndex((master, shard) => master === undefined && lacksMajority(status, shard));
+  const reason = whyNoMaster(topology, lost < 0 ? masters.indexOf(undefined) : lost);
+  return encode.error(`${lost < 0 ? 'TRYAGAIN' : 'CLUSTERDOWN'} ${reason}`);
+}
+
+/** Runs a command that must reach each shard through at least one master. */
+async function runOnCovered(
+  name: string,
+  runOn: (shards: readonly number[]) => Encoded | Promise<Encoded>,
+  topology: Topology,
+  client: Client,
+  server: ServerContext,
+): Promise<Encoded> {
+  const since = name === 'dbsize' ? topology : client.cluster.firstTopology;
+  const shards = coveredShards(topology, client, since);
+  if (name === 'dbsize') {
+    // A sum is also wrong if two masters count a shard. So the client receives one error after a change instead.
+    const hasChanged = coveredShards(topology, client, client.cluster.countedTopology).length > shards.length;
+    client.cluster.countedTopology = topology;
+    if (hasChanged) return MASTERS_CHANGED;
+  }
+  const reply = await runOn(shards);
+  return (await stillCovers(shards, client, server, since)) ? reply : MASTERS_CHANGED;
+}
+
+/**
+ * Returns whether `shards` are still all that this master must include. A client can notice the end of a master before
+ * this peer does, so the topology is read again after a barrier.
+ */
+async function stillCovers(
+  shards: readonly number[],
+  client: Client,
+  server: ServerContext,
+  since?: Topology,
+): Promise<boolean> {
+  if (shards.length === server.keyspaces.length) return true;
+  await passesBarrier(server, 'DBSIZE');
+  const topology = await presentTopology(client, server);
+  return coveredShards(topology, client, since).every((shard) => shards.includes(shard));
+}
+
+const pageOf = (cursor: string, keys: Encoded = encode.array([])): Buffer =>
+  Buffer.concat([`*2\r\n${encode.bulk(cursor)}`, keys].map(encode.bytesOf));
+
+/** Returns a page of `SCAN`. If a master changes before the last page, the scan begins again and includes all shards. */
+async function scan(
+  [name, given, ...options]: readonly Buffer[],
+  run: (changes?: object) => Encoded | Promise<Encoded>,
+  topology: Topology,
+  client: Client,
+  server: ServerContext,
+): Promise<Encoded> {
+  const position = splitCursor(given);
+  // The store has the error for an invalid cursor.
+  if (position === undefined) return run();
+  const again = joinCursor({ shard: 0, cursor: FIRST_CURSOR, mark: ALL_SHARDS_MARK });
+  const all = [...topology.masters.keys()];
+  const shards = position.mark === ALL_SHARDS_MARK ? all : coveredShards(topology, client);
+  const mark = position.mark === ALL_SHARDS_MARK ? ALL_SHARDS_MARK : markOf(topology);
+  if (position.mark !== mark && joinCursor(position) !== FIRST_CURSOR) return pageOf(again);
+  const lastPage = async (keys?: Buffer) =>
+    pageOf((await stillCovers(shards, client, server)) ? FIRST_CURSOR : again, keys);
+  // A shard that the scan has begun is completed.
+  const shard =
+    position.cursor === FIRST_CURSOR ? shards.find((one) => one >= position.shard) : position.shard;
+  if (shard === undefined) return lastPage();
+  const cursor = native.joinScanCursor({ shard, cursor: position.cursor });
+  const reply = encode.bytesOf(await run({ argv: [name, cursor, ...options] }));
+  if (reply.toString('latin1', 0, 1) === '-') return reply;
+  const [head, keys] = splitArray(reply) as [Buffer, Buffer];
+  const next = splitCursor(decodeOrThrow(head) as Buffer);
+  if (next === undefined || joinCursor(next) === FIRST_CURSOR) return lastPage(keys);
+  return pageOf(joinCursor({ ...next, mark }), keys);
 }
 
 /**
@@ -84,14 +176,6 @@ function keyOfEvent(parts: readonly Buffer[]): Buffer | undefined {
   return form === 'event' ? text : channel?.subarray(prefix.length);
 }
 
-/** Skips the shards of other masters, but completes a shard that the scan has begun. Returns `undefined` at the end. */
-function nextCursor(cursor: string, shards: readonly number[]): string | undefined {
-  const position = native.splitScanCursor(Buffer.from(cursor, 'latin1'));
-  if (position?.cursor !== FIRST_CURSOR) return cursor;
-  const shard = shards.find((own) => own >= position.shard);
-  return shard === undefined ? undefined : native.joinScanCursor({ shard, cursor: FIRST_CURSOR });
-}
-
 async function readShards(
   request: ClientRequest,
   shards: readonly number[],
@@ -100,6 +184,7 @@ async function readShards(
 ): Promise<Encoded> {
   if (shards.length === 0) {
     const { name } = request.command;
+    if (name === 'scan') return pageOf(FIRST_CURSOR);
     return name === 'keys' ? encode.array([]) : name === 'dbsize' ? encode.integer(0) : encode.nil(protocol);
   }
   if (executor.leaderReads !== undefined)
