@@ -1,4 +1,5 @@
 /** The slow log, the live commands, and the channels with their messages. */
+
 import { METER } from '../commands/api/meter.js';
 import { HoldfastError } from '../errors.js';
 import { codeOf } from '../kinds.js';
@@ -13,6 +14,7 @@ import { excerptOf, toBytes } from './bytes.js';
 import { bufferOf, type Connection, itemsOf } from './connection.js';
 import type { Input } from './input.js';
 import { LISTED_CHANNELS_MAX } from './keys/heavy-reads.js';
+import { compareNames } from './natural-order.js';
 import type { Batch, ChannelList, LiveCommand, LiveMessage, SlowLog } from './protocol.js';
 
 const SLOW_ENTRIES = 128;
@@ -86,8 +88,10 @@ export async function channels(access: Access, signal: AbortSignal): Promise<Cha
   const allowed = all.filter(await access.channelFilter(signal));
   const shown = allowed
     .filter(({ length }) => length <= NAME_BYTES_MAX)
-    .sort(Buffer.compare)
-    .slice(0, CHANNELS_MAX);
+    .map((name) => name.toString('latin1'))
+    .sort(compareNames)
+    .slice(0, CHANNELS_MAX)
+    .map((name) => Buffer.from(name, 'latin1'));
   const counts = shown.length === 0 ? [] : itemsOf(await connection.call('PUBSUB', 'NUMSUB', ...shown));
   return {
     channels: shown.map((name, at) => ({ channel: toBytes(name), subscribers: Number(counts[2 * at + 1]) })),

@@ -9,6 +9,7 @@ import { badRequest, type Input } from './input.js';
 import { edit } from './keys/edits.js';
 import { KeyRules } from './keys/key-rules.js';
 import { LocalSource } from './keys/local-source.js';
+import { expiries, groups } from './keys/metadata.js';
 import { RemoteSource } from './keys/remote-source.js';
 import type { KeySource } from './keys/source.js';
 import { SpreadSource } from './keys/spread-source.js';
@@ -41,8 +42,10 @@ export class Api {
     }),
     databases: async (_, signal) => ({ databases: await (await this.#source(signal)).databases() }),
     key: async (input, signal) => keyDetails(input, await this.#source(signal)),
-    value: async (input, signal) => valuePage(input, await this.#source(signal)),
+    value: async (input, signal) => valuePage(input, await this.#source(signal), signal),
     element: async (input, signal) => element(input, await this.#source(signal)),
+    expiries: async (input, signal) => expiries(input, await this.#access.connect(signal)),
+    groups: async (input, signal) => groups(input, await this.#access.connect(signal)),
     edit: (input, signal) => this.#edit(input, signal),
     slowlog: (_, signal) => slowLog(this.#access, signal),
     channels: (_, signal) => channels(this.#access, signal),

@@ -80,3 +80,8 @@ export function bufferOf(reply: ReplyValue | undefined): Buffer {
 export function isDenial(reply: unknown): boolean {
   return reply instanceof HoldfastError && reply.code === 'NOPERM';
 }
+
+/** Whether the server lacks the command of a request, as an older Redis does. */
+export function isUnknownCommand(reply: unknown): boolean {
+  return reply instanceof HoldfastError && reply.message.includes('unknown command');
+}

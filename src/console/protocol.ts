@@ -31,6 +31,9 @@ export const SAMPLES_MAX = 300;
 /** The largest body of a request. It limits the size of a value that can be edited. */
 export const REQUEST_BYTES_MAX = 1024 * 1024;
 
+/** The number of elements on a page of a list or a sorted set. Pages of other types have about as many. */
+export const PAGE_ROWS = 100;
+
 /** Bytes: a string if they are valid UTF-8, otherwise their hex digits. A string can contain control characters. */
 export type Bytes = string | { readonly hex: string };
 
@@ -65,6 +68,15 @@ export interface Calls {
   readonly key: { request: KeyRequest; reply: KeyDetails };
   readonly value: { request: ValueRequest; reply: ValuePage };
   readonly element: { request: ElementRequest; reply: Chunk };
+  /**
+   * The result of `HPTTL` for each field of a hash, which is negative without an expiry. This request and `groups` send
+   * commands, which need a majority. They are no part of `value`, so that a peer without a quorum still shows the elements.
+   */
+  readonly expiries: {
+    request: KeyRequest & { readonly fields: readonly Bytes[] };
+    reply: { readonly ttlsMs: readonly number[] };
+  };
+  readonly groups: { request: KeyRequest; reply: GroupList };
   readonly edit: { request: EditRequest; reply: Empty };
   /** The newest entries first. */
   readonly slowlog: { request: Empty; reply: SlowLog };
@@ -136,7 +148,7 @@ export interface TreeProgress {
   readonly done: number;
 }
 
-/** Up to 500 entries of a folder. The pages list all subfolders and then all keys, each sorted by their bytes. */
+/** Up to 500 entries of a folder. The pages list all subfolders and then all keys, each in natural order: 1, 2, 10. */
 export interface Folder {
   readonly type: 'folder';
   /** The number and the memory of all keys below the folder, on all pages. */
@@ -182,12 +194,25 @@ export interface KeyDetails extends KeyEntry {
 export interface ValueRequest extends KeyRequest {
   /** {@link ValuePage.next} of the previous page. For a string, a list and a sorted set, it is an offset in decimal. */
   readonly cursor?: string;
+  /** Starts at the highest score of a sorted set, or at the newest entry of a stream. Other types ignore it. */
+  readonly isReversed?: boolean;
+  /**
+   * Returns only the elements with these bytes in the first 64 KiB of a cell. One request reads a limited part of the
+   * value, so a page can be empty although `next` is set.
+   */
+  readonly search?: Bytes;
 }
 
 /** A part of a value: up to 64 KiB of a string, or about 100 elements. `next` is missing on the last page. */
 export type ValuePage =
   | { readonly type: 'string'; readonly chunk: Chunk; readonly next?: string }
-  | { readonly type: Exclude<KeyType, 'string'>; readonly rows: readonly Row[]; readonly next?: string };
+  | {
+      readonly type: Exclude<KeyType, 'string'>;
+      readonly rows: readonly Row[];
+      readonly next?: string;
+      /** The number of elements that were read for this page, including those that `search` has not selected. */
+      readonly searched: number;
+    };
 
 /** A part of a string or of an element. It does not end inside a character of UTF-8. */
 export interface Chunk {
@@ -206,11 +231,43 @@ export interface Row {
   readonly cells: readonly Excerpt[];
   /** The number of further cells of a stream entry with very many fields. */
   readonly omitted?: number;
+  /** For a sorted set: the position of the member in the requested order, from 1. */
+  readonly rank?: number;
+  /** Where the request `element` finds this row. It is only set if a cell is cut. */
+  readonly place?: RowPlace;
 }
 
-/** Asks for up to 64 KiB of one cell. `cursor` is that of the request for the page, and `row` and `cell` are indexes in it. */
-export interface ElementRequest extends ValueRequest {
+/** A page of a value, without a search, and the index of a row on that page. */
+export interface RowPlace extends Pick<ValueRequest, 'cursor' | 'isReversed'> {
   readonly row: number;
+}
+
+/** The first consumer groups of a stream, and the number of further ones. */
+export interface GroupList {
+  readonly groups: readonly Group[];
+  readonly omitted: number;
+}
+
+/** A consumer group, as `XINFO GROUPS` and `XPENDING` describe it. */
+export interface Group {
+  readonly name: Excerpt;
+  readonly consumers: number;
+  /** The number of entries that the group has not read. `null` if that is unknown, as after `XDEL`. */
+  readonly lag: number | null;
+  readonly lastDeliveredId: string;
+  /** The number of entries that were delivered, but not acknowledged. */
+  readonly pending: number;
+  /** The first few of the pending entries. Empty if the user may not run `XPENDING`. */
+  readonly oldest: readonly {
+    readonly id: string;
+    readonly consumer: Excerpt;
+    readonly idleMs: number;
+    readonly deliveries: number;
+  }[];
+}
+
+/** Asks for up to 64 KiB of one cell. `cell` is its index in the row at {@link Row.place}. */
+export interface ElementRequest extends KeyRequest, RowPlace {
   readonly cell: number;
   readonly offset: number;
 }
@@ -223,6 +280,8 @@ export interface Expectation {
   readonly old?: Bytes;
   /** What must not exist yet: the key, or the field or member that the edit sets. */
   readonly absent?: 'key' | 'element';
+  /** Set if the key had an expiry. It must then still exist, because an addition would create it again without one. */
+  readonly hadExpiry?: boolean;
 }
 
 /** A change of a key. Those that add something also create the key. */
@@ -234,6 +293,7 @@ export type Edit =
   | { readonly action: 'expire'; readonly ttlMs: number | null }
   /** Keeps the expiry. */
   | { readonly action: 'setString'; readonly value: Bytes }
+  /** Keeps the expiry of the field. */
   | { readonly action: 'setField'; readonly field: Bytes; readonly value: Bytes }
   | { readonly action: 'deleteField'; readonly field: Bytes }
   | { readonly action: 'setItem'; readonly index: number; readonly value: Bytes }
@@ -312,6 +372,8 @@ export interface PeerView {
   readonly isLeaving?: true;
   /** Why it is not up. */
   readonly error?: string;
+  /** For the next process of a member: what it waits for before it votes. */
+  readonly waitsFor?: string;
   /** Its address for Redis clients. */
   readonly resp?: string;
   /** The cluster version of the last entry that it has applied. */
@@ -463,8 +525,11 @@ export interface DemoState {
   }[];
   /** The rate of acknowledged writes in the last minute or so, with the oldest first. */
   readonly writes: readonly { readonly atMs: number; readonly perSecond: number }[];
-  /** Actions and failovers in the same period, such as `killed a`. */
-  readonly marks: readonly { readonly atMs: number; readonly text: string }[];
+  /**
+   * Actions and failovers in the same period, such as `killed a`. If an action has stopped the writes of a shard, it gets
+   * `pauseMs` when they continue: the longest time in which that shard has acknowledged none.
+   */
+  readonly marks: readonly { readonly atMs: number; readonly text: string; readonly pauseMs?: number }[];
   readonly acknowledged: number;
   /** The last comparison of the data with the acknowledged writes. Missing before the first one. */
   readonly check?:

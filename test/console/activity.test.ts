@@ -207,6 +207,14 @@ test.each(['a peer', 'a light client'])('%s does not list very many channels', a
   if (place === 'a peer') expect(await client.run('PUBSUB CHANNELS')).toMatch(/^TOO_LARGE/);
 });
 
+test('channels are listed in natural order', async () => {
+  await using store = await open();
+  const names = ['room:1', 'room:1a', 'room:2', 'room:01', 'room:10', 'room:a'];
+  await using _feed = await store.subscribe(names.toReversed());
+  const { channels } = await (await consoleOf(store)).call('channels');
+  expect(channels.map(({ channel }) => channel)).toEqual(names);
+});
+
 test('the slow log has the commands of Redis clients', async () => {
   await using store = await open();
   const client = await consoleOf(store, { writable: true });

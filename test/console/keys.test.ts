@@ -1,7 +1,14 @@
 /** The keys screen, with the same expectations for each kind of store. */
 import { open, type Store } from 'holdfast';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import type { Edit, Expectation, Folder, Row, TreeRequest } from '../../dist/console/protocol.js';
+import type {
+  Edit,
+  Expectation,
+  Folder,
+  Row,
+  TreeRequest,
+  ValueRequest,
+} from '../../dist/console/protocol.js';
 import { TestCluster } from '../support/cluster.js';
 import { startRedis } from '../support/redis.js';
 import { type Client, consoleOf, eventually } from './support.js';
@@ -34,14 +41,17 @@ async function pagesOf(client: Client, request: Partial<TreeRequest>): Promise<F
     : [page, ...(await pagesOf(client, { ...request, cursor: page.next }))];
 }
 
-async function rowsOf(client: Client, key: string, cursor?: string): Promise<Row[]> {
-  const page = await client.call('value', { db: 0, key, ...(cursor && { cursor }) });
+async function rowsOf(client: Client, key: string, request: Partial<ValueRequest> = {}): Promise<Row[]> {
+  const page = await client.call('value', { db: 0, key, ...request });
   const rows = 'rows' in page ? page.rows : [];
   expect(rows.length).toBeLessThan(200);
-  return [...rows, ...(page.next === undefined ? [] : await rowsOf(client, key, page.next))];
+  return [
+    ...rows,
+    ...(page.next === undefined ? [] : await rowsOf(client, key, { ...request, cursor: page.next })),
+  ];
 }
 
-describe.each(Object.entries(KINDS))('%s', { timeout: 60_000 }, (_, start) => {
+describe.each(Object.entries(KINDS))('%s', { timeout: 60_000 }, (kind, start) => {
   let opened: Awaited<ReturnType<typeof start>>;
   let store: Store;
   let client: Client;
@@ -87,8 +97,8 @@ describe.each(Object.entries(KINDS))('%s', { timeout: 60_000 }, (_, start) => {
     });
   });
 
-  test('the pages of a large folder have each entry once, in order and with its whole count', async () => {
-    const [folders, keys] = [numbered('big:f', 1_300), numbered('big:k', 1_100)];
+  test('the pages of a large folder have each entry once, in natural order and with its whole count', async () => {
+    const [folders, keys] = [range(1_300).map((at) => `big:f${at}`), range(1_100).map((at) => `big:k${at}`)];
     await setAll([...folders.flatMap((name) => [`${name}:a`, `${name}:b`]), ...keys, 'other']);
     const pages = await pagesOf(client, { prefix: 'big:' });
     expect(pages.map(({ count }) => count)).toEqual(Array(5).fill(3_700));
@@ -149,8 +159,77 @@ describe.each(Object.entries(KINDS))('%s', { timeout: 60_000 }, (_, start) => {
     for (const key of ['list', 'set', 'hash', 'zset', 'stream']) {
       expect(await client.call('key', { db: 0, key })).toMatchObject({ type: key, length: 700 });
       const cursor = key === 'stream' ? '8-0' : '999999999';
-      if (key !== 'set' && key !== 'hash') expect(await rowsOf(client, key, cursor)).toEqual([]);
+      if (key !== 'set' && key !== 'hash') expect(await rowsOf(client, key, { cursor })).toEqual([]);
     }
+  });
+
+  test('a sorted set and a stream can be read from their end, also with long elements', async () => {
+    const words = numbered('w', 250);
+    const long = (word: string) => `${word}${'.'.repeat(4_000)}end of ${word}`;
+    const ids = words.map((_, at) => `${1 + (at >> 3) ** 8}-${at}`);
+    await store.call('ZADD', 'zset', ...words.flatMap((word, at) => [at, long(word)]));
+    await Promise.all(words.map((word, at) => store.call('XADD', 'stream', ids[at] ?? '', long(word), 'v')));
+    for (const [cell, key] of ['zset', 'stream'].entries()) {
+      for (const filter of [{}, { search: 'end of' }]) {
+        const rows = await rowsOf(client, key, { isReversed: true, ...filter });
+        expect(rows.map(({ cells }) => String(cells[cell]?.data).slice(0, 5))).toEqual(words.toReversed());
+      }
+      const [found] = await rowsOf(client, key, { isReversed: true, search: 'of w0007' });
+      expect(found?.rank).toBe(key === 'zset' ? 243 : undefined);
+      const rest = await client.call('element', { db: 0, key, row: 0, ...found?.place, cell, offset: 4_005 });
+      expect(rest.data).toBe('end of w0007');
+    }
+  });
+
+  test('a search within a value reads a limited part of it in each request', async () => {
+    await store.rpush('list', numbered('w', 10_050));
+    const first = await client.call('value', { db: 0, key: 'list', search: 'w10049' });
+    expect(first).toMatchObject({ rows: [], searched: 10_000, next: '10000' });
+    expect(await rowsOf(client, 'list', { search: 'w10049', cursor: '10000' })).toEqual([
+      { cells: [{ data: '10049' }, { data: 'w10049' }] },
+    ]);
+    await store.call('HSET', 'hash', ...numbered('w', 1_200));
+    expect(await rowsOf(client, 'hash', { search: '0701' })).toEqual([
+      { cells: [{ data: 'w0700' }, { data: 'w0701' }] },
+    ]);
+  });
+
+  test('a stream has its groups, with their lag and pending entries', async () => {
+    await Promise.all(range(5).map((at) => store.call('XADD', 'stream', `7-${at}`, 'f', 'v')));
+    await client.run('XGROUP CREATE stream mail 0');
+    await client.run('XREADGROUP GROUP mail ada COUNT 2 STREAMS stream >');
+    const oldest = ['7-0', '7-1'].map((id) => ({ id, consumer: { data: 'ada' }, deliveries: 1 }));
+    expect((await client.call('groups', { db: 0, key: 'stream' })).groups).toMatchObject([
+      { name: { data: 'mail' }, consumers: 1, lag: 3, pending: 2, lastDeliveredId: '7-1', oldest },
+    ]);
+  });
+
+  test('an edit keeps the expiry of a field', async () => {
+    const target = { db: 0, key: 'tokens' };
+    await store.hset('tokens', { phone: 'a', laptop: 'b' });
+    // Redis 7.0 has no expiries of fields, and the requests must work there too.
+    const expires = Array.isArray(await client.run('HEXPIRE tokens 900 FIELDS 1 phone'));
+    expect(expires || kind === 'a store on Redis').toBe(true);
+    await client.call('edit', { ...target, action: 'setField', field: 'phone', value: 'c', old: 'a' });
+    expect(await store.hget('tokens', 'phone')).toBe('c');
+    expect(await client.run('HTTL tokens FIELDS 1 phone')).not.toEqual(['-1']);
+    const { ttlsMs } = await client.call('expiries', { ...target, fields: ['phone', 'laptop'] });
+    expect(ttlsMs).toEqual([expires ? expect.closeTo(900_000, -5.5) : -1, -1]);
+  });
+
+  test('an addition does not create an expired key again, and works on a busy key', async () => {
+    const add = () =>
+      client.call('edit', { db: 0, key: 'set', action: 'addMember', member: 'm', hadExpiry: true });
+    await expect(add()).rejects.toMatchObject({ code: 'CONFLICT' });
+    await store.sadd('set', 'first');
+    let isDone = false;
+    const added = add().finally(() => {
+      isDone = true;
+    });
+    for (let at = 0; !isDone; at++)
+      await Promise.all([store.sadd('set', String(at)), new Promise(setImmediate)]);
+    await added;
+    expect(await client.run('SISMEMBER set m')).toBe('1');
   });
 
   test('the chunks of a string and of an element do not split a character', async () => {
@@ -235,7 +314,7 @@ test('an element that is larger than any reply opens in parts', async () => {
   const last = await client.call('value', { db: 0, key: 'string', cursor: '19999998' });
   expect(last).toEqual({ type: 'string', chunk: { data: 'xx', offset: 19_999_998, end: 2e7, length: 2e7 } });
   expect(await rowsOf(client, 'hash')).toEqual([
-    { cells: [{ data: 'field' }, { data: 'x'.repeat(1_024), length: 2e7 }] },
+    { cells: [{ data: 'field' }, { data: 'x'.repeat(1_024), length: 2e7 }], place: expect.anything() },
   ]);
   expect(await rowsOf(client, 'stream')).toMatchObject([{ omitted: 38 }]);
   const chunk = await client.call('element', { db: 0, key: 'stream', row: 0, cell: 2, offset: 1e7 });

@@ -245,6 +245,10 @@ describe.each(['on a peer', 'on a light client'])('a restricted user %s', (place
     expect(await client.call('value', { db: 0, key: 'shop:tea' })).toMatchObject({ chunk: { data: '1' } });
     for (const key of ['secret:key', 'secret:missing', 'drop:box']) {
       await expect(client.call('value', { db: 0, key })).rejects.toMatchObject(denied);
+      for (const name of ['value', 'expiries', 'groups'])
+        await expect(client.post(name, { db: 0, key, search: '2', fields: ['f'] })).rejects.toMatchObject(
+          denied,
+        );
       await expect(client.call('element', { db: 0, key, row: 0, cell: 0, offset: 0 })).rejects.toMatchObject(
         denied,
       );
@@ -254,6 +258,17 @@ describe.each(['on a peer', 'on a light client'])('a restricted user %s', (place
       denied,
     );
     await expect(client.folder({ db: 1 })).rejects.toMatchObject(denied);
+  });
+
+  test('without HSETEX edits only the fields that do not expire', async () => {
+    const { peer, client } = await start('~* +@all -hsetex');
+    await peer.hset('tokens', { phone: 'a', laptop: 'a' });
+    await client.run('HEXPIRE tokens 900 FIELDS 1 phone');
+    const edit = (field: string) =>
+      client.call('edit', { db: 0, key: 'tokens', action: 'setField', field, value: 'b', old: 'a' });
+    await edit('laptop');
+    await expect(edit('phone')).rejects.toThrow('would remove the expiry');
+    expect(await peer.hgetall('tokens')).toEqual({ phone: 'a', laptop: 'b' });
   });
 
   test('needs the commands that the screens stand for, and the right password', async () => {

@@ -1,9 +1,10 @@
 /** The request `edit`. Each change is one command of a Redis client, so the ACL applies. */
 import { HoldfastError } from '../../errors.js';
 import type { Argument, ReplyValue } from '../../native/addon.js';
-import { bufferOf, type Connection, itemsOf } from '../connection.js';
+import { bufferOf, type Connection, isDenial, isUnknownCommand, itemsOf } from '../connection.js';
 import { badRequest, type Input } from '../input.js';
 import type { Edit } from '../protocol.js';
+import { fieldTtlsMs } from './metadata.js';
 import { missingKey } from './source.js';
 
 const ENTRY_WORDS_MAX = 2_000;
@@ -19,7 +20,7 @@ const COMMANDS: Readonly<Record<Edit['action'], (input: Input) => Words>> = {
   // A time of 0 would delete the key.
   expire: (input) => (input.has('ttlMs') ? ['PEXPIRE', input.whole('ttlMs', 1)] : ['PERSIST']),
   setString: (input) => ['SET', input.bytes('value'), 'KEEPTTL'],
-  setField: (input) => ['HSET', input.bytes('field'), input.bytes('value')],
+  setField: (input) => ['HSETEX', 'KEEPTTL', 'FIELDS', 1, input.bytes('field'), input.bytes('value')],
   deleteField: (input) => ['HDEL', input.bytes('field')],
   setItem: (input) => ['LSET', input.whole('index'), input.bytes('value')],
   pushItem: (input) => ['RPUSH', input.bytes('value')],
@@ -86,12 +87,26 @@ async function runIf(
       throw new HoldfastError('CONFLICT', condition.refusal);
     // These are not sent together: if the ACL refused `MULTI`, the request would run without the condition.
     await connection.call('MULTI');
-    await connection.call(...request);
+    await connection.call(...request).catch(async (error) => {
+      // Unlike `DISCARD`, this needs no further permission. It runs nothing, and the connection can be used again.
+      if (!connection.isClosed) await connection.pipeline([['EXEC']]);
+      throw error;
+    });
     const [reply] = itemsOf(await connection.call('EXEC'));
     if (reply instanceof HoldfastError) throw reply;
     if (reply !== undefined) return reply;
   }
   throw new HoldfastError('CONFLICT', 'the key changes too often for a safe edit; use the command line');
+}
+
+/** Replaces `HSETEX` if the server or the user lacks it. `HSET` removes the expiry of a field, so the field must have none. */
+async function plainSetField(input: Input, connection: Connection): Promise<Argument[]> {
+  const [key, field] = [input.bytes('key'), input.bytes('field')];
+  const [ttlMs = -1] = input.has('absent') ? [] : await fieldTtlsMs(connection, key, [field]);
+  if (ttlMs < 0) return ['HSET', key, field, input.bytes('value')];
+  const reason =
+    'the edit would remove the expiry of this field, because the server or the user lacks HSETEX';
+  throw new HoldfastError('NOT_SUPPORTED', `${reason}; use the command line`);
 }
 
 export async function edit(input: Input, connection: Connection): Promise<void> {
@@ -100,8 +115,16 @@ export async function edit(input: Input, connection: Connection): Promise<void> 
   const key = input.bytes('key');
   const condition = conditionOf(input, action);
   await connection.select(input.db);
-  const request = [command, key, ...rest];
-  const reply = await (condition ? runIf(connection, key, condition, request) : connection.call(...request));
+  // This check has no `WATCH`, which would refuse each addition to a key that the application writes all the time. So it
+  // covers the minutes in which a dialog is open, but not the moment until the next command.
+  if (input.isSet('hadExpiry') && (await connection.call('TYPE', key)) === 'none')
+    throw new HoldfastError('CONFLICT', 'the key has expired or was deleted since it was loaded; refresh it');
+  const run = (request: Argument[]) =>
+    condition ? runIf(connection, key, condition, request) : connection.call(...request);
+  const reply = await run([command, key, ...rest]).catch(async (error) => {
+    if (action !== 'setField' || !(isUnknownCommand(error) || isDenial(error))) throw error;
+    return run(await plainSetField(input, connection));
+  });
   if (reply === 0 && command === 'RENAMENX') throw new HoldfastError('ERR', 'a key with the new name exists');
   if (reply === 0 && command === 'PEXPIRE') throw missingKey();
 }

@@ -4,14 +4,14 @@ import { stopwatchMs } from '../../histogram.js';
 import { native } from '../../native/addon.js';
 import type { KeyBatch, KeyQuery, ValuePart, ValueWindow } from '../../native/addon-browse.js';
 import { nextTurn } from '../../timers.js';
-import { type Database, KEY_TYPES, type KeyType } from '../protocol.js';
+import { type Database, KEY_TYPES, type KeyType, PAGE_ROWS } from '../protocol.js';
+import { entriesBackward, membersBackward, type PartReader } from './backward.js';
 import type { KeyRules } from './key-rules.js';
 import {
   type Key,
   type KeySource,
   missingKey,
   NAME_BYTES_MAX,
-  PAGE_ROWS,
   type Rows,
   type RowWindow,
   type Selection,
@@ -31,7 +31,7 @@ export const NO_ROWS: ValueWindow = { fromId: '0-0', skip: 0, rows: 0, offset: 0
 let lastTurn: Promise<void> = Promise.resolve();
 
 /** Resolves in a turn of the event loop in which no other scan runs. Otherwise the slices of several scans would add up. */
-function ownTurn(): Promise<void> {
+export function ownTurn(): Promise<void> {
   lastTurn = lastTurn.then(() => nextTurn());
   return lastTurn;
 }
@@ -119,17 +119,23 @@ export class LocalSource implements KeySource {
     return { type, bytes, ttlMs, encoding, length };
   }
 
-  async rows(key: Key, type: KeyType, { cursor, row, offset, bytes }: RowWindow): Promise<Rows> {
+  async rows(key: Key, type: KeyType, { cursor, isReversed, row, offset, bytes }: RowWindow): Promise<Rows> {
+    const read: PartReader = (window) => {
+      const part = this.#read(key, { ...NO_ROWS, offset, cellBytes: bytes, ...window });
+      if (part.typeName !== type) throw missingKey();
+      return part;
+    };
+    if (isReversed && type === 'stream') return entriesBackward(read, cursor);
     // The cursor of a stream is the id of the first entry of a page. For other types it is its position.
     const first = type === 'stream' ? 0 : Number(cursor ?? 0);
     const fromId = (type === 'stream' && cursor) || NO_ROWS.fromId;
     const rowsMax = row === undefined ? PAGE_ROWS : 1;
-    const window = { fromId, skip: first + (row ?? 0), rows: rowsMax, offset, cellBytes: bytes };
-    const { rows, hasMore, typeName } = this.#read(key, window);
-    if (typeName !== type) throw missingKey();
+    const skip = first + (row ?? 0);
+    if (isReversed) return membersBackward(read, skip, rowsMax);
+    const { rows, hasMore } = read({ fromId, skip, rows: rowsMax });
     if (!hasMore || row !== undefined) return { rows, next: undefined };
     if (type !== 'stream') return { rows, next: String(first + rows.length) };
-    const following = this.#read(key, { ...window, skip: rows.length, rows: 1 });
+    const following = read({ fromId, skip: rows.length, rows: 1 });
     return { rows, next: following.rows[0]?.cells[0]?.[0].toString() };
   }
 

@@ -4,14 +4,13 @@ import type { ReplyValue } from '../../native/addon.js';
 import type { ValueRow } from '../../native/addon-browse.js';
 import { readsAllKeys } from '../access.js';
 import { bufferOf, type Connection, isDenial, itemsOf } from '../connection.js';
-import { type Database, KEY_TYPES, type KeyType } from '../protocol.js';
+import { type Database, KEY_TYPES, type KeyType, PAGE_ROWS } from '../protocol.js';
 import {
   type Key,
   type KeyFacts,
   type KeySource,
   missingKey,
   NAME_BYTES_MAX,
-  PAGE_ROWS,
   READS,
   type Rows,
   type RowWindow,
@@ -135,7 +134,8 @@ export class RemoteSource implements KeySource {
     };
   }
 
-  async rows({ db, name }: Key, type: KeyType, { cursor, row, offset, bytes }: RowWindow): Promise<Rows> {
+  async rows({ db, name }: Key, type: KeyType, window: RowWindow): Promise<Rows> {
+    const { row, offset, bytes } = window;
     const connection = this.#connection;
     await connection.select(db);
     if (type === 'string') {
@@ -143,7 +143,7 @@ export class RemoteSource implements KeySource {
       const part = bufferOf(await connection.call('GETRANGE', name, offset, offset + bytes - 1));
       return { rows: [{ cells: [[part, length]], omitted: 0 }], next: undefined };
     }
-    const [page, next] = await this.#page(name, type, cursor).catch((error) => {
+    const [page, next] = await this.#page(name, type, window).catch((error) => {
       if (error.code !== 'TOO_LARGE') throw error;
       throw new HoldfastError('TOO_LARGE', `${error.message}; ${this.sizeAdvice}`);
     });
@@ -168,7 +168,11 @@ export class RemoteSource implements KeySource {
   }
 
   /** The ranges ask for one more element, which shows whether another page follows. */
-  async #page(name: Buffer, type: Exclude<KeyType, 'string'>, cursor: string | undefined): Promise<Page> {
+  async #page(
+    name: Buffer,
+    type: Exclude<KeyType, 'string'>,
+    { cursor, isReversed }: RowWindow,
+  ): Promise<Page> {
     const connection = this.#connection;
     const [command] = READS[type].content;
     if (type === 'hash' || type === 'set') {
@@ -179,15 +183,19 @@ export class RemoteSource implements KeySource {
       ];
     }
     if (type === 'stream') {
-      const entries = itemsOf(
-        await connection.call(command, name, cursor ?? '-', '+', 'COUNT', PAGE_ROWS + 1),
-      );
+      const range = isReversed
+        ? ['XREVRANGE', name, cursor ?? '+', '-']
+        : [command, name, cursor ?? '-', '+'];
+      const entries = itemsOf(await connection.call(...range, 'COUNT', PAGE_ROWS + 1));
       const rows = entries.map(itemsOf).map(([id = null, fields]) => [id, ...itemsOf(fields)]);
       return [rows.slice(0, PAGE_ROWS), rows[PAGE_ROWS]?.[0]?.toString()];
     }
     const first = Number(cursor ?? 0);
     const scores = type === 'zset' ? ['WITHSCORES'] : [];
-    const items = itemsOf(await connection.call(command, name, first, first + PAGE_ROWS, ...scores));
+    const order = isReversed ? ['REV'] : [];
+    const items = itemsOf(
+      await connection.call(command, name, first, first + PAGE_ROWS, ...order, ...scores),
+    );
     const rows = rowsOf(items, 1 + scores.length);
     return [rows.slice(0, PAGE_ROWS), rows.length > PAGE_ROWS ? String(first + PAGE_ROWS) : undefined];
   }

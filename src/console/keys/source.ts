@@ -5,7 +5,6 @@ import type { Database, KeyType } from '../protocol.js';
 
 /** Longer names are cut, so that a page of a folder has a limited size. */
 export const NAME_BYTES_MAX = 4_096;
-export const PAGE_ROWS = 100;
 
 export interface Key {
   readonly db: number;
@@ -39,6 +38,8 @@ export type Visit = (
 /** Selects a page of a collection, or with `row` one of its rows. Each cell is cut to `bytes` from `offset` on. */
 export interface RowWindow {
   readonly cursor: string | undefined;
+  /** Only for a sorted set and a stream: reads from the end. The cursor of a sorted set then also counts from there. */
+  readonly isReversed?: boolean;
   readonly row?: number;
   readonly offset: number;
   readonly bytes: number;

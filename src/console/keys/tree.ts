@@ -5,6 +5,7 @@
 import { stopwatchMs } from '../../histogram.js';
 import { toBytes, wholeCharacters } from '../bytes.js';
 import type { Input } from '../input.js';
+import { compareNames } from '../natural-order.js';
 import { DELIMITER, type Folder, KEY_TYPES, type KeyEntry, type TreeProgress } from '../protocol.js';
 import { type KeySource, NAME_BYTES_MAX, type Selection, type Visit } from './source.js';
 
@@ -40,8 +41,8 @@ class FirstEntries {
 
   /** Counts a key for the entry `name`. Returns the entry, unless it belongs to another page. */
   add(name: string, bytes: number): Entry | undefined {
-    if (this.#ceiling !== undefined && name > this.#ceiling) return undefined;
-    if (this.#after !== undefined && name <= this.#after) return undefined;
+    if (this.#ceiling !== undefined && compareNames(name, this.#ceiling) > 0) return undefined;
+    if (this.#after !== undefined && compareNames(name, this.#after) <= 0) return undefined;
     let entry = this.#entries.get(name);
     if (entry === undefined) {
       // A slice of a string keeps the whole string in memory, which here has the names of many other keys.
@@ -60,7 +61,7 @@ class FirstEntries {
 
   /** Returns one entry more than a page has, which shows whether another page follows. */
   sorted(): Entry[] {
-    return [...this.#entries.values()].sort((a, b) => (a.name < b.name ? -1 : 1)).slice(0, ENTRIES_MAX + 1);
+    return [...this.#entries.values()].sort((a, b) => compareNames(a.name, b.name)).slice(0, ENTRIES_MAX + 1);
   }
 }
 

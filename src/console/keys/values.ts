@@ -1,5 +1,6 @@
 /** The requests `key`, `value` and `element`. */
 import { HoldfastError } from '../../errors.js';
+import type { ValueRow } from '../../native/addon-browse.js';
 import { excerptOf, toBytes, wholeCharacters } from '../bytes.js';
 import type { Input } from '../input.js';
 import {
@@ -7,17 +8,21 @@ import {
   KEY_TYPES,
   type KeyDetails,
   type KeyType,
+  PAGE_ROWS,
   type Row,
   type ValuePage,
 } from '../protocol.js';
-import { type Key, type KeySource, NAME_BYTES_MAX } from './source.js';
+import { ownTurn } from './local-source.js';
+import { type Key, type KeySource, NAME_BYTES_MAX, type RowWindow } from './source.js';
 
 const CHUNK_BYTES = 64 * 1024;
 const CELL_BYTES = 1_024;
 /** A cursor of `HSCAN` can return more rows than a page usually has. */
 const ROW_MAX = 100_000;
+/** A request with a search ends after this number of pages or bytes, so that its cost does not grow with the value. */
+const SEARCH = { pagesMax: 100, bytesMax: 8 * 1024 * 1024, textBytesMax: 256 } as const;
 
-const keyOf = (input: Input): Key => ({ db: input.db, name: input.bytes('key', NAME_BYTES_MAX) });
+export const keyOf = (input: Input): Key => ({ db: input.db, name: input.bytes('key', NAME_BYTES_MAX) });
 
 function cursorOf(input: Input, type: KeyType): string | undefined {
   if (!input.has('cursor')) return undefined;
@@ -49,23 +54,51 @@ export async function keyDetails(input: Input, source: KeySource): Promise<KeyDe
   return { key: toBytes(key.name), ...facts, ...(ttlMs >= 0 && { ttlMs }) };
 }
 
-export async function valuePage(input: Input, source: KeySource): Promise<ValuePage> {
+/** Converts the row with the index `at` on the page that `window` selects. */
+function rowOf(type: KeyType, { cells, omitted }: ValueRow, window: RowWindow, at: number): Row {
+  const { cursor = '0', isReversed = false } = window;
+  const excerpts = cells.map(([start, length]) => excerptOf(start, CELL_BYTES, length));
+  // Each new entry of a stream moves the others on the newest page, so an entry is found by its id.
+  const place =
+    type === 'stream' ? { cursor: String(cells[0]?.[0]), row: 0 } : { cursor, isReversed, row: at };
+  return {
+    cells: type === 'list' ? [{ data: String(Number(cursor) + at) }, ...excerpts] : excerpts,
+    ...(omitted > 0 && { omitted }),
+    ...(type === 'zset' && { rank: Number(cursor) + at + 1 }),
+    ...(excerpts.some(({ length }) => length !== undefined) && { place }),
+  };
+}
+
+/** A search reads the same pages as a user who clicks through the value, so the same permissions and limits apply. */
+export async function valuePage(input: Input, source: KeySource, signal: AbortSignal): Promise<ValuePage> {
   const key = keyOf(input);
   const type = await typeOf(key, source);
-  const cursor = cursorOf(input, type);
+  let cursor = cursorOf(input, type);
   if (type === 'string') {
     const offset = Number(cursor ?? 0);
     const { rows } = await source.rows(key, type, { cursor: undefined, offset, bytes: CHUNK_BYTES });
     const chunk = chunkOf(rows[0]?.cells[0], offset);
     return { type, chunk, ...(chunk.end < chunk.length && { next: String(chunk.end) }) };
   }
-  const page = await source.rows(key, type, { cursor, offset: 0, bytes: CELL_BYTES });
-  const rows = page.rows.map(({ cells, omitted }, at): Row => {
-    const index = type === 'list' ? [{ data: String(Number(cursor ?? 0) + at) }] : [];
-    const excerpts = cells.map(([start, length]) => excerptOf(start, CELL_BYTES, length));
-    return { cells: [...index, ...excerpts], ...(omitted > 0 && { omitted }) };
-  });
-  return { type, rows, ...(page.next !== undefined && { next: page.next }) };
+  const isReversed = (type === 'zset' || type === 'stream') && input.isSet('isReversed');
+  const search = input.has('search') ? input.bytes('search', SEARCH.textBytesMax) : undefined;
+  const rows: Row[] = [];
+  for (let pages = 1, searched = 0, bytes = 0; ; pages++) {
+    const window = { cursor, isReversed, offset: 0, bytes: search ? CHUNK_BYTES : CELL_BYTES };
+    const page = await source.rows(key, type, window);
+    for (const [at, row] of page.rows.entries()) {
+      bytes += row.cells.reduce((sum, [, length]) => sum + length, 0);
+      if (!search || row.cells.some(([start]) => start.includes(search)))
+        rows.push(rowOf(type, row, window, at));
+    }
+    searched += page.rows.length;
+    cursor = page.next;
+    if (cursor === undefined) return { type, rows, searched };
+    if (!search || rows.length >= PAGE_ROWS || pages >= SEARCH.pagesMax || bytes >= SEARCH.bytesMax)
+      return { type, rows, searched, next: cursor };
+    await ownTurn();
+    signal.throwIfAborted();
+  }
 }
 
 export async function element(input: Input, source: KeySource): Promise<Chunk> {
@@ -74,6 +107,7 @@ export async function element(input: Input, source: KeySource): Promise<Chunk> {
   const type = await typeOf(key, source);
   const { rows } = await source.rows(key, type, {
     cursor: cursorOf(input, type),
+    isReversed: type === 'zset' && input.isSet('isReversed'),
     row,
     offset,
     bytes: CHUNK_BYTES,

@@ -78,6 +78,48 @@ describe('the console in a browser', IN_BROWSER, () => {
     await page.getByText('No keys yet').waitFor();
   });
 
+  test('shows the age of a larger tree, and follows it less often', async () => {
+    const { store, url } = await writableConsole();
+    await store.call('MSET', ...Array.from({ length: 2_100 }, (_, at) => [`cart:${at}`, 'v']).flat());
+    const page = await openTab(url);
+    await shows(region(page, 'List of keys'), '2,100 keys', /loaded (just now|\d+ s ago)/);
+    // The first sample of the store causes a refresh in any case, so only the second prefix proves that the tree follows.
+    for (const prefix of ['mail:', 'user:']) {
+      await store.set(`${prefix}1`, 'v');
+      await treeRow(page, prefix).waitFor();
+    }
+    await page.clock.setFixedTime(Date.now() + 3_600_000);
+    await shows(region(page, 'List of keys'), 'loaded 1 h ago');
+  });
+
+  test('shows the winner, the newest entries, groups, dates and the expiries of fields', async () => {
+    const { store, url } = await writableConsole();
+    await fillShop(store);
+    await store.call('HSETEX', 'tokens', 'EX', 900, 'FIELDS', 1, 'seen', 1_760_000_000_000);
+    const page = await openTab(url, { timezoneId: 'UTC' });
+    const top = region(page, 'Value').locator('tbody tr').first();
+    await openKey(page, 'leaderboard');
+    await shows(top, /^1Bo 249/);
+    for (const [name, row] of Object.entries({
+      'Last page': /^201Bo 49/,
+      'Previous page': /^101Farah 149/,
+      Lowest: /^1Ada 0/,
+    })) {
+      await button(page, name).click();
+      await shows(top, row);
+    }
+    await page.getByLabel('Search this value').fill('Ada 240');
+    await shows(top, /^241Ada 240/);
+    await openKey(page, 'tokens');
+    await shows(top, /Oct 9, 2025, 08:53:20in 1\d min/);
+    await openKey(page, 'orders');
+    await shows(top, '1760000125309-0Oct 9, 2025, 08:55:25');
+    await shows(region(page, 'Consumer groups'), 'billing1812');
+    await expectAccessible(page);
+    await button(page, '12 pending').click();
+    await shows(page.getByRole('dialog'), '1760000000000-0', 'worker-1');
+  });
+
   test('shows each type, in pages', async () => {
     const { store, url } = await writableConsole();
     await fillShop(store);
@@ -88,7 +130,7 @@ describe('the console in a browser', IN_BROWSER, () => {
     const value = region(page, 'Value');
     const pages = {
       large: [/^a+$/, /^second pageb+$/],
-      leaderboard: [/Ada 00\.5/, /Emil 1001000\.5/],
+      leaderboard: [/Bo 2492490\.5/, /Farah 1491490\.5/],
       'queue:mail': [/"user:0"/, /"user:100"/],
     } as const;
     for (const [key, [first, second]] of Object.entries(pages)) {
@@ -103,7 +145,7 @@ describe('the console in a browser', IN_BROWSER, () => {
       exact: /^\{\n {2}"id": 12345678901234567890,\n {2}"empty": \[\],/,
       'logo.png': /^00000000 {2}89 50 4e 47 .* \.PNG/,
       'user:1:tags': /newsletter/,
-      orders: /1760000000000-0itembrass compassbuyerAda/,
+      orders: /1760000000000-0Oct \d+, 2025, [\d:]+itembrass compassbuyerAda/,
       notes: /d… \(5\.01 kB\)/,
     };
     for (const [key, content] of Object.entries(singles)) {

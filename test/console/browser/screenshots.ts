@@ -4,6 +4,7 @@
  */
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { Queue, Worker } from 'bullmq';
 import { open, type Store } from 'holdfast';
 import { serveConsole } from 'holdfast/console';
 import type { Page } from 'playwright-core';
@@ -100,6 +101,54 @@ async function keys(page: Page): Promise<void> {
   await openKey(page, 'fields');
   await treeRow(page, 'nested').waitFor();
   await shoot(page, 'keys-hostile');
+}
+
+/** Adds jobs to the BullMQ queue `mail`, and completes the first ones. */
+async function fillQueue(store: Store): Promise<void> {
+  const connection = { host: '127.0.0.1', port: store.respAddress?.port ?? 0 };
+  const queue = new Queue('mail', { connection });
+  await queue.addBulk(
+    Array.from({ length: 800 }, (_, n) => ({ name: 'receipt', data: { to: `user:${n}` } })),
+  );
+  const worker = new Worker('mail', async () => 'sent', { connection });
+  await new Promise<void>((resolve) => worker.on('completed', ({ id }) => id === '20' && resolve()));
+  await worker.close();
+  await queue.close();
+}
+
+/** Values that need more than a table: a large leaderboard, a stream with groups, a queue, and fields that expire. */
+async function values(page: Page): Promise<void> {
+  await using store = await open({ resp: { port: 0 } });
+  await using server = await serveConsole(store, { writable: true });
+  await Promise.all([fillShop(store), fillQueue(store)]);
+  await store.call(
+    'ZADD',
+    'players',
+    ...Array.from({ length: 5_000 }, (_, n) => [(n * 7_919) % 99_991, `player-${n}`]).flat(),
+  );
+  await store.call('XGROUP', 'CREATE', 'orders', 'shipping', 0);
+  await store.call('HSETEX', 'tokens', 'EX', 900, 'FIELDS', 1, 'phone', 'a');
+  await store.hset('tokens', { laptop: 'b' });
+  await page.goto(server.url);
+  const take = async (name: string, text: string) => {
+    await shows(region(page, 'Open key'), text);
+    await shoot(page, `values-${name}`);
+  };
+  await openKey(page, 'players');
+  await take('leaderboard', 'player-');
+  await page.getByLabel('Search this value').fill('player-421');
+  await take('search', '11 of 5,000');
+  await openKey(page, 'tokens');
+  await take('expiries', ' min');
+  await openKey(page, 'orders');
+  await take('stream', 'shipping');
+  await button(page, '12 pending').click();
+  await take('pending', 'worker-1');
+  await page.keyboard.press('Escape');
+  await openKey(page, 'bull:mail:10');
+  await take('job', 'finishedOn');
+  await openKey(page, 'bull:mail:completed');
+  await take('completed', 'Rank');
 }
 
 /** Uses the store as a Redis client does, at a changing rate, until the result is disposed. */
@@ -200,7 +249,7 @@ async function readme(page: Page): Promise<void> {
 
 const browser = await launch();
 try {
-  for (const [name, scene] of Object.entries({ empty, keys, activity, cluster, demo, readme })) {
+  for (const [name, scene] of Object.entries({ empty, keys, values, activity, cluster, demo, readme })) {
     if (wanted.length > 0 && !wanted.includes(name)) continue;
     const page = await browser.newPage({ viewport: WIDE });
     page.setDefaultTimeout(STEP_MS);

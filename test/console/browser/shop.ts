@@ -60,6 +60,8 @@ export async function fillShop(store: Store): Promise<void> {
     call('SET', 'logo.png', Buffer.concat([Buffer.from(PNG_START, 'hex'), noise])),
     call('SET', 'motd', 'Fair winds!\nThe shop closes at six.', 'EX', 7_200),
   ]);
+  await call('XGROUP', 'CREATE', 'orders', 'billing', 0);
+  await call('XREADGROUP', 'GROUP', 'billing', 'worker-1', 'COUNT', 12, 'STREAMS', 'orders', '>');
 }
 
 /** Names and values that try to run code, to change the layout, or to look like something else. */

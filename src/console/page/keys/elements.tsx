@@ -1,23 +1,41 @@
 /** The elements of a hash, list, set, sorted set or stream, as a table in pages. */
+
+import type { ComponentChild } from 'preact';
 import { useState } from 'preact/hooks';
-import type { Bytes, Excerpt, Failure, Row, ValueRequest } from '../../protocol.js';
+import {
+  type Bytes,
+  type ElementRequest,
+  type Excerpt,
+  type Failure,
+  type KeyDetails,
+  type KeyRequest,
+  PAGE_ROWS,
+  type Row,
+  type ValueRequest,
+} from '../../protocol.js';
 import { startsWith } from '../parts/bytes.js';
-import { Button, Notice, Scroll, State } from '../parts/controls.js';
+import { Button, Choice, Notice, Scroll, State } from '../parts/controls.js';
 import { Dialog } from '../parts/dialog.js';
 import { counted, whole } from '../parts/format.js';
 import { Loaded, Reason, useLoad } from '../parts/load.js';
 import { Text } from '../parts/text.js';
+import { DateOf } from '../parts/time.js';
 import { call, failureOf } from '../shell/api.js';
-import { ADD, COLLECTIONS, type Collection, invalid } from './forms.js';
+import { SearchBox } from './filter-bar.js';
+import { additionForm, COLLECTIONS, type Collection, invalid } from './forms.js';
 import type { ValueProps } from './key-pane.js';
+import { Groups, Unavailable, useExpiries } from './metadata.js';
 import { Pager, usePaging } from './pager.js';
 import { Chunks } from './string-value.js';
 import { UNITS } from './type-badge.js';
 
+/** A search without a match continues by itself for this number of requests, and then waits for the user. */
+const REQUESTS_MAX = 10;
+
 /** A cell, with the place at which the server finds the rest of it. */
 interface Cell {
   readonly excerpt: Excerpt;
-  readonly place: ValueRequest & { readonly row: number; readonly cell: number };
+  readonly place: Omit<ElementRequest, 'offset'>;
 }
 
 /** The server finds a cell by its position. If the value has changed, another element can be there by now. */
@@ -43,6 +61,7 @@ function CellButton({ cell, onView }: { cell: Cell; onView(cell: Cell): void }) 
   return (
     <button type="button" class="cell clip" onClick={() => onView(cell)}>
       <Text value={cell.excerpt} />
+      <DateOf value={cell.excerpt.data} />
     </button>
   );
 }
@@ -50,14 +69,23 @@ function CellButton({ cell, onView }: { cell: Cell; onView(cell: Cell): void }) 
 interface RowProps {
   collection: Collection;
   cells: readonly Cell[];
-  omitted: number | undefined;
+  row: Row;
+  /** The content of the column "Expires", if the table has it. */
+  expiry: ComponentChild;
   onView(cell: Cell): void;
   onEdit: ((make: Collection['remove'], cells: readonly Cell[]) => void) | undefined;
 }
 
-function ElementRow({ collection: { columns, change, remove }, cells, omitted, onView, onEdit }: RowProps) {
+function ElementRow({ collection, cells, row: { omitted, rank }, expiry, onView, onEdit }: RowProps) {
+  const { columns, change, remove } = collection;
   const contentOf = (cell: Cell, at: number) => {
-    if (columns[at]?.isNumber) return <Text value={cell.excerpt} />;
+    if (columns[at]?.isNumber)
+      return (
+        <>
+          <Text value={cell.excerpt} />
+          <DateOf value={cell.excerpt.data} />
+        </>
+      );
     if (cells.length <= columns.length) return <CellButton cell={cell} onView={onView} />;
     // The last column of a stream contains all names and values of the entry.
     return (
@@ -71,11 +99,13 @@ function ElementRow({ collection: { columns, change, remove }, cells, omitted, o
   };
   return (
     <tr>
+      {rank && <td class="number fit muted">{whole(rank)}</td>}
       {cells.slice(0, columns.length).map((cell, at) => (
         <td key={at} class={columns[at]?.isNumber ? 'mono number fit' : 'mono clip'}>
           {contentOf(cell, at)}
         </td>
       ))}
+      {expiry && <td class="number fit">{expiry}</td>}
       {onEdit && (
         <td class="fit actions">
           {change && <Button icon="edit" label="Edit" onClick={() => onEdit(change, cells)} />}
@@ -87,22 +117,24 @@ function ElementRow({ collection: { columns, change, remove }, cells, omitted, o
 }
 
 interface TableProps extends Pick<RowProps, 'collection' | 'onView' | 'onEdit'> {
-  request: ValueRequest;
+  target: KeyRequest;
   rows: readonly Row[];
+  expiries: readonly ComponentChild[] | undefined;
 }
 
-function Table({ request, rows, ...shared }: TableProps) {
-  if (rows.length === 0) return <State icon="info" title="This page has no elements" />;
+function Table({ target, rows, expiries, ...shared }: TableProps) {
   return (
-    <Scroll key={request.cursor} label="Value" look="grow">
+    <Scroll label="Value" look="grow">
       <table class="table elements">
         <thead>
           <tr>
+            {rows[0]?.rank && <th class="number">Rank</th>}
             {shared.collection.columns.map(({ title, isNumber }) => (
               <th key={title} class={`${isNumber ? 'number' : ''} ${title.toLowerCase()}`}>
                 {title}
               </th>
             ))}
+            {expiries && <th class="number">Expires</th>}
             {shared.onEdit && (
               <th>
                 <span class="unseen">Actions</span>
@@ -111,9 +143,12 @@ function Table({ request, rows, ...shared }: TableProps) {
           </tr>
         </thead>
         <tbody>
-          {rows.map(({ cells, omitted }, row) => {
-            const placed = cells.map((excerpt, cell) => ({ excerpt, place: { ...request, row, cell } }));
-            return <ElementRow key={row} cells={placed} omitted={omitted} {...shared} />;
+          {rows.map((row, at) => {
+            const placed = row.cells.map((excerpt, cell) => ({
+              excerpt,
+              place: { ...target, row: at, ...row.place, cell },
+            }));
+            return <ElementRow key={at} cells={placed} row={row} expiry={expiries?.[at]} {...shared} />;
           })}
         </tbody>
       </table>
@@ -123,56 +158,143 @@ function Table({ request, rows, ...shared }: TableProps) {
 
 interface ElementsProps extends ValueProps {
   type: keyof typeof COLLECTIONS;
-  length: number;
+  details: KeyDetails;
 }
 
-export function Elements({ type, length, target, revision, onEdit }: ElementsProps) {
+async function readPage(type: ElementsProps['type'], request: ValueRequest, signal: AbortSignal) {
+  for (let searched = 0, at = request, requests = 1; ; requests++) {
+    const page = await call('value', at, signal);
+    if (page.type !== type) throw invalid('The key has another type now. Refresh the value.');
+    searched += page.searched;
+    if (page.rows.length > 0 || page.next === undefined || requests === REQUESTS_MAX)
+      return { ...page, searched, request };
+    at = { ...request, cursor: page.next };
+  }
+}
+
+/** Loads the page that the order, the search and the pager select. */
+function usePage({ type, target, revision }: ElementsProps, onLoad: () => void) {
   const paging = usePaging();
-  const [viewed, setViewed] = useState<Cell>();
-  const [failure, setFailure] = useState<Failure>();
+  const [query, setQuery] = useState({ isReversed: true, search: '' });
+  const request = {
+    ...target,
+    ...paging.at,
+    isReversed: query.isReversed,
+    ...(query.search !== '' && { search: query.search }),
+  };
   const load = useLoad(
     async (signal) => {
-      setFailure(undefined);
-      const request = { ...target, ...paging.at };
-      const page = await call('value', request, signal);
-      if (page.type !== type) throw invalid('The key has another type now. Refresh the value.');
-      return { request, rows: page.rows, next: page.next, number: paging.page };
+      onLoad();
+      return { ...(await readPage(type, request, signal)), number: paging.page };
     },
-    [paging.at.cursor, revision],
+    [JSON.stringify(request), revision],
   );
+  const select = (part: Partial<typeof query>) => {
+    setQuery((earlier) => ({ ...earlier, ...part }));
+    paging.reset();
+  };
+  return { paging, query, select, load };
+}
+
+function Toolbar({
+  type,
+  details,
+  onEdit,
+  paging,
+  query,
+  select,
+  load,
+}: ElementsProps & ReturnType<typeof usePage>) {
+  const { orders, hasPositions } = COLLECTIONS[type];
+  const { rows = [], next, number = 1, searched = 0, request } = load.value ?? {};
+  const last =
+    hasPositions && query.search === '' ? Math.max(number, Math.ceil(details.length / PAGE_ROWS)) : undefined;
+  return (
+    <div class="toolbar">
+      <SearchBox
+        label="Search this value"
+        placeholder="Search the value"
+        applied={query.search}
+        onSearch={(search) => select({ search })}
+      />
+      {orders && (
+        <Choice
+          label="First"
+          options={orders}
+          value={orders[query.isReversed ? 0 : 1]}
+          onChange={(order) => select({ isReversed: order === orders[0] })}
+        />
+      )}
+      <span class="muted grow nowrap" role="status">
+        {query.search !== '' && load.isOutdated
+          ? 'Searching…'
+          : request?.search && `${whole(rows.length)} of ${whole(searched)}`}
+      </span>
+      <Pager
+        paging={paging}
+        next={next}
+        last={last}
+        isOutdated={load.isOutdated}
+        text={`Page ${whole(number)}${last ? ` of ${whole(last)}` : ''}`}
+      />
+      {onEdit && (
+        <Button icon="plus" onClick={() => onEdit(additionForm(type, details.ttlMs))}>
+          Add {UNITS[type][0]}
+        </Button>
+      )}
+    </div>
+  );
+}
+
+function NoElements({ request, next }: { request: ValueRequest; next: string | undefined }) {
+  if (request.search === undefined) return <State icon="info" title="This page has no elements" />;
+  if (next !== undefined)
+    return (
+      <State icon="search" title="No match so far">
+        The next page continues the search.
+      </State>
+    );
+  return (
+    <State icon="search" title={request.cursor === undefined ? 'No match' : 'No further match'}>
+      The search distinguishes upper and lower case, and reads the first 64 KiB of each text.
+    </State>
+  );
+}
+
+export function Elements(props: ElementsProps) {
+  const { type, details, target, revision, onEdit } = props;
+  const [viewed, setViewed] = useState<Cell>();
+  const [failure, setFailure] = useState<Failure>();
+  const page = usePage(props, () => setFailure(undefined));
+  const expiries = useExpiries(target, details, page.load);
   const edit: RowProps['onEdit'] = (make, cells) =>
     make((at) => wholeCell(cells[at])).then(onEdit, (error) => setFailure(failureOf(error)));
-  const { rows = [], next, number = 1 } = load.value ?? {};
   return (
     <>
-      <div class="toolbar">
-        <span class="muted wide-only">
-          {load.value &&
-            `${rows.length < length ? `${whole(rows.length)} of ` : ''}${counted(length, ...UNITS[type])}`}
-        </span>
-        <span class="grow" />
-        <Pager paging={paging} next={next} text={`Page ${whole(number)}`} />
-        {onEdit && (
-          <Button icon="plus" onClick={() => onEdit(ADD[type])}>
-            Add {UNITS[type][0]}
-          </Button>
-        )}
-      </div>
+      {type === 'stream' && <Groups target={target} revision={revision} />}
+      <Toolbar {...props} {...page} />
       {failure && (
         <Notice tone="bad">
           <Reason failure={failure} />
         </Notice>
       )}
-      <Loaded load={load} what="the value">
-        {({ request }) => (
-          <Table
-            collection={COLLECTIONS[type]}
-            request={request}
-            rows={rows}
-            onView={setViewed}
-            onEdit={onEdit && edit}
-          />
-        )}
+      {expiries.failure && <Unavailable what="expiries of the fields" failure={expiries.failure} />}
+      <Loaded load={page.load} what="the value">
+        {({ request, rows, next }) =>
+          rows.length === 0 ? (
+            <NoElements request={request} next={next} />
+          ) : (
+            <Table
+              key={JSON.stringify(request)}
+              collection={COLLECTIONS[type]}
+              target={target}
+              rows={rows}
+              expiries={expiries.column}
+              onView={setViewed}
+              onEdit={onEdit && edit}
+            />
+          )
+        }
       </Loaded>
       {viewed && (
         <Dialog title="Element" onClose={() => setViewed(undefined)}>

@@ -1,4 +1,5 @@
 /** The search, and the choice of a type and a database. */
+import type { Ref } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { type Database, KEY_TYPES, type KeyType } from '../../protocol.js';
 import { literalPattern } from '../parts/bytes.js';
@@ -33,20 +34,36 @@ function searchFor(text: string): void {
   search.value = { ...search.value, text, layout: text === '' ? 'Tree' : earlier === '' ? 'List' : layout };
 }
 
-export function SearchField() {
-  const applied = useWatched(search).text;
+interface SearchBoxProps {
+  label: string;
+  placeholder: string;
+  /** The text of the search that is in effect. */
+  applied: string;
+  onSearch(text: string): void;
+  input?: Ref<HTMLInputElement>;
+  onArrowDown?(): void;
+}
+
+/** A field that calls `onSearch` after a pause in the typing, or at Enter. */
+export function SearchBox({
+  label,
+  placeholder,
+  applied,
+  onSearch,
+  input = null,
+  onArrowDown,
+}: SearchBoxProps) {
   const [text, setText] = useState(applied);
-  const input = useRef<HTMLInputElement>(null);
-  useShortcuts({ '/': () => input.current?.select() });
   // A passive effect can run after the next keystroke, and would then replace the text with an older one.
   useLayoutEffect(() => setText(applied), [applied]);
   useLayoutEffect(() => {
-    const timer = setTimeout(() => searchFor(text), TYPING_MS);
+    if (text === applied) return;
+    const timer = setTimeout(() => onSearch(text), TYPING_MS);
     return () => clearTimeout(timer);
-  }, [text]);
+  }, [text, applied]);
   const onKeyDown = (event: KeyboardEvent) => {
-    if (event.key === 'Enter') searchFor(text);
-    if (event.key === 'ArrowDown') document.querySelector<HTMLElement>('.tree')?.focus();
+    if (event.key === 'Enter') onSearch(text);
+    if (event.key === 'ArrowDown') onArrowDown?.();
   };
   return (
     <div class="search grow">
@@ -55,8 +72,8 @@ export function SearchField() {
         ref={input}
         class="input mono"
         type="search"
-        aria-label="Search keys"
-        placeholder="Search, or user:*"
+        aria-label={label}
+        placeholder={placeholder}
         autocapitalize="off"
         spellcheck={false}
         value={text}
@@ -64,6 +81,21 @@ export function SearchField() {
         onKeyDown={onKeyDown}
       />
     </div>
+  );
+}
+
+export function SearchField() {
+  const input = useRef<HTMLInputElement>(null);
+  useShortcuts({ '/': () => input.current?.select() });
+  return (
+    <SearchBox
+      label="Search keys"
+      placeholder="Search, or user:*"
+      applied={useWatched(search).text}
+      onSearch={searchFor}
+      input={input}
+      onArrowDown={() => document.querySelector<HTMLElement>('.tree')?.focus()}
+    />
   );
 }
 

@@ -113,6 +113,14 @@ export const ADD: Readonly<Record<KeyType, Form>> = {
   })),
 };
 
+/** Returns the form that adds an element to the open key, which has the time to live `ttlMs`. */
+export function additionForm(type: KeyType, ttlMs: number | undefined): Form {
+  return {
+    ...ADD[type],
+    edit: (...values) => ({ ...ADD[type].edit(...values), hadExpiry: ttlMs !== undefined }),
+  };
+}
+
 /** Returns a cell of a row in full. */
 export type CellReader = (cell: number) => Promise<Bytes>;
 
@@ -120,6 +128,10 @@ export type CellReader = (cell: number) => Promise<Bytes>;
 export interface Collection {
   /** `isNumber` columns are narrow, and their cells need no viewer. */
   readonly columns: readonly { readonly title: string; readonly isNumber?: true }[];
+  /** The names of the two orders, if the type has them. A value opens in the descending one. */
+  readonly orders?: readonly [descending: string, ascending: string];
+  /** Whether a cursor is the position of an element, so that any page can be requested. */
+  readonly hasPositions?: true;
   change?(cell: CellReader): Promise<Form>;
   remove(cell: CellReader): Promise<Form>;
 }
@@ -151,6 +163,7 @@ export const COLLECTIONS: Readonly<Record<Exclude<KeyType, 'string'>, Collection
     },
   },
   list: {
+    hasPositions: true,
     columns: [{ title: 'Index', isNumber: true }, { title: 'Value' }],
     async change(cell) {
       const index = Number(await cell(0));
@@ -174,6 +187,8 @@ export const COLLECTIONS: Readonly<Record<Exclude<KeyType, 'string'>, Collection
     },
   },
   zset: {
+    orders: ['Highest', 'Lowest'],
+    hasPositions: true,
     columns: [{ title: 'Member' }, { title: 'Score', isNumber: true }],
     async change(cell) {
       const member = await cell(0);
@@ -189,6 +204,7 @@ export const COLLECTIONS: Readonly<Record<Exclude<KeyType, 'string'>, Collection
     },
   },
   stream: {
+    orders: ['Newest', 'Oldest'],
     columns: [{ title: 'ID', isNumber: true }, { title: 'Fields' }],
     async remove(cell) {
       const id = String(await cell(0));

@@ -1,10 +1,11 @@
 /** The open key: its name, its facts, its value, and the buttons that change it. */
-import { useEffect, useMemo, useState } from 'preact/hooks';
+import { useState } from 'preact/hooks';
 import type { Bytes, Edit, KeyDetails, KeyRequest } from '../../protocol.js';
 import { Button, State } from '../parts/controls.js';
-import { counted, period, size } from '../parts/format.js';
+import { counted, size } from '../parts/format.js';
 import { Loaded, useLoad } from '../parts/load.js';
 import { Text } from '../parts/text.js';
+import { Age, Expiry } from '../parts/time.js';
 import { call } from '../shell/api.js';
 import { CopyButton } from './copy-button.js';
 import { EditDialog } from './edit-dialog.js';
@@ -13,25 +14,14 @@ import { DELETE_KEY, expiryForm, type Form, renameForm } from './forms.js';
 import { StringValue } from './string-value.js';
 import { isKeyType, TypeBadge, UNITS } from './type-badge.js';
 
-/** Counts down without further requests. */
-function Expiry({ details }: { details: KeyDetails }) {
-  const endMs = useMemo(() => performance.now() + (details.ttlMs ?? 0), [details]);
-  const [, setNowMs] = useState(0);
-  useEffect(() => {
-    const timer = setInterval(() => setNowMs(performance.now()), 1_000);
-    return () => clearInterval(timer);
-  }, []);
-  if (details.ttlMs === undefined) return 'never';
-  return endMs > performance.now() ? `in ${period(endMs - performance.now())}` : 'now';
-}
-
-function Facts({ details }: { details: KeyDetails }) {
+function Facts({ details, loadedAtMs }: { details: KeyDetails; loadedAtMs: number }) {
   const { type, length, bytes, encoding } = details;
   const facts = [
     ['Length', isKeyType(type) ? counted(length, ...UNITS[type]) : '–'],
     ['Memory', size(bytes)],
     ['Encoding', <Text key="encoding" value={encoding} />],
-    ['Expires', <Expiry key="expiry" details={details} />],
+    ['Expires', <Expiry key="expiry" ttlMs={details.ttlMs} loadedAtMs={loadedAtMs} />],
+    ['Loaded', <Age key="age" atMs={loadedAtMs} />],
   ] as const;
   return (
     <dl class="facts">
@@ -55,10 +45,10 @@ export interface ValueProps {
 }
 
 function Value({ details, ...props }: ValueProps & { details: KeyDetails }) {
-  const { type, length } = details;
+  const { type } = details;
   if (type === 'string') return <StringValue {...props} />;
   if (isKeyType(type))
-    return <Elements key={type} type={type as Exclude<typeof type, 'string'>} length={length} {...props} />;
+    return <Elements key={type} type={type as Exclude<typeof type, 'string'>} details={details} {...props} />;
   return <State icon="info" title="The console cannot show this type" />;
 }
 
@@ -117,7 +107,7 @@ export function KeyPane({ target, isWritable, onMoved, onEdited, onBack }: KeyPa
         <Loaded load={load} what="this key">
           {(details) => (
             <>
-              <Facts details={details} />
+              <Facts details={details} loadedAtMs={load.loadedAtMs} />
               <Value
                 details={details}
                 target={target}

@@ -5,6 +5,7 @@ import { parseHex } from '../parts/bytes.js';
 import { Button, Meter, State } from '../parts/controls.js';
 import { counted, size } from '../parts/format.js';
 import { Failed, useLoad } from '../parts/load.js';
+import { Age } from '../parts/time.js';
 import { useWatched } from '../parts/watched.js';
 import { call } from '../shell/api.js';
 import { connection, live } from '../shell/connection.js';
@@ -93,6 +94,12 @@ function Totals({ model }: { model: TreeModel }) {
     <footer>
       {progress !== undefined && <Meter share={progress} label="Reading the keys" />}
       <span role="status">{totals && `${counted(totals.count, 'key')} · ${size(totals.bytes)}`}</span>
+      {totals && !failure && (
+        <span>
+          {' '}
+          · loaded <Age atMs={model.loadedAtMs} />
+        </span>
+      )}
       {totals && failure && (
         <span class="toned" data-tone="bad">
           {' '}

@@ -6,6 +6,7 @@ import { Button, Choice, Scroll } from '../parts/controls.js';
 import { size, whole } from '../parts/format.js';
 import { Loaded, useLoad } from '../parts/load.js';
 import { Text } from '../parts/text.js';
+import { DateOf } from '../parts/time.js';
 import { useWatched, Watched } from '../parts/watched.js';
 import { call } from '../shell/api.js';
 import { CopyButton } from './copy-button.js';
@@ -60,7 +61,12 @@ function ChunkView({
   const isPhone = useWatched(phone);
   const content = useMemo(() => {
     if (notation === 'Hex') return <pre class="dump">{hexDump(data, offset, isPhone ? 8 : 16)}</pre>;
-    return <pre class="data">{notation === 'JSON' ? json : <Text value={data} isBlock />}</pre>;
+    return (
+      <pre class="data">
+        {notation === 'JSON' ? json : <Text value={data} isBlock />}
+        {isWhole && <DateOf value={data} />}
+      </pre>
+    );
   }, [chunk, notation, isPhone]);
   const text = `Bytes ${whole(offset)} to ${whole(end)} of ${size(length)}`;
   return (

@@ -14,7 +14,7 @@ import { FailureError, failureOf, OFFLINE, stream } from '../shell/api.js';
 import { live } from '../shell/connection.js';
 
 const SMALL_KEYS_MAX = 50_000;
-/** Up to this number of keys in the store, a scan is cheap enough to repeat every second. */
+/** A scan of this number of keys is cheap enough to repeat every second. A larger store waits longer in proportion. */
 const FOLLOWED_KEYS_MAX = 2_000;
 
 /** The number of keys in the latest sample. It is always 0 for a kind of store that does not report it. */
@@ -26,6 +26,8 @@ export type Filter = Omit<TreeRequest, 'prefix' | 'cursor'>;
 export interface Listing {
   readonly prefix: Bytes;
   pages: readonly Folder[];
+  /** When the first of `pages` has arrived, by `Date.now()`. */
+  loadedAtMs?: number;
   /** From 0 to 1, while a request is waiting or running. */
   progress: number | undefined;
   failure: Failure | undefined;
@@ -61,6 +63,14 @@ export class TreeModel {
     this.filter = filter;
     this.root = this.#add('');
     this.loadMore(this.root);
+  }
+
+  /** When the oldest of the visible folders was loaded. The tree of a large store lacks the keys that were created since. */
+  get loadedAtMs(): number {
+    const inner = this.rows.value.flatMap(
+      (row) => (row.kind === 'folder' && row.isOpen && this.#open.get(hexOf(row.folder.prefix))) || [],
+    );
+    return Math.min(...[this.root, ...inner].flatMap(({ loadedAtMs }) => loadedAtMs ?? []));
   }
 
   /** Aborts all requests. */
@@ -111,14 +121,17 @@ export class TreeModel {
   }
 
   /**
-   * Refreshes if the number of keys in the store has changed, and was or is small. So the first keys of an application appear
+   * Refreshes if the number of keys in the store has changed, unless the store was and is too large for that. So the first keys of an application appear
    * without a click, and the tree is empty after `FLUSHALL`. A running request is left alone, because a refresh would abort it.
    */
   followStore(): void {
     const [before, now] = [this.#keysInStore, keysInStore()];
     if (before === now || [...this.#open.values()].some(({ progress }) => progress !== undefined)) return;
+    const keys = Math.min(before, now);
+    const waitMs = keys <= FOLLOWED_KEYS_MAX ? 0 : (1_000 * keys) / FOLLOWED_KEYS_MAX;
+    if (keys > SMALL_KEYS_MAX || Date.now() - (this.root.loadedAtMs ?? 0) < waitMs) return;
     this.#keysInStore = now;
-    if (Math.min(before, now) <= FOLLOWED_KEYS_MAX) this.refresh();
+    this.refresh();
   }
 
   #add(prefix: Bytes): Listing {
@@ -135,7 +148,7 @@ export class TreeModel {
     this.#publish();
     this.#queue = this.#queue.then(async () => {
       const outcome = await load(control.signal).then(
-        (pages) => ({ pages }),
+        (pages) => ({ pages, ...(pages[0] !== listing.pages[0] && { loadedAtMs: Date.now() }) }),
         (error) => ({ failure: failureOf(error) }),
       );
       if (control.signal.aborted) return;

@@ -14,6 +14,8 @@ export interface Load<T> {
   readonly failure?: Failure | undefined;
   /** Whether `value` belongs to earlier inputs. */
   readonly isOutdated: boolean;
+  /** When the last result has arrived, by `Date.now()`. */
+  readonly loadedAtMs: number;
   reload(): void;
 }
 
@@ -24,7 +26,7 @@ export function useLoad<T>(
   everyMs?: number,
 ): Load<T> {
   const wanted = JSON.stringify(inputs);
-  const [result, setResult] = useState<{ value?: T; failure?: Failure; loaded?: string }>({});
+  const [result, setResult] = useState<{ value?: T; failure?: Failure; loaded?: string; atMs?: number }>({});
   const [round, setRound] = useState(0);
   const { recoveries } = useWatched(connection);
   const reload = () => setRound((earlier) => earlier + 1);
@@ -33,7 +35,7 @@ export function useLoad<T>(
     let timer: ReturnType<typeof setInterval> | undefined;
     const finish = (outcome: typeof result) => {
       if (control.signal.aborted) return;
-      setResult({ ...outcome, loaded: wanted });
+      setResult({ ...outcome, loaded: wanted, atMs: Date.now() });
       if (everyMs !== undefined) timer = setInterval(() => document.hidden || reload(), everyMs);
     };
     request(control.signal).then(
@@ -45,7 +47,13 @@ export function useLoad<T>(
       clearInterval(timer);
     };
   }, [wanted, round, recoveries]);
-  return { value: result.value, failure: result.failure, isOutdated: result.loaded !== wanted, reload };
+  return {
+    value: result.value,
+    failure: result.failure,
+    isOutdated: result.loaded !== wanted,
+    loadedAtMs: result.atMs ?? 0,
+    reload,
+  };
 }
 
 /** The message of a failure as a sentence. The messages of the store start in lower case and have no full stop. */
