@@ -40,10 +40,15 @@ export class AckRecorder {
 
 /** Combines the spans of several processes. */
 export class Availability {
-  readonly #spans: AckSpan[] = [];
+  #spans: AckSpan[] = [];
 
   add(spans: readonly AckSpan[]): void {
     this.#spans.push(...spans);
+  }
+
+  /** Drops the spans that have ended before this time. */
+  forget(beforeMs: number): void {
+    this.#spans = this.#spans.filter(({ toMs }) => toMs >= beforeMs);
   }
 
   /** Whether a write of the shard was acknowledged at or after this time. */

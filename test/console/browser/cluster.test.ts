@@ -101,6 +101,7 @@ describe('a cluster in a browser', IN_BROWSER, () => {
     await button(page, `Kill ${leader}`).click();
     await shows(region(page, `Peer ${leader}`), 'killed');
     await shows(page.locator('.peer', { hasNotText: `Peer ${leader}` }), 'leader');
+    await page.getByRole('img', { name: new RegExp(`killed ${leader}: [1-9][\\d,]* ms pause`) }).waitFor();
     await expectAccessible(page);
     await button(page, `Restart ${leader}`).click();
     await shows(region(page, `Peer ${leader}`), 'running');

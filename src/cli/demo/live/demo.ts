@@ -4,6 +4,7 @@ import type { DemoAction, DemoState } from '../../../console/protocol.js';
 import { HoldfastError } from '../../../errors.js';
 import { Health } from '../../../health.js';
 import { messageOf } from '../../../kinds.js';
+import { majority } from '../../../raft/quorum.js';
 import { open, type Store } from '../../../store.js';
 import { clearInterval, setInterval, sleep } from '../../../timers.js';
 import { reasonOf } from '../../interrupt.js';
@@ -97,7 +98,7 @@ export class LiveDemo implements DemoControl, AsyncDisposable {
     this.#work = started;
     await Promise.race([started, reasonOf(this.signal)]);
     this.signal.throwIfAborted();
-    this.#sampler = setInterval(() => this.#history.sample(this.#rounds.acknowledged), SAMPLE_EVERY_MS);
+    this.#sampler = setInterval(() => this.#sample(), SAMPLE_EVERY_MS);
     for (const peer of this.#peers) peer.begin();
     this.#work = this.#runRounds(this.#store as Store).catch((error) => this.#ending.abort(error));
   }
@@ -119,8 +120,9 @@ export class LiveDemo implements DemoControl, AsyncDisposable {
   }
 
   act({ peer, action }: DemoAction): void {
+    const stopped = action === 'resume' ? [] : this.#shardsThatNeed(peer);
     if (this.signal.aborted || !this.#peers.find(({ name }) => name === peer)?.act(action)) return;
-    this.#history.mark(`${DONE[action]} ${peer}`);
+    this.#history.mark(`${DONE[action]} ${peer}`, stopped);
     this.#note(`${DONE[action]} ${peer}`);
   }
 
@@ -134,6 +136,28 @@ export class LiveDemo implements DemoControl, AsyncDisposable {
     await this.#store?.close();
     await this.#cluster.dispose();
     await this.#work;
+  }
+
+  #running(): DemoState['peers'] {
+    return this.#peers.map((peer) => peer.state()).filter(({ state }) => state === 'running');
+  }
+
+  /** Returns the shards that would lose their leader or their majority with this peer. */
+  #shardsThatNeed(name: string): readonly number[] {
+    const running = this.#running();
+    const peer = running.find((one) => one.name === name);
+    if (peer === undefined) return [];
+    return running.length > majority(PEER_NAMES.length)
+      ? peer.leads
+      : [...Array(this.#options.shards).keys()];
+  }
+
+  #sample(): void {
+    this.#history.sample(this.#rounds.acknowledged);
+    const running = this.#running();
+    const led = running.length < majority(PEER_NAMES.length) ? [] : running.flatMap(({ leads }) => leads);
+    const pauseMs = this.#history.measurePause((shard) => led.includes(shard));
+    if (pauseMs !== undefined) this.#note(`writes continue after a pause of ${pauseMs} ms`);
   }
 
   async #start(): Promise<void> {
@@ -199,6 +223,7 @@ export class LiveDemo implements DemoControl, AsyncDisposable {
 
   #receive(news: PeerEvent): void {
     if (news.type === 'issuing' || news.type === 'written') this.#rounds.record(news);
+    if (news.type === 'written') this.#history.availability.add(news.spans);
     if (news.type === 'received') this.#history.received(news.text, news.by);
   }
 

@@ -1,11 +1,15 @@
 /** What the page shows of the live demo, apart from the peers and the check. */
 import type { DemoState } from '../../../console/protocol.js';
 import type { Store } from '../../../store.js';
-import { monotonicMs } from '../ack-spans.js';
+import { Availability, monotonicMs } from '../ack-spans.js';
 import { idIn, type WorkloadKeys } from '../plan.js';
 
 /** The period that the plot shows. */
 const PLOT_MS = 60_000;
+/** A point is the mean of this number of samples. A single one mostly shows whether a check or a snapshot was running. */
+const SMOOTHED_SAMPLES = 8;
+/** How long a pause is measured after its shards have leaders. Among many shards, some have no key of the workload. */
+const FIRST_WRITE_MS_MAX = 10_000;
 const MARKS_MAX = 100;
 /** After this time, any process can report the next message, because the receivers of the last one may be gone. */
 const SILENCE_MS = 3_000;
@@ -14,17 +18,31 @@ const ROWS = 8;
 
 type Message = DemoState['messages'][number] & { receivedBy: string[] };
 
+/** An action that has stopped the writes of `shards`, while they have not continued. The times are monotonic. */
+interface Pause {
+  readonly mark: { readonly atMs: number; readonly text: string; pauseMs?: number };
+  readonly shards: readonly number[];
+  readonly fromMs: number;
+  /** When all shards had a leader again. Earlier acknowledgements can be the last ones of the former leader. */
+  ledMs?: number | undefined;
+}
+
 /** The recent rates, actions and messages. */
 export class History {
+  /** The times at which the writers have received acknowledgements. */
+  readonly availability = new Availability();
+  #pause: Pause | undefined;
   #writes: DemoState['writes'] = [];
   #marks: DemoState['marks'] = [];
   #messages: Message[] = [];
-  #last: { atMs: number; acknowledged: number } | undefined;
+  #samples: { atMs: number; acknowledged: number }[] = [];
 
   /** Adds a point to the plot. `acknowledged` is the number of writes since the start. */
   sample(acknowledged: number): void {
-    const [last, now] = [this.#last, { atMs: monotonicMs(), acknowledged }];
-    this.#last = now;
+    // During a pause, a mean would hide the drop that the plot is meant to show.
+    const earlier = this.#samples.slice(this.#pause === undefined ? -SMOOTHED_SAMPLES : -1);
+    const [last, now] = [earlier[0], { atMs: monotonicMs(), acknowledged }];
+    this.#samples = this.#pause === undefined ? [...earlier, now] : [now];
     if (last === undefined) return;
     const perSecond = Math.round(((acknowledged - last.acknowledged) * 1_000) / (now.atMs - last.atMs));
     const isRecent = ({ atMs }: { atMs: number }) => atMs > Date.now() - PLOT_MS;
@@ -32,9 +50,30 @@ export class History {
     this.#marks = this.#marks.filter(isRecent);
   }
 
-  /** Adds an event to the plot. */
-  mark(text: string): void {
-    this.#marks = [...this.#marks, { atMs: Date.now(), text }].slice(-MARKS_MAX);
+  /** Adds an event to the plot. If the event stops the writes of `shards`, this starts to measure their pause. */
+  mark(text: string, shards: readonly number[] = []): void {
+    const mark = { atMs: Date.now(), text };
+    this.#marks = [...this.#marks, mark].slice(-MARKS_MAX);
+    if (shards.length === 0) return;
+    this.#pause ??= { mark, shards, fromMs: monotonicMs() };
+    this.#pause.ledMs = undefined;
+  }
+
+  /** If the writes have continued after a pause, adds its length in milliseconds to its mark, and returns that length. */
+  measurePause(hasLeader: (shard: number) => boolean): number | undefined {
+    const nowMs = monotonicMs();
+    if (this.#pause === undefined) return void this.availability.forget(nowMs);
+    const { mark, shards, fromMs, ledMs = nowMs } = this.#pause;
+    if (!shards.every(hasLeader)) return undefined;
+    this.#pause.ledMs = ledMs;
+    const continued = shards.filter((shard) => this.availability.since(shard, ledMs));
+    if (continued.length < shards.length && nowMs - ledMs < FIRST_WRITE_MS_MAX) return undefined;
+    this.#pause = undefined;
+    if (continued.length === 0) return undefined;
+    mark.pauseMs = Math.round(
+      Math.max(...continued.map((shard) => this.availability.longestGapMs(shard, fromMs, nowMs))),
+    );
+    return mark.pauseMs;
   }
 
   /**

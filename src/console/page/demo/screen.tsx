@@ -126,7 +126,11 @@ export function DemoScreen() {
           title="Acknowledged writes per second"
           times={times}
           lines={[{ label: 'Writes', tone: 'accent', values: demo.writes.map(({ perSecond }) => perSecond) }]}
-          marks={demo.marks.map(({ atMs, text }) => ({ atMs, label: text }))}
+          marks={demo.marks.map(({ atMs, text, pauseMs }) => ({
+            atMs,
+            label: pauseMs === undefined ? text : `${text}: ${whole(pauseMs)} ms pause`,
+            lengthMs: pauseMs,
+          }))}
           format={compact}
           spanMs={Math.max(SPAN_MS_MIN, (times.at(-1) ?? 0) - (times[0] ?? 0))}
           isTall

@@ -16,6 +16,8 @@ export interface Line {
 export interface Mark {
   readonly atMs: number;
   readonly label: string;
+  /** The length of an outage that began with the event. The plot shades it, and stresses the label. */
+  readonly lengthMs?: number | undefined;
 }
 
 interface PlotProps {
@@ -49,26 +51,30 @@ function colourOf(host: HTMLElement, variable: string): string {
 function drawMarks(
   { ctx, bbox, valToPos }: UPlot,
   marks: readonly Mark[],
-  colour: string,
+  colours: { readonly plain: string; readonly outage: string },
   font: string,
 ): void {
   const ratio = UPlot.pxRatio;
   ctx.save();
-  ctx.strokeStyle = colour;
-  ctx.fillStyle = colour;
   ctx.lineWidth = ratio;
-  ctx.font = `${FONT_PX * ratio}px ${font}`;
   ctx.textBaseline = 'top';
   ctx.setLineDash([3 * ratio, 3 * ratio]);
-  for (const [i, { atMs, label }] of marks.entries()) {
+  for (const [i, { atMs, label, lengthMs }] of marks.entries()) {
     const x = Math.round(valToPos(atMs, 'x', true));
     if (x < bbox.left || x > bbox.left + bbox.width) continue;
+    const colour = lengthMs === undefined ? colours.plain : colours.outage;
+    ctx.fillStyle = colour.replace(')', ', 0.15)');
+    if (lengthMs) ctx.fillRect(x, bbox.top, valToPos(atMs + lengthMs, 'x', true) - x, bbox.height);
+    ctx.strokeStyle = colour;
+    ctx.fillStyle = colour;
+    ctx.font = `${lengthMs === undefined ? 400 : 600} ${FONT_PX * ratio}px ${font}`;
     ctx.beginPath();
     ctx.moveTo(x, bbox.top);
     ctx.lineTo(x, bbox.top + bbox.height);
     ctx.stroke();
     // The labels take turns on both sides and on three lines, so that those of close events do not cover each other.
-    const isAfter = i % 2 === 1 && x + ctx.measureText(label).width < bbox.left + bbox.width;
+    const { width } = ctx.measureText(label);
+    const isAfter = (i % 2 === 1 || x - width < bbox.left) && x + width < bbox.left + bbox.width;
     ctx.textAlign = isAfter ? 'left' : 'right';
     ctx.fillText(label, x + (isAfter ? 5 : -5) * ratio, bbox.top + (i % 3) * (FONT_PX + 2) * ratio);
   }
@@ -89,6 +95,7 @@ function createPlot(
 ): UPlot {
   const family = getComputedStyle(host).fontFamily;
   const muted = colourOf(host, 'muted');
+  const markColours = { plain: muted, outage: colourOf(host, 'bad') };
   const axis = { stroke: muted, font: `${FONT_PX}px ${family}`, ticks: { show: false } };
   const series = props().lines.map(({ tone }, i): UPlot.Series => {
     const stroke = colourOf(host, tone === 'plain' ? 'muted' : tone);
@@ -131,7 +138,7 @@ function createPlot(
     series: [{}, ...series],
     hooks: {
       setCursor: [({ cursor }) => onPoint(cursor.idx ?? undefined)],
-      draw: [(plot) => drawMarks(plot, props().marks ?? [], muted, family)],
+      draw: [(plot) => drawMarks(plot, props().marks ?? [], markColours, family)],
     },
   };
   return new UPlot(options, dataOf(props()), host);
@@ -142,7 +149,7 @@ function dataOf({ times, lines }: PlotProps): UPlot.AlignedData {
 }
 
 export function Plot(props: PlotProps) {
-  const { title, times, lines, format, isTall } = props;
+  const { title, times, lines, format, isTall, marks = [] } = props;
   const host = useRef<HTMLDivElement>(null);
   const plot = useRef<UPlot>(null);
   const newest = useRef(props);
@@ -183,7 +190,12 @@ export function Plot(props: PlotProps) {
   );
   return (
     <Card title={title} aside={legend}>
-      <div ref={host} class={isTall ? 'plot tall' : 'plot'} role="img" aria-label={`Plot: ${title}`} />
+      <div
+        ref={host}
+        class={isTall ? 'plot tall' : 'plot'}
+        role="img"
+        aria-label={[`Plot: ${title}`, ...marks.map(({ label }) => label)].join('; ')}
+      />
     </Card>
   );
 }
