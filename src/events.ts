@@ -31,6 +31,8 @@ export interface PeerStatus {
   readonly up: boolean;
   /** If it is not connected: why the last attempt failed, if there was one. */
   readonly error?: string | undefined;
+  /** Only in `members.list()`, for the next process of a member: what it waits for before it votes, as text for people. */
+  readonly waitsFor?: string;
   /** Its port for Redis clients, if other machines can use it. If the peer is not connected: the last known one. */
   readonly resp?: RespPort;
 }

@@ -2,6 +2,7 @@
 
 import type { HostStatus, PeerInfo } from '../cluster/protocol.js';
 import type { MemberReply, MemberRequest } from '../engine/member-requests.js';
+import { memberRows } from '../engine/member-rows.js';
 import {
   type RecoveredShard,
   type RecoverOptions,
@@ -98,8 +99,9 @@ function roleOf(
 
 function membersTable(peers: readonly PeerInfo[]): string {
   const hasZones = peers.some(({ zone }) => zone !== undefined);
-  const rows = peers.map((peer) => [
-    ...[peer.name, peer.address, roleOf(peer, peers), peer.up ? 'up' : 'down'],
+  const rows = memberRows(peers).map((peer) => [
+    ...[peer.name, peer.address, roleOf(peer, peers)],
+    `${peer.up ? 'up' : 'down'}${peer.waitsFor ? printable(`, waits for ${peer.waitsFor}`) : ''}`,
     ...(hasZones ? [printable(peer.zone ?? '')] : []),
   ]);
   return tableOf(rows, { head: ['name', 'address', 'role', 'state', ...(hasZones ? ['zone'] : [])] });

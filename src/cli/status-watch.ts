@@ -10,7 +10,7 @@ import { exitWhenStdoutCloses } from './output.js';
 interface WatchDeps {
   /** Asks the peers. `earlier`: the last replies, with the addresses of the peers. */
   ask(earlier: readonly Answer[]): Promise<Answer[]>;
-  /** Without it, the output is JSON. */
+  /** Formats the status as text. If it is missing, each update is one line of JSON, so that other programs can read it. */
   render: ((picture: ClusterPicture) => string) | undefined;
   everyMs: number;
 }
@@ -26,11 +26,15 @@ export async function watchStatus({ ask, render, everyMs }: WatchDeps): Promise<
   onInterrupt((signal) => process.exit(new Interrupted(signal).exitCode));
   exitWhenStdoutCloses();
   let earlier: Answer[] = [];
+  // Only replies contain names. So they are kept by address, for the time in which all peers are down.
+  let names = new Map<string, string | undefined>();
   let shown = '';
   for (;;) {
     const answers = await ask(earlier);
     if (answers.some(({ status }) => status !== undefined)) earlier = answers;
     const picture = pictureOf(answers);
+    for (const peer of picture.peers) peer.name ??= names.get(peer.address);
+    names = new Map(picture.peers.map(({ address, name }) => [address, name]));
     const state = JSON.stringify(picture);
     const time = new Date().toISOString();
     const text = render === undefined ? JSON.stringify({ time, ...picture }) : `${time}\n${render(picture)}`;

@@ -8,6 +8,7 @@ import { parseAddress } from '../net/address.js';
 import { text } from '../option-checks.js';
 import { clearTimeout, setTimeout, sleep } from '../timers.js';
 import type { MemberChange, MemberReply, MemberRequest } from './member-requests.js';
+import { memberRows } from './member-rows.js';
 import { MoveWatch } from './moves.js';
 
 const ASK_EVERY_MS = 100;
@@ -164,12 +165,13 @@ export class Members {
 
   /**
    * Returns all members and the connected replicas, as this process knows them. Does not need a majority.
+   * A member with a new process that cannot vote yet has `hasVote: false`, and the reason in `waitsFor`.
    *
    * @example
    * for (const { name } of await store.members.list()) console.log(name);
    */
   list(): Promise<readonly PeerStatus[]> {
-    return this.#list();
+    return this.#list().then(memberRows);
   }
 
   /**

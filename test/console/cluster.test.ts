@@ -4,6 +4,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { HELP } from '../../dist/console/cluster/problems.js';
 import { Watcher } from '../../dist/console/cluster/watcher.js';
 import { type ClusterView, STATE_EVERY_MS } from '../../dist/console/protocol.js';
+import { run } from '../cli/run-cli.js';
 import { freePeers, TestCluster } from '../support/cluster.js';
 import { freePort } from '../support/ports.js';
 import { ProcessCluster } from '../support/processes.js';
@@ -38,7 +39,8 @@ test('the screen follows a cluster from health to the loss of its quorum', { tim
   expect(peerOf(degraded, 'a')).toMatchObject({ links: [true, true, false], safeToStop: { isSafe: false } });
 
   await cluster.stop('b');
-  const lost = await client.cluster((view) => view.state === 'no quorum' && !peerOf(view, 'b')?.isUp);
+  const lost = await client.cluster((view) => !peerOf(view, 'b')?.isUp);
+  expect([lost.state, ...titlesOf(lost)]).toEqual(['no quorum', 'No quorum', 'b is down', 'c is down']);
   expect(lost.problems[0]).toMatchObject({
     severity: 'error',
     page: HELP.quorum,
@@ -56,6 +58,30 @@ test('the screen follows a cluster from health to the loss of its quorum', { tim
   for await (const line of lines) states.push(line.cluster.state);
   expect(states.at(-1)).toBe('closing');
   await expect(client.folder()).rejects.toMatchObject({ code: 'CLOSED' });
+});
+
+test('a member that waits for its vote has one row, which says why', { timeout: 60_000 }, async () => {
+  await using cluster = await TestCluster.open({ durable: true });
+  const store = cluster.store('a');
+  await cluster.stop('c');
+  await cluster.stop('b');
+  const ending = new AbortController();
+  const opening = cluster
+    .start('c', { dir: `${cluster.dir('c')}-empty`, signal: ending.signal })
+    .catch(() => {});
+  try {
+    const ofC = async () => (await store.members.list()).filter(({ name }) => name === 'c');
+    await eventually(async () => (await ofC()).some(({ up }) => up)).toBe(true);
+    const waiting = { hasVote: false, waitsFor: expect.stringMatching(/^a majority.* start b/) };
+    expect(await ofC()).toMatchObject([{ ...waiting, isMember: true, up: true }]);
+    const { peers } = await (await consoleOf(store)).cluster();
+    expect(peers).toMatchObject([{ links: [true, false, true] }, { isUp: false }, waiting]);
+    const { stdout } = await run(['members', 'list', '--peer', cluster.address('a')]);
+    expect(stdout.match(/^\W*c .*/gm)).toEqual([expect.stringContaining('up, waits for a majority')]);
+  } finally {
+    ending.abort();
+    await opening;
+  }
 });
 
 test('the screen explains what open() waits for, and why it has failed', { timeout: 60_000 }, async () => {

@@ -77,6 +77,7 @@ const CASES: Record<string, () => [Change, ...Change[]]> = {
     { cluster: { stalenessMs: 6_000 } },
     { cluster: { stalenessMs: 4_000 } },
     { cluster: { stalenessMs: 6_000, hasQuorum: false } },
+    { cluster: { stalenessMs: 6_000 }, view: { shards: [{ shard: 0, term: 2, replicas: [] }] } },
   ],
   'help/snapshot: Snapshots fail': () => [snapshots(1), snapshots(0)],
   'help/backup: The backup is overdue': () => [

@@ -68,8 +68,8 @@ test('operators see a cluster start, fail over and lose its majority', LONG, asy
       ?.at(-1) ?? '';
   const [second = '', last = ''] = [...peers.keys()].filter((name) => name !== leader);
   const watch = started(['status', '--watch', '0.1', '--json', '--peer', addresses[leader] ?? '']);
-  const shown = () =>
-    (JSON.parse(watch.stdout().split('\n').at(-2) ?? '') as ClusterPicture).peers.map(({ up }) => up);
+  const rows = () => (JSON.parse(watch.stdout().split('\n').at(-2) ?? '') as ClusterPicture).peers;
+  const shown = () => rows().map(({ up }) => up);
   await eventually(shown).toEqual([true, true, true]);
   await kill(peers.get(leader));
   await eventually(() => received).toContainEqual(
@@ -92,6 +92,7 @@ test('operators see a cluster start, fail over and lose its majority', LONG, asy
     stdout: expect.stringMatching(/quorum lost=true missing=\w,\w/),
   });
   await eventually(shown).toEqual([false, false, false]);
+  expect(rows().map(({ name }) => name)).toEqual([leader, second, last]);
   watch.child.kill('SIGINT');
   expect(await watch.ended).toMatchObject({ exitCode: 130, stderr: '' });
 });

@@ -52,6 +52,23 @@ function downMembers(view: View): PeerView[] {
   return membersOf(view).filter(({ name }) => !view.peers.some((peer) => peer.name === name && peer.isUp));
 }
 
+function causeOfNoQuorum(view: View): string {
+  const down = downMembers(view);
+  if (down.length > 0)
+    return `This peer cannot reach ${namesOf(down)}. Start the stopped peers, or repair the network.`;
+  const waiting = membersOf(view).find(({ waitsFor }) => waitsFor !== undefined);
+  if (waiting !== undefined) return `${waiting.name} waits for ${waiting.waitsFor}.`;
+  return 'The members are connected, but have elected no leader. Check their load and their events.';
+}
+
+/** Without a leader, the data of every peer counts as stale, however fast its machine is. */
+function hasLeaders({ state, shards, peers }: View): boolean {
+  return (
+    state !== 'no quorum' &&
+    shards.every(({ leader }) => peers.some(({ name, isUp }) => name === leader && isUp))
+  );
+}
+
 /** Returns the reason why calls fail, if they do. */
 function outageOf(view: View, health: Health, survey: Survey | undefined): Problem | undefined {
   const { fault, isOpen } = health.watched;
@@ -78,17 +95,12 @@ function outageOf(view: View, health: Health, survey: Survey | undefined): Probl
       'Calls wait for a connection, and then fail. Check the peers and the addresses in the option connect.';
     return problem('error', 'lightClient', 'No peer can be reached', detail);
   }
-  if (cluster?.hasQuorum !== false) return undefined;
-  const down = downMembers(view);
-  const cause =
-    down.length === 0
-      ? 'The members are connected, but have elected no leader. Check their load and their events.'
-      : `This peer cannot reach ${namesOf(down)}. Start the stopped peers, or repair the network.`;
+  if (view.state !== 'no quorum' && cluster?.hasQuorum !== false) return undefined;
   return problem(
     'error',
     'quorum',
     'No quorum',
-    `${view.spread ? 'Calls on this peer can' : 'Calls on this peer'} fail until a majority is back. ${cause}`,
+    `${view.spread ? 'Calls on this peer can' : 'Calls on this peer'} fail until a majority is back. ${causeOfNoQuorum(view)}`,
   );
 }
 
@@ -112,9 +124,9 @@ function* ofPeers(view: View): Iterable<Problem> {
   }
 }
 
-function* ofPlacement(warnings: readonly PlacementWarning[], health: Health): Iterable<Problem> {
+function* ofPlacement(view: View, warnings: readonly PlacementWarning[], health: Health): Iterable<Problem> {
   // The view of a process without a quorum is outdated, and the outage explains more.
-  if (health.state === 'no quorum' || health.state === 'opening') return;
+  if (view.state === 'no quorum' || view.state === 'opening') return;
   for (const { kind, shards, title, detail } of warnings) {
     // A shard also has no leader during an ordinary election.
     if (kind === 'unavailable' && !shards.some((shard) => health.unavailableShards.includes(shard))) continue;
@@ -123,11 +135,11 @@ function* ofPlacement(warnings: readonly PlacementWarning[], health: Health): It
   }
 }
 
-function* ofLog({ cluster }: StoreMetrics, events: readonly PastEvent[]): Iterable<Problem> {
+function* ofLog(view: View, { cluster }: StoreMetrics, events: readonly PastEvent[]): Iterable<Problem> {
   if (cluster === undefined) return;
   if (cluster.isDiskFull)
     yield problem('error', 'disk', 'The log cannot be written', 'Writes may wait. Free or enlarge the disk.');
-  if (cluster.hasQuorum && (cluster.stalenessMs ?? 0) > STALE_MS) {
+  if (cluster.hasQuorum && hasLeaders(view) && (cluster.stalenessMs ?? 0) > STALE_MS) {
     const detail =
       'Its local reads return old data. Compare its processor, disk and network with those of the others.';
     yield problem('warning', 'lag', 'This peer lags', detail);
@@ -188,8 +200,8 @@ export function problemsOf(
   const metrics = survey?.metrics;
   const all = [
     outageOf(view, health, survey) ?? [],
-    ...(metrics ? ofLog(metrics, survey.inside.events.recent) : []),
-    ...ofPlacement(warnings, health),
+    ...(metrics ? ofLog(view, metrics, survey.inside.events.recent) : []),
+    ...ofPlacement(view, warnings, health),
     ...ofPeers(view),
     ...(metrics ? ofProcess(metrics) : []),
   ].flat();

@@ -21,6 +21,7 @@ function SafeToStop({ peer: { safeToStop } }: { peer: PeerView }) {
 /** `shards` is set with spread data. */
 function PeerRow({ peer, shards }: { peer: PeerView; shards: readonly ShardRow[] | undefined }) {
   const { name, address, isSelf, isUp, error, kind, hasVote, resp, version, zone, isLeaving } = peer;
+  const reason = error ?? (peer.waitsFor && `waits for ${peer.waitsFor}`);
   return (
     <tr>
       <th scope="row" class="fit">
@@ -32,9 +33,9 @@ function PeerRow({ peer, shards }: { peer: PeerView; shards: readonly ShardRow[]
       <td>
         <span class="row">
           <Badge tone={isUp ? 'good' : 'bad'}>{isUp ? 'Up' : 'Down'}</Badge>
-          {error && (
+          {reason && (
             <span class="muted reason wide-only">
-              <Text value={error} />
+              <Text value={reason} />
             </span>
           )}
         </span>
