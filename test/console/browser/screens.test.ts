@@ -88,8 +88,13 @@ describe('the console in a browser', IN_BROWSER, () => {
       await store.set(`${prefix}1`, 'v');
       await treeRow(page, prefix).waitFor();
     }
-    await page.clock.setFixedTime(Date.now() + 3_600_000);
-    await shows(region(page, 'List of keys'), 'loaded 1 h ago');
+    // A last refresh can still reset the age, so the clock advances at each look.
+    let hours = 0;
+    const textLater = async () => {
+      await page.clock.setFixedTime(Date.now() + ++hours * 3_600_000);
+      return region(page, 'List of keys').innerText();
+    };
+    await expect.poll(textLater, POLL).toMatch(/loaded \d+ [hd] ago/);
   });
 
   test('shows the winner, the newest entries, groups, dates and the expiries of fields', async () => {

@@ -40,9 +40,10 @@ export class History {
   /** Adds a point to the plot. `acknowledged` is the number of writes since the start. */
   sample(acknowledged: number): void {
     // During a pause, a mean would hide the drop that the plot is meant to show.
-    const earlier = this.#samples.slice(this.#pause === undefined ? -SMOOTHED_SAMPLES : -1);
+    const isSteady = this.#pause === undefined || this.#pause.ledMs !== undefined;
+    const earlier = this.#samples.slice(isSteady ? -SMOOTHED_SAMPLES : -1);
     const [last, now] = [earlier[0], { atMs: monotonicMs(), acknowledged }];
-    this.#samples = this.#pause === undefined ? [...earlier, now] : [now];
+    this.#samples = isSteady ? [...earlier, now] : [now];
     if (last === undefined) return;
     const perSecond = Math.round(((acknowledged - last.acknowledged) * 1_000) / (now.atMs - last.atMs));
     const isRecent = ({ atMs }: { atMs: number }) => atMs > Date.now() - PLOT_MS;

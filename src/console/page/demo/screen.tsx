@@ -108,8 +108,8 @@ export function DemoScreen() {
     <Scroll label="State of the demo" look="grow">
       <div class="screen">
         <p class="muted">
-          <b>Kill the leader and watch the plot.</b> Each peer is a real process that writes without a pause.
-          The demo keeps comparing the data with all acknowledged writes.
+          <b>Kill the leader and watch the plot.</b> Each peer is a real process that writes all the time. The
+          demo keeps comparing the data with all acknowledged writes.
         </p>
         <div class="columns three">
           {demo.peers.map((peer) => (
