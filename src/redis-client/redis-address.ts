@@ -20,9 +20,9 @@ export interface RedisAddress {
 export const REDIS_PORT = 6379;
 const DB_MAX = 2 ** 31 - 1;
 
-/** Whether the text starts with `redis:` or `rediss:`. */
+/** Whether the text starts with `redis:` or `rediss:`, and is not a host of that name with its port. */
 export function isRedisAddress(text: string): boolean {
-  return /^rediss?:/i.test(text);
+  return /^rediss?:(?!\d+$)/i.test(text);
 }
 
 /**

@@ -17,7 +17,10 @@ export interface TestRedisOptions
   data?: TestData | undefined;
   /**
    * Addresses that lead to this store in addition to its `url`, such as `[6380, 'cache.internal:6379']`. A port applies
-   * to every host. If several open stores have an address, the newest one receives its new connections. Default: none.
+   * to this machine, to `redis`, `valkey`, `cache` and `host.docker.internal`, and to the hosts in `REDIS_URL` and
+   * `REDIS_HOST`. Connections to that port of other hosts are refused.
+   *
+   * If several open stores have an address, the newest one receives its new connections. Default: none.
    */
   addresses?: readonly TestAddress[] | undefined;
   /** The password that clients must send, like `requirepass` in Redis. `url` contains it. Default: none. */

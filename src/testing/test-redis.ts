@@ -15,7 +15,7 @@ import { TestClock } from './clock/index.js';
 import { contentOf, replaceContent, type Write } from './data.js';
 import { createMemoryStore } from './memory-store.js';
 import { type AddressPattern, OWN_PORT } from './network/addresses.js';
-import { network, newHost, type Route } from './network/redirect.js';
+import { closeRealConnections, network, newHost, type Route, removeRoute } from './network/redirect.js';
 import { type CheckedTestOptions, checkTestOptions, type TestRedisOptions } from './options.js';
 import { adopt } from './realm/results.js';
 import { commandNameOf, type FaultOptions } from './server/faults.js';
@@ -45,10 +45,6 @@ export interface StoreState extends TestSnapshot {
 /** @internal The route of a store, with what the set-up files need to know about it. */
 export interface StoreRoute extends Route {
   readonly redis: TestRedis;
-  /** The global object of the test file that has created the store. */
-  readonly global: object;
-  /** The `Object.prototype` of {@link global}. Jest warns if a finished test file is read. */
-  readonly realm: object;
   /** Whether a set-up file has created the store for port 6379 and `REDIS_URL`. */
   readonly isDefault: boolean;
   /** The options as the caller has passed them. */
@@ -114,6 +110,7 @@ export class TestRedis implements AsyncDisposable {
     };
     // A store that the user lists takes precedence, also if its file runs before the set-up file.
     network().routes[this.#route.isDefault ? 'unshift' : 'push'](this.#route);
+    closeRealConnections(this.#route.patterns());
   }
 
   /**
@@ -288,12 +285,12 @@ export class TestRedis implements AsyncDisposable {
   }
 
   /**
-   * Frees the store and its addresses, and restores the `Date` of the test. Never rejects. Can be called several times.
+   * Frees the store, and restores the `Date` of the test. Never rejects. Can be called several times.
    *
    * Clients are not disconnected, because they would reconnect forever and keep the process alive. They receive an error
-   * for each further command except `QUIT`.
+   * for each further command except `QUIT`. New connections to its addresses are refused, unless another store has them.
    *
-   * @throws TypeError at once for the store of a set-up file, because the next test would reach a real server.
+   * @throws TypeError at once for the store of a set-up file, because the next test needs it.
    * @example
    * await redis.close(); // or declare it with `await using`
    */
@@ -310,9 +307,7 @@ export class TestRedis implements AsyncDisposable {
 
   /** @internal Like {@link close}. `reply` is the encoded reply to further commands, and can be empty. */
   closeWith(reply: string): Promise<void> {
-    const { routes } = network();
-    if (routes.includes(this.#route)) {
-      routes.splice(routes.indexOf(this.#route), 1);
+    if (removeRoute(this.#route)) {
       this.#server.close(reply);
       this.clock.restore();
       this.keys.close();

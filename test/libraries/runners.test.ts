@@ -155,6 +155,10 @@ test('the address in REDIS_HOST and REDIS_PORT leads to the store, also if it is
   expect(await node('--no-warnings', '-e', program)).toEqual({ exit: 0, output: 'PONG\n' });
 });
 
+test.each(['nock', 'msw'])('no client reaches a real server while %s starts and stops', async (mock) => {
+  expect(await node('--no-warnings', 'http-mock.cjs', mock)).toEqual({ exit: 0, output: '8 writes\n' });
+});
+
 test('require and import return the same copy of the package', async () => {
   const program = "import('holdfast').then(({ Store }) => console.log(Store === require('holdfast').Store))";
   expect(await node('--no-warnings', '-e', program)).toEqual({ exit: 0, output: 'true\n' });

@@ -111,7 +111,7 @@ test('a client reconnects if the store goes down while a write waits for capacit
 
 test('a Sentinel client follows each failover, and the old master refuses writes', async () => {
   await using redis = await testRedis({ sentinel: 'shop', addresses: [26379], password: 'secret' });
-  const sentinels = [{ host: 'sentinel.invalid', port: 26379 }];
+  const sentinels = [{ host: 'redis', port: 26379 }];
   const client = new Redis({ sentinels, name: 'shop', password: 'secret', retryStrategy: () => 1 });
   onTestFinished(() => client.disconnect());
   // After the last sentinel of its list, ioredis reports an error and begins again with the first.

@@ -2,15 +2,18 @@
 import { lookup } from 'node:dns';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, Socket } from 'node:net';
+import tls from 'node:tls';
 import { promisify } from 'node:util';
 import { currentRedis, testRedis } from 'holdfast/testing';
 import { Cluster } from 'ioredis';
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { clientOf } from './clients.js';
 
+const connectTlsBeforeRedirect = tls.connect;
+
 /** Returns the port of a real server that greets each client. */
-async function realPort(): Promise<number> {
-  const server = createServer((socket) => socket.end('real')).listen(0, '127.0.0.1');
+async function realPort(greet = (socket: Socket): unknown => socket.end('real')): Promise<number> {
+  const server = createServer(greet).listen(0, '127.0.0.1');
   onTestFinished(() => void server.close());
   await once(server, 'listening');
   return (server.address() as AddressInfo).port;
@@ -22,7 +25,8 @@ async function firstText(socket: Socket): Promise<string> {
 
 describe('addresses', () => {
   test.each([
-    [6380, 'redis://any.invalid:6380'],
+    [6380, 'redis://valkey:6380'],
+    ['redis:6380', 'redis://redis:6380'],
     ['6380', 'redis://[::1]:6380'],
     ['localhost:6380', 'redis://127.0.0.1:6380'],
     ['rediss://user:secret@Cache.invalid/2?family=6', 'rediss://cache.invalid:6379'],
@@ -46,6 +50,37 @@ describe('addresses', () => {
     await using _ = await testRedis({ addresses: [`cache.invalid:${port}`] });
     expect(await firstText(connect(port, '127.0.0.1'))).toBe('real');
     expect(await promisify(lookup)('localhost', { family: 4 })).toEqual({ address: '127.0.0.1', family: 4 });
+  });
+
+  test('with only a port refuse a wrong host, unless the environment names it', async () => {
+    await using _ = await testRedis({ addresses: [6380] });
+    const ping = (host: string) => firstText(connect(6380, host).end('PING\r\n'));
+    await expect(ping('a.invalid')).rejects.toThrow(/ECONNREFUSED.*addresses: \[6380, 'a.invalid:6380'\]/);
+    onTestFinished(() => void vi.unstubAllEnvs());
+    vi.stubEnv('REDIS_HOST', 'A.invalid').stubEnv('REDIS_URL', 'redis://b.invalid');
+    for (const host of ['a.invalid', 'b.invalid']) expect(await ping(host)).toBe('+PONG\r\n');
+  });
+
+  test('of a closed store do not reach a real server', async () => {
+    const port = await realPort();
+    await (await testRedis({ addresses: [port] })).close();
+    await expect(firstText(connect(port, '127.0.0.1'))).rejects.toThrow(/ECONNREFUSED.*is closed/);
+  });
+
+  test('do not reach a real server through the original tls.connect', async () => {
+    const port = await realPort();
+    await using _ = await testRedis({ addresses: [port] });
+    await expect(firstText(connectTlsBeforeRedirect(port, '127.0.0.1'))).rejects.toThrow('ECONNREFUSED');
+  });
+
+  test('lose their earlier connections to a real server', async () => {
+    const port = await realPort(() => {});
+    const open = connect(port, '127.0.0.1');
+    await once(open, 'connect');
+    const opening = connect(port, 'localhost');
+    await using _ = await testRedis({ addresses: [port] });
+    await once(opening, 'connect');
+    expect([open.destroyed, opening.destroyed]).toEqual([true, true]);
   });
 
   test('of a cluster are those that it announces', async () => {

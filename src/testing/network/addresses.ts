@@ -3,11 +3,12 @@ import { messageOf } from '../../kinds.js';
 import { type Address, isAnyAddress, isLoopback, parseAddress } from '../../net/address.js';
 import { whole } from '../../option-checks.js';
 import { isRedisAddress, parseRedisAddress } from '../../redis-client/redis-address.js';
+import { testGlobal } from '../../test-global.js';
 
-/** A port on any host, `host:port`, or a URL such as `redis://cache.internal:6380`. */
+/** A port, `host:port`, or a URL such as `redis://cache.internal:6380`. */
 export type TestAddress = number | string;
 
-/** The addresses with this port: on one host, or without `host` on all of them. */
+/** The addresses with this port: on one host, or without `host` on the hosts of {@link isUsualHost}. */
 export interface AddressPattern {
   readonly host?: string;
   readonly port: number;
@@ -47,8 +48,35 @@ export function patternOf(address: TestAddress, name: string): AddressPattern {
   }
 }
 
+/** Like {@link patternOf}, but returns an empty list for an invalid address, which a test may set on purpose. */
+export function patternsInVariable(address: TestAddress): AddressPattern[] {
+  try {
+    return [patternOf(address, 'the address')];
+  } catch {
+    return [];
+  }
+}
+
+/** The names that a Redis server commonly has in Docker Compose and in the service containers of CI. */
+const USUAL_NAMES = ['redis', 'valkey', 'cache', 'host.docker.internal'];
+
+/** Whether `host` is this machine, has one of the usual names, or is the host in `REDIS_URL` or `REDIS_HOST`. */
+function isUsualHost(host: string): boolean {
+  if (isLocal(host) || USUAL_NAMES.includes(host)) return true;
+  const { REDIS_URL = '', REDIS_HOST } = testGlobal().process.env;
+  return host === REDIS_HOST?.toLowerCase() || host === patternsInVariable(REDIS_URL)[0]?.host;
+}
+
 /** Whether a client that dials `address` means `pattern`. */
-export function matches({ host, port }: AddressPattern, address: Address): boolean {
+export function matches(pattern: AddressPattern, address: Address): boolean {
+  return covers(pattern, address) && (pattern.host !== undefined || isUsualHost(address.host));
+}
+
+/**
+ * Whether `pattern` keeps `address` from the network. A port does so on all hosts, because an unusual host is either wrong
+ * on purpose or a real server, and the connection has to fail in both cases.
+ */
+export function covers({ host, port }: AddressPattern, address: Address): boolean {
   if (port !== address.port) return false;
   return host === undefined || host === address.host || (isLocal(host) && isLocal(address.host));
 }

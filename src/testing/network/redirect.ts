@@ -8,15 +8,20 @@ import modules from 'node:module';
 import net from 'node:net';
 import type { Duplex } from 'node:stream';
 import tls from 'node:tls';
-import type { Address } from '../../net/address.js';
-import { nextTick } from '../../timers.js';
-import { type AddressPattern, isLocal, isOwnHost, matches, ownHostOf } from './addresses.js';
-import { redirectSocket, silenceSocket } from './socket.js';
+import { type Address, formatAddress } from '../../net/address.js';
+import { testGlobal } from '../../test-global.js';
+import { nextTick, setImmediate } from '../../timers.js';
+import { type AddressPattern, covers, isLocal, isOwnHost, matches, ownHostOf } from './addresses.js';
+import { redirectSocket, refused, silenceSocket } from './socket.js';
 
 /** A store as the redirect sees it. */
 export interface Route {
   /** The IP address that only this store has. */
   readonly host: string;
+  /** The global object of the test file that has created the store. */
+  readonly global: object;
+  /** The `Object.prototype` of {@link global}. Jest warns if a finished test file is read. */
+  readonly realm: object;
   /** The further addresses of the store at present. */
   patterns(): readonly AddressPattern[];
   /** Returns the client's end of a new connection, or `undefined` if the store is down. */
@@ -29,6 +34,8 @@ interface Network {
   readonly routes: Route[];
   /** The host names that have matched a port without a host, with the IP address of their last store. */
   readonly dialled: Map<string, string>;
+  /** The addresses of the stores that a running test file has closed, by its global object. */
+  readonly closed: WeakMap<object, { readonly realm: object; readonly patterns: AddressPattern[] }>;
   /** The addresses that the stores of a finished test file had, by the `Object.prototype` of its sandbox. */
   readonly ended: WeakMap<object, readonly AddressPattern[]>;
   hostCount: number;
@@ -38,13 +45,21 @@ interface Network {
   onDial?: (() => void) | undefined;
 }
 
+const STORE_CLOSED = 'the test store with this address is closed';
+
 /** Test runners can load this module again for each file, but `node:net` only once. So the state is kept there. */
 const NETWORK = Symbol.for('holdfast.testing.network');
 
 /** Returns the routes of this thread. The first call installs the redirect. */
 export function network(): Network {
   if (!Object.hasOwn(net, NETWORK)) {
-    const value: Network = { routes: [], dialled: new Map(), ended: new WeakMap(), hostCount: 0 };
+    const value: Network = {
+      routes: [],
+      dialled: new Map(),
+      closed: new WeakMap(),
+      ended: new WeakMap(),
+      hostCount: 0,
+    };
     Object.defineProperty(net, NETWORK, { value });
     redirectTcp();
     redirectTls();
@@ -69,6 +84,46 @@ export function routeTo(address: Address): Route | undefined {
   return routes.findLast((route) => route.patterns().some((pattern) => matches(pattern, address)));
 }
 
+/**
+ * Removes the route of a store that closes, and returns false if it was removed before. Its addresses stay away from the
+ * network, because a client that is just reconnecting would send its queued commands to a real server.
+ */
+export function removeRoute(route: Route): boolean {
+  const { routes, closed } = network();
+  if (!routes.includes(route)) return false;
+  routes.splice(routes.indexOf(route), 1);
+  const former = closed.get(route.global) ?? { realm: route.realm, patterns: [] };
+  former.patterns.push(...route.patterns());
+  closed.set(route.global, former);
+  return true;
+}
+
+/** Lets other test files reach the network at the addresses of the closed stores of a finished file. */
+export function freeAddresses(global: object): void {
+  const { closed, ended } = network();
+  const former = closed.get(global);
+  if (former === undefined) return;
+  closed.delete(global);
+  ended.set(former.realm, [...(ended.get(former.realm) ?? []), ...former.patterns]);
+}
+
+/** Returns why an address without a route must not reach the network, or `undefined` if it may. */
+function refusalOf(address: Address): string | undefined {
+  const { routes, closed } = network();
+  const isCovered = (pattern: AddressPattern) => covers(pattern, address);
+  if (isOwnHost(address.host)) return STORE_CLOSED;
+  if (routes.some((route) => route.patterns().some(isCovered)))
+    return `no test store has this host; to add it, call testRedis({ addresses: [${address.port}, '${formatAddress(address)}'] })`;
+  return closed.get(testGlobal())?.patterns.some(isCovered) ? STORE_CLOSED : undefined;
+}
+
+/** Returns the client's end of a new connection to a redirected address, or the error with which it fails. */
+function dial(address: Address): Duplex | Error {
+  const route = routeTo(address);
+  if (route === undefined) return refused(address, refusalOf(address));
+  return route.dial(address) ?? refused(address);
+}
+
 /** Returns the address in the arguments of `connect`, or `undefined` if they name a path or an existing socket. */
 function addressIn(args: readonly unknown[]): Address | undefined {
   const [first, second] = args;
@@ -90,7 +145,7 @@ function isLeftOver(address: Address, args: readonly unknown[]): boolean {
   return args.some((arg) => {
     const patterns = network().ended.get(Object.getPrototypeOf(Object(arg)));
     return (
-      patterns !== undefined && (isOwnHost(address.host) || patterns.some((one) => matches(one, address)))
+      patterns !== undefined && (isOwnHost(address.host) || patterns.some((one) => covers(one, address)))
     );
   });
 }
@@ -98,7 +153,7 @@ function isLeftOver(address: Address, args: readonly unknown[]): boolean {
 function isRedirected(address: Address | undefined, args: readonly unknown[]): address is Address {
   if (address === undefined) return false;
   network().beforeRouting?.();
-  return isOwnHost(address.host) || routeTo(address) !== undefined || isLeftOver(address, args);
+  return routeTo(address) !== undefined || refusalOf(address) !== undefined || isLeftOver(address, args);
 }
 
 function connect(
@@ -117,20 +172,64 @@ function connect(
   const event = events.includes('secureConnect') ? 'secureConnect' : 'connect';
   if (typeof listener === 'function') socket.once(event, listener as () => void);
   // The store can be closed or replaced before the connection opens.
-  return redirectSocket(socket, address, () => routeTo(address)?.dial(address), events);
+  return redirectSocket(socket, () => dial(address), events);
 }
 
-/** `net.connect` and `net.createConnection` call this method, even if a module has kept a reference to them. */
+/** Returns a method `connect` for sockets. For an address that is not redirected, it calls the result of `next`. */
+function redirectingConnect(next: (socket: net.Socket) => net.Socket['connect']) {
+  return function (this: net.Socket, ...given: unknown[]): net.Socket {
+    // `net.connect` passes its arguments as one array.
+    const args: unknown[] = Array.isArray(given[0]) ? given[0] : given;
+    const address = addressIn(args);
+    if (!isRedirected(address, args)) return Reflect.apply(next(this), this, given);
+    if (!(this instanceof tls.TLSSocket)) return connect(this, address, args, ['connect', 'ready']);
+    // The client has bypassed `redirectTls`, and its socket would start a handshake that no store can answer.
+    const reason = 'the client uses the original tls.connect; load the set-up file of holdfast/testing first';
+    setImmediate(() => this.destroy(refused(address, reason)));
+    return silenceSocket(this);
+  };
+}
+
+/**
+ * Replaces the method `connect` of sockets. `net.connect` calls it, even if a module has kept a reference to that function.
+ *
+ * The prototype is no safe place for it. HTTP mocks such as nock and msw replace the same method, and at their end put back
+ * the one that they found, so a mock that started first would remove the redirect. Therefore each new socket receives the
+ * method as its own property, at the moment when its constructor sets `connecting`. The redirect then comes before any mock,
+ * in each order of loading. The method in the prototype serves the sockets that exist already.
+ */
 function redirectTcp(): void {
   const { prototype } = net.Socket;
   const original = prototype.connect;
-  prototype.connect = function (this: net.Socket, ...given: unknown[]) {
-    // `net.connect` passes its arguments as one array.
-    const args: unknown[] = Array.isArray(given[0]) ? given[0] : given;
-    const address = this instanceof tls.TLSSocket ? undefined : addressIn(args);
-    if (!isRedirected(address, args)) return Reflect.apply(original, this, given);
-    return connect(this, address, args, ['connect', 'ready']);
-  };
+  prototype.connect = redirectingConnect(() => original);
+  const ownConnect = redirectingConnect((socket) => Object.getPrototypeOf(socket).connect);
+  Object.defineProperty(prototype, 'connecting', {
+    configurable: true,
+    set(this: net.Socket, value: boolean) {
+      Object.defineProperties(this, {
+        connecting: { value, configurable: true, writable: true, enumerable: true },
+        connect: { value: ownConnect, configurable: true, writable: true },
+      });
+    },
+  });
+}
+
+/**
+ * Closes the connections to real servers at the addresses of a new store. An application often connects when it is
+ * imported, which is before the test can call `testRedis()`. Its client then reconnects, and reaches the store.
+ */
+export function closeRealConnections(patterns: readonly AddressPattern[]): void {
+  if (patterns.length === 0) return;
+  // Node.js has no public list of its sockets, and no public property with the host name that a socket has dialled.
+  for (const socket of (process as { _getActiveHandles?(): unknown[] })._getActiveHandles?.() ?? []) {
+    if (!(socket instanceof net.Socket)) continue;
+    const closeIfCovered = (): void => {
+      const host = String(Reflect.get(socket, '_host') ?? socket.remoteAddress).toLowerCase();
+      if (patterns.some((one) => covers(one, { host, port: socket.remotePort ?? 0 }))) socket.destroy();
+    };
+    if (socket.connecting) socket.prependOnceListener('connect', closeIfCovered);
+    else closeIfCovered();
+  }
 }
 
 /** A redirected connection is not encrypted, so a test needs no certificate. */

@@ -3,19 +3,18 @@
 import type { Socket } from 'node:net';
 import { constants } from 'node:os';
 import type { Duplex } from 'node:stream';
+import { isError } from '../../kinds.js';
 import type { Address } from '../../net/address.js';
 import { formatAddress } from '../../net/address.js';
 import { clearTimeout, nextTick, setImmediate, setTimeout } from '../../timers.js';
 
 type Done = (error?: Error | null) => void;
 
-/** Returns the error of Node.js for a port on which no server listens. */
-function refused({ host, port }: Address): Error {
+/** Returns the error of Node.js for a port on which no server listens. `reason` is appended to its message. */
+export function refused({ host, port }: Address, reason?: string): Error {
   const facts = { errno: -constants.errno.ECONNREFUSED, code: 'ECONNREFUSED', syscall: 'connect' };
-  return Object.assign(new Error(`connect ECONNREFUSED ${formatAddress({ host, port })}`), facts, {
-    address: host,
-    port,
-  });
+  const message = `connect ECONNREFUSED ${formatAddress({ host, port })}${reason ? `: ${reason}` : ''}`;
+  return Object.assign(new Error(message), facts, { address: host, port });
 }
 
 /** The state of one connection attempt of a socket. */
@@ -115,13 +114,12 @@ export function silenceSocket(socket: Socket): Socket {
 }
 
 /**
- * Connects `socket` to the stream that `dial` returns, and then emits `events`. If `dial` returns `undefined`, the socket
- * fails with `ECONNREFUSED`. The socket does not keep the process alive.
+ * Connects `socket` to the stream that `dial` returns, and then emits `events`. If `dial` returns an error, the socket
+ * fails with it. The socket does not keep the process alive.
  */
 export function redirectSocket(
   socket: Socket,
-  address: Address,
-  dial: () => Duplex | undefined,
+  dial: () => Duplex | Error,
   events: readonly string[],
 ): Socket {
   const redirection = new Redirection(socket);
@@ -136,7 +134,7 @@ export function redirectSocket(
   setImmediate(() => {
     if (socket._destroy !== redirection.methods._destroy || socket.destroyed) return;
     const link = dial();
-    if (link === undefined) socket.destroy(refused(address));
+    if (isError(link)) socket.destroy(link);
     else redirection.connect(link, events);
   });
   return socket;

@@ -4,8 +4,13 @@ import { messageOf } from '../../kinds.js';
 import { formatAddress } from '../../net/address.js';
 import { REDIS_PORT } from '../../redis-client/redis-address.js';
 import { testGlobal } from '../../test-global.js';
-import { type AddressPattern, patternOf, type TestAddress } from '../network/addresses.js';
-import { network, routeTo } from '../network/redirect.js';
+import {
+  type AddressPattern,
+  patternOf,
+  patternsInVariable,
+  type TestAddress,
+} from '../network/addresses.js';
+import { freeAddresses, routeTo } from '../network/redirect.js';
 import { acceptMainInstances } from '../realm/classes.js';
 import { type StoreRoute, type StoreState, storeRoutes, TestRedis } from '../test-redis.js';
 import { keepImmediatesRunning } from './immediates.js';
@@ -28,14 +33,7 @@ function defaultPatterns(env: NodeJS.ProcessEnv): AddressPattern[] {
   const { REDIS_URL: url = '', REDIS_HOST: host, REDIS_PORT: port } = env;
   const addresses = [REDIS_PORT, url];
   if (Number(port) > 0) addresses.push(formatAddress({ host: host || 'localhost', port: Number(port) }));
-  return addresses.flatMap((address) => {
-    try {
-      return patternOf(address, 'the address');
-    } catch {
-      // A test may set an invalid value on purpose, and this function also runs for its HTTP requests.
-      return [];
-    }
-  });
+  return addresses.flatMap(patternsInVariable);
 }
 
 /** A value that cannot be redirected, such as the path of a socket, would let the tests write to a real server. */
@@ -101,12 +99,8 @@ function inherit(route: StoreRoute, state: StoreState | undefined): void {
  * The addresses become free, because the next file can belong to a project that tests with a real server.
  */
 export function endTestFile(global: object): void {
-  const { ended } = network();
-  for (const route of storeRoutes()) {
-    if (route.global !== global) continue;
-    ended.set(route.realm, [...(ended.get(route.realm) ?? []), ...route.patterns()]);
-    void route.redis.closeWith('');
-  }
+  for (const route of storeRoutes()) if (route.global === global) void route.redis.closeWith('');
+  freeAddresses(global);
 }
 
 /**
@@ -124,7 +118,7 @@ export function currentRedis(address: TestAddress = REDIS_PORT): TestRedis {
   const route = routeTo({ host, port }) as StoreRoute | undefined;
   if (route !== undefined) return route.redis;
   const advice =
-    port === REDIS_PORT
+    port === REDIS_PORT && !storeRoutes().some(({ isDefault }) => isDefault)
       ? `add ${Object.values(SET_UP_LINES).join(', or ')}`
       : `call testRedis({ addresses: ['${formatAddress({ host, port })}'] }) first`;
   throw new TypeError(`no test store has the address ${formatAddress({ host, port })}; ${advice}`);
