@@ -149,7 +149,10 @@ export class BackupSchedule {
     for (const { path } of [...past, ...future].slice(keep)) {
       // Skip the file in future if it cannot be deleted.
       this.#damaged.add(path);
-      await this.#guarded(path, () => rm(path, { force: true }));
+      await this.#guarded(path, async () => {
+        await rm(path, { force: true });
+        this.#damaged.delete(path);
+      });
     }
   }
 

@@ -44,7 +44,7 @@ export class LightClient {
   #next = 0;
   /** Number of connections that were closed since the last result. */
   #failures = 0;
-  /** Why each address could not be used. */
+  /** Why each address of the options could not be used. */
   readonly #reasons = new Map<string, HoldfastError>();
   #retry: NodeJS.Timeout | undefined;
   #isFlushing = false;
@@ -218,7 +218,7 @@ export class LightClient {
   #disconnected(connection: Connection, reason: HoldfastError, pending: readonly Call[]): void {
     const { address } = connection;
     this.#connections.delete(connection);
-    this.#reasons.set(address, reason);
+    if (this.#options.addresses.includes(address)) this.#reasons.set(address, reason);
     if (this.#options.addresses.every((one) => DENIED.includes(this.#reasons.get(one)?.code ?? '')))
       this.#onDenied(
         new HoldfastError(

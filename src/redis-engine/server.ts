@@ -27,6 +27,11 @@ export class RedisServer {
     return this.#open.size;
   }
 
+  /** Whether no connection is open, borrowed or being opened. */
+  get isUnused(): boolean {
+    return this.#open.size === 0 && this.#borrowed === 0 && this.#shared === undefined;
+  }
+
   /** Returns the connection for requests that neither block it nor change its state. */
   shared(): Promise<RedisLink> {
     if (this.#shared !== undefined) return this.#shared;

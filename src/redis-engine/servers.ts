@@ -128,10 +128,13 @@ export class RedisServers {
 
   async #repeat<T>(slot: number, attempt: (destination: Destination) => Promise<T>): Promise<T> {
     let deadlineMs: number | undefined;
-    let redirected: Destination | undefined;
+    let redirected: ReturnType<SlotMap['follow']>;
     for (let failures = 0; ; failures++) {
       this.#checkOpen();
-      const destination = redirected ?? this.#destination(this.#slots.masterOf(slot));
+      const destination = this.#destination(
+        redirected?.server ?? this.#slots.masterOf(slot),
+        redirected?.isImporting,
+      );
       try {
         return await attempt(destination);
       } catch (error) {
@@ -139,8 +142,7 @@ export class RedisServers {
         // From the first failure on, because a blocked call may have waited for any time.
         deadlineMs ??= performance.now() + this.#timeoutMs;
         if (!isRepeatable(error) || performance.now() >= deadlineMs) throw error;
-        const to = this.#slots.follow(error.message, redisLabel(destination.server.address));
-        redirected = to && this.#destination(to.server, to.isImporting);
+        redirected = this.#slots.follow(error.message, redisLabel(destination.server.address));
         if (redirected === undefined || failures > 1) await backOff(failures + 1);
       }
     }
@@ -154,9 +156,12 @@ export class RedisServers {
     };
   }
 
+  /** The caller must ask the server for a connection before it awaits anything, because unused servers are dropped. */
   #server(label: string): RedisServer {
     let server = this.#byLabel.get(label);
     if (server === undefined) {
+      // The nodes of a cluster can get new addresses at each deployment.
+      for (const [other, { isUnused }] of this.#byLabel) if (isUnused) this.#byLabel.delete(other);
       const connecting = { timeoutMs: this.#timeoutMs, signal: this.#closed.signal };
       server = new RedisServer(serverAt(this.#seeds[0], label), connecting);
       this.#byLabel.set(label, server);

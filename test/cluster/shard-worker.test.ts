@@ -11,6 +11,7 @@ import { RelayNetwork } from '../../src/cluster/worker/relay.js';
 import { ShardWorker } from '../../src/cluster/worker/shard-worker.js';
 import { native } from '../../src/native/addon.js';
 import { backlogBytes } from '../../src/net/backlog.js';
+import { FrameKind } from '../../src/net/codec/frame.js';
 import { checkOpenOptions, workerSettingsOf } from '../../src/options/open.js';
 import { InvariantError } from '../../src/raft/invariant.js';
 import { TIMERS } from '../../src/raft/limits.js';
@@ -73,6 +74,13 @@ test('requests that arrive before the shards are open get their own replies', as
   await begin();
   const late = client.request(['RPUSH', 'list', 'a', 'b', 'c'], decodeText);
   expect(await Promise.all([early, late])).toEqual(['OK', 3]);
+});
+
+test('a malformed snapshot offer before the shards are open is refused, instead of faulting the store later', () => {
+  const { worker } = createWorker();
+  expect(() => worker.frame(2, FrameKind.snapshotOffer, 0, Buffer.of(255))).toThrow(
+    expect.objectContaining({ code: 'PROTOCOL' }),
+  );
 });
 
 test.each([

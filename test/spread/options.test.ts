@@ -41,10 +41,10 @@ test('without copies, hold and zone have no effect', async () => {
 
 const SPREAD = { copies: 3, hold: ['{config}', '{flags}'] };
 
-function openWithShards(): Promise<Store> {
+function openWithShards(more: OpenOptions = {}): Promise<Store> {
   const dir = temporaryDirectory();
   onTestFinished(dir.remove);
-  return open({ ...SPREAD, shards: 2, dir: dir.path });
+  return open({ ...SPREAD, shards: 2, dir: dir.path, ...more });
 }
 
 describe.each<[string, () => Promise<Store>]>([
@@ -104,4 +104,11 @@ test('each native function for reads refuses a key outside of hold', async () =>
 test('a store with shards but without peers refuses keys of several shards', async () => {
   await using store = await openWithShards();
   expect((await failure(() => store.mget(['a', 'b']))).code).toBe('CROSSSLOT');
+});
+
+test('the status and the metrics have no internal fields', async () => {
+  await using store = await openWithShards({ maxMemory: '64mb' });
+  const shown = JSON.stringify([await store.status(), await store.metrics()]);
+  expect(shown).toContain('"connectedCopies"');
+  expect(shown).not.toMatch(/"(id|attempts|memoryLimit|standing)"/);
 });

@@ -7,7 +7,6 @@ import { memoryEncodedExecutor } from '../../engine/memory-engine.js';
 import { HoldfastError } from '../../errors.js';
 import { native } from '../../native/addon.js';
 import { KeyspaceClock } from '../../native/keyspace-clock.js';
-import type { MemberId } from '../../raft/types.js';
 import { setImmediate } from '../../timers.js';
 import { isShardReply } from '../callers.js';
 import type { FromWorker, HostStatus, PeerInfo, ToWorker } from '../protocol.js';
@@ -84,9 +83,7 @@ class AttachedPeer implements AttachedEngine {
     if (this.#failure !== undefined) throw this.#failure;
     const replies = await Promise.all(this.#ports.map((port) => this.#query(port)));
     const shards = replies.flat().sort((a, b) => a.shard - b.shard);
-    const peers = this.#peers;
-    const nameOf = (member: MemberId) => peers.find(({ id }) => id !== 0 && id === member)?.name;
-    return storeStatusOf(this.#name, shards, { peers, nameOf });
+    return storeStatusOf(this.#name, shards, this.#peers);
   }
 
   #query(port: MessagePort): Promise<readonly HostStatus[]> {

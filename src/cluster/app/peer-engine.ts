@@ -215,7 +215,7 @@ export class PeerEngine implements Engine, Cluster {
   }
 
   async status(): Promise<StoreStatus> {
-    return storeStatusOf(this.#options.self.name, await this.#peer.status(), this.#peer);
+    return storeStatusOf(this.#options.self.name, await this.#peer.status(), this.#peer.peers);
   }
 
   get address(): string {

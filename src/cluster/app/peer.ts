@@ -39,6 +39,7 @@ import type {
 import { newTimings, type ShardTimings } from '../timings.js';
 import { ShardClient } from './client.js';
 import { joined, type LifeCycleDeps, leave } from './life-cycle.js';
+import { nameAmong } from './store-status.js';
 
 /** How long a worker may take to stop. */
 const STOP_MS = 5_000;
@@ -84,8 +85,6 @@ export class Peer {
   readonly #statuses = new Map<number, PendingQuery<readonly HostStatus[]>>();
   readonly #changes = new Map<number, PendingQuery<MemberReply>>();
   #peers: readonly PeerInfo[] = [];
-  /** The names of all processes that were ever known. */
-  readonly #names = new Map<MemberId, string>();
   readonly #transfers = new Map<number, PendingQuery<boolean>>();
   readonly #ready: PendingQuery<void> & { readonly promise: Promise<void> };
   readonly #runId = newId();
@@ -239,9 +238,9 @@ export class Peer {
     return this.#peers;
   }
 
-  /** Returns the name of a process, or undefined if it was never known. */
+  /** Returns the name of a process, or undefined if it is neither a member nor connected. */
   nameOf(id: MemberId): string | undefined {
-    return this.#names.get(id);
+    return nameAmong(this.#peers, id);
   }
 
   /** Requests a change of the members from the leader of shard 0. */
@@ -401,7 +400,6 @@ export class Peer {
         break;
       case 'peers':
         this.#peers = message.peers;
-        for (const { id, name } of message.peers) if (id !== 0) this.#names.set(id, name);
         break;
       case 'founded':
         this.#founded(message);

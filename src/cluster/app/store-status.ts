@@ -1,58 +1,115 @@
 /** Converts the reports of the shard workers to the public status. */
 
-import type { StoreStatus } from '../../engine/engine.js';
+import type { MoveStatus } from '../../engine/cluster-status.js';
+import type { ShardStatus, StoreStatus } from '../../engine/engine.js';
 import { HoldfastError } from '../../errors.js';
 import type { PeerStatus } from '../../events.js';
 import type { MemberId } from '../../raft/types.js';
 import type { HostStatus, PeerInfo } from '../protocol.js';
 
-/** The processes that a thread knows. */
-interface KnownPeers {
-  readonly peers: readonly PeerInfo[];
-  nameOf(id: MemberId): string | undefined;
+/**
+ * The names of all fields of a public type. The reports of the workers have further fields, which the compiler would let
+ * pass. So only the listed ones are copied, and the compiler checks that each list matches its type.
+ */
+type Fields<T> = Readonly<Record<keyof T, true>>;
+
+const SHARD_FIELDS: Fields<ShardStatus> = {
+  shard: true,
+  role: true,
+  leader: true,
+  term: true,
+  commit: true,
+  applied: true,
+  lastIndex: true,
+  leased: true,
+  hasReadLease: true,
+  ready: true,
+  silentMs: true,
+  logBytes: true,
+  snapshotIndex: true,
+  isCompacting: true,
+  snapshots: true,
+  followers: true,
+  synced: true,
+  usedBytes: true,
+  version: true,
+  isHeld: true,
+  copies: true,
+  connectedCopies: true,
+};
+
+const PEER_FIELDS: Fields<PeerStatus> = {
+  name: true,
+  address: true,
+  isMember: true,
+  hasVote: true,
+  zone: true,
+  isLeaving: true,
+  up: true,
+  error: true,
+  resp: true,
+  waitsFor: true,
+};
+
+const MOVE_FIELDS: Fields<MoveStatus> = {
+  shard: true,
+  from: true,
+  to: true,
+  isRunning: true,
+  sentBytes: true,
+  totalBytes: true,
+  lag: true,
+  failure: true,
+};
+
+function pick<T extends object>(fields: Fields<T>, value: T): T {
+  return Object.fromEntries(Object.entries(value).filter(([name]) => name in fields)) as T;
+}
+
+/** Returns the name of the process `id`, or undefined if it is neither a member nor connected. */
+export function nameAmong(peers: readonly PeerInfo[], id: MemberId): string | undefined {
+  // 0 stands for no process, and is also the id of each member without a vote.
+  return id === 0 ? undefined : peers.find((peer) => peer.id === id)?.name;
 }
 
 /** Returns the status of the peer `name`. */
-export function storeStatusOf(name: string, shards: readonly HostStatus[], known: KnownPeers): StoreStatus {
-  const version = shards[0]?.version;
+export function storeStatusOf(
+  name: string,
+  shards: readonly HostStatus[],
+  peers: readonly PeerInfo[],
+): StoreStatus {
+  const { version, moves, copiesWanted } = shards[0] ?? {};
   if (version === undefined) throw new HoldfastError('NOT_READY', 'shard 0 is not open');
-  const byName = (indexes: NonNullable<HostStatus['matches']>) =>
-    Object.fromEntries(indexes.map(([id, index]) => [known.nameOf(id) ?? id, index]));
   return {
     name,
-    shards: shards.map(({ matches = [], synced = [], ...shard }) => ({
-      ...withoutInternals(shard),
-      leader: known.nameOf(shard.leader),
-      followers: byName(matches),
-      synced: byName(synced),
-      version: shard.version.current,
-    })),
-    peers: known.peers.map(peerStatusOf),
+    shards: shards.map((shard) => shardStatusOf(shard, peers)),
+    peers: peers.map(peerStatusOf),
     version,
-    ...(shards[0]?.moves && { copies: shards[0].copiesWanted, moves: shards[0].moves }),
+    ...(moves && { copies: copiesWanted, moves: moves.map((move) => pick(MOVE_FIELDS, move)) }),
   };
 }
 
-function withoutInternals(status: HostStatus) {
-  const { id, barrierUntil, voters, current, standing, revision, hasMajority, durable, ...fields } = status;
-  const {
-    moves,
-    storedTable,
-    copiesWanted,
-    copying,
-    awaitsVoter,
-    awaitsMove,
-    logEnd,
-    replaying,
-    joint,
-    ...ofShard
-  } = fields;
-  return ofShard;
+function shardStatusOf(status: HostStatus, peers: readonly PeerInfo[]): ShardStatus {
+  // The report of a leader can list a process that has gone since, or that only the leader is connected to.
+  const byName = (indexes: HostStatus['matches'] = []) =>
+    Object.fromEntries(
+      indexes.flatMap(([id, index]) => {
+        const name = nameAmong(peers, id);
+        return name === undefined ? [] : [[name, index] as const];
+      }),
+    );
+  return pick<ShardStatus>(SHARD_FIELDS, {
+    ...status,
+    leader: nameAmong(peers, status.leader),
+    followers: byName(status.matches),
+    synced: byName(status.synced),
+    version: status.version.current,
+  });
 }
 
 /** Returns the public fields of a process. */
-export function peerStatusOf({ id: _, isEmpty: __, isReplica: ___, ...peer }: PeerInfo): PeerStatus {
-  return peer;
+export function peerStatusOf(peer: PeerInfo): PeerStatus {
+  return pick<PeerStatus>(PEER_FIELDS, peer);
 }
 
 /**

@@ -275,6 +275,7 @@ export class Snapshots {
   /** The connections to a peer are closed, so its transfers end. */
   peerDown(peer: MemberId): void {
     this.#sent.delete(peer);
+    this.#informed.delete(peer);
     this.#outgoing.get(peer)?.end();
     this.#receiver.peerDown(peer);
   }

@@ -5,6 +5,7 @@
 import { isArrayBuffer } from 'node:util/types';
 import type { MessagePort } from 'node:worker_threads';
 import type { ShardId } from '../../engine/router.js';
+import { isProtocolError } from '../../errors.js';
 import { limits } from '../../limits.js';
 import { Backlog } from '../../net/backlog.js';
 import type { FrameKind } from '../../net/codec/frame.js';
@@ -41,6 +42,7 @@ export type FromRelay =
       readonly frame: Uint8Array;
     }
   | { readonly type: 'heartbeat'; readonly shard: ShardId; readonly message: Heartbeat | HeartbeatReply }
+  | { readonly type: 'malformed'; readonly from: MemberId; readonly reason: string }
   | { readonly type: 'status'; readonly shards: readonly HostStatus[] };
 
 /** The network of a thread without sockets. */
@@ -48,6 +50,8 @@ export class RelayNetwork implements Network {
   readonly #port: MessagePort;
   readonly #backlog: Backlog;
   readonly connected = new Map<MemberId, ConnectedPeer>();
+  /** The entries of {@link connected} that have sent malformed data. A new connection has a new entry. */
+  readonly #refused = new WeakSet<ConnectedPeer>();
   members: Configuration | undefined;
 
   constructor(port: MessagePort, backlog: Int32Array) {
@@ -82,6 +86,22 @@ export class RelayNetwork implements Network {
     if (!this.isUp(message.to)) return false;
     this.#post({ type: 'heartbeat', shard, message });
     return true;
+  }
+
+  /**
+   * Runs `handle` for a frame of the process `from`. If it throws `PROTOCOL`, the thread with the sockets closes the
+   * connection. That thread may already have passed on further frames of the connection, and those are dropped.
+   */
+  receive(from: MemberId, handle: () => void): void {
+    const sender = this.connected.get(from);
+    if (sender === undefined || this.#refused.has(sender)) return;
+    try {
+      handle();
+    } catch (error) {
+      if (!isProtocolError(error)) throw error;
+      this.#refused.add(sender);
+      this.#post({ type: 'malformed', from, reason: error.message });
+    }
   }
 
   /** Sends the state of this thread's shards to the thread with the sockets. */

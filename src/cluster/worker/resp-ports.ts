@@ -38,13 +38,14 @@ export class RespPorts {
   }
 
   /** A process is no longer connected. */
-  down({ id, name }: Process, isMember: boolean): void {
+  down(id: MemberId): void {
     this.#open.delete(id);
-    if (!isMember) this.#last.delete(name);
   }
 
-  /** Returns `peers` with their ports. */
+  /** Returns `peers`, the members and all connected processes, with their ports. Forgets the ports of all other names. */
   addTo(peers: readonly PeerInfo[]): PeerInfo[] {
+    for (const name of this.#last.keys())
+      if (peers.every((peer) => peer.name !== name)) this.#last.delete(name);
     return peers.map((peer) => {
       const resp = peer.up ? this.#open.get(peer.id) : this.#last.get(peer.name);
       return resp === undefined ? peer : { ...peer, resp };

@@ -5,10 +5,11 @@
 
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import type { ShardId } from '../../engine/router.js';
-import { HoldfastError } from '../../errors.js';
+import { HoldfastError, protocolError } from '../../errors.js';
 import { isError } from '../../kinds.js';
 import type { FoundingRecord } from '../../log/identity.js';
 import { FrameKind } from '../../net/codec/frame.js';
+import { decodeSnapshotOffer } from '../../net/codec/snapshot-codec.js';
 import { type Configuration, electorateOf, revisionOf, votersOf } from '../../raft/configuration.js';
 import { InvariantError, LostCommitError } from '../../raft/invariant.js';
 import type { MemberId, Message } from '../../raft/types.js';
@@ -164,21 +165,25 @@ export class ShardWorker {
 
   /**
    * Handles another frame of a shard. Before the shards are open, only snapshot offers are kept. Other frames
-   * are soon sent again, but a leader waits long for the reply to an offer.
+   * are soon sent again, but a leader waits long for the reply to an offer. Throws `PROTOCOL` if the frame is malformed.
    */
   frame(from: MemberId, kind: FrameKind, shard: ShardId, body: Buffer): void {
     if (this.#earlyMessages !== undefined) {
+      if (kind !== FrameKind.snapshotOffer) return;
+      // A malformed offer must throw now. Later, the error would fault the store instead of closing the connection.
+      decodeSnapshotOffer(body);
       const own = Buffer.from(body);
-      if (kind === FrameKind.snapshotOffer)
-        this.#earlyMessages.push(() => this.frame(from, kind, shard, own));
+      this.#earlyMessages.push(() => this.frame(from, kind, shard, own));
       return;
     }
     this.#guard(() => {
-      const opened = this.#shards.get(shard);
-      if (opened === undefined || opened.spread?.frame(from, kind, body)) return;
+      const opened = this.#shards.get(shard) ?? malformed(`frame for shard ${shard}, which does not exist`);
+      if (opened.spread?.frame(from, kind, body)) return;
       if (kind === FrameKind.proposeReply) opened.host.refused(from);
-      else if (kind === FrameKind.propose) opened.host.proposal(from, decodeProposal(body) ?? []);
-      else if (kind === FrameKind.digest) this.#compared(opened.host, from, body);
+      else if (kind === FrameKind.propose)
+        opened.host.proposal(from, decodeProposal(body) ?? malformed('proposal'));
+      else if (kind === FrameKind.digest)
+        opened.host.compared(from, decodeDigestReport(body) ?? malformed('digest'));
       else opened.snapshots.frame(from, kind, body);
     });
   }
@@ -416,11 +421,6 @@ export class ShardWorker {
     }
   }
 
-  #compared(host: ShardHost, from: MemberId, body: Buffer): void {
-    const report = decodeDigestReport(body);
-    if (report !== undefined) host.compared(from, report);
-  }
-
   /** Returns the host of a shard, or undefined before it is open. */
   host(shard: ShardId): ShardHost | undefined {
     return this.#shards.get(shard)?.host;
@@ -442,6 +442,10 @@ export class ShardWorker {
       this.fault(failureOf(error));
     }
   }
+}
+
+function malformed(what: string): never {
+  throw protocolError(`a malformed ${what}`);
 }
 
 /** Codes of native errors, which are not instances of `HoldfastError`. */

@@ -379,7 +379,7 @@ export class Sockets implements Network {
     this.#placement.down(id);
     this.#votersOf.delete(id);
     this.#subscribers.down(id);
-    this.#respPorts.down(peer, this.known.members?.some(({ name }) => name === peer.name) ?? false);
+    this.#respPorts.down(id);
     this.known.down(id);
     this.service.down(id);
     this.#toRelays({ type: 'down', peer: id });
@@ -494,7 +494,17 @@ export class Sockets implements Network {
     if (message.type === 'send')
       this.#link?.pass(message.to, message.connection, message.frame, message.slot);
     else if (message.type === 'heartbeat') this.sendHeartbeat(message.shard, message.message);
+    else if (message.type === 'malformed') this.#refuseSender(message.from, message.reason);
     else this.#relayed.set(port, message.shards);
+  }
+
+  /** Does for a frame that another thread has decoded what the link does if `onFrame` throws. */
+  #refuseSender(id: MemberId, reason: string): void {
+    const sender = this.connected.get(id);
+    if (sender === undefined) return;
+    const error = protocolError(reason, `peer ${sender.name}`);
+    this.#owner.refused(sender.name, error);
+    this.disconnect(id, error);
   }
 
   #toRelays(message: ToRelay): void {

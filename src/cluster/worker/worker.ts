@@ -342,10 +342,11 @@ function withRelay(): WorkerThread {
 }
 
 function receiveRelayed(worker: ShardWorker, network: RelayNetwork, message: ToRelay): void {
-  if (message.type === 'heartbeat') worker.message(message.shard, message.message);
+  if (message.type === 'heartbeat')
+    network.receive(message.message.from, () => worker.message(message.shard, message.message));
   else if (message.type === 'reports') worker.reported(message.shards);
   else if (message.type === 'transfer') worker.transfer(message);
-  else if (message.type === 'frame') receiveFrame(worker, network, message);
+  else if (message.type === 'frame') network.receive(message.from, () => receiveFrame(worker, message));
   else if (message.type === 'members') {
     network.setMembers(message.members);
     worker.alarm.changed();
@@ -359,18 +360,10 @@ function receiveRelayed(worker: ShardWorker, network: RelayNetwork, message: ToR
   }
 }
 
-/** Malformed frames are reported and ignored. */
-function receiveFrame(
-  worker: ShardWorker,
-  network: RelayNetwork,
-  frame: Extract<ToRelay, { type: 'frame' }>,
-): void {
+/** Throws `PROTOCOL` if the frame is malformed. */
+function receiveFrame(worker: ShardWorker, frame: Extract<ToRelay, { type: 'frame' }>): void {
   const { from, kind, shard, body } = frame;
   const bytes = Buffer.from(body.buffer, body.byteOffset, body.byteLength);
-  try {
-    if (kind === FrameKind.message) worker.message(shard, sentBy(from, decodeMessage(bytes)));
-    else worker.frame(from, kind, shard, bytes);
-  } catch (error) {
-    reportRefusal(network.connected.get(from)?.name, error);
-  }
+  if (kind === FrameKind.message) worker.message(shard, sentBy(from, decodeMessage(bytes)));
+  else worker.frame(from, kind, shard, bytes);
 }

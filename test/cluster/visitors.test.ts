@@ -1,0 +1,73 @@
+/** What other processes can do to a peer by connecting to it. With two cores, each of its two shards has its own worker. */
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { Peer } from '../../dist/cluster/app/peer.js';
+import { RespPorts } from '../../dist/cluster/worker/resp-ports.js';
+import { HoldfastError } from '../../dist/errors.js';
+import { encodeFrame, FrameKind } from '../../dist/net/codec/frame.js';
+import { zeroId } from '../../dist/net/handshake.js';
+import { checkOpenOptions } from '../../dist/options/open.js';
+import { helloOf } from '../net/hello.js';
+import { makePeer, until } from '../net/links.js';
+import { freeAddress } from '../support/cluster.js';
+
+const address = await freeAddress();
+const problems: string[] = [];
+const peer = new Peer({
+  options: checkOpenOptions({ name: 'a', peers: { a: address }, shards: 2 }),
+  lostData: false,
+  onEvent: (event) => event.event === 'refused' && problems.push(event.code),
+  onUnsafeClose: () => {},
+  onFault: ({ message }) => problems.push(message),
+});
+let [clusterId, lastId] = [zeroId, 1];
+
+/** Connects as a new replica. The first one learns the id of the cluster, so that the peer accepts the frames of later ones. */
+async function visit() {
+  const id = ++lastId;
+  const visitor = makePeer([{ name: 'a', address }], id, {
+    hello: () => helloOf(id, { clusterId, role: 'replica', shards: 2, limits: {} }),
+    onUp: (_, hello) => {
+      clusterId = hello.clusterId;
+    },
+  });
+  await visitor.link.start();
+  await until(() => visitor.link.isUp(peer.id) && peer.nameOf(id) !== undefined);
+  return { ...visitor, id };
+}
+
+beforeAll(async () => {
+  await peer.start();
+  await visit();
+});
+afterAll(() => peer.close(new HoldfastError('CLOSED', 'the store is closed')));
+
+test('a peer forgets the name of a replica that has gone', async () => {
+  const { link, id } = await visit();
+  await link.close();
+  await until(() => peer.peers.every((other) => other.id !== id));
+  expect(peer.nameOf(id)).toBeUndefined();
+});
+
+test('the port of a member is forgotten if the member is removed while it is down', () => {
+  const ports = new RespPorts();
+  const member = { id: 2, name: 'b', address, isMember: true, hasVote: true, up: false, error: undefined };
+  ports.set(member, { address, isTls: false });
+  ports.down(member.id);
+  expect(ports.addTo([member])[0]?.resp).toBeDefined();
+  ports.addTo([]);
+  expect(ports.addTo([member])).toEqual([member]);
+});
+
+test.each([
+  ['message', 0],
+  ['message', 1],
+  ['snapshotAck', 1],
+  ['propose', 0],
+  ['digest', 0],
+  ['snapshotAck', 2],
+] as const)('a malformed frame closes its connection: %s for shard %i', async (kind, shard) => {
+  const { link, events } = await visit();
+  link.send(peer.id, 'control', encodeFrame(FrameKind[kind], shard, Buffer.of(255)));
+  await until(() => events.includes(`down ${peer.id}`) && problems.length > 0);
+  expect(problems.splice(0)).toEqual(['PROTOCOL']);
+});
