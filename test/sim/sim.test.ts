@@ -1,4 +1,4 @@
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { TIMERS } from '../../src/raft/limits.js';
 import { runHarmless } from './harmless.js';
 import { HAND_OVERS } from './replays.js';
@@ -11,13 +11,61 @@ import { World } from './world.js';
 
 const light = { clients: 1, pendingMax: 1, thinkMs: 50, snapshotLogBytes: 1e9 } as const;
 
+const faultless: Partial<Swarm> = {
+  peers: 3,
+  shards: 1,
+  timers: TIMERS,
+  limits: {},
+  weights: only({}),
+  ...light,
+  faultEveryMs: 1e9,
+  buggify: 0,
+  apply: { slowChance: 0, slowMs: 0 },
+  network: {
+    loss: 0,
+    duplication: 0,
+    delayMs: 0.3,
+    bytesPerMs: 100_000,
+    reorder: false,
+    queueBytesMax: 1e7,
+    reconnectMs: 20,
+    noticeMs: 5,
+    resets: true,
+  },
+  disk: { syncMs: 1, bytesPerMs: 100_000 },
+};
+
 describe('simulated clusters', UNTIMED, () => {
   it('keep every promise in schedules with known seeds', async () => {
     expect(explain(await search(1, 15))).toBe('nothing');
   });
 
   it('let a deposed leader apply its commits while its read leases run', async () => {
-    expect(explain(await search(221_419_916, 1))).toBe('nothing');
+    const world = new World(1, { swarm: { ...faultless, readers: { thinkMs: 30, writeShare: 0.5 } } });
+    onTestFinished(() => world.close());
+    for (const peer of world.peers) world.start(peer);
+    await world.run(1_000);
+    const leader = world.leader(0) ?? expect.fail('no leader');
+    const process = leader.process ?? expect.fail('no process');
+    const { raft } = leader.host(0) ?? expect.fail('no shard');
+    const release = process.holdBack();
+    await world.run(2_000, () => raft.status().commit > raft.status().applied);
+    const { term, commit, applied } = raft.status();
+    expect(applied).toBeLessThan(commit);
+    const holder = world.peers.find((peer) => peer.process?.hasReadLease(0)) ?? expect.fail('no read lease');
+    // The leader learns of a later term before it applies the entry. That is no commit of the later term.
+    process.worker.message(0, {
+      type: 'voteReply',
+      from: holder.id,
+      to: leader.id,
+      term: term + 1,
+      granted: false,
+      promiseRemaining: 0,
+    });
+    release();
+    await world.run(2_000, () => raft.status().applied >= commit);
+    expect(raft.status()).toMatchObject({ term: term + 1, applied: commit });
+    expect(holder.process?.hasReadLease(0)).toBe(true);
   });
 
   it('replace a member after its silent connection has closed', async () => {
@@ -145,32 +193,8 @@ describe('a broken assumption', UNTIMED, () => {
 });
 
 describe('the outage after a crash', UNTIMED, () => {
-  const swarm: Partial<Swarm> = {
-    peers: 3,
-    shards: 1,
-    timers: TIMERS,
-    limits: {},
-    weights: only({}),
-    ...light,
-    faultEveryMs: 1e9,
-    buggify: 0,
-    apply: { slowChance: 0, slowMs: 0 },
-    network: {
-      loss: 0,
-      duplication: 0,
-      delayMs: 0.3,
-      bytesPerMs: 100_000,
-      reorder: false,
-      queueBytesMax: 1e7,
-      reconnectMs: 20,
-      noticeMs: 5,
-      resets: true,
-    },
-    disk: { syncMs: 1, bytesPerMs: 100_000 },
-  };
-
   async function outage(seed: number): Promise<number> {
-    const world = new World(seed, { swarm });
+    const world = new World(seed, { swarm: faultless });
     try {
       for (const peer of world.peers) world.start(peer);
       await world.run(3_000 + world.random.between(0, 100));
