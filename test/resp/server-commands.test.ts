@@ -28,6 +28,7 @@ describe('waitaof', () => {
     await cluster.store('a').set('k', 'v');
     for (const local of [true, false])
       await expect(everySecond.waitaof({ local })).rejects.toThrow("Start this peer with fsync: 'always'");
+    expect(() => replica.waitaof({ timeoutMs: 0 })).toThrow(RangeError);
     await expect(replica.waitaof()).rejects.toThrow(/appendonly is disabled/);
     // After WAIT, this peer knows that b and the replica have the write, so only their options keep them from counting.
     expect(await clientOf(cluster.store('a').respAddress?.port).wait(3, 0)).toBe(3);
@@ -70,7 +71,6 @@ describe.skipIf(redisVersion('redis-server-8') === undefined)('with Redis 8.8', 
     const theirs = await run(clientOf(redis.port));
     expect(await run(clientOf(store.respAddress?.port))).toEqual(theirs);
     for (const reply of ['appendonly', '[0,0]']) expect(JSON.stringify(theirs)).toContain(reply);
-    expect(() => store.waitaof({ timeoutMs: 0 })).toThrow(RangeError);
   });
 
   test('a store on Redis does not confirm syncs that it has not seen', async () => {

@@ -146,6 +146,21 @@ describe('three members with two copies', () => {
       expect(await client.keys('*}s')).toHaveLength(4);
     }
   });
+
+  test('WAITAOF on a member without the shard does not wait for a leader with everysec', async () => {
+    await cluster.stop('b');
+    await cluster.start('b', { fsync: 'everysec' });
+    const [a, c] = [cluster.store('a'), cluster.store('c')];
+    const shard = (await a.status()).shards.findIndex(({ copies }) => !copies?.includes('a'));
+    const leaderAfterTransfer = async () => {
+      await c.transfer(shard, 'b');
+      return (await a.status()).shards[shard]?.leader;
+    };
+    await expect.poll(leaderAfterTransfer, PATIENT).toBe('b');
+    const redis = connect(a);
+    await redis.incr(`${TAGS[shard]}w`);
+    expect(await ask(redis, 'WAITAOF 1 0 20000')).toEqual([1, 0]);
+  });
 });
 
 test('WAIT does not count a copy that lacks the write', async () => {

@@ -31,13 +31,14 @@ function followersWith(indexes: readonly number[], status: StoreStatus): number 
 
 /**
  * Returns whether this peer has synced the log of each shard up to its index, as 0 or 1, and how many others have. With
- * spread data, the others differ between the shards, and the leader stands for this peer if that has no copy.
+ * spread data, the others differ between the shards, and any synced copy stands for this peer if that has none. Waiting
+ * for a certain one, such as the leader, would never end if it has `fsync: 'everysec'`.
  */
 function disksWith(indexes: readonly number[], status: StoreStatus): [local: number, others: number] {
   const disks = status.shards.map((own) => {
-    const { shard, leader, synced, copies } = own;
-    const local = copies === undefined || copies.includes(status.name) ? status.name : leader;
+    const { shard, synced, copies } = own;
     const names = copiesOf(status, own).filter((name) => (synced?.[name] ?? -1) >= (indexes[shard] ?? 0));
+    const local = copies === undefined || copies.includes(status.name) ? status.name : names[0];
     return { isLocal: names.some((name) => name === local), others: names.filter((name) => name !== local) };
   });
   // Without spread data, a peer only counts if it has synced all shards.
