@@ -1,12 +1,12 @@
 /** `holdfast recover`: makes a new cluster of one surviving peer, or of a backup. */
-import { existsSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
+import { renameSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { type ListedEntry, lastEntries } from '../cluster/members/log-listing.js';
 import { type RecoverOptions, recoverCluster, refuseMajority } from '../cluster/members/recover.js';
 import { HoldfastError } from '../errors.js';
 import { DirectoryLock } from '../log/directory-lock.js';
 import { syncDirectory } from '../log/durable-file.js';
-import { RECOVERY_STAGING } from '../log/identity.js';
+import { RECOVERY_STAGING, storeFiles } from '../log/identity.js';
 import type { CollectionLimits } from '../native/collection-limits.js';
 import { mkdirPrivateSync } from '../private-files.js';
 import { open } from '../store.js';
@@ -26,9 +26,6 @@ export interface RecoverCommandOptions extends CredentialFlags {
   copies?: number;
   limits?: Partial<CollectionLimits>;
 }
-
-/** The files of a store. */
-const STORE_FILE = /^(identity\.json|shard-\d+)$/;
 
 /** Recovers the directory, and prints what may be lost. Resolves to the exit code. */
 export async function recoverCommand(dir: string, options: RecoverCommandOptions): Promise<number> {
@@ -101,8 +98,4 @@ async function ofBackup(
   } finally {
     lock.release();
   }
-}
-
-function storeFiles(dir: string): string[] {
-  return existsSync(dir) ? readdirSync(dir).filter((name) => STORE_FILE.test(name)) : [];
 }

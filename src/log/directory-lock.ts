@@ -1,12 +1,12 @@
-import { closeSync, ftruncateSync, readFileSync, readlinkSync, writeSync } from 'node:fs';
+import { closeSync, ftruncateSync, readdirSync, readFileSync, readlinkSync, writeSync } from 'node:fs';
 import { constants, hostname } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { threadId } from 'node:worker_threads';
 import { HoldfastError } from '../errors.js';
 import { native } from '../native/addon.js';
 import { openPrivateSync } from '../private-files.js';
 import { describeErrno } from '../system-error.js';
-import { fileError, makeDirectory, type OpenFile } from './durable-file.js';
+import { fileError, makeDirectory, type OpenFile, replaceFile } from './durable-file.js';
 
 const fileName = 'lock';
 /** The last line of the lock file. `openShared` helps only if the same thread has the lock. */
@@ -45,6 +45,7 @@ export class DirectoryLock {
       throw errno === -constants.errno.EWOULDBLOCK ? inUse(dir, path) : noLocks(path, errno);
     }
     noteHolder(fd);
+    hideFromGit(dir);
     return new DirectoryLock({ path, fd });
   }
 
@@ -54,6 +55,18 @@ export class DirectoryLock {
     this.#held = false;
     closeSync(this.file.fd);
   }
+}
+
+/**
+ * Gives a new data directory its own `.gitignore`, which hides it from git, `npm pack` and the watchers that read this file.
+ * The working directory and one with content get none, because it would hide the files of the project. The store works
+ * without the file, so errors are ignored.
+ */
+function hideFromGit(dir: string): void {
+  try {
+    const isNew = readdirSync(dir).every((name) => name === fileName);
+    if (isNew && resolve(dir) !== process.cwd()) replaceFile(join(dir, '.gitignore'), '*\n');
+  } catch {}
 }
 
 function openLockFile(path: string): number {

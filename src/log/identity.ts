@@ -104,9 +104,15 @@ interface IdentityRecord {
 }
 
 const FORMAT = 1;
-const fileName = 'identity.json';
+/** The file contains JSON. With that ending, tools such as nodemon would restart the application at each write. */
+const fileName = 'identity';
 const shardName = /^shard-[0-9]+$/;
 const lostName = /^lost-[0-9TZ]+$/;
+
+/** Returns the names of the identity and of the shards in a data directory, which need not exist. */
+export function storeFiles(dir: string): string[] {
+  return existsSync(dir) ? readdirSync(dir).filter((name) => name === fileName || shardName.test(name)) : [];
+}
 
 /** Returns the directory of a shard inside a data directory. */
 export function shardDirectory(dir: string, shard: number): string {
@@ -411,7 +417,7 @@ function readableFounding(path: string): FoundingRecord | undefined {
  */
 function moveLostFiles(dir: string, nowMs: number): string {
   const lost = join(dir, `lost-${new Date(nowMs).toISOString().replaceAll(/[-:.]/g, '')}`);
-  const names = readdirSync(dir).filter((name) => name === fileName || shardName.test(name));
+  const names = storeFiles(dir);
   try {
     mkdirPrivateSync(lost);
     for (const name of names.sort()) {

@@ -66,7 +66,7 @@ describe('without free descriptors', { timeout: 120_000 }, () => {
       a.peer.ask('open', { name: 'a', peers, dir: a.dir, timeoutMs: 60_000 }),
       b.peer.ask('open', { name: 'b', peers, dir: b.dir, timeoutMs: 60_000 }),
     ]);
-    const stored = () => readFileSync(join(a.dir, 'identity.json'), 'utf8');
+    const stored = () => readFileSync(join(a.dir, 'identity'), 'utf8');
     await a.peer.ask('hoardDescriptors');
     await a.peer.ask('addMember', 'newcomer');
     await expect.poll(() => a.peer.ask('status').then(JSON.stringify), PATIENT).toContain('newcomer');

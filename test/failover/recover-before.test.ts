@@ -28,13 +28,13 @@ test('a store opens again without the entry during which its process is killed',
   const start = () => spawnSync(process.execPath, ['--input-type=module', '-e', program], TIMEOUT).signal;
   expect([start(), start()]).toEqual(['SIGKILL', 'SIGKILL']);
 
-  const identity = readFileSync(join(dir.path, 'identity.json'));
+  const identity = readFileSync(join(dir.path, 'identity'));
   // The list takes no lock, so a running peer could be about to rename this file.
   const draft = `${segmentPath(shardDirectory(dir.path, 0), 9)}.tmp`;
   writeFileSync(draft, '');
   const { stdout } = await run(['recover', dir.path, '--name', 'a', '--list', '5']);
   expect(existsSync(draft)).toBe(true);
-  expect(readFileSync(join(dir.path, 'identity.json'))).toEqual(identity);
+  expect(readFileSync(join(dir.path, 'identity'))).toEqual(identity);
   const index = entryWith(stdout, 'SETRANGE').slice('0:'.length);
   const recovered = await run(['recover', dir.path, '--name', 'a', '--before', index]);
   expect(recovered).toMatchObject({ exitCode: 0, stdout: expect.stringContaining('SETRANGE') });

@@ -1,5 +1,5 @@
 /** The set-up files of `holdfast/testing` in the real test runners, with each version of ioredis and node-redis. */
-import { execFile, spawn } from 'node:child_process';
+import { execFile, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -157,6 +157,31 @@ test('the address in REDIS_HOST and REDIS_PORT leads to the store, also if it is
 
 test.each(['nock', 'msw'])('no client reaches a real server while %s starts and stops', async (mock) => {
   expect(await node('--no-warnings', 'http-mock.cjs', mock)).toEqual({ exit: 0, output: '8 writes\n' });
+});
+
+test('a data directory disturbs neither nodemon nor git', async () => {
+  const cwd = join(project.path, 'watched');
+  mkdirSync(join(cwd, 'data'), { recursive: true });
+  // The application waits until nodemon watches. Its last file must cause the first restart, and no file of the store.
+  const app = `process.stdin.once('data', async () => {
+      await (await require('holdfast').open({ dir: 'data' })).close();
+      require('node:fs').writeFileSync('data/last.json', '');
+    });`;
+  write('watched/app.js', app);
+  const args = ['../node_modules/nodemon/bin/nodemon.js', '--verbose', '--no-stdin', 'app.js'];
+  const env = { ...ENV, NO_UPDATE_NOTIFIER: '1' };
+  const child = spawn(process.execPath, args, { cwd, env, detached: true });
+  onTestFinished(() => void process.kill(-Number(child.pid), 'SIGKILL'));
+  let output = '';
+  child.stdout.on('data', (text) => (output += text));
+  await expect.poll(() => output).toMatch(/watching \d+ file/);
+  child.stdin.write('open\n');
+  const reason = () => /restarting due to changes.*\n(.*)\n/.exec(output)?.[1];
+  await expect.poll(reason).toBeDefined();
+  expect(reason()).toContain('last.json');
+  const git = (...args: string[]) => execFileSync('git', args, { cwd, env, encoding: 'utf8' });
+  git('init', '--quiet');
+  expect(git('status', '--porcelain')).toBe('?? app.js\n');
 });
 
 test('require and import return the same copy of the package', async () => {

@@ -92,7 +92,7 @@ describe('identity', () => {
     );
     again.close(true);
     expect(() => again.found(founding)).toThrow(expect.objectContaining({ code: 'CLOSED' }));
-    expect(readdirSync(dir).sort()).toEqual(['identity.json', 'shard-0', 'shard-1', 'shard-2']);
+    expect(readdirSync(dir).sort()).toEqual(['identity', 'shard-0', 'shard-1', 'shard-2']);
     expect(open(emptyDirectory()).incarnation).not.toBe(first.incarnation);
   });
 
@@ -138,7 +138,7 @@ describe('identity', () => {
 
   it('that is cut, flipped, missing or of the future is refused and left alone', () => {
     const dir = founded();
-    const path = join(dir, 'identity.json');
+    const path = join(dir, 'identity');
     const whole = readFileSync(path);
     const refused = (code: string): void => {
       const before = readFileSync(path);
@@ -163,14 +163,14 @@ describe('identity', () => {
       refused('CORRUPT');
     }
     rmSync(path);
-    expect(() => open(dir)).toThrow(corrupt(/identity.json, offset 0: .* is missing, but .*shard-0 exists/));
+    expect(() => open(dir)).toThrow(corrupt(/identity, offset 0: .* is missing, but .*shard-0 exists/));
     writeFileSync(path, whole);
     open(dir).close(true);
   });
 
   it('of a later version is refused, but only if its checksum is right (V7)', () => {
     const dir = founded();
-    const path = join(dir, 'identity.json');
+    const path = join(dir, 'identity');
     const { identity } = JSON.parse(readFileSync(path, 'utf8'));
     const later = { format: 2, checksum: '', identity };
     writeFileSync(path, JSON.stringify(later));
@@ -211,12 +211,12 @@ describe('identity', () => {
   it('is stored after its logs: a crash between them leaves logs without data, which are made anew', () => {
     const dir = emptyDirectory();
     open(dir).close(false);
-    const unfounded = readFileSync(join(dir, 'identity.json'));
+    const unfounded = readFileSync(join(dir, 'identity'));
     open(dir).found({ ...founding, clusterId: 'd2'.repeat(16) });
-    writeFileSync(join(dir, 'identity.json'), unfounded);
+    writeFileSync(join(dir, 'identity'), unfounded);
     open(dir).found(founding);
     run(dir, { fsync: 'always', clean: false });
-    writeFileSync(join(dir, 'identity.json'), unfounded);
+    writeFileSync(join(dir, 'identity'), unfounded);
     expect(() => open(dir)).toThrow(corrupt(/belongs to no cluster, but .*shard-0 exists/));
   });
 
@@ -234,7 +234,7 @@ describe('identity', () => {
 
   it('survives a crash while it is written', () => {
     const dir = founded();
-    writeFileSync(join(dir, 'identity.json.tmp'), '{"format": 1, "che');
+    writeFileSync(join(dir, 'identity.tmp'), '{"format": 1, "che');
     expect(open(dir).founding).toEqual(founding);
   });
 
@@ -298,7 +298,7 @@ describe('identity', () => {
     ]);
     identity.close(true);
     expect(readFileSync(join(shardDirectory(lostPath, 1), 'old.rdb'), 'utf8')).toBe('old');
-    expect(readdirSync(lostPath).sort()).toEqual(['identity.json', 'shard-0', 'shard-1', 'shard-2']);
+    expect(readdirSync(lostPath).sort()).toEqual(['identity', 'shard-0', 'shard-1', 'shard-2']);
     expect(readdirSync(shardDirectory(dir, 1))).not.toContain('old.rdb');
     expect(open(dir).incarnation).toBe(incarnation);
     // Without a majority, the old files can still become a new cluster.
@@ -308,7 +308,7 @@ describe('identity', () => {
 
   it('is missing if a crash interrupts its replacement: the directory does not count as a new one', () => {
     const dir = founded();
-    writeFileSync(join(dir, 'identity.json'), 'damaged');
+    writeFileSync(join(dir, 'identity'), 'damaged');
     const { lostPath } = Identity.replace(dir, {
       name: 'a',
       incarnation: 'e5'.repeat(16),
@@ -317,9 +317,7 @@ describe('identity', () => {
     });
     for (const name of readdirSync(dir))
       if (join(dir, name) !== lostPath) rmSync(join(dir, name), { recursive: true });
-    expect(() => open(dir)).toThrow(
-      corrupt(/identity.json is missing, but .*lost-19700101T000000000Z exists/),
-    );
+    expect(() => open(dir)).toThrow(corrupt(/identity is missing, but .*lost-19700101T000000000Z exists/));
   });
 
   it('reports why a directory cannot be used', () => {

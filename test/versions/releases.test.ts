@@ -33,7 +33,7 @@ describe('this release and the next one', { timeout: 90_000 }, () => {
   it('can be rolled back until the upgrade, and not after it (V4, V5)', async () => {
     await using cluster = await TestCluster.open({ durable: true, shards: 2 }, { a: next, b: next });
     const [a, peer] = [cluster.store('a'), ['--peer', cluster.address('a')]];
-    expect(readFileSync(join(cluster.dir('c'), 'identity.json'), 'utf8')).toContain('nextField');
+    expect(readFileSync(join(cluster.dir('c'), 'identity'), 'utf8')).toContain('nextField');
     await expect(a.call('NEXTSET', 'new', '1')).rejects.toMatchObject({ code: 'VERSION' });
     const script = ['EVAL', "return redis.call('NEXTSET', KEYS[1], '1')", 1, 'new'] as const;
     await expect(a.call(...script)).rejects.toThrow();

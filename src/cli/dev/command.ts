@@ -16,13 +16,7 @@ import { type ConsoleAddressFlags, startConsole, storedToken, withoutToken } fro
 import { loggerOf, printingLog } from '../serve/event-log.js';
 import { type LifeCycle, runStore } from '../serve/life-cycle.js';
 import { forwardIpv6, isTaken } from './loopback.js';
-import {
-  createDataDir,
-  isFirstStart,
-  noteAddresses,
-  projectDataDir,
-  refuseSecondProcess,
-} from './project.js';
+import { isFirstStart, noteAddresses, projectDataDir, refuseSecondProcess } from './project.js';
 
 /** The flags of `holdfast dev` that are not in the table of options. */
 export interface DevOptions extends ConsoleAddressFlags {
@@ -38,7 +32,6 @@ export async function devCommand(values: ReadonlyMap<Flag, unknown>, flags: DevO
   const dir = flags.dir ? resolve(flags.dir) : projectDataDir(process.cwd());
   refuseSecondProcess(dir);
   await refuseTakenPorts(flags, given.resp?.host);
-  createDataDir(dir);
   // With `everysec`, only a power failure can lose writes, and no write waits for the slow sync of a laptop.
   await runStore(new DevStore({ ...given, fsync: 'everysec' }, dir, flags));
   return 0;

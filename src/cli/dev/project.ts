@@ -1,11 +1,11 @@
 /** The directory in which `holdfast dev` keeps the data of a project. */
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
-import { basename, dirname, join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { HoldfastError } from '../../errors.js';
 import { messageOf } from '../../kinds.js';
 import { DirectoryLock } from '../../log/directory-lock.js';
-import { makeDirectory, replaceFile } from '../../log/durable-file.js';
+import { replaceFile } from '../../log/durable-file.js';
 
 const DATA_DIR = '.holdfast';
 /** A directory with one of these entries is the root of a project. */
@@ -22,17 +22,6 @@ export function projectDataDir(cwd: string): string {
     if (ROOT_MARKERS.some((name) => existsSync(join(dir, name)))) return join(dir, DATA_DIR);
   }
   return join(cwd, DATA_DIR);
-}
-
-/**
- * Creates the data directory. Its own `.gitignore` hides it from git and `npm pack`, so no file of the project changes.
- * Another directory that has content gets none, because `--dir .` would otherwise hide the whole project.
- */
-export function createDataDir(dir: string): void {
-  makeDirectory(dir);
-  const file = join(dir, '.gitignore');
-  const isOwn = basename(dir) === DATA_DIR || readdirSync(dir).length === 0;
-  if (isOwn && !existsSync(file)) replaceFile(file, '*\n');
 }
 
 /** Whether `holdfast dev` has never been ready in `dir`. */
