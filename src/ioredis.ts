@@ -1,8 +1,9 @@
 /** The entry point `holdfast/ioredis`: ioredis clients that use a store of this process, without a port. */
+import { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { Redis, type RedisOptions } from 'ioredis';
 import type { Store } from './store.js';
-import { checkStore, RETRY_STEP_MS, retryDelayMs } from './store-clients.js';
+import { checkStore, isFinalFailure, RETRY_STEP_MS, retryDelayMs } from './store-clients.js';
 import { clearTimeout, setTimeout } from './timers.js';
 
 /** The options that connect an ioredis client to a store. Their types fit ioredis 5 and 6. */
@@ -76,6 +77,8 @@ class StoreConnector {
   readonly #options: RedisOptions;
   #stream: Duplex | undefined;
   #isWanted = false;
+  /** ioredis emits this error if `connect` returns a destroyed stream. */
+  firstError: unknown;
 
   constructor(store: Store, options: RedisOptions) {
     this.#store = store;
@@ -89,11 +92,22 @@ class StoreConnector {
 
   async connect(): Promise<Duplex> {
     this.#isWanted = true;
-    this.#stream = await this.#store.connectClient().finally(this.#deferErrors);
+    this.firstError = undefined;
+    this.#stream = await this.#store.connectClient().catch(this.#failedStream).finally(this.#deferErrors);
     this.#stream.once('close', this.#deferErrors);
     if (!this.#isWanted) this.#stream.destroy();
     return this.#stream;
   }
+
+  /**
+   * If a connector rejects, ioredis ends its client for good. But the peer of a light client may only be restarting. After a
+   * destroyed stream, ioredis keeps its queued commands and tries again.
+   */
+  readonly #failedStream = (error: unknown): Duplex => {
+    if (isFinalFailure(this.#store, error)) throw error;
+    this.firstError = error;
+    return new Socket().destroy();
+  };
 
   /**
    * Like {@link yieldAfterEnd}, for clients that a library has created. A connector has only the options of its client.

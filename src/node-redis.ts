@@ -7,15 +7,12 @@
  */
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { codeOf, isMisuse } from './kinds.js';
 import { array, bulk, error, OK } from './resp-codec/encode.js';
 import { ReplySplitter } from './resp-codec/reply-splitter.js';
 import type { Store } from './store.js';
-import { checkStore, RETRY_STEP_MS, retryDelayMs } from './store-clients.js';
+import { checkStore, isFinalFailure, RETRY_STEP_MS, retryDelayMs } from './store-clients.js';
 import { setTimeout } from './timers.js';
 
-/** After these errors of `Store.connectClient`, no further attempt can succeed. */
-const FINAL_CODES = ['CLOSED', 'NOT_SUPPORTED'];
 const CLOSED = error('CLOSED the store is closed');
 const QUIT = Buffer.from(array([bulk('QUIT')]));
 
@@ -72,12 +69,7 @@ function optionsFor(store: Store): StoreSocketOptions {
       done();
     },
     reconnectStrategy(retries, cause) {
-      const isFinal =
-        store.isClosed ||
-        !store.health.isLive ||
-        isMisuse(cause) ||
-        FINAL_CODES.includes(codeOf(cause) ?? '');
-      return isFinal ? false : retryDelayMs(retries + 1);
+      return isFinalFailure(store, cause) ? false : retryDelayMs(retries + 1);
     },
   };
 }

@@ -2,6 +2,7 @@
 // The store imports this module with its first client. Node remembers a failed import, so a lack of descriptors at
 // that moment would refuse all later clients.
 import './resp/server/endpoint.js';
+import { codeOf, isMisuse } from './kinds.js';
 import type { Store } from './store.js';
 
 /** The delay before a reconnect grows by this time with each attempt, up to the maximum. */
@@ -18,4 +19,10 @@ export function checkStore(store: Store): void {
   if (typeof store?.connectClient !== 'function') {
     throw new TypeError('store must be the result of `await open()`');
   }
+}
+
+/** Whether no further attempt to connect to `store` can succeed, after one has failed with `error`. */
+export function isFinalFailure(store: Store, error: unknown): boolean {
+  const hasFinalCode = ['CLOSED', 'NOT_SUPPORTED'].includes(codeOf(error) ?? '');
+  return store.isClosed || !store.health.isLive || isMisuse(error) || hasFinalCode;
 }

@@ -11,7 +11,6 @@ import type { StoreEvents } from '../events.js';
 import type { Sources } from '../feeds/sources.js';
 import { limits } from '../limits.js';
 import type { Argument, ReplyValue } from '../native/addon.js';
-import { isSocketPath } from '../net/address.js';
 import { encodeCommand, encodeTransaction } from '../resp-codec/request-encoder.js';
 import { clearTimeout, queueMicrotask, setTimeout } from '../timers.js';
 import { LightClient } from './client.js';
@@ -76,8 +75,9 @@ export class LightEngine implements Engine, RemoteData {
     this.#sockets.add(socket);
     socket.on('error', () => socket.destroy()).on('close', () => this.#sockets.delete(socket));
     if (this.#options.auth.length > 0) await prepare(socket, this.#options.auth, 'username and password');
-    // The port may have the option `cluster`.
-    if (!isSocketPath(address)) await prepare(socket, ['HOLDFAST.FORWARD'], 'the connection');
+    // The port may have the option `cluster`. The reply also proves that the peer is there: a Redis client that received
+    // the socket earlier would take it for connected, and send its queued commands only to lose them.
+    await prepare(socket, ['HOLDFAST.FORWARD'], 'the connection');
     return socket;
   }
 

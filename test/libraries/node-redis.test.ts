@@ -2,12 +2,13 @@
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { open, type Store } from 'holdfast';
+import { createRedis } from 'holdfast/ioredis';
 import { socketOptions } from 'holdfast/node-redis';
 import { createClient, createClientPool } from 'redis';
 import { createClient as createClient4 } from 'redis-4';
 import { createClient as createClient5 } from 'redis-5';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { TestCluster } from '../support/cluster.js';
+import { freeAddress, TestCluster, temporaryDirectory } from '../support/cluster.js';
 import { redisVersion, startRedis } from '../support/redis.js';
 import { closing } from './library.js';
 import { versionOf } from './page.js';
@@ -53,6 +54,26 @@ test.each([createClient4, createClient5, createClient])(
   async (create) => {
     const options = socketOptions(await inMemory());
     expect(() => (create as (options: object) => Client)(options)).toThrow(/as the option socket/);
+  },
+);
+
+test.each(['path', 'port'])(
+  'calls wait while the peer of a light client restarts on its %s',
+  async (kind) => {
+    using dir = temporaryDirectory();
+    const connect = kind === 'path' ? `${dir.path}/socket` : await freeAddress();
+    const [host, port] = connect.split(':');
+    const resp = kind === 'path' ? { path: connect } : { host, port: Number(port) };
+    const peer = closing(await open({ resp }));
+    const store = closing(await open({ connect }));
+    const client = await connected((VERSIONS['redis-4'] as Create)(store));
+    const ioredis = createRedis(store).on('error', () => {});
+    await ioredis.ping();
+    await Promise.all([once(client, 'error'), once(ioredis, 'error'), peer.close()]);
+    const calls = Promise.allSettled([client.ping(), ioredis.ping()]);
+    await once(client, 'error');
+    await using _ = await open({ resp });
+    expect(await calls).toMatchObject([{ value: 'PONG' }, { value: 'PONG' }]);
   },
 );
 
