@@ -98,9 +98,7 @@ export function fields(reply: ReplyValue, _args: unknown, bytes: boolean): Field
   if (bytes) {
     return new Map(pairs(reply).map(([field, value]): [Buffer, Buffer] => [buffer(field), buffer(value)]));
   }
-  const record: Record<string, string> = Object.create(null);
-  for (const [field, value] of pairs(reply)) record[text(field)] = text(value);
-  return record;
+  return Object.fromEntries(pairs(reply).map(([field, value]) => [text(field), text(value)]));
 }
 
 function buffer(reply: ReplyValue): Buffer {

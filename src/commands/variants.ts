@@ -89,7 +89,7 @@ export type Flag = boolean | undefined;
 export type Chosen<O, Name extends string> = O extends { [N in Name]?: infer Value } ? Value : false;
 
 /**
- * All fields of a hash: an object without prototype, or a Map in the `bytes` variants, where fields can be
+ * All fields of a hash: a plain object, or a Map in the `bytes` variants, where fields can be
  * any bytes.
  */
 export type Fields<B extends Bulk> = B extends string ? Record<string, B> : Map<B, B>;

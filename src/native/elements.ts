@@ -32,18 +32,29 @@ export function listed<B>(elements: B[] | Joined | undefined): B[] | string[] | 
   return made;
 }
 
+/**
+ * Adds an own property. For an inherited name, an assignment would not do so: it calls the setter of `__proto__`, and throws
+ * for `constructor` if the application has frozen `Object.prototype`.
+ */
+function setField(record: Record<string, string>, name: string, value: string): void {
+  if (name in Object.prototype)
+    Object.defineProperty(record, name, { value, configurable: true, enumerable: true, writable: true });
+  else record[name] = value;
+}
+
 /** Converts alternating names and values to an object. */
 export function recorded(elements: readonly string[] | Joined): Record<string, string> {
-  const made: Record<string, string> = Object.create(null);
+  const made: Record<string, string> = {};
   if (typeof elements !== 'string') {
-    for (let i = 0; i < elements.length; i += 2) made[elements[i] as string] = elements[i + 1] as string;
+    for (let i = 0; i < elements.length; i += 2)
+      setField(made, elements[i] as string, elements[i + 1] as string);
     return made;
   }
   for (let at = 0; at < elements.length; ) {
     const start = at + 1;
     const end = start + charCodeAt.call(elements, at);
     at = end + 1 + charCodeAt.call(elements, end);
-    made[slice.call(elements, start, end)] = slice.call(elements, end + 1, at);
+    setField(made, slice.call(elements, start, end), slice.call(elements, end + 1, at));
   }
   return made;
 }

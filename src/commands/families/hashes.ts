@@ -72,7 +72,7 @@ export interface HashReads<F extends Variant> {
    */
   hmget(key: Bytes, fields: OneOrMore<Bytes>): Reply<F, (F['bulk'] | null)[]>;
   /**
-   * Returns all fields and values as an object without prototype, or as a Map in the `bytes` variants. It is
+   * Returns all fields and values as a plain object, or as a Map in the `bytes` variants. It is
    * empty if the key does not exist. JavaScript orders fields that look like array indexes first.
    *
    * Redis: `HGETALL`. O(n).

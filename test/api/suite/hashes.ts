@@ -19,20 +19,20 @@ export function describeHashes(open: Open): void {
       expect(await on.db.hlen('cart:42')).toBe(3);
     });
 
-    test('hgetall returns an object without prototype', async () => {
+    test('hgetall returns a plain object', async () => {
       await on.db.hset('h', [
         ['__proto__', 'p'],
         ['constructor', 'c'],
         ['', 'empty'],
       ]);
       const record = await on.db.hgetall('h');
-      expect(Object.getPrototypeOf(record)).toBeNull();
+      expect(Object.getPrototypeOf(record)).toBe(Object.prototype);
       expect(Object.entries(record)).toEqual([
         ['__proto__', 'p'],
         ['constructor', 'c'],
         ['', 'empty'],
       ]);
-      expect(Object.keys(await on.db.hgetall('nothing'))).toEqual([]);
+      expect(await on.db.hgetall('nothing')).toStrictEqual({});
     });
 
     test('in the bytes variant hgetall returns a Map', async () => {
