@@ -20,6 +20,7 @@ import {
   longFiles,
   longFunctions,
   machinePaths,
+  preloadedThreads,
   publicFiles,
   realmChecks,
   registryAddresses,
@@ -144,6 +145,16 @@ const RULES: readonly Rule[] = [
       file('src/store.ts', 'if (value instanceof HoldfastError || value instanceof Mapping) return;'),
       file('src/cli/main.ts', 'if (value instanceof Error) return;'),
     ],
+  },
+  {
+    name: 'no thread runs the preloaded modules of the application',
+    check: preloadedThreads,
+    broken: [
+      file('src/log/new.ts', 'new Worker(url, { execArgv: [] });'),
+      file('src/rdb/new.ts', 'new Piscina<Job, void>({});'),
+      file('src/cli/new.ts', 'fork(path);'),
+    ],
+    kept: [file('src/rdb/new.ts', 'startThread(url, {});\nnew Piscina({ ...withoutPreloads() });')],
   },
   {
     name: 'one file creates files and directories',

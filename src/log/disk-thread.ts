@@ -1,8 +1,9 @@
 import { once } from 'node:events';
-import { MessageChannel, type MessagePort, Worker } from 'node:worker_threads';
+import { MessageChannel, type MessagePort, type Worker } from 'node:worker_threads';
 import { HoldfastError } from '../errors.js';
 import type { Durations } from '../histogram.js';
 import { limits } from '../limits.js';
+import { startThread } from '../native/threads.js';
 import type { DiskControl, DiskNotice, DiskThreadData, FsyncMode } from './disk-protocol.js';
 import type { OpenFile } from './durable-file.js';
 
@@ -45,10 +46,8 @@ export class DiskThread {
       syncDurations,
       stopWaiting: this.#stopWaiting,
     };
-    // Flags of the host process, such as loaders, do not apply to this thread.
-    this.#worker = new Worker(new URL('./disk-worker.js', import.meta.url), {
+    this.#worker = startThread(new URL('./disk-worker.js', import.meta.url), {
       workerData,
-      execArgv: [],
       name: 'holdfast-disk',
     });
     this.#ended = once(this.#worker, 'exit').then(

@@ -7,6 +7,7 @@ import { MessageChannel } from 'node:worker_threads';
 import type { Piscina } from 'piscina';
 import { HoldfastError } from '../errors.js';
 import { messageOf } from '../kinds.js';
+import { withoutPreloads } from '../native/threads.js';
 import { shortageError } from '../shortage.js';
 import { nextTurn } from '../timers.js';
 import { CorruptRdbError } from './corrupt.js';
@@ -39,8 +40,7 @@ function create(Pool: typeof Piscina): Piscina<Job, void> {
   const created = new Pool<Job, void>({
     minThreads: 0,
     maxThreads: threadsMax,
-    // The program's own flags and preloaded modules are not needed in these threads.
-    execArgv: [],
+    ...withoutPreloads(),
     idleTimeout: IDLE_MS,
     // An idle thread then sleeps in its event loop, and can be ended at once.
     atomics: 'disabled',

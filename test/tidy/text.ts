@@ -175,3 +175,12 @@ export function machinePaths(file: SourceFile): string[] {
   const found = /(?<![\w.])\/(work|home|root|Users)\/[\w.-]+/.exec(file.text);
   return found === null ? [] : [`${file.path}: names ${found[0]}`];
 }
+
+/** Threads, pools and processes of Node.js that would run the preloaded modules of the application again. */
+export function preloadedThreads(file: SourceFile): string[] {
+  if (!/^src\/.*\.ts$/.test(file.path)) return [];
+  const starts = file.text.match(/^(?! *\*).*\b(?:new (?:Worker|Piscina|Pool)|fork)[(<][^;]*/gm) ?? [];
+  return starts
+    .filter((call) => !call.includes('...withoutPreloads()'))
+    .map(() => `${file.path}: starts a thread or process; use src/native/threads.ts`);
+}

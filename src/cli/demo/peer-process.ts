@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { HoldfastError } from '../../errors.js';
+import { withoutPreloads } from '../../native/threads.js';
 import type { FromPeer, PeerCall, PeerCalls, PeerEvent } from './messages.js';
 
 const ENTRY = fileURLToPath(new URL('./peer-main.js', import.meta.url));
@@ -41,7 +42,7 @@ export class PeerProcess {
     this.name = name;
     this.#listener = listener;
     this.#child = fork(ENTRY, [], {
-      execArgv: [],
+      ...withoutPreloads(),
       serialization: 'advanced',
       stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
     });

@@ -4,7 +4,7 @@
  */
 
 import { availableParallelism } from 'node:os';
-import { MessageChannel, type MessagePort, type Transferable, Worker } from 'node:worker_threads';
+import { MessageChannel, type MessagePort, type Transferable, type Worker } from 'node:worker_threads';
 import { heldSlotsOf } from '../../engine/held-slots.js';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import type { ShardId } from '../../engine/router.js';
@@ -17,6 +17,7 @@ import { DirectoryLock } from '../../log/directory-lock.js';
 import type { DiskNotice } from '../../log/disk-protocol.js';
 import { DiskThread } from '../../log/disk-thread.js';
 import { type Argument, native } from '../../native/addon.js';
+import { startThread } from '../../native/threads.js';
 import { backlogBytes } from '../../net/backlog.js';
 import { type CheckedOptions, workerSettingsOf } from '../../options/open.js';
 import type { MemberId } from '../../raft/types.js';
@@ -344,12 +345,10 @@ export class Peer {
       ...shards.map(({ disk }) => disk),
     ];
     const transferList: Transferable[] = ports.filter((port) => port !== undefined);
-    const worker = new Worker(new URL('../worker/worker.js', import.meta.url), {
+    const worker = startThread(new URL('../worker/worker.js', import.meta.url), {
       name: `holdfast-${this.#options.self.name}-${i}`,
       workerData: setup,
       transferList,
-      // Flags and preloaded modules of the application do not apply to this thread.
-      execArgv: [],
     });
     worker.on('message', (message: FromWorker) => this.#receive(worker, message));
     worker.on('error', (cause: Error) =>

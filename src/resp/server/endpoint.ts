@@ -3,9 +3,10 @@
  * worker serves the sockets, so that they and the application do not delay each other.
  */
 import type { Duplex } from 'node:stream';
-import { Worker } from 'node:worker_threads';
+import type { Worker } from 'node:worker_threads';
 import type { Attachment, Cluster, LocalData } from '../../engine/engine.js';
 import { HoldfastError } from '../../errors.js';
+import { startThread } from '../../native/threads.js';
 import { formatAddress } from '../../net/address.js';
 import type { TlsMaterial } from '../../net/tls.js';
 import type { CheckedRespOptions } from '../../options/resp.js';
@@ -95,12 +96,10 @@ export class Endpoint {
       counters: this.#counters.memory,
       clientSettings: this.#clientSettings.memory,
     };
-    const worker = new Worker(new URL('./worker.js', import.meta.url), {
+    const worker = startThread(new URL('./worker.js', import.meta.url), {
       name: 'holdfast-resp',
       workerData: setup,
       transferList: [...shardPorts],
-      // Flags and preloaded modules of the application do not apply to this thread.
-      execArgv: [],
     });
     const link = new ThreadLink<ApplicationFunctions, WorkerFunctions>(worker, {
       store: (name, args) => Reflect.apply(this.#store[name], this.#store, args),
