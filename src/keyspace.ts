@@ -1,5 +1,6 @@
 /** A keyspace that belongs to this process, without a log. */
 
+import { printAsSummary } from './commands/api/summary.js';
 import { SyncCommands } from './commands/api/sync.js';
 import type { OneOrMore } from './commands/arguments.js';
 import { BlockedClients } from './commands/blocking/blocked-clients.js';
@@ -75,6 +76,10 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
   readonly #feeds: Feeds;
   readonly #clock: KeyspaceClock | undefined;
   #closed = false;
+
+  static {
+    printAsSummary(Keyspace, (keys) => ({ id: keys.id, state: keys.#closed ? 'closed' : 'open' }));
+  }
 
   /** @throws TypeError or RangeError for an unknown option or an invalid value. */
   constructor(options?: KeyspaceOptions);
@@ -198,18 +203,18 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
    * Replaces the content of the keyspace by that of an RDB file. Another thread does the work. All threads
    * see the old content until the file is loaded completely, or if loading fails. Expired keys are skipped.
    *
-   * @throws TypeError at once, if the path is no string or an option is unknown.
+   * @throws TypeError at once, if the path is invalid or an option is unknown.
    * @throws HoldfastError `CORRUPT` with the file, the reason and the offset; `IO`; `CLOSED`, also if the
    * keyspace is closed meanwhile. An aborted `signal` rejects with its reason.
    * @example
    * await keyspace.load('dump.rdb');
    */
-  load(path: string, options: LoadOptions = {}): Promise<LoadResult> {
-    checkPath(path);
+  load(path: string | URL, options: LoadOptions = {}): Promise<LoadResult> {
+    const file = checkPath(path);
     checkNames('load', options, ['onProgress', 'signal', 'db']);
     if (this.#closed) return Promise.reject(closed());
     this.#clock?.update();
-    return this.#jobs.run(options, (watched) => loadFile(path, this.id, watched));
+    return this.#jobs.run(options, (watched) => loadFile(file, this.id, watched));
   }
 
   /**
@@ -217,18 +222,18 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
    * time during the call. Other threads do the work, and writes continue. The file appears at `path` when it
    * is complete and synced. Saves of the same keyspace run one after the other.
    *
-   * @throws TypeError or RangeError at once, if the path is no string, or for an unknown option or version.
+   * @throws TypeError or RangeError at once, if the path is invalid, or for an unknown option or version.
    * @throws HoldfastError `IO`; `CLOSED`, also if the keyspace is closed meanwhile; `ERR` for a key that the
    * RDB version cannot store. An aborted `signal` rejects with its reason.
    * @example
    * await keyspace.save('backup.rdb', { version: 12 }); // version 12 can store the expiry of hash fields
    */
-  save(path: string, options: SaveOptions = {}): Promise<SaveResult> {
-    checkPath(path);
+  save(path: string | URL, options: SaveOptions = {}): Promise<SaveResult> {
+    const file = checkPath(path);
     checkNames('save', options, ['onProgress', 'signal', 'aux', 'exact', 'version', 'compress']);
     if (this.#closed) return Promise.reject(closed());
     this.#clock?.update();
-    return this.#jobs.run(options, (watched) => saveFile([this.id], path, watched));
+    return this.#jobs.run(options, (watched) => saveFile([this.id], file, watched));
   }
 
   /**

@@ -3,7 +3,8 @@
  * `RangeError` with the name of the option. A successful one returns the value to use.
  */
 import { resolve } from 'node:path';
-import { isAbortSignal } from './kinds.js';
+import { fileURLToPath } from 'node:url';
+import { isAbortSignal, isUrl } from './kinds.js';
 import { limits } from './limits.js';
 
 /** Returns the error for a `name` that is not in `known`, such as `unknown option 'ssl' of resp; known: port, ...`. */
@@ -56,9 +57,11 @@ export function text(value: unknown, name: string): string {
   return value;
 }
 
-/** Returns an absolute path, which later calls of `process.chdir()` do not change. */
+/** Checks a path or a `file:` URL. Returns an absolute path, which later calls of `process.chdir()` do not change. */
 export function directory(value: unknown, name: string): string {
-  return resolve(text(value, name));
+  if (!isUrl(value)) return resolve(text(value, name));
+  if (value.protocol !== 'file:') throw new TypeError(`${name} must be a path or a file: URL`);
+  return resolve(fileURLToPath(value));
 }
 
 /** Whether `value` is an integer from `min` to `max`, both inclusive. */

@@ -1,6 +1,7 @@
 /** Stores that outlive the module that has opened them, for development servers that evaluate modules again. */
 import type { EventEmitter } from 'node:events';
 import { isDeepStrictEqual } from 'node:util';
+import { isUrl } from './kinds.js';
 import { object, text } from './option-checks.js';
 import type { OpenOptions, StoreListeners } from './options/open.js';
 import { OPTIONS } from './options/table.js';
@@ -98,6 +99,7 @@ function settingsOf(options: OpenOptions): Map<string, unknown> {
 /** Copies an option for comparisons, in which the order of properties and the realm of an object do not count. */
 function snapshotOf(value: unknown): unknown {
   if (typeof value !== 'object' || value === null) return value;
+  if (isUrl(value)) return value.href;
   const entries = Object.entries(value).filter(([, part]) => part !== undefined);
   return new Map(entries.map(([name, part]) => [name, snapshotOf(part)]));
 }

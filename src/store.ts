@@ -8,6 +8,7 @@ import type { BackupSchedule, CheckedBackupOptions } from './backups/schedule.js
 import { type Attempt, nextAttempt } from './cluster/members/repair.js';
 import { AsyncCommands } from './commands/api/async.js';
 import { METER } from './commands/api/meter.js';
+import { printAsSummary } from './commands/api/summary.js';
 import type { OneOrMore } from './commands/arguments.js';
 import { COMPUTATIONS } from './commands/json/computations.js';
 import { checkNames, checkPath } from './commands/options.js';
@@ -93,6 +94,10 @@ export class Store extends ServerCommands implements AsyncDisposable {
   #backups: BackupSchedule | undefined;
   #fault: HoldfastError | undefined;
   #closing: Promise<void> | undefined;
+
+  static {
+    printAsSummary(Store, (one) => ({ name: one.name, kind: one.#engine.kind, state: one.health.state }));
+  }
 
   /** @internal Use {@link open}. */
   constructor(name: string, engine: Engine, events: StoreEmitter, timeoutMs: number, health = new Health()) {
@@ -262,16 +267,16 @@ export class Store extends ServerCommands implements AsyncDisposable {
    * Loads an RDB file on all peers. Existing keys are replaced, other keys are kept. The file is checked
    * first: if it is damaged or contains keys of databases above 15, nothing changes.
    *
-   * @throws TypeError at once, if the path is no string or an option is unknown.
+   * @throws TypeError at once, if the path is invalid or an option is unknown.
    * @throws HoldfastError `CORRUPT` with the file, the reason and the offset; `ERR` for such databases;
    * `IO`; the errors of a write.
    * @example
    * await store.load('dump.rdb');
    */
-  load(path: string, options: StoreLoadOptions = {}): Promise<StoreLoadResult> {
-    checkPath(path);
+  load(path: string | URL, options: StoreLoadOptions = {}): Promise<StoreLoadResult> {
+    const file = checkPath(path);
     checkNames('load', options, ['onProgress', 'signal']);
-    return this.#unlessClosed(() => this.#parts.load(resolve(path), options));
+    return this.#unlessClosed(() => this.#parts.load(resolve(file), options));
   }
 
   /**
@@ -283,16 +288,16 @@ export class Store extends ServerCommands implements AsyncDisposable {
    * With `copies`, the file also contains all shards, but each at its own point in time: see `consistency` in the result.
    * This process copies the shards that it lacks one after another. It rejects with `NO_QUORUM` if one has no majority.
    *
-   * @throws TypeError or RangeError at once, if the path is no string, or for an unknown option or version.
+   * @throws TypeError or RangeError at once, if the path is invalid, or for an unknown option or version.
    * @throws HoldfastError `IO`; `CLOSED`, also if the store is closed meanwhile; `ERR` for a key that the RDB
    * version cannot store; the error of a faulted store. An aborted `signal` rejects with its reason.
    * @example
    * await store.save('backup.rdb', { version: 12 }); // version 12 can store the expiry of hash fields
    */
-  save(path: string, options: StoreSaveOptions = {}): Promise<StoreSaveResult> {
-    checkPath(path);
+  save(path: string | URL, options: StoreSaveOptions = {}): Promise<StoreSaveResult> {
+    const file = checkPath(path);
     checkNames('save', options, ['onProgress', 'signal', 'version', 'compress', 'stale']);
-    return this.#unlessClosed(() => this.#saves.save(path, options));
+    return this.#unlessClosed(() => this.#saves.save(file, options));
   }
 
   /**

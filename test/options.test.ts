@@ -262,3 +262,36 @@ describe('the flags of serve', () => {
     expect(helpOf('--fsync')).toContain('needs --dir; one of always, everysec (default: always)');
   });
 });
+
+describe('other usual forms of a value', () => {
+  test('a path can be a URL, and a list can be the text of its flag', () => {
+    const [url, path] = [new URL('file:///srv/a%20b'), '/srv/a b'];
+    const paths = <T>(one: T) => ({ dir: one, backup: { dir: one }, resp: { path: one } });
+    expect(checkOpenOptions(paths(url))).toMatchObject(paths(path));
+    expect(kind.pemFile.check(url, 'caFile', 'data')).toBe(path);
+    expect(() => checkOpenOptions({ dir: new URL('https://example.com') })).toThrow('dir must be a path');
+    const texts = {
+      peers: 'main=localhost:1,b=localhost:2',
+      hold: '{a},{b}',
+      limits: 'set-max-intset-entries=7',
+    };
+    expect(checkOpenOptions(texts)).toMatchObject({
+      peers: [{ name: 'b', address: 'localhost:2' }, { name: 'main' }],
+      hold: ['{a}', '{b}'],
+      limits: { setMaxIntsetEntries: 7 },
+    });
+  });
+
+  test('connect takes redis:// addresses', () => {
+    const check = (...connect: string[]) => checkConnectOptions({ connect });
+    expect(check('redis://ann:p%40ss@a/0', 'redis://[::1]:7', 'redis:8')).toMatchObject({
+      addresses: ['a:6379', '[::1]:7', 'redis:8'],
+      auth: ['AUTH', 'ann', 'p@ss'],
+      tls: undefined,
+    });
+    expect(check('rediss://a').tls).toBeDefined();
+    expect(() => check('redis://a/1')).toThrow('database 0');
+    expect(() => check('redis://:x@a', 'redis://:y@b')).toThrow('the same password');
+    expect(() => check('redis://a', 'rediss://b')).toThrow('TLS for all addresses');
+  });
+});

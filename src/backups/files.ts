@@ -1,8 +1,9 @@
 /** The files of scheduled backups. Their names contain the peer and the time. */
 import { readdir } from 'node:fs/promises';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { HoldfastError } from '../errors.js';
 import { codeOf, messageOf } from '../kinds.js';
+import { directory } from '../option-checks.js';
 import { checkRdb } from '../rdb/index.js';
 import { PoolError } from '../rdb/pool.js';
 import { shortageOf } from '../shortage.js';
@@ -75,12 +76,12 @@ export async function listTemporaries(dir: string, name: string): Promise<string
  * @throws HoldfastError `IO` if the directory cannot be read, or if the process lacks descriptors or memory.
  */
 export async function latestBackup(
-  dir: string,
+  dir: string | URL,
   options: { readonly name?: string; readonly signal?: AbortSignal } = {},
 ): Promise<LatestBackup> {
   const { name, signal } = options;
   const damaged: BadBackup[] = [];
-  for (const file of await listBackups(resolve(dir))) {
+  for (const file of await listBackups(directory(dir, 'dir'))) {
     if (name !== undefined && file.name !== name) continue;
     try {
       const { keys, bytes } = await checkRdb(file.path, signal === undefined ? {} : { signal });

@@ -22,7 +22,7 @@ import {
 /** Options of scheduled backups. */
 export interface BackupOptions {
   /** Directory for the files. It is created if missing. Several peers can use the same one. */
-  dir: string;
+  dir: string | URL;
   /** Interval, 1,000 to 2^31 - 1 milliseconds. Default: an hour. */
   everyMs?: Duration;
   /** Number of backups of this peer to keep, 1 to 10,000. Older ones are deleted. Default: 24. */
@@ -31,6 +31,7 @@ export interface BackupOptions {
 
 /** The options of scheduled backups with their defaults, and with the interval in milliseconds. */
 export interface CheckedBackupOptions extends Required<BackupOptions> {
+  dir: string;
   everyMs: number;
 }
 

@@ -1,7 +1,8 @@
 /** Encodes the options of commands: properties of an object become arguments. Unknown names throw. */
 
+import { isUrl } from '../kinds.js';
 import type { Argument, Bytes } from '../native/addon.js';
-import { abortSignal, trueOrFalse, unknownName, unknownNames } from '../option-checks.js';
+import { abortSignal, directory, trueOrFalse, unknownName, unknownNames } from '../option-checks.js';
 import { argument, bytes, count, finite, instant, integer } from './arguments.js';
 import { optionsAreNoObject } from './redis-style.js';
 
@@ -95,9 +96,11 @@ export function checkSignal(signal: AbortSignal | undefined): AbortSignal | unde
   return signal === undefined ? undefined : abortSignal(signal, 'signal');
 }
 
-/** Throws if the path is not a non-empty string. */
-export function checkPath(path: string): void {
+/** Returns the path of a file as a string. Throws unless `path` is a non-empty string or a `file:` URL. */
+export function checkPath(path: string | URL): string {
+  if (isUrl(path)) return directory(path, 'path');
   if (typeof path !== 'string' || path === '') throw new TypeError('path must be the name of a file');
+  return path;
 }
 
 /**

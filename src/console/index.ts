@@ -151,5 +151,8 @@ async function listen(
     await Promise.all([closed, router.close()]);
   };
   const url = `http://${formatAddress({ host, port })}/#${TOKEN_PARAMETER}=${token}`;
-  return { url, port, close, [Symbol.asyncDispose]: close };
+  // `console.log` and `JSON.stringify` must not print the token.
+  return Object.defineProperty({ url, port, close, [Symbol.asyncDispose]: close }, 'url', {
+    enumerable: false,
+  });
 }

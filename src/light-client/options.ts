@@ -1,11 +1,13 @@
 /** Checks the options of a light client, and of a store on Redis. `options/table.ts` has their rows. */
 
+import { formatAddress } from '../net/address.js';
 import type { TlsSource } from '../net/tls-files.js';
 import { text } from '../option-checks.js';
 import type { OpenOptions } from '../options/open.js';
 import { type Checked, checkValues, isSet, refusedNames } from '../options/rows.js';
 import { OPTIONS } from '../options/table.js';
 import { checkClientTls } from '../options/tls.js';
+import { isRedisAddress, parseRedisAddress } from '../redis-client/redis-address.js';
 
 type Values = Checked<typeof OPTIONS, 'connect' | 'redis'>;
 
@@ -19,8 +21,39 @@ export interface ConnectOptions extends Omit<Values, 'connect' | 'redis' | 'user
   readonly tls: TlsSource | undefined;
 }
 
+/**
+ * Replaces each `redis://` address in `connect` by its `host:port`, and moves its other parts to the options for them.
+ * Errors and events contain the addresses, and so never see a password.
+ */
+function expandUrls(given: OpenOptions): OpenOptions {
+  if (given.connect === undefined) return given;
+  const options = { ...given };
+  const adopt = (name: 'username' | 'password', value: string | undefined): void => {
+    if (value === undefined) return;
+    options[name] ??= value;
+    if (options[name] !== value) throw new TypeError(`connect needs the same ${name} for all addresses`);
+  };
+  let hasPlainUrl = false;
+  options.connect = [given.connect].flat().map((address) => {
+    if (!isRedisAddress(address)) return address;
+    const url = parseRedisAddress(address);
+    if (url.db) throw new TypeError(`connect uses database 0; remove /${url.db} from the address`);
+    adopt('username', url.user);
+    adopt('password', url.password);
+    if (url.tls === undefined) hasPlainUrl = true;
+    else if (options.tls === undefined) options.tls = {};
+    return formatAddress(url);
+  });
+  if (hasPlainUrl && options.tls !== undefined)
+    throw new TypeError(
+      'connect uses TLS for all addresses or for none; write rediss:// instead of redis://',
+    );
+  return options;
+}
+
 /** Checks the options and adds the defaults. Throws a `TypeError` or `RangeError` with the name of the option. */
-export function checkConnectOptions(options: OpenOptions): ConnectOptions {
+export function checkConnectOptions(given: OpenOptions): ConnectOptions {
+  const options = expandUrls(given);
   const kind = options.redis === undefined ? 'connect' : 'redis';
   const hasCredentials = isSet(options.username) || options.password !== undefined;
   if (kind === 'redis' && hasCredentials)

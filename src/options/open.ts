@@ -33,7 +33,8 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
   /**
    * Uses the data of a peer instead of a copy: `host:port` or the path of a Unix domain socket, as in the option `resp` of
    * the peer. With a list, another address is used if one fails. Only `name`, `timeoutMs`, `openTimeoutMs`, `signal`,
-   * `username`, `password`, `tls`, `on`, `health` and `logger` can be combined with it. Default: none.
+   * `username`, `password`, `tls`, `on`, `health` and `logger` can be combined with it. A URL,
+   * `redis[s]://[user:password@]host[:port]`, also sets the credentials and TLS. Default: none.
    */
   connect?: string | readonly string[] | undefined;
   /** With `connect`: a user of the peer's option `resp`. Needs `password`. Default: `'default'`. */
@@ -54,9 +55,9 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
   /**
    * Peers from name to `host:port`, including this one. All of them are needed to found the cluster, and must
    * then have the same list. Later starts use it only to find the cluster, which knows its members: see
-   * {@link Store.members}. Default: this process alone.
+   * {@link Store.members}. Also as the text of `--peers`: `'a=host:port,b=host:port'`. Default: this process alone.
    */
-  peers?: Readonly<Record<string, string>>;
+  peers?: Readonly<Record<string, string>> | string;
   /**
    * Takes the peers from a StatefulSet of Kubernetes, instead of `peers`. The default of `name` is then the host name.
    * Members listen on all IPv4 addresses, and further pods of the StatefulSet are replicas. Default: none.
@@ -69,11 +70,11 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
    */
   role?: PeerRole | undefined;
   /**
-   * Directory for the log and for snapshots. It is created if missing. Each peer needs its own. Default:
+   * Directory for the log and for snapshots. It is created if missing, with a `.gitignore`. Each peer needs its own. Default:
    * memory only. A restarted peer then copies the data from the others. If a majority ends without `close`, the
    * cluster accepts no more writes. If all peers end, the data is lost.
    */
-  dir?: string | undefined;
+  dir?: string | URL | undefined;
   /**
    * Shared secret of the peers. It authenticates them, but encrypts nothing. Default: none.
    */
@@ -148,9 +149,9 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
   closeTimeoutMs?: Duration | undefined;
   /**
    * Limits for compact encodings and for scripts. The same on every peer, and fixed at the first start of the cluster.
-   * Default: those of Redis.
+   * Also as the text of `--limits`. Default: those of Redis.
    */
-  limits?: Partial<CollectionLimits> | undefined;
+  limits?: Partial<CollectionLimits> | string | undefined;
   /**
    * Timers of elections and leases, fixed at the first start of the cluster. Only for connections slower than a
    * local network.

@@ -20,7 +20,7 @@ export interface RespOptions {
    * Path of a Unix domain socket. It is removed by `close`. A socket that a dead process has left is replaced. Default:
    * none.
    */
-  path?: string | undefined;
+  path?: string | URL | undefined;
   /** The only password of the user `default`, like `requirepass` in Redis. Default: none. */
   password?: string | undefined;
   /**
@@ -32,7 +32,7 @@ export interface RespOptions {
    * Path of an ACL file of Redis, instead of `users`. `ACL LOAD` and `ACL SAVE` use it, too. `open` rejects with `IO` if
    * it cannot be read, and with a `TypeError` for an invalid line. Default: none.
    */
-  aclFile?: string | undefined;
+  aclFile?: string | URL | undefined;
   /**
    * Whether clients beyond loopback are refused while `default` needs no password. Default: true, unless `insecure` or
    * `resp.tls.caFile` is set.

@@ -7,17 +7,17 @@ import { pemFile } from './value-kinds.js';
 /** TLS on the port for Redis clients. The files are in PEM format. Changed files are loaded within 2 seconds. */
 export interface RespTlsOptions {
   /** Path of the certificate, followed by those of intermediate authorities. */
-  certFile: string;
+  certFile: string | URL;
   /** Path of its private key, without a passphrase. */
-  keyFile: string;
+  keyFile: string | URL;
   /** Path of the root authorities. Each client needs a certificate from them. Default: clients need none. */
-  caFile?: string | undefined;
+  caFile?: string | URL | undefined;
 }
 
 /** Mutual TLS on the port of the peers. The files are in PEM format. Changed files are loaded within 2 seconds. */
 export interface PeerTlsOptions extends RespTlsOptions {
   /** Path of the root authorities of the peers' certificates. No other authority is trusted. */
-  caFile: string;
+  caFile: string | URL;
   /**
    * The DNS name among the subject alternative names that marks a certificate as a peer's. Host names are not checked.
    * The same on every peer. Default: `'holdfast-peer'`.
@@ -33,11 +33,11 @@ export interface PeerTlsOptions extends RespTlsOptions {
 /** TLS for a connection to Redis, or to the port for Redis clients. The files are in PEM format. */
 export interface ClientTlsOptions {
   /** Path of the root authorities of the server's certificate. Default: those that Node.js trusts. */
-  caFile?: string | undefined;
+  caFile?: string | URL | undefined;
   /** Path of a client certificate. Needs `keyFile`. Default: none. */
-  certFile?: string | undefined;
+  certFile?: string | URL | undefined;
   /** Path of its private key, without a passphrase. */
-  keyFile?: string | undefined;
+  keyFile?: string | URL | undefined;
   /** The DNS name that the server's certificate must contain. Default: the host of the address. */
   serverName?: string | undefined;
 }

@@ -1,8 +1,10 @@
 /** The kinds of values that options have. Each kind has a check, a description, and if possible a text form. */
 import { isIP } from 'node:net';
 import { resolve } from 'node:path';
+import { withoutCredentials } from '../errors.js';
 import { EVENTS, type Logger } from '../events.js';
 import { Health } from '../health.js';
+import { isUrl, messageOf } from '../kinds.js';
 import { limits } from '../limits.js';
 import { type CollectionLimits, checkLimits } from '../native/collection-limits.js';
 import type { Clock } from '../native/keyspace-clock.js';
@@ -108,12 +110,12 @@ export function text(placeholder: string): Kind<string> {
 
 /** The path of a directory or a file. The checked value is absolute. */
 export function path(placeholder: 'dir' | 'file'): Kind<string> {
-  return { description: 'path', check: checks.directory, syntax: syntax.verbatim(placeholder) };
+  return { description: 'path or `URL`', check: checks.directory, syntax: syntax.verbatim(placeholder) };
 }
 
 /** The path of a Unix domain socket, which the system limits in length. */
 export const socketPath: Kind<string> = {
-  description: 'path',
+  description: 'path or `URL`',
   check: checks.socketPath,
   syntax: syntax.verbatim('path'),
 };
@@ -131,6 +133,7 @@ export function group<R extends Rows>(rows: R, noun?: string): Kind<Checked<R>> 
 export const pemFile: Kind<string> = {
   ...path('file'),
   check(value, name) {
+    if (isUrl(value)) return checks.directory(value, name);
     if (typeof value === 'string' && value !== '' && !PEM_CONTENT.test(value)) return resolve(value);
     throw new TypeError(`${name} must be the path of a file`);
   },
@@ -186,12 +189,23 @@ function addressText(value: unknown, name: string): string {
   return typeof value === 'number' ? String(value) : checks.text(value, name);
 }
 
+/** Parses `value` if it is the text that the flag of the option takes, and returns other values as they are. */
+function fromText(value: unknown, name: string, { parse }: syntax.Syntax<unknown>): unknown {
+  try {
+    return typeof value === 'string' ? parse(value) : value;
+  } catch (error) {
+    throw new TypeError(`${name} is invalid. ${withoutCredentials(messageOf(error))}`);
+  }
+}
+
 /** Names with different addresses. */
 export const peerAddresses: Kind<Readonly<Record<string, string>>> = {
-  description: 'name to `host:port`',
+  description: 'name to `host:port`, or the text of the flag',
   syntax: syntax.peerList,
   check(value, name, store) {
-    const given = Object.entries(checks.record(value, name, 'name to address'));
+    const given = Object.entries(
+      checks.record(fromText(value, name, syntax.peerList), name, 'name to address'),
+    );
     if (given.length === 0) throw new TypeError(`${name} must not be empty`);
     const byAddress = new Map<string, string>();
     for (const [peer, where] of given) {
@@ -215,12 +229,14 @@ function oneOrMore(description: string, check: (value: unknown, name: string) =>
   return { description: `${description}, or a list`, check: checkAll };
 }
 
-/** Ports or Unix domain sockets on which peers serve Redis clients. */
-export const respAddresses = oneOrMore('`host:port`, path', (value, name) => {
+/** Ports or Unix domain sockets on which peers serve Redis clients. `checkConnectOptions` has replaced the URLs. */
+export const respAddresses = oneOrMore('`host:port`, `redis://` address, path', (value, name) => {
   const given = addressText(value, name);
   // Errors and events contain the address, so it must not contain a password.
   if (/:\/\/|:.*@/.test(given))
-    throw new TypeError(`${name} must be host:port or a path; for credentials, set username and password`);
+    throw new TypeError(
+      `${name} must be host:port, a redis:// address or a path; for credentials, set username and password`,
+    );
   if (isSocketPath(given)) return checks.socketPath(given, name);
   if (parseAddress(given).port === 0)
     throw new TypeError(`${name}: port 0 is no address of a peer: ${given}`);
@@ -235,7 +251,8 @@ export const hashTags: Kind<readonly string[]> = {
   description: '`{tag}`, or a list',
   syntax: syntax.hashTagList,
   check(value, name) {
-    return [value].flat().map((tag: unknown) => {
+    const isList = typeof value === 'string' && /\}\s*,/.test(value);
+    return [isList ? fromText(value, name, syntax.hashTagList) : value].flat().map((tag: unknown) => {
       if (typeof tag === 'string' && syntax.isHashTag(tag)) return tag;
       throw new TypeError(
         `${name} must contain hash tags with their braces, such as '{config}' for the key '{config}:limits'`,
@@ -256,7 +273,7 @@ export const userRules: Kind<Readonly<Record<string, string>>> = {
 /** Limits of compact encodings. They have their own table, which the founding record of a cluster uses too. */
 export const collectionLimits: Kind<CollectionLimits> = {
   description: 'object',
-  check: checkLimits,
+  check: (value, name) => checkLimits(fromText(value, name, syntax.limitList)),
   syntax: syntax.limitList,
 };
 

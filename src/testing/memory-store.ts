@@ -2,6 +2,7 @@
 import type { EncodedExecutor } from '../commands/executor.js';
 import { memoryEngine } from '../engine/memory-engine.js';
 import { EngineParts } from '../engine/parts.js';
+import { Health } from '../health.js';
 import { Keyspace } from '../keyspace.js';
 import { StoreEmitter } from '../monitoring/emitter.js';
 import { native } from '../native/addon.js';
@@ -43,5 +44,7 @@ export function createMemoryStore(
     void store.close();
     throw error;
   }
+  // Otherwise `store.health` would report `opening` forever.
+  void Health.whileOpening(null, async () => store);
   return { store, keys, options: checked, executor: data.encodedExecutor() };
 }

@@ -92,6 +92,8 @@ export class TestRedis implements AsyncDisposable {
     const credentials = checked.password === undefined ? '' : `:${encodeURIComponent(checked.password)}@`;
     this.host = newHost();
     this.url = `redis://${credentials}${formatAddress(this)}`;
+    // `console.log` and `JSON.stringify` must not print the password.
+    Object.defineProperty(this, 'url', { enumerable: credentials === '' });
     this.client = memory.store;
     this.keys = memory.keys;
     this.#options = checked;

@@ -1,7 +1,9 @@
 import { writeFileSync } from 'node:fs';
 import { inspect } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
+import { serveConsole } from '../../dist/console/index.js';
 import { type OpenOptions, open } from '../../dist/index.js';
+import { testRedis } from '../../dist/testing/index.js';
 import { run, start } from '../cli/run-cli.js';
 import { Temporary } from '../rdb/temporary.js';
 import { RawClient, repliesOf } from '../resp/raw-client.js';
@@ -96,4 +98,17 @@ test.skipIf(redisVersion() === undefined).each([
   const results = await Promise.allSettled([open({ redis: url }), store.upstream.follow(url)]);
   expect(results).toMatchObject([{ reason: { code } }, { reason: { code } }]);
   expect(inspect([results, store.upstream.status()], { depth: 10 })).not.toContain(PW);
+});
+
+test('public objects print in a few lines, and without a secret', async () => {
+  await using redis = await testRedis({ password: PW });
+  const { client: store, keys } = redis;
+  await using server = await serveConsole(store, { token: PW.repeat(3) });
+  expect.soft(inspect(store)).toMatch(/^Store { name: 'main', kind: 'memory', state: 'ready' }$/);
+  const parts = [redis, store, store.local, keys].flatMap(Object.values);
+  for (const object of [redis, server, ...parts, store.multi(), store.json(), store.changes()]) {
+    const printed = inspect(object, { depth: null });
+    expect(printed + JSON.stringify(object)).not.toContain(PW);
+    expect(printed.split('\n').length, printed).toBeLessThan(10);
+  }
 });

@@ -1,22 +1,51 @@
 /** A store must not disturb its process: resources that it releases, and its behaviour after internal errors. */
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { readdirSync } from 'node:fs';
+import { readdirSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
-import { open, type Store } from 'holdfast';
+import { pathToFileURL } from 'node:url';
+import { Keyspace, latestBackup, open, openShared, type Store } from 'holdfast';
 import { describe, expect, test } from 'vitest';
 import { freePeers, TestCluster, temporaryDirectory } from '../support/cluster.js';
 
 /** Runs a program that uses the package, and returns its output. It has to end by itself. */
-const run = (program: string): string => {
+const run = (program: string, env = process.env): string => {
   const { stdout, stderr, status, signal } = spawnSync(
     process.execPath,
     ['--input-type=module', '--eval', program],
-    { encoding: 'utf8', timeout: 90_000 },
+    { encoding: 'utf8', timeout: 90_000, env },
   );
   expect({ status, signal, stderr }).toEqual({ status: 0, signal: null, stderr: '' });
   return stdout.trim();
 };
+
+test('a module that NODE_OPTIONS preloads runs once', () => {
+  using dir = temporaryDirectory();
+  const agent = `${dir.path}/an agent.cjs`;
+  writeFileSync(agent, "require('node:fs').writeSync(1, 'agent ');");
+  const program = `
+    import { open } from 'holdfast';
+    process.chdir(${JSON.stringify(dir.path)});
+    const store = await open({ dir: 'data', resp: { port: 0 } });
+    await store.save('dump.rdb');
+    await store.load('dump.rdb');
+    await store.close();`;
+  // A thread would refuse to start with the first flag, which applies to a whole process.
+  expect(run(program, { NODE_OPTIONS: `--title=shop -r "${agent}" --import="${agent}"` })).toBe('agent');
+});
+
+test('functions take a path as a URL, as those of Node.js do', async () => {
+  using dir = temporaryDirectory();
+  const url = (name: string) => pathToFileURL(`${dir.path}/${name}`);
+  await using store = await openShared('urls', { dir: url('data') });
+  await expect(openShared('urls', { dir: url('other') })).rejects.toThrow('other values of dir');
+  using keyspace = new Keyspace();
+  for (const one of [store, keyspace]) {
+    await one.save(url('dump.rdb'));
+    expect(await one.load(url('dump.rdb'))).toMatchObject({ keys: 0 });
+  }
+  expect(await latestBackup(url('data'))).toMatchObject({ damaged: [] });
+});
 
 describe('after close', () => {
   test('nothing is left: no thread, no timer, no socket, no listener', { timeout: 100_000 }, async () => {

@@ -85,7 +85,9 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /** The options with which a peer is opened. */
-  options(name: string): OpenOptions {
+  options(
+    name: string,
+  ): Omit<OpenOptions, 'peers' | 'dir'> & { peers: Record<string, string>; dir?: string } {
     const { names: _, durable, ...rest } = this.#options;
     const dir = durable ? { dir: this.dir(name) } : {};
     return { name, peers: this.#peers, ...dir, ...rest };

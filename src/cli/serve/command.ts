@@ -23,7 +23,9 @@ export async function serveCommand(
   // The log and the notifications contain the name, which can come from the host name.
   const options = await asUsage(() => expandStatefulSet(withoutUnusedParts(given)));
   checkFlags(options);
-  const { name = DEFAULT_NAME, peers, dir, shards = OPTIONS.shards.default } = options;
+  const { name = DEFAULT_NAME, shards = OPTIONS.shards.default } = options;
+  // The flags are parsed, so they have none of the other forms that an application can pass.
+  const { peers, dir } = options as { peers?: Record<string, string>; dir?: string };
   const monitoring = new Monitoring(name, monitoringOptions);
   const { log } = monitoring;
   await runStore({

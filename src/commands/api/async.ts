@@ -25,6 +25,7 @@ import { type AsyncFastPathApi, fastAsyncReads, HANDLE } from './fast-path.js';
 import { Lock, type LockOptions } from './lock.js';
 import { METER, type Meter } from './meter.js';
 import { type TransactionBody, type TransactionOptions, transact } from './optimistic.js';
+import { printAsSummary } from './summary.js';
 import { type Commands, reads, type ScanIterators, writes } from './table.js';
 import { Transaction } from './transaction.js';
 
@@ -46,6 +47,10 @@ export class AsyncCommands<B extends Bulk> {
   readonly #executor: Executor;
   readonly #bytes: boolean;
   readonly #runner: AttemptRunner<ReplyValue>;
+
+  static {
+    printAsSummary(AsyncCommands);
+  }
 
   /** @internal */
   constructor(executor: Executor, bytes: boolean, meter: Meter) {

@@ -23,6 +23,7 @@ import type { Bulk, Sync } from '../variants.js';
 import { type FastPathApi, fastReads, fastWrites, HANDLE, REFUSE } from './fast-path.js';
 import { Lock, type LockOptions } from './lock.js';
 import { type TransactionBody, type TransactionOptions, transact } from './optimistic.js';
+import { printAsSummary } from './summary.js';
 import { type ReadCommands, reads, type ScanIterators, type WriteCommands, writes } from './table.js';
 import { Transaction } from './transaction.js';
 
@@ -54,6 +55,10 @@ export class ReadOnlyCommands<B extends Bulk> {
   /** @internal */
   readonly [HANDLE]: ReadHandle<B>;
   readonly #backend: Backend<B>;
+
+  static {
+    printAsSummary(ReadOnlyCommands);
+  }
 
   /** @internal */
   constructor(backend: Backend<B>) {
