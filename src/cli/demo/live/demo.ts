@@ -156,7 +156,7 @@ export class LiveDemo implements DemoControl, AsyncDisposable {
     this.#history.sample(this.#rounds.acknowledged);
     const running = this.#running();
     const led = running.length < majority(PEER_NAMES.length) ? [] : running.flatMap(({ leads }) => leads);
-    const pauseMs = this.#history.measurePause((shard) => led.includes(shard));
+    const pauseMs = this.#history.measurePause(this.#options.shards, (shard) => led.includes(shard));
     if (pauseMs !== undefined) this.#note(`writes continue after a pause of ${pauseMs} ms`);
   }
 

@@ -61,7 +61,7 @@ export class History {
   }
 
   /** If the writes have continued after a pause, adds its length in milliseconds to its mark, and returns that length. */
-  measurePause(hasLeader: (shard: number) => boolean): number | undefined {
+  measurePause(shardCount: number, hasLeader: (shard: number) => boolean): number | undefined {
     const nowMs = monotonicMs();
     if (this.#pause === undefined) return void this.availability.forget(nowMs);
     const { mark, shards, fromMs, ledMs = nowMs } = this.#pause;
@@ -71,10 +71,19 @@ export class History {
     if (continued.length < shards.length && nowMs - ledMs < FIRST_WRITE_MS_MAX) return undefined;
     this.#pause = undefined;
     if (continued.length === 0) return undefined;
-    mark.pauseMs = Math.round(
-      Math.max(...continued.map((shard) => this.availability.longestGapMs(shard, fromMs, nowMs))),
-    );
+    const gapsMs = continued.map((shard) => Math.round(this.availability.longestGapMs(shard, fromMs, nowMs)));
+    mark.pauseMs = Math.max(...gapsMs);
+    if (shards.length === shardCount) this.#plotGap(mark.atMs, mark.atMs + Math.min(...gapsMs));
     return mark.pauseMs;
+  }
+
+  /** A pause is often shorter than a sample, which then also counts the writes around it. So the measured gap replaces those points. */
+  #plotGap(fromMs: number, toMs: number): void {
+    this.#writes = [
+      ...this.#writes.filter(({ atMs }) => atMs < fromMs),
+      ...[fromMs, toMs].map((atMs) => ({ atMs, perSecond: 0 })),
+      ...this.#writes.filter(({ atMs }) => atMs > toMs),
+    ];
   }
 
   /**
