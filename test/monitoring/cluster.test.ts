@@ -134,7 +134,8 @@ describe('the text for Prometheus', () => {
       maxMemory: '64mb',
     });
     const stores = [...cluster.stores, single, saved, client, spread];
-    await Promise.allSettled(stores.map((store) => store.incr('n')));
+    await Promise.all(stores.map((store) => store.incr('n')));
+    await expect(spread.lpop('n')).rejects.toThrow('WRONGTYPE');
     text = formatPrometheus(await Promise.all(stores.map((store) => store.metrics())));
   }, LONG.timeout);
 
