@@ -61,10 +61,6 @@ impl<'a> Accesses<'a> {
             accesses.channels = &argv[1..];
         } else if is(&["WATCH"]) {
             accesses.keys = argv[1..].into();
-        } else if is(&["MIGRATE"]) {
-            // The port parses this command, and passes only its host and its keys.
-            accesses.keys = argv[2..].into();
-            accesses.modes = [READ | WRITE; 2];
         } else if let Ok(spec) = resolve(argv, version) {
             accesses.modes = modes_of(spec, argv);
             (accesses.keys, accesses.lookup) = match spec.name {

@@ -46,7 +46,7 @@ fn optional(buffer: &mut Vec<u8>, n: Option<u64>) {
 /// Hashes entries, counters and groups in their order. The division into nodes does not matter.
 fn stream_hash(stream: &StreamValue, buffer: &mut Vec<u8>) -> u128 {
     let log = stream.log();
-    let chain = log
+    let mut chain = log
         .range(StreamId::MIN, StreamId::MAX)
         .fold(0, |chain: u128, entry| {
             buffer.clear();
@@ -58,16 +58,6 @@ fn stream_hash(stream: &StreamValue, buffer: &mut Vec<u8>) -> u128 {
             }
             hash(buffer)
         });
-    chain_groups(chain, stream, buffer)
-}
-
-/// Returns a hash of the consumer groups and the counters of a stream, without its entries.
-pub fn groups_digest(stream: &StreamValue) -> u128 {
-    chain_groups(0, stream, &mut Vec::new())
-}
-
-fn chain_groups(mut chain: u128, stream: &StreamValue, buffer: &mut Vec<u8>) -> u128 {
-    let log = stream.log();
     for group in stream.groups() {
         buffer.clear();
         part(buffer, &chain.to_le_bytes());

@@ -44,9 +44,8 @@ mod upstream;
 
 pub use crate::value::STRING_BYTES_MAX;
 pub use changes::notify::{Class, Classes, Listeners};
-pub use changes::watch::{Reservation, Watch};
+pub use changes::watch::Watch;
 pub use db::{Db, Expiry};
-pub use digest::groups_digest;
 pub use marks::Marks;
 pub use memory::budget::{Budget, MemoryLimit, Policy, Pressure, ROOM_BYTES_MIN};
 pub use memory::eviction::OUT_OF_MEMORY;

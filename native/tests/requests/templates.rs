@@ -244,8 +244,6 @@ const HYPERLOGLOGS: Commands = &[
 ];
 
 const KEYS: Commands = &[
-    ("holdfast.delmoved", "<any> {0|0|1}"),
-    ("holdfast.reserve", "<key> {1|2} {0|1000|1000}"),
     ("holdfast.unwatch", "1 <key>"),
     ("holdfast.watch", "1 <key>+"),
     ("copy", "<key> <key> [REPLACE]"),

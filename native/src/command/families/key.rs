@@ -1,8 +1,6 @@
 //! Key commands.
 //!
-//! Other generic commands are in [`crate::command::families::sort`] (`SORT`) and [`crate::command::families::rdb`] (`DUMP`, `RESTORE`). There is no
-//! `MIGRATE`, because keys stay in their shard. `WAIT` and `WAITAOF` are not needed: a majority has
-//! every acknowledged write.
+//! Other generic commands are in [`crate::command::families::sort`] (`SORT`) and [`crate::command::families::rdb`] (`DUMP`, `RESTORE`).
 
 use crate::command::args::{self, int, is_option};
 use crate::command::database::{SAME_OBJECT, parse_database};

@@ -15,19 +15,6 @@ const LIFETIME_MS: i64 = 60 * 60 * 1000;
 const SWEEP_MS: i64 = 60 * 1000;
 /// Maximum number of watches in a stripe.
 const WATCHES_MAX: usize = 4096;
-/// The database of the watches that are reservations. It does not exist, so no change of a key ends them.
-const RESERVED: Database = Database::MAX;
-
-/// The state of a reservation before [`Db::reserve_name`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Reservation {
-    /// There was none.
-    Free,
-    /// The caller had it.
-    Own,
-    /// Another caller has it, and keeps it.
-    Taken,
-}
 
 /// A watch of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -142,34 +129,6 @@ impl Db<'_> {
         watch.is_some_and(|watch| watch.until_ms > self.clock_ms())
     }
 
-    /// Reserves the name of a key in all databases for the next `ms`, unless another `owner` has it. 0 ends the
-    /// reservation. It prevents no command: it only lets the callers of `MIGRATE` on all peers take turns.
-    pub fn reserve_name(&mut self, owner: i64, key: &[u8], ms: i64) -> Reservation {
-        let (hash, now_ms) = (self.hash_of(key), self.clock_ms());
-        let watches = &mut self.stripe_mut(hash).watches;
-        let range = (hash, RESERVED, i64::MIN)..=(hash, RESERVED, i64::MAX);
-        let holder = watches.0.as_ref().and_then(|table| {
-            let mut all = table.by_key.range(range).map(|(_, watch)| watch);
-            all.find(|watch| watch.until_ms > now_ms)
-                .map(|watch| watch.watcher)
-        });
-        if holder.is_some_and(|holder| holder != owner) {
-            return Reservation::Taken;
-        }
-        watches.take(hash, RESERVED, owner);
-        if ms > 0 {
-            let watch = Watch {
-                hash,
-                database: RESERVED,
-                watcher: owner,
-                until_ms: now_ms.saturating_add(ms.min(LIFETIME_MS)),
-                exists: false,
-            };
-            watches.add(watch, now_ms);
-        }
-        holder.map_or(Reservation::Free, |_| Reservation::Own)
-    }
-
     /// Ends the watches of a key that the command has changed.
     #[inline]
     pub(in crate::keyspace) fn end_watches(&mut self, key: &[u8]) {
@@ -247,27 +206,6 @@ mod tests {
                 .iter()
                 .all(|stripe| stripe.watches.0.is_none())
         );
-    }
-
-    #[test]
-    fn a_reservation_outlives_changes_and_snapshots_but_not_its_time() {
-        let (first, second) = (Keyspace::with_log_clock(0), Keyspace::with_log_clock(0));
-        second.set_hasher(first.hasher());
-        first.db_for(b"k").watch(3, b"k");
-        assert_eq!(first.db_for(b"k").reserve_name(1, b"k", 10), Reservation::Free);
-        first.db_for(b"k").put_string(b"k", b"v", Expiry::At(5));
-        first.db_for(b"k").end_watches(b"k");
-        second.restore_watches(&first.watches());
-        let reserve_name = |owner, ms| second.db_for(b"k").reserve_name(owner, b"k", ms);
-        second.set_log_ms(9);
-        assert_eq!([reserve_name(2, 0), reserve_name(2, 10)], [Reservation::Taken; 2]);
-        assert_eq!(reserve_name(1, 10), Reservation::Own);
-        second.set_log_ms(19);
-        assert_eq!(
-            [reserve_name(2, 10), reserve_name(2, 0)],
-            [Reservation::Free, Reservation::Own]
-        );
-        assert_eq!(reserve_name(1, 10), Reservation::Free);
     }
 
     #[test]
