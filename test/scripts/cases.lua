@@ -59,6 +59,7 @@ local t = {} t[1] = t return cmsgpack.pack(t)
 return { { cmsgpack.unpack_one('\1\2\3', 1) }, { cmsgpack.unpack_limit('\1\2\3', 5) }, #cmsgpack.unpack('\147\1\192\3') }
 return cmsgpack.unpack('\221\255\255\255\255')
 -- bit and struct
+return { bit.tobit(1e17), bit.tobit(-1e17), bit.bxor(2^52 + 1, 1), bit.tobit(1/0), bit.tobit(0/0), bit.tobit(1e300), bit.tohex(255, 2.7), bit.tohex(255, 2^32 + 2) }
 return { bit.band(7, 12, 5), bit.bor(1, 2^31), bit.bxor(-1, 5), bit.bnot(0), bit.lshift(1, 33), bit.rshift(-1, 4), bit.arshift(-256, 4), bit.rol(2^31, 1), bit.ror(1, 1), bit.bswap(1), bit.tobit(2^32 + 2.5), bit.tohex(255), bit.tohex(-1, -3) }
 local f = '>bH<i3!4lxfdc2sBc0' local s = struct.pack(f, -1, 513, -2, -3, 1.5, 2.5, 'abc', 'de', 2, 'fg') return { s, struct.size('!bid'), struct.unpack(f, s) }
 return struct.unpack('i', 'a')

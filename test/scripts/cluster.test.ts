@@ -118,6 +118,10 @@ test.each([false, true])(
     const keys = ['n'];
     await expect(store.eval(INCR, { keys })).rejects.toMatchObject({ code: 'OOM' });
     await expect(store.eval('#!lua\nreturn 1')).rejects.toMatchObject({ code: 'OOM' });
+    for (const name of ['publish', 'spublish']) {
+      const script = `redis.call('${name}', 'n', 'message') ${INCR}`;
+      await expect(store.eval(script, { keys })).rejects.toMatchObject({ code: 'OOM' });
+    }
     expect(await store.eval(`#!lua flags=allow-oom\n${INCR}`, { keys })).toBe(1);
     expect(await store.eval(`redis.call('del', 'large') ${INCR}`, { keys })).toBe(2);
   },

@@ -7,6 +7,7 @@ use crate::clock::boottime_ns;
 use crate::command::args::{QUOTED_BYTES_MAX, is_option, quoted_start};
 use crate::command::permissions::{Denial, denial_of};
 use crate::command::route::{Route, route};
+use crate::command::row::PubSub;
 use crate::command::scan::ScanOptions;
 use crate::command::{Args, CommandResult, Locks, OUT_OF_MEMORY, Spec, parse_database, resolve, scan};
 use crate::keyspace::changes::broker::Topic;
@@ -333,6 +334,11 @@ impl<'d> Commands<'d, '_> {
             return Err(Status::Text(
                 "ERR Write commands are not allowed from read-only scripts.",
             ));
+        }
+        // A message counts as a write only because it goes through the log. It changes no key, so the script
+        // can still be refused or killed afterwards without leaving its data half done.
+        if spec.has(PubSub) {
+            return Ok(());
         }
         crate::command::upstream::check_write(self.db, spec, argv)?;
         if self.is_full && spec.grows(argv) {

@@ -1,6 +1,6 @@
 //! `bit`: operations on signed 32-bit integers.
 
-use super::{Functions, return_number, return_string};
+use super::{Functions, canonical, return_number, return_string};
 use crate::script::lua::{Lua, Result};
 
 pub const FUNCTIONS: Functions = &[
@@ -18,9 +18,14 @@ pub const FUNCTIONS: Functions = &[
     ("tohex", tohex),
 ];
 
-/// Rounds an argument, and returns its low 32 bits.
+/// Converts an argument to 32 bits, with the results of Lua BitOp, which Redis uses.
+///
+/// Adding `BIAS` rounds a number below 2^51 and leaves its low bits at the end of the mantissa. For a larger number,
+/// other bits end up there, and hash functions in Lua depend on them. IEEE 754 defines the sum on every platform,
+/// except for the bits of NaN.
 fn bits(lua: Lua<'_>, index: i32) -> Result<i32> {
-    Ok(lua.number(index)?.round_ties_even() as i64 as i32)
+    const BIAS: f64 = (3u64 << 51) as f64;
+    Ok(canonical(lua.number(index)? + BIAS).to_bits() as i32)
 }
 
 fn fold(lua: Lua<'_>, combine: fn(i32, i32) -> i32) -> Result<i32> {
@@ -34,7 +39,8 @@ fn shift(lua: Lua<'_>, shifted: fn(i32, u32) -> i32) -> Result<i32> {
 
 /// A negative number of digits selects upper case.
 fn tohex(lua: Lua<'_>) -> Result<i32> {
-    let (value, digits) = (bits(lua, 1)?, lua.integer_or(2, 8)?);
+    let value = bits(lua, 1)?;
+    let digits = if lua.top() < 2 { 8 } else { bits(lua, 2)? };
     let text = if digits < 0 {
         format!("{value:08X}")
     } else {
