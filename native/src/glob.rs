@@ -3,33 +3,72 @@
 //! `*` matches any bytes, `?` one byte, `[a-z0]` one of these bytes, `[^a-z]` any other byte. `\` escapes the
 //! next byte. A class without a closing bracket ends with the pattern. If a match fails, only the last star
 //! is tried again, one byte later. So matching takes at most as many steps as the product of both lengths.
+//!
+//! That product is too much: `*aaa…ab` with 20,000 letters needs seconds for one key of 60,000 letters `a`. So this
+//! module only offers matching with a budget of steps, which grows linearly with the input.
 
-/// Whether `pattern` matches the whole `text`.
-pub fn matches(pattern: &[u8], text: &[u8]) -> bool {
-    matches_within(pattern, text, &mut { usize::MAX })
-}
-
-/// The steps that [`try_matches`] allows for each byte of the pattern and of the text. Usual patterns need two.
+/// The steps for each byte of the pattern and of a name. Usual patterns need two.
 const STEPS_PER_BYTE: usize = 16;
-/// The steps that [`try_matches`] allows in addition, so that any pattern works if it and the text are short.
-const STEPS_MIN: usize = 1 << 16;
+/// A pattern shorter than this works for any number of names that are shorter than this.
+const SHORT_BYTES: usize = 64;
+/// The steps that a [`Matcher`] has in addition, once for all names.
+const SPARE_STEPS: usize = 1 << 16;
 
-/// The error for a pattern that [`try_matches`] has given up.
+/// The error for a pattern that has used up its budget.
 pub const TOO_SLOW: &str = "ERR the pattern needs too many steps for a long name; use a simpler pattern";
 
-/// As [`matches`], for a pattern and a text that both come from clients. Returns `None` if the time would exceed a
-/// constant multiple of their lengths.
-///
-/// `*aaa…ab` with 500,000 letters needs minutes for a channel of a million letters `a`. A `PUBLISH` would hold the
-/// thread that applies the log for that time.
+/// Whether `pattern` matches the whole `text`, or `None` if it is too slow. A request that matches many names uses
+/// one [`Matcher`] instead.
 pub fn try_matches(pattern: &[u8], text: &[u8]) -> Option<bool> {
-    let mut steps = STEPS_MIN + (pattern.len() + text.len()) * STEPS_PER_BYTE;
-    let is_match = matches_within(pattern, text, &mut steps);
-    (is_match || steps > 0).then_some(is_match)
+    Matcher::new(pattern).matches(text)
 }
 
-/// As [`matches`], and subtracts the bytes of the pattern that it reads from `steps`. Returns false if none are left.
-pub fn matches_within(pattern: &[u8], text: &[u8], steps: &mut usize) -> bool {
+/// Matches one pattern against the names of a request, in time proportional to their total length.
+///
+/// Each name has its own steps, and takes what it needs beyond them from a common reserve. Steps that a name leaves
+/// unused are not passed on. Peers visit the fields of a hash in different orders, and in this way they still agree
+/// on the sum of the steps, and on whether the reserve has run out.
+#[derive(Debug)]
+pub struct Matcher<'a> {
+    pattern: &'a [u8],
+    spare_steps: usize,
+}
+
+impl<'a> Matcher<'a> {
+    /// Creates a matcher with a full reserve.
+    pub fn new(pattern: &'a [u8]) -> Self {
+        Matcher {
+            pattern,
+            spare_steps: SPARE_STEPS + pattern.len() * STEPS_PER_BYTE,
+        }
+    }
+
+    /// Whether the pattern matches the whole `text`, or `None` if the reserve has run out.
+    pub fn matches(&mut self, text: &[u8]) -> Option<bool> {
+        self.matches_within(text, &mut { usize::MAX })
+    }
+
+    /// As [`Matcher::matches`], and subtracts the work from `steps`. Also returns `None` if these run out.
+    pub fn matches_within(&mut self, text: &[u8], steps: &mut usize) -> Option<bool> {
+        let own = text.len() * STEPS_PER_BYTE + (text.len() + 1).min(SHORT_BYTES) * SHORT_BYTES;
+        let granted = (own + self.spare_steps).min(*steps);
+        let mut left = granted;
+        let is_match = search(self.pattern, text, &mut left);
+        let used = granted - left;
+        *steps -= used;
+        self.spare_steps -= used.saturating_sub(own);
+        (left > 0 && !self.is_exhausted()).then_some(is_match)
+    }
+
+    /// Whether the reserve has run out, so that the request has to fail with [`TOO_SLOW`].
+    pub fn is_exhausted(&self) -> bool {
+        self.spare_steps == 0
+    }
+}
+
+/// Whether `pattern` matches the whole `text`. Subtracts the bytes of the pattern that it reads from `steps`, and
+/// returns false if none are left.
+fn search(pattern: &[u8], text: &[u8], steps: &mut usize) -> bool {
     let (mut p, mut t) = (0, 0);
     // The position after the last star, and the end of the text that this star matches.
     let mut star: Option<(usize, usize)> = None;
@@ -110,6 +149,27 @@ fn class_matches(class: &[u8], byte: u8) -> (bool, usize) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn matches(pattern: &[u8], text: &[u8]) -> bool {
+        try_matches(pattern, text).unwrap()
+    }
+
+    #[test]
+    fn the_budget_does_not_depend_on_the_order_of_names() {
+        let pattern = [&b"*"[..], &[b'a'; 100], b"b"].concat();
+        for (len, is_exhausted) in [(300, false), (900, true)] {
+            let mut names = [vec![b'a'; len], vec![b'x'; 9000], vec![b'a'; 400]];
+            let outcomes = [(); 3].map(|()| {
+                names.rotate_left(1);
+                let (mut matcher, mut steps) = (Matcher::new(&pattern), usize::MAX);
+                for name in &names {
+                    matcher.matches_within(name, &mut steps);
+                }
+                (steps, matcher.is_exhausted())
+            });
+            assert_eq!(outcomes, [(outcomes[0].0, is_exhausted); 3]);
+        }
+    }
 
     #[track_caller]
     fn check(pattern: &str, fitting: &[&str], others: &[&str]) {

@@ -1,7 +1,7 @@
 //! Compares the glob matcher with a simple one that tries all possibilities.
 #![no_main]
 
-use holdfast::glob::matches;
+use holdfast::glob::try_matches;
 use libfuzzer_sys::fuzz_target;
 
 const PATTERN_BYTES_MAX: usize = 12;
@@ -54,8 +54,8 @@ fn plain(pattern: &[u8], text: &[u8]) -> bool {
 
 fuzz_target!(|input: (&[u8], &[u8])| {
     let (pattern, text) = input;
-    let found = matches(pattern, text);
+    let found = try_matches(pattern, text);
     if pattern.len() <= PATTERN_BYTES_MAX && text.len() <= TEXT_BYTES_MAX {
-        assert_eq!(found, plain(pattern, text));
+        assert_eq!(found, Some(plain(pattern, text)));
     }
 });

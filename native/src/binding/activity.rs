@@ -296,8 +296,8 @@ pub fn lazy_free_counts() -> (f64, f64) {
     (pending as f64, freed as f64)
 }
 
-/// Whether a text matches a pattern as in `KEYS`.
+/// Whether a text matches a pattern as in `KEYS`, or `None` if the pattern needs too many steps.
 #[napi(catch_unwind)]
-pub fn matches_glob(pattern: String, text: String) -> bool {
-    glob::matches(pattern.as_bytes(), text.as_bytes())
+pub fn matches_glob(pattern: String, text: String) -> Option<bool> {
+    glob::try_matches(pattern.as_bytes(), text.as_bytes())
 }

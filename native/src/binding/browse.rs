@@ -2,7 +2,8 @@
 
 use super::activity::find;
 use super::runtime::guard::{Refused, guarded};
-use crate::glob;
+use crate::command::permissions::allows_name;
+use crate::glob::{self, Matcher};
 use crate::keyspace::browse::{KeyFacts, Row, Window};
 use crate::keyspace::{DATABASES, SCAN_CURSOR_BITS};
 use crate::value::stream::StreamId;
@@ -64,14 +65,12 @@ pub struct ValuePart {
 
 impl KeyQuery {
     /// Returns `None` if the pattern needs too many steps.
-    fn selects(&self, key: &[u8]) -> Option<bool> {
-        let is_allowed = |patterns: &Vec<Buffer>| patterns.iter().any(|pattern| glob::matches(pattern, key));
+    fn selects(&self, key: &[u8], matcher: Option<&mut Matcher<'_>>) -> Option<bool> {
+        let is_allowed = |patterns: &Vec<Buffer>| patterns.iter().any(|pattern| allows_name(pattern, key));
         if !key.starts_with(&self.prefix) || !self.allowed.as_ref().is_none_or(is_allowed) {
             return Some(false);
         }
-        self.pattern
-            .as_ref()
-            .map_or(Some(true), |pattern| glob::try_matches(pattern, key))
+        matcher.map_or(Some(true), |matcher| matcher.matches(key))
     }
 }
 
@@ -84,11 +83,16 @@ fn ttl_of(facts: KeyFacts) -> f64 {
 pub fn browse_keys(id: u32, cursor: f64, query: KeyQuery) -> Result<KeyBatch, Refused> {
     guarded(|| {
         let (mut names, mut numbers, mut is_too_slow) = (Vec::new(), Vec::new(), false);
+        let mut matcher = query.pattern.as_deref().map(Matcher::new);
         let visit = |key: &[u8], facts: KeyFacts| {
             let Some(kind) = query.types.iter().position(|name| name == facts.type_name) else {
                 return;
             };
-            let is_selected = if is_too_slow { None } else { query.selects(key) };
+            let is_selected = if is_too_slow {
+                None
+            } else {
+                query.selects(key, matcher.as_mut())
+            };
             is_too_slow = is_selected.is_none();
             if is_selected == Some(true) {
                 names.extend_from_slice(&key[..key.len().min(query.name_bytes_max as usize)]);

@@ -48,15 +48,19 @@ pub fn is_option(arg: &[u8], option: &str) -> bool {
 /// Returns the items with a name that matches the glob pattern of a request.
 ///
 /// # Errors
-/// If the pattern is too slow for one of the names: see [`glob::try_matches`].
+/// If the pattern is too slow for the names: see [`glob::Matcher`].
 pub fn matching<T>(
     pattern: &[u8],
     items: impl IntoIterator<Item = T>,
     name_of: impl Fn(&T) -> Vec<u8>,
 ) -> Result<Vec<T>, Status> {
     let mut found = Vec::new();
+    let mut matcher = glob::Matcher::new(pattern);
     for item in items {
-        if glob::try_matches(pattern, &name_of(&item)).ok_or(Status::Text(glob::TOO_SLOW))? {
+        if matcher
+            .matches(&name_of(&item))
+            .ok_or(Status::Text(glob::TOO_SLOW))?
+        {
             found.push(item);
         }
     }

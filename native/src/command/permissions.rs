@@ -37,6 +37,11 @@ pub fn denial_of<'a>(permissions: &[u8], argv: Args<'a>, version: u16) -> Option
     })
 }
 
+/// Whether a pattern of a user allows a key or a channel. If the pattern is too slow for `name`, access is denied.
+pub fn allows_name(pattern: &[u8], name: &[u8]) -> bool {
+    glob::try_matches(pattern, name) == Some(true)
+}
+
 /// Everything that a request needs a permission for.
 #[derive(Default)]
 struct Accesses<'a> {
@@ -111,7 +116,7 @@ impl Selector<'_> {
         for (at, key) in request.keys.iter().enumerate() {
             if !self
                 .key_patterns(request.modes[at.min(1)])
-                .any(|pattern| glob::matches(pattern, key))
+                .any(|pattern| allows_name(pattern, key))
             {
                 return Some(Denial::Key(at, key));
             }
@@ -147,7 +152,7 @@ impl Selector<'_> {
     fn allows_channel(&self, channel: &[u8], is_pattern: bool) -> bool {
         self.words().any(|(&kind, allowed)| match kind {
             b'&' if is_pattern => allowed == b"*" || allowed == channel,
-            b'&' => glob::matches(allowed, channel),
+            b'&' => allows_name(allowed, channel),
             _ => false,
         })
     }

@@ -1,7 +1,7 @@
 //! Arguments and replies of `SCAN`, `HSCAN`, `SSCAN` and `ZSCAN`.
 
 use super::{CommandResult, args};
-use crate::glob;
+use crate::glob::{self, Matcher};
 use crate::keyspace::{Db, ELEMENT_STEPS};
 use crate::reply::Reply;
 use crate::status::Status;
@@ -68,10 +68,10 @@ impl<'a> ScanOptions<'a> {
     }
 }
 
-/// Matches elements, and counts the steps. A pattern can take the product of its length and that of an element.
+/// Matches elements, and counts the steps.
 #[derive(Debug)]
 pub struct Filter<'a> {
-    pattern: Option<&'a [u8]>,
+    matcher: Option<Matcher<'a>>,
     granted_steps: usize,
     left_steps: usize,
 }
@@ -81,7 +81,7 @@ impl<'a> Filter<'a> {
     pub fn new(db: &Db<'_>, pattern: Option<&'a [u8]>) -> Self {
         let steps = db.steps_to_limit();
         Filter {
-            pattern,
+            matcher: pattern.map(Matcher::new),
             granted_steps: steps,
             left_steps: steps,
         }
@@ -90,16 +90,21 @@ impl<'a> Filter<'a> {
     /// Whether `element` matches the pattern.
     pub fn wants(&mut self, element: &[u8]) -> bool {
         self.left_steps = self.left_steps.saturating_sub(ELEMENT_STEPS);
-        self.pattern
-            .is_none_or(|pattern| glob::matches_within(pattern, element, &mut self.left_steps))
+        self.matcher
+            .as_mut()
+            .is_none_or(|matcher| matcher.matches_within(element, &mut self.left_steps) == Some(true))
     }
 
     /// Counts the steps for the request.
     ///
     /// # Errors
-    /// As [`Db::charge`]. In this case [`Filter::wants`] may have missed elements.
+    /// As [`Db::charge`], and [`glob::TOO_SLOW`]. In these cases [`Filter::wants`] may have missed elements.
     pub fn finish(self, db: &Db<'_>) -> Result<(), Status> {
-        db.charge(self.granted_steps - self.left_steps)
+        db.charge(self.granted_steps - self.left_steps)?;
+        match self.matcher {
+            Some(matcher) if matcher.is_exhausted() => Err(Status::Text(glob::TOO_SLOW)),
+            _ => Ok(()),
+        }
     }
 }
 

@@ -22,17 +22,27 @@ impl Filter {
     }
 
     /// Whether the filter accepts the key, in any database.
-    pub fn wants_key(&self, key: &[u8], rdb_type: u8) -> bool {
-        let fits = |pattern: &Vec<u8>| glob::matches(pattern, key);
+    fn wants_key(&self, key: &[u8], rdb_type: u8) -> Result<bool, String> {
         let is_type = |name: &'static str| self.types.iter().any(|wanted| wanted == name);
-        self.pattern.as_ref().is_none_or(fits)
-            && (self.types.is_empty() || type_name(rdb_type).is_some_and(is_type))
+        Ok(
+            (self.types.is_empty() || type_name(rdb_type).is_some_and(is_type))
+                && fits(self.pattern.as_deref(), key)?,
+        )
     }
 
     /// Whether the filter accepts the key.
-    pub fn wants(&self, head: &KeyHead<'_>) -> bool {
-        self.wants_db(head.db) && self.wants_key(head.key, head.rdb_type)
+    ///
+    /// # Errors
+    /// If the pattern is too slow for the key.
+    pub fn wants(&self, head: &KeyHead<'_>) -> Result<bool, String> {
+        Ok(self.wants_db(head.db) && self.wants_key(head.key, head.rdb_type)?)
     }
+}
+
+/// Whether `key` matches `pattern`, if there is one. Fails if the pattern is too slow for the key.
+pub(super) fn fits(pattern: Option<&[u8]>, key: &[u8]) -> Result<bool, String> {
+    let is_match = pattern.map_or(Some(true), |pattern| glob::try_matches(pattern, key));
+    is_match.ok_or_else(|| glob::TOO_SLOW.trim_start_matches("ERR ").into())
 }
 
 #[cfg(test)]
@@ -47,17 +57,17 @@ mod tests {
             types: vec!["hash".into(), "list".into()],
             db: Some(3),
         };
-        assert!(filter.wants_key(b"user:10", format::HASH_LISTPACK));
-        assert!(filter.wants_key(b"user:1\n", format::LIST_QUICKLIST_2));
-        assert!(!filter.wants_key(b"user:10", format::STRING));
-        assert!(!filter.wants_key(b"user:100", format::HASH));
-        assert!(!filter.wants_key(b"a:user:10", format::HASH));
+        assert!(filter.wants_key(b"user:10", format::HASH_LISTPACK).unwrap());
+        assert!(filter.wants_key(b"user:1\n", format::LIST_QUICKLIST_2).unwrap());
+        assert!(!filter.wants_key(b"user:10", format::STRING).unwrap());
+        assert!(!filter.wants_key(b"user:100", format::HASH).unwrap());
+        assert!(!filter.wants_key(b"a:user:10", format::HASH).unwrap());
         assert!(filter.wants_db(3) && !filter.wants_db(0));
     }
 
     #[test]
     fn without_conditions_every_key_is_wanted() {
         let filter = Filter::default();
-        assert!(filter.wants_key(b"", format::MODULE_2) && filter.wants_db(7));
+        assert!(filter.wants_key(b"", format::MODULE_2).unwrap() && filter.wants_db(7));
     }
 }

@@ -172,7 +172,6 @@ impl Joiner {
 
     fn key(&mut self, head: &KeyHead<'_>) {
         let metadata = std::mem::take(&mut self.metadata);
-        self.skipped = !self.options.filter.wants(head);
         if self.skipped {
             return;
         }
@@ -206,7 +205,10 @@ impl Sink for Joiner {
         match event {
             Event::Header { magic, version } => self.header(magic, version)?,
             Event::Function(source) => self.function(source)?,
-            Event::Key(head) => self.key(&head),
+            Event::Key(head) => {
+                self.skipped = !self.options.filter.wants(&head)?;
+                self.key(&head);
+            }
             _ => {}
         }
         Ok(())

@@ -124,7 +124,7 @@ impl Requests {
         self.skipped = true;
         self.payload.clear();
         let filter = &self.options.filter;
-        if !filter.wants(head) {
+        if !filter.wants(head)? {
             self.stats.unwanted += 1;
             return Ok(());
         }

@@ -190,13 +190,13 @@ impl<'a> Observed<'a> {
         number_of(self.facts.get(&kind)?.get(name)?)
     }
 
-    /// Returns the names of a topic that match, with their subscribers. A match can take the product of both
-    /// lengths, so `is_match` receives the steps that are left. If they run out, the script does not continue.
+    /// Returns the names of a topic that match, with their subscribers. `is_match` receives the steps that
+    /// the script has left. If they run out, the script does not continue.
     fn matching(
         &self,
         topic: Topic,
         steps: &mut usize,
-        is_match: impl Fn(&[u8], &mut usize) -> bool,
+        mut is_match: impl FnMut(&[u8], &mut usize) -> bool,
     ) -> Vec<(&[u8], usize)> {
         let granted = self.steps_max + 1;
         let mut left = granted;
@@ -234,7 +234,8 @@ impl<'a> Observed<'a> {
         let (mut count, mut is_exact) = (direct.unwrap_or(0), direct.is_some());
         if topic == Topic::Channel {
             let patterns = self.matching(Topic::Pattern, steps, |pattern, left| {
-                glob::matches_within(pattern, channel, left)
+                // A pattern that is too slow ends its subscription, which receives nothing.
+                glob::Matcher::new(pattern).matches_within(channel, left) == Some(true)
             });
             count += patterns.iter().map(|(_, count)| count).sum::<usize>();
             is_exact &= self.partial(Topic::Pattern).is_none();
@@ -262,12 +263,13 @@ impl<'a> Observed<'a> {
             }
             (b"channels", [] | [_]) if self.partial(topic).is_some() => Err(TOO_MANY_CHANNELS),
             (b"channels", patterns @ ([] | [_])) => {
-                let is_match = |name: &[u8], left: &mut usize| {
-                    patterns
-                        .iter()
-                        .all(|pattern| glob::matches_within(pattern, name, left))
-                };
-                let names = self.matching(topic, steps, is_match);
+                let mut matcher = glob::Matcher::new(patterns.first().copied().unwrap_or(b"*"));
+                let names = self.matching(topic, steps, |name, left| {
+                    matcher.matches_within(name, left) == Some(true)
+                });
+                if matcher.is_exhausted() {
+                    return Some(Err(Status::Text(glob::TOO_SLOW)));
+                }
                 Ok(Reply::Array(
                     names.iter().map(|(name, _)| Reply::bulk(name)).collect(),
                 ))

@@ -5,8 +5,8 @@
 
 use super::file::FileWriter;
 use super::{Failure, Tool};
-use crate::glob;
 use crate::rdb::event::{Event, KeyHead, Sink, StreamId};
+use crate::rdb::filter::fits;
 use crate::rdb::format;
 use crate::rdb::load::{Builder, Fidelity};
 use crate::rdb::write::EXACT_FIELD;
@@ -147,15 +147,12 @@ impl Convert {
         options.pattern.is_none() && options.types.is_empty() && options.db.is_none()
     }
 
-    fn selects(&self, head: &KeyHead<'_>) -> bool {
+    fn selects(&self, head: &KeyHead<'_>) -> Result<bool, String> {
         let options = &self.options;
         let type_name = format::type_name(head.rdb_type).unwrap_or_default();
-        options.db.is_none_or(|db| db == head.db)
+        Ok(options.db.is_none_or(|db| db == head.db)
             && (options.types.is_empty() || options.types.iter().any(|wanted| wanted == type_name))
-            && options
-                .pattern
-                .as_deref()
-                .is_none_or(|pattern| glob::matches(pattern, head.key))
+            && fits(options.pattern.as_deref(), head.key)?)
     }
 
     /// Whether the encoded value can be copied.
@@ -165,7 +162,7 @@ impl Convert {
     }
 
     fn begin_key(&mut self, head: &KeyHead<'_>) -> Result<(), String> {
-        if !self.selects(head) {
+        if !self.selects(head)? {
             self.skipped += 1;
             self.current = Current::Skipped;
             return Ok(());
