@@ -260,7 +260,18 @@ fn xsetid(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         return Err(Status::NoSuchKey);
     };
     counters.check(stream)?;
+    let is_lowered = counters.last_id < stream.log().last_id();
+    if is_lowered {
+        // This pays for the indexes that the next `XREADGROUP ... CLAIM` has to build again.
+        let sizes = stream.groups().iter().map(|group| 1 + group.pending_count());
+        db.record_steps(sizes.sum::<usize>() * claim::ATTEMPT_STEPS);
+    }
     db.edit(argv[1], |stream: &mut StreamValue| {
+        if is_lowered {
+            for at in 0..stream.groups().len() {
+                stream.edit_group_at(at, |_, group| group.forget_time_index());
+            }
+        }
         let log = stream.log_mut();
         let entries_added = counters.entries_added.unwrap_or(log.entries_added());
         let max_deleted_id = counters.max_deleted_id.unwrap_or(log.max_deleted_id());

@@ -1,10 +1,13 @@
 //! A consumer group: its last delivered entry, its consumers, and their pending entries.
 
-use super::StreamId;
+use super::{EntryLog, StreamId};
 use crate::structure::ordered_map::OrderedMap;
 
 /// Index of a consumer in its group. It does not change while the consumer exists.
 pub type Slot = u32;
+
+/// A set of pending entries, each with the time of its last delivery before its id.
+type TimeIndex = OrderedMap<(i64, StreamId), ()>;
 
 /// A consumer group.
 #[derive(Debug)]
@@ -16,6 +19,10 @@ pub struct Group {
     pub entries_read: Option<u64>,
     /// Delivered entries without an acknowledgement. Each is also in the `owned` map of its consumer.
     pending: OrderedMap<StreamId, Pending>,
+    /// The pending entries by time of delivery, for [`Group::longest_idle`], which builds it on its first call
+    /// because few groups need it. It may lack entries that were deleted from the stream. A peer that has loaded a
+    /// snapshot has no index yet, so neither replies nor counted steps may depend on it.
+    by_time: Option<TimeIndex>,
     /// By slot. New consumers reuse free slots, starting with the last one.
     consumers: Vec<Option<Consumer>>,
     /// Used slots, sorted by the names of the consumers.
@@ -90,6 +97,8 @@ pub struct RemovedConsumer {
     consumer: Consumer,
     /// The old map of the group's pending entries, if it was replaced.
     group_index: OrderedMap<StreamId, Pending>,
+    /// The index by time that belonged to `group_index`.
+    by_time: Option<TimeIndex>,
 }
 
 impl RemovedConsumer {
@@ -100,7 +109,9 @@ impl RemovedConsumer {
 
     /// Bytes on the heap. O(1).
     pub fn memory(&self) -> usize {
-        self.consumer.memory() + self.group_index.memory()
+        self.consumer.memory()
+            + self.group_index.memory()
+            + self.by_time.as_ref().map_or(0, OrderedMap::memory)
     }
 }
 
@@ -110,6 +121,7 @@ impl Clone for Group {
         Group {
             name: self.name.clone(),
             pending: self.pending.clone(),
+            by_time: None,
             // The copies have no spare capacity.
             consumer_bytes: consumers.iter().flatten().map(Consumer::memory).sum(),
             consumers,
@@ -128,6 +140,7 @@ impl Group {
             last_id,
             entries_read,
             pending: OrderedMap::default(),
+            by_time: None,
             consumers: Vec::new(),
             by_name: Vec::new(),
             free: Vec::new(),
@@ -143,6 +156,7 @@ impl Group {
         Group {
             name: self.name.clone(),
             pending: self.pending.freeze(),
+            by_time: None,
             consumer_bytes: consumers.iter().flatten().map(Consumer::memory).sum(),
             consumers,
             by_name: self.by_name.clone(),
@@ -158,7 +172,10 @@ impl Group {
 
     /// Bytes on the heap. O(1).
     pub fn memory(&self) -> usize {
-        self.fixed_bytes() + self.pending.memory() + self.consumer_bytes
+        self.fixed_bytes()
+            + self.pending.memory()
+            + self.by_time.as_ref().map_or(0, OrderedMap::memory)
+            + self.consumer_bytes
     }
 
     fn fixed_bytes(&self) -> usize {
@@ -291,12 +308,13 @@ impl Group {
         let consumer = self.consumers[slot as usize].take()?;
         self.free.push(slot);
         self.consumer_bytes -= consumer.memory();
-        let mut group_index = OrderedMap::default();
+        let (mut group_index, mut by_time) = (OrderedMap::default(), None);
         if consumer.owned.len() * FEW < self.pending.len() {
             for (id, ()) in consumer.owned.iter() {
-                self.pending.remove(&id);
+                self.remove_pending(id);
             }
         } else {
+            by_time = self.by_time.take();
             group_index = std::mem::take(&mut self.pending);
             if group_index.len() > consumer.owned.len() {
                 for (id, pending) in group_index.iter().filter(|(_, pending)| pending.consumer != slot) {
@@ -307,6 +325,7 @@ impl Group {
         Some(RemovedConsumer {
             consumer,
             group_index,
+            by_time,
         })
     }
 
@@ -326,7 +345,14 @@ impl Group {
             deliveries,
             consumer: slot,
         };
-        match self.pending.insert(id, pending) {
+        let old = self.pending.insert(id, pending);
+        if let Some(by_time) = &mut self.by_time {
+            if let Some(old) = old {
+                by_time.remove(&(old.delivered_at_ms, id));
+            }
+            by_time.insert((delivered_at_ms, id), ());
+        }
+        match old {
             Some(old) if old.consumer == slot => return,
             Some(old) => {
                 self.change_owned(old.consumer, |owned| owned.remove(&id));
@@ -336,9 +362,58 @@ impl Group {
         self.change_owned(slot, |owned| owned.insert(id, ()));
     }
 
+    /// Returns up to `count` pending entries of `log` that were delivered at or before `until_ms`, the earliest
+    /// first. Amortized O(`count` × log pending).
+    pub fn longest_idle(&mut self, log: &EntryLog, until_ms: i64, count: usize) -> Vec<StreamId> {
+        let by_time = self.by_time.get_or_insert_with(|| {
+            let mut keys: Vec<_> = self
+                .pending
+                .iter()
+                .map(|(id, pending)| (pending.delivered_at_ms, id))
+                .collect();
+            keys.sort_unstable();
+            let mut by_time = TimeIndex::default();
+            for key in keys {
+                by_time.insert(key, ());
+            }
+            by_time
+        });
+        let (mut found, mut deleted) = (Vec::new(), Vec::new());
+        for ((at_ms, id), ()) in by_time.iter() {
+            if at_ms > until_ms || found.len() == count {
+                break;
+            }
+            if log.contains(id) {
+                found.push(id);
+            } else if id <= log.last_id() {
+                deleted.push((at_ms, id));
+            }
+        }
+        // Trimmed entries stay pending, and are the oldest. Each later call would have to skip them again.
+        for key in &deleted {
+            by_time.remove(key);
+        }
+        found
+    }
+
+    /// Must be called when the last id of the stream is lowered. The ids of deleted entries can then be used again,
+    /// and [`Group::longest_idle`] may have dropped them from its index.
+    pub fn forget_time_index(&mut self) {
+        self.by_time = None;
+    }
+
+    /// Removes a pending entry from the maps of the group, but not from that of its consumer.
+    fn remove_pending(&mut self, id: StreamId) -> Option<Pending> {
+        let pending = self.pending.remove(&id)?;
+        if let Some(by_time) = &mut self.by_time {
+            by_time.remove(&(pending.delivered_at_ms, id));
+        }
+        Some(pending)
+    }
+
     /// Removes a pending entry. Returns false if it does not exist.
     pub fn release(&mut self, id: StreamId) -> bool {
-        let Some(pending) = self.pending.remove(&id) else {
+        let Some(pending) = self.remove_pending(id) else {
             return false;
         };
         self.change_owned(pending.consumer, |owned| owned.remove(&id));
@@ -348,6 +423,12 @@ impl Group {
     /// Panics if an invariant is broken.
     pub fn verify(&self) {
         self.pending.verify();
+        for ((at_ms, id), ()) in self.by_time.iter().flat_map(OrderedMap::iter) {
+            assert_eq!(
+                self.pending(id).map(|pending| pending.delivered_at_ms),
+                Some(at_ms)
+            );
+        }
         assert!(
             self.by_name
                 .iter()

@@ -9,8 +9,6 @@ use crate::reply::Reply;
 use crate::status::Status;
 use crate::value::StreamValue;
 use crate::value::stream::{EntryLog, Group, Pending, Slot, StreamId};
-use std::cmp::Reverse;
-use std::collections::BinaryHeap;
 
 /// Number of pending entries that `XAUTOCLAIM` visits for each entry it may return.
 const ATTEMPTS_PER_ENTRY: usize = 10;
@@ -18,9 +16,7 @@ const ATTEMPTS_PER_ENTRY: usize = 10;
 const COUNT_MAX: i64 = i64::MAX / 16;
 const COUNT_DEFAULT: usize = 100;
 /// Steps for an entry that is considered. Finding it takes a walk through its node.
-const ATTEMPT_STEPS: usize = 64;
-/// Steps for a pending entry of which only the idle time is compared.
-const SEARCH_STEPS: usize = 4;
+pub const ATTEMPT_STEPS: usize = 64;
 
 /// Parses an integer. Returns `refusal` for other text.
 fn int_or(arg: &[u8], refusal: &'static str) -> Result<i64, Status> {
@@ -285,9 +281,6 @@ pub fn xautoclaim(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
 
 /// Assigns at most `count` entries that have been idle for `min_idle_ms` to a consumer, the longest idle first.
 /// As in Redis, a deleted entry is skipped and stays pending. Adds its work to `steps`.
-///
-/// O(pending entries of the group). Redis keeps them in a second order, by time. That would cost memory and time in
-/// each group, although few use this option.
 pub fn claim_idle(
     log: &EntryLog,
     group: &mut Group,
@@ -296,21 +289,27 @@ pub fn claim_idle(
     count: usize,
     steps: &mut usize,
 ) -> Vec<Reply> {
-    *steps += group.pending_count() * SEARCH_STEPS;
-    let mut idle: BinaryHeap<_> = group
-        .pending_between(StreamId::MIN, StreamId::MAX)
-        .map(|(id, pending)| {
-            let idle_ms = now_ms.saturating_sub(pending.delivered_at_ms).max(0);
-            (idle_ms, Reverse(id), pending.deliveries)
-        })
-        .filter(|&(idle_ms, ..)| idle_ms >= min_idle_ms)
-        .collect();
+    let until_ms = if min_idle_ms == 0 {
+        i64::MAX
+    } else {
+        now_ms.saturating_sub(min_idle_ms)
+    };
+    let idle = group.longest_idle(log, until_ms, count);
+    // After `XSETID`, pending ids can be above the last id. The search may have to skip these in every call.
+    let above = log
+        .last_id()
+        .next()
+        .map_or(0, |from| group.pending_between(from, StreamId::MAX).count());
+    *steps += (idle.len() + above) * ATTEMPT_STEPS;
     let mut claimed = Vec::new();
-    while claimed.len() < count
-        && let Some((idle_ms, Reverse(id), deliveries)) = idle.pop()
-    {
-        *steps += ATTEMPT_STEPS;
-        let Some(entry) = log.get(id) else { continue };
+    for id in idle {
+        let Some((entry, pending)) = log.get(id).zip(group.pending(id)) else {
+            continue;
+        };
+        let (idle_ms, deliveries) = (
+            now_ms.saturating_sub(pending.delivered_at_ms).max(0),
+            pending.deliveries,
+        );
         group.assign(id, slot, now_ms, deliveries.saturating_add(1));
         group.touch_active(slot, Some(now_ms));
         claimed.push(claimed_reply(entry, idle_ms, deliveries));

@@ -252,7 +252,7 @@ pub fn xreadgroup(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         let count = request
             .limit()
             .min(room.map_or(usize::MAX, |room| room / SLOT_BYTES));
-        // The search visits all pending entries. A request that repeats a key must not multiply this work.
+        // With an idle time of 0, a request that repeats a key would claim the same entries again and again.
         let min_idle_ms = request.min_idle_ms.filter(|_| searched.insert(key));
         let served = consume(db, key, group, consumer, |log, group| {
             let (slot, _) = group.create_consumer(consumer, now_ms);
