@@ -4,7 +4,7 @@ mod format;
 mod hexadecimal;
 pub mod long_double;
 
-pub use format::format_double;
+pub use format::{format_17_digits, format_double};
 
 use crate::status::Status;
 use crate::structure::listpack::canonical_int;

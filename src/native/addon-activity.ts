@@ -117,8 +117,10 @@ export interface NativeActivity {
   setActiveExpire(id: number, isOn: boolean): void;
   /** Returns hexadecimal digits, or `0` if the shard does not have the key. */
   valueDigest(id: number, database: number, key: Buffer): string;
-  /** Whether a text matches a pattern as in `KEYS`. */
-  matchesGlob(pattern: string, text: string): boolean;
+  /** Whether a text matches a pattern as in `KEYS`, or `null` if the pattern needs too many steps. */
+  matchesGlob(pattern: string, text: string): boolean | null;
+  /** Evicts keys if the memory limit is exceeded. With a log it does nothing, because the leader evicts. */
+  evictIfNeeded(id: number): void;
   /** Checks a request against encoded permissions. Returns `null` if they allow it. */
   denialOf(permissions: Buffer, argv: readonly Buffer[]): Denial | null;
 }

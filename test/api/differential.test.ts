@@ -4,9 +4,27 @@
  */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { Family } from '../differential/families/family.js';
-import { ONE_DATABASE } from '../differential/pair.js';
+import { EQUAL, ONE_DATABASE, Pair } from '../differential/pair.js';
 import { compareWithRedis } from '../differential/run.js';
-import { type Redis, redisVersion, SERVERS, startRedis } from '../support/redis.js';
+import { kindOf, type Redis, redisVersion, SERVERS, startRedis } from '../support/redis.js';
+
+const LONG = 'x'.repeat(70);
+const FIVE = `XGROUP CREATE x g $ MKSTREAM; ${[1, 2, 3, 4, 5].map((id) => `XADD x ${id} f v`).join('; ')}`;
+const read = (options: string) => `XREADGROUP GROUP g c ${options} STREAMS x >; XINFO GROUPS x`;
+
+/** Details of Redis 8.8 that a few random requests seldom meet. */
+const OF_REDIS_8 = {
+  'the lag after trimming': `${FIVE}; ${read('COUNT 1')}; XTRIM x MAXLEN 1; XINFO GROUPS x; ${read('COUNT 9')}`,
+  'the lag after a deletion': `${FIVE}; ${read('COUNT 1')}; XDEL x 2; ${read('COUNT 1')}; ${read('COUNT 9')}`,
+  'an impossible ENTRIESREAD': `${FIVE}; XGROUP CREATE x h 1 ENTRIESREAD 9; XGROUP SETID x g 2 ENTRIESREAD 9; XINFO GROUPS x`,
+  'a claim of an id that is used again': `${FIVE}; ${read('COUNT 1')}; XTRIM x MAXLEN 0; ${read('CLAIM 0')}; XSETID x 0-1; ${read('CLAIM 0')}; XADD x 1 f w; ${read('CLAIM 0')}`,
+  'the score -0': `ZADD z -0 a -1 b; ZUNION 1 z WEIGHTS 0 WITHSCORES; ZADD z 1 ${LONG} -0 c; ZMSCORE z a c; ZINTERSTORE y 1 z WEIGHTS 0; ZMSCORE y a b c`,
+  'the scores of ZSCAN': `ZADD z 0.1 a 1e-7 b 1e16 c 1e17 d -inf e 100 f 0 g; ZSCAN z 0; ZADD z 1 ${LONG}; ZSCAN z 0 COUNT 99`,
+  'the digits of coordinates': `GEOADD g 0 38.1 a; EVAL return(redis.call('geopos','g','a')) 0`,
+  'an empty weight of SORT': 'RPUSH l  1; SORT l; SORT l STORE m; EXISTS m',
+  'the lowest count of LREM': 'RPUSH l a; LREM l -9223372036854775808 a; LLEN l',
+  'a condition after the fields': 'HSET h NX 1; HEXPIRE h 900 FIELDS 1 NX XX; HEXPIRE h 900 FIELDS 1 NX',
+};
 
 for (const program of SERVERS) {
   describe.skipIf(redisVersion(program) === undefined)(`compared with ${program}`, () => {
@@ -24,6 +42,15 @@ for (const program of SERVERS) {
       expect(difference).toBeUndefined();
       expect(requests).toBeGreaterThanOrEqual(4000);
     });
+
+    if (kindOf(program) === 'Redis 8') {
+      test.each(Object.entries(OF_REDIS_8))('is the reference for %s', async (_, lines) => {
+        await using pair = new Pair(redis);
+        await pair.clear();
+        const answers = await pair.ask(lines.split('; ').map((line) => line.split(' ')));
+        expect(answers.filter(({ verdict }) => verdict !== EQUAL)).toEqual([]);
+      });
+    }
 
     test('a difference is noticed, and told in a few requests', { timeout: 60_000 }, async () => {
       const drawn: Family = {

@@ -108,6 +108,18 @@ describe('the command line', () => {
     expect(await client.run('KEYS *', 1)).toEqual([]);
   });
 
+  test('does not match slow patterns, or walk names that are long in total', async () => {
+    await using store = await open();
+    const name = 'a'.repeat(60_000);
+    await store.set(name, 'v');
+    const client = await consoleOf(store);
+    expect(await client.run(`KEYS *${'a'.repeat(20_000)}b`)).toMatch(/^ERR the pattern needs too many steps/);
+    await store.call('MSET', ...Array.from({ length: 40 }, (_, at) => [name + at, 'v']).flat());
+    for (const line of ['KEYS *b', 'SCAN 0 MATCH *b COUNT 9000'])
+      expect(await client.run(line)).toMatch(/^TOO_LARGE the command has not run/);
+    expect(await client.run('SCAN 0 MATCH *b COUNT 5')).toHaveLength(2);
+  });
+
   test('of a light client does not walk all keys of its peer', async () => {
     await using peer = await open({ resp: { port: 0 } });
     await peer.call('MSET', ...Array.from({ length: 10_001 }, (_, at) => [`key:${at}`, 'v']).flat());

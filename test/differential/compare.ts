@@ -11,7 +11,7 @@ import {
   sameDoubles,
 } from './families/family.js';
 import { ALL_FAMILIES } from './families/index.js';
-import { NEWER_REPLIES } from './newer-servers.js';
+import { SERVER_REPLIES } from './servers.js';
 
 const CLOCK_TOLERANCE_MS = 5000;
 
@@ -37,7 +37,7 @@ function closeTimes(redis: Comparable, ours: Comparable, tolerance: number): boo
   return Math.abs(Number(redis) - Number(ours)) <= tolerance && Number(redis) > 0 && Number(ours) > 0;
 }
 
-/** Everything in which the keyspace, which follows Redis 7.2 and later, differs from one of the servers. */
+/** Everything in which the keyspace, which follows Redis 8.8, differs from one of the servers. */
 export const MEANT: readonly Meant[] = [
   {
     servers: ['Redis 7.0'],
@@ -45,11 +45,19 @@ export const MEANT: readonly Meant[] = [
     applies: (_request, redis, ours) => sameDoubles(redis, ours),
   },
   {
+    reason: '`call` returns doubles as numbers, and JavaScript can print the same double with other digits',
+    applies: (request, redis, ours) =>
+      /^(B?Z(?!SCAN)|GEO)/.test(nameOf(request)) &&
+      JSON.stringify(redis).replaceAll(/(?<=")-?([\d.]+e[+-]\d+|[\d.]{17,})(?=")/g, (text) =>
+        String(Number(text)),
+      ) === JSON.stringify(ours),
+  },
+  {
     reason: 'the two read the clock one after the other',
     applies: (request, redis, ours) => closeTimes(redis, ours, clockTolerance(request)),
   },
   ...ALL_FAMILIES.flatMap(({ meant = [] }) => meant),
-  ...NEWER_REPLIES,
+  ...SERVER_REPLIES,
 ];
 
 /** The reason why the replies may differ, or `undefined` if they may not. */
@@ -86,6 +94,7 @@ function plainOf(reply: ReplyValue | Error): Comparable {
   if (Array.isArray(reply)) return reply.map(plainOf);
   if (reply instanceof Map) return [...reply].flat().map(plainOf);
   if (reply instanceof Set) return [...reply].map(plainOf);
+  if (Object.is(reply, -0)) return '-0';
   if (typeof reply === 'number' && !Number.isInteger(reply)) return String(reply).replace('Infinity', 'inf');
   return typeof reply === 'bigint' || typeof reply === 'number' ? String(reply) : reply;
 }

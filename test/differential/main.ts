@@ -4,9 +4,9 @@ import { redisVersion, SERVERS, startRedis } from '../support/redis.js';
 import { MEANT } from './compare.js';
 import type { Family } from './families/family.js';
 import { ALL_FAMILIES } from './families/index.js';
-import { NOT_SENT } from './newer-servers.js';
 import { ONE_DATABASE } from './pair.js';
 import { compareWithRedis } from './run.js';
+import { NOT_SENT } from './servers.js';
 
 const REQUESTS_PER_SEED = 20_000;
 const USAGE = `usage: npm run test:differential -- [--seconds N] [--seed S] [--families A,B] [--server NAME] [--meant]

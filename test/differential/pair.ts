@@ -4,7 +4,7 @@ import type { Redis, ServerKind } from '../support/redis.js';
 import { comparable, equal, meantDifference } from './compare.js';
 import type { Comparable, Request } from './families/family.js';
 import { UNKNOWN } from './generate.js';
-import { NOT_SENT } from './newer-servers.js';
+import { NOT_SENT } from './servers.js';
 
 /** Settings of the redis-server that is asked: a keyspace is one database. */
 export const ONE_DATABASE = ['--databases', '1'];

@@ -28,6 +28,29 @@ describe('a pattern that is too slow', () => {
     expect(await store.call('PUBSUB', 'CHANNELS', `${'a'.repeat(8_000)}*`)).toEqual([NAME]);
   });
 
+  test('is refused by KEYS and the scans', async () => {
+    await using store = await open();
+    await Promise.all([
+      store.set(NAME, 'v'),
+      store.call('HSET', 'h', NAME, 1),
+      store.sadd('s', NAME),
+      store.call('ZADD', 'z', 1, NAME),
+    ]);
+    await expect(store.keys(SLOW)).rejects.toMatchObject(tooSlow);
+    for (const [name = '', ...key] of [['SCAN'], ['HSCAN', 'h'], ['SSCAN', 's'], ['ZSCAN', 'z']])
+      await expect(store.call(name, ...key, 0, 'COUNT', 9999, 'MATCH', SLOW)).rejects.toMatchObject(tooSlow);
+  });
+
+  test('has one budget for many short names', async () => {
+    await using store = await open();
+    await store.call(
+      'MSET',
+      ...Array.from({ length: 100 }, (_, at) => [NAME.slice(0, 400) + at, 'v']).flat(),
+    );
+    await expect(store.keys(`*${'a'.repeat(200)}b`)).rejects.toMatchObject(tooSlow);
+    expect(await store.keys('*aaaa[0-9]7')).toHaveLength(9);
+  });
+
   test('ends a feed of changes', async () => {
     await using store = await open();
     const changes = await store.changes(SLOW);

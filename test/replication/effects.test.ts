@@ -95,9 +95,12 @@ test('the random requests contain each write', () => {
   expect(missing.sort(), advice).toEqual(NOT_GENERATED.toSorted());
 });
 
-/** Redis 8 lowers an `entries-read` that exceeds the `entries-added` of its stream. */
-const setsCounters = (request: Request): boolean =>
-  request.some((each) => /^ENTRIES(READ|ADDED)$/i.test(String(each)));
+/**
+ * A store and Redis 8 lower an `ENTRIESREAD` that exceeds the `entries-added` of its stream, and other servers do not.
+ * Reads can also raise the counter above it, and then only a replica with Redis 8 lowers it.
+ */
+const setsCounters = (request: Request, isRedis8: boolean): boolean =>
+  request.some((each) => (isRedis8 ? /^ENTRIES(READ|ADDED)$/i : /^ENTRIESREAD$/i).test(String(each)));
 
 /** Sends random requests: alone, in transactions and in scripts. */
 function sendBatch(client: Redis, next: () => Request, random: SeededRandom): Promise<unknown> {
@@ -132,7 +135,7 @@ for (const program of SERVERS) {
       const next = (): Request => {
         const request = generator.next();
         // The next test covers trimming with ACKED, after which a replica can have another `max-deleted-entry-id`.
-        return (isRedis8 && setsCounters(request)) || trimsWith(request, /^ACKED$/i) ? next() : request;
+        return setsCounters(request, isRedis8) || trimsWith(request, /^ACKED$/i) ? next() : request;
       };
       for (let batch = 0; batch < BATCHES; batch++) {
         await sendBatch(replica.source, next, random);

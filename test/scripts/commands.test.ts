@@ -151,7 +151,9 @@ describe.each([false, true])('with a log: %s', { timeout: 120_000 }, (hasLog) =>
     await using opened = await openStore(hasLog, { limits: { luaTimeLimit: 100 } });
     using _feed = await opened.store.subscribe('a'.repeat(10_000));
     const script = "return redis.call('PUBSUB', 'CHANNELS', '*[' .. ('b'):rep(10000) .. ']')";
-    await expect(opened.store.eval(script)).rejects.toMatchObject({ code: 'SCRIPT_LIMIT' });
+    await expect(opened.store.eval(script)).rejects.toThrow('the pattern needs too many steps');
+    const loop = "for _ = 1, 200 do redis.call('PUBSUB', 'CHANNELS', '*[bcdefghijklm]') end";
+    await expect(opened.store.eval(loop)).rejects.toMatchObject({ code: 'SCRIPT_LIMIT' });
   });
 
   test('access times are real, and those of undeclared keys are refused', async () => {

@@ -141,3 +141,16 @@ test('long values that differ in few bytes take linear time', () => {
   // Comparing each value with all earlier ones takes 10 seconds of the processor, whatever else the machine does.
   expect(process.cpuUsage(before).user / 1e6).toBeLessThan(2);
 });
+
+test('the work of XREADGROUP with CLAIM follows its result, not the pending entries', () => {
+  keyspace.xgroupCreate('jobs', 'g', '0', { mkstream: true });
+  for (let id = 1; id <= 10_000; id++) keyspace.call('XADD', 'jobs', id, 'f', 'v');
+  keyspace.call('XREADGROUP', 'GROUP', 'g', 'ann', 'STREAMS', 'jobs', '>');
+  keyspace.call('XTRIM', 'jobs', 'MAXLEN', 5_000);
+  const drain = `for _ = 1, 500 do
+      local read = redis.call('XREADGROUP', 'GROUP', 'g', 'bob', 'COUNT', 10, 'CLAIM', 0, 'STREAMS', 'jobs', '>')
+      for _, entry in ipairs(read[1][2]) do redis.call('XACK', 'jobs', 'g', entry[1]) end
+    end
+    return redis.call('XPENDING', 'jobs', 'g')`;
+  expect(keyspace.eval(leaveSteps(10) + drain)).toEqual([5_000, '1-0', '5000-0', [['ann', '5000']]]);
+});

@@ -1,5 +1,6 @@
 //! The memory limit of keyspaces. JavaScript has checked the options.
 
+use super::activity::find;
 use super::runtime::guard::{self, Refused};
 use crate::keyspace::{Budget, Keyspace, MemoryLimit, Policy};
 use napi_derive::napi;
@@ -38,4 +39,13 @@ pub fn limited(keyspace: Keyspace, limit: Option<MemoryLimitOptions>) -> Result<
         Some(limit) => Ok(keyspace.with_budget(limit.budget()?)),
         None => Ok(keyspace),
     }
+}
+
+/// Evicts keys if the memory limit is exceeded. With a log it does nothing, because the leader evicts.
+#[napi(catch_unwind)]
+pub fn evict_if_needed(id: u32) -> Result<(), Refused> {
+    guard::guarded(|| {
+        find(id)?.keyspace.evict_in_background();
+        Ok(())
+    })
 }

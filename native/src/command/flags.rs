@@ -117,8 +117,6 @@ pub enum Tip {
     OneSucceeded,
     /// The result is the logical AND of the replies.
     AggLogicalAnd,
-    /// The result is the smallest reply.
-    AggMin,
     /// The result is the sum of the replies.
     AggSum,
     /// A cluster client needs its own code to combine the replies.
@@ -138,7 +136,6 @@ impl Tip {
             Tip::AllSucceeded => "response_policy:all_succeeded",
             Tip::OneSucceeded => "response_policy:one_succeeded",
             Tip::AggLogicalAnd => "response_policy:agg_logical_and",
-            Tip::AggMin => "response_policy:agg_min",
             Tip::AggSum => "response_policy:agg_sum",
             Tip::SpecialResponse => "response_policy:special",
         }

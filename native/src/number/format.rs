@@ -1,4 +1,4 @@
-//! Formats doubles as Redis 7.2 does.
+//! Formats doubles as Redis 8.8 does.
 
 use std::fmt::Write;
 
@@ -23,6 +23,20 @@ pub fn format_double(value: f64) -> String {
         return itoa::Buffer::new().format(value as i64).into();
     }
     format_shortest(value)
+}
+
+/// Formats a double with 17 significant digits, as `%.17g` does in C.
+pub fn format_17_digits(value: f64) -> String {
+    let scientific = format!("{value:.16e}");
+    let Some((mantissa, exponent)) = scientific.split_once('e') else {
+        return format_double(value);
+    };
+    let trimmed = |text: &str| text.trim_end_matches('0').trim_end_matches('.').to_owned();
+    match exponent.parse::<i32>().unwrap_or(0) {
+        16 => format!("{value:.0}"),
+        exponent @ -4..16 => trimmed(&format!("{value:.*}", (16 - exponent) as usize)),
+        exponent => format!("{}e{exponent:+03}", trimmed(mantissa)),
+    }
 }
 
 fn format_shortest(value: f64) -> String {

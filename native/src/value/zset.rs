@@ -111,10 +111,10 @@ impl ZSetValue {
     }
 
     /// Calls `decide` with the current score of a member, and sets the score that it returns. `None` changes
-    /// nothing. Returns the old score. A negative zero is stored as zero.
+    /// nothing. Returns the old score. As in Redis, only a tree keeps the sign of a zero.
     pub fn update(&mut self, member: &[u8], decide: impl FnOnce(Option<f64>) -> Option<f64>) -> Option<f64> {
         let decide = |old| {
-            let score: f64 = decide(old)? + 0.0;
+            let score: f64 = decide(old)?;
             assert!(!score.is_nan(), "a score is a number");
             (old != Some(score)).then_some(score)
         };

@@ -22,7 +22,8 @@ export interface XreadgroupOptions extends XreadOptions {
   noack?: boolean | undefined;
   /**
    * For the id `'>'`: first take over the pending entries that were last delivered at least this number of milliseconds ago.
-   * The oldest come first. Each returned entry then has `idleMs` and `deliveries`. O(pending entries of the group).
+   * The oldest come first. Each returned entry then has `idleMs` and `deliveries`. O(log n) for each entry, after the
+   * first use has built an index of the group.
    */
   claim?: number | undefined;
 }

@@ -15,12 +15,14 @@ import { Topic } from '../../native/addon-subscriber.js';
 import { descriptionOf, keysOf, nameOf } from '../../resp/command.js';
 import type { Description } from '../../resp/reference/catalog.js';
 import { type Connection, REPLY_BYTES_MAX } from '../connection.js';
-import type { KeyType } from '../protocol.js';
+import { KEY_TYPES, type KeyType } from '../protocol.js';
 import { NO_ROWS, partOf } from './local-source.js';
 import { READS } from './source.js';
 
 /** The number of keys that a command may visit. */
 const KEYS_MAX = 10_000;
+/** The number of keys from which the length of all names is estimated. */
+const SAMPLED_KEYS = 256;
 /** The number of channels up to which they are listed. */
 export const LISTED_CHANNELS_MAX = 2_000;
 /** The number of words of a read. The estimate itself takes time for each of them. */
@@ -92,6 +94,25 @@ function walksManyKeys(argv: readonly Buffer[]): boolean {
   return WALKS_KEYS.test(name) || (name === 'scan' && (optionOf(argv, 'COUNT', 1) ?? 0) > KEYS_MAX);
 }
 
+/** Estimates the bytes of the names that a request visits, to which the time of its pattern is proportional. */
+function walkedBytes(
+  argv: readonly Buffer[],
+  db: number,
+  keyspaces: readonly number[],
+  keyCount: number,
+): number {
+  const visited = walksManyKeys(argv) ? keyCount : nameOf(argv[0]) === 'SCAN' && optionOf(argv, 'COUNT', 1);
+  if (!visited) return 0;
+  const count = Math.ceil(SAMPLED_KEYS / keyspaces.length);
+  const query = { database: db, prefix: Buffer.alloc(0), types: KEY_TYPES, count, nameBytesMax: 0 };
+  // The first of the four facts of a key is the length of its name.
+  const lengths = keyspaces.flatMap((id) => [
+    ...native.browseKeys(id, 0, query).facts.filter((_, at) => at % 4 === 0),
+  ]);
+  const mean = lengths.reduce((sum, length) => sum + length, 0) / Math.max(1, lengths.length);
+  return mean * Math.min(visited, keyCount);
+}
+
 /** As {@link heavyReadRefusal}, if another process has the data. It only checks the number of keys. */
 export async function remoteReadRefusal(
   argv: readonly Buffer[],
@@ -152,8 +173,10 @@ export function heavyReadRefusal(
   if (command === undefined) return undefined;
   const refused = refusalOfWords(command, argv, keyspaces);
   if (refused !== undefined) return refused;
-  const keyCount = () => keyspaces.reduce((sum, id) => sum + (native.databaseSizes(id)[db]?.[0] ?? 0), 0);
-  if (walksManyKeys(argv) && keyCount() > KEYS_MAX) return WALK_REFUSAL;
+  const keyCount = keyspaces.reduce((sum, id) => sum + (native.databaseSizes(id)[db]?.[0] ?? 0), 0);
+  if (walksManyKeys(argv) && keyCount > KEYS_MAX) return WALK_REFUSAL;
+  if (walkedBytes(argv, db, keyspaces, keyCount) > REPLY_BYTES_MAX)
+    return refusal('The names of the keys are long, so use SCAN with a small COUNT');
   const values = keysOf(argv, command).flatMap((key) => partOf(keyspaces, { db, name: key }, NO_ROWS) ?? []);
   return refusalOfValues(command, argv, values);
 }

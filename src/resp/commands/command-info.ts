@@ -103,7 +103,7 @@ function docs(argv: readonly Buffer[], { protocol }: Client): string {
 const FILTERS = new Map<string, (command: Description, value: string) => boolean>([
   ['FILTERBY MODULE', () => false],
   ['FILTERBY ACLCAT', ({ categories }, category) => categories.includes(`@${category}`)],
-  ['FILTERBY PATTERN', ({ name }, pattern) => native.matchesGlob(pattern, name)],
+  ['FILTERBY PATTERN', ({ name }, pattern) => native.matchesGlob(pattern, name) === true],
 ]);
 
 function list(argv: readonly Buffer[]): string {

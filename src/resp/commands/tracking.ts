@@ -121,6 +121,8 @@ export class Tracking {
   run(argv: readonly Buffer[], dispatch: () => Dispatched): Dispatched {
     const name = nameOf(argv[0]);
     const { queued } = this.#client.transaction;
+    // As in Redis, keys are evicted before any command, so that their invalidations precede its reply.
+    for (const id of this.#server.keyspaces) native.evictIfNeeded(id);
     this.#inbox.flush();
     this.#client.subscriptions?.inbox.flush();
     if (queued < 0) this.#track([argv]);

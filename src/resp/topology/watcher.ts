@@ -104,7 +104,9 @@ function deliver({ subscriptions, protocol, connection }: Client, channel: strin
     connection.push(encode.push([...head, channel, text].map(encode.bulk), protocol));
   if (subscriptions.names.channel.has(channel)) push('message');
   for (const name of subscriptions.names.pattern) {
-    if (!name.startsWith('*') && native.matchesGlob(name, channel))
-      push('pmessage', Buffer.from(name, 'latin1'));
+    const isMatch = !name.startsWith('*') && native.matchesGlob(name, channel);
+    // As for other messages, a pattern that is too slow ends its subscription instead of missing one silently.
+    if (isMatch === null) connection.destroy();
+    else if (isMatch) push('pmessage', Buffer.from(name, 'latin1'));
   }
 }

@@ -66,7 +66,7 @@ export interface Family {
   readonly replies?: Readonly<Record<string, ReplyForm>>;
   /** Requests that read a value whole, by the type that `TYPE` names. */
   readonly state?: Readonly<Record<string, (key: string | Buffer) => readonly Request[]>>;
-  /** Where the keyspace, which follows Redis 7.2 and later, differs from a server on purpose. */
+  /** Where the keyspace, which follows Redis 8.8, differs from a server on purpose. */
   readonly meant?: readonly Meant[];
 }
 

@@ -1,6 +1,6 @@
 /** The commands and options that Redis has added from 8.0 to 8.8. */
 import type { Vocabulary } from '../vocabulary.js';
-import { type Comparable, type Family, nameOf, type Request, sameDoubles } from './family.js';
+import { type Family, nameOf, type Request, sameDoubles } from './family.js';
 
 const servers = ['Redis 8'] as const;
 
@@ -109,6 +109,18 @@ export const redis8Hashes: Family = {
       },
     },
     { weight: 2, make: (w) => ['HGETEX', w.key(), ...fields(w, w.pick([], ['PERSIST'], lifeOrNone(w)))] },
+    {
+      fixed: true,
+      make: (w) => [
+        'HPEXPIREAT',
+        w.key(),
+        '4102444800700',
+        ...fields(
+          w,
+          w.random.some(0, 2, () => w.pick('NX', 'GT')),
+        ),
+      ],
+    },
     (w) => ['HGETDEL', w.key(), ...fields(w, [])],
     { fixed: true, weight: 2, make: (w) => ['HPEXPIRETIME', w.key(), ...fields(w, [])] },
   ],
@@ -145,10 +157,6 @@ function claimingRead(w: Vocabulary): Request {
   return [...command, ...options, 'STREAMS', w.key(), w.pick('>', '>', '>', '0')];
 }
 
-/** Returns a reply of `XINFO` as text, without the counters from which the lag of a group is estimated. */
-const withoutLag = (reply: Comparable): string =>
-  JSON.stringify(reply).replaceAll(/"(entries-read|lag)",("-?\d+"|null)/g, '');
-
 /** Streams of their own with few ids, so that most requests meet pending entries. */
 const streams: Family = {
   name: 'redis-8-streams',
@@ -176,16 +184,6 @@ const streams: Family = {
     { weight: 3, make: (w) => ['XACKDEL', w.key(), group(w), ...idsAndPolicy(w)] },
     (w) => ['XTRIM', w.key(), ...trimming(w), policy(w)],
     (w) => ['XADD', w.key(), policy(w), ...trimming(w), '2-*', 'f', 'v'],
-  ],
-  meant: [
-    {
-      servers,
-      reason: 'after unread entries were trimmed, the lag of a group still counts them here, as in 7.2',
-      applies: (request, theirs, ours) =>
-        nameOf(request) === 'XINFO' &&
-        String(request[2]).startsWith('redis-8-streams:') &&
-        withoutLag(theirs) === withoutLag(ours),
-    },
   ],
 };
 

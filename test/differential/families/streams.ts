@@ -158,8 +158,7 @@ export const streams: Family = {
   },
   meant: [
     {
-      servers: ['Redis 7.0'],
-      reason: '7.2 names XREADGROUP where the list of streams has odd length, and quotes the name',
+      reason: 'each version has its own text for a list of streams with an odd length',
       applies: (_request, redis, ours) =>
         [redis, ours].every((reply) => isRefusal(reply) && reply.error.startsWith('ERR Unbalanced ')),
     },

@@ -45,10 +45,12 @@ pub const COMMANDS: &[Spec] = &[
         .uses(&[RW_ACCESS_DELETE, OW_INSERT]).propagates(Verbatim).pushes(Push::Many { key: 2 }),
     grow("copy", -3, TWO, Builds, &[], copy)
         .uses(&[RO_ACCESS, OW_UPDATE]).propagates(Verbatim).pushes(Push::Many { key: 2 }),
-    read("scan", -2, Keys::All, Reports, &[PerNode], scan).tips(&[RandomOutput, SpecialRequest]),
+    read("scan", -2, Keys::All, Reports, &[PerNode], scan)
+        .tips(&[RandomOutput, SpecialRequest, SpecialResponse]),
     read("keys", 2, Keys::All, Reports, &[PerNode], keys)
         .categories(&[Category::Dangerous]).tips(&[AllShards, RandomOrder]),
-    read("randomkey", 1, Keys::All, Plain, &[PerNode], randomkey).tips(&[AllShards, RandomOutput]),
+    read("randomkey", 1, Keys::All, Plain, &[PerNode], randomkey)
+        .tips(&[AllShards, SpecialResponse, RandomOutput]),
 ];
 
 fn del(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {

@@ -213,6 +213,12 @@ fn lset(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
 
 fn lrem(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let count = args::int(argv[2])?;
+    // A followed server can be an older one, which has accepted this count.
+    if count == i64::MIN && !db.upstream().is_followed() {
+        return Err(Status::Text(
+            "ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807",
+        ));
+    }
     let end = if count < 0 { End::Tail } else { End::Head };
     let limit = match usize::try_from(count.unsigned_abs()) {
         Ok(0) | Err(_) => usize::MAX,

@@ -167,8 +167,8 @@ fn look_up_counted<'d>(
     Ok(look_up(db, pattern, element))
 }
 
-fn weight(text: &[u8]) -> Result<f64, Status> {
-    args::float(args::lenient(text)).map_err(|_| NOT_A_WEIGHT)
+fn weight(text: &[u8], is_lenient: bool) -> Result<f64, Status> {
+    args::float(if is_lenient { args::lenient(text) } else { text }).map_err(|_| NOT_A_WEIGHT)
 }
 
 /// The elements in stored order. `reversed` returns lists and sorted sets from the end.
@@ -226,7 +226,10 @@ fn sorted<'d>(
         // Missing values come first.
         return sort_by_key(elements, options.descending, value_of, Ord::cmp);
     }
-    let number_of = |element: Element<'d>| value_of(element)?.map_or(Ok(0.0), |text| weight(&text));
+    // Redis 7 takes an empty text for 0. If a followed server has stored such a result, this keyspace needs it too.
+    let is_lenient = options.store.is_some() && db.upstream().is_followed();
+    let number_of =
+        |element: Element<'d>| value_of(element)?.map_or(Ok(0.0), |text| weight(&text, is_lenient));
     let compare = |a: &f64, b: &f64| a.partial_cmp(b).unwrap_or(Ordering::Equal);
     sort_by_key(elements, options.descending, number_of, compare)
 }

@@ -48,7 +48,7 @@ pub const COMMANDS: &[Spec] = &[
     grow("mset", -3, PAIRS, Plain, &[], mset)
         .uses(&[OW_UPDATE]).propagates(Verbatim).tips(&[MultiShard, AllSucceeded]),
     grow("msetnx", -3, PAIRS, Plain, &[], msetnx)
-        .uses(&[OW_INSERT]).propagates(Verbatim).tips(&[MultiShard, AggMin]),
+        .uses(&[OW_INSERT]).propagates(Verbatim),
     grow("msetex", -4, Keys::Found(keys_of_msetex), Plain, &[], msetex)
         .uses(&[OW_UPDATE.found(CountedPairsAt(1))]).propagates(Effect(propagate_msetex))
         .tips(&[MultiShard, AllSucceeded]),

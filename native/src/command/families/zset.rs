@@ -13,7 +13,7 @@ use crate::command::numkeys::Pop;
 use crate::command::row::*;
 use crate::command::{Args, CommandResult, args, index_range, sample, scan};
 use crate::keyspace::{Class, Db};
-use crate::number::format_double;
+use crate::number::{format_17_digits, format_double};
 use crate::reply::Reply;
 use crate::status::Status;
 use crate::value::{Element, ZSetValue};
@@ -412,10 +412,16 @@ fn zscan(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let options = scan::ScanOptions::parse(&argv[3..])?;
     let mut filter = options.filter(db);
     let mut found = Vec::new();
+    // Redis prints the scores of a large sorted set in another way here than in all other replies.
+    let format = if zset.as_pack().is_some() {
+        format_double
+    } else {
+        format_17_digits
+    };
     let next = zset.scan(cursor, options.count, &mut |member, score| {
         if filter.wants(&member.to_cow()) {
             found.push(member_reply(member));
-            found.push(Reply::Bulk(format_double(score).into_bytes()));
+            found.push(Reply::Bulk(format(score).into_bytes()));
         }
     });
     filter.finish(db)?;

@@ -137,7 +137,7 @@ impl Keyspace {
     }
 
     /// Continues evictions that commands left unfinished. Returns whether there are more.
-    pub(in crate::keyspace) fn evict_in_background(&self) -> bool {
+    pub fn evict_in_background(&self) -> bool {
         let Some(budget) = self.budget() else { return false };
         budget.is_exceeded() && !self.follows_log() && self.evict(budget, SLICE_NS) == Pressure::Tight
     }

@@ -363,11 +363,7 @@ impl Encoder {
             Value::Hash(hash) => self.hash(hash, rdb_type),
             Value::List(list) => self.list(list, rdb_type, &mut || {}),
             Value::Set(set) => self.set(set, rdb_type),
-            // -0 equals 0, as in the digest.
-            Value::ZSet(zset) => self.scores(
-                zset.len(),
-                zset.iter_rev().map(|(member, score)| (member, score + 0.0)),
-            ),
+            Value::ZSet(zset) => self.scores(zset.len(), zset.iter_rev()),
             Value::Stream(stream) => self.stream(stream, rdb_type, &mut || {}),
         }
     }

@@ -138,8 +138,10 @@ impl StreamValue {
     /// Returns the number of entries that a group has not read yet, or `None` if it is unknown.
     pub fn lag(&self, group: &Group) -> Option<i64> {
         let added = self.log.entries_added();
-        if added == 0 {
-            return Some(0);
+        // If trimming has overtaken the group, `entries_read` lacks the entries that it never saw.
+        let is_before_all = group.last_id.max(self.log.max_deleted_id()) < self.log.first_id();
+        if self.length() == 0 || is_before_all {
+            return Some(self.length() as i64);
         }
         let read = match group.entries_read {
             Some(read) if !self.log.has_tombstones_from(group.last_id) => Some(read),

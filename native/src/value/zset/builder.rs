@@ -41,6 +41,11 @@ impl ZSetBuilder {
         self.scores.reserve(members);
     }
 
+    /// Number of members.
+    pub fn len(&self) -> usize {
+        self.scores.len()
+    }
+
     /// Whether there is no member.
     pub fn is_empty(&self) -> bool {
         self.scores.is_empty()
@@ -50,7 +55,7 @@ impl ZSetBuilder {
     pub fn add(&mut self, score: f64, member: &[u8]) -> bool {
         assert!(!score.is_nan(), "a score is a number");
         self.longest = self.longest.max(member.len());
-        self.scores.insert(member, score + 0.0)
+        self.scores.insert(member, score)
     }
 
     /// Returns the sorted set.

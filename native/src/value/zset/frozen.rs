@@ -31,8 +31,10 @@ impl FrozenZSet {
         // The iterator of scores has no exact size, so reserve the capacity explicitly.
         let mut members: Vec<(f64, &[u8])> = Vec::with_capacity(self.len());
         members.extend(self.scores.iter().copied().zip(keys));
-        // There are no NaNs and no negative zeros.
-        members.sort_unstable_by(|(a, member), (b, other)| b.total_cmp(a).then_with(|| other.cmp(member)));
+        // There are no NaNs. Adding 0 makes the zeros of both signs equal.
+        members.sort_unstable_by(|(a, member), (b, other)| {
+            (b + 0.0).total_cmp(&(a + 0.0)).then_with(|| other.cmp(member))
+        });
         members
             .into_iter()
             .map(|(score, member)| (Element::Bytes(member), score))

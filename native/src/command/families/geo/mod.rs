@@ -1,6 +1,6 @@
 //! Geo commands. Positions are scores of a sorted set. [`search`] implements the searches.
 //!
-//! Distances are strings with four decimals. Coordinates are [`Reply::Decimal`] with up to 17.
+//! Distances are strings with four decimals. Coordinates are doubles.
 
 mod query;
 mod search;
@@ -82,14 +82,8 @@ fn distance_reply(distance: f64) -> Reply {
     Reply::Bulk(format!("{distance:.4}").into_bytes())
 }
 
-fn degrees_reply(degrees: f64) -> Reply {
-    let text = format!("{degrees:.17}");
-    let text = text.trim_end_matches('0').trim_end_matches('.');
-    Reply::Decimal(if text == "-0" { "0" } else { text }.into())
-}
-
 fn position_reply(at: Position) -> Reply {
-    Reply::Array(vec![degrees_reply(at.longitude), degrees_reply(at.latitude)])
+    Reply::Array(vec![Reply::Double(at.longitude), Reply::Double(at.latitude)])
 }
 
 fn geoadd(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {

@@ -105,8 +105,7 @@ fn invalid_positions_are_refused() {
 #[test]
 fn geopos_and_geohash() {
     let db = sicily();
-    let decimal = |text: &str| Reply::Decimal(text.into());
-    let palermo = vec![decimal("13.36138933897018433"), decimal("38.11555639549629859")];
+    let palermo = vec![Reply::Double(13.361389338970184), Reply::Double(38.1155563954963)];
     assert_eq!(
         db.run(&["GEOPOS", "Sicily", "Palermo", "none"]),
         Reply::Array(vec![Reply::Array(palermo), Reply::NullArray])
@@ -166,20 +165,20 @@ fn searches_by_radius_and_by_box() {
         [
             "Catania",
             "56.4413",
-            "15.08726745843887329",
-            "37.50266842333162032",
+            "15.087267458438873",
+            "37.50266842333162",
             "Palermo",
             "190.4424",
-            "13.36138933897018433",
-            "38.11555639549629859",
+            "13.361389338970184",
+            "38.1155563954963",
             "edge2",
             "279.7403",
-            "17.24151045083999634",
-            "38.78813451624225195",
+            "17.241510450839996",
+            "38.78813451624225",
             "edge1",
             "279.7405",
-            "12.7584877610206604",
-            "38.78813451624225195"
+            "12.75848776102066",
+            "38.78813451624225"
         ]
     );
     assert_eq!(

@@ -16,14 +16,14 @@ use crate::value::HashValue;
 /// The rows.
 #[rustfmt::skip]
 pub const COMMANDS: &[Spec] = &[
-    grow("hexpire", -6, ONE, Plain, &[Fast], hexpire)
-        .uses(&[RW_UPDATE]).propagates(Effect(propagate::field_expiries)),
-    grow("hpexpire", -6, ONE, Plain, &[Fast], hpexpire)
-        .uses(&[RW_UPDATE]).propagates(Effect(propagate::field_expiries)),
-    grow("hexpireat", -6, ONE, Plain, &[Fast], hexpireat)
-        .uses(&[RW_UPDATE]).propagates(Effect(propagate::field_expiries)),
-    grow("hpexpireat", -6, ONE, Plain, &[Fast], hpexpireat)
-        .uses(&[RW_UPDATE]).propagates(Effect(propagate::field_expiries)),
+    write("hexpire", -6, ONE, Plain, &[Fast], hexpire)
+        .uses(&[RW_UPDATE]).propagates(Effect(propagate_expire)),
+    write("hpexpire", -6, ONE, Plain, &[Fast], hpexpire)
+        .uses(&[RW_UPDATE]).propagates(Effect(propagate_expire)),
+    write("hexpireat", -6, ONE, Plain, &[Fast], hexpireat)
+        .uses(&[RW_UPDATE]).propagates(Effect(propagate_expire)),
+    write("hpexpireat", -6, ONE, Plain, &[Fast], hpexpireat)
+        .uses(&[RW_UPDATE]).propagates(Effect(propagate_expire)),
     read("httl", -5, ONE, Plain, &[Fast], httl).tips(&[RandomOutput]),
     read("hpttl", -5, ONE, Plain, &[Fast], hpttl).tips(&[RandomOutput]),
     read("hexpiretime", -5, ONE, Plain, &[Fast], hexpiretime),
@@ -114,14 +114,46 @@ pub(super) fn fields<'a>(args: &'a [&'a [u8]], wrong_count: &'static str) -> Res
     Ok(fields)
 }
 
+/// Parses the arguments after the time. The condition can precede or follow the fields, and can be repeated.
+fn condition_and_fields(args: Args<'_>) -> Result<(Condition, Args<'_>), Status> {
+    let is_condition = |arg: &&[u8]| Condition::of_option(arg).is_some();
+    let (before, rest) = args.split_at(args.iter().copied().take_while(is_condition).count());
+    // A field can have the name of a condition, so only the count tells where the fields end.
+    let count = rest
+        .get(1)
+        .and_then(|count| usize::try_from(int(count).ok()?).ok());
+    let (block, after) = count
+        .and_then(|count| rest.split_at_checked(count.saturating_add(2)))
+        .filter(|(_, after)| after.iter().all(is_condition))
+        .unwrap_or((rest, &[]));
+    let mut conditions = before
+        .iter()
+        .chain(after)
+        .filter_map(|arg| Condition::of_option(arg));
+    let condition = conditions.next().unwrap_or(Condition::Always);
+    if conditions.any(|other| other != condition) {
+        return Err(Status::Text("ERR Multiple condition flags specified"));
+    }
+    Ok((
+        condition,
+        fields(block, "ERR Parameter `numFields` should be greater than 0")?,
+    ))
+}
+
+fn propagate_expire(db: &Db<'_>, argv: Args<'_>, _: &Reply) {
+    let Ok((_, fields)) = condition_and_fields(&argv[3..]) else {
+        unreachable!("the command has parsed its arguments")
+    };
+    for field in fields {
+        propagate::field_expiry(db, argv[1], field);
+    }
+}
+
 fn expire(db: &mut Db<'_>, argv: Args<'_>, unit: Unit, command: &'static str) -> CommandResult {
     db.get::<HashValue>(argv[1])?;
     let now_ms = db.now_ms();
     let expire_at = instant(int(argv[2])?, unit, db, command)?;
-    let condition = Condition::of_option(argv[3]);
-    let rest = &argv[if condition.is_some() { 4 } else { 3 }..];
-    let fields = fields(rest, "ERR Parameter `numFields` should be greater than 0")?;
-    let condition = condition.unwrap_or(Condition::Always);
+    let (condition, fields) = condition_and_fields(&argv[3..])?;
     let change = |hash: &mut HashValue, field: &[u8]| {
         let Some(old) = hash.expiry(field) else {
             return NO_FIELD;

@@ -112,7 +112,7 @@ fn remove_by_value() {
     assert_eq!(int(&db, "LREM none 0 a"), 0);
     assert_eq!(error(&db, "LREM none x a"), NOT_INTEGER);
     run(&db, "RPUSH same a a a");
-    assert_eq!(int(&db, "LREM same -9223372036854775808 a"), 3);
+    assert_eq!(int(&db, "LREM same -9223372036854775807 a"), 3);
     assert_eq!(int(&db, "EXISTS same"), 0);
 }
 

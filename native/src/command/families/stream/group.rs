@@ -57,6 +57,11 @@ struct Options {
 }
 
 impl Options {
+    /// Returns `ENTRIESREAD`. A group cannot have read more entries than were ever added.
+    fn entries_read_of(&self, entries_added: u64) -> Option<u64> {
+        self.entries_read.map(|read| read.min(entries_added))
+    }
+
     fn parse(argv: Args<'_>, of_create: bool) -> Result<Options, Status> {
         let mut options = Options::default();
         let mut rest = &argv[5..];
@@ -96,10 +101,11 @@ fn create(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         b"$" => stream.map_or(StreamId::MIN, |stream| stream.log().last_id()),
         arg => id(arg, 0)?,
     };
+    let entries_read = options.entries_read_of(stream.map_or(0, |stream| stream.log().entries_added()));
     let is_new = stream.is_none();
     db.charge(stream.map_or(0, |stream| stream.groups().len()))?;
     db.reserve(name.len() + GROUP_BYTES)?;
-    let group = Group::new(name, last_id, options.entries_read);
+    let group = Group::new(name, last_id, entries_read);
     let added = db.upsert(key, |stream: &mut StreamValue| stream.add_group(group))?;
     if added {
         if is_new {
@@ -173,7 +179,7 @@ fn set_id(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     };
     edit(db, argv, |log, group| {
         group.last_id = given.unwrap_or(log.last_id());
-        group.entries_read = options.entries_read;
+        group.entries_read = options.entries_read_of(log.entries_added());
     })?;
     db.announce(Class::Stream, "xgroup-setid", argv[2]);
     Ok(Reply::OK)

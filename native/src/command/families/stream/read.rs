@@ -293,8 +293,10 @@ fn deliver(
     let mut entries = Vec::new();
     for entry in log.range(from, StreamId::MAX).take(count) {
         let id = entry.id;
+        // Counting on is only right if no entry between the previous delivery and this one has been removed.
+        let is_next = group.last_id >= log.first_id() && !log.has_tombstones_from(group.last_id);
         match group.entries_read {
-            Some(read) if !log.has_tombstones_from(id) => group.entries_read = Some(read + 1),
+            Some(read) if is_next => group.entries_read = Some(read + 1),
             _ if log.entries_added() > 0 => group.entries_read = log.entries_up_to(id),
             _ => {}
         }

@@ -24,9 +24,9 @@ fn by_number_and_by_bytes() {
 #[test]
 fn numbers_that_are_hard_to_read() {
     let db = TestDb::new();
-    db.run(&["RPUSH", "l", "", "-1", " 5", "1e3", "inf", "-inf"]);
-    assert_eq!(db.texts(&["SORT", "l"]), ["-inf", "-1", "", " 5", "1e3", "inf"]);
-    for bad in ["nan", "1e400", "5 ", "x"] {
+    db.run(&["RPUSH", "l", "-1", "1e3", "inf", "-inf"]);
+    assert_eq!(db.texts(&["SORT", "l"]), ["-inf", "-1", "1e3", "inf"]);
+    for bad in ["nan", "1e400", "5 ", " 5", "", "x"] {
         db.run(&["DEL", "l"]);
         db.run(&["RPUSH", "l", bad, "1"]);
         assert_eq!(db.error(&["SORT", "l"]), NOT_A_WEIGHT, "{bad}");

@@ -11,6 +11,7 @@ use crate::keyspace::{Class, Db, EntryView};
 use crate::reply::Reply;
 use crate::status::Status;
 use crate::structure::index_map::{Entry as _, IndexMap, Keyed};
+use crate::value::zset::ZSetBuilder;
 use crate::value::{Element, SetValue, Value, ZSetValue};
 
 /// How to combine the inputs.
@@ -55,8 +56,10 @@ impl Aggregate {
     fn join(self, score: f64, other: f64) -> f64 {
         match self {
             Aggregate::Sum | Aggregate::Count => number_or_zero(score + other),
-            Aggregate::Min => score.min(other),
-            Aggregate::Max => score.max(other),
+            // `f64::min` may return either of 0 and -0, depending on the processor.
+            Aggregate::Min if other < score => other,
+            Aggregate::Max if other > score => other,
+            Aggregate::Min | Aggregate::Max => score,
         }
     }
 }
@@ -124,10 +127,19 @@ impl Inputs<'_, '_> {
         Ok(source.score(member))
     }
 
-    fn insert(&self, result: &mut ZSetValue, score: f64, member: &[u8]) -> Result<(), Status> {
+    /// Returns an empty result. That of a reply is never packed, because a listpack would turn the score -0 into 0.
+    fn builder(&self) -> ZSetBuilder {
+        if self.stores {
+            ZSetBuilder::new(self.db.limits())
+        } else {
+            ZSetBuilder::tree(self.db.limits())
+        }
+    }
+
+    fn insert(&self, result: &mut ZSetBuilder, score: f64, member: &[u8]) -> Result<(), Status> {
         self.db
             .charge_insertion(member.len(), result.len(), self.stores)?;
-        result.insert(score, member);
+        result.add(score, member);
         Ok(())
     }
 
@@ -175,18 +187,18 @@ impl Inputs<'_, '_> {
                 }
             }
         }
-        let mut result: ZSetValue = self.db.create();
+        let mut result = self.builder();
         for entry in scores.iter() {
-            result.insert(entry.payload, entry.key());
+            result.add(entry.payload, entry.key());
         }
-        Ok(result)
+        Ok(result.finish())
     }
 
     /// The members of the first input that are in no other input, with their scores.
     fn subtract(&self) -> Result<ZSetValue, Status> {
-        let mut result = self.db.create();
+        let mut result = self.builder();
         let Some(((first, _), others)) = self.sources.split_first() else {
-            return Ok(result);
+            return Ok(result.finish());
         };
         let mut buffer = itoa::Buffer::new();
         'members: for (member, score) in first.iter() {
@@ -198,7 +210,7 @@ impl Inputs<'_, '_> {
             }
             self.insert(&mut result, score, member)?;
         }
-        Ok(result)
+        Ok(result.finish())
     }
 
     fn combine(&self, operation: Operation) -> Result<ZSetValue, Status> {
@@ -206,9 +218,9 @@ impl Inputs<'_, '_> {
             Operation::Union => self.unite(),
             Operation::Diff => self.subtract(),
             Operation::Inter => {
-                let mut result = self.db.create();
+                let mut result = self.builder();
                 self.intersect(|member, score| self.insert(&mut result, score, member).map(|()| true))?;
-                Ok(result)
+                Ok(result.finish())
             }
         }
     }

@@ -293,7 +293,10 @@ fn errors_are_those_of_redis() {
             "ERR invalid expire time in 'hexpire' command",
         ),
         (&["HEXPIRE", "h", "1", "YY", "FIELDS", "1", "f"], misplaced),
-        (&["HEXPIRE", "h", "1", "NX", "XX", "FIELDS", "1", "f"], misplaced),
+        (
+            &["HEXPIRE", "h", "1", "NX", "XX", "FIELDS", "1", "f"],
+            "ERR Multiple condition flags specified",
+        ),
         (&["HEXPIRE", "h", "1", "FIELDS", "0", "f"], positive),
         (&["HEXPIRE", "h", "1", "NX", "FIELDS", "x", "f"], positive),
         (&["HEXPIRE", "h", "1", "NX", "FIELDS", "1"], mismatch),

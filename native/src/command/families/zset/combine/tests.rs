@@ -116,7 +116,7 @@ fn scores_stay_numbers() {
         "m 1"
     );
     assert_eq!(text(&db, "ZUNION 1 one WEIGHTS -inf WITHSCORES"), "m -inf");
-    assert_eq!(text(&db, "ZUNION 1 one WEIGHTS -0 WITHSCORES"), "m 0");
+    assert_eq!(text(&db, "ZUNION 1 one WEIGHTS -0 WITHSCORES"), "m -0");
 }
 
 #[test]

@@ -1,4 +1,7 @@
-/** Where Redis 8.8 and Valkey 9 differ from holdfast, in which the commands of Redis 7.2 keep the details of that version. */
+/**
+ * Where a server differs from holdfast. Redis 8.8 is the reference for stored data and for the values of replies, so
+ * it may appear here only for the text of an error or the order of checks.
+ */
 import type { ServerKind } from '../support/redis.js';
 import {
   type Comparable,
@@ -9,44 +12,46 @@ import {
   sameDoubles,
 } from './families/family.js';
 
-const BOTH: readonly ServerKind[] = ['Redis 8', 'Valkey'];
+const OTHERS: readonly ServerKind[] = ['Redis 7.0', 'Valkey'];
 
 const isOneOf = (request: Request, names: RegExp): boolean => names.test(nameOf(request));
-const has = (request: Request, token: string): boolean =>
-  request.some((word) => String(word).toUpperCase() === token);
+/** Returns a reply of `XINFO` as text, without the counters from which the lag of a group is estimated. */
+const withoutLag = (reply: Comparable): string =>
+  JSON.stringify(reply).replaceAll(/"(entries-read|lag)",("-?\d+"|null)/g, '');
 const refuses = (reply: Comparable, text: RegExp): boolean => isRefusal(reply) && text.test(reply.error);
 
 /** Differences in replies that leave the same data on both sides. */
-export const NEWER_REPLIES: readonly Meant[] = [
+export const SERVER_REPLIES: readonly Meant[] = [
   {
-    servers: BOTH,
-    reason: 'newer servers check the arguments of BITCOUNT and BITPOS before the key, 7.2 after it',
+    servers: ['Redis 8', 'Valkey'],
+    reason: 'newer servers check the arguments of BITCOUNT and BITPOS before the key, holdfast after it',
     applies: (request, theirs, ours) =>
       isOneOf(request, /^BIT(COUNT|POS)$/) &&
       refuses(theirs, /syntax error|not an integer/) &&
       (ours === '0' || ours === '-1' || refuses(ours, /^WRONGTYPE/)),
   },
   {
-    servers: BOTH,
-    reason: 'ZSCAN of a large sorted set prints scores with 17 digits, holdfast with the fewest',
-    applies: (request, theirs, ours) => nameOf(request) === 'ZSCAN' && sameDoubles(theirs, ours),
-  },
-  {
-    servers: BOTH,
-    reason: 'a union or intersection with the weight 0 can have the score -0, which is 0 here',
+    servers: OTHERS,
+    reason: 'Redis 8 has corrected the lag of a group after deletions, and lowers an impossible ENTRIESREAD',
     applies: (request, theirs, ours) =>
-      isOneOf(request, /^Z/) && JSON.stringify(theirs).replaceAll('"-0"', '"0"') === JSON.stringify(ours),
+      nameOf(request) === 'XINFO' && withoutLag(theirs) === withoutLag(ours),
   },
   {
-    servers: BOTH,
-    reason: 'coordinates near 0 have 17 decimal places here, as in 7.2, and an exponent in newer servers',
-    applies: (request, theirs, ours) => isOneOf(request, /^GEO/) && sameDoubles(theirs, ours, 1e-17),
+    servers: ['Valkey'],
+    reason: 'Valkey can print the same score in another notation, and a zero with another sign',
+    applies: (request, theirs, ours) => isOneOf(request, /^B?Z/) && sameDoubles(theirs, ours),
   },
   {
-    servers: BOTH,
-    reason: 'newer servers do not sort an empty string as the number 0',
+    servers: OTHERS,
+    reason:
+      'coordinates have 17 decimal places, and in Redis 8 the fewest digits that read back as the same double',
+    applies: (request, theirs, ours) => isOneOf(request, /^GEO/) && sameDoubles(theirs, ours, 2e-17),
+  },
+  {
+    servers: OTHERS,
+    reason: 'Redis 8 does not sort an empty string, or one with a space or a zero byte, as a number',
     applies: (request, theirs, ours) =>
-      isOneOf(request, /^SORT/) && refuses(theirs, /can't be converted into double/) && Array.isArray(ours),
+      isOneOf(request, /^SORT/) && refuses(ours, /can't be converted into double/) && Array.isArray(theirs),
   },
   {
     servers: ['Valkey'],
@@ -82,11 +87,6 @@ export const NOT_SENT: readonly {
       isOneOf(request, /^(Z|SORT)/) && request.some((word) => /^\(?-?0x/i.test(String(word))),
   },
   {
-    servers: BOTH,
-    reason: 'a numeric SORT with STORE can meet an empty string, which newer servers refuse',
-    applies: (request) => nameOf(request) === 'SORT' && has(request, 'STORE') && !has(request, 'ALPHA'),
-  },
-  {
     servers: ['Valkey'],
     reason: 'for a negative offset of LIMIT, Valkey can return members, and Redis returns none',
     applies: (request) =>
@@ -94,7 +94,7 @@ export const NOT_SENT: readonly {
       request.some((word, i) => /^limit$/i.test(String(word)) && String(request[i + 1]).startsWith('-')),
   },
   {
-    servers: ['Redis 8'],
+    servers: OTHERS,
     reason: 'Redis 8 refuses the lowest count of LREM, which has no opposite',
     applies: (request) => nameOf(request) === 'LREM' && request[2] === '-9223372036854775808',
   },
