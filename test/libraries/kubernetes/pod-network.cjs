@@ -7,6 +7,7 @@ const { readFileSync } = require('node:fs');
 const { syncBuiltinESMExports } = require('node:module');
 const { Server } = require('node:net');
 const os = require('node:os');
+const threads = require('node:worker_threads');
 
 const { hostname, ip, dnsFile } = JSON.parse(process.env.TEST_POD);
 
@@ -19,6 +20,13 @@ dns.lookup = (host, ...rest) => {
   if (address !== undefined) return lookup(address, ...rest);
   const error = Object.assign(new Error(`getaddrinfo ENOTFOUND ${host}`), { code: 'ENOTFOUND' });
   setImmediate(rest.at(-1), error);
+};
+
+// holdfast keeps preloaded modules out of its threads, but a network namespace applies to them too.
+threads.Worker = class extends threads.Worker {
+  constructor(url, options) {
+    super(url, { ...options, execArgv: ['--require', __filename] });
+  }
 };
 
 // All addresses of a pod are its one address. A server that listens on 127.0.0.1 stays unreachable, as in a real pod.
