@@ -15,6 +15,30 @@ interface WatchDeps {
   everyMs: number;
 }
 
+/**
+ * Returns a function like `pictureOf` that remembers who was at each address, because only replies contain names.
+ *
+ * The user can give `localhost:7600` for a peer that announces `10.0.0.1:7600`. When that peer is down, the command tries both
+ * addresses. Only the announced one keeps its row, so that one stopped peer does not look like two.
+ */
+function rememberingPeers(): (answers: readonly Answer[]) => ClusterPicture {
+  const names = new Map<string, string>();
+  const announced = new Map<string, string | undefined>();
+  return (answers) => {
+    for (const { address, status } of answers) {
+      if (status === undefined) continue;
+      for (const peer of status.peers) names.set(peer.address, peer.name);
+      names.set(address, status.name);
+      announced.set(address, status.address === address ? undefined : status.address);
+    }
+    const isRepeated = ({ address, status }: Answer) =>
+      status === undefined && answers.some((other) => other.address === announced.get(address));
+    const picture = pictureOf(answers.filter((answer) => !isRepeated(answer)));
+    for (const peer of picture.peers) peer.name ??= names.get(peer.address);
+    return picture;
+  };
+}
+
 /** Shows the status until a signal ends the process. Terminals show it in place, other outputs receive each change. */
 export async function watchStatus({ ask, render, everyMs }: WatchDeps): Promise<never> {
   const { stdout } = process;
@@ -26,15 +50,12 @@ export async function watchStatus({ ask, render, everyMs }: WatchDeps): Promise<
   onInterrupt((signal) => process.exit(new Interrupted(signal).exitCode));
   exitWhenStdoutCloses();
   let earlier: Answer[] = [];
-  // Only replies contain names. So they are kept by address, for the time in which all peers are down.
-  let names = new Map<string, string | undefined>();
+  const pictureWithNames = rememberingPeers();
   let shown = '';
   for (;;) {
     const answers = await ask(earlier);
     if (answers.some(({ status }) => status !== undefined)) earlier = answers;
-    const picture = pictureOf(answers);
-    for (const peer of picture.peers) peer.name ??= names.get(peer.address);
-    names = new Map(picture.peers.map(({ address, name }) => [address, name]));
+    const picture = pictureWithNames(answers);
     const state = JSON.stringify(picture);
     const time = new Date().toISOString();
     const text = render === undefined ? JSON.stringify({ time, ...picture }) : `${time}\n${render(picture)}`;

@@ -67,15 +67,22 @@ test('operators see a cluster start, fail over and lose its majority', LONG, asy
       .match(/(?<=leader=)\w\b/g)
       ?.at(-1) ?? '';
   const [second = '', last = ''] = [...peers.keys()].filter((name) => name !== leader);
-  const watch = started(['status', '--watch', '0.1', '--json', '--peer', addresses[leader] ?? '']);
+  // The peer announces another address than this one, and must still have only one row when it is down.
+  const typed = addresses[leader]?.replace('127.0.0.1', 'localhost') ?? '';
+  const watch = started(['status', '--watch', '0.1', '--json', '--peer', typed]);
   const rows = () => (JSON.parse(watch.stdout().split('\n').at(-2) ?? '') as ClusterPicture).peers;
-  const shown = () => rows().map(({ up }) => up);
-  await eventually(shown).toEqual([true, true, true]);
+  const shown = () =>
+    rows()
+      .map(({ name, up }) => `${name} ${up ? 'up' : 'down'}`)
+      .sort();
+  const withDown = (...down: string[]) =>
+    [...peers.keys()].map((name) => `${name} ${down.includes(name) ? 'down' : 'up'}`);
+  await eventually(shown).toEqual(withDown());
   await kill(peers.get(leader));
   await eventually(() => received).toContainEqual(
     expect.objectContaining({ event: 'failover', store: last }),
   );
-  await eventually(shown).toEqual([false, true, true]);
+  await eventually(shown).toEqual(withDown(leader));
 
   await kill(peers.get(second));
   await eventually(() => received).toContainEqual(
@@ -91,8 +98,7 @@ test('operators see a cluster start, fail over and lose its majority', LONG, asy
     exitCode: 0,
     stdout: expect.stringMatching(/quorum lost=true missing=\w,\w/),
   });
-  await eventually(shown).toEqual([false, false, false]);
-  expect(rows().map(({ name }) => name)).toEqual([leader, second, last]);
+  await eventually(shown).toEqual(withDown(leader, second, last));
   watch.child.kill('SIGINT');
   expect(await watch.ended).toMatchObject({ exitCode: 130, stderr: '' });
 });
