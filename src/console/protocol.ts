@@ -34,6 +34,9 @@ export const REQUEST_BYTES_MAX = 1024 * 1024;
 /** The number of elements on a page of a list or a sorted set. Pages of other types have about as many. */
 export const PAGE_ROWS = 100;
 
+/** The number of bytes on a page of a string or of one element. */
+export const CHUNK_BYTES = 64 * 1024;
+
 /** Bytes: a string if they are valid UTF-8, otherwise their hex digits. A string can contain control characters. */
 export type Bytes = string | { readonly hex: string };
 
@@ -327,6 +330,8 @@ export interface ClusterView {
   readonly problems: readonly Problem[];
   /** Empty for a store on Redis. */
   readonly peers: readonly PeerView[];
+  /** The number of votes. It includes that of an ended process, for which `peers` lists the next process without a vote. */
+  readonly voters: number;
   readonly shards: readonly ShardRow[];
   readonly version?: {
     readonly current: number;

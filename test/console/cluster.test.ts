@@ -74,7 +74,8 @@ test('a member that waits for its vote has one row, which says why', { timeout: 
     await eventually(async () => (await ofC()).some(({ up }) => up)).toBe(true);
     const waiting = { hasVote: false, waitsFor: expect.stringMatching(/^a majority.* start b/) };
     expect(await ofC()).toMatchObject([{ ...waiting, isMember: true, up: true }]);
-    const { peers } = await (await consoleOf(store)).cluster();
+    const { peers, voters } = await (await consoleOf(store)).cluster();
+    expect(voters).toBe(3);
     expect(peers).toMatchObject([{ links: [true, false, true] }, { isUp: false }, waiting]);
     const { stdout } = await run(['members', 'list', '--peer', cluster.address('a')]);
     expect(stdout.match(/^\W*c .*/gm)).toEqual([expect.stringContaining('up, waits for a majority')]);

@@ -269,6 +269,8 @@ describe.each(['on a peer', 'on a light client'])('a restricted user %s', (place
     await edit('laptop');
     await expect(edit('phone')).rejects.toThrow('would remove the expiry');
     expect(await peer.hgetall('tokens')).toEqual({ phone: 'a', laptop: 'b' });
+    await client.run('ACL SETUSER shop +hsetex resetkeys %R~*');
+    await expect(edit('phone')).rejects.toThrow('No permissions to access a key');
   });
 
   test('needs the commands that the screens stand for, and the right password', async () => {

@@ -93,6 +93,7 @@ export function clusterViewOf(health: Health, survey: Survey | undefined): Clust
     state: stateOf(health, survey, picture.shards[0]?.leader),
     uptimeMs: survey?.metrics?.uptimeMs ?? 0,
     peers: survey === undefined ? [] : peers.map((peer) => peerViewOf(peer, peers, survey)),
+    voters: survey?.status.peers.filter(({ hasVote }) => hasVote).length ?? 0,
     shards: picture.shards.map(({ leader, ...shard }) => ({
       ...shard,
       ...(leader !== undefined && { leader }),

@@ -122,7 +122,9 @@ export async function edit(input: Input, connection: Connection): Promise<void> 
   const run = (request: Argument[]) =>
     condition ? runIf(connection, key, condition, request) : connection.call(...request);
   const reply = await run([command, key, ...rest]).catch(async (error) => {
-    if (action !== 'setField' || !(isUnknownCommand(error) || isDenial(error))) throw error;
+    // If the ACL has refused the key or `WATCH`, `HSET` would fail too, and the user must see that reason.
+    const lacksHsetex = isUnknownCommand(error) || (isDenial(error) && /hsetex/i.test(error.message));
+    if (action !== 'setField' || !lacksHsetex) throw error;
     return run(await plainSetField(input, connection));
   });
   if (reply === 0 && command === 'RENAMENX') throw new HoldfastError('ERR', 'a key with the new name exists');

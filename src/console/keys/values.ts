@@ -4,6 +4,7 @@ import type { ValueRow } from '../../native/addon-browse.js';
 import { excerptOf, toBytes, wholeCharacters } from '../bytes.js';
 import type { Input } from '../input.js';
 import {
+  CHUNK_BYTES,
   type Chunk,
   KEY_TYPES,
   type KeyDetails,
@@ -15,7 +16,6 @@ import {
 import { ownTurn } from './local-source.js';
 import { type Key, type KeySource, NAME_BYTES_MAX, type RowWindow } from './source.js';
 
-const CHUNK_BYTES = 64 * 1024;
 const CELL_BYTES = 1_024;
 /** A cursor of `HSCAN` can return more rows than a page usually has. */
 const ROW_MAX = 100_000;

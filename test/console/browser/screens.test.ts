@@ -76,6 +76,11 @@ describe('the console in a browser', IN_BROWSER, () => {
     await shows(region(page, 'Open key'), /Without a prefix1 key1[.\d]* MBcart:2 keys/);
     await store.call('FLUSHALL');
     await page.getByText('No keys yet').waitFor();
+    await store.set('moved', 'v');
+    await store.call('MOVE', 'moved', 3);
+    // A move does not change the number of keys, which the tree follows.
+    await store.set('later', 'v');
+    await shows(page.getByLabel('Database'), 'Database 3');
   });
 
   test('shows the age of a larger tree, and follows it less often', async () => {
@@ -128,7 +133,10 @@ describe('the console in a browser', IN_BROWSER, () => {
   test('shows each type, in pages', async () => {
     const { store, url } = await writableConsole();
     await fillShop(store);
-    await store.set('large', `${'a'.repeat(65_536)}second page${'b'.repeat(5_000_000)}`);
+    await store.set(
+      'large',
+      `${'a'.repeat(65_536)}second page${'b'.repeat(100_000)}${'€'.repeat(1_600_000)}the end`,
+    );
     await store.set('exact', `{"id":12345678901234567890,"empty":[],"pad":"${'c'.repeat(100_000)}"}`);
     await store.hset('notes', { long: `${'d'.repeat(5_000)}the end` });
     const page = await openTab(url);
@@ -146,6 +154,11 @@ describe('the console in a browser', IN_BROWSER, () => {
       await button(page, 'Previous page').click();
       await shows(value, first);
     }
+    // The last page begins within a character.
+    await openKey(page, 'large');
+    await shows(value, /^a+$/);
+    await button(page, 'Last page').click();
+    await shows(value, /^€+the end$/);
     const singles = {
       exact: /^\{\n {2}"id": 12345678901234567890,\n {2}"empty": \[\],/,
       'logo.png': /^00000000 {2}89 50 4e 47 .* \.PNG/,
@@ -183,6 +196,11 @@ describe('the console in a browser', IN_BROWSER, () => {
     await button(page, 'Set the expiry').click();
     await submit(page, 'Save', { 'Seconds from now': '90000' });
     await shows(region(page, 'Open key'), /Expiresin 1 d/);
+    // An hour later, saving the proposed time must not extend the life of the key.
+    await page.clock.setFixedTime(Date.now() + 3_600_000);
+    await button(page, 'Set the expiry').click();
+    await submit(page, 'Save');
+    expect(await store.call('TTL', 'app:greeting')).toBeLessThanOrEqual(86_400);
     await button(page, 'Rename the key').click();
     await submit(page, 'Rename', { 'New name': 'hello' });
     await treeRow(page, 'hello').waitFor();
@@ -284,6 +302,8 @@ describe('the console in a browser', IN_BROWSER, () => {
     await shows(region(page, 'Slow log'), 'SET slow "two words"');
     await shows(region(page, 'Keys'), /Stored 1$/);
     await shows(region(page, 'Memory of the process'), /Resident [\d.]+ MB/);
+    await page.clock.setFixedTime(Date.now() + 2 * 86_400_000);
+    await shows(region(page, 'Slow log'), /\w{3} \d+, [\d:]{8}set slow/);
 
     await button(page, 'Watch').click();
     await region(page, 'Live commands').getByText('Live', { exact: true }).waitFor();

@@ -82,9 +82,8 @@ function versionNote({
   return `version ${available} ${rollbackUntilMs === undefined ? 'is available' : `follows at ${date(rollbackUntilMs)}`}`;
 }
 
-function Figures({ peers, shards, version, uptimeMs, spread }: ClusterView) {
+function Figures({ peers, voters, shards, version, uptimeMs, spread }: ClusterView) {
   const up = peers.filter(({ isUp }) => isUp).length;
-  const voters = peers.filter(({ hasVote }) => hasVote).length;
   const led = shards.filter(({ leader }) => leader !== undefined).length;
   return (
     <dl class="stats">

@@ -246,7 +246,8 @@ function Toolbar({
   );
 }
 
-function NoElements({ request, next }: { request: ValueRequest; next: string | undefined }) {
+function NoElements(props: { request: ValueRequest; next: string | undefined; isStream: boolean }) {
+  const { request, next, isStream } = props;
   if (request.search === undefined) return <State icon="info" title="This page has no elements" />;
   if (next !== undefined)
     return (
@@ -256,7 +257,8 @@ function NoElements({ request, next }: { request: ValueRequest; next: string | u
     );
   return (
     <State icon="search" title={request.cursor === undefined ? 'No match' : 'No further match'}>
-      The search distinguishes upper and lower case, and reads the first 64 KiB of each text.
+      The search distinguishes upper and lower case, and reads the first 64 KiB of each text
+      {isStream && ' in the first 32 fields of each entry'}.
     </State>
   );
 }
@@ -282,7 +284,7 @@ export function Elements(props: ElementsProps) {
       <Loaded load={page.load} what="the value">
         {({ request, rows, next }) =>
           rows.length === 0 ? (
-            <NoElements request={request} next={next} />
+            <NoElements request={request} next={next} isStream={type === 'stream'} />
           ) : (
             <Table
               key={JSON.stringify(request)}

@@ -51,8 +51,10 @@ export function renameForm(key: Bytes): Form {
   };
 }
 
-export function expiryForm(ttlMs: number | undefined): Form {
-  const initial = ttlMs === undefined ? '' : String(Math.ceil(ttlMs / 1_000));
+/** Proposes what is left of `ttlMs`, which the page has received at `loadedAtMs`. The whole time would extend the life of the key. */
+export function expiryForm(ttlMs: number | undefined, loadedAtMs: number): Form {
+  const ageMs = Date.now() - loadedAtMs;
+  const initial = ttlMs === undefined ? '' : String(Math.max(0, Math.ceil((ttlMs - ageMs) / 1_000)));
   return {
     title: 'Set the expiry',
     verb: 'Save',

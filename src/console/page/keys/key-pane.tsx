@@ -14,7 +14,12 @@ import { DELETE_KEY, expiryForm, type Form, renameForm } from './forms.js';
 import { StringValue } from './string-value.js';
 import { isKeyType, TypeBadge, UNITS } from './type-badge.js';
 
-function Facts({ details, loadedAtMs }: { details: KeyDetails; loadedAtMs: number }) {
+interface LoadedKey {
+  details: KeyDetails;
+  loadedAtMs: number;
+}
+
+function Facts({ details, loadedAtMs }: LoadedKey) {
   const { type, length, bytes, encoding } = details;
   const facts = [
     ['Length', isKeyType(type) ? counted(length, ...UNITS[type]) : '–'],
@@ -52,10 +57,14 @@ function Value({ details, ...props }: ValueProps & { details: KeyDetails }) {
   return <State icon="info" title="The console cannot show this type" />;
 }
 
-function KeyActions({ details, onEdit }: { details: KeyDetails; onEdit(form: Form): void }) {
+function KeyActions({ details, loadedAtMs, onEdit }: LoadedKey & { onEdit(form: Form): void }) {
   return (
     <>
-      <Button icon="clock" label="Set the expiry" onClick={() => onEdit(expiryForm(details.ttlMs))} />
+      <Button
+        icon="clock"
+        label="Set the expiry"
+        onClick={() => onEdit(expiryForm(details.ttlMs, loadedAtMs))}
+      />
       <Button icon="edit" label="Rename the key" onClick={() => onEdit(renameForm(details.key))} />
       <Button icon="trash" label="Delete the key" onClick={() => onEdit(DELETE_KEY)} />
     </>
@@ -96,7 +105,9 @@ export function KeyPane({ target, isWritable, onMoved, onEdited, onBack }: KeyPa
         <div class="actions">
           <CopyButton label="Copy the name" bytes={target.key} />
           <Button icon="refresh" label="Refresh the value" onClick={reload} />
-          {isWritable && load.value && <KeyActions details={load.value} onEdit={setForm} />}
+          {isWritable && load.value && (
+            <KeyActions details={load.value} loadedAtMs={load.loadedAtMs} onEdit={setForm} />
+          )}
         </div>
       </header>
       {load.failure?.code === 'NOT_FOUND' ? (

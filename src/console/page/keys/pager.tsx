@@ -17,9 +17,10 @@ export interface Paging {
 
 const START = { page: 1, cursors: {} as Readonly<Record<number, string>> };
 
-export function usePaging(): Paging {
+/** `pageLength` is the number of elements or bytes on a page, from which {@link Paging.open} computes a cursor. */
+export function usePaging(pageLength = PAGE_ROWS): Paging {
   const [{ page, cursors }, setState] = useState(START);
-  const cursor = cursors[page] ?? String((page - 1) * PAGE_ROWS);
+  const cursor = cursors[page] ?? String((page - 1) * pageLength);
   return {
     at: page === 1 ? {} : { cursor },
     page,

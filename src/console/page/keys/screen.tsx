@@ -34,7 +34,8 @@ function useModel(filter: Filter): TreeModel {
       recoveries = next.recoveries;
     });
   }, [model]);
-  useEffect(() => live.listen(() => model.followStore()), [model]);
+  // A hidden tab still receives the state. Scans run on the application's thread, so a forgotten tab must not repeat them for days.
+  useEffect(() => live.listen(() => document.hidden || model.followStore()), [model]);
   return model;
 }
 
@@ -111,7 +112,8 @@ function Totals({ model }: { model: TreeModel }) {
 }
 
 function Tools({ model, onAdd }: { model: TreeModel; onAdd: (() => void) | undefined }) {
-  const databases = useLoad((signal) => call('databases', {}, signal), []);
+  // The list is loaded with the tree. Otherwise an application that starts to fill another database would seem to have no keys.
+  const databases = useLoad((signal) => call('databases', {}, signal), [model.root.loadedAtMs]);
   const refresh = () => {
     model.refresh();
     databases.reload();

@@ -1,7 +1,7 @@
 /** Shows a string or one element, in chunks, as JSON, text or hex. */
 import type { ComponentChildren } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
-import type { Chunk } from '../../protocol.js';
+import { CHUNK_BYTES, type Chunk } from '../../protocol.js';
 import { Button, Choice, Scroll } from '../parts/controls.js';
 import { size, whole } from '../parts/format.js';
 import { Loaded, useLoad } from '../parts/load.js';
@@ -27,9 +27,25 @@ narrowScreen.addEventListener('change', ({ matches }) => {
 
 type ChunkReader = (offset: number, signal: AbortSignal) => Promise<Chunk>;
 
+/** The hex digits of the bytes that can follow the first byte of a character in UTF-8. */
+const CONTINUATION = /^[89ab]/;
+const CONTINUATION_BYTES_MAX = 3;
+
+/** A jump to the last page can land within a character, and text would then look binary. Such a chunk starts at that character. */
+async function readAligned(read: ChunkReader, offset: number, signal: AbortSignal): Promise<Chunk> {
+  const exact = await read(offset, signal);
+  const earliest = Math.max(0, offset - CONTINUATION_BYTES_MAX);
+  let chunk = exact;
+  for (let at = offset - 1; typeof chunk.data !== 'string'; at--) {
+    if (at < earliest || !CONTINUATION.test(chunk.data.hex)) return exact;
+    chunk = await read(at, signal);
+  }
+  return chunk;
+}
+
 /** Returns the chunk at `offset`, or all chunks as one if they are JSON. */
 async function readShown(read: ChunkReader, offset: number, signal: AbortSignal): Promise<Chunk> {
-  const first = await read(offset, signal);
+  const first = await readAligned(read, offset, signal);
   let { data, end } = first;
   if (offset > 0 || end === first.length || first.length > JSON_BYTES_MAX) return first;
   if (typeof data !== 'string' || !/^\s*[[{]/.test(data)) return first;
@@ -74,7 +90,12 @@ function ChunkView({
       <div class="toolbar">
         <Choice label="Notation" options={notations} value={notation} onChange={setChosen} />
         <span class="grow" />
-        <Pager paging={paging} next={end < length ? String(end) : undefined} text={text} />
+        <Pager
+          paging={paging}
+          next={end < length ? String(end) : undefined}
+          last={Math.ceil(length / CHUNK_BYTES)}
+          text={text}
+        />
         <CopyButton label={isWhole ? 'Copy the value' : 'Copy this page'} bytes={data} />
         {children}
       </div>
@@ -91,7 +112,7 @@ interface ChunksProps extends Partial<Omit<ValueProps, 'target'>> {
 
 /** Shows the bytes that `read` returns. */
 export function Chunks({ read, revision, onEdit }: ChunksProps) {
-  const paging = usePaging();
+  const paging = usePaging(CHUNK_BYTES);
   const offset = Number(paging.at.cursor ?? 0);
   const load = useLoad((signal) => readShown(read, offset, signal), [offset, revision]);
   return (

@@ -4,6 +4,7 @@ const WHOLE = new Intl.NumberFormat('en', { maximumFractionDigits: 0 });
 const THREE_DIGITS = new Intl.NumberFormat('en', { maximumSignificantDigits: 3 });
 const COMPACT = new Intl.NumberFormat('en', { notation: 'compact', maximumSignificantDigits: 3 });
 const CLOCK = new Intl.DateTimeFormat('en', { timeStyle: 'medium', hourCycle: 'h23' });
+const DAY = new Intl.DateTimeFormat('en', { month: 'short', day: 'numeric' });
 const DATE = new Intl.DateTimeFormat('en', { dateStyle: 'medium', timeStyle: 'medium', hourCycle: 'h23' });
 
 /** Returns `12,345`. */
@@ -59,8 +60,11 @@ export function roughPeriod(ms: number): string {
   return `${whole(ms / seconds / 1_000)} ${unit}`;
 }
 
-/** Returns the local time of day for a Unix time in milliseconds. */
-export const clock = (atMs: number): string => CLOCK.format(atMs);
+/** Returns the local time for a Unix time in milliseconds. It has the day unless that is today, because an event can be weeks old. */
+export function clock(atMs: number): string {
+  const isToday = new Date(atMs).toDateString() === new Date().toDateString();
+  return isToday ? CLOCK.format(atMs) : `${DAY.format(atMs)}, ${CLOCK.format(atMs)}`;
+}
 
 /** Returns the local date and time for a Unix time in milliseconds. */
 export const date = (atMs: number): string => DATE.format(atMs);
