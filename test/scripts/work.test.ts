@@ -143,14 +143,14 @@ test('long values that differ in few bytes take linear time', () => {
 });
 
 test('the work of XREADGROUP with CLAIM follows its result, not the pending entries', () => {
-  keyspace.xgroupCreate('jobs', 'g', '0', { mkstream: true });
-  for (let id = 1; id <= 10_000; id++) keyspace.call('XADD', 'jobs', id, 'f', 'v');
-  keyspace.call('XREADGROUP', 'GROUP', 'g', 'ann', 'STREAMS', 'jobs', '>');
-  keyspace.call('XTRIM', 'jobs', 'MAXLEN', 5_000);
+  keyspace.xgroupCreate('idle', 'g', '0', { mkstream: true });
+  for (let id = 1; id <= 10_000; id++) keyspace.call('XADD', 'idle', id, 'f', 'v');
+  keyspace.call('XREADGROUP', 'GROUP', 'g', 'ann', 'STREAMS', 'idle', '>');
+  keyspace.call('XTRIM', 'idle', 'MAXLEN', 5_000);
   const drain = `for _ = 1, 500 do
-      local read = redis.call('XREADGROUP', 'GROUP', 'g', 'bob', 'COUNT', 10, 'CLAIM', 0, 'STREAMS', 'jobs', '>')
-      for _, entry in ipairs(read[1][2]) do redis.call('XACK', 'jobs', 'g', entry[1]) end
+      local read = redis.call('XREADGROUP', 'GROUP', 'g', 'bob', 'COUNT', 10, 'CLAIM', 0, 'STREAMS', 'idle', '>')
+      for _, entry in ipairs(read[1][2]) do redis.call('XACK', 'idle', 'g', entry[1]) end
     end
-    return redis.call('XPENDING', 'jobs', 'g')`;
+    return redis.call('XPENDING', 'idle', 'g')`;
   expect(keyspace.eval(leaveSteps(10) + drain)).toEqual([5_000, '1-0', '5000-0', [['ann', '5000']]]);
 });

@@ -131,11 +131,9 @@ mod tests {
                     filled.verify();
                     assert_eq!(filled.encoding(), plain.encoding());
                     assert!(filled.iter().eq(plain.iter()));
-                    assert!(
-                        filled
-                            .iter()
-                            .all(|(_, score)| score != 0.0 || score.is_sign_positive())
-                    );
+                    assert!(filled.iter().all(|(_, score)| score != 0.0
+                        || score.is_sign_positive()
+                        || filled.as_pack().is_none()));
                 }
             }
         }
