@@ -4,6 +4,7 @@
  * The process that sends the requests encodes a session run once. The leader adds a header to several runs
  * and does not read them.
  */
+import { protocolError } from '../errors.js';
 import { viewOf } from '../log/byte-cursor.js';
 import type { Argument, Encoded } from '../native/addon.js';
 import { beginFrame, endFrame, FrameKind } from '../net/codec/frame.js';
@@ -215,18 +216,19 @@ export function encodeProposal(shard: number, runs: readonly Uint8Array[], isGue
 }
 
 /**
- * Decodes the body of {@link encodeProposal}. Returns undefined if it is malformed. Runs are copied unless
+ * Decodes the body of {@link encodeProposal}. Throws `PROTOCOL` if it is malformed. Runs are copied unless
  * they fill most of their memory, so that a small run does not keep a large buffer.
  */
-export function decodeProposal(joined: Uint8Array): Uint8Array[] | undefined {
+export function decodeProposal(joined: Uint8Array): Uint8Array[] {
   const buffer = asBuffer(joined);
   const runs: Uint8Array[] = [];
   let at = 0;
   while (at < buffer.length) {
-    if (at + LENGTH_BYTES > buffer.length) return undefined;
     const start = at + LENGTH_BYTES;
+    if (start > buffer.length) throw protocolError('a proposal ends within the length of a session run');
     at = start + buffer.readUInt32LE(at);
-    if (at > buffer.length) return undefined;
+    if (at > buffer.length || at - start < RUN_HEADER_BYTES)
+      throw protocolError('a proposal has an incomplete session run');
     const own = 2 * (at - start) > buffer.buffer.byteLength;
     runs.push(own ? buffer.subarray(start, at) : Uint8Array.prototype.slice.call(buffer, start, at));
   }

@@ -314,7 +314,7 @@ describe('a host', () => {
     pass(3_500);
     expect(sizes()).toEqual([5, 0, 0]);
 
-    const [inquiry = expect.fail('it was sent')] = decodeProposal(runs()[1] ?? Buffer.alloc(0)) ?? [];
+    const [inquiry = expect.fail('it was sent')] = decodeProposal(runs()[1] ?? Buffer.alloc(0));
     const open = encodeControl('HOLDFAST.SESSION', 'OPEN', 77, 0);
     const data = encodePayload(1, TIME, [0, 0], [open, inquiry], false);
     const entries = [{ index: 1, term: 1, kind: 'normal', data } as const];

@@ -3,6 +3,7 @@ import { MessageChannel } from 'node:worker_threads';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { decodeText, ShardClient } from '../../src/cluster/app/client.js';
 import { type Clock, processClock } from '../../src/cluster/clock.js';
+import { decodeProposal } from '../../src/cluster/entry-payload.js';
 import { foundingOf } from '../../src/cluster/members/founding.js';
 import type { FromWorker, WorkerSetup } from '../../src/cluster/protocol.js';
 import type { ShardHost } from '../../src/cluster/shard/shard-host.js';
@@ -81,6 +82,18 @@ test('a malformed snapshot offer before the shards are open is refused, instead 
   expect(() => worker.frame(2, FrameKind.snapshotOffer, 0, Buffer.of(255))).toThrow(
     expect.objectContaining({ code: 'PROTOCOL' }),
   );
+});
+
+test('an early frame for a shard that does not exist is refused at once', () => {
+  const { worker } = createWorker();
+  expect(() => worker.frame(2, FrameKind.snapshotOffer, 1, Buffer.alloc(0))).toThrow('does not exist');
+});
+
+test.each([
+  ['a cut proposal', Buffer.of(255)],
+  ['a session run without a header', Buffer.alloc(4)],
+])('%s throws the error that closes a connection', (_, body) => {
+  expect(() => decodeProposal(body)).toThrow(expect.objectContaining({ code: 'PROTOCOL' }));
 });
 
 test.each([

@@ -156,7 +156,7 @@ export class SpreadShard implements ShardListener {
   frame(from: MemberId, kind: FrameKind, body: Buffer): boolean {
     if (this.events?.frame(from, kind, body)) return true;
     if (kind === FrameKind.propose) this.#setGuest(from, undefined);
-    if (kind === FrameKind.guestPropose) this.#proposal(from, decodeProposal(body) ?? []);
+    if (kind === FrameKind.guestPropose) this.#proposal(from, decodeProposal(body));
     else if (kind === FrameKind.reads) this.#leaderReads.add(from, decodeReads(body));
     else if (kind === FrameKind.outcomes) this.#piece(from, body);
     else return false;

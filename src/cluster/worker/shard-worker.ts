@@ -171,17 +171,17 @@ export class ShardWorker {
     if (this.#earlyMessages !== undefined) {
       if (kind !== FrameKind.snapshotOffer) return;
       // A malformed offer must throw now. Later, the error would fault the store instead of closing the connection.
+      if (this.#setup.shards.every((one) => one.shard !== shard)) unknownShard(shard);
       decodeSnapshotOffer(body);
       const own = Buffer.from(body);
       this.#earlyMessages.push(() => this.frame(from, kind, shard, own));
       return;
     }
     this.#guard(() => {
-      const opened = this.#shards.get(shard) ?? malformed(`frame for shard ${shard}, which does not exist`);
+      const opened = this.#shards.get(shard) ?? unknownShard(shard);
       if (opened.spread?.frame(from, kind, body)) return;
       if (kind === FrameKind.proposeReply) opened.host.refused(from);
-      else if (kind === FrameKind.propose)
-        opened.host.proposal(from, decodeProposal(body) ?? malformed('proposal'));
+      else if (kind === FrameKind.propose) opened.host.proposal(from, decodeProposal(body));
       else if (kind === FrameKind.digest)
         opened.host.compared(from, decodeDigestReport(body) ?? malformed('digest'));
       else opened.snapshots.frame(from, kind, body);
@@ -446,6 +446,10 @@ export class ShardWorker {
 
 function malformed(what: string): never {
   throw protocolError(`a malformed ${what}`);
+}
+
+function unknownShard(shard: ShardId): never {
+  return malformed(`frame for shard ${shard}, which does not exist`);
 }
 
 /** Codes of native errors, which are not instances of `HoldfastError`. */
