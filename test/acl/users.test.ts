@@ -245,6 +245,18 @@ describe('permissions', () => {
       expect.soft(await run(`${start}; AUTH none x; PING`), `${start} disconnects`).not.toContain('NOPERM');
   });
 
+  test('a login that keeps the user does not check each subscription again', async () => {
+    const { store } = await setUp();
+    using client = await RawClient.connect(store.respAddress);
+    const channels = Array.from({ length: 2_000 }, (_, at) => `app:${at}`);
+    client.send('HELLO 3 AUTH app pw\r\n');
+    await client.ask(['SUBSCRIBE', ...channels], ':2000\r\n');
+    const before = process.cpuUsage();
+    client.send(`${'AUTH app pw\r\n'.repeat(1_000)}QUIT\r\n`);
+    expect(await client.rest()).toBe('+OK\r\n'.repeat(1_001));
+    expect(process.cpuUsage(before).user / 1e6).toBeLessThan(1.5);
+  });
+
   test('a waiting feed receives no change after it has lost its permission', async () => {
     const { store, admin, app } = await setUp();
     const [position] = (await ask(app, 'HOLDFAST.CHANGES app:*')) as string[];

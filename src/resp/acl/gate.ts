@@ -110,9 +110,11 @@ export function logIn(
 ): string | undefined {
   const [password = '', name = 'default'] = credentials.map((word) => word.toString('latin1')).reverse();
   const user = server.users.verify(name, password);
+  const previous = client.user;
   // An in-process client with a wrong password must not keep more permissions than the right one would grant.
   if (user !== undefined || client.user === TRUSTED) client.user = user;
-  if (isReceiving(client) && !mayStay(client, server)) client.kill(client.id);
+  // `mayStay` visits each subscription, so a flood of logins that change nothing must not repeat it.
+  if (client.user !== previous && isReceiving(client) && !mayStay(client, server)) client.kill(client.id);
   if (user !== undefined) return undefined;
   // An unknown name may be a password in the wrong place.
   logDenial(['auth', client.lastCommand.toUpperCase()], client, server, {
