@@ -6,7 +6,7 @@ import type { StoreInside } from '../monitoring/health-source.js';
 import { type Grant, Permissions } from '../resp/acl/permissions.js';
 import { TRUSTED } from '../resp/acl/users.js';
 import type { Store } from '../store.js';
-import { Connection, isDenial } from './connection.js';
+import { Connection, fieldOf, isDenial, itemsOf } from './connection.js';
 import type { ConsoleOptions } from './options.js';
 import { scopeOf } from './read-only.js';
 
@@ -20,10 +20,17 @@ export function insideOf(health: Health): Inside | undefined {
 
 const latin1 = (text: string): string => Buffer.from(text).toString('latin1');
 
-/** Whether a user of another server may read all keys. Only the pattern `*` matches a random name. */
+/**
+ * Returns names that only a user with the pattern `*` may all use. A random name alone is not enough, because `*-*` matches
+ * each UUID, and `a*` one of 16. A pattern that matches the empty name has nothing but stars.
+ */
+const probeNames = (): string[] => [randomUUID(), ''];
+
+/** Whether a user of another server may read all keys. */
 export async function readsAllKeys(connection: Connection): Promise<boolean> {
-  const [reply] = await connection.pipeline([['GET', randomUUID()]]);
-  return !isDenial(reply);
+  // In Redis, `%R~*` does not match the empty name. The closest substitute is a space, which no pattern can contain.
+  const names = probeNames().map((name) => (connection.isRedis ? name || ' ' : name));
+  return !(await connection.pipeline(names.map((name) => ['GET', name]))).some(isDenial);
 }
 
 function closedBy(signal: AbortSignal, connection: Connection): Connection {
@@ -70,7 +77,7 @@ export class Access {
 
   async #openAs(user: ConsoleOptions['user'], signal: AbortSignal): Promise<Connection> {
     const { store, engine } = this.opened();
-    const connection = new Connection(await store.connectClient(), engine.kind === 'redis' ? undefined : 0);
+    const connection = new Connection(await store.connectClient(), engine.kind === 'redis');
     const close = () => connection.close();
     signal.addEventListener('abort', close);
     try {
@@ -101,8 +108,33 @@ export class Access {
     const grants = permissions?.grantsOf([Buffer.from('PUBSUB'), Buffer.from('CHANNELS')]);
     if (grants !== undefined) return (channel) => grants.some((grant) => grant.readsChannel(channel));
     // A request for each channel would fill the ACL log of the server, so a restricted user sees none.
-    const [reply] = await (await this.connect(signal)).pipeline([['SUBSCRIBE', randomUUID()]]);
-    return () => !isDenial(reply);
+    await this.refuseRemoteSelectors(signal);
+    const readsAll = await this.#readsAllChannels(signal);
+    return () => readsAll;
+  }
+
+  /** Whether the user may subscribe to all channels of another server. */
+  async #readsAllChannels(signal: AbortSignal): Promise<boolean> {
+    const connection = await this.connect(signal);
+    const [reply] = await connection.pipeline([['SUBSCRIBE', ...probeNames()]]);
+    connection.close();
+    return !isDenial(reply);
+  }
+
+  /**
+   * Rejects with `NOPERM` if another server has the ACL, and reports that the user has selectors. The console can only try
+   * single requests there, so it would combine `SCAN` of one selector with the keys of another. If the store may not run
+   * `ACL GETUSER`, the user passes, because nobody should have to grant a command that shows the hashes of passwords.
+   */
+  async refuseRemoteSelectors(signal: AbortSignal): Promise<void> {
+    if (this.#user === undefined || this.opened().engine.data !== undefined) return;
+    const connection = await this.connectTrusted(signal);
+    const [rules = null] = await connection.pipeline([['ACL', 'GETUSER', this.#user.username]]);
+    connection.close();
+    if (itemsOf(fieldOf(rules, 'selectors')).length === 0) return;
+    const reason =
+      'only the console of a peer can apply selectors here; give this console a user without selectors';
+    throw new HoldfastError('NOPERM', `NOPERM ${reason}`);
   }
 
   /**
@@ -114,14 +146,14 @@ export class Access {
     const argv = request.map((word) => Buffer.from(word));
     const scope = scopeOf(argv);
     if (scope === undefined) return;
-    const anyChannel = Buffer.from(randomUUID());
+    await this.refuseRemoteSelectors(signal);
     const coversScope = (grant: Grant) =>
       (scope === 'channels' || grant.readablePatterns.includes('*')) &&
-      (scope === 'keys' || grant.readsChannel(anyChannel));
-    // Another server does not show its selectors, so the console can only try single requests there.
+      (scope === 'keys' || probeNames().every((name) => grant.readsChannel(Buffer.from(name))));
+    // If another server has the ACL, the console can only try single requests.
     const tryRequests = async () =>
       (scope === 'channels' || (await readsAllKeys(await this.connect(signal)))) &&
-      (scope === 'keys' || (await this.channelFilter(signal))(anyChannel));
+      (scope === 'keys' || (await this.#readsAllChannels(signal)));
     if ((await this.permissions())?.grantsOf(argv).some(coversScope) ?? (await tryRequests())) return;
     const reason = `this shows the data of other users, so it needs a user that may run it and read all ${scope}`;
     throw new HoldfastError('NOPERM', `NOPERM ${reason}`);

@@ -80,6 +80,7 @@ export class Api {
   }
 
   async *#tree(input: Input, signal: AbortSignal) {
+    await this.#access.refuseRemoteSelectors(signal);
     yield* tree(input, await this.#source(signal), signal);
   }
 

@@ -12,11 +12,14 @@ export class Connection {
   /** The selected database, or `undefined` if it is unknown, as with a database in the address of Redis. */
   db: number | undefined;
   replyBytesMax = REPLY_BYTES_MAX;
+  /** Whether the store runs on a Redis server instead of on peers. */
+  readonly isRedis: boolean;
   readonly #source: ByteSource;
 
-  constructor(socket: Duplex, db: number | undefined) {
+  constructor(socket: Duplex, isRedis: boolean) {
     this.#source = new ByteSource(socket, 'the connection to the store');
-    this.db = db;
+    this.isRedis = isRedis;
+    this.db = isRedis ? undefined : 0;
   }
 
   get isClosed(): boolean {
@@ -69,6 +72,11 @@ export class Connection {
 /** Returns the items of an array reply, and no items for any other reply. */
 export function itemsOf(reply: ReplyValue | undefined): ReplyValue[] {
   return Array.isArray(reply) ? reply : [];
+}
+
+/** Returns one value of a reply that has names and values in turn. */
+export function fieldOf(reply: ReplyValue, name: string): ReplyValue | undefined {
+  return itemsOf(reply).find((_, at, items) => at % 2 === 1 && String(items[at - 1]) === name);
 }
 
 /** Returns the bytes of a bulk string, or the text of another reply. */

@@ -283,7 +283,8 @@ describe.each(['on a peer', 'on a light client'])('a restricted user %s', (place
       await expect(ask()).rejects.toMatchObject({ code: 'WRONGPASS' });
   });
 
-  test.each(['~shop:* &*', '~* &shop:*'])('with %s sees no commands of others', async (rules) => {
+  const partial = ['~shop:* &*', '~* &shop:*', '~*-* &*', '~[^s]* &*', '~* &[^s]*'];
+  test.each(partial)('with %s sees no commands of others', async (rules) => {
     const { client } = await start(`${rules} +@all`);
     await expect(client.stream('monitor')).rejects.toMatchObject(denied);
     await expect(client.call('slowlog')).rejects.toMatchObject(denied);
@@ -292,15 +293,14 @@ describe.each(['on a peer', 'on a light client'])('a restricted user %s', (place
     expect(first.value?.reply).toMatchObject({ type: 'error' });
   });
 
-  // Only a peer knows the selectors. The console of a light client can only try single requests.
-  if (place === 'on a peer')
-    test('cannot combine the command of one selector with the patterns of another', async () => {
-      const { client } = await start('~shop:* +@all (+get +subscribe ~* &*)');
-      expect.soft(await client.folder()).toMatchObject({ count: 1 });
-      for (const line of ['KEYS *', 'PUBSUB CHANNELS', 'SLOWLOG GET'])
-        expect.soft(String(await client.run(line)), line).toMatch(/^NOPERM/);
-      await expect(client.stream('monitor')).rejects.toMatchObject(denied);
-    });
+  test('cannot combine the command of one selector with the patterns of another', async () => {
+    const { client } = await start('~shop:* +@all (+get +subscribe ~* &*)');
+    const folder = await client.folder().catch((error) => error);
+    expect.soft(folder).toMatchObject(place === 'on a peer' ? { count: 1 } : denied);
+    for (const line of ['KEYS *', 'PUBSUB CHANNELS', 'SLOWLOG GET'])
+      expect.soft(String(await client.run(line)), line).toMatch(/^NOPERM/);
+    await expect(client.stream('monitor')).rejects.toMatchObject(denied);
+  });
 
   test('loses its streams and queued commands with the patterns that they need', async () => {
     const { peer, client } = await start('~* &* +@all');

@@ -1,7 +1,7 @@
 /** The requests `expiries` and `groups`: what a value has besides its elements. They send commands, so the ACL applies. */
 import type { ReplyValue } from '../../native/addon.js';
 import { excerptOf } from '../bytes.js';
-import { bufferOf, type Connection, isUnknownCommand, itemsOf } from '../connection.js';
+import { bufferOf, type Connection, fieldOf, isUnknownCommand, itemsOf } from '../connection.js';
 import type { Input } from '../input.js';
 import type { Calls, Group, GroupList } from '../protocol.js';
 import { keyOf } from './values.js';
@@ -37,11 +37,6 @@ export async function fieldTtlsMs(
 export async function expiries(input: Input, connection: Connection): Promise<Calls['expiries']['reply']> {
   const fields = input.list('fields', FIELDS_MAX);
   return { ttlsMs: await fieldTtlsMs(connection, await prepare(input, connection), fields) };
-}
-
-/** Returns one value of a reply that has names and values in turn. */
-function fieldOf(reply: ReplyValue, name: string): ReplyValue | undefined {
-  return itemsOf(reply).find((_, at, items) => at % 2 === 1 && String(items[at - 1]) === name);
 }
 
 function groupOf(info: ReplyValue, pending: ReplyValue | undefined): Group {
