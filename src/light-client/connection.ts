@@ -50,10 +50,10 @@ export async function prepare(socket: Socket, argv: readonly string[], what: str
   socket.removeAllListeners('data');
   if (reply === 'OK') return;
   socket.destroy();
-  throw new HoldfastError(
-    reply instanceof HoldfastError ? reply.code : 'IO',
-    `the peer has not accepted ${what}`,
-  );
+  if (reply instanceof HoldfastError)
+    throw new HoldfastError(reply.code, `the peer has not accepted ${what}`);
+  if (socket.errored) throw socketError(socket, socket.errored);
+  throw new HoldfastError('IO', 'the peer has sent no valid reply on a new connection');
 }
 
 /** Resolves to `undefined` if the socket closes, or receives something else than a short reply. */

@@ -71,7 +71,8 @@ test.each(['path', 'port'])(
     await ioredis.ping();
     await Promise.all([once(client, 'error'), once(ioredis, 'error'), peer.close()]);
     const calls = Promise.allSettled([client.ping(), ioredis.ping()]);
-    await once(client, 'error');
+    // An attempt that began while the peer closed can end with another error.
+    await expect.poll(async () => String(await once(client, 'error'))).toMatch(/ENOENT|ECONNREFUSED/);
     await using _ = await open({ resp });
     expect(await calls).toMatchObject([{ value: 'PONG' }, { value: 'PONG' }]);
   },
