@@ -67,6 +67,13 @@ describe('addresses', () => {
     await expect(firstText(connect(port, '127.0.0.1'))).rejects.toThrow(/ECONNREFUSED.*is closed/);
   });
 
+  test('of a closed store are not resolved to a real server', async () => {
+    await (await testRedis({ addresses: ['closed.invalid:7000'] })).close();
+    // `Cluster` of ioredis dials the result, in which the redirect could not recognize the name.
+    const { address } = await promisify(lookup)('closed.invalid');
+    await expect(firstText(connect(7000, address))).rejects.toThrow(/ECONNREFUSED.*is closed/);
+  });
+
   test('do not reach a real server through the original tls.connect', async () => {
     const port = await realPort();
     await using _ = await testRedis({ addresses: [port] });

@@ -247,10 +247,12 @@ function redirectTls(): void {
 function resolve(name: unknown): string | undefined {
   if (typeof name !== 'string' || net.isIP(name) !== 0 || isLocal(name)) return undefined;
   const wanted = name.toLowerCase();
-  const { routes, dialled } = network();
-  const hasName = (route: Route) =>
-    dialled.get(wanted) === route.host || route.patterns().some(({ host }) => host === wanted);
-  return routes.findLast(hasName)?.host;
+  const { routes, dialled, closed } = network();
+  const isWanted = ({ host }: AddressPattern) => host === wanted;
+  const hasName = (route: Route) => dialled.get(wanted) === route.host || route.patterns().some(isWanted);
+  // With the real IP address for the name of a closed store, a client that reconnects would pass by the refusal of that name.
+  const ofNoStore = closed.get(testGlobal())?.patterns.some(isWanted) ? ownHostOf(0) : undefined;
+  return routes.findLast(hasName)?.host ?? ofNoStore;
 }
 
 /**
