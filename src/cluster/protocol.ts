@@ -115,6 +115,11 @@ export interface HostStatus extends RaftStatus, Electorate {
   readonly snapshots?: SnapshotCounts | undefined;
   /** With spread data: whether this process has the keys and has caught up. */
   readonly isHeld?: boolean;
+  /**
+   * With spread data: whether the shard may need the vote of this process. That holds until its removal is committed (rule C5).
+   * It also holds while the process has the log and reaches the leader, which could make it a voter.
+   */
+  readonly isEligible?: boolean;
   /** With spread data: what this process could contribute to a recovery (rule H11). */
   readonly logEnd?: LogEnd;
   /** With spread data and a memory limit: the bytes that count towards it. */

@@ -48,6 +48,12 @@ export class Holding {
     return this.#core.votes || this.#core.mayBeNeeded;
   }
 
+  /** Whether this process has the log or loads a snapshot, so that a leader can find it current and make it a voter (rule C3). */
+  get hasLog(): boolean {
+    const { installing, log } = this.#core;
+    return installing !== undefined || (!this.isDropped && log.lastIndex > 0);
+  }
+
   /** Whether this process has data that it does not need, and is at rest. */
   get mayDrop(): boolean {
     const { role, installing, applied, commit, now } = this.#core;

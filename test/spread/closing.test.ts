@@ -39,10 +39,16 @@ describe('a process that closes', () => {
     return deps.clock.now();
   }
 
+  it('waits for a shard outside of its rows that may still need its vote', async () => {
+    const first = { shard: 0, revision: 1 };
+    expect(await endMsWith(first, { standing: 'guest', isEligible: true })).toBe(6 * STEP_MS);
+    expect(await endMsWith(first, { standing: 'guest', isEligible: false })).toBe(2 * STEP_MS);
+  });
+
   it('keeps its vote on disk at once, even if a shard in which it does not vote lags', async () => {
     const deps = closing();
     const own = { shard: 0, revision: 2, standing: 'voter', voters: [1, 2], hasMajority: true };
-    const other = { ...own, shard: 1, revision: 1, standing: 'guest', voters: [2] };
+    const other = { ...own, shard: 1, revision: 1, standing: 'guest', voters: [2], isEligible: true };
     const status = async () => [own, other] as unknown as HostStatus[];
     const ask = () => Promise.reject(new Error('no leader is needed'));
     expect(await leave({ ...deps, status, ask }, SELF, LIMITS)).toBeUndefined();

@@ -96,9 +96,14 @@ function mayAbort({ role, joint }: HostStatus): boolean {
   return role === 'leader' && joint !== undefined;
 }
 
-/** Whether the process has a vote in a shard, or can receive one. The source of a move votes outside of its rows. */
-function concerns({ standing, voters }: HostStatus, self: Departure): boolean {
-  return standing !== 'guest' || voters.includes(self.id);
+/**
+ * Whether the process has a vote in a shard, or can receive one. Neither its rows nor its newest configuration prove the
+ * opposite. The source of a move can be the only one that has the entry which removes it, and the others need its vote until
+ * that entry is committed (rule C5). A leader with an older table can also give a vote to a process that has left the row.
+ * A directory does not help in these cases, because a process that a successor replaces never returns.
+ */
+function concerns({ standing, voters, isEligible }: HostStatus, self: Departure): boolean {
+  return standing !== 'guest' || isEligible === true || voters.includes(self.id);
 }
 
 function askUntil(

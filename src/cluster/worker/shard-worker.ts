@@ -275,6 +275,8 @@ export class ShardWorker {
         ...(spread && {
           ...spread.status(),
           awaitsMove: spread.awaitsMove,
+          isEligible:
+            host.raft.holding.mayVote || (host.raft.holding.hasLog && this.#network.isUp(status.leader)),
           logEnd: logEndOf(host),
           attempts,
         }),
