@@ -328,16 +328,18 @@ export interface RequestOutcome {
 const OUTCOME_KINDS = ['reply', 'gone', 'gap', 'expired', 'forgotten'] as const;
 const OUTCOME_HEADER_BYTES = 13;
 
-/** Decodes a sequence of outcomes. */
+/** Decodes a sequence of outcomes. Throws `PROTOCOL` if one is incomplete, because a guest receives them from a leader. */
 export function decodeOutcomes(bytes: Uint8Array): RequestOutcome[] {
   const outcomes: RequestOutcome[] = [];
   const view = viewOf(bytes);
   let at = 0;
   while (at < bytes.length) {
+    if (at + OUTCOME_HEADER_BYTES > bytes.length) throw protocolError('an outcome has an incomplete header');
     const kind = OUTCOME_KINDS[view.getUint8(at)] ?? 'gone';
     const seq = readU64(view, at + 1);
     const start = at + OUTCOME_HEADER_BYTES;
     at = start + view.getUint32(start - LENGTH_BYTES, true);
+    if (at > bytes.length) throw protocolError('an outcome has an incomplete reply');
     outcomes.push({ kind, seq, replyAt: start, replyEnd: at });
   }
   return outcomes;

@@ -3,7 +3,7 @@ import { MessageChannel } from 'node:worker_threads';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { decodeText, ShardClient } from '../../src/cluster/app/client.js';
 import { type Clock, processClock } from '../../src/cluster/clock.js';
-import { decodeProposal } from '../../src/cluster/entry-payload.js';
+import { decodeOutcomes, decodeProposal } from '../../src/cluster/entry-payload.js';
 import { foundingOf } from '../../src/cluster/members/founding.js';
 import type { FromWorker, WorkerSetup } from '../../src/cluster/protocol.js';
 import type { ShardHost } from '../../src/cluster/shard/shard-host.js';
@@ -90,10 +90,12 @@ test('an early frame for a shard that does not exist is refused at once', () => 
 });
 
 test.each([
-  ['a cut proposal', Buffer.of(255)],
-  ['a session run without a header', Buffer.alloc(4)],
-])('%s throws the error that closes a connection', (_, body) => {
-  expect(() => decodeProposal(body)).toThrow(expect.objectContaining({ code: 'PROTOCOL' }));
+  ['a cut proposal', decodeProposal, Buffer.of(255)],
+  ['a session run without a header', decodeProposal, Buffer.alloc(4)],
+  ['an outcome without a header', decodeOutcomes, Buffer.of(0)],
+  ['an outcome without its reply', decodeOutcomes, Buffer.alloc(13, 1)],
+])('%s throws the error that closes a connection', (_, decode, body) => {
+  expect(() => decode(body)).toThrow(expect.objectContaining({ code: 'PROTOCOL' }));
 });
 
 test.each([
