@@ -19,6 +19,7 @@ const OF_REDIS_8 = {
   'an impossible ENTRIESREAD': `${FIVE}; XGROUP CREATE x h 1 ENTRIESREAD 9; XGROUP SETID x g 2 ENTRIESREAD 9; XINFO GROUPS x`,
   'a claim of an id that is used again': `${FIVE}; ${read('COUNT 1')}; XTRIM x MAXLEN 0; ${read('CLAIM 0')}; XSETID x 0-1; ${read('CLAIM 0')}; XADD x 1 f w; ${read('CLAIM 0')}`,
   'the score -0': `ZADD z -0 a -1 b; ZUNION 1 z WEIGHTS 0 WITHSCORES; ZADD z 1 ${LONG} -0 c; ZMSCORE z a c; ZINTERSTORE y 1 z WEIGHTS 0; ZMSCORE y a b c`,
+  'the Lua number -0 as an argument': "EVAL return(redis.call('incrby','n',-ARGV[1])) 0 0",
   'the scores of ZSCAN': `ZADD z 0.1 a 1e-7 b 1e16 c 1e17 d -inf e 100 f 0 g; ZSCAN z 0; ZADD z 1 ${LONG}; ZSCAN z 0 COUNT 99`,
   'the digits of coordinates': `GEOADD g 0 38.1 a; EVAL return(redis.call('geopos','g','a')) 0`,
   'an empty weight of SORT': 'RPUSH l  1; SORT l; SORT l STORE m; EXISTS m',

@@ -88,7 +88,8 @@ fn with_request(lua: Lua<'_>, run: impl FnOnce(&[&[u8]]) -> Result<bool>) -> Res
                 lua.push_string(if number.is_nan() {
                     "nan".into()
                 } else {
-                    format_double(number)
+                    // Adding 0 turns -0 into 0. Otherwise `INCRBY` would refuse `-cost` for a cost of 0.
+                    format_double(number + 0.0)
                 });
                 lua.replace(index);
                 lua.string(index)?
