@@ -167,8 +167,20 @@ describe('with the option cluster', () => {
     expect.soft(await found((node) => node.keys('*'))).toBe(KEYS.length);
     expect.soft(String(await ask(first, 'DBSIZE'))).toMatch(/^TRYAGAIN/);
     expect(await first.dbsize()).toBe(await connect(a).dbsize());
+    await Promise.all(masters.map((node) => node.function('LOAD', 'REPLACE', LIBRARY)));
+    expect.soft(await ask(connect(c), 'FCALL get 1 a')).toBe(null);
+    await Promise.all(masters.map((node) => node.function('FLUSH')));
+    expect(await ask(connect(c), 'FCALL get 1 a')).toMatch(/not found/);
     await Promise.all(masters.map((node) => node.flushall()));
     expect(await a.dbsize()).toBe(0);
+  });
+
+  test('a former master returns all keys, also on a new connection', async () => {
+    await fill(a);
+    await move('bbb');
+    const node = connect(a);
+    const [keys, pages] = [await node.keys('*'), await node.scanStream({ count: 50 }).toArray()];
+    expect([keys.length, pages.flat().length, await node.dbsize()]).toEqual(Array(3).fill(KEYS.length));
   });
 
   test('a cursor keeps its shards on a new connection, after one of them has moved', async () => {
@@ -239,11 +251,8 @@ test('a peer that leads no shard is a replica, and a Unix domain socket serves a
     .poll(() => ask(master, `CLUSTER REPLICAS ${masterId}`), PATIENT)
     .toEqual([expect.stringMatching(`^${id} 127.0.0.1:${portOf(c)}@\\d+ slave ${masterId} `)]);
   expect(await infoOf(replica)).toMatchObject({ role: 'slave', master_port: String(portOf(a)) });
-  expect([await replica.dbsize(), await replica.keys('*'), await replica.scan(0)]).toEqual([
-    0,
-    [],
-    ['0', []],
-  ]);
+  expect((await replica.keys('*')).sort()).toEqual(KEYS);
+  expect(await ask(replica, 'DBSIZE')).toMatch(/^TRYAGAIN this peer is no master/);
   expect(await ask(replica, 'FLUSHALL')).toMatch(/^READONLY/);
   await replica.readonly();
   expect(await replica.dbsize()).toBe(await master.dbsize());

@@ -24,8 +24,20 @@ export interface MarkedPosition {
   readonly mark: number;
 }
 
-/** Returns the shards of this master, and all shards that have had an election or another master after `since`. */
+/**
+ * Whether `client` asks a replica without `READONLY`. Its list is then outdated, however new the connection is. The
+ * replica may have restarted since it was a master, so it cannot know which shards the client expects from it.
+ */
+export function takesReplicaForMaster({ self }: Topology, client: Client): boolean {
+  return self.shards.length === 0 && !client.cluster.readsAnyShard;
+}
+
+/**
+ * Returns the shards of this master, and all shards that have had an election or another master after `since`.
+ * Returns all shards if {@link takesReplicaForMaster}.
+ */
 export function coveredShards(now: Topology, client: Client, since = client.cluster.firstTopology): number[] {
+  if (takesReplicaForMaster(now, client)) return [...now.masters.keys()];
   const own = readableShards(now, client);
   const hasChanged = (shard: number): boolean =>
     now.masters[shard]?.name !== since?.masters[shard]?.name ||

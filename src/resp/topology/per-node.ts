@@ -15,9 +15,16 @@ import * as encode from '../../resp-codec/encode.js';
 import { decodeOrThrow, decodeReplies, decodeReply, splitArray } from '../../resp-codec/reply.js';
 import { nextTurn } from '../../timers.js';
 import type { Client, ServerContext } from '../client.js';
-import { excerpt } from '../command.js';
+import { excerpt, nameOf } from '../command.js';
 import type { ClientRequest } from '../connection/blocked.js';
-import { ALL_SHARDS_MARK, coveredShards, joinCursor, markOf, splitCursor } from './coverage.js';
+import {
+  ALL_SHARDS_MARK,
+  coveredShards,
+  joinCursor,
+  markOf,
+  splitCursor,
+  takesReplicaForMaster,
+} from './coverage.js';
 import {
   lacksMajority,
   passesBarrier,
@@ -37,6 +44,13 @@ const NO_SHARDS = encode.error(
 );
 const MASTERS_CHANGED = encode.error(
   'TRYAGAIN the masters have changed; read the slots again, and send the command to all masters',
+);
+/** `TRYAGAIN` would promise that the write had no effect. */
+const PARTLY_WRITTEN = encode.error(
+  'ERR the masters have changed while the command ran, so it may have missed a shard; read the slots again, and repeat it',
+);
+const NO_MASTER_TO_COUNT = encode.error(
+  'TRYAGAIN this peer is no master; read the slots again, or send READONLY to count the keys of its master',
 );
 
 /** Runs a request on the shards of this master. After `READONLY`, a replica reads the shards of its master. */
@@ -68,9 +82,24 @@ export function executeOnOwnShards(
     if (shards.length === masters.length) return run();
     return command.write ? run({ shards }) : readShards(request, shards, client, server);
   };
-  if (command.name === 'function' || command.name === 'randomkey')
+  if (!command.write && takesReplicaForMaster(topology, client)) {
+    // The client adds the counts of its masters, so the count of all keys is only right if there is a single master.
+    return command.name === 'dbsize' && new Set(masters).size > 1 ? NO_MASTER_TO_COUNT : run();
+  }
+  if (command.name === 'randomkey' || (command.name === 'function' && !overwritesLibraries(argv)))
     return runOn(readableShards(topology, client));
-  return runOnCovered(command.name, runOn, topology, client, server);
+  return runOnCovered(command, runOn, topology, client, server);
+}
+
+/**
+ * Whether a `FUNCTION` request is `FLUSH`, or has the option `REPLACE` or `FLUSH`. Two masters can both run such a request
+ * on one shard, whereas the second `DELETE` or plain `LOAD` would fail.
+ */
+function overwritesLibraries([, subcommand, first, second]: readonly Buffer[]): boolean {
+  const name = nameOf(subcommand);
+  return ['FLUSH', 'REPLACE'].includes(
+    nameOf(name === 'LOAD' ? first : name === 'RESTORE' ? second : subcommand),
+  );
 }
 
 /** No master would include the keys of a shard without a leader. */
@@ -83,7 +112,7 @@ function noMasterError(topology: Topology): string {
 
 /** Runs a command that must reach each shard through at least one master. */
 async function runOnCovered(
-  name: string,
+  { name, write }: ClientRequest['command'],
   runOn: (shards: readonly number[]) => Encoded | Promise<Encoded>,
   topology: Topology,
   client: Client,
@@ -98,7 +127,8 @@ async function runOnCovered(
     if (hasChanged) return MASTERS_CHANGED;
   }
   const reply = await runOn(shards);
-  return (await stillCovers(shards, client, server, since)) ? reply : MASTERS_CHANGED;
+  if (await stillCovers(shards, client, server, since)) return reply;
+  return write ? PARTLY_WRITTEN : MASTERS_CHANGED;
 }
 
 /**
