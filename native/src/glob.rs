@@ -85,7 +85,10 @@ fn search(pattern: &[u8], text: &[u8], steps: &mut usize) -> bool {
         let Some(&byte) = text.get(t) else {
             return p == pattern.len();
         };
-        let (is_match, used) = step(&pattern[p..], byte);
+        // A class can be as long as the pattern. If `step` read all of it, each further name would cost that time even
+        // after the reserve has run out. A class that is cut here uses all remaining steps, so its result is ignored.
+        let rest = &pattern[p..];
+        let (is_match, used) = step(&rest[..rest.len().min(*steps)], byte);
         *steps = steps.saturating_sub(used.max(1));
         match (is_match, &mut star) {
             (true, _) => {
@@ -169,6 +172,18 @@ mod tests {
             });
             assert_eq!(outcomes, [(outcomes[0].0, is_exhausted); 3]);
         }
+    }
+
+    #[test]
+    fn a_long_class_is_not_read_again_for_each_name() {
+        let pattern = [&b"["[..], &vec![b'a'; 1 << 18]].concat();
+        let mut matcher = Matcher::new(&pattern);
+        let started = std::time::Instant::now();
+        for _ in 0..100_000 {
+            matcher.matches(b"k");
+            assert!(started.elapsed().as_secs() < 10);
+        }
+        assert!(matcher.is_exhausted());
     }
 
     #[track_caller]

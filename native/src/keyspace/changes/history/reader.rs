@@ -246,10 +246,11 @@ impl Cursor {
         let is_swept = history.journal.place().is_some() && self.swept < applied && shard.is_swept();
         let mut changes_left = PAGE_CHANGES_MAX.div_ceil(shards);
         let mut chunks_left = PAGE_CHUNKS_MAX.div_ceil(shards);
+        let mut matcher = glob::Matcher::new(pattern);
         while let Some(chunk) = self.next_chunk(shard, reader)? {
             let mut is_too_slow = false;
             self.scan(&chunk, |cursor, key| {
-                let is_match = key.map_or(Some(true), |key| glob::try_matches(pattern, key));
+                let is_match = key.map_or(Some(true), |key| matcher.matches(key));
                 is_too_slow = is_match.is_none();
                 if is_match == Some(true) {
                     visit(cursor, key);
