@@ -1,6 +1,6 @@
 /** `tools/setup.mjs` in a copy of the files that it reads. `.ci/run` starts with its real installation and build. */
-import { spawnSync } from 'node:child_process';
-import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { cpSync, mkdirSync, readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { temporaryDirectory } from './support/cluster.js';
@@ -56,4 +56,24 @@ test('installs packages only if they differ from the lock file, and always build
   expect([steps(), steps()]).toEqual([['added', 'built'], ['built']]);
   lockVersion('2.0.0');
   expect(steps()).toEqual(['added', 'built']);
+});
+
+test('a build touches only the files of dist/ that have changed', LONG, () => {
+  using clone = newClone();
+  const at = (...names: string[]) => join(clone.path, ...names);
+  for (const name of ['src', 'tsconfig.json']) cpSync(join(ROOT, name), at(name), { recursive: true });
+  symlinkSync(join(ROOT, 'node_modules'), at('node_modules'));
+  const build = () => {
+    execFileSync(process.execPath, [at('tools/bundle.mjs')]);
+    const names = readdirSync(at('dist'), { recursive: true, encoding: 'utf8' });
+    return new Map(names.map((name) => [name, statSync(at('dist', name)).mtimeMs]));
+  };
+
+  const before = build();
+  writeFileSync(at('dist/obsolete.js'), '');
+  writeFileSync(at('src/commonjs.cjs'), '// changed');
+  const touched = [...build()].filter(([name, modifiedMs]) => before.get(name) !== modifiedMs);
+  expect(touched.map(([name]) => name)).toEqual(['commonjs.cjs']);
+  const { sources } = JSON.parse(readFileSync(at('dist/cli/main.js.map'), 'utf8'));
+  expect(sources).toContain('../../src/cli/main.ts');
 });

@@ -2,14 +2,18 @@
 // modules than on running them, and does so again in each worker thread.
 //
 // Each source file also gets a file with its own path in dist/, which only re-exports from its chunk. So a test can
-// import `dist/native/addon.js`, and receives the same instance of the module as the package. `tsc` adds the types.
+// import `dist/native/addon.js`, and receives the same instance of the module as the package.
 //
+// `--types` adds the declarations, which only the compiler needs.
 // `--package DIR` writes to DIR instead, and without source maps, because the package does not contain the sources.
-import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { spawnSync } from 'node:child_process';
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { basename, dirname, join, relative, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { build } from 'rolldown';
 import { bundlePage, PAGE } from './bundle-page.mjs';
+import { mirror } from './mirror.mjs';
 
 const ROOT = resolve(import.meta.dirname, '..');
 const SRC = join(ROOT, 'src');
@@ -85,15 +89,29 @@ function writeCommonJs(entry) {
   writeFileSync(path, `${lines.join('\n')}\n`);
 }
 
+/** Returns the path of `source` as seen from the place that the source map `map` will have in the target. */
+function pathFromTarget(source, map) {
+  const folder = dirname(map);
+  return relative(join(target, relative(dir, folder)), resolve(folder, source));
+}
+
+function writeTypes() {
+  const args = ['node_modules/typescript/bin/tsc', '-p', 'tsconfig.build.json', '--outDir', dir];
+  const { status } = spawnSync(process.execPath, args, { cwd: ROOT, stdio: 'inherit' });
+  if (status !== 0) process.exit(status ?? 1);
+}
+
 const manifest = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
 const { dependencies, peerDependencies } = manifest;
-const { values } = parseArgs({ options: { package: { type: 'string' } } });
-const dir = values.package ?? join(ROOT, 'dist');
+const { values } = parseArgs({ options: { package: { type: 'string' }, types: { type: 'boolean' } } });
+const target = values.package ?? join(ROOT, 'dist');
+// Programs may be running from the target, so it changes only when the build is complete.
+const dir = mkdtempSync(join(tmpdir(), 'holdfast-build-'));
+process.on('exit', () => rmSync(dir, { recursive: true, force: true }));
+process.on('SIGINT', () => process.exit(130));
 const files = readdirSync(SRC, { recursive: true });
 const sources = files.filter((path) => /(?<!\.d)\.ts$/.test(path) && !path.startsWith(`${PAGE}/`));
 
-// The names of chunks change with the imports, so files of an earlier build would remain.
-rmSync(dir, { recursive: true, force: true });
 await build({
   cwd: ROOT,
   input: Object.fromEntries(sources.map((path) => [withoutExtension(path), join(SRC, path)])),
@@ -117,6 +135,7 @@ await build({
     minify: false,
     minifyInternalExports: false,
     sourcemap: values.package === undefined,
+    sourcemapPathTransform: pathFromTarget,
   },
 });
 
@@ -125,3 +144,5 @@ await bundlePage(dir);
 for (const entry of Object.values(manifest.exports)) if (entry.require !== undefined) writeCommonJs(entry);
 // A `.cjs` file in src/ is copied as it is. It replaces a generated entry point with the same path.
 for (const path of files) if (path.endsWith('.cjs')) cpSync(join(SRC, path), join(dir, path));
+if (values.types) writeTypes();
+mirror(dir, target);

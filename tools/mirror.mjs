@@ -1,0 +1,33 @@
+// Updates a folder that running programs may be reading, such as dist/.
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join, relative } from 'node:path';
+
+/** The end of the name of a file that is still being written. */
+const UNFINISHED = '.unfinished';
+
+function filesIn(dir) {
+  return readdirSync(dir, { recursive: true, withFileTypes: true })
+    .filter((entry) => entry.isFile())
+    .map(({ parentPath, name }) => relative(dir, join(parentPath, name)));
+}
+
+function replaceIfChanged(path, bytes) {
+  if (existsSync(path) && readFileSync(path).equals(bytes)) return;
+  const temporary = `${path}.${process.pid}${UNFINISHED}`;
+  mkdirSync(dirname(path), { recursive: true });
+  writeFileSync(temporary, bytes);
+  renameSync(temporary, path);
+}
+
+/**
+ * Gives the folder `target` the same files as `source`. A program that uses the checkout loads modules long after its
+ * start, for example for a new worker thread, so no file may be missing or half written meanwhile. Therefore an equal
+ * file is not touched, a changed one is replaced by a rename, and obsolete ones are removed last.
+ */
+export function mirror(source, target) {
+  const files = new Set(filesIn(source));
+  for (const file of files) replaceIfChanged(join(target, file), readFileSync(join(source, file)));
+  // An unfinished file can belong to a second build that runs at the same time.
+  const obsolete = filesIn(target).filter((file) => !files.has(file) && !file.endsWith(UNFINISHED));
+  for (const file of obsolete) rmSync(join(target, file), { force: true });
+}
