@@ -22,9 +22,9 @@ test.skipIf(process.platform !== 'linux')(
   },
 );
 
-async function full(kind: string): Promise<unknown> {
+async function full(kind: string, env = process.env): Promise<unknown> {
   const filler = fileURLToPath(new URL('./workers/full-memory.mjs', import.meta.url));
-  const { stdout } = await promisify(execFile)(process.execPath, [filler, kind]);
+  const { stdout } = await promisify(execFile)(process.execPath, [filler, kind], { env });
   return JSON.parse(stdout);
 }
 
@@ -39,7 +39,10 @@ describe.skipIf(process.platform !== 'linux')('when the memory is full', { timeo
   });
 
   test('the entry of a log faults its replica only', async () => {
-    expect(await full('log')).toEqual({ code: 'FAULTED', read: 'v' });
+    // The program builds each entry in new buffers. If the last successful allocation of the addon leaves no room for them,
+    // V8 crashes before the addon has seen a failure. With this variable, glibc takes that room before the limit is set.
+    const env = { ...process.env, MALLOC_TOP_PAD_: String(128 * 1024 * 1024) };
+    expect(await full('log', env)).toEqual({ code: 'FAULTED', read: 'v' });
   });
 });
 
