@@ -4,7 +4,7 @@ import type { ShardReport } from '../../src/cluster/protocol.js';
 import { LeaderReports } from '../../src/cluster/spread/leader-reports.js';
 import { MoveEvents } from '../../src/cluster/spread/move-events.js';
 import { Moves } from '../../src/cluster/spread/moves.js';
-import { countsPredecessor, replacesLostVote } from '../../src/cluster/spread/row-members.js';
+import { awaitsVoter, countsPredecessor, replacesLostVote } from '../../src/cluster/spread/row-members.js';
 import type { MemberReply } from '../../src/engine/member-requests.js';
 import { Members, untilDone } from '../../src/engine/members.js';
 import { activityText, MoveWatch, type PendingMoves } from '../../src/engine/moves.js';
@@ -214,4 +214,23 @@ describe('a process of c that has lost its data, while a shard moves from c to d
     expect([waits(moving, 2), waits(moving, 4)]).toEqual([true, false]);
     expect(waits({ ...moving, copying: [{ id: 4 }] }, 4)).toBe(true);
   });
+});
+
+it('a closing voter waits for a running process that is due a vote in its shard (C12)', () => {
+  const members = [...'abcd'].map((name, at) => ({ id: at + 1, name, address: '' }));
+  const decided: Configuration = { members, outgoing: [], revision: 1, placement: [[], [...'abd']] };
+  const shardOf = (names: string, revision = 1): Configuration => ({
+    members: members.filter(({ name }) => names.includes(name)),
+    outgoing: [],
+    revision,
+  });
+  const waits = (committed: Configuration, down = 0) =>
+    awaitsVoter(committed, decided, 1, (id) => id !== down);
+  expect([waits(shardOf('abc')), waits(shardOf('abc'), 4), waits(shardOf('abd'))]).toEqual([
+    true,
+    false,
+    false,
+  ]);
+  // The shard knows a newer table than this process, which therefore cannot tell who is due a vote.
+  expect(waits(shardOf('abd', 2))).toBe(true);
 });
