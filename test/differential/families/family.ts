@@ -84,5 +84,7 @@ export function sameDoubles(redis: Comparable, ours: Comparable, tolerance = 0):
       redis.length === ours.length && redis.every((item, i) => sameDoubles(item, ours[i] ?? null, tolerance))
     );
   if (typeof redis !== 'string' || typeof ours !== 'string') return redis === ours;
-  return redis === ours || Math.abs(Number(redis) - Number(ours)) <= tolerance;
+  // A long double such as 1e400 is infinite as a double.
+  const [theirs, own] = [Number(redis), Number(ours.replace('inf', 'Infinity'))];
+  return redis === ours || theirs === own || Math.abs(theirs - own) <= tolerance;
 }
