@@ -202,7 +202,9 @@ const RULES: readonly Rule[] = [
   {
     name: 'a test uses either the sources or the build',
     check: mixedBuilds,
-    broken: [file('test/a.test.ts', "import { a } from '../src/a.js';\nimport { b } from '../dist/b.js';")],
+    broken: ['../dist/b.js', 'holdfast', 'holdfast/rdb'].map((build) =>
+      file('test/a.test.ts', `import { a } from '../src/a.js';\nimport { b } from '${build}';`),
+    ),
     kept: [
       file('test/a.test.ts', "import type { A } from '../src/a.js';\nimport { b } from '../dist/b.js';"),
     ],

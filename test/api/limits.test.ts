@@ -1,7 +1,7 @@
 /** The limits of collections as options of keyspaces and stores. */
 import { type CollectionLimits, Keyspace, open } from 'holdfast';
 import { describe, expect, test } from 'vitest';
-import { checkLimits } from '../../src/native/collection-limits.js';
+import { checkLimits } from '../../dist/native/collection-limits.js';
 import { freePeers, TestCluster, temporaryDirectory } from '../support/cluster.js';
 
 const tight: Partial<CollectionLimits> = {
@@ -13,7 +13,8 @@ const tight: Partial<CollectionLimits> = {
 
 describe('limits', () => {
   test.each<[unknown, RegExp]>([
-    ['none', /limits must be an object/],
+    [7, /limits must be an object/],
+    ['none', /"none" is not name=number/],
     [5, /limits must be an object/],
     [{ hashMaxEntries: 1 }, /unknown limit 'hashMaxEntries'; known: hashMaxListpackEntries, /],
     [{ hashMaxListpackEntries: '1' }, /limits.hashMaxListpackEntries must be a number/],

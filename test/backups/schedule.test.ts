@@ -12,8 +12,8 @@ import {
   type StoreEvents,
 } from 'holdfast';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { listBackups } from '../../src/backups/files.js';
-import { BackupSchedule } from '../../src/backups/schedule.js';
+import { listBackups } from '../../dist/backups/files.js';
+import { BackupSchedule } from '../../dist/backups/schedule.js';
 import { Temporary } from '../rdb/temporary.js';
 import { TestCluster } from '../support/cluster.js';
 

@@ -2,15 +2,15 @@
 import { MessageChannel } from 'node:worker_threads';
 import { Keyspace } from 'holdfast';
 import { afterAll, afterEach, expect, test } from 'vitest';
-import { Membership, type MembershipDeps } from '../../src/cluster/members/membership.js';
-import type { SocketsSetup, WorkerSetup } from '../../src/cluster/protocol.js';
-import { RelayNetwork, type ToRelay } from '../../src/cluster/worker/relay.js';
-import { Sockets, type SocketsOwner } from '../../src/cluster/worker/sockets.js';
-import { limits } from '../../src/limits.js';
-import { backlogBytes } from '../../src/net/backlog.js';
-import { encodeFrame, FrameKind } from '../../src/net/codec/frame.js';
-import type { LinkPeer } from '../../src/net/link.js';
-import { TIMERS } from '../../src/raft/limits.js';
+import { Membership, type MembershipDeps } from '../../dist/cluster/members/membership.js';
+import type { SocketsSetup, WorkerSetup } from '../../dist/cluster/protocol.js';
+import { RelayNetwork, type ToRelay } from '../../dist/cluster/worker/relay.js';
+import { Sockets, type SocketsOwner } from '../../dist/cluster/worker/sockets.js';
+import { limits } from '../../dist/limits.js';
+import { backlogBytes } from '../../dist/net/backlog.js';
+import { encodeFrame, FrameKind } from '../../dist/net/codec/frame.js';
+import type { LinkPeer } from '../../dist/net/link.js';
+import { TIMERS } from '../../dist/raft/limits.js';
 import { helloOf } from '../net/hello.js';
 import { makePeer, members, until } from '../net/links.js';
 

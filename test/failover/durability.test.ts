@@ -14,9 +14,9 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { open } from 'holdfast';
 import { describe, expect, test, vi } from 'vitest';
-import { realDisk } from '../../src/log/durable-file.js';
-import { Identity } from '../../src/log/identity.js';
-import { readWatermark, Watermark } from '../../src/log/log-watermark.js';
+import { realDisk } from '../../dist/log/durable-file.js';
+import { Identity } from '../../dist/log/identity.js';
+import { readWatermark, Watermark } from '../../dist/log/log-watermark.js';
 import { TestCluster, temporaryDirectory } from '../support/cluster.js';
 import { PeerProcess, ProcessCluster } from '../support/processes.js';
 

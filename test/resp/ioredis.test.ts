@@ -5,7 +5,7 @@ import { createRedis, redisOptions } from 'holdfast/ioredis';
 import { Redis } from 'ioredis';
 import { Redis as Redis5 } from 'ioredis-5';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { limits } from '../../src/limits.js';
+import { limits } from '../../dist/limits.js';
 import { TestCluster } from '../support/cluster.js';
 import { RawClient } from './raw-client.js';
 

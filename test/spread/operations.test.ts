@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { formatPrometheus, Health, type Store, type StoreEvents } from 'holdfast';
 import { expect, it } from 'vitest';
-import { reasonOfWaiting } from '../../src/cluster/app/open-reason.js';
+import { reasonOfWaiting } from '../../dist/cluster/app/open-reason.js';
 import { run, startInTest } from '../cli/run-cli.js';
 import { consoleOf, eventually } from '../console/support.js';
 import { freeAddress } from '../support/cluster.js';

@@ -4,9 +4,9 @@ import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { type OpenOptions, open, type Store, type StoreStatus } from 'holdfast';
 import { expect, vi } from 'vitest';
-import { shardOfSlot } from '../../src/engine/router.js';
-import { SnapshotFiles } from '../../src/log/snapshot-files.js';
-import { native } from '../../src/native/addon.js';
+import { shardOfSlot } from '../../dist/engine/router.js';
+import { SnapshotFiles } from '../../dist/log/snapshot-files.js';
+import { native } from '../../dist/native/addon.js';
 import { type ClusterOptions, freeAddress, TestCluster } from './cluster.js';
 
 /** Opens a cluster with `copies` and directories. Defaults: the peers a to d, 4 shards and 3 copies. */

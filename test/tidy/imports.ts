@@ -45,6 +45,8 @@ const INNER_LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
 const FOLDER_FILES_MAX = 25;
 
 const VALUE_IMPORT = /^(?:import|export) (?!type )[^;']*'(\.[^']+)'/gm;
+/** `vitest.config.ts` resolves the name of the package to the build. */
+const PACKAGE_IMPORT = /^(?:import|export) (?!type )[^;']*'holdfast(?:\/[^']+)?'/m;
 const IMPORT = /(?:\bfrom|\bimport)\s*\(?\s*'([^']+)'/g;
 const URL_OF_FILE = /new URL\('(\.[^']+\.js)',\s*import\.meta\.url\)/g;
 
@@ -171,7 +173,8 @@ export function mixedBuilds(file: SourceFile): string[] {
   const roots = specifiers(file.text, VALUE_IMPORT).map(
     (specifier) => resolved(file, specifier).split('/')[0],
   );
-  return roots.includes('src') && roots.includes('dist') ? [`${file.path}: import from dist only`] : [];
+  const loadsBuild = roots.includes('dist') || PACKAGE_IMPORT.test(file.text);
+  return roots.includes('src') && loadsBuild ? [`${file.path}: import from dist only`] : [];
 }
 
 /** Anything but `native/addon.ts` that loads the addon. */
