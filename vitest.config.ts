@@ -1,90 +1,18 @@
 import { fileURLToPath } from 'node:url';
 import { defineConfig } from 'vitest/config';
-import { BaseSequencer, type TestSpecification } from 'vitest/node';
+import { DurationRecorder, filesSlowerThan, LongestFirst } from './test/support/durations.js';
+import { IS_LONG } from './test/support/effort.js';
 
-/** Test files that take minutes: `npm run test:all` runs them, `npm test` does not. */
-const SLOW = [
-  'test/acl/*.test.ts',
-  'test/tls/{peers,clients}.test.ts',
-  'test/scripts/*.test.ts',
-  'test/sim/breaks.test.ts',
-  'test/spread/{all-shards,backups,calls,commands,events,memory,moves,recovery}.test.ts',
-  'test/api/{hammer,loading}.test.ts',
-  'test/api/no-memory.test.ts',
-  'test/api/refusing.test.ts',
-  'test/bench/{faults,harness}.test.ts',
-  'test/chaos/*.test.ts',
-  'test/console/{cluster,keys,security}.test.ts',
-  'test/cli/{demo,demo-console,dev,pipes,rdb-tools,serve-console}.test.ts',
-  'test/deploy/*.test.ts',
-  'test/console/browser/*.test.ts',
-  'test/failover/blocking.test.ts',
-  'test/failover/chaos.test.ts',
-  'test/failover/{descriptors,directory,disk-full,fail-fast,network}.test.ts',
-  'test/failover/durability.test.ts',
-  'test/failover/guest.test.ts',
-  'test/failover/kill.test.ts',
-  'test/failover/{members,recover}.test.ts',
-  'test/failover/life-cycle.test.ts',
-  'test/failover/light-client.test.ts',
-  'test/failover/reach.test.ts',
-  'test/failover/read-leases.test.ts',
-  'test/failover/recover-before.test.ts',
-  'test/failover/refusals.test.ts',
-  'test/failover/repair.test.ts',
-  'test/failover/snapshots.test.ts',
-  'test/failover/{slow,slow-network}.test.ts',
-  'test/net/slow.test.ts',
-  'test/spread/{console,cut-off,operations,shard-saves}.test.ts',
-  'test/failover/survivor.test.ts',
-  'test/failover/waiting.test.ts',
-  'test/monitoring/{cluster,health,serve}.test.ts',
-  'test/{package,setup}.test.ts',
-  'test/upstream/{follow,interruptions,random}.test.ts',
-  'test/redis-engine/*.test.ts',
-  'test/replication/*.test.ts',
-  'test/pubsub/*.test.ts',
-  'test/versions/releases.test.ts',
-  'test/remote/{redis,restore}.test.ts',
-  'test/light-client/connection.test.ts',
-  'test/log/{directory-lock,power}.test.ts',
-  'test/resp/{administration,clients,cluster,sentinel}.test.ts',
-  'test/resp/{blocking,blocking-order}.test.ts',
-  'test/resp/{client-limits,message-order,misuse}.test.ts',
-  'test/resp/server-commands.test.ts',
-  'test/resp/{config-set,databases,with-log}.test.ts',
-  'test/spread/resp*.test.ts',
-  'test/cluster/damage.test.ts',
-  'test/values/{compute,shared-store}.test.ts',
-  'test/cli/exec.test.ts',
-  'test/testing/test-redis.test.ts',
-];
+/** `npm test` runs the files whose recorded duration is at most this long. */
+const FAST_SECONDS_MAX = 5;
 
-/** Test files that take about a minute or more. */
-const LONGEST = [
-  'test/sim/sim.test.ts',
-  'test/sim/breaks.test.ts',
-  'test/failover/chaos.test.ts',
-  'test/failover/life-cycle.test.ts',
-  'test/failover/slow.test.ts',
-  'test/remote/restore.test.ts',
-  'test/replication/link.test.ts',
-  'test/upstream/follow.test.ts',
-];
+/** Kills the leader of real processes. `npm test` runs this file whatever it takes, because that is the main promise. */
+const FAILOVER = 'test/failover/kill.test.ts';
 
-/**
- * Starts long files first, so that no worker is idle while the other one finishes the last file. A fresh clone has no
- * durations from an earlier run. vitest would then run the slow project last, and its shortest sources at the very end.
- */
-class LongestFirst extends BaseSequencer {
-  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const rankOf = ({ moduleId, project }: TestSpecification): number => {
-      if (LONGEST.some((path) => moduleId.endsWith(path))) return 0;
-      return project.name === 'slow' ? 1 : 2;
-    };
-    return (await super.sort(files)).sort((a, b) => rankOf(a) - rankOf(b));
-  }
-}
+const SLOW = filesSlowerThan(FAST_SECONDS_MAX).filter((path) => path !== FAILOVER);
+
+/** The deliberate breaks of the protocol test the checkers and not the store, so only `npm run test:long` runs them. */
+const OMITTED = IS_LONG ? [] : ['test/*/breaks.test.ts'];
 
 /** These tests have their own packages and configuration: see `npm run test:libraries`. */
 const LIBRARIES = 'test/libraries/**';
@@ -106,8 +34,10 @@ export default defineConfig({
   },
   test: {
     pool: 'forks',
-    maxWorkers: 2,
+    // Tests of clusters wait for about a third of their time, so two workers would leave two processors partly idle.
+    maxWorkers: 3,
     sequence: { sequencer: LongestFirst },
+    reporters: process.env.HOLDFAST_WRITE_DURATIONS === '1' ? ['default', new DurationRecorder()] : [],
     testTimeout: 15_000,
     hookTimeout: 30_000,
     expect: { poll: { timeout: 10_000 } },
@@ -115,9 +45,9 @@ export default defineConfig({
     projects: [
       {
         extends: true,
-        test: { name: 'fast', include: ['test/**/*.test.ts'], exclude: [...SLOW, LIBRARIES] },
+        test: { name: 'fast', include: ['test/**/*.test.ts'], exclude: [...SLOW, ...OMITTED, LIBRARIES] },
       },
-      { extends: true, test: { name: 'slow', include: SLOW } },
+      { extends: true, test: { name: 'slow', include: SLOW, exclude: OMITTED } },
     ],
   },
 });

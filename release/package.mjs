@@ -63,7 +63,12 @@ const licenses = `${readFileSync(join(ROOT, 'LICENSE'))}\nThe addon contains the
 const addonOf = (platform) => `holdfast.${platform}.node`;
 
 rmSync(OUT, { recursive: true, force: true });
-execFileSync(process.execPath, [join(ROOT, 'tools', 'bundle.mjs'), '--types', '--package', join(MAIN, 'dist')]);
+execFileSync(process.execPath, [
+  join(ROOT, 'tools', 'bundle.mjs'),
+  '--types',
+  '--package',
+  join(MAIN, 'dist'),
+]);
 for (const name of ['README.md', 'CHANGELOG.md', 'LICENSE', 'docs']) {
   cpSync(join(ROOT, name), join(MAIN, name), { recursive: true });
 }

@@ -5,6 +5,21 @@ on:
     - cron: '17 3 * * 1'
   workflow_dispatch:
 jobs:
+  long:
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    # test.yml explains the container.
+    container:
+      image: rust:1-bookworm
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v4
+      - uses: ./.github/actions/tools
+        with:
+          cache-key: node
+      - run: .ci/install ~/.cache/holdfast-ci && echo ~/.cache/holdfast-ci/bin >>"$GITHUB_PATH"
+      - run: npm ci && npx tsx test/support/required-tools.ts
+      - run: npm run test:long
   fuzz:
     runs-on: ubuntu-latest
     timeout-minutes: 120

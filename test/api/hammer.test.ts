@@ -9,11 +9,12 @@ import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import { Keyspace } from 'holdfast';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { repetitions } from '../support/effort.js';
 import { SeededRandom } from '../support/random.js';
 
 const ACCOUNTS = 10;
 const TOTAL = ACCOUNTS * 100;
-const seconds = Number(process.env.HOLDFAST_SECONDS ?? 2);
+const seconds = Number(process.env.HOLDFAST_SECONDS ?? repetitions(1, 5));
 const terminations = 15 * seconds;
 
 function open(): Keyspace {

@@ -1,9 +1,9 @@
 /** Submits a history to both checkers: our own in `history.ts`, and porcupine-rs, which is built on demand. */
-import { execFileSync, spawn } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
-import { fileURLToPath } from 'node:url';
+import { buildWithCargo } from '../support/cargo.js';
 import { type History, isOk, isServed, type KeyHistory } from './history.js';
 
 /** The history of a key normally takes milliseconds. */
@@ -29,19 +29,7 @@ let program: string | undefined;
 
 /** Builds the program in `porcupine/` unless it is up to date, and returns its path. */
 export function buildPorcupine(): string {
-  program ??= execFileSync(
-    'cargo',
-    ['build', '--locked', '--quiet', '--message-format=json-render-diagnostics'],
-    {
-      cwd: fileURLToPath(new URL('porcupine', import.meta.url)),
-      encoding: 'utf8',
-      stdio: ['ignore', 'pipe', 'inherit'],
-    },
-  )
-    .trim()
-    .split('\n')
-    .map((line) => JSON.parse(line))
-    .findLast(({ executable }) => executable).executable as string;
+  program ??= buildWithCargo('build:porcupine');
   return program;
 }
 

@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { DEMO_KEYS } from '../../src/cli/demo/data.js';
 import type { DemoResult } from '../../src/cli/demo/result.js';
+import { repetitions } from '../support/effort.js';
 import { isAlive } from '../support/processes.js';
 import { childrenOf, type Running, run, start } from './run-cli.js';
 
@@ -42,30 +43,34 @@ async function expectNothingLeft(peers: number[]): Promise<void> {
 }
 
 describe('demo', () => {
-  it.each([1, 3])('loses nothing with %i shards', { timeout: DEMO_WITHIN_MS }, async (shards) => {
-    const ended = await run(['demo', '--json', '--shards', `${shards}`, '--seconds', '4'], { TMPDIR: tmp });
-    expect(ended.stderr).toBe('');
-    const result = JSON.parse(ended.stdout) as DemoResult;
-    expect(result).toMatchObject({
-      ok: true,
-      lost: 0,
-      duplicated: 0,
-      stray: 0,
-      torn: 0,
-      digestsEqual: true,
-      examples: [],
-      shards,
-      keysRestored: KEYS,
-    });
-    expect(result.acknowledged).toBeGreaterThan(100);
-    expect(result.newLeader).not.toBe(result.killed);
-    expect(result.unavailableMs).toBeGreaterThan(0);
-    for (const ms of [result.startMs, result.catchUpMs]) expect(ms).toBeGreaterThan(0);
-    expect(result.cpuUsPerWrite).toBeGreaterThan(0);
-    expect(new Set(Object.values(result.digests)).size).toBe(1);
-    expect(ended.exitCode).toBe(0);
-    expect(await readdir(tmp)).toEqual([]);
-  });
+  it.each(repetitions([3], [1, 3]))(
+    'loses nothing with %i shards',
+    { timeout: DEMO_WITHIN_MS },
+    async (shards) => {
+      const ended = await run(['demo', '--json', '--shards', `${shards}`, '--seconds', '4'], { TMPDIR: tmp });
+      expect(ended.stderr).toBe('');
+      const result = JSON.parse(ended.stdout) as DemoResult;
+      expect(result).toMatchObject({
+        ok: true,
+        lost: 0,
+        duplicated: 0,
+        stray: 0,
+        torn: 0,
+        digestsEqual: true,
+        examples: [],
+        shards,
+        keysRestored: KEYS,
+      });
+      expect(result.acknowledged).toBeGreaterThan(100);
+      expect(result.newLeader).not.toBe(result.killed);
+      expect(result.unavailableMs).toBeGreaterThan(0);
+      for (const ms of [result.startMs, result.catchUpMs]) expect(ms).toBeGreaterThan(0);
+      expect(result.cpuUsPerWrite).toBeGreaterThan(0);
+      expect(new Set(Object.values(result.digests)).size).toBe(1);
+      expect(ended.exitCode).toBe(0);
+      expect(await readdir(tmp)).toEqual([]);
+    },
+  );
 
   it('prints its steps as plain lines, and then the result', { timeout: DEMO_WITHIN_MS }, async () => {
     const { exitCode, stdout } = await run(['demo', '--seconds', '3'], {

@@ -4,6 +4,7 @@ import type { Store } from 'holdfast';
 import { describe, expect, test } from 'vitest';
 import { RawClient } from '../resp/raw-client.js';
 import { TestCluster } from '../support/cluster.js';
+import { repetitions } from '../support/effort.js';
 import { SeededRandom } from '../support/random.js';
 
 const REASON = new Error('given up');
@@ -80,33 +81,37 @@ async function leftIn(store: Store): Promise<string[]> {
 }
 
 describe('a wait that is given up while elements come', () => {
-  test.each([1, 2, 3])('has an element or left it, and ends: seed %i', { timeout: 60_000 }, async (seed) => {
-    await using cluster = await TestCluster.open();
-    const [store] = cluster.stores as [Store];
-    await store.xgroupCreate('s', 'g', '$', { mkstream: true });
-    const random = new SeededRandom(seed);
-    const tally: Tally = { taken: [], errors: [], aborted: 0, late: 0, over: false };
-    const own = () => new SeededRandom(random.below(2 ** 32));
-    const takers = cluster.stores.flatMap((peer) =>
-      Array.from({ length: 30 }, () => taker(peer, tally, own())),
-    );
-    const pushers = cluster.stores.map((peer, i) => pusher(peer, tally, own(), `${i}`));
-    for (let i = 0; i < 4; i++) {
-      await sleep(500);
-      const [next] = await cluster.followers();
-      if (i < 3) await store.transfer(0, next?.name);
-    }
-    tally.over = true;
-    await Promise.all(takers);
-    const pushed = (await Promise.all(pushers)).flat();
-    expect(tally.errors).toEqual([]);
-    const kinds = [tally.taken.length, tally.aborted, tally.late];
-    expect(Math.min(...kinds), `taken, aborted, late: ${kinds}`).toBeGreaterThan(50);
-    expect([...tally.taken, ...(await leftIn(store))].sort()).toEqual(pushed.sort());
-    const moved = new Set(await store.lrange('moved', 0, -1));
-    expect(tally.taken.filter((item) => moved.has(item)).length).toBe(moved.size);
-    expect(new Set(await cluster.settled()).size).toBe(1);
-  });
+  test.each(repetitions([1], [1, 2, 3]))(
+    'has an element or left it, and ends: seed %i',
+    { timeout: 60_000 },
+    async (seed) => {
+      await using cluster = await TestCluster.open();
+      const [store] = cluster.stores as [Store];
+      await store.xgroupCreate('s', 'g', '$', { mkstream: true });
+      const random = new SeededRandom(seed);
+      const tally: Tally = { taken: [], errors: [], aborted: 0, late: 0, over: false };
+      const own = () => new SeededRandom(random.below(2 ** 32));
+      const takers = cluster.stores.flatMap((peer) =>
+        Array.from({ length: 30 }, () => taker(peer, tally, own())),
+      );
+      const pushers = cluster.stores.map((peer, i) => pusher(peer, tally, own(), `${i}`));
+      for (let i = 0; i < 4; i++) {
+        await sleep(500);
+        const [next] = await cluster.followers();
+        if (i < 3) await store.transfer(0, next?.name);
+      }
+      tally.over = true;
+      await Promise.all(takers);
+      const pushed = (await Promise.all(pushers)).flat();
+      expect(tally.errors).toEqual([]);
+      const kinds = [tally.taken.length, tally.aborted, tally.late];
+      expect(Math.min(...kinds), `taken, aborted, late: ${kinds}`).toBeGreaterThan(50);
+      expect([...tally.taken, ...(await leftIn(store))].sort()).toEqual(pushed.sort());
+      const moved = new Set(await store.lrange('moved', 0, -1));
+      expect(tally.taken.filter((item) => moved.has(item)).length).toBe(moved.size);
+      expect(new Set(await cluster.settled()).size).toBe(1);
+    },
+  );
 });
 
 describe('without a leader', () => {

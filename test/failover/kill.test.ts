@@ -1,6 +1,7 @@
 /** Real processes that are killed and stopped in mid-work: nothing acknowledged is lost, nothing takes effect twice. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
+import { repetitions } from '../support/effort.js';
 import { type HammerResult, ProcessCluster } from '../support/processes.js';
 
 /** Every acknowledged push is in the list once, everything else in it was reported as unknown. */
@@ -17,7 +18,7 @@ describe.each([1, 3])('with %i shards', (shards) => {
     await using cluster = await ProcessCluster.open({ shards });
     const [list, key] = ['{h}list', '{h}count'];
     const hammer = { key, list, width: 20 };
-    for (let round = 0; round < 3; round++) {
+    for (let round = 0; round < repetitions(shards === 1 ? 2 : 1, 3); round++) {
       const victim = await cluster.leader('a', shards - 1);
       const others = cluster.names.filter((name) => name !== victim);
       await Promise.all(

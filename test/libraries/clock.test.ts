@@ -17,9 +17,10 @@ import { TestClock } from 'holdfast/testing';
 import { RateLimiterRedis } from 'rate-limiter-flexible';
 import { createClient } from 'redis';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { repetitions } from '../support/effort.js';
 import { closing, serve } from './library.js';
 
-const ROUNDS = Number(process.env.HOLDFAST_TEST_CLOCK_ROUNDS ?? 10);
+const ROUNDS = Number(process.env.HOLDFAST_TEST_CLOCK_ROUNDS ?? repetitions(3, 10));
 const IS_TIMED = process.env.HOLDFAST_TEST_CLOCK_ROUNDS !== undefined;
 const WEEK_MS = 7 * 86_400_000;
 

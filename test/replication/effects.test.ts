@@ -9,11 +9,12 @@ import { REDIS_8_FAMILIES, redis8Hashes, trimsWith } from '../differential/famil
 import { Generator } from '../differential/generate.js';
 import { ask, infoOf } from '../resp/ask.js';
 import { freePeers } from '../support/cluster.js';
+import { repetitions } from '../support/effort.js';
 import { SeededRandom } from '../support/random.js';
 import { kindOf, redisVersion, SERVERS } from '../support/redis.js';
 import { library, PATIENT, RESP, replicaOf } from './support.js';
 
-const BATCHES = Number(process.env.HOLDFAST_FUZZ_RUNS ?? 15);
+const BATCHES = Number(process.env.HOLDFAST_FUZZ_RUNS ?? repetitions(6, 15));
 const BATCH = 300;
 const FIELDS = ['a', 'b', 'c'];
 

@@ -2,6 +2,7 @@
 import { open } from 'holdfast';
 import { describe, expect, test } from 'vitest';
 import { TestCluster } from '../support/cluster.js';
+import { repetitions } from '../support/effort.js';
 import { SeededRandom } from '../support/random.js';
 import { REDIS_MISSING, redisVersion, startRedis } from '../support/redis.js';
 import { type Address, RawClient, request } from './raw-client.js';
@@ -79,7 +80,7 @@ const version = redisVersion();
 describe.skipIf(version === undefined)(
   `as redis-server${version === undefined ? `: ${REDIS_MISSING}` : ''}`,
   () => {
-    test.each([1, 2, 3])(
+    test.each(repetitions([1], [1, 2, 3]))(
       'pushes serve blocked clients at once: seed %i',
       { timeout: 60_000 },
       async (seed) => {

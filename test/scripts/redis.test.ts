@@ -4,10 +4,11 @@ import { open } from 'holdfast';
 import { test as anyTest, beforeAll, describe, expect } from 'vitest';
 import { RawClient } from '../resp/raw-client.js';
 import { temporaryDirectory } from '../support/cluster.js';
+import { repetitions } from '../support/effort.js';
 import { kindOf, redisVersion, SERVERS, startRedis } from '../support/redis.js';
 
 const CASES = readFileSync(new URL('cases.lua', import.meta.url), 'latin1').match(/^[^-\n].*/gm) ?? [];
-const ROUNDS = Number(process.env.HOLDFAST_SCRIPT_ROUNDS ?? 3);
+const ROUNDS = Number(process.env.HOLDFAST_SCRIPT_ROUNDS ?? repetitions(1, 3));
 
 /** Calls `check` with 300 random inputs, which `text` joins from pieces. */
 const withRandomInputs = (check: string): string => `

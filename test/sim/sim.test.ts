@@ -1,5 +1,6 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { TIMERS } from '../../src/raft/limits.js';
+import { repetitions } from '../support/effort.js';
 import { runHarmless } from './harmless.js';
 import { HAND_OVERS } from './replays.js';
 import { runSchedule } from './schedule.js';
@@ -37,7 +38,7 @@ const faultless: Partial<Swarm> = {
 
 describe('simulated clusters', UNTIMED, () => {
   it('keep every promise in schedules with known seeds', async () => {
-    expect(explain(await search(1, 15))).toBe('nothing');
+    expect(explain(await search(1, repetitions(5, 30)))).toBe('nothing');
   });
 
   it('let a deposed leader apply its commits while its read leases run', async () => {
@@ -79,7 +80,7 @@ describe('simulated clusters', UNTIMED, () => {
   it('keep every promise in schedules with new seeds', async () => {
     const first = Math.floor(Math.random() * 2 ** 31);
     console.log(`sim: new seeds from ${first}`);
-    expect(explain(await search(first, 10))).toBe('nothing');
+    expect(explain(await search(first, repetitions(2, 20)))).toBe('nothing');
   });
 
   it('lose nothing while their members change', async () => {
@@ -100,7 +101,9 @@ describe('simulated clusters', UNTIMED, () => {
   });
 
   it('keep working while processes open and close in any timing (C12 to C14)', async () => {
-    expect(explain(await search(1, 6, { flavour: 'lifeCycles' }), 'lifeCycles')).toBe('nothing');
+    expect(explain(await search(1, repetitions(2, 6), { flavour: 'lifeCycles' }), 'lifeCycles')).toBe(
+      'nothing',
+    );
   });
 
   it.each(['holders', 'returningHolders', 'bypassedHolders'] as const)(
@@ -170,7 +173,8 @@ describe('simulated clusters', UNTIMED, () => {
   );
 
   it('replay exactly', async () => {
-    for (const seed of [3, 14, 15]) expect(await runSchedule(seed)).toEqual(await runSchedule(seed));
+    for (const seed of repetitions([3], [3, 14, 15]))
+      expect(await runSchedule(seed)).toEqual(await runSchedule(seed));
   });
 });
 

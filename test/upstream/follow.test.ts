@@ -4,6 +4,7 @@ import { createRedis } from 'holdfast/ioredis';
 import { Redis } from 'ioredis';
 import { test as anyTest, describe, expect, onTestFinished } from 'vitest';
 import { TestCluster, temporaryDirectory } from '../support/cluster.js';
+import { repetitions } from '../support/effort.js';
 import { ProcessCluster } from '../support/processes.js';
 import { redisVersion, SERVERS } from '../support/redis.js';
 import { keepWriting, nextFailure, startPrimary, until } from './support.js';
@@ -12,7 +13,8 @@ const library = (name: string) =>
   `#!lua name=${name}\nredis.register_function('${name}', function() return 1 end)`;
 const fails = (call: Promise<unknown>, code: string) => expect(call).rejects.toMatchObject({ code });
 
-describe.for(SERVERS)('following %s', { timeout: 90_000 }, (program) => {
+// random.test.ts follows each server in every run. These cases are mostly about failures of the store.
+describe.for(repetitions(['redis-server'], SERVERS))('following %s', { timeout: 90_000 }, (program) => {
   const test = anyTest.skipIf(redisVersion(program) === undefined);
   const start = (...flags: string[]) => startPrimary(flags, program);
 

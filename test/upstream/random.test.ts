@@ -7,6 +7,7 @@ import { FAMILIES } from '../differential/families/index.js';
 import { REDIS_8_FAMILIES, trimsWith } from '../differential/families/redis-8.js';
 import { Generator } from '../differential/generate.js';
 import { TestCluster } from '../support/cluster.js';
+import { repetitions } from '../support/effort.js';
 import { SeededRandom } from '../support/random.js';
 import { kindOf, redisVersion, SERVERS } from '../support/redis.js';
 import { keepWriting, type Primary, startPrimary, until } from './support.js';
@@ -108,7 +109,7 @@ for (const program of SERVERS) {
       for (let i = 0; i < 20; i++) await write();
       const stop = keepWriting(write);
       await store.upstream.follow(primary.url).finally(stop);
-      for (let round = 0; round < 5; round++) {
+      for (let round = 0; round < repetitions(2, 5); round++) {
         for (let i = 0; i < 20; i++) await write();
         while ((await primary.client.wait(2, 100)) < 2)
           expect(store.upstream.status()?.error).toBeUndefined();

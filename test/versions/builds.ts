@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { copyFileSync, cpSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { buildWithCargo } from '../support/cargo.js';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const COPIED = ['package.json', 'tsconfig.json', 'src', 'tools', 'build', 'test/support', 'test/chaos'];
@@ -51,17 +52,10 @@ export interface Builds {
 export function createBuilds(dir: string): Builds {
   const present = copyPackage(join(dir, 'present'), [FREQUENT_COMPARISONS]);
   const next = copyPackage(join(dir, 'next'), [FREQUENT_COMPARISONS, ...NEXT_RELEASE]);
-  const addon = compileNextAddon();
+  const addon = buildWithCargo('build:next');
   for (const name of readdirSync(join(next, 'build')))
     if (name.endsWith('.node')) copyFileSync(addon, join(next, 'build', name));
   return { present, next };
-}
-
-/** Returns the path of the library. */
-function compileNextAddon(): string {
-  const args = ['run', '--silent', 'build:next', '--', '--quiet', '--message-format=json-render-diagnostics'];
-  const lines = execFileSync('npm', args, { cwd: ROOT, encoding: 'utf8' }).trim().split('\n');
-  return lines.map((line) => JSON.parse(line)).findLast(({ filenames }) => filenames).filenames[0];
 }
 
 function copyPackage(dir: string, patches: readonly Patch[]): string {
