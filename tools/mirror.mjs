@@ -22,11 +22,14 @@ function replaceIfChanged(path, bytes) {
 /**
  * Gives the folder `target` the same files as `source`. A program that uses the checkout loads modules long after its
  * start, for example for a new worker thread, so no file may be missing or half written meanwhile. Therefore an equal
- * file is not touched, a changed one is replaced by a rename, and obsolete ones are removed last.
+ * file is not touched, new ones come before the changed ones that import them, a changed one is replaced by a rename,
+ * and obsolete ones are removed last.
  */
 export function mirror(source, target) {
   const files = new Set(filesIn(source));
-  for (const file of files) replaceIfChanged(join(target, file), readFileSync(join(source, file)));
+  const isPresent = (file) => Number(existsSync(join(target, file)));
+  const newFirst = [...files].sort((a, b) => isPresent(a) - isPresent(b));
+  for (const file of newFirst) replaceIfChanged(join(target, file), readFileSync(join(source, file)));
   // An unfinished file can belong to a second build that runs at the same time.
   const obsolete = filesIn(target).filter((file) => !files.has(file) && !file.endsWith(UNFINISHED));
   for (const file of obsolete) rmSync(join(target, file), { force: true });

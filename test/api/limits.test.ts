@@ -13,7 +13,6 @@ const tight: Partial<CollectionLimits> = {
 
 describe('limits', () => {
   test.each<[unknown, RegExp]>([
-    [7, /limits must be an object/],
     ['none', /"none" is not name=number/],
     [5, /limits must be an object/],
     [{ hashMaxEntries: 1 }, /unknown limit 'hashMaxEntries'; known: hashMaxListpackEntries, /],

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, expect, test, vi } from 'vitest';
+import { copyAddon } from '../support/cargo.js';
 import { freeAddress } from '../support/cluster.js';
 
 vi.setConfig({ testTimeout: 60_000 });
@@ -83,7 +84,8 @@ test('the memory of a worker that loaded the addon first is returned to the syst
 
 test('an id of another installed copy of the package names no keyspace', async () => {
   const copy = temporary();
-  for (const name of ['dist', 'build', 'package.json']) cpSync(name, join(copy, name), { recursive: true });
+  for (const name of ['dist', 'package.json']) cpSync(name, join(copy, name), { recursive: true });
+  copyAddon(copy);
   const script = `
     import { Keyspace } from 'holdfast';
     const other = await import(process.argv[1] + '/dist/index.js');

@@ -14,7 +14,6 @@ import { Machines } from '../chaos/machines.js';
 import { Round } from '../chaos/run.js';
 import { PERIOD_MS } from '../chaos/system.js';
 import { temporaryDirectory } from '../support/cluster.js';
-import { repetitions } from '../support/effort.js';
 import { isAlive } from '../support/processes.js';
 import { redisVersion } from '../support/redis.js';
 
@@ -127,10 +126,7 @@ test('after Ctrl-C, both checkers reject stale local reads, and nothing is left'
   await expect.poll(() => isAlive(group), { timeout: 30_000 }).toBe(false);
 });
 
-/** Two kinds that together have each value of both choices. */
-const OPPOSITE_KINDS = DEPLOYMENT_KINDS.filter(({ durable, newFirst }) => durable === newFirst);
-
-test.each(repetitions<typeof DEPLOYMENT_KINDS>(OPPOSITE_KINDS, DEPLOYMENT_KINDS))(
+test.each(DEPLOYMENT_KINDS)(
   'a deployment fails no call and loses nothing: %j',
   { timeout: 90_000 },
   async (kind) => {

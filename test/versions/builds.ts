@@ -3,10 +3,10 @@ import { execFileSync } from 'node:child_process';
 import { copyFileSync, cpSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { buildWithCargo } from '../support/cargo.js';
+import { buildWithCargo, copyAddon } from '../support/cargo.js';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
-const COPIED = ['package.json', 'tsconfig.json', 'src', 'tools', 'build', 'test/support', 'test/chaos'];
+const COPIED = ['package.json', 'tsconfig.json', 'src', 'tools', 'test/support', 'test/chaos'];
 
 /** A file in `src/`, a text in it, and its replacement. `$&` stands for the text. */
 type Patch = readonly [file: string, text: string, replacement: string];
@@ -60,6 +60,7 @@ export function createBuilds(dir: string): Builds {
 
 function copyPackage(dir: string, patches: readonly Patch[]): string {
   for (const name of COPIED) cpSync(join(ROOT, name), join(dir, name), { recursive: true });
+  copyAddon(dir);
   symlinkSync(join(ROOT, 'node_modules'), join(dir, 'node_modules'));
   for (const [file, text, replacement] of patches) {
     const path = join(dir, 'src', file);
