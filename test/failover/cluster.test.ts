@@ -141,9 +141,10 @@ describe('shards', () => {
   });
   afterAll(() => cluster[Symbol.asyncDispose]());
 
-  test('begin with a leader on each peer', async () => {
-    const leaders = await Promise.all([0, 1, 2].map((shard) => cluster.leader(shard)));
-    expect(new Set(leaders.map(({ name }) => name))).toEqual(new Set(['a', 'b', 'c']));
+  test('get a leader on each peer', { timeout: 60_000 }, async () => {
+    // A peer that starts late loses the first election of its shard, and receives a shard when the leaders are balanced.
+    const leaders = () => Promise.all([0, 1, 2].map(async (shard) => (await cluster.leader(shard)).name));
+    await expect.poll(async () => (await leaders()).sort(), { timeout: 50_000 }).toEqual(['a', 'b', 'c']);
   });
 
   test('keep the keys of one command together, or refuse it', async () => {
