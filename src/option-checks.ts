@@ -59,9 +59,11 @@ export function text(value: unknown, name: string): string {
 
 /** Checks a path or a `file:` URL. Returns an absolute path, which later calls of `process.chdir()` do not change. */
 export function directory(value: unknown, name: string): string {
-  if (!isUrl(value)) return resolve(text(value, name));
-  if (value.protocol !== 'file:') throw new TypeError(`${name} must be a path or a file: URL`);
-  return resolve(fileURLToPath(value));
+  const given = isUrl(value) ? value.href : text(value, name);
+  // `import.meta.resolve()` returns a URL as a string. Taken as a path, it would create a folder named "file:".
+  if (!isUrl(value) && !/^[a-z][a-z\d]+:\/\//.test(given)) return resolve(given);
+  if (!given.startsWith('file:')) throw new TypeError(`${name} must be a path or a file: URL`);
+  return resolve(fileURLToPath(given));
 }
 
 /** Whether `value` is an integer from `min` to `max`, both inclusive. */

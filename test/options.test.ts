@@ -11,6 +11,7 @@ import { program } from '../src/cli/program.js';
 import { Health } from '../src/health.js';
 import { checkConnectOptions } from '../src/light-client/options.js';
 import { LIMIT_RANGES, redisNameOf } from '../src/native/collection-limits.js';
+import { directory } from '../src/option-checks.js';
 import { optionsFromEnv, optionsWithSecrets, withoutUnusedParts } from '../src/options/environment.js';
 import { FLAGS, optionsOf, rowsByPath, variableOf } from '../src/options/flags.js';
 import { checkOpenOptions, workerSettingsOf } from '../src/options/open.js';
@@ -294,4 +295,9 @@ describe('other usual forms of a value', () => {
     expect(() => check('redis://:x@a', 'redis://:y@b')).toThrow('the same password');
     expect(() => check('redis://a', 'rediss://b')).toThrow('TLS for all addresses');
   });
+});
+
+test('the text of a URL is not taken for a relative directory', () => {
+  expect(directory('file:///var/my%20data', 'dir')).toBe('/var/my data');
+  expect(() => directory('s3://bucket/data', 'dir')).toThrow('dir must be a path or a file: URL');
 });
