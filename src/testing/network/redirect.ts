@@ -62,6 +62,7 @@ export function network(): Network {
     };
     Object.defineProperty(net, NETWORK, { value });
     redirectTcp();
+    guardRealWrites();
     redirectTls();
     redirectLookups();
     modules.syncBuiltinESMExports();
@@ -220,16 +221,32 @@ function redirectTcp(): void {
  */
 export function closeRealConnections(patterns: readonly AddressPattern[]): void {
   if (patterns.length === 0) return;
-  // Node.js has no public list of its sockets, and no public property with the host name that a socket has dialled.
+  // Node.js has no public list of its sockets.
   for (const socket of (process as { _getActiveHandles?(): unknown[] })._getActiveHandles?.() ?? []) {
     if (!(socket instanceof net.Socket)) continue;
-    const closeIfCovered = (): void => {
-      const host = String(Reflect.get(socket, '_host') ?? socket.remoteAddress).toLowerCase();
-      if (patterns.some((one) => covers(one, { host, port: socket.remotePort ?? 0 }))) socket.destroy();
-    };
-    if (socket.connecting) socket.prependOnceListener('connect', closeIfCovered);
-    else closeIfCovered();
+    if (socket.connecting) socket.prependOnceListener('connect', () => closeIfCovered(socket, patterns));
+    else closeIfCovered(socket, patterns);
   }
+}
+
+function closeIfCovered(socket: net.Socket, patterns: readonly AddressPattern[]): void {
+  // No public property has the host name that a socket has dialled.
+  const host = String(Reflect.get(socket, '_host') ?? socket.remoteAddress).toLowerCase();
+  if (patterns.some((one) => covers(one, { host, port: socket.remotePort ?? 0 }))) socket.destroy();
+}
+
+/**
+ * Closes a real connection to an address of a store before it sends anything. {@link closeRealConnections} cannot find a
+ * socket after its `unref()`, which clients call so that they do not keep the process alive. All writes of real sockets
+ * pass `_writeGeneric`, also those that have waited for the connection. Redirected sockets have their own methods.
+ */
+function guardRealWrites(): void {
+  const original = Reflect.get(net.Socket.prototype, '_writeGeneric');
+  Reflect.set(net.Socket.prototype, '_writeGeneric', function (this: net.Socket, ...args: unknown[]) {
+    if (this.remotePort !== undefined)
+      for (const route of network().routes) closeIfCovered(this, route.patterns());
+    return Reflect.apply(original, this, args);
+  });
 }
 
 /** A redirected connection is not encrypted, so a test needs no certificate. */
