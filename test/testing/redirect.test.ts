@@ -90,15 +90,19 @@ describe('addresses', () => {
     expect([open.destroyed, opening.destroyed]).toEqual([true, true]);
   });
 
-  test('receive nothing over an earlier connection after its unref()', async () => {
-    const port = await realPort(() => {});
-    const socket = connect(port, '127.0.0.1').unref();
-    onTestFinished(() => void socket.destroy());
-    await once(socket, 'connect');
-    await using _ = await testRedis({ addresses: [port] });
-    const error = await new Promise((resolve) => socket.write('FLUSHALL\r\n', resolve));
-    expect(error).toMatchObject({ code: 'ERR_SOCKET_CLOSED' });
-  });
+  test.each(['open', 'closed'])(
+    'receive nothing over an earlier connection after its unref(): %s store',
+    async (state) => {
+      const port = await realPort(() => {});
+      const socket = connect(port, '127.0.0.1').unref();
+      onTestFinished(() => void socket.destroy());
+      await once(socket, 'connect');
+      await using redis = await testRedis({ addresses: [port] });
+      if (state === 'closed') await redis.close();
+      const error = await new Promise((resolve) => socket.write('FLUSHALL\r\n', resolve));
+      expect(error).toMatchObject({ code: 'ERR_SOCKET_CLOSED' });
+    },
+  );
 
   test('of a cluster are those that it announces', async () => {
     await using redis = await testRedis({ addresses: [7000, 7001], cluster: true });

@@ -243,8 +243,11 @@ function closeIfCovered(socket: net.Socket, patterns: readonly AddressPattern[])
 function guardRealWrites(): void {
   const original = Reflect.get(net.Socket.prototype, '_writeGeneric');
   Reflect.set(net.Socket.prototype, '_writeGeneric', function (this: net.Socket, ...args: unknown[]) {
-    if (this.remotePort !== undefined)
-      for (const route of network().routes) closeIfCovered(this, route.patterns());
+    if (this.remotePort !== undefined) {
+      const { routes, closed } = network();
+      for (const route of routes) closeIfCovered(this, route.patterns());
+      closeIfCovered(this, closed.get(testGlobal())?.patterns ?? []);
+    }
     return Reflect.apply(original, this, args);
   });
 }
