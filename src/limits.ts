@@ -33,13 +33,6 @@ export const limits = {
   /** Bytes written to the socket of a bulk connection before the next frames wait. */
   linkTurnBytes: 256 * KiB,
   /**
-   * How long a heartbeat waits for those of other shards, so that they share a frame. 0: only for those of
-   * the same turn of the event loop.
-   */
-  linkHeartbeatGatherMs: 0,
-  /** Like `linkHeartbeatGatherMs`, if the shards run on several threads. */
-  linkHeartbeatGatherThreadsMs: 2,
-  /**
    * Frames received before both connections to a peer are established. Normally these are only a few
    * heartbeats.
    */

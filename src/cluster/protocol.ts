@@ -20,7 +20,7 @@ import type { ShardTimings } from './timings.js';
 /** Marks the messages about reads that the leader executes (rule H2). Their request ids count separately. */
 export type Lane = 'reads' | undefined;
 
-/** From the application's thread to a worker, about one shard. */
+/** From the application's thread to the shard worker, about one shard. */
 export type ToShard =
   | {
       readonly type: 'requests';
@@ -44,13 +44,12 @@ export type ToShard =
       readonly to: MemberId | undefined;
     };
 
-/** From the application's thread to a worker. */
+/** From the application's thread to the shard worker. */
 export type ToWorker =
   | ToShard
   | { readonly type: 'status'; readonly id: number }
   /** Requests a change of the members. The leader of shard 0 replies. */
   | { readonly type: 'members'; readonly id: number; readonly request: MemberRequest }
-  | Founded
   /** The certificates have changed. */
   | { readonly type: 'tls'; readonly tls: TlsMaterial }
   /** The port for Redis clients is open, or about to close. */
@@ -60,8 +59,7 @@ export type ToWorker =
   | { readonly type: 'caughtUp' }
   /** Another thread has failed, so the store is faulted. */
   | { readonly type: 'fault'; readonly failure: Failure }
-  /** `clean`: the logs of all threads that ended before contain everything that was acknowledged. */
-  | { readonly type: 'stop'; readonly clean: boolean };
+  | { readonly type: 'stop' };
 
 /** This peer belongs to a cluster. */
 export interface Founded {
@@ -240,7 +238,7 @@ export type HostEvent =
       readonly message: string;
     };
 
-/** From a worker to the application's thread. */
+/** From the shard worker to the application's thread. */
 export type FromWorker =
   | {
       readonly type: 'outcomes';
@@ -263,9 +261,14 @@ export type FromWorker =
       readonly count: number;
       readonly failure: Failure | undefined;
     }
-  | { readonly type: 'status'; readonly id: number; readonly shards: readonly HostStatus[] }
+  | {
+      readonly type: 'status';
+      readonly id: number;
+      readonly shards: readonly HostStatus[];
+      readonly sendQueueBytes: number;
+    }
   | { readonly type: 'members'; readonly id: number; readonly reply: MemberReply | Failure }
-  /** The processes that the thread with the sockets knows. Sent after each change. */
+  /** The processes that the worker knows. Sent after each change. */
   | { readonly type: 'peers'; readonly peers: readonly PeerInfo[] }
   | { readonly type: 'transferred'; readonly id: number; readonly begun: boolean }
   | Founded
@@ -274,9 +277,7 @@ export type FromWorker =
   | { readonly type: 'holds'; readonly shard: ShardId; readonly isHeld: boolean }
   | { readonly type: 'event'; readonly event: HostEvent }
   | { readonly type: 'fault'; readonly failure: Failure }
-  | { readonly type: 'drained' }
-  /** `clean`: the logs of this thread contain everything that was acknowledged. */
-  | { readonly type: 'stopped'; readonly clean: boolean };
+  | { readonly type: 'drained' };
 
 /**
  * Sends a message of a shard to the threads of its callers. `decoded` accompanies the type `outcomes`, so that the
@@ -290,7 +291,7 @@ export interface Failure {
   readonly message: string;
 }
 
-/** What a shard worker receives at its start: the options of the store, and its share of the peer's resources. */
+/** What the shard worker receives at its start: the options of the store, and the peer's resources. */
 export interface WorkerSetup {
   readonly settings: WorkerSettings;
   /** The random id of this start of the process (rule I3). */
@@ -301,7 +302,7 @@ export interface WorkerSetup {
    */
   readonly lockedAtMs: number;
   /**
-   * The shards of this worker, with their native replicas. `disk` is the port to the disk thread, if there is
+   * All shards in order, with their native replicas. `disk` is the port to the disk thread, if there is
    * a directory.
    */
   readonly shards: readonly {
@@ -311,24 +312,12 @@ export interface WorkerSetup {
   }[];
   /** For each shard, until when the memory of this process is known to be complete, by the lease clock. */
   readonly freshness: Float64Array;
-  /** The shared memory of `net/backlog.ts`. */
-  readonly backlog: Int32Array;
   /** The shared memory for the metrics, by shard. Without it, nothing is measured. */
   readonly timings?: readonly ShardTimings[];
-  /** Set for the worker with the sockets. */
-  readonly sockets: SocketsSetup | undefined;
   /** The port to the worker for Redis clients, if there is one. */
   readonly respPort?: MessagePort | undefined;
-  /** Set for the other workers: the port to the worker with the sockets. */
-  readonly relay: MessagePort | undefined;
-}
-
-/** Further options of the worker with the sockets. */
-export interface SocketsSetup {
-  readonly secret: string | undefined;
+  readonly secret?: string | undefined;
   readonly tls?: TlsMaterial | undefined;
   /** Whether the files in the directory lack data. They are replaced when the cluster works without them. */
   readonly lostData: boolean;
-  /** The other workers and their shards. */
-  readonly relays: readonly { readonly port: MessagePort; readonly shards: readonly ShardId[] }[];
 }

@@ -1,4 +1,4 @@
-/** Sends the messages of a shard to other peers, from any thread. */
+/** Sends the messages of a shard to other peers. */
 
 import type { ShardId } from '../engine/router.js';
 import { encodeFrame, FrameKind } from '../net/codec/frame.js';
@@ -28,11 +28,9 @@ export interface ConnectedPeer {
    * (rule V6).
    */
   readonly newest: number;
-  /** Its slot in the backlog. */
-  readonly slot: number;
 }
 
-/** The connections to other peers, or the port to the thread that has them. Messages can be lost. */
+/** The connections to other peers. Messages can be lost. */
 export interface Network {
   readonly connected: ReadonlyMap<MemberId, ConnectedPeer>;
   /** The committed members of shard 0, which the other shards follow (rule C7). Undefined if unknown. */
@@ -70,8 +68,8 @@ const URGENT: ReadonlySet<Message['type']> = new Set([
 ]);
 
 /**
- * Queued bytes above which no snapshot chunk is sent. They include the frames on their way to the thread with the sockets.
- * With room for a single chunk, a busy process would send only one in each turn of its event loops. The shards take
+ * Queued bytes above which no snapshot chunk is sent.
+ * With room for a single chunk, a busy process would send only one in each turn of its event loop. The shards take
  * turns on the connection (rule G3), so only frames of the same shard wait for all queued chunks.
  */
 const CHUNKS_WAITING_BYTES_MAX = 1024 * 1024;

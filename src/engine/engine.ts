@@ -140,8 +140,8 @@ export type Why = (key: Argument | undefined) => HoldfastError;
 /** The data that another thread needs to use a store. */
 export interface Attachment {
   readonly keyspaces: readonly number[];
-  /** Empty for a store without a log. */
-  readonly shardPorts: readonly MessagePort[];
+  /** The port to the shard worker. Undefined for a store without a log. */
+  readonly shardPort: MessagePort | undefined;
   /** The status at the start. Without a log, it never changes. */
   readonly status: StoreStatus;
 }
@@ -213,8 +213,8 @@ export interface Cluster {
   readonly hasQuorum: boolean;
   /** With spread data: the other shards that have lost their majority. */
   readonly unavailableShards: readonly number[];
-  /** A port to each shard worker, for the worker of the Redis clients. Empty without the option `resp`. */
-  readonly shardPorts: readonly MessagePort[];
+  /** The port to the shard worker, for the worker of the Redis clients. Undefined without the option `resp`. */
+  readonly shardPort: MessagePort | undefined;
   /** The address that this process announces. Empty if it accepts no connections. */
   readonly address: string;
   /** What a status client needs to connect to the other peers. */

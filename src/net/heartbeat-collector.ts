@@ -1,11 +1,11 @@
 import type { Heartbeat, HeartbeatReply } from '../raft/types.js';
-import { clearImmediate, clearTimeout, setImmediate, setTimeout } from '../timers.js';
+import { clearImmediate, setImmediate } from '../timers.js';
 import { encodeHeartbeatReplies, encodeHeartbeats, type ShardMessage } from './codec/message-codec.js';
 import type { Connection } from './connection.js';
 
 /**
  * Collects the heartbeats and replies for one peer, so that those of all shards share a frame (rule G2). They
- * leave at the end of the turn of the event loop, or after `gatherMs` if they come from several threads. Only
+ * leave at the end of the turn of the event loop. Only
  * one frame of each kind waits for the socket. While it waits, newer heartbeats of a shard replace older
  * ones, so a slow peer receives no old heartbeats.
  */
@@ -15,14 +15,9 @@ export class HeartbeatCollector {
   readonly #heartbeats = new Map<number, Heartbeat>();
   readonly #replies = new Map<number, HeartbeatReply>();
   #connection: Connection | undefined;
-  readonly #gatherMs: number;
-  #scheduled: { clear(): void } | undefined;
+  #scheduled: NodeJS.Immediate | undefined;
   #heartbeatsQueued = false;
   #repliesQueued = false;
-
-  constructor(gatherMs: number) {
-    this.#gatherMs = gatherMs;
-  }
 
   /** Sets the connection for heartbeats. Without one, they are dropped. */
   attach(connection: Connection | undefined): void {
@@ -31,7 +26,7 @@ export class HeartbeatCollector {
     this.#replies.clear();
     this.#heartbeatsQueued = false;
     this.#repliesQueued = false;
-    this.#scheduled?.clear();
+    clearImmediate(this.#scheduled);
     this.#scheduled = undefined;
   }
 
@@ -40,16 +35,7 @@ export class HeartbeatCollector {
     if (waiting.has(shard)) this.replaced += 1;
     if (message.type === 'heartbeat') this.#heartbeats.set(shard, message);
     else this.#replies.set(shard, message);
-    this.#scheduled ??= this.#schedule();
-  }
-
-  #schedule(): { clear(): void } {
-    if (this.#gatherMs > 0) {
-      const timer = setTimeout(() => this.#send(), this.#gatherMs);
-      return { clear: () => clearTimeout(timer) };
-    }
-    const turn = setImmediate(() => this.#send());
-    return { clear: () => clearImmediate(turn) };
+    this.#scheduled ??= setImmediate(() => this.#send());
   }
 
   #send(): void {
@@ -75,7 +61,8 @@ export class HeartbeatCollector {
   }
 
   #sendRest(): void {
-    if (this.#heartbeats.size > 0 || this.#replies.size > 0) this.#scheduled ??= this.#schedule();
+    if (this.#heartbeats.size > 0 || this.#replies.size > 0)
+      this.#scheduled ??= setImmediate(() => this.#send());
   }
 }
 

@@ -9,7 +9,6 @@ export type LinkLimits = { readonly linkPeersMax: number } & Pick<
   | 'frameBytesMax'
   | 'linkQueueBytesMax'
   | 'linkTurnBytes'
-  | 'linkHeartbeatGatherMs'
   | 'linkEarlyFramesMax'
   | 'linkHandshakeMs'
   | 'linkHandshakesMax'

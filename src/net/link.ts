@@ -29,7 +29,6 @@ import type { Heartbeat, HeartbeatReply, MemberId } from '../raft/types.js';
 import { clearInterval, performance, setInterval } from '../timers.js';
 import { Acceptor } from './acceptor.js';
 import { type Address, formatAddress, parseAddress } from './address.js';
-import { Backlog, backlogBytes, freeSlot } from './backlog.js';
 import { type Frame, FrameKind } from './codec/frame.js';
 import { encodeJson } from './codec/json-body.js';
 import type { Connection } from './connection.js';
@@ -69,8 +68,8 @@ export interface LinkOptions {
   readonly checkPeer: (hello: Hello) => Refusal | undefined;
   /** A frame from a peer. A thrown `PROTOCOL` error ends the connection. Other errors are not allowed. */
   readonly onFrame: (from: MemberId, frame: Frame) => void;
-  /** Both connections to a peer are established. `slot` is its slot in the backlog. */
-  readonly onUp: (peer: MemberId, hello: Hello, slot: number) => void;
+  /** Both connections to a peer are established. */
+  readonly onUp: (peer: MemberId, hello: Hello) => void;
   /** A connection to a peer has ended. All queued frames are lost. */
   readonly onDown: (peer: MemberId, reason: HoldfastError | undefined) => void;
   /**
@@ -82,8 +81,6 @@ export interface LinkOptions {
   readonly onDrain?: (peer: MemberId, connection: PeerConnection) => void;
   /** Handles status requests. The result is sent as JSON. */
   readonly status?: (request: unknown) => unknown;
-  /** The shared memory of the backlog, if several threads send. See {@link Link.pass}. */
-  readonly backlog?: Int32Array;
   /** Replaces single values of `limits`. */
   readonly limits?: Partial<LinkLimits>;
 }
@@ -92,7 +89,6 @@ export interface LinkOptions {
 export class Link {
   readonly #options: LinkOptions;
   readonly #limits: LinkLimits;
-  readonly #backlog: Backlog;
   readonly #listen: Address | undefined;
   /** Where to connect. */
   #targets: readonly LinkTarget[];
@@ -121,7 +117,6 @@ export class Link {
     this.#limits = { linkPeersMax, ...limits, ...options.limits };
     this.#listen = options.listen === undefined ? undefined : parseAddress(options.listen);
     this.#targets = dialable(options.peers);
-    this.#backlog = new Backlog(options.backlog ?? backlogBytes(), this.#limits.linkQueueBytesMax);
     const { linkHandshakeMs: timeoutMs, linkHandshakesMax: pendingMax } = this.#limits;
     this.#acceptor = new Acceptor({ timeoutMs, pendingMax }, options.tls);
     this.#tls = options.tls;
@@ -139,14 +134,13 @@ export class Link {
       onRefused,
       onDrain,
       limits: this.#limits,
-      backlog: this.#backlog,
       tls: () => this.#tls,
       accepted: () => this.#accepted,
       refusalFor: (other) => this.#refusalFor(other),
       holderOf: (other) => this.#holderOf(other),
       onUp: (peer, other) => {
         this.#connected.set(peer.id, peer);
-        options.onUp(peer.id, other, peer.slot);
+        options.onUp(peer.id, other);
       },
       onDown: (id, reason) => {
         this.#connected.delete(id);
@@ -235,14 +229,9 @@ export class Link {
   }
 
   #addPeer(name: string): PeerLink {
-    const peer = this.#newPeer(name);
+    const peer = new PeerLink(name, this.#host);
     this.#peers.set(peer, undefined);
     return peer;
-  }
-
-  #newPeer(name: string): PeerLink {
-    const used = new Set(Array.from(this.#peers.keys(), ({ slot }) => slot));
-    return new PeerLink(name, freeSlot(used), this.#host);
   }
 
   /** Sends a `bye` with the error to a connected process and closes its connections. */
@@ -260,11 +249,9 @@ export class Link {
     return this.#connected.get(to)?.send(connection, frame) ?? false;
   }
 
-  /** Queues a frame of another thread, which has already added it to `slot` of the backlog. */
-  pass(to: MemberId, connection: PeerConnection, frame: Uint8Array, slot: number): void {
-    const peer = this.#connected.get(to);
-    if (peer === undefined) this.#backlog.remove(slot, connection, frame.length);
-    else peer.pass(connection, frame, slot);
+  /** The bytes that wait to be sent to all peers. */
+  get queuedBytes(): number {
+    return [...this.#connected.values()].reduce((sum, peer) => sum + peer.statistics.queuedBytes, 0);
   }
 
   /** Whether {@link send} would accept a frame now. */
@@ -385,7 +372,7 @@ export class Link {
     const peer = this.#linkFor(hello);
     if (peer === undefined && this.#peers.size >= this.#limits.linkPeersMax)
       return new HoldfastError('BUSY', `at most ${this.#limits.linkPeersMax} processes can connect`);
-    return (peer ?? this.#newPeer(hello.name)).refusalFor(role, hello, number);
+    return (peer ?? new PeerLink(hello.name, this.#host)).refusalFor(role, hello, number);
   }
 
   /** Returns why a process is refused, whether it has connected or was dialed. */

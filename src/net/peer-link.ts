@@ -4,7 +4,6 @@ import { memberIdOf } from '../raft/configuration.js';
 import type { Heartbeat, HeartbeatReply, MemberId } from '../raft/types.js';
 import { clearTimeout, setTimeout } from '../timers.js';
 import type { Address } from './address.js';
-import type { Backlog } from './backlog.js';
 import { type Frame, FrameKind } from './codec/frame.js';
 import { decodeBye } from './codec/json-body.js';
 import type { Connection, Traffic } from './connection.js';
@@ -22,7 +21,6 @@ export type PeerConnection = Exclude<ConnectionRole, 'client'>;
 /** What a {@link PeerLink} needs from its {@link Link}. */
 export interface PeerLinkHost {
   readonly limits: LinkLimits;
-  readonly backlog: Backlog;
   readonly secret: string | undefined;
   readonly tls: () => TlsMaterial | undefined;
   readonly random: () => number;
@@ -68,11 +66,9 @@ export interface PeerStatistics extends Readonly<Traffic> {
  */
 export class PeerLink {
   readonly name: string;
-  /** The slot in the {@link Backlog}. */
-  readonly slot: number;
   readonly #host: PeerLinkHost;
   readonly #dialer: Dialer;
-  readonly #heartbeats: HeartbeatCollector;
+  readonly #heartbeats = new HeartbeatCollector();
   readonly #closedTraffic: Traffic = { bytesSent: 0, bytesReceived: 0, framesSent: 0, framesReceived: 0 };
   #control: Connection | undefined;
   #bulk: Connection | undefined;
@@ -96,11 +92,9 @@ export class PeerLink {
   #connects = 0;
   #dropped = 0;
 
-  constructor(name: string, slot: number, host: PeerLinkHost) {
+  constructor(name: string, host: PeerLinkHost) {
     this.name = name;
-    this.slot = slot;
     this.#host = host;
-    this.#heartbeats = new HeartbeatCollector(host.limits.linkHeartbeatGatherMs);
     this.#dialer = new Dialer(name, host, {
       isTaken: (claimed) => (host.holderOf(claimed) ?? this) !== this,
       refusalFor: (role, hello) => this.#refusalForDialed(role, hello),
@@ -134,16 +128,21 @@ export class PeerLink {
       dropped: this.#dropped,
       heartbeatsReplaced: this.#heartbeats.replaced,
       lastError: this.#lastError,
-      queuedBytes: this.#connections().reduce(
-        (bytes, { queuedBytes }) => bytes + queuedBytes,
-        this.#waiting.bytes,
-      ),
+      queuedBytes: this.#queuedBytes('control') + this.#queuedBytes('bulk'),
     };
   }
 
-  /** Whether a frame would be accepted. */
-  hasCapacity(role: PeerConnection, bytesMax?: number): boolean {
-    return this.#host.backlog.hasCapacity(this.slot, role, bytesMax);
+  #queuedBytes(role: PeerConnection): number {
+    if (role === 'control') return this.#control?.queuedBytes ?? 0;
+    return (this.#bulk?.queuedBytes ?? 0) + this.#waiting.bytes;
+  }
+
+  /**
+   * Returns whether fewer than `bytesMax` bytes are queued. The size of the next frame does not count.
+   * Otherwise a long frame might wait forever while short frames are accepted.
+   */
+  hasCapacity(role: PeerConnection, bytesMax = this.#host.limits.linkQueueBytesMax): boolean {
+    return this.#queuedBytes(role) < bytesMax;
   }
 
   /** Queues a frame. Returns false if it is refused. */
@@ -153,24 +152,13 @@ export class PeerLink {
       this.#dropped += 1;
       return false;
     }
-    this.#host.backlog.add(this.slot, role, frame.length);
-    this.pass(role, frame, this.slot);
-    return true;
-  }
-
-  /** Queues a frame that is already counted in `slot` of the backlog. */
-  pass(role: PeerConnection, frame: Uint8Array, slot: number): void {
-    const { length } = frame;
-    const done = (): void => {
-      this.#host.backlog.remove(slot, role, length);
-      if (role === 'bulk') this.#sendBulk();
-    };
-    if (role === 'control') this.#control?.send(frame, done);
-    else if (this.#waiting.bytes === 0 && this.#isBulkFree) this.#bulk?.send(frame, done);
+    if (role === 'control') this.#control?.send(frame);
+    else if (this.#waiting.bytes === 0 && this.#isBulkFree) this.#bulk?.send(frame, this.#sendBulk);
     else {
-      this.#waiting.add({ frame, done });
+      this.#waiting.add(frame);
       this.#sendBulk();
     }
+    return true;
   }
 
   /** The socket receives few bytes at a time, because they cannot be reordered any more. */
@@ -178,13 +166,13 @@ export class PeerLink {
     return this.#bulk?.closed === false && this.#bulk.queuedBytes < this.#host.limits.linkTurnBytes;
   }
 
-  #sendBulk(): void {
+  readonly #sendBulk = (): void => {
     while (this.#waiting.bytes > 0 && this.#isBulkFree) {
       const next = this.#waiting.take();
       if (next === undefined) return;
-      this.#bulk?.send(next.frame, next.done);
+      this.#bulk?.send(next, this.#sendBulk);
     }
-  }
+  };
 
   sendHeartbeat(shard: number, message: Heartbeat | HeartbeatReply): void {
     this.#heartbeats.add(shard, message);

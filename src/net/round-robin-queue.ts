@@ -1,18 +1,12 @@
 import { shardOfFrame } from './codec/frame.js';
 
-/** A frame, and a function that is called when it is written or lost. */
-export interface QueuedFrame {
-  readonly frame: Uint8Array;
-  readonly done: () => void;
-}
-
 /**
  * A queue of frames for one connection, in which the shards take turns. So a shard never waits until all frames
  * of another one are sent (rule G3).
  */
 export class RoundRobinQueue {
   /** The frames of each shard, in the order of their turns. Shards without frames are removed. */
-  readonly #shards = new Map<number, QueuedFrame[]>();
+  readonly #shards = new Map<number, Uint8Array[]>();
   #bytes = 0;
 
   /** Size of all frames. */
@@ -20,32 +14,29 @@ export class RoundRobinQueue {
     return this.#bytes;
   }
 
-  add(queued: QueuedFrame): void {
-    const { frame } = queued;
+  add(frame: Uint8Array): void {
     const shard = shardOfFrame(frame);
     const waiting = this.#shards.get(shard);
-    if (waiting === undefined) this.#shards.set(shard, [queued]);
-    else waiting.push(queued);
+    if (waiting === undefined) this.#shards.set(shard, [frame]);
+    else waiting.push(frame);
     this.#bytes += frame.length;
   }
 
   /** Removes the next frame of the shard that has its turn. */
-  take(): QueuedFrame | undefined {
+  take(): Uint8Array | undefined {
     const [next] = this.#shards;
     if (next === undefined) return undefined;
     const [shard, waiting] = next;
-    const queued = waiting.shift();
-    this.#bytes -= queued?.frame.length ?? 0;
+    const frame = waiting.shift();
+    this.#bytes -= frame?.length ?? 0;
     this.#shards.delete(shard);
     if (waiting.length > 0) this.#shards.set(shard, waiting);
-    return queued;
+    return frame;
   }
 
   /** Removes all frames. */
   clear(): void {
-    const lost = [...this.#shards.values()].flat();
     this.#shards.clear();
     this.#bytes = 0;
-    for (const { done } of lost) done();
   }
 }

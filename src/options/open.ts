@@ -210,12 +210,12 @@ export interface CheckedOptions extends Omit<Values, 'name' | 'peers' | 'statefu
   readonly resp: CheckedRespOptions | undefined;
 }
 
-/** The options that each shard worker receives. */
+/** The options that the shard worker receives. */
 export type WorkerSettings = ReturnType<typeof workerSettingsOf>;
 
 /**
- * Returns the options for the shard workers, which get a structured clone. It omits objects and functions that belong
- * to the application's thread, and secrets. Only the worker with the sockets gets `secret` and the certificates.
+ * Returns the options for the shard worker, which gets a structured clone. It omits objects and functions that belong
+ * to the application's thread, and secrets. `secret` and the certificates are fields of `WorkerSetup`.
  */
 export function workerSettingsOf(options: CheckedOptions) {
   const { signal, on, logger, health, tls, secret, resp, clock, ...settings } = options;

@@ -16,7 +16,6 @@ function lead(cluster: Cluster, up: readonly MemberId[], shard = 0) {
       ...memberOf(id),
       runId: 'run',
       role: 'member',
-      slot: id,
       newest: 1,
     };
   };

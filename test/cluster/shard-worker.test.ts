@@ -1,5 +1,4 @@
 /** A worker's shards on the way to being there: one peer alone, in memory, on the real clock. */
-import { MessageChannel } from 'node:worker_threads';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { decodeText, ShardClient } from '../../src/cluster/app/client.js';
 import { type Clock, processClock } from '../../src/cluster/clock.js';
@@ -7,11 +6,10 @@ import { decodeOutcomes, decodeProposal } from '../../src/cluster/entry-payload.
 import { foundingOf } from '../../src/cluster/members/founding.js';
 import type { FromWorker, WorkerSetup } from '../../src/cluster/protocol.js';
 import type { ShardHost } from '../../src/cluster/shard/shard-host.js';
+import type { Network } from '../../src/cluster/transport.js';
 import { type Platform, processPlatform } from '../../src/cluster/worker/platform.js';
-import { RelayNetwork } from '../../src/cluster/worker/relay.js';
 import { ShardWorker } from '../../src/cluster/worker/shard-worker.js';
 import { native } from '../../src/native/addon.js';
-import { backlogBytes } from '../../src/net/backlog.js';
 import { FrameKind } from '../../src/net/codec/frame.js';
 import { checkOpenOptions, workerSettingsOf } from '../../src/options/open.js';
 import { InvariantError } from '../../src/raft/invariant.js';
@@ -22,9 +20,7 @@ const WAIT = { timeout: 10_000 };
 /** Creates a worker that stops at the end of the test. `begin` opens its shard. */
 function createWorker(platform: Platform = processPlatform, lockedAtMs = platform.clock.now()) {
   const replica = native.replicaCreate();
-  const { port1, port2 } = new MessageChannel();
   const self = { name: 'a', address: '127.0.0.1:1' };
-  const backlog = backlogBytes();
   const setup: WorkerSetup = {
     settings: workerSettingsOf(
       checkOpenOptions({
@@ -38,21 +34,26 @@ function createWorker(platform: Platform = processPlatform, lockedAtMs = platfor
     lockedAtMs,
     shards: [{ shard: 0, replica, disk: undefined }],
     freshness: new Float64Array(1),
-    backlog,
-    sockets: undefined,
-    relay: undefined,
+    lostData: false,
   };
   const { timers, limits } = setup.settings;
   const post = (message: FromWorker): void => {
     if (message.type === 'outcomes') client.outcomes(message.outcomes, message.base);
   };
-  const worker = new ShardWorker(setup, new RelayNetwork(port1, backlog), post, undefined, platform);
+  const network: Network = {
+    connected: new Map(),
+    members: undefined,
+    setMembers: (members) => Object.assign(network, { members }),
+    isUp: () => false,
+    hasCapacity: () => false,
+    send: () => false,
+    sendHeartbeat: () => false,
+  };
+  const worker = new ShardWorker(setup, network, post, undefined, platform);
   const client = new ShardClient(0, (message) => worker.application(message));
   onTestFinished(async () => {
     await worker.stop();
     native.replicaClose(replica);
-    port1.close();
-    port2.close();
   });
   const founding = foundingOf([{ ...self, id: 1 }], { shards: 1, timers, version: 1, limits: { ...limits } });
   const begin = (restarted = false) =>

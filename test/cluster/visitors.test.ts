@@ -1,4 +1,4 @@
-/** What other processes can do to a peer by connecting to it. With two cores, each of its two shards has its own worker. */
+/** What other processes can do to a peer by connecting to it. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Peer } from '../../dist/cluster/app/peer.js';
 import { RespPorts } from '../../dist/cluster/worker/resp-ports.js';

@@ -1,7 +1,6 @@
 /** Peers that come, go and are replaced. */
 import { describe, expect, it } from 'vitest';
 import { HoldfastError } from '../../src/errors.js';
-import { Backlog, backlogBytes } from '../../src/net/backlog.js';
 import { encodeFrame, FrameKind } from '../../src/net/codec/frame.js';
 import type { LinkOptions, LinkPeer } from '../../src/net/link.js';
 import { memberIdOf } from '../../src/raft/configuration.js';
@@ -138,32 +137,5 @@ describe('another process with the same name', () => {
     await makePeer(peers, 2, { peers: [] }).link.start();
     await until(() => hub.link.isUp(2) && other.link.isUp(2));
     expect(hub.events).toEqual(['up 3', 'up 2']);
-  });
-});
-
-describe('the backlog', () => {
-  it('counts the frames of other threads in their slot, also if the peer is gone', async () => {
-    const bytes = backlogBytes();
-    const backlog = new Backlog(bytes, 1);
-    const slots = new Map<number, number>();
-    const { a, join } = await startHub({
-      backlog: bytes,
-      onUp: (peer, _hello, slot) => slots.set(peer, slot),
-    });
-    const b = await join(2);
-    await join(3);
-    await until(() => slots.size === 2);
-    expect([...slots.values()].toSorted()).toEqual([0, 1]);
-    const slot = slots.get(2) as number;
-    const frame = encodeFrame(FrameKind.propose, 0, Buffer.alloc(100));
-    backlog.add(slot, 'bulk', frame.length);
-    expect(backlog.hasCapacity(slot, 'bulk')).toBe(false);
-    a.link.pass(2, 'bulk', frame, slot);
-    await until(() => b.frames.length === 1 && backlog.hasCapacity(slot, 'bulk'));
-    backlog.add(slot, 'bulk', frame.length);
-    await b.link.close();
-    await until(() => !a.link.isUp(2));
-    a.link.pass(2, 'bulk', frame, slot);
-    expect(bytes.every((count) => count === 0)).toBe(true);
   });
 });

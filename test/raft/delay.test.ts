@@ -122,7 +122,7 @@ describe('timeouts (E13)', () => {
     const cluster = led();
     cluster.pass(heartbeatMs);
     cluster.pass(10 * stepDownMs, []);
-    // The timers run before the waiting messages are read, as on a thread without the sockets.
+    // The timers run before the waiting messages are read.
     cluster.run(1_000);
     expect(cluster.raft(1).status()).toMatchObject({ role: 'leader', term: 1 });
     expect(cluster.timeouts).toEqual(CONFIGURED);

@@ -5,7 +5,6 @@ import type { Founded, FromWorker, WorkerSetup } from '../../src/cluster/protoco
 import type { ConnectedPeer, Network } from '../../src/cluster/transport.js';
 import { ShardWorker } from '../../src/cluster/worker/shard-worker.js';
 import { type NativeHandle, native } from '../../src/native/addon.js';
-import { backlogBytes } from '../../src/net/backlog.js';
 import { frameHeaderBytes } from '../../src/net/codec/frame.js';
 import { checkOpenOptions, workerSettingsOf } from '../../src/options/open.js';
 import type { Configuration } from '../../src/raft/configuration.js';
@@ -278,9 +277,7 @@ export class Process {
         disk: this.#disk.connect(this.#peer.disk.log(shard)),
       })),
       freshness: this.freshness,
-      backlog: backlogBytes(),
-      sockets: undefined,
-      relay: undefined,
+      lostData: false,
     };
   }
 
@@ -332,5 +329,5 @@ export class Process {
 }
 
 function connectedPeer({ id, runId, name, newest }: Peer): ConnectedPeer {
-  return { id, runId, name, address: `${name}:1`, role: 'member', slot: 0, newest };
+  return { id, runId, name, address: `${name}:1`, role: 'member', newest };
 }

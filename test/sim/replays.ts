@@ -58,7 +58,7 @@ export async function runReplay(world: World, handOver: HandOver): Promise<Peer[
 
 /** Each one resolves when `leader` has passed on what it has to. */
 const ACTS: Readonly<Record<HandOver, (world: World, leader: Peer) => Promise<void>>> = {
-  /** Runs the real balance of `leader`, as the thread with the sockets does. */
+  /** Runs the real balance of `leader`, as `Sockets` does. */
   async balance(world, leader) {
     const { worker, network, clock } = leader.process as Process;
     const placement = new Placement();

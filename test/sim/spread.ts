@@ -78,7 +78,7 @@ export class Spread {
     return this.#committed[0] as Configuration;
   }
 
-  /** Sends the reports of a process regularly, as the thread with the sockets does. */
+  /** Sends the reports of a process regularly, as `Sockets` does. */
   report(peer: Peer, process: Process): void {
     const { network, random } = this.#world;
     process.after(random.between(0.5, 1.5) * REPORT_EVERY_MS, 'timers', () => {

@@ -27,7 +27,7 @@ export interface AttachedEngine {
 
 /** Attaches this thread to a store. */
 export function attachEngine(attachment: Attachment): AttachedEngine {
-  if (attachment.shardPorts.length > 0) return new AttachedPeer(attachment);
+  if (attachment.shardPort !== undefined) return new AttachedPeer(attachment, attachment.shardPort);
   const handle = native.attach(attachment.keyspaces, 'plain', false);
   const [clock] = attachment.keyspaces.map((id) => KeyspaceClock.of(id));
   return {
@@ -36,7 +36,7 @@ export function attachEngine(attachment: Attachment): AttachedEngine {
   };
 }
 
-/** A status query to a shard worker. */
+/** A status query to the shard worker. */
 interface StatusQuery {
   resolve(shards: readonly HostStatus[]): void;
   reject(error: HoldfastError): void;
@@ -46,25 +46,20 @@ class AttachedPeer implements AttachedEngine {
   readonly executor: EncodedExecutor;
   onChange = (): void => {};
   readonly #name: string;
-  readonly #ports: readonly MessagePort[];
+  readonly #port: MessagePort;
   readonly #clients: readonly ShardClient[];
   readonly #queries = new Map<number, StatusQuery>();
   #lastQueryId = 0;
   #peers: readonly PeerInfo[] = [];
   #failure: HoldfastError | undefined;
 
-  constructor({ keyspaces, shardPorts: ports, status }: Attachment) {
+  constructor({ keyspaces, status }: Attachment, port: MessagePort) {
     this.#name = status.name;
-    this.#ports = ports;
+    this.#port = port;
     this.#clients = keyspaces.map((_, shard) => {
-      const port = ports[shard % ports.length];
       // `setImmediate` sends the requests after the I/O of the turn, so that all connections share a request
       // chunk.
-      return new ShardClient(
-        shard,
-        (message, transfer) => port?.postMessage(message, transfer),
-        setImmediate,
-      );
+      return new ShardClient(shard, (message, transfer) => port.postMessage(message, transfer), setImmediate);
     });
     this.executor = new ReplicatedEncodedExecutor({
       clients: this.#clients,
@@ -73,22 +68,19 @@ class AttachedPeer implements AttachedEngine {
       blockedClients: new BlockedClients(undefined, status.moves !== undefined),
       isSpread: status.moves !== undefined,
     });
-    for (const port of ports) {
-      port.on('message', (message: FromWorker) => this.#receive(message));
-      port.on('close', () => this.#fault(new HoldfastError('FAULTED', 'a worker ended')));
-    }
+    port.on('message', (message: FromWorker) => this.#receive(message));
+    port.on('close', () => this.#fault(new HoldfastError('FAULTED', 'a worker ended')));
   }
 
   async status(): Promise<StoreStatus> {
     if (this.#failure !== undefined) throw this.#failure;
-    const replies = await Promise.all(this.#ports.map((port) => this.#query(port)));
-    const shards = replies.flat().sort((a, b) => a.shard - b.shard);
+    const shards = await this.#query();
     return storeStatusOf(this.#name, shards, this.#peers);
   }
 
-  #query(port: MessagePort): Promise<readonly HostStatus[]> {
+  #query(): Promise<readonly HostStatus[]> {
     const id = ++this.#lastQueryId;
-    port.postMessage({ type: 'status', id } satisfies ToWorker);
+    this.#port.postMessage({ type: 'status', id } satisfies ToWorker);
     return new Promise((resolve, reject) => this.#queries.set(id, { resolve, reject }));
   }
 

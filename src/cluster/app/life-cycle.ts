@@ -1,6 +1,6 @@
 /**
  * What `open()` and `close()` wait for, so that a deployment needs no other signal (rules C12 to C14). Both only ask the
- * shard workers and wait, so the simulator runs the same code.
+ * shard worker and wait, so the simulator runs the same code.
  */
 
 import type { LeaveRequest, MemberReply } from '../../engine/member-requests.js';

@@ -12,7 +12,7 @@ import type { ShardTimings } from '../timings.js';
 import type { Peer } from './peer.js';
 import { peerStatusOf } from './store-status.js';
 
-/** How long the metrics wait for the shard workers. Half of the default time limit of Prometheus. */
+/** How long the metrics wait for the shard worker. Half of the default time limit of Prometheus. */
 const STATUS_MS = 5_000;
 
 /** Collects the metrics of a peer on the application's thread. */
@@ -33,7 +33,7 @@ export class PeerMetrics {
     this.#status = status;
   }
 
-  /** Counts an event of the workers. */
+  /** Counts an event of the worker. */
   observe(event: HostEvent): void {
     if (event.event === 'disk') this.#isDiskFull = event.full;
     else if (event.event === 'failover') addDuration(this.#failovers, event.unavailableMs);
@@ -46,7 +46,7 @@ export class PeerMetrics {
   }
 
   /**
-   * Returns the metrics. It never rejects: if the workers fail or do not reply, the metrics of the shards are
+   * Returns the metrics. It never rejects: if the worker fails or does not reply, the metrics of the shards are
    * missing.
    */
   async read(): Promise<
@@ -100,7 +100,7 @@ export class PeerMetrics {
       const { keys, memoryBytes } = native.statistics(this.#peer.replicas[shard] ?? 0);
       return { keys, memoryBytes };
     } catch {
-      // The store was closed after its workers had replied.
+      // The store was closed after its worker had replied.
       return undefined;
     }
   }
@@ -109,7 +109,7 @@ export class PeerMetrics {
     try {
       return native.replicaReads(this.#peer.replicas[shard] ?? 0);
     } catch {
-      // The store was closed after its workers had replied.
+      // The store was closed after its worker had replied.
       return { leaderLease: 0, readLease: 0, barrier: 0 };
     }
   }

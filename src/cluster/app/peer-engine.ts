@@ -128,8 +128,8 @@ export class PeerEngine implements Engine, Cluster {
     };
   }
 
-  get shardPorts(): readonly MessagePort[] {
-    return this.#peer.shardPorts;
+  get shardPort(): MessagePort | undefined {
+    return this.#peer.shardPort;
   }
 
   executor(bytes: boolean): Executor {
@@ -189,7 +189,7 @@ export class PeerEngine implements Engine, Cluster {
     this.#quorum.opened();
   }
 
-  /** The reason of waiting must be known at once, even if a worker hangs. So the workers are asked in advance. */
+  /** The reason of waiting must be known at once, even if the worker hangs. So the worker is asked in advance. */
   async #noteAwaited(): Promise<void> {
     const shards = await this.#peer.status().catch(() => []);
     this.#awaited = shards
@@ -204,7 +204,7 @@ export class PeerEngine implements Engine, Cluster {
       }));
   }
 
-  /** Only the workers know the members of a shard. They reply in order, so the events keep theirs. */
+  /** Only the worker knows the members of a shard. It replies in order, so the events keep theirs. */
   async #reportShard(shard: number, lost: boolean): Promise<void> {
     const shards = await this.#peer.status().catch(() => undefined);
     // The store is faulted or closed.

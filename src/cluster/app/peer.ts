@@ -1,9 +1,8 @@
 /**
- * One process as a peer of a cluster, as seen by the application's thread. Starts the workers, exchanges
- * requests and outcomes with them, and stops them.
+ * One process as a peer of a cluster, as seen by the application's thread. Starts the shard worker, exchanges
+ * requests and outcomes with it, and stops it.
  */
 
-import { availableParallelism } from 'node:os';
 import { MessageChannel, type MessagePort, type Transferable, type Worker } from 'node:worker_threads';
 import { heldSlotsOf } from '../../engine/held-slots.js';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
@@ -18,7 +17,6 @@ import type { DiskNotice } from '../../log/disk-protocol.js';
 import { DiskThread } from '../../log/disk-thread.js';
 import { type Argument, native } from '../../native/addon.js';
 import { startThread } from '../../native/threads.js';
-import { backlogBytes } from '../../net/backlog.js';
 import { type CheckedOptions, workerSettingsOf } from '../../options/open.js';
 import type { MemberId } from '../../raft/types.js';
 import { removeLeftBackups } from '../../temporary-files.js';
@@ -32,8 +30,6 @@ import type {
   HostEvent,
   HostStatus,
   PeerInfo,
-  SocketsSetup,
-  ToShard,
   ToWorker,
   WorkerSetup,
 } from '../protocol.js';
@@ -42,7 +38,7 @@ import { ShardClient } from './client.js';
 import { joined, type LifeCycleDeps, leave } from './life-cycle.js';
 import { nameAmong } from './store-status.js';
 
-/** How long a worker may take to stop. */
+/** How long the worker may take to stop. */
 const STOP_MS = 5_000;
 
 /** The options of the store, and what a {@link Peer} needs beyond them. */
@@ -58,7 +54,7 @@ export interface PeerDeps {
   readonly onFault: (error: HoldfastError) => void;
 }
 
-/** A query to a worker that has no reply yet. */
+/** A query to the worker that has no reply yet. */
 interface PendingQuery<T> {
   resolve(value: T): void;
   reject(error: HoldfastError): void;
@@ -69,18 +65,19 @@ export class Peer {
   readonly clients: readonly ShardClient[];
   /** Native ids of the replicas, by shard. */
   readonly replicas: readonly number[];
-  /** For the worker of the Redis clients: a port to each shard worker. */
-  readonly shardPorts: MessagePort[] = [];
-  /** The shared memory in which the shard workers and the disk thread record durations. */
+  /** For the worker of the Redis clients: the port to the shard worker. */
+  shardPort: MessagePort | undefined;
+  /** The bytes that waited to be sent to other peers at the last {@link status}. */
+  sendQueueBytes = 0;
+  /** The shared memory in which the shard worker and the disk thread record durations. */
   readonly timings: readonly ShardTimings[];
   readonly syncDurations = newDurations();
   readonly #options: CheckedOptions;
   readonly #deps: PeerDeps;
-  readonly #workers: Worker[] = [];
+  #worker: Worker | undefined;
   readonly #freshness: Float64Array;
   /** The shards that this process holds for its whole life. */
   readonly #localShards: readonly ShardId[];
-  readonly #backlog: Int32Array;
   readonly #leaders: MemberId[];
   readonly #notReady: Set<ShardId>;
   readonly #statuses = new Map<number, PendingQuery<readonly HostStatus[]>>();
@@ -94,10 +91,8 @@ export class Peer {
   #lastQueryId = 0;
   #lock: DirectoryLock | undefined;
   #disk: DiskThread | undefined;
-  #draining: { left: number; done: () => void } | undefined;
+  #onDrained: (() => void) | undefined;
   #failure: HoldfastError | undefined;
-  /** Workers that have stopped with complete logs. */
-  readonly #clean = new Set<Worker>();
   /** Set when the threads are stopped: the error for further queries. */
   #ended: HoldfastError | undefined;
 
@@ -111,7 +106,6 @@ export class Peer {
     const held = heldSlotsOf(options)?.map((slot) => shardOfSlot(slot, shardCount));
     this.#localShards = held === undefined ? shards : [0, ...held];
     this.timings = shards.map(newTimings);
-    this.#backlog = backlogBytes();
     this.#leaders = shards.map(() => 0);
     this.#notReady = new Set(shards);
     this.#ready = newQuery();
@@ -124,14 +118,12 @@ export class Peer {
     this.clients = shards.map(
       (shard) => new ShardClient(shard, (message, transfer) => this.#post(message, transfer)),
     );
-    if (options.tls !== undefined)
-      options.tls.onChange = (tls) => this.#workers[0]?.postMessage({ type: 'tls', tls } satisfies ToWorker);
+    if (options.tls !== undefined) options.tls.onChange = (tls) => this.#post({ type: 'tls', tls });
   }
 
   /** Starts the threads. Resolves when this peer has the data of all shards, and its vote if one is due to it. */
   async start(): Promise<void> {
     if (!this.#lockDirectory()) return this.#ready.promise;
-    const workers = Math.min(this.#options.shards, availableParallelism());
     if (this.#options.dir !== undefined) {
       const onError = ({ code, message }: HoldfastError) => this.#fault({ code, message });
       const onFull = (notice: DiskNotice) => this.#event({ event: 'disk', ...notice });
@@ -149,21 +141,9 @@ export class Peer {
         onError,
       });
     }
-    const relays = Array.from({ length: workers - 1 }, () => new MessageChannel());
-    for (let i = 0; i < workers; i++) {
-      const sockets: SocketsSetup | undefined =
-        i > 0
-          ? undefined
-          : {
-              secret: this.#options.secret,
-              tls: this.#options.tls?.current,
-              lostData: this.#deps.lostData,
-              relays: relays.map(({ port1 }, n) => ({ port: port1, shards: this.#shardsOf(n + 1, workers) })),
-            };
-      this.#startWorker(i, workers, sockets, relays[i - 1]?.port2);
-    }
+    this.#startWorker();
     await this.#ready.promise;
-    this.#workers[0]?.postMessage({ type: 'caughtUp' } satisfies ToWorker);
+    this.#post({ type: 'caughtUp' });
     await joined(this.#lifeCycle);
     // Files that cannot be removed now do no harm. The next start tries again.
     if (this.#options.dir !== undefined) await removeLeftBackups(this.#options.dir).catch(() => {});
@@ -229,11 +209,6 @@ export class Peer {
     return freshMs === 0 ? Number.POSITIVE_INFINITY : Math.max(0, native.boottimeMs() - freshMs);
   }
 
-  /** Bytes that wait to be sent to other peers. */
-  get sendQueueBytes(): number {
-    return this.#backlog.reduce((sum, bytes) => sum + bytes, 0);
-  }
-
   /** The members, and the connected replicas. */
   get peers(): readonly PeerInfo[] {
     return this.#peers;
@@ -246,19 +221,12 @@ export class Peer {
 
   /** Requests a change of the members from the leader of shard 0. */
   changeMembers(request: MemberRequest): Promise<MemberReply> {
-    return this.#query(this.#changes, (id) =>
-      this.#workers[0]?.postMessage({ type: 'members', id, request } satisfies ToWorker),
-    );
+    return this.#query(this.#changes, (id) => this.#post({ type: 'members', id, request }));
   }
 
   /** Returns the status of all shards. */
-  async status(): Promise<readonly HostStatus[]> {
-    const all = await Promise.all(
-      this.#workers.map((worker) =>
-        this.#query(this.#statuses, (id) => worker.postMessage({ type: 'status', id } satisfies ToWorker)),
-      ),
-    );
-    return all.flat().sort((a, b) => a.shard - b.shard);
+  status(): Promise<readonly HostStatus[]> {
+    return this.#query(this.#statuses, (id) => this.#post({ type: 'status', id }));
   }
 
   /**
@@ -271,7 +239,7 @@ export class Peer {
 
   /** Reports the port for Redis clients to the other peers. */
   announceResp(resp: RespPort | undefined): void {
-    this.#workers[0]?.postMessage({ type: 'resp', resp } satisfies ToWorker);
+    this.#post({ type: 'resp', resp });
   }
 
   /** Begins or ends to follow a shard for a caller. See `Spread.borrow`. */
@@ -288,18 +256,13 @@ export class Peer {
   async close(error: HoldfastError): Promise<void> {
     if (this.#ended !== undefined) return;
     for (const client of this.clients) client.close(error);
-    if (this.#failure === undefined && this.#workers.length > 0) await this.#drain();
+    if (this.#failure === undefined && this.#worker !== undefined) await this.#drain();
     const unsafe = await this.#leave();
     if (unsafe !== undefined) this.#deps.onUnsafeClose(unsafe);
     this.#ended = error;
     this.#refuse(error);
     this.#disk?.stopWaiting();
-    // The first worker records the ends of all logs in the identity, which it can only do when the others
-    // have closed theirs.
-    const [first, ...others] = this.#workers;
-    await Promise.all(others.map((worker) => this.#stopWorker(worker, true)));
-    const clean = this.#failure === undefined && others.every((worker) => this.#clean.has(worker));
-    if (first !== undefined) await this.#stopWorker(first, clean);
+    if (this.#worker !== undefined) await this.#stopWorker(this.#worker);
     await this.#disk?.close();
     this.#lock?.release();
     for (const replica of this.replicas) native.replicaClose(replica);
@@ -318,70 +281,50 @@ export class Peer {
     }
   }
 
-  #startWorker(
-    i: number,
-    workers: number,
-    sockets: SocketsSetup | undefined,
-    relay: WorkerSetup['relay'],
-  ): void {
-    const shards = this.#shardsOf(i, workers).map((shard) => {
-      return { shard, replica: this.replicas[shard] ?? 0, disk: this.#disk?.connect() };
-    });
+  #startWorker(): void {
+    const shards = this.replicas.map((replica, shard) => ({ shard, replica, disk: this.#disk?.connect() }));
     const setup: WorkerSetup = {
       settings: workerSettingsOf(this.#options),
       runId: this.#runId,
       lockedAtMs: native.boottimeMs(),
       shards,
       freshness: this.#freshness,
-      backlog: this.#backlog,
       timings: this.timings,
-      sockets,
-      relay,
+      secret: this.#options.secret,
+      tls: this.#options.tls?.current,
+      lostData: this.#deps.lostData,
       respPort: this.#openRespPort(),
     };
-    const ports = [
-      ...[relay, setup.respPort],
-      ...(sockets?.relays ?? []).map(({ port }) => port),
-      ...shards.map(({ disk }) => disk),
-    ];
+    const ports = [setup.respPort, ...shards.map(({ disk }) => disk)];
     const transferList: Transferable[] = ports.filter((port) => port !== undefined);
     const worker = startThread(new URL('../worker/worker.js', import.meta.url), {
-      name: `holdfast-${this.#options.self.name}-${i}`,
+      name: `holdfast-${this.#options.self.name}-shards`,
       workerData: setup,
       transferList,
     });
-    worker.on('message', (message: FromWorker) => this.#receive(worker, message));
+    worker.on('message', (message: FromWorker) => this.#receive(message));
     worker.on('error', (cause: Error) =>
       this.#fault({ code: 'FAULTED', message: `a worker failed: ${cause.message}` }),
     );
     worker.on('exit', () => {
       if (this.#ended === undefined) this.#fault({ code: 'FAULTED', message: 'a worker ended' });
     });
-    this.#workers.push(worker);
+    this.#worker = worker;
   }
 
-  /** Adds one end of a channel to {@link shardPorts}, and returns the other. */
+  /** Stores one end of a channel in {@link shardPort}, and returns the other. */
   #openRespPort(): MessagePort | undefined {
     if (this.#options.resp === undefined) return undefined;
     const { port1, port2 } = new MessageChannel();
-    this.shardPorts.push(port1);
+    this.shardPort = port1;
     return port2;
   }
 
-  /** Returns the shards of worker `i`. */
-  #shardsOf(i: number, workers: number): ShardId[] {
-    return this.#leaders.map((_, shard) => shard).filter((shard) => shard % workers === i);
+  #post(message: ToWorker, transfer: ArrayBuffer[] = []): void {
+    this.#worker?.postMessage(message, transfer);
   }
 
-  #workerOf(shard: ShardId): Worker | undefined {
-    return this.#workers[shard % this.#workers.length];
-  }
-
-  #post(message: ToShard, transfer: ArrayBuffer[] = []): void {
-    this.#workerOf(message.shard)?.postMessage(message, transfer);
-  }
-
-  #receive(worker: Worker, message: FromWorker): void {
+  #receive(message: FromWorker): void {
     switch (message.type) {
       case 'outcomes':
       case 'abandoned':
@@ -389,6 +332,7 @@ export class Peer {
         this.clients[message.shard]?.receive(message);
         break;
       case 'status':
+        this.sendQueueBytes = message.sendQueueBytes;
         resolveQuery(this.#statuses, message.id, message.shards);
         break;
       case 'transferred':
@@ -401,7 +345,7 @@ export class Peer {
         this.#peers = message.peers;
         break;
       case 'founded':
-        this.#founded(message);
+        this.#cluster = message;
         break;
       case 'ready':
         this.#notReady.delete(message.shard);
@@ -417,10 +361,7 @@ export class Peer {
         this.#fault(message.failure);
         break;
       case 'drained':
-        if (this.#draining !== undefined && --this.#draining.left === 0) this.#draining.done();
-        break;
-      case 'stopped':
-        if (message.clean) this.#clean.add(worker);
+        this.#onDrained?.();
     }
   }
 
@@ -438,22 +379,15 @@ export class Peer {
     if (this.#ended === undefined) this.#deps.onEvent(event);
   }
 
-  /** The worker with the sockets sends this first. The other workers then open their shards. */
-  #founded(message: Founded): void {
-    this.#cluster = message;
-    for (const worker of this.#workers.slice(1)) worker.postMessage(message satisfies ToWorker);
-  }
-
   #fault(failure: Failure): void {
     if (this.#failure !== undefined || this.#ended !== undefined) return;
     this.#failure = errorOf(failure);
-    // The failed worker may have ended before it could revoke its leases. The other workers must stop as
-    // well.
+    // The worker may have ended before it could revoke its leases. If another thread has failed, the worker must stop too.
     for (const replica of this.replicas) {
       native.replicaSetLease(replica, 0);
       native.replicaSetReady(replica, false);
     }
-    for (const worker of this.#workers) worker.postMessage({ type: 'fault', failure } satisfies ToWorker);
+    this.#post({ type: 'fault', failure });
     this.#refuse(this.#failure);
     this.#deps.onFault(this.#failure);
   }
@@ -465,18 +399,17 @@ export class Peer {
       queries.clear();
     }
     this.#ready.reject(error);
-    this.#draining?.done();
+    this.#onDrained?.();
   }
 
   #drain(): Promise<void> {
     return new Promise((resolve) => {
       const timer = setTimeout(resolve, limits.closeDrainMs);
-      const done = () => {
+      this.#onDrained = () => {
         clearTimeout(timer);
         resolve();
       };
-      this.#draining = { left: this.#workers.length, done };
-      for (const worker of this.#workers) worker.postMessage({ type: 'drain' } satisfies ToWorker);
+      this.#post({ type: 'drain' });
     });
   }
 
@@ -496,14 +429,14 @@ export class Peer {
     return Promise.race([left, hung]).finally(() => clearTimeout(timer));
   }
 
-  #stopWorker(worker: Worker, clean: boolean): Promise<void> {
+  #stopWorker(worker: Worker): Promise<void> {
     return new Promise((resolve) => {
       const timer = setTimeout(() => void worker.terminate(), STOP_MS);
       worker.once('exit', () => {
         clearTimeout(timer);
         resolve();
       });
-      worker.postMessage({ type: 'stop', clean } satisfies ToWorker);
+      worker.postMessage({ type: 'stop' } satisfies ToWorker);
       if (worker.threadId === -1) {
         clearTimeout(timer);
         resolve();

@@ -1,4 +1,4 @@
-/** Converts the reports of the shard workers to the public status. */
+/** Converts the reports of the shard worker to the public status. */
 
 import type { MoveStatus } from '../../engine/cluster-status.js';
 import type { ShardStatus, StoreStatus } from '../../engine/engine.js';
@@ -8,7 +8,7 @@ import type { MemberId } from '../../raft/types.js';
 import type { HostStatus, PeerInfo } from '../protocol.js';
 
 /**
- * The names of all fields of a public type. The reports of the workers have further fields, which the compiler would let
+ * The names of all fields of a public type. The reports of the worker have further fields, which the compiler would let
  * pass. So only the listed ones are copied, and the compiler checks that each list matches its type.
  */
 type Fields<T> = Readonly<Record<keyof T, true>>;

@@ -5,7 +5,7 @@ import type { Clock } from '../clock.js';
 const MAINTENANCE_MS = { changed: 25, idle: 400 } as const;
 
 /**
- * The only timer of the shards of a thread. It sleeps until the earliest time that a shard has asked for, or until
+ * The only timer of the shards of a process. It sleeps until the earliest time that a shard has asked for, or until
  * the next maintenance. Maintenance covers snapshots, members, versions, and timeouts of a second or more.
  */
 export class Alarm {

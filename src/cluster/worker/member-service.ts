@@ -1,5 +1,5 @@
 /**
- * Requests about the members, on the thread with the sockets. The leader of shard 0 changes the members. The
+ * Requests about the members, on the shard worker. The leader of shard 0 changes the members. The
  * leaders of all shards report their voters, so that each process knows which peer may stop.
  */
 

@@ -1,4 +1,5 @@
 import { open, rename, rm } from 'node:fs/promises';
+import { availableParallelism } from 'node:os';
 import type { VersionRange } from '../../log/entry-version.js';
 import { native } from '../../native/addon.js';
 import { type WakeUps, wakeUpSocket } from '../../native/wake-up-socket.js';
@@ -50,6 +51,8 @@ export interface Platform {
   readonly io: SnapshotIo;
   /** The cluster versions of this release. */
   readonly versions: VersionRange;
+  /** How many shards load their snapshots at the same time during a start. Default: 1. */
+  readonly parallelism?: number;
   /** Decisions and limits of the Raft core. */
   readonly raft: { readonly rules: Rules; readonly limits: Partial<Limits> };
   /** Reports that native code has events or subscriptions to send. Without it, shards exchange no events (rule H9). */
@@ -82,6 +85,7 @@ export const systemIo: SnapshotIo = {
 export const processPlatform: Platform = {
   clock: processClock,
   io: systemIo,
+  parallelism: availableParallelism(),
   versions: native.clusterVersions,
   raft: { rules: new Rules(), limits: {} },
   wakeUps: wakeUpSocket,

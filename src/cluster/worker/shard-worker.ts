@@ -1,5 +1,5 @@
 /**
- * The shards of one worker thread. Opens them when the cluster exists, calls their ticks, and passes on
+ * The shards of a process. Opens them when the cluster exists, calls their ticks, and passes on
  * messages from the application, the peers and the disk.
  */
 
@@ -49,7 +49,7 @@ const DRAIN_POLL_MS = 5;
 /** The messages that an idle shard receives all the time. They change nothing for the maintenance. */
 const PERIODIC: ReadonlySet<Message['type']> = new Set(['heartbeat', 'heartbeatReply', 'leaseGrant']);
 
-/** The shards of one worker. */
+/** All shards of a process. */
 export class ShardWorker {
   readonly alarm: Alarm;
   readonly #setup: WorkerSetup;
@@ -95,29 +95,19 @@ export class ShardWorker {
     return this.#starting;
   }
 
-  async #begin({ founding, self, restarted, isSameBoot, incomplete }: Founded): Promise<void> {
-    const { shards } = this.#setup;
-    for (const { shard, replica, disk } of shards) {
-      if (this.#stopping) return;
-      const opened = await openShard({
-        shard,
-        replica,
-        disk,
-        founding,
-        self,
-        restarted,
-        isSameBoot,
-        incomplete,
-        setup: this.#setup,
-        network: this.#network,
-        platform: this.#platform,
-        post: (message, decoded) => this.#post(this.#located(message), decoded),
-        alarm: this.alarm,
-        reports: this.#reports,
-        fault: (failure) => this.fault(failure),
-        guard: (work) => this.#guard(work),
-      });
-      this.#shards.set(shard, opened);
+  async #begin(founded: Founded): Promise<void> {
+    const { founding, self, restarted } = founded;
+    // Other threads read the logs and load the snapshots, so several shards are opened at a time. They enter `#shards` in
+    // the order of their numbers, also after a fault, because `stop` has to close them.
+    const { parallelism = 1 } = this.#platform;
+    const opening = new Map<ShardId, Promise<OpenedShard | undefined>>();
+    for (const parts of this.#setup.shards) {
+      const open = () => this.#open(parts, founded);
+      opening.set(parts.shard, opening.get(parts.shard - parallelism)?.then(open) ?? open());
+    }
+    for (const [shard, pending] of opening) {
+      const opened = await pending;
+      if (opened !== undefined) this.#shards.set(shard, opened);
     }
     if (this.#stopping || this.#faulted) return;
     // A new Raft core takes all voters for connected, and has missed the events of the connections until now.
@@ -131,6 +121,28 @@ export class ShardWorker {
     this.#earlyMessages = undefined;
     for (const deliver of early) deliver();
     this.alarm.start();
+  }
+
+  /** Returns undefined if the store stops or is faulted. An error faults it. */
+  async #open(parts: WorkerSetup['shards'][number], founded: Founded): Promise<OpenedShard | undefined> {
+    if (this.#stopping || this.#faulted) return undefined;
+    try {
+      return await openShard({
+        ...parts,
+        ...founded,
+        setup: this.#setup,
+        network: this.#network,
+        platform: this.#platform,
+        post: (message, decoded) => this.#post(this.#located(message), decoded),
+        alarm: this.alarm,
+        reports: this.#reports,
+        fault: (failure) => this.fault(failure),
+        guard: (work) => this.#guard(work),
+      });
+    } catch (error) {
+      this.fault(failureOf(error));
+      return undefined;
+    }
   }
 
   /**
@@ -214,7 +226,7 @@ export class ShardWorker {
     this.#guard(() => this.host(shard)?.transfer(to));
   }
 
-  /** Changes the members, the cluster version or the leader, if this thread leads shard 0. */
+  /** Changes the members, the cluster version or the leader, if this process leads shard 0. */
   change(request: MemberRequest): MemberReply {
     try {
       return this.#change(request);

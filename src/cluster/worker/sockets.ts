@@ -1,8 +1,4 @@
-/**
- * The worker with the sockets: connections to the other peers, and frames for the threads that have the
- * shards.
- */
-import type { MessagePort } from 'node:worker_threads';
+/** The connections of the shard worker to the other peers, and the reports that the processes exchange on them. */
 import type { LeaderlessRequest, MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import type { ShardId } from '../../engine/router.js';
 import { type HoldfastError, protocolError } from '../../errors.js';
@@ -23,15 +19,14 @@ import { clearInterval, clearTimeout, setInterval, setTimeout } from '../../time
 import { readFounding } from '../members/founding.js';
 import { KnownMembers } from '../members/known-members.js';
 import type { Membership } from '../members/membership.js';
-import type { HostStatus, PeerInfo, ShardReport, SocketsSetup, WorkerSetup } from '../protocol.js';
+import type { HostStatus, PeerInfo, ShardReport, WorkerSetup } from '../protocol.js';
 import type { ConnectedPeer, Network } from '../transport.js';
 import { decodeReport, MemberService, type Report, shardReportOf } from './member-service.js';
 import { type Move, Placement } from './placement.js';
-import { type FromRelay, ownBytes, type ToRelay } from './relay.js';
 import { RespPorts } from './resp-ports.js';
 import { SubscriberCounts } from './subscriber-counts.js';
 
-/** Handles messages and events on the thread with the sockets. */
+/** Handles the messages and events of the connections. */
 export interface SocketsOwner {
   message(shard: ShardId, message: Message): void;
   /** Another frame of a shard. */
@@ -43,15 +38,15 @@ export interface SocketsOwner {
   peers(peers: readonly PeerInfo[]): void;
   /** The members or the cluster version have changed. Stores them for the next start. */
   members(configuration: Configuration): void;
-  /** Changes the members. Called if this thread leads shard 0. */
+  /** Changes the members. Called if this process leads shard 0. */
   change(request: MemberRequest): MemberReply;
   /** Handles the requests of a recovery that need no leader. */
   recover(request: LeaderlessRequest): MemberReply | Promise<MemberReply>;
-  /** Returns the state of this thread's shards. */
+  /** Returns the state of all shards. */
   status(): readonly HostStatus[];
   /** Another peer has reported the shards that it leads. */
   reported(shards: readonly ShardReport[]): void;
-  /** Transfers one of this thread's shards. */
+  /** Transfers the leadership of a shard. */
   transfer(move: Move): void;
   /** With spread data: another process has begun or ceased to reach more members than this one. */
   cutOff(isCutOff: boolean): void;
@@ -62,14 +57,11 @@ export interface SocketsOwner {
 /** How often members exchange the number of members that they reach, and shards are transferred. */
 const PLACEMENT_EVERY_MS = 500;
 
-/** The connections to other peers, and the ports to the other threads. */
+/** The connections to other peers. */
 export class Sockets implements Network {
   readonly #membership: Membership;
   readonly #owner: SocketsOwner;
   readonly #link: Link | undefined;
-  readonly #relays: SocketsSetup['relays'];
-  readonly #relayOf = new Map<ShardId, MessagePort>();
-  readonly #relayed = new Map<MessagePort, readonly HostStatus[]>();
   readonly connected = new Map<MemberId, ConnectedPeer>();
   /** The connected processes that have reported `isStopping`. */
   readonly #stopping = new Set<MemberId>();
@@ -92,7 +84,6 @@ export class Sockets implements Network {
 
   constructor(
     setup: WorkerSetup,
-    sockets: SocketsSetup,
     { self, membership, members }: { self: Member; membership: Membership; members: readonly Member[] },
     owner: SocketsOwner,
   ) {
@@ -116,14 +107,9 @@ export class Sockets implements Network {
       setup.shards.map(({ replica }) => replica),
       this,
     );
-    this.#relays = sockets.relays;
-    for (const { port, shards } of sockets.relays) {
-      for (const shard of shards) this.#relayOf.set(shard, port);
-      port.on('message', (message: FromRelay) => this.#fromRelay(port, message));
-    }
     const isAlone =
       setup.settings.listen === undefined && this.known.targets().every(({ address }) => address === '');
-    this.#link = isAlone ? undefined : this.#newLink(setup, sockets);
+    this.#link = isAlone ? undefined : this.#newLink(setup);
   }
 
   /** Listens and connects to the peers. Rejects with `IO` if the process cannot listen on its address. */
@@ -148,7 +134,6 @@ export class Sockets implements Network {
     clearTimeout(this.#foundingTimer);
     this.#membership.stop();
     this.#subscribers.close();
-    for (const { port } of this.#relays) port.close();
     await this.#link?.close();
   }
 
@@ -171,11 +156,10 @@ export class Sockets implements Network {
     return this.known.committed;
   }
 
-  /** Shard 0 has committed these members: connects to them, and informs the other threads. */
+  /** Shard 0 has committed these members, so this process stores them and connects to them. */
   setMembers(members: Configuration): void {
     if (members === this.known.committed) return;
     this.known.committed = members;
-    this.#toRelays({ type: 'members', members });
     this.#membership.setVersion(versionOf(members));
     this.#owner.members(members);
     this.membersChanged();
@@ -187,13 +171,11 @@ export class Sockets implements Network {
     this.#link?.setPeers(this.known.targets());
   }
 
-  /** This process continues as the only voter of a new cluster. The caller informs the shards of this thread. */
+  /** This process continues as the only voter of a new cluster. The caller informs the shards. */
   recovered(founding: FoundingRecord, members: Configuration): void {
     this.#membership.refound(founding);
     this.service.clearReports();
-    this.#relayed.clear();
     this.known.founded(members.members);
-    this.#toRelays({ type: 'recover', members });
     this.setMembers(members);
   }
 
@@ -227,10 +209,15 @@ export class Sockets implements Network {
     return this.#respPorts.addTo(this.known.describe(processes, errorOf));
   }
 
-  /** Returns the leader of shard 0. The host of this shard is on this thread. */
+  /** Returns the leader of shard 0. */
   #leader(): MemberId | 'self' {
     const leader = this.#owner.status().find(({ shard }) => shard === 0)?.leader ?? 0;
     return leader === this.#self.id ? 'self' : leader;
+  }
+
+  /** The bytes that wait to be sent to all peers. */
+  get queuedBytes(): number {
+    return this.#link?.queuedBytes ?? 0;
   }
 
   hasCapacity(to: MemberId, connection: PeerConnection, bytesMax?: number): boolean {
@@ -265,7 +252,7 @@ export class Sockets implements Network {
    * an old one. Any other process sends it only after a change, or if a connection was too full for the last
    * one.
    */
-  #report(statuses = this.statuses()): void {
+  #report(statuses = this.#owner.status()): void {
     const reach = this.#leaving ? 0 : this.#placement.reach;
     const led = statuses.filter(({ role }) => role === 'leader').map(shardReportOf);
     const { isStopping } = this.service;
@@ -290,7 +277,7 @@ export class Sockets implements Network {
   }
 
   #transferShards(): void {
-    const statuses = this.statuses();
+    const statuses = this.#owner.status();
     this.#report(statuses);
     // While a member is missing, the error of its last connection attempt changes without an event, so it is
     // polled here.
@@ -299,16 +286,8 @@ export class Sockets implements Network {
     const isCutOff = [...this.#votersOf.values()].some((count) => count > (this.#voters ?? count));
     if (isCutOff !== this.#isCutOff) this.#owner.cutOff(isCutOff);
     this.#isCutOff = isCutOff;
-    for (const move of this.#placement.moves(this.#self.id, statuses, native.boottimeMs())) {
-      const relay = this.#relayOf.get(move.shard);
-      if (relay === undefined) this.#owner.transfer(move);
-      else relay.postMessage({ type: 'transfer', ...move } satisfies ToRelay);
-    }
-  }
-
-  /** Returns the state of all shards. That of other threads can be a quarter of a second old. */
-  statuses(): HostStatus[] {
-    return [...this.#owner.status(), ...[...this.#relayed.values()].flat()];
+    for (const move of this.#placement.moves(this.#self.id, statuses, native.boottimeMs()))
+      this.#owner.transfer(move);
   }
 
   /** Sends the founding record. */
@@ -323,22 +302,20 @@ export class Sockets implements Network {
     this.#link?.disconnect(id, error);
   }
 
-  #newLink(setup: WorkerSetup, sockets: SocketsSetup): Link {
+  #newLink(setup: WorkerSetup): Link {
     return new Link({
       peers: this.known.targets(),
-      backlog: setup.backlog,
       listen: setup.settings.listen,
-      tls: sockets.tls,
-      ...(sockets.secret === undefined ? {} : { secret: sockets.secret }),
+      tls: setup.tls,
+      ...(setup.secret === undefined ? {} : { secret: setup.secret }),
       limits: {
         linkStallMs: Math.max(limits.linkStallMs, 3 * setup.settings.timers.heartbeatMs),
-        ...(sockets.relays.length > 0 && { linkHeartbeatGatherMs: limits.linkHeartbeatGatherThreadsMs }),
       },
       random: Math.random,
       hello: () => this.#membership.hello(),
       checkPeer: (hello) => this.#membership.checkPeer(hello),
       onFrame: (from, frame) => this.#receive(from, frame),
-      onUp: (id, { name, address, role, ...hello }, slot) => {
+      onUp: (id, { name, address, role, ...hello }) => {
         const { runId, zone, versions, syncsFirst } = hello;
         this.#connect({
           id,
@@ -348,7 +325,6 @@ export class Sockets implements Network {
           ...(zone !== undefined && { zone }),
           role,
           syncsFirst,
-          slot,
           newest: versions.newest,
         });
         this.#guardFounding(() => this.#membership.up({ name, address, role, ...hello }));
@@ -364,7 +340,6 @@ export class Sockets implements Network {
     this.connected.set(peer.id, peer);
     if (peer.role !== 'replica') this.#placement.up(peer.id, native.boottimeMs());
     this.announce();
-    this.#toRelays({ type: 'up', peer });
     this.#owner.up(peer);
     this.#subscribers.up(peer);
     // The new process needs the members to find the leaders, and the port before it replies to its first Redis client.
@@ -382,7 +357,6 @@ export class Sockets implements Network {
     this.#respPorts.down(id);
     this.known.down(id);
     this.service.down(id);
-    this.#toRelays({ type: 'down', peer: id });
     this.#owner.down(peer);
     this.#guardFounding(() => this.#membership.down(id));
     this.announce();
@@ -392,7 +366,7 @@ export class Sockets implements Network {
   #reply(request: unknown, { settings }: WorkerSetup): unknown {
     const { members } = (request ?? {}) as { members?: MemberRequest };
     if (members !== undefined) return this.service.request(members);
-    const shards = this.statuses().sort((a, b) => a.shard - b.shard);
+    const shards = this.#owner.status();
     return { name: this.#self.name, peers: this.#infos(), shardCount: settings.shards, shards };
   }
 
@@ -407,11 +381,11 @@ export class Sockets implements Network {
     switch (frame.kind) {
       case FrameKind.heartbeats:
         for (const { shard, message } of decodeHeartbeats(frame.body))
-          this.#heartbeat(shard, sentBy(from, message));
+          this.#owner.message(shard, sentBy(from, message));
         break;
       case FrameKind.heartbeatReplies:
         for (const { shard, message } of decodeHeartbeatReplies(frame.body))
-          this.#heartbeat(shard, sentBy(from, message));
+          this.#owner.message(shard, sentBy(from, message));
         break;
       case FrameKind.memberRequest:
         this.service.requested(from, frame.body);
@@ -419,8 +393,11 @@ export class Sockets implements Network {
       case FrameKind.memberReply:
         this.service.replied(frame.body);
         break;
+      case FrameKind.message:
+        this.#owner.message(frame.shard, sentBy(from, decodeMessage(frame.body)));
+        break;
       default:
-        this.#frame(from, frame);
+        this.#owner.frame(from, frame.kind, frame.shard, frame.body);
     }
   }
 
@@ -455,23 +432,7 @@ export class Sockets implements Network {
     if (!membership.sharesCluster(from)) return;
     this.service.reported(shards);
     this.#owner.reported(shards);
-    this.#toRelays({ type: 'reports', shards });
     membership.admit();
-  }
-
-  #heartbeat(shard: ShardId, message: Heartbeat | HeartbeatReply): void {
-    const relay = this.#relayOf.get(shard);
-    if (relay === undefined) this.#owner.message(shard, message);
-    else relay.postMessage({ type: 'heartbeat', shard, message } satisfies ToRelay);
-  }
-
-  #frame(from: MemberId, { kind, shard, body }: Frame): void {
-    const relay = this.#relayOf.get(shard);
-    if (relay !== undefined) {
-      const own = ownBytes(body);
-      relay.postMessage({ type: 'frame', from, kind, shard, body: own } satisfies ToRelay, [own.buffer]);
-    } else if (kind === FrameKind.message) this.#owner.message(shard, sentBy(from, decodeMessage(body)));
-    else this.#owner.frame(from, kind, shard, body);
   }
 
   #founding(from: MemberId, founding: FoundingRecord): void {
@@ -489,31 +450,10 @@ export class Sockets implements Network {
       this.#owner.failed(error);
     }
   }
-
-  #fromRelay(port: MessagePort, message: FromRelay): void {
-    if (message.type === 'send')
-      this.#link?.pass(message.to, message.connection, message.frame, message.slot);
-    else if (message.type === 'heartbeat') this.sendHeartbeat(message.shard, message.message);
-    else if (message.type === 'malformed') this.#refuseSender(message.from, message.reason);
-    else this.#relayed.set(port, message.shards);
-  }
-
-  /** Does for a frame that another thread has decoded what the link does if `onFrame` throws. */
-  #refuseSender(id: MemberId, reason: string): void {
-    const sender = this.connected.get(id);
-    if (sender === undefined) return;
-    const error = protocolError(reason, `peer ${sender.name}`);
-    this.#owner.refused(sender.name, error);
-    this.disconnect(id, error);
-  }
-
-  #toRelays(message: ToRelay): void {
-    for (const { port } of this.#relays) port.postMessage(message);
-  }
 }
 
 /** Returns the message if `from`, the connected member, is its sender (rule I3). Throws a `PROTOCOL` error otherwise. */
-export function sentBy<T extends Message>(from: MemberId, message: T): T {
+function sentBy<T extends Message>(from: MemberId, message: T): T {
   if (message.from === from) return message;
   throw protocolError(`member ${from} sent a message of member ${message.from}`);
 }

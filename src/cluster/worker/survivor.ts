@@ -1,6 +1,6 @@
 /**
  * `store.members.recover()`: makes a running peer the only voter of a new cluster, after a majority is lost (section 2.17).
- * It does in memory what `recover.ts` does with the directory of a stopped peer. Runs on the thread with the sockets.
+ * It does in memory what `recover.ts` does with the directory of a stopped peer.
  */
 
 import type { LeaderlessRequest, MemberReply, RecoverRequest, Survey } from '../../engine/member-requests.js';
@@ -35,7 +35,7 @@ export function handleRecovery(
 ): MemberReply | Promise<MemberReply> {
   if (request.action === 'survey') return { done: true, survey: surveyOf(survivor) };
   const { members } = survivor.network;
-  const first = survivor.network.statuses().find(({ shard }) => shard === 0);
+  const first = survivor.worker.status().find(({ shard }) => shard === 0);
   if (members?.placement !== undefined && first?.hasMajority) return planShards(survivor, members, request);
   if (request.emptyShards?.length)
     throw new HoldfastError('ERR', 'emptyShards needs the option copies, and a majority of all members');
@@ -63,8 +63,8 @@ async function planShards(
   return { done: true, plan: planRecoveries(decided, complete, emptyShards) };
 }
 
-function surveyOf({ self, setup, membership, network }: Survivor): Survey {
-  const shards = network.statuses().flatMap(({ shard, term, logEnd }) => {
+function surveyOf({ self, setup, membership, network, worker }: Survivor): Survey {
+  const shards = worker.status().flatMap(({ shard, term, logEnd }) => {
     if (logEnd === undefined) return [];
     const freshMs = setup.freshness[shard] ?? 0;
     const stalenessMs = freshMs > 0 ? Math.ceil(native.boottimeMs() - freshMs) : undefined;
@@ -77,8 +77,8 @@ function surveyOf({ self, setup, membership, network }: Survivor): Survey {
 }
 
 /**
- * Whether shard 0 and all others with known voters have a majority. The status of another thread can be 250 ms old, and
- * thus from before `open()` resolved. So the present connections to the voters also count, even if the shard is not ready.
+ * Whether shard 0 and all others with known voters have a majority. A shard that has not caught up yet needs no
+ * recovery either, so the present connections to its voters also count.
  */
 function hasMajorities(shards: readonly HostStatus[], isUp: (id: MemberId) => boolean): boolean {
   const known = shards.filter(({ ready, voters }) => ready || voters.length > 0);
@@ -116,26 +116,20 @@ export function refuseIfWorking(
 function recoverSurvivor({ setup, self, identity, membership, network, worker }: Survivor): MemberReply {
   const { founding } = membership;
   const previous = network.members;
-  const shards = network.statuses();
+  const shards = worker.status();
   if (setup.settings.role === 'replica')
     throw new HoldfastError('ERR', `${self.name} is a replica and cannot lead. Recover a member instead`);
   refuseIfWorking(self.name, shards, (id) => id === self.id || network.isUp(id));
-  if (founding === undefined || previous === undefined || shards.some(({ ready }) => !ready)) {
+  const isReady = shards.length === setup.settings.shards && shards.every(({ ready }) => ready);
+  if (founding === undefined || previous === undefined || !isReady) {
     const step =
       identity === undefined
         ? 'Recover a peer that is open'
         : `Stop it, and run \`holdfast recover ${setup.settings.dir}\``;
     throw new HoldfastError('ERR', `${self.name} has not caught up since its start. ${step}`);
   }
-  if (shards.length < setup.settings.shards)
-    throw new HoldfastError('ERR', `${self.name} is being recovered already`);
   const missing = shards.filter(({ isHeld }) => isHeld === false).map(({ shard }) => shard);
-  if (missing.length > 0)
-    throw missingShardsError(
-      self.name,
-      previous,
-      missing.sort((a, b) => a - b),
-    );
+  if (missing.length > 0) throw missingShardsError(self.name, previous, missing);
   const members = withOnlyVoter(previous.members, self);
   const recovered = recoveredFounding(founding, members);
   // The new cluster id is stored first. After a crash in the other order, this peer would restart as the only

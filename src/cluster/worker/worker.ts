@@ -1,55 +1,34 @@
 /**
- * The entry point of a worker thread. Connects a {@link ShardWorker} to the application's thread and to the
- * other peers.
+ * The entry point of the worker thread that has all shards and the sockets. Connects a {@link ShardWorker} to the
+ * application's thread and to the other peers.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { parentPort, workerData } from 'node:worker_threads';
 import { digestOf } from '../../digest.js';
-import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
+import type { MemberRequest } from '../../engine/member-requests.js';
 import { tooFewMembersText } from '../../engine/moves.js';
-import type { RespPort, StoreEvents } from '../../events.js';
+import type { StoreEvents } from '../../events.js';
 import { type FoundingLimits, type FoundingRecord, Identity } from '../../log/identity.js';
 import { native } from '../../native/addon.js';
-import { FrameKind } from '../../net/codec/frame.js';
-import { decodeMessage } from '../../net/codec/message-codec.js';
-import type { TlsMaterial } from '../../net/tls.js';
 import { type Configuration, memberIdOf, versionOf } from '../../raft/configuration.js';
-import { clearInterval, queueMicrotask, setInterval } from '../../timers.js';
+import { queueMicrotask } from '../../timers.js';
 import { type Caller, Callers, isShardReply, type ShardReply } from '../callers.js';
 import { processClock } from '../clock.js';
 import type { RequestOutcome } from '../entry-payload.js';
 import { checkTimers, foundingOf, newId } from '../members/founding.js';
 import { Membership } from '../members/membership.js';
-import type { FromWorker, SocketsSetup, ToShard, ToWorker, WorkerSetup } from '../protocol.js';
+import type { FromWorker, ToShard, ToWorker, WorkerSetup } from '../protocol.js';
 import type { ConnectedPeer } from '../transport.js';
-import { RelayNetwork, type ToRelay } from './relay.js';
 import { failureOf, ShardWorker } from './shard-worker.js';
-import { Sockets, type SocketsOwner, sentBy } from './sockets.js';
+import { Sockets, type SocketsOwner } from './sockets.js';
 import { handleRecovery } from './survivor.js';
 import { syncsFirst } from './synced.js';
 
-/** How often a thread without sockets reports the state of its shards. */
-const STATUS_EVERY_MS = 250;
 /**
  * C16: how long a process listens before it founds a cluster. If an existing cluster lists it, the members dial it several
  * times meanwhile, and it joins them. A process without other `peers` has no other way to find them, so it waits longer.
  */
 const FOUND_AFTER_MS = { alone: 1_000, withPeers: 200 } as const;
-
-/** The parts of one worker thread. */
-interface WorkerThread {
-  readonly worker: ShardWorker;
-  /** Requests a change of the members. */
-  change(request: MemberRequest): Promise<MemberReply>;
-  /** This process will close soon, so the other members transfer no shard to it. */
-  leave(): void;
-  /** Replaces the certificates. Only the worker with the sockets has any. */
-  setTls?(tls: TlsMaterial): void;
-  /** Reports the port for Redis clients to the other peers. Only the worker with the sockets does. */
-  setResp?(resp: RespPort | undefined): void;
-  /** Closes connections and files. `clean`: the logs contain everything that was acknowledged. */
-  end(clean: boolean): Promise<void>;
-}
 
 const setup: WorkerSetup = workerData;
 const { settings } = setup;
@@ -66,7 +45,7 @@ let identity: Identity | undefined;
 let reportedVoters: StoreEvents['voters'][0] | undefined;
 /** The number of members that are not being removed, in the last committed configuration. */
 let stayingCount: number | undefined;
-const thread = setup.sockets === undefined ? withRelay() : withSockets(setup.sockets);
+const { worker, network } = start();
 port.on('message', (message: ToWorker) => receive(message, toApplication));
 setup.respPort?.on('message', (message: ToWorker) => receive(message, toRespWorker));
 
@@ -85,62 +64,61 @@ function callersOf(message: ToShard | ShardReply): Callers | undefined {
 function receive(message: ToWorker, caller: Caller): void {
   switch (message.type) {
     case 'status':
-      caller({ type: 'status', id: message.id, shards: thread.worker.status() });
+      caller({
+        type: 'status',
+        id: message.id,
+        shards: worker.status(),
+        sendQueueBytes: network.queuedBytes,
+      });
       break;
     case 'members':
       void changeMembers(message.id, message.request);
       break;
-    case 'founded':
-      void thread.worker.begin(message);
-      break;
     case 'fault':
-      thread.worker.fault(message.failure);
+      worker.fault(message.failure);
       break;
     case 'tls':
-      thread.setTls?.(message.tls);
+      network.setTls(message.tls);
       break;
     case 'resp':
-      thread.setResp?.(message.resp);
+      network.setResp(message.resp);
       break;
     case 'caughtUp':
       identity?.caughtUp();
       break;
     case 'drain':
-      thread.leave();
-      void thread.worker.drain().then(() => post({ type: 'drained' }));
+      network.leave();
+      void worker.drain().then(() => post({ type: 'drained' }));
       break;
     case 'stop':
-      void stop(message.clean);
+      void stop();
       break;
     default:
       for (const accepted of callersOf(message)?.accept(caller, message) ?? []) {
-        thread.worker.application(accepted);
+        worker.application(accepted);
       }
   }
 }
 
 async function changeMembers(id: number, request: MemberRequest): Promise<void> {
-  const reply = await thread.change(request).catch(failureOf);
+  const reply = await network.service.request(request).catch(failureOf);
   post({ type: 'members', id, reply });
 }
 
 /** The thread ends when no port or timer is left. */
-async function stop(othersClean: boolean): Promise<void> {
-  const clean = (await thread.worker.stop()) && othersClean;
-  await thread.end(clean);
-  post({ type: 'stopped', clean });
+async function stop(): Promise<void> {
+  const isClean = await worker.stop();
+  await network.close();
+  identity?.close(isClean);
   setup.respPort?.close();
   port?.close();
 }
 
-/**
- * The worker with the sockets also reads and writes the identity. It is the first to know that the cluster
- * exists.
- */
-function withSockets(sockets: SocketsSetup): WorkerThread {
+/** Reads the identity and connects to the peers. The shards are opened as soon as this process belongs to a cluster. */
+function start(): { worker: ShardWorker; network: Sockets } {
   const { self, dir, shards, timers, copies, zone } = settings;
   const limits: FoundingLimits = { ...settings.limits };
-  identity = sockets.lostData ? undefined : openIdentity(limits);
+  identity = setup.lostData ? undefined : openIdentity(limits);
   const restarted = identity?.founding !== undefined;
   const { isSameBoot = false, incomplete = false } = identity ?? {};
   const incarnation = identity?.incarnation ?? newId();
@@ -150,7 +128,7 @@ function withSockets(sockets: SocketsSetup): WorkerThread {
     limits,
     incarnation,
     founding: identity?.founding,
-    lostData: sockets.lostData,
+    lostData: setup.lostData,
     members: () => network.known.members ?? [],
     // The fault closes the connections. It is deferred, so that the other process still receives the reason
     // for its refusal.
@@ -173,7 +151,7 @@ function withSockets(sockets: SocketsSetup): WorkerThread {
   };
   const recover: SocketsOwner['recover'] = (request) =>
     handleRecovery({ setup, self: known.self, identity, membership, network, worker }, request);
-  const network: Sockets = new Sockets(setup, sockets, known, socketsOwner(recover));
+  const network: Sockets = new Sockets(setup, known, socketsOwner(recover));
   // A faulted store closes its connections, so that the other peers notice it at once.
   const worker: ShardWorker = new ShardWorker(setup, network, post, ({ code, message }) => {
     if (code === 'LOST_STATE') identity?.lose(message);
@@ -186,14 +164,14 @@ function withSockets(sockets: SocketsSetup): WorkerThread {
     post(founded);
     void worker.begin(founded);
   };
-  if (dir === undefined || identity !== undefined || sockets.lostData) {
+  if (dir === undefined || identity !== undefined || setup.lostData) {
     const { founding } = membership;
     const begun = network
       .start()
       .then(() => (founding ? started(founding) : network.foundAfter(foundingDelayMs())));
     begun.catch((error) => worker.fault(failureOf(error)));
   }
-  return threadWithSockets(worker, network);
+  return { worker, network };
 }
 
 /** Returns what this process states about its options and its release in a handshake. */
@@ -214,43 +192,28 @@ function describeProcess() {
   };
 }
 
-/** Connects the requests of the application's thread to the worker that owns the sockets and the identity. */
-function threadWithSockets(worker: ShardWorker, network: Sockets): WorkerThread {
-  return {
-    worker,
-    change: (request) => network.service.request(request),
-    leave: () => network.leave(),
-    setTls: (tls) => network.setTls(tls),
-    setResp: (resp) => network.setResp(resp),
-    end: async (clean) => {
-      await network.close();
-      identity?.close(clean);
-    },
-  };
-}
-
 function foundingDelayMs(): number {
   if (settings.listen === undefined) return 0;
   return settings.peers.length === 1 ? FOUND_AFTER_MS.alone : FOUND_AFTER_MS.withPeers;
 }
 
-/** Passes the events of the sockets on. None arrives before `thread` is set. */
+/** Passes the events of the sockets on. None arrives before `worker` is set. */
 function socketsOwner(recover: SocketsOwner['recover']): SocketsOwner {
   return {
-    message: (shard, message) => thread.worker.message(shard, message),
-    frame: (from, kind, shard, body) => thread.worker.frame(from, kind, shard, body),
-    up: (peer) => connected(thread.worker, peer, true),
-    down: (peer) => connected(thread.worker, peer, false),
+    message: (shard, message) => worker.message(shard, message),
+    frame: (from, kind, shard, body) => worker.frame(from, kind, shard, body),
+    up: (peer) => connected(peer, true),
+    down: (peer) => connected(peer, false),
     refused: reportRefusal,
     peers: (known) => post({ type: 'peers', peers: known }),
     members: storeConfiguration,
-    change: (request) => thread.worker.change(request),
+    change: (request) => worker.change(request),
     recover,
-    status: () => thread.worker.status(),
-    reported: (shards) => thread.worker.reported(shards),
-    transfer: (move) => thread.worker.transfer(move),
+    status: () => worker.status(),
+    reported: (shards) => worker.reported(shards),
+    transfer: (move) => worker.transfer(move),
     cutOff: (isCutOff) => post({ type: 'event', event: { event: 'cutOff', isCutOff } }),
-    failed: (error) => thread.worker.fault(failureOf(error)),
+    failed: (error) => worker.fault(failureOf(error)),
   };
 }
 
@@ -279,7 +242,7 @@ function warnOfFewMembers({ members: all, copies }: Configuration): void {
 }
 
 /** A process is connected, or no longer. */
-function connected(worker: ShardWorker, { id, name }: ConnectedPeer, up: boolean): void {
+function connected({ id, name }: ConnectedPeer, up: boolean): void {
   if (up) worker.up(id);
   else worker.down(id);
   post({ type: 'event', event: { event: 'peer', name, up } });
@@ -310,9 +273,8 @@ function reportRefusal(name: string | undefined, error: unknown): void {
 /** This process belongs to a cluster now. If it has lost data, its old files are moved away. */
 function storeFounding(founding: FoundingRecord, incarnation: string): void {
   const { self, dir, givenTimers } = settings;
-  const { sockets } = setup;
   checkTimers(founding, givenTimers);
-  if (dir === undefined || !sockets?.lostData) {
+  if (dir === undefined || !setup.lostData) {
     identity?.found(founding);
     return;
   }
@@ -320,50 +282,4 @@ function storeFounding(founding: FoundingRecord, incarnation: string): void {
   const replaced = Identity.replace(dir, { name: self.name, incarnation, founding, nowMs });
   identity = replaced.identity;
   post({ type: 'event', event: { event: 'repair', path: replaced.lostPath } });
-}
-
-/** A worker without sockets sends through the worker that has them. */
-function withRelay(): WorkerThread {
-  const { relay } = setup;
-  if (relay === undefined) throw new Error('a worker has sockets or a relay');
-  const network = new RelayNetwork(relay, setup.backlog);
-  const worker = new ShardWorker(setup, network, post);
-  relay.on('message', (message: ToRelay) => receiveRelayed(worker, network, message));
-  const statusTimer = setInterval(() => network.sendStatus(worker.status()), STATUS_EVERY_MS);
-  return {
-    worker,
-    change: () => Promise.reject(new Error('this thread has no sockets')),
-    leave: () => {},
-    end: async () => {
-      clearInterval(statusTimer);
-      relay.close();
-    },
-  };
-}
-
-function receiveRelayed(worker: ShardWorker, network: RelayNetwork, message: ToRelay): void {
-  if (message.type === 'heartbeat')
-    network.receive(message.message.from, () => worker.message(message.shard, message.message));
-  else if (message.type === 'reports') worker.reported(message.shards);
-  else if (message.type === 'transfer') worker.transfer(message);
-  else if (message.type === 'frame') network.receive(message.from, () => receiveFrame(worker, message));
-  else if (message.type === 'members') {
-    network.setMembers(message.members);
-    worker.alarm.changed();
-  } else if (message.type === 'recover') worker.recover(message.members);
-  else if (message.type === 'up') {
-    network.connected.set(message.peer.id, message.peer);
-    worker.up(message.peer.id);
-  } else {
-    network.connected.delete(message.peer);
-    worker.down(message.peer);
-  }
-}
-
-/** Throws `PROTOCOL` if the frame is malformed. */
-function receiveFrame(worker: ShardWorker, frame: Extract<ToRelay, { type: 'frame' }>): void {
-  const { from, kind, shard, body } = frame;
-  const bytes = Buffer.from(body.buffer, body.byteOffset, body.byteLength);
-  if (kind === FrameKind.message) worker.message(shard, sentBy(from, decodeMessage(bytes)));
-  else worker.frame(from, kind, shard, bytes);
 }

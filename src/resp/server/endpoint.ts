@@ -88,8 +88,8 @@ export class Endpoint {
     const { maxClients, maxInputBytes } = addresses;
     this.#clientSettings.update((settings) => ({ ...settings, maxClients, maxInputBytes }));
     const { keyspaces } = this.#shared;
-    const shardPorts = this.#cluster?.shardPorts ?? [];
-    const attachment = { keyspaces, shardPorts, status: await this.#store.status() };
+    const shardPort = this.#cluster?.shardPort;
+    const attachment = { keyspaces, shardPort, status: await this.#store.status() };
     const setup: RespWorkerSetup = {
       attachment,
       shared: this.#shared,
@@ -99,7 +99,7 @@ export class Endpoint {
     const worker = startThread(new URL('./worker.js', import.meta.url), {
       name: 'holdfast-resp',
       workerData: setup,
-      transferList: [...shardPorts],
+      transferList: shardPort === undefined ? [] : [shardPort],
     });
     const link = new ThreadLink<ApplicationFunctions, WorkerFunctions>(worker, {
       store: (name, args) => Reflect.apply(this.#store[name], this.#store, args),
