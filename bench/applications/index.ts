@@ -4,9 +4,9 @@ import { cart } from './cart.js';
 import { leaderboard } from './leaderboard.js';
 import { push } from './push.js';
 import { jobQueue } from './queue.js';
-import { mostlyReads } from './reads.js';
+import { gets, mostlyReads } from './reads.js';
 import { sessions } from './sessions.js';
-import { mixedWrites, sets } from './writes.js';
+import { mixedWrites, scripts, sets } from './writes.js';
 import { ycsb } from './ycsb.js';
 
 /** The applications by name. */
@@ -17,7 +17,9 @@ export const APPLICATIONS = {
   leaderboard,
   push,
   jobQueue,
+  gets,
   sets,
+  scripts,
   mixedWrites,
   ...ycsb,
 } satisfies Record<string, Application>;

@@ -1,4 +1,7 @@
-/** The two ways to create load: at a fixed arrival rate, and at full speed. */
+/**
+ * The two ways to create load: at a fixed arrival rate, and at full speed. As in a server, each request starts in its own
+ * callback of the event loop. Requests from one loop would form batches that a real application does not get.
+ */
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import type { SeededRandom } from '../../test/support/random.js';
 import { fraction } from './data.js';
@@ -63,7 +66,6 @@ async function atFixedRate(load: FixedRate, request: Request, random: SeededRand
   const errors: unknown[] = [];
   let pending = 0;
   const serve = async (arrivalMs: number): Promise<void> => {
-    pending++;
     try {
       await request(arrivalMs);
       latenciesMs.push(clockMs() - arrivalMs);
@@ -72,7 +74,15 @@ async function atFixedRate(load: FixedRate, request: Request, random: SeededRand
     }
     pending--;
   };
-  await follow(arrivals(load, random), (plannedMs, nowMs) => void serve(Math.min(plannedMs, nowMs)));
+  let wokenMs: number | undefined;
+  await follow(arrivals(load, random), (plannedMs, nowMs) => {
+    pending++;
+    const arrivalMs = Math.min(plannedMs, nowMs);
+    // Of the requests that are due together, only the first can use the callback of the timer.
+    if (nowMs === wokenMs) setImmediate(serve, arrivalMs);
+    else void serve(arrivalMs);
+    wokenMs = nowMs;
+  });
   while (pending > 0) await sleep(1);
   if (errors.length > 0) throw errors[0];
   return latenciesMs;
@@ -84,6 +94,7 @@ export async function atFullSpeed(load: FullSpeed, request: Request): Promise<nu
   const endMs = clockMs() + 1_000 * (load.seconds ?? Number.POSITIVE_INFINITY);
   let left = load.requests ?? Number.POSITIVE_INFINITY;
   const call = async (): Promise<void> => {
+    await nextTurn();
     for (let startMs = clockMs(); startMs < endMs && left-- > 0; startMs = clockMs()) {
       await request(startMs);
       latenciesMs.push(clockMs() - startMs);

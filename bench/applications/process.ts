@@ -14,8 +14,8 @@ const READS_AT_A_TIME = 100;
 /** Keeps the arrival times independent of the choices of the application, which has the seeds from 1. */
 const ARRIVAL_SEED = 1_000;
 
-const state: { client?: Client; running?: { instance: Instance; arrivals: SeededRandom }; probe?: Probe } =
-  {};
+const state: { client?: Client; probe?: Probe } = {};
+const running = new Map<ApplicationName, { instance: Instance; arrivals: SeededRandom }>();
 
 function need<Part extends keyof typeof state>(part: Part): NonNullable<(typeof state)[Part]> {
   const value = state[part];
@@ -25,8 +25,14 @@ function need<Part extends keyof typeof state>(part: Part): NonNullable<(typeof 
 
 const applicationOf = (name: ApplicationName): Application => APPLICATIONS[name];
 
-function adopt(instance: Instance, { index }: Place): void {
-  state.running = { instance, arrivals: new SeededRandom(ARRIVAL_SEED + index) };
+function runningOf(name: ApplicationName) {
+  const found = running.get(name);
+  if (found === undefined) throw new Error(`the process has not started the application ${name}`);
+  return found;
+}
+
+function adopt(name: ApplicationName, instance: Instance, { index }: Place): void {
+  running.set(name, { instance, arrivals: new SeededRandom(ARRIVAL_SEED + index) });
 }
 
 const functions = {
@@ -38,29 +44,35 @@ const functions = {
   leads: async () => (await need('client').leads?.()) ?? false,
   tuneFor: (isBusy: boolean) => need('client').tuneFor?.(isBusy),
   isSettled: () => need('client').isSettled(),
+  /** Returns the committed entries of all shards together, or null for a rival. */
+  async entries(): Promise<number | null> {
+    const status = await need('client').peer?.status();
+    return status?.shards.reduce((sum, { commit }) => sum + commit, 0) ?? null;
+  },
 
   prepare: async (name: ApplicationName) => applicationOf(name).prepare?.(need('client')),
   /** Starts an application. Returns its port if the requests must come from a process that has called `visit`. */
   async start(name: ApplicationName, place: Place): Promise<Listener | undefined> {
     const started = await applicationOf(name).start(need('client'), place);
     if ('port' in started) return started;
-    adopt(started, place);
+    adopt(name, started, place);
     return undefined;
   },
   visit(name: ApplicationName, place: Place, listener: Listener): void {
     const instance = applicationOf(name).visit?.(listener, place);
     if (instance === undefined) throw new TypeError(`the application ${name} has no visitors`);
-    adopt(instance, place);
+    adopt(name, instance, place);
   },
-  async run(load: Load) {
-    const { instance, arrivals } = need('running');
+  async run(name: ApplicationName, load: Load) {
+    const { instance, arrivals } = runningOf(name);
     const startMs = clockMs();
     const latenciesMs = await runLoad(load, instance.request, arrivals);
     return { startMs, endMs: clockMs(), latenciesMs: Float64Array.from(latenciesMs) };
   },
-  tally: (): Tally => need('running').instance.tally ?? {},
+  tally: (name: ApplicationName): Tally => runningOf(name).instance.tally ?? {},
   /** Returns the latencies of the deliveries since the last call. */
-  takeDeliveries: () => Float64Array.from(need('running').instance.deliveries?.splice(0) ?? []),
+  takeDeliveries: (name: ApplicationName) =>
+    Float64Array.from(runningOf(name).instance.deliveries?.splice(0) ?? []),
   check: async (name: ApplicationName, total: Tally) => applicationOf(name).check?.(need('client'), total),
 
   fillAndEmptyQueue: (jobs: number) => fillAndEmpty(need('client'), jobs),

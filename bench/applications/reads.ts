@@ -1,4 +1,5 @@
-/** A typical request of a web application: it reads three keys one after the other, and every tenth also writes one. */
+/** Applications that read. */
+import type { Client } from '../systems/clients/client.js';
 import type { Application } from './application.js';
 import { checkValue, fill, randomFor, skewed, valueFor } from './data.js';
 
@@ -9,9 +10,29 @@ const REQUESTS_PER_WRITE = 10;
 
 const keyOf = (at: number): string => `item:${at}`;
 
-/** Reads and writes have the same skew, so the keys that are read most also change most. */
+const prepare = (client: Client) =>
+  fill(KEYS, (at) => [keyOf(at), valueFor(keyOf(at), VALUE_BYTES)], client.setMany);
+
+/** Each request reads one key, which nobody writes. */
+export const gets: Application = {
+  prepare,
+  async start(client) {
+    let reads = 0;
+    return {
+      async request() {
+        const key = keyOf(reads++ % KEYS);
+        checkValue(key, await client.get(key));
+      },
+    };
+  },
+};
+
+/**
+ * A typical request of a web application: it reads three keys one after the other, and every tenth also writes one.
+ * Reads and writes have the same skew, so the keys that are read most also change most.
+ */
 export const mostlyReads: Application = {
-  prepare: (client) => fill(KEYS, (at) => [keyOf(at), valueFor(keyOf(at), VALUE_BYTES)], client.setMany),
+  prepare,
   async start(client, place) {
     const draw = skewed(randomFor(place), KEYS);
     let requests = 0;

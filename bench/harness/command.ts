@@ -34,9 +34,9 @@ function parse(): { names: string[]; flags: Flags } {
   const size = (name: string, help: string) =>
     new Option(`--${name}`, help).conflicts(['from', ...SIZES.filter((other) => other !== name)]);
   const command = new Command('npm run bench --')
-    .description('Measures holdfast beside its rivals, in about 15 minutes.')
+    .description('Measures holdfast beside its rivals, in about 17 minutes.')
     .argument('[questions...]', 'names from --list (default: all)')
-    .addOption(size('quick', 'fewer keys, faults and repetitions: about 3 minutes'))
+    .addOption(size('quick', 'fewer keys, faults and repetitions: about 4 minutes'))
     .addOption(size('full', 'up to 10 million keys, and more faults and repetitions'))
     .addOption(size('tiny', 'only check that the questions work; the figures mean nothing'))
     .option('--list', 'list the questions with their durations')

@@ -42,7 +42,7 @@ export interface Question {
   /**
    * The expected duration on two cores with all rivals. A run omits the question if its size is absent here, unless
    * the question is named on the command line. The harness ends a question after five times this duration plus two
-   * minutes. All questions together have 180 s in `quick` and 900 s in `default`.
+   * minutes. All questions together have 240 s in `quick` and 1,020 s in `default`.
    */
   readonly seconds: Readonly<Partial<Record<Size, number>>>;
   run(context: Context): Promise<void>;

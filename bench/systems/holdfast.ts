@@ -5,7 +5,7 @@ import { holdfastVersion } from '../harness/machine.js';
 import { type Contender, majorityOf, type Servers } from './contender.js';
 import type { Site } from './site.js';
 
-async function configure(site: Site, onDisk: boolean): Promise<Servers> {
+async function configure(site: Site, onDisk: boolean, shards: number): Promise<Servers> {
   const [peerAddress, address] = [await site.newAddresses(), await site.newAddresses()];
   const peers = Object.fromEntries(
     site.names.map((name) => [name, `${peerAddress(name).host}:${peerAddress(name).port}`]),
@@ -17,6 +17,7 @@ async function configure(site: Site, onDisk: boolean): Promise<Servers> {
       const options: OpenOptions = {
         name,
         peers,
+        shards,
         insecure: true,
         ...(dir !== undefined && { dir }),
         ...(site.needs.port && { resp: address(name) }),
@@ -30,18 +31,19 @@ async function configure(site: Site, onDisk: boolean): Promise<Servers> {
 }
 
 /** Returns holdfast in memory, or with a log that is synced before each acknowledgement. */
-export function holdfast(onDisk: boolean): Contender {
+export function holdfast(onDisk: boolean, shards = 1): Contender {
+  const sharded = shards === 1 ? '' : `, ${shards} shards`;
   return {
     isEmbedded: true,
     hasDataTypes: true,
     heartbeatMs: TIMERS.heartbeatMs,
     describe: (machines) => ({
-      name: onDisk ? 'holdfast, synced to disk' : 'holdfast, in memory',
+      name: `holdfast, ${onDisk ? 'synced to disk' : 'in memory'}${sharded}`,
       version: holdfastVersion(),
-      setup: `a peer in each application process, with default options${onDisk ? ' and dir' : ''}`,
+      setup: `a peer in each application process, with default options${onDisk ? ' and dir' : ''}${sharded}`,
       acknowledged: `${onDisk ? 'synced to disk' : 'in memory'} on ${majorityOf(machines)} of ${machines} peers`,
     }),
     unavailable: () => undefined,
-    start: (site) => configure(site, onDisk),
+    start: (site) => configure(site, onDisk, shards),
   };
 }

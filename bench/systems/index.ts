@@ -8,10 +8,14 @@ import { withSentinel } from './sentinel.js';
 export const CONTENDERS = {
   holdfast: holdfast(false),
   holdfastOnDisk: holdfast(true),
+  holdfastWith4Shards: holdfast(false, 4),
+  holdfastWith16Shards: holdfast(false, 16),
   redis: withSentinel('Redis', 'primary'),
   redisWithWait: withSentinel('Redis', 'replicas'),
   redisOnDisk: withSentinel('Redis', 'disk'),
-  redisCluster,
+  redisOnDiskWithoutWait: withSentinel('Redis', 'ownDisk'),
+  redisCluster: redisCluster(1),
+  redisClusterWith3Copies: redisCluster(2),
   valkey: withSentinel('Valkey', 'primary'),
   etcd,
 };

@@ -1,4 +1,4 @@
-/** Redis Cluster: each machine has a master, and the replica of the previous machine's master. */
+/** Redis Cluster: each machine has a master, and replicas of the masters of the previous machines. */
 import { FAULT_TAG } from '../applications/journal.js';
 import type { Address, Contender, Servers } from './contender.js';
 import { DOWN_AFTER_MS, IN_MEMORY, missingProgram, RedisServer, serverOf } from './redis-server.js';
@@ -8,9 +8,9 @@ import type { Site } from './site.js';
 export const SLOTS = 16_384;
 
 /** The servers of one machine. */
-interface Pair {
+interface Host {
   readonly master: RedisServer;
-  readonly replica: RedisServer;
+  readonly replicas: readonly RedisServer[];
 }
 
 /** Starts a node and introduces it to the nodes in `known`, which is faster than to wait for their gossip. */
@@ -41,31 +41,41 @@ export async function startNode(
   return node;
 }
 
-async function startNodes(site: Site, address: (machine: string) => Address): Promise<Pair[]> {
+async function startNodes(
+  site: Site,
+  address: (machine: string) => Address,
+  replicaCount: number,
+): Promise<Host[]> {
   const nodes: RedisServer[] = [];
-  const pairs: Pair[] = [];
+  const hosts: Host[] = [];
   const firstSlot = (at: number) => Math.floor((at * SLOTS) / site.names.length);
   for (const [at, machine] of site.names.entries()) {
     const master = await startNode(site, machine, address(machine), nodes);
     await master.call('cluster', 'addslotsrange', firstSlot(at), firstSlot(at + 1) - 1);
-    pairs.push({ master, replica: await startNode(site, machine, await site.newAddress(machine), nodes) });
+    const replicas: RedisServer[] = [];
+    while (replicas.length < replicaCount)
+      replicas.push(await startNode(site, machine, await site.newAddress(machine), nodes));
+    hosts.push({ master, replicas });
   }
-  for (const [at, { replica }] of pairs.entries()) {
-    const id = await (pairs.at(at - 1) as Pair).master.call('cluster', 'myid');
-    await replica.untilReply(/^OK/, 'cluster', 'replicate', id);
+  for (const [at, { replicas }] of hosts.entries()) {
+    for (const [distance, replica] of replicas.entries()) {
+      const id = await (hosts.at(at - 1 - distance) as Host).master.call('cluster', 'myid');
+      await replica.untilReply(/^OK/, 'cluster', 'replicate', id);
+    }
   }
-  const knowsAllReplicas = new RegExp(`(slave.*){${pairs.length}}`, 's');
+  const knowsAllReplicas = new RegExp(`(slave.*){${hosts.length * replicaCount}}`, 's');
   for (const node of nodes) {
     await node.untilReply(/cluster_state:ok.*cluster_slots_ok:16384/s, 'cluster', 'info');
     await node.untilReply(knowsAllReplicas, 'cluster', 'nodes');
   }
-  for (const { master } of pairs) await master.untilReply(/state=online,offset=[1-9]/, 'info', 'replication');
-  return pairs;
+  const allOnline = new RegExp(`(state=online,offset=[1-9].*){${replicaCount}}`, 's');
+  for (const { master } of hosts) await master.untilReply(allOnline, 'info', 'replication');
+  return hosts;
 }
 
-async function start(site: Site): Promise<Servers> {
+async function start(site: Site, replicaCount: number): Promise<Servers> {
   const address = await site.newAddresses();
-  let pairs = await startNodes(site, address);
+  let hosts = await startNodes(site, address, replicaCount);
   return {
     connection: () => ({
       kind: 'cluster',
@@ -74,34 +84,34 @@ async function start(site: Site): Promise<Servers> {
     }),
     address,
     processes: (machine) =>
-      pairs
+      hosts
         .filter(({ master }) => master.machine === machine)
-        .flatMap(({ master, replica }) => [master.process, replica.process]),
+        .flatMap(({ master, replicas }) => [master, ...replicas].map((node) => node.process)),
     // The other masters reply with MOVED.
     async primary() {
-      for (const { master } of pairs)
+      for (const { master } of hosts)
         if ((await master.call('exists', FAULT_TAG)) === '0') return master.machine;
       throw new Error(`no master has the slot of ${FAULT_TAG}`);
     },
     // After a failover, one machine has two masters, and its failure would leave no majority of the masters.
     async restore() {
       await site.killServers();
-      pairs = await startNodes(site, address);
+      hosts = await startNodes(site, address, replicaCount);
     },
   };
 }
 
-/** Redis Cluster without persistence. */
-export const redisCluster: Contender = {
+/** Returns Redis Cluster without persistence, with `replicaCount` replicas of each master. */
+export const redisCluster = (replicaCount: number): Contender => ({
   isEmbedded: false,
   hasDataTypes: true,
   heartbeatMs: DOWN_AFTER_MS / 2,
   describe: (machines) => ({
-    name: `Redis Cluster (waits ${DOWN_AFTER_MS / 1_000} s)`,
+    name: `Redis Cluster${replicaCount === 1 ? '' : `, ${replicaCount + 1} copies`} (waits ${DOWN_AFTER_MS / 1_000} s)`,
     version: serverOf('Redis')?.version ?? '',
-    setup: `${machines} masters with a replica each, no persistence, cluster-node-timeout ${DOWN_AFTER_MS}; ioredis, auto-pipelining under high load`,
+    setup: `${machines} masters with ${replicaCount === 1 ? 'a replica' : `${replicaCount} replicas`} each, no persistence, cluster-node-timeout ${DOWN_AFTER_MS}; ioredis, auto-pipelining under high load`,
     acknowledged: "in one master's memory; a failover can lose it",
   }),
   unavailable: () => missingProgram('Redis'),
-  start,
-};
+  start: (site) => start(site, replicaCount),
+});

@@ -19,9 +19,13 @@ const PING_MS = 1_000;
 
 /**
  * What a write waits for. `primary` is the usual way to run Redis. With `replicas`, each `SET` is followed by a `WAIT`
- * for a majority. With `disk`, all servers also sync their append-only file before they reply.
+ * for a majority. With `disk`, all servers also sync their append-only file before they reply. With `ownDisk`, they
+ * sync in the same way, but there is no `WAIT`.
  */
-export type WaitsFor = 'primary' | 'replicas' | 'disk';
+export type WaitsFor = 'primary' | 'replicas' | 'disk' | 'ownDisk';
+
+const syncs = (waitsFor: WaitsFor): boolean => waitsFor === 'disk' || waitsFor === 'ownDisk';
+const usesWait = (waitsFor: WaitsFor): boolean => waitsFor === 'disk' || waitsFor === 'replicas';
 
 const idOf = (machine: string): string => createHash('sha1').update(machine).digest('hex');
 const words = ({ host, port }: Address): string => `${host} ${port}`;
@@ -54,7 +58,7 @@ async function startGroup(
   at: Addresses,
 ): Promise<RedisServer[]> {
   const [first = '', ...others] = site.names;
-  const settings = waitsFor === 'disk' ? [...IN_MEMORY, 'appendonly yes', 'appendfsync always'] : IN_MEMORY;
+  const settings = syncs(waitsFor) ? [...IN_MEMORY, 'appendonly yes', 'appendfsync always'] : IN_MEMORY;
   const start = (machine: string, ...own: string[]) =>
     new RedisServer(site, brand, { machine, address: at.data(machine) }, [...settings, ...own]);
   const primary = start(first);
@@ -87,7 +91,7 @@ async function start(site: Site, brand: Brand, waitsFor: WaitsFor): Promise<Serv
       kind: 'sentinel',
       name: GROUP,
       sentinels: [machine, ...site.names.filter((name) => name !== machine)].map(at.sentinel),
-      replicasToWaitFor: waitsFor === 'primary' ? 0 : majorityOf(site.names.length) - 1,
+      replicasToWaitFor: usesWait(waitsFor) ? majorityOf(site.names.length) - 1 : 0,
       needs: site.needs,
     }),
     address: at.data,
@@ -111,12 +115,13 @@ function describe(brand: Brand, waitsFor: WaitsFor, machines: number): System {
     primary: ['with Sentinel', "in the primary's memory; a failover can lose it"],
     replicas: ['with WAIT, Sentinel', `in memory on ${copies}; a failover can lose it`],
     disk: ['with WAIT and fsync, Sentinel', `synced on the primary, copies on ${copies}`],
+    ownDisk: ['with fsync, Sentinel', 'synced on the primary; a failover can lose it'],
   }[waitsFor];
-  const storage = waitsFor === 'disk' ? 'appendfsync always' : 'no persistence';
+  const storage = syncs(waitsFor) ? 'appendfsync always' : 'no persistence';
   return {
     name: `${brand} ${variant} (waits ${DOWN_AFTER_MS / 1_000} s)`,
     version: serverOf(brand)?.version ?? '',
-    setup: `a server and a Sentinel on each machine, ${storage}, down-after-milliseconds ${DOWN_AFTER_MS}; ioredis${waitsFor === 'primary' ? ', auto-pipelining under high load' : ''}`,
+    setup: `a server and a Sentinel on each machine, ${storage}, down-after-milliseconds ${DOWN_AFTER_MS}; ioredis${usesWait(waitsFor) ? '' : ', auto-pipelining under high load'}`,
     acknowledged: acknowledged ?? '',
   };
 }

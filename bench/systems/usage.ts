@@ -1,4 +1,4 @@
-/** CPU time and memory of other processes, from `/proc` of Linux. */
+/** CPU time, system calls and memory of other processes, from `/proc` of Linux. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 
 /** Whether this computer reports the CPU time of each thread. */
@@ -24,6 +24,17 @@ export function watchCpu(pids: readonly number[]): () => number | null {
   const ms = (file: string) => (Number.parseInt(read(file), 10) || 0) / 1e6;
   const before = new Map(files().map((file) => [file, ms(file)]));
   return () => files().reduce((sum, file) => sum + Math.max(0, ms(file) - (before.get(file) ?? 0)), 0);
+}
+
+/**
+ * Starts to count the calls of `write` and `writev` in the processes: for sockets, for files, and to wake a thread. Linux
+ * does not count `send` there. The result returns the calls since then, or null if this computer does not report them.
+ */
+export function watchWriteCalls(pids: readonly number[]): () => number | null {
+  const callsOf = (pid: number) => Number(/^syscw: (\d+)/m.exec(read(`/proc/${pid}/io`))?.[1]);
+  const total = () => pids.reduce((sum, pid) => sum + callsOf(pid), 0);
+  const before = total();
+  return () => (Number.isNaN(before) ? null : total() - before);
 }
 
 /** Returns the resident memory of the processes together, in MB. */

@@ -71,6 +71,18 @@ describe('the load', () => {
     expect(Math.min(...latenciesMs)).toBeGreaterThan(stallMs / 2 - EARLY_MS);
   });
 
+  test.each([
+    { perSecond: 100_000, seconds: 0.000_2 },
+    { inFlight: 8, requests: 20 },
+  ])('starts each request in its own callback: %o', async (load) => {
+    let inCallback = 0;
+    const request = async () => {
+      expect(++inCallback).toBe(1);
+      process.nextTick(() => inCallback--);
+    };
+    expect(await runLoad(load, request, new SeededRandom(1))).toHaveLength(20);
+  });
+
   test('fails if a request fails', async () => {
     const load = runLoad(
       { perSecond: 1_000, seconds: 0.005 },
@@ -86,7 +98,12 @@ describe('the load', () => {
       perSecond,
       latenciesMs: Float64Array.from(ms),
     });
-    const phase: Phase = { shares: [share(900, 1, 1, 1, 1, 1), share(100, 4, 5, 6)], cpuMs: 0 };
+    const phase: Phase = {
+      shares: [share(900, 1, 1, 1, 1, 1), share(100, 4, 5, 6)],
+      cpuMs: 0,
+      writeCalls: 0,
+      entries: 0,
+    };
     expect([slowestMs([phase], 0.5), slowestRate(phase)]).toEqual([5, 100]);
   });
 });

@@ -3,9 +3,10 @@ import type { Question } from '../../harness/question.js';
 import { applications, typicalRequest, ycsb } from './applications.js';
 import { availability } from './availability.js';
 import { peers } from './peers.js';
+import { readsBesideScripts, writesBesideReaders } from './reads-and-writes.js';
 import { port, queueThroughput } from './redis-clients.js';
 import { start } from './start.js';
-import { manyWrites, singleWrite } from './writes.js';
+import { manyWrites, shardedWrites, singleWrite, syncedWrites } from './writes.js';
 
 /** All questions of this folder. */
 export const clusterQuestions: readonly Question[] = [
@@ -16,6 +17,10 @@ export const clusterQuestions: readonly Question[] = [
   ycsb,
   singleWrite,
   manyWrites,
+  syncedWrites,
+  shardedWrites,
+  writesBesideReaders,
+  readsBesideScripts,
   port,
   peers,
   start,

@@ -5,7 +5,7 @@ import { clockMs, type Load } from '../../applications/load.js';
 import { quantile } from '../../harness/statistics.js';
 import type { ApplicationProcess, Deployment } from '../../systems/deployment.js';
 import { until } from '../../systems/until.js';
-import { watchCpu } from '../../systems/usage.js';
+import { watchCpu, watchWriteCalls } from '../../systems/usage.js';
 
 const DELIVERY_POLL_MS = 5;
 /** From these loads on, dozens of calls are pending in a process. With eight, ioredis is still faster without pipelining. */
@@ -24,6 +24,10 @@ export interface Phase {
   readonly shares: readonly Share[];
   /** The CPU time of all application processes and servers, or null if this computer does not report it. */
   readonly cpuMs: number | null;
+  /** The `write` system calls of the same processes, or null if this computer does not report them. */
+  readonly writeCalls: number | null;
+  /** The log entries that all shards have committed, or null for a rival. */
+  readonly entries: number | null;
 }
 
 const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
@@ -43,12 +47,21 @@ export const slowestRate = ({ shares }: Phase): number =>
 /** Returns the requests per second of all processes together. */
 export const totalRate = ({ shares }: Phase): number => sum(shares.map(({ perSecond }) => perSecond));
 
-/** Returns the CPU time of all processes for each request, in milliseconds. */
-export function cpuPerRequestMs(phases: readonly Phase[]): number | null {
-  if (phases.some(({ cpuMs }) => cpuMs === null)) return null;
-  const requests = sum(phases.flatMap(({ shares }) => shares.map((share) => share.requests)));
-  return sum(phases.map(({ cpuMs }) => cpuMs ?? 0)) / requests;
+/** Returns the number of requests of all processes. */
+export const requestsIn = (phases: readonly Phase[]): number =>
+  sum(phases.flatMap(({ shares }) => shares.map((share) => share.requests)));
+
+/** Returns a cost of all processes for each request, or null if it was not measured. */
+export function perRequest(
+  phases: readonly Phase[],
+  cost: 'cpuMs' | 'writeCalls' | 'entries',
+): number | null {
+  if (phases.some((phase) => phase[cost] === null)) return null;
+  return sum(phases.map((phase) => phase[cost] ?? 0)) / requestsIn(phases);
 }
+
+/** Returns the CPU time of all processes for each request, in milliseconds. */
+export const cpuPerRequestMs = (phases: readonly Phase[]): number | null => perRequest(phases, 'cpuMs');
 
 /** A started application. */
 export class Workload {
@@ -86,16 +99,21 @@ export class Workload {
     await Promise.all(
       this.#deployment.applications.map((application) => application.call('tuneFor', isBusy)),
     );
-    const cpuMs = watchCpu(this.#deployment.pids);
-    const runs = await Promise.all(callers.map((caller) => caller.call('run', load)));
+    const observer = this.#deployment.application(machine ?? names[0] ?? '');
+    const entriesBefore = await observer.call('entries');
+    const { pids } = this.#deployment;
+    const [cpuMs, writeCalls] = [watchCpu(pids), watchWriteCalls(pids)];
+    const runs = await Promise.all(callers.map((caller) => caller.call('run', this.#name, load)));
     const deliveredMs = await this.#untilDelivered();
-    const usedMs = cpuMs();
+    const used = { cpuMs: cpuMs(), writeCalls: writeCalls() };
+    const entriesAfter = await observer.call('entries');
+    const entries = entriesBefore === null || entriesAfter === null ? null : entriesAfter - entriesBefore;
     const shares = runs.map(async ({ startMs, endMs, latenciesMs }, at) => ({
       requests: latenciesMs.length,
       perSecond: (1_000 * latenciesMs.length) / ((deliveredMs ?? endMs) - startMs),
-      latenciesMs: (deliveredMs && (await callers[at]?.call('takeDeliveries'))) || latenciesMs,
+      latenciesMs: (deliveredMs && (await callers[at]?.call('takeDeliveries', this.#name))) || latenciesMs,
     }));
-    return { shares: await Promise.all(shares), cpuMs: usedMs };
+    return { shares: await Promise.all(shares), ...used, entries };
   }
 
   /** Runs `load` several times. */
@@ -103,6 +121,19 @@ export class Workload {
     const phases: Phase[] = [];
     while (phases.length < times) phases.push(await this.run(load, machine));
     return phases;
+  }
+
+  /**
+   * Runs `load` on `machines` as the background of another application, which chooses the settings of the clients and is
+   * charged with the costs. Returns the requests per second of these processes together.
+   */
+  async runInBackground(load: Load, machines: readonly string[]): Promise<number> {
+    const runs = await Promise.all(
+      machines.map((machine) => this.#deployment.application(machine).call('run', this.#name, load)),
+    );
+    return sum(
+      runs.map(({ startMs, endMs, latenciesMs }) => (1_000 * latenciesMs.length) / (endMs - startMs)),
+    );
   }
 
   /** Rejects unless the data agrees with what the processes have done. */
@@ -123,7 +154,7 @@ export class Workload {
 
   async #total(): Promise<Tally> {
     const total: Tally = {};
-    for (const tally of await Promise.all(this.#callers.map((caller) => caller.call('tally')))) {
+    for (const tally of await Promise.all(this.#callers.map((caller) => caller.call('tally', this.#name)))) {
       for (const [name, count] of Object.entries(tally)) total[name] = (total[name] ?? 0) + count;
     }
     return total;

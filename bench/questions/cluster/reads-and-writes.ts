@@ -1,0 +1,118 @@
+/** The questions about how writes and the reads of followers slow each other down, although they use different keys. */
+import type { Question } from '../../harness/question.js';
+import { median } from '../../harness/statistics.js';
+import type { Deployment } from '../../systems/deployment.js';
+import { type ContenderName, MAIN_PAIR } from '../../systems/index.js';
+import { available, type Turn, takeTurns } from './contenders.js';
+import { bars, latency, rate, table } from './figures.js';
+import { MANY_CALLERS, warmSamples, writeCosts } from './measure-writes.js';
+import { type Phase, slowestMs, totalRate, Workload } from './workload.js';
+
+/** Enough reads for a follower to keep its read lease, and few enough to leave the processors to the writes. */
+const READS_PER_SECOND = 500;
+
+/** The latency and throughput of writes while the followers hold read leases. */
+export const writesBesideReaders: Question = {
+  id: 'write-readers',
+  title: 'How fast are writes while the followers read?',
+  method:
+    `Both followers read ${READS_PER_SECOND} keys a second, which nobody writes. They hold read leases for this, so a write ` +
+    `waits for both of them. Meanwhile each process has ${MANY_CALLERS} calls of SET at a time, or only the leader has one. ` +
+    'Redis receives the same reads, and uses WAIT 1 for the single writes. The costs include those of the reads.',
+  seconds: { default: 25, full: 40 },
+  async run(context) {
+    const addTotal = bars(context, {
+      id: 'total',
+      title: 'Writes per second of all processes',
+      quantity: rate('writes'),
+    });
+    const addLatency = bars(context, {
+      id: 'latency',
+      title: 'Median latency of one write at a time',
+      quantity: latency('median latency'),
+    });
+    const addCosts = writeCosts(context);
+    const measure = async (deployment: Deployment, callerCounts: readonly number[]): Promise<void> => {
+      const { system, site } = deployment;
+      const leader = await deployment.leader();
+      const followers = site.names.filter((name) => name !== leader);
+      const reading = await Workload.start(deployment, 'gets');
+      const writing = await Workload.start(deployment, 'sets');
+      for (const inFlight of callerCounts) {
+        const isSingle = inFlight === 1;
+        const phases = await warmSamples(context, async (seconds): Promise<Phase> => {
+          const [phase] = await Promise.all([
+            writing.run({ inFlight, seconds }, isSingle ? leader : undefined),
+            reading.runInBackground({ perSecond: READS_PER_SECOND, seconds }, followers),
+          ]);
+          return phase;
+        });
+        await writing.check();
+        if (isSingle) addLatency(system, undefined, ...phases.map((phase) => slowestMs([phase], 0.5)));
+        else addTotal(system, undefined, ...phases.map(totalRate));
+        addCosts(system, isSingle ? 'one caller' : `${inFlight} callers in each process`, phases);
+      }
+    };
+    const turnsOf = (name: ContenderName, ...callerCounts: number[]): Turn[] =>
+      available(context, [name]).map((contender) => ({
+        contender,
+        measure: (deployment) => measure(deployment, callerCounts),
+      }));
+    await takeTurns(context, [
+      ...turnsOf('holdfast', MANY_CALLERS, 1),
+      ...turnsOf('redis', MANY_CALLERS),
+      ...turnsOf('redisWithWait', 1),
+    ]);
+  },
+};
+
+const WRITERS = { 'beside SET': 'sets', 'beside a script': 'scripts' } as const;
+
+/** The reads of a follower beside scripts, which can write keys that they do not declare. */
+export const readsBesideScripts: Question = {
+  id: 'write-scripts',
+  title: 'Does a script slow down the reads of other keys?',
+  method:
+    'One caller on a follower reads keys that nobody writes, at full speed. Meanwhile one caller on the leader repeats ' +
+    'either SET or a script of one command. Redis serves both callers from its primary.',
+  seconds: { full: 36 },
+  async run(context) {
+    const addRate = bars(context, {
+      id: 'reads',
+      title: 'Reads per second of a follower',
+      quantity: rate('reads'),
+    });
+    const addDetails = table(context, {
+      id: 'details',
+      title: 'The reader and the writer',
+      columns: [
+        { name: 'reads, relative to those beside SET', unit: '', better: 'higher' },
+        latency('99th percentile of reads'),
+        rate('writes'),
+      ],
+    });
+    const measure = async (deployment: Deployment): Promise<void> => {
+      const { leader, follower } = await deployment.places();
+      const reading = await Workload.start(deployment, 'gets');
+      let besideSet: number | undefined;
+      for (const [group, application] of Object.entries(WRITERS)) {
+        const writing = await Workload.start(deployment, application);
+        const samples = await warmSamples(context, (seconds) => {
+          const load = { inFlight: 1, seconds };
+          return Promise.all([reading.run(load, follower), writing.runInBackground(load, [leader])]);
+        });
+        await writing.check();
+        const phases = samples.map(([phase]) => phase);
+        const rates = phases.map(totalRate);
+        besideSet ??= median(rates);
+        const writeRate = median(samples.map(([, perSecond]) => perSecond));
+        addRate(deployment.system, group, ...rates);
+        addDetails(deployment.system, group, [median(rates) / besideSet, slowestMs(phases, 0.99), writeRate]);
+      }
+    };
+    await takeTurns(
+      context,
+      available(context, MAIN_PAIR).map((contender) => ({ contender, measure })),
+    );
+  },
+};
