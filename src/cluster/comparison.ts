@@ -3,13 +3,13 @@
  *
  * The leader regularly appends an entry for comparison. A peer that applies it reports the digest of a part
  * of its keys to the leader. A peer that differs from the majority must not be read or copied, so its store
- * is faulted. The host computes digests and sends reports.
+ * is faulted. `native/src/keyspace/comparison.rs` selects the part, and the host sends the reports.
  */
 import { HoldfastError } from '../errors.js';
 import { majority } from '../raft/quorum.js';
 import type { LogIndex, MemberId } from '../raft/types.js';
 
-/** Entries between two comparisons. With 64 parts, all keys are compared once in 65,536 entries. */
+/** Entries between two comparisons. The work of each is limited, so it adds a fixed share to the cost of an entry. */
 export const COMPARE_EVERY_ENTRIES = 1024;
 /** Number of comparisons that wait for reports. Older ones are dropped. */
 const OPEN_MAX = 8;

@@ -463,7 +463,9 @@ export interface Native
    * Sets the end of the lease in milliseconds of the lease clock, 0 for no lease. All threads see it at once.
    */
   replicaSetLease(id: number, untilMs: number): void;
-  /** A digest of one of the 64 slices of the replica's keyspace, as 32 hex digits. */
+  /** The digest of the last applied comparison (rule D6), as 16 hex digits. */
+  replicaComparedDigest(id: number): string;
+  /** For the simulator: a digest of one of 64 slices of the replica's keyspace, as 32 hex digits. */
   replicaDigestSlice(id: number, slice: number): string;
   replicaSetReady(id: number, ready: boolean): void;
   /** When the first key expires, as Unix time in milliseconds, or `null`. */

@@ -446,6 +446,12 @@ pub fn replica_next_expiry(id: u32) -> Result<Option<f64>, Refused> {
     Ok(registered(id)?.keyspace.next_due().map(|at| at as f64))
 }
 
+/// Returns the digest of the last applied comparison (rule D6), as 16 hexadecimal digits.
+#[napi(catch_unwind)]
+pub fn replica_compared_digest(id: u32) -> Result<String, Refused> {
+    with_replica(id, |replica| format!("{:016x}", replica.compared_digest()))
+}
+
 /// Returns the digest of a part of the keyspace, as 32 hexadecimal digits. Must be called between two
 /// entries.
 #[napi(catch_unwind)]

@@ -21,6 +21,7 @@
 pub mod blocking;
 pub mod browse;
 pub mod changes;
+mod comparison;
 mod counters;
 mod cron;
 mod db;
@@ -45,6 +46,7 @@ mod upstream;
 pub use crate::value::STRING_BYTES_MAX;
 pub use changes::notify::{Class, Classes, Listeners};
 pub use changes::watch::Watch;
+pub use comparison::ComparisonCursor;
 pub use db::{Db, Expiry};
 pub use marks::Marks;
 pub use memory::budget::{Budget, MemoryLimit, Policy, Pressure, ROOM_BYTES_MIN};

@@ -58,6 +58,8 @@ pub struct EntryPayload<'a> {
     pub seed: u64,
     /// Whether the leader had reached the memory limit. Then all peers refuse the requests that need memory.
     pub full: bool,
+    /// Whether the peers compare digests at this entry (rule D6).
+    pub is_comparison: bool,
     /// The session runs, in order.
     pub runs: Vec<SessionRun<'a>>,
 }
@@ -192,6 +194,7 @@ impl<'a> EntryPayload<'a> {
             clocks,
             seed,
             full: flags & FULL != 0,
+            is_comparison: kind == COMPARISON,
             runs,
         })
     }

@@ -4,6 +4,7 @@
 //! One thread at a time applies entries. Other threads may read the keyspace meanwhile.
 
 mod background;
+mod comparison;
 mod control;
 mod entry_payload;
 mod growth;
@@ -32,11 +33,12 @@ use crate::command;
 use crate::keyspace::changes::broker::Inbox;
 use crate::keyspace::changes::history::History;
 use crate::keyspace::registry::Registered;
-use crate::keyspace::{Keyspace, SEGMENTS, WallOffset};
+use crate::keyspace::{Keyspace, WallOffset};
 use crate::reply::Reply;
 use crate::resp::{self, Protocol};
 use crate::status::Status;
 use crate::version::{LOCAL, OLDEST};
+use comparison::Comparison;
 use growth::RecentGrowth;
 use guests::Guests;
 use request::Request;
@@ -78,9 +80,6 @@ impl From<MalformedPayload> for ApplyError {
     }
 }
 
-/// Number of slices of the keyspace. Peers compare the digest of one slice at a time (rule D6).
-pub const SLICES: usize = 64;
-
 /// The point up to which an entry is applied.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Position {
@@ -111,6 +110,7 @@ pub struct Replica {
     clocks: Clocks,
     sessions: Sessions,
     growth: RecentGrowth,
+    comparison: Comparison,
     /// The room of the present entry before its requests, if it has a limit.
     granted_bytes: Option<usize>,
     /// Set in a cluster with spread data.
@@ -128,6 +128,7 @@ impl Replica {
             clocks: Clocks::default(),
             sessions: Sessions::default(),
             growth: RecentGrowth::default(),
+            comparison: Comparison::default(),
             granted_bytes: None,
             guests: None,
         }
@@ -251,6 +252,9 @@ impl Replica {
                 ..Position::default()
             };
         }
+        if payload.is_comparison && !self.compare(thread) {
+            return Some(at);
+        }
         self.end_room();
         self.end_entry();
         None
@@ -270,24 +274,18 @@ impl Replica {
         self.sessions.remembered(session, seq, seen_index, outcomes);
     }
 
-    /// The digest of one of the [`SLICES`] parts of the keyspace. Peers compare it at the same entry.
-    pub fn digest_slice(&self, slice: usize) -> u128 {
-        let segments = SEGMENTS / SLICES;
-        let first = slice % SLICES * segments;
-        self.registered.keyspace.digest_of(first..first + segments)
-    }
-
     /// The bytes of long requests of which parts are missing. A snapshot would contain them.
     pub fn received_bytes(&self) -> usize {
         self.sessions.received_bytes()
     }
 
-    /// The watches, the sessions and the recent growth, for a snapshot (rules D5, X5). Their layout belongs to
-    /// [`Replica::version`].
+    /// The watches, the sessions, the cursor of comparisons and the recent growth, for a snapshot (rules D5, D6, X5).
+    /// Their layout belongs to [`Replica::version`].
     pub fn save_sessions(&self) -> Vec<u8> {
         [
             watches::save(&self.registered.keyspace.watches()),
             self.sessions.save(),
+            self.comparison.save(),
             self.growth.save(),
         ]
         .concat()
@@ -305,8 +303,10 @@ impl Replica {
         sessions: &[u8],
     ) -> Result<(), MalformedPayload> {
         let (watches, sessions) = watches::load(sessions)?;
-        let (sessions, growth) = Sessions::load(sessions)?;
+        let (sessions, rest) = Sessions::load(sessions)?;
+        let (comparison, growth) = Comparison::load(rest)?;
         (self.sessions, self.growth) = (sessions, RecentGrowth::load(growth)?);
+        self.comparison = comparison;
         self.registered.keyspace.restore_watches(&watches);
         self.applied = index;
         self.version = version;

@@ -40,7 +40,7 @@ export class Digests {
     const { raft, machine, transport } = this.#deps;
     const { id, role, leader } = raft.status();
     this.#comparedIndex = index;
-    const report = { index, digest: machine.digestAt(index) };
+    const report = { index, digest: machine.comparedDigest() };
     if (role === 'leader') this.received(id, report);
     else if (leader !== 0) transport.report(leader, report);
   }

@@ -4,7 +4,6 @@ import type { ShardMemory } from '../../native/addon-spread.js';
 import { wakeUpSocket } from '../../native/wake-up-socket.js';
 import type { Entry, LogIndex, SnapshotMark, Term } from '../../raft/types.js';
 import { processClock } from '../clock.js';
-import { COMPARE_EVERY_ENTRIES } from '../comparison.js';
 import type { SessionId } from '../entry-payload.js';
 
 /** How long the caller waits for an entry. Most entries take less. */
@@ -20,7 +19,7 @@ export type Outcomes = Buffer | undefined;
 
 /**
  * The state of one shard. Long entries are executed on another thread. Until such an entry has finished, the
- * host must not call `apply`, `digestAt`, `remembered`, `save` or `restore`. No other method waits for it.
+ * host must not call `apply`, `comparedDigest`, `remembered`, `save` or `restore`. No other method waits for it.
  */
 export interface StateMachine {
   /**
@@ -38,11 +37,8 @@ export interface StateMachine {
    * Returns the outcomes of the entry that has finished, and marks it as applied. Throws like {@link apply}.
    */
   collect(): Outcomes;
-  /**
-   * Returns the digest of the part of the keys that peers compare at `index`, which must be the last applied
-   * entry.
-   */
-  digestAt(index: LogIndex): string;
+  /** D6: returns the digest of the last applied comparison. */
+  comparedDigest(): string;
   /** Returns the outcomes of requests that a snapshot contains instead of the entries after `seenIndex`. */
   remembered(session: SessionId, firstSeq: number, seenIndex: LogIndex): Buffer;
   /** Returns the cluster version, clocks and sessions at {@link applied}. */
@@ -201,8 +197,8 @@ export class Replica implements StateMachine {
     });
   }
 
-  digestAt(index: LogIndex): string {
-    return this.#native.replicaDigestSlice(this.id, Math.floor(index / COMPARE_EVERY_ENTRIES));
+  comparedDigest(): string {
+    return this.#native.replicaComparedDigest(this.id);
   }
 
   remembered(session: SessionId, firstSeq: number, seenIndex: LogIndex): Buffer {
