@@ -157,7 +157,7 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
    * local network.
    */
   timers?: Partial<Timers>;
-  /** Size of the log at which a shard writes a snapshot and removes old entries. Default: 64 MiB. */
+  /** Size of the logs of all shards together at which the longest one is replaced by a snapshot. Default: 64 MiB. */
   snapshotLogBytes?: Size;
   /**
    * Time in milliseconds for which you can return to the previous release of holdfast, after all peers run a new

@@ -504,7 +504,7 @@ export const OPTIONS = {
     default: 64 * MiB,
     stores: DATA,
     flag: '--snapshot-log-bytes',
-    help: 'size of the log at which a shard writes a snapshot and removes old log entries',
+    help: 'size of the logs of all shards together at which the longest one is replaced by a snapshot',
   },
   timers: {
     kind: kind.group(TIMER_OPTIONS, 'timer'),

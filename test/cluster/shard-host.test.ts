@@ -14,6 +14,7 @@ import { Session } from '../../src/cluster/shard/session.js';
 import { ShardHost } from '../../src/cluster/shard/shard-host.js';
 import { MemoryLog, type ShardLog } from '../../src/cluster/shard/shard-log.js';
 import { Replica } from '../../src/cluster/shard/state-machine.js';
+import { LogBudget } from '../../src/cluster/snapshot/log-budget.js';
 import { type Network, ShardTransport } from '../../src/cluster/transport.js';
 import { Alarm } from '../../src/cluster/worker/alarm.js';
 import { native } from '../../src/native/addon.js';
@@ -437,9 +438,9 @@ describe('a host', () => {
     const { lastIndex } = raft.status();
     expect(host.applied).toBe(lastIndex);
     const mark = { index: lastIndex, term: 1 };
-    host.compact(mark, 1_000, new Map([[3, 5]]));
+    host.compact(mark, new LogBudget(1_000, 1).allowanceOf(0), new Map([[3, 5]]));
     expect([raft.termAt(4), raft.termAt(5)]).toEqual([undefined, 1]);
-    host.compact(mark, 1_000, new Map());
+    host.compact(mark, new LogBudget(1_000, 1).allowanceOf(0), new Map());
     expect(raft.termAt(lastIndex - 5)).toBeUndefined();
   });
 
@@ -452,7 +453,7 @@ describe('a host', () => {
     }
     const { lastIndex } = raft.status();
     expect(lastIndex).toBe(21);
-    host.compact({ index: lastIndex, term: 1 }, 20_000, new Map());
+    host.compact({ index: lastIndex, term: 1 }, new LogBudget(20_000, 1).allowanceOf(0), new Map());
     expect(raft.termAt(lastIndex - 3)).toBe(1);
     expect(raft.termAt(lastIndex - 10)).toBeUndefined();
   });

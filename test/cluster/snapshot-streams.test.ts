@@ -5,6 +5,7 @@
 import { randomBytes } from 'node:crypto';
 import { Keyspace } from 'holdfast';
 import { afterEach, expect, test, vi } from 'vitest';
+import { LogBudget } from '../../dist/cluster/snapshot/log-budget.js';
 import { ACK_TIMEOUT_MS } from '../../dist/cluster/snapshot/outgoing-transfer.js';
 import type { SnapshotsDeps } from '../../dist/cluster/snapshot/snapshot-deps.js';
 import { SnapshotStore } from '../../dist/cluster/snapshot/snapshot-store.js';
@@ -97,7 +98,10 @@ class Peer {
       holdApply: async () => {},
       releaseApply: () => {},
       compact: () => note('compacted'),
-      limitWrites: (sent) => void Object.assign(this, { sent: [...sent] }),
+      limitWrites: (sent) => {
+        Object.assign(this, { sent: [...sent] });
+        return 0;
+      },
       snapshotLoaded: () => note('loaded'),
       raft: {
         holding: { isSpread: false, isDropped: false } as Holding,
@@ -154,7 +158,7 @@ class Peer {
         snapshot: send,
       },
       clock,
-      logBytesMax: MIB,
+      budget: new LogBudget(MIB, 1),
       isOutdated: () => false,
       fault: ({ message }) => void this.events.push(`fault: ${message}`),
       failed: ({ message }) => void this.events.push(`error: ${message}`),

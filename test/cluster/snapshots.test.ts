@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { processClock } from '../../src/cluster/clock.js';
+import { LogBudget } from '../../src/cluster/snapshot/log-budget.js';
 import type { SnapshotsDeps } from '../../src/cluster/snapshot/snapshot-deps.js';
 import { SnapshotStore } from '../../src/cluster/snapshot/snapshot-store.js';
 import { Snapshots } from '../../src/cluster/snapshot/snapshots.js';
@@ -87,14 +88,14 @@ const setUp = (overrides: Overrides = {}) => {
   const parts: SnapshotsDeps = {
     shard: 0,
     self: 1,
-    logBytesMax: 100,
+    budget: new LogBudget(100, 1),
     isOutdated: () => false,
     host: {
       applying: false,
       holdApply: async () => note('hold'),
       releaseApply: () => note('release'),
       compact: () => note('compact'),
-      limitWrites: () => {},
+      limitWrites: () => 0,
       snapshotLoaded: () => note('loaded'),
       raft: {
         holding: { isSpread: false, isDropped: false } as Holding,

@@ -27,6 +27,14 @@ test('a cluster without directories shortens its logs and writes no file', async
   }
 });
 
+test('the logs of all shards share one budget (S5)', async () => {
+  using dir = temporaryDirectory();
+  await using store = await open({ dir: dir.path, shards: 8, snapshotLogBytes: 200_000 });
+  await Promise.all(Array.from({ length: 400 }, (_, n) => store.set(`key:${n}`, 'x'.repeat(1_000))));
+  const logBytes = async () => (await store.status()).shards.reduce((sum, one) => sum + one.logBytes, 0);
+  await expect.poll(logBytes, { timeout: 10_000 }).toBeLessThanOrEqual(200_000);
+});
+
 test('snapshots free the disk space of old log entries', async () => {
   const directory = temporaryDirectory();
   const snapshotLogBytes = 2 * 1024 * 1024;

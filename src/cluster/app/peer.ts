@@ -127,10 +127,11 @@ export class Peer {
     if (this.#options.dir !== undefined) {
       const onError = ({ code, message }: HoldfastError) => this.#fault({ code, message });
       const onFull = (notice: DiskNotice) => this.#event({ event: 'disk', ...notice });
-      const { fsync, snapshotLogBytes } = this.#options;
-      // Compaction removes only whole files. If they were much larger than `snapshotLogBytes`, most snapshots
-      // would free no space.
-      const segmentBytes = Math.min(limits.logSegmentBytes, Math.max(limits.logBlockBytes, snapshotLogBytes));
+      const { fsync, snapshotLogBytes, shards } = this.#options;
+      // Compaction removes only whole files. If they were much larger than a shard's part of `snapshotLogBytes`,
+      // most snapshots would free no space.
+      const partBytes = Math.ceil(snapshotLogBytes / shards);
+      const segmentBytes = Math.min(limits.logSegmentBytes, Math.max(limits.logBlockBytes, partBytes));
       const { syncDurations } = this;
       this.#disk = new DiskThread({
         syncDurations,

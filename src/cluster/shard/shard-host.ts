@@ -22,7 +22,7 @@ import type { SnapshotState } from '../snapshot/snapshot-store.js';
 import type { ShardTransport } from '../transport.js';
 import type { Alarm } from '../worker/alarm.js';
 import { Applier } from './applier.js';
-import { compactIndex, type SentSnapshots, writeRate } from './compaction.js';
+import { type Allowance, compactIndex, lagBytes, type SentSnapshots, writeRate } from './compaction.js';
 import { Digests } from './digests.js';
 import { Evictions } from './evictions.js';
 import type { GroupClock } from './group-clock.js';
@@ -341,15 +341,16 @@ export class ShardHost {
   }
 
   /** A snapshot covers the log up to `mark`. Removes the entries that no follower needs. */
-  compact(mark: SnapshotMark, logBytesMax: number, sent: SentSnapshots): void {
+  compact(mark: SnapshotMark, allowance: Allowance, sent: SentSnapshots): void {
     const followed = withoutReplicas(this.raft, this.#deps.transport, sent);
-    const index = this.raft.holding.isDropped ? mark.index : compactIndex(followed, mark, logBytesMax, sent);
+    const index = this.raft.holding.isDropped ? mark.index : compactIndex(followed, mark, allowance, sent);
     for (const part of [this.raft, this.#deps.machine]) part.compact(index);
   }
 
-  /** Slows writes down while a follower lags. See {@link writeRate}. */
-  limitWrites(sent: SentSnapshots): void {
-    this.#writeRate = writeRate(withoutReplicas(this.raft, this.#deps.transport), sent);
+  /** Slows writes down while a follower lags. See {@link writeRate}. Returns the size of the entries that followers need. */
+  limitWrites(sent: SentSnapshots, allowance: Allowance): number {
+    this.#writeRate = writeRate(withoutReplicas(this.raft, this.#deps.transport), sent, allowance);
+    return lagBytes(this.raft, withoutReplicas(this.raft, this.#deps.transport, sent).followers(), sent);
   }
 
   /** Returns the state of this shard. */

@@ -8,6 +8,7 @@ import type { ShardHost } from '../shard/shard-host.js';
 import type { ShardLog } from '../shard/shard-log.js';
 import type { Replica } from '../shard/state-machine.js';
 import type { ShardTransport } from '../transport.js';
+import type { LogBudget } from './log-budget.js';
 import type { SnapshotState, SnapshotStore } from './snapshot-store.js';
 
 /** What snapshots need from the host of the shard. */
@@ -62,8 +63,7 @@ export interface SnapshotsDeps {
     'isUp' | 'isReplica' | 'message' | 'snapshot' | 'hasCapacityForChunk'
   >;
   readonly clock: Clock;
-  /** Size of the log above which a snapshot is taken. */
-  readonly logBytesMax: number;
+  readonly budget: LogBudget;
   /** Whether the cluster version has risen since `mark`. Later releases may not support older entries. */
   readonly isOutdated: (mark: SnapshotMark) => boolean;
   readonly fault: (failure: Failure) => void;

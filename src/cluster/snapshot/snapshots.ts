@@ -1,7 +1,7 @@
 /**
  * Takes, sends and receives the snapshots of one shard. A snapshot is taken when the log has grown, and sent
  * to followers that need entries which the log no longer contains. It is an RDB file with its mark, clocks
- * and sessions in AUX fields (rules S1 to S4, X5).
+ * and sessions in AUX fields (rules S1 to S5, X5).
  */
 
 import { HoldfastError } from '../../errors.js';
@@ -20,6 +20,7 @@ import type { LogIndex, MemberId, SnapshotMark } from '../../raft/types.js';
 import { isCurrent } from '../followers.js';
 import type { Copying, TransferAttempts } from '../protocol.js';
 import { ApplyPause } from './apply-pause.js';
+import type { LogUsage } from './log-budget.js';
 import { ACK_TIMEOUT_MS, OutgoingTransfer } from './outgoing-transfer.js';
 import { describeApplied, isEnding, type SnapshotsDeps } from './snapshot-deps.js';
 import { SnapshotReceiver } from './snapshot-receiver.js';
@@ -29,7 +30,9 @@ import { StreamQueue } from './stream-queue.js';
 
 /** After a snapshot failed, for example because the disk is full, the next one is tried after this time. */
 const RETRY_MS = 10_000;
-/** How often to check the lag of followers that were sent a snapshot. */
+/** The largest part by which the random limit of the logs is below the configured one. */
+const LIMIT_SPREAD = 0.25;
+/** How often to check the lag of followers. */
 const LIMIT_EVERY_MS = 100;
 /** How long to wait when the connection is full. */
 const FULL_WAIT_MS = 5;
@@ -58,8 +61,12 @@ export class Snapshots {
   /** Whether the log and the files still have the data that {@link drop} has freed. */
   #isDropUnsaved = false;
   #limitedAtMs = 0;
-  /** Size of the log above which the next snapshot is taken. */
+  readonly #usage: LogUsage;
+  /** The value of `LogBudget.compactions` when this log was last shortened. */
+  #trimmedAt = 0;
+  /** Size of all logs above which this shard takes its next snapshot. */
   #logBytesMax: number;
+  #isRequested = false;
   /** Followers that need another snapshot while a transfer to them is in progress. */
   readonly #requestedAgain = new Set<MemberId>();
   /** With spread data: why the last transfer to a follower has failed, while that follower still needs a snapshot. */
@@ -74,6 +81,7 @@ export class Snapshots {
 
   constructor(deps: SnapshotsDeps) {
     this.#deps = deps;
+    this.#usage = deps.budget.usageOf(deps.shard);
     this.statistics = new SnapshotStatistics(deps.clock);
     const guarded: SnapshotsDeps = { ...deps, guard: (work) => this.#guard(work) };
     this.#streams = new StreamQueue(guarded, this.statistics);
@@ -90,7 +98,7 @@ export class Snapshots {
    * risen. It takes none while one is received, because that one will replace the state.
    */
   tick(): void {
-    const { log, machine, store, host, clock } = this.#deps;
+    const { shard, log, machine, store, host, clock, budget } = this.#deps;
     if (this.#closed) return;
     this.#receiver.tick();
     this.#streams.tick();
@@ -100,11 +108,16 @@ export class Snapshots {
       this.#forgetGuests();
       this.#forgetReplicas();
       this.#forgetRefusals();
-      host.limitWrites(this.#sent);
+      this.#usage.lagBytes = host.limitWrites(this.#sent, budget.allowanceOf(shard));
     }
+    this.#usage.bytes = log.bytes;
+    this.#usage.coverableBytes = 0;
     if (this.#taking !== undefined || this.#receiver.isReceiving || now < this.#retryAtMs) return;
-    const isDue = machine.applied > log.mark.index && (this.#isLogLong || this.#deps.isOutdated(log.mark));
+    if (this.#trimmedAt !== budget.compactions && host.raft.base.index < log.mark.index) this.#trim(log.mark);
+    const isDue = machine.applied > log.mark.index && this.#isDue();
     if (!isDue && !(this.#isDropUnsaved && host.raft.holding.isDropped)) return;
+    this.#isRequested = false;
+    this.#usage.coverableBytes = 0;
     this.#logBytesMax = this.#randomLogBytesMax();
     // A peer without a directory reads nothing after a restart, so its log is compacted without a snapshot.
     if (store.isDurable) this.#runReporting(this.#take().then(() => {}));
@@ -161,15 +174,15 @@ export class Snapshots {
     }
   }
 
-  /**
-   * Whether the applied part of the log exceeds the limit. A restarted peer has a long log, but has applied
-   * little of it. If all entries counted, it would take a snapshot near the start of its log, which frees
-   * almost nothing.
-   */
-  get #isLogLong(): boolean {
-    const { log, host, machine } = this.#deps;
-    if (log.bytes <= this.#logBytesMax) return false;
-    return log.bytes - host.raft.bytesAfter(machine.applied) > this.#logBytesMax;
+  /** Returns whether this shard should take a snapshot now, and records how much of its log that would cover. */
+  #isDue(): boolean {
+    const { shard, log, host, machine, budget, isOutdated } = this.#deps;
+    if ((this.#isRequested || isOutdated(log.mark)) && budget.mayBeginSave) return true;
+    if (budget.total('bytes') <= budget.bytesMax * (1 - LIMIT_SPREAD)) return false;
+    // A restarted peer has a long log, but has applied little of it. If all entries counted, it would take a
+    // snapshot near the start of its log, which frees almost nothing.
+    this.#usage.coverableBytes = Math.max(0, log.bytes - host.raft.bytesAfter(machine.applied));
+    return budget.isDue(shard, this.#logBytesMax);
   }
 
   /**
@@ -178,19 +191,19 @@ export class Snapshots {
    * space.
    */
   #randomLogBytesMax(): number {
-    const { logBytesMax, clock } = this.#deps;
-    return logBytesMax * (1 - (0.25 * clock.random32()) / 2 ** 32);
+    const { budget, clock } = this.#deps;
+    return budget.bytesMax * (1 - (LIMIT_SPREAD * clock.random32()) / 2 ** 32);
   }
 
-  /** Lets the next tick take a snapshot if any entry was applied since the last one. */
+  /** Lets one of the next ticks take a snapshot if any entry was applied since the last one. */
   request(): void {
-    if (this.#deps.machine.applied > this.#deps.log.mark.index) this.#logBytesMax = 0;
+    if (this.#deps.machine.applied > this.#deps.log.mark.index) this.#isRequested = true;
   }
 
   /** Whether a snapshot is requested or being taken. */
   get isCompacting(): boolean {
     const { machine, log } = this.#deps;
-    return this.#taking !== undefined || (this.#logBytesMax === 0 && machine.applied > log.mark.index);
+    return this.#taking !== undefined || (this.#isRequested && machine.applied > log.mark.index);
   }
 
   /** Sends a snapshot to a follower. */
@@ -308,7 +321,11 @@ export class Snapshots {
     const pause = new ApplyPause(this.#deps, (work) => this.#guard(work));
     const describe = () => (pause.reached() ? describeApplied(this.#deps) : undefined);
     const saving = store.save(machine.id, describe, this.#closing.signal);
-    const { mark, path } = await saving.finally(() => pause.end());
+    this.#usage.saves = 1;
+    const { mark, path } = await saving.finally(() => {
+      this.#usage.saves = 0;
+      pause.end();
+    });
     await this.#compact(mark);
     await store.keepOnly(mark);
     return path;
@@ -316,11 +333,22 @@ export class Snapshots {
 
   /** Records `mark` in the log, and removes the entries that no follower needs. */
   async #compact(mark: SnapshotMark): Promise<void> {
-    const { host, log, logBytesMax } = this.#deps;
+    const { shard, log, budget } = this.#deps;
     await log.setMark(mark);
-    host.compact(mark, logBytesMax, this.#sent);
+    budget.compacted(shard, log.bytes);
+    this.#trim(mark);
     log.compact(mark.index);
     this.#isDropUnsaved = false;
+  }
+
+  /**
+   * Removes the entries up to `mark` that exceed the allowance of this shard. It is repeated after the snapshots of other
+   * shards, because a shard whose writes have ended would otherwise keep its part of the budget forever.
+   */
+  #trim(mark: SnapshotMark): void {
+    const { shard, host, budget } = this.#deps;
+    this.#trimmedAt = budget.compactions;
+    host.compact(mark, budget.allowanceOf(shard), this.#sent);
   }
 
   async #send(outgoing: OutgoingTransfer): Promise<void> {

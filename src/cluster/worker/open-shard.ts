@@ -14,6 +14,7 @@ import { Session } from '../shard/session.js';
 import { ShardHost, type ShardHostDeps } from '../shard/shard-host.js';
 import { DiskLog, MemoryLog, type ShardLog } from '../shard/shard-log.js';
 import type { Replica } from '../shard/state-machine.js';
+import type { LogBudget } from '../snapshot/log-budget.js';
 import type { SnapshotsDeps } from '../snapshot/snapshot-deps.js';
 import { type SnapshotState, SnapshotStore } from '../snapshot/snapshot-store.js';
 import { Snapshots } from '../snapshot/snapshots.js';
@@ -46,6 +47,7 @@ export interface ShardDeps {
   readonly network: Network;
   readonly platform: Platform;
   readonly alarm: Alarm;
+  readonly budget: LogBudget;
   readonly reports: LeaderReports;
   readonly post: PostFromShard;
   readonly fault: (failure: Failure) => void;
@@ -110,7 +112,7 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
     clock,
     fault,
     guard,
-    logBytesMax: settings.snapshotLogBytes,
+    budget: deps.budget,
     isOutdated: (mark) => changes.versions.hasRisenSince(mark.index),
     failed: (failure) => post({ type: 'event', event: { event: 'snapshotFailed', shard, ...failure } }),
   };

@@ -30,6 +30,7 @@ import type {
   WorkerSetup,
 } from '../protocol.js';
 import type { ShardHost } from '../shard/shard-host.js';
+import { LogBudget } from '../snapshot/log-budget.js';
 import { LeaderReports } from '../spread/leader-reports.js';
 import { MoveEvents } from '../spread/move-events.js';
 import type { Moves } from '../spread/moves.js';
@@ -56,6 +57,7 @@ export class ShardWorker {
   readonly #network: Network;
   readonly #post: PostFromShard;
   readonly #reports: LeaderReports;
+  readonly #budget: LogBudget;
   readonly #moveEvents: MoveEvents;
   readonly #shards = new Map<ShardId, OpenedShard>();
   readonly #onFault: (failure: Failure) => void;
@@ -84,6 +86,7 @@ export class ShardWorker {
     this.#onFault = onFault;
     this.#platform = platform;
     this.#reports = new LeaderReports(platform.clock);
+    this.#budget = new LogBudget(setup.settings.snapshotLogBytes, setup.shards.length);
     this.#moveEvents = new MoveEvents(this.#reports, (event) => post({ type: 'event', event }));
     this.alarm = new Alarm(platform.clock, (maintains) => this.#try(() => this.#tick(maintains)));
     this.#clockGapMs = this.#clockGap().most;
@@ -135,6 +138,7 @@ export class ShardWorker {
         platform: this.#platform,
         post: (message, decoded) => this.#post(this.#located(message), decoded),
         alarm: this.alarm,
+        budget: this.#budget,
         reports: this.#reports,
         fault: (failure) => this.fault(failure),
         guard: (work) => this.#guard(work),

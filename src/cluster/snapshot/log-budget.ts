@@ -1,0 +1,90 @@
+/** Divides the memory for logs among the shards of a process, and chooses the shard that takes a snapshot (rule S5). */
+import type { ShardId } from '../../engine/router.js';
+import type { Allowance } from '../shard/compaction.js';
+
+/** What a shard has recorded about its log at its last tick. */
+export interface LogUsage {
+  /** The size of the entries after the last snapshot. */
+  bytes: number;
+  /** The part of `bytes` that a snapshot would cover. 0 if the shard cannot take one now. */
+  coverableBytes: number;
+  /** On the leader: the size of the entries that its slowest follower lacks. */
+  lagBytes: number;
+  /** 1 while the shard takes a snapshot, and otherwise 0. */
+  saves: number;
+}
+
+/** How many snapshots may run before one that frees no memory has to wait. Each has its own threads and buffers. */
+const SAVES_MAX = 2;
+
+/** The budget for the logs of all shards of a process. */
+export class LogBudget {
+  /** The option `snapshotLogBytes`. */
+  readonly bytesMax: number;
+  readonly #usages: readonly LogUsage[];
+  /** The share of each shard in the recent writes. The sum is 1. */
+  #shares: readonly number[];
+  #compactions = 0;
+
+  constructor(bytesMax: number, shardCount: number) {
+    this.bytesMax = bytesMax;
+    this.#usages = Array.from({ length: shardCount }, () => ({
+      bytes: 0,
+      coverableBytes: 0,
+      lagBytes: 0,
+      saves: 0,
+    }));
+    this.#shares = this.#usages.map(() => 1 / shardCount);
+  }
+
+  /** Returns the record that `shard` has to keep up to date. */
+  usageOf(shard: ShardId): LogUsage {
+    const usage = this.#usages[shard];
+    if (usage === undefined) throw new RangeError(`there is no shard ${shard}`);
+    return usage;
+  }
+
+  /** Returns the sum of a field over all shards. */
+  total(field: keyof LogUsage): number {
+    return this.#usages.reduce((sum, usage) => sum + usage[field], 0);
+  }
+
+  /**
+   * Returns whether the logs together exceed `limitBytes`, and a snapshot of `shard` would free the most.
+   *
+   * Each running snapshot raises the limit. Otherwise fast writes would start the snapshots of all shards at once. It does
+   * not forbid another one, because it can wait long for a slow entry or a backup, while the other logs grow.
+   */
+  isDue(shard: ShardId, limitBytes: number): boolean {
+    const own = this.usageOf(shard).coverableBytes;
+    if (own === 0 || this.#usages.some(({ coverableBytes }) => coverableBytes > own)) return false;
+    return this.total('coverableBytes') > limitBytes * (1 + this.total('saves'));
+  }
+
+  /** Whether a snapshot may begin for another reason than the size of the logs. Such reasons concern all shards at once. */
+  get mayBeginSave(): boolean {
+    return this.total('saves') < SAVES_MAX;
+  }
+
+  /** Counts the calls of {@link compacted}. Each one lowers the allowances of the other shards. */
+  get compactions(): number {
+    return this.#compactions;
+  }
+
+  /** A snapshot of `shard` has covered `bytes` of its log. */
+  compacted(shard: ShardId, bytes: number): void {
+    const weight = Math.min(1, bytes / this.bytesMax);
+    this.#shares = this.#shares.map((share, one) => share + weight * (Number(one === shard) - share));
+    this.#compactions += 1;
+  }
+
+  /** Returns what `shard` may keep of the entries that its snapshot covers. */
+  allowanceOf(shard: ShardId): Allowance {
+    return {
+      logBytesMax: this.bytesMax,
+      share: this.#shares[shard] ?? 0,
+      shardCount: this.#usages.length,
+      otherLagBytes: this.total('lagBytes') - this.usageOf(shard).lagBytes,
+    };
+  }
+}
