@@ -50,12 +50,12 @@ export interface UpgradeOptions {
 
 /**
  * The data that {@link open} returns: in memory, and depending on the options also on disk and on other peers.
- *
  * Each command is a method with the name of the Redis command in lower case, and returns a promise.
  * {@link call} runs the commands without a method, such as `DUMP`.
  *
  * A write is acknowledged when a majority of the peers has it and it is applied in this process. A read sees
- * every write that was acknowledged before it, on any peer.
+ * every write that was acknowledged before it, on any peer. Among pending calls, only the writes to one shard keep
+ * their order, so await a call before you start one that depends on it.
  */
 export class Store extends ServerCommands implements AsyncDisposable {
   /** Name of this peer, or of this light client. */

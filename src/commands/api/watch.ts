@@ -33,7 +33,7 @@ export class Watcher {
     for (const key of added) this.#known.add(`${database} ${key}`);
     const batch = added.map((key) => Buffer.from(key, 'latin1'));
     this.#batches.push({ database, keys: batch });
-    return { ...requestOf(['HOLDFAST.WATCH', this.#id, ...batch]), database };
+    return { ...watchRequest(this.#id, batch), database };
   }
 
   /** Returns a transaction that ends the watches. It fails with `CONFLICT`, or has the replies of `requests`. */
@@ -81,4 +81,9 @@ export class StoredWatch implements Watch {
   release(): void {
     this.#watcher.release((request) => this.#runner.execute(request));
   }
+}
+
+/** Returns the request with which the watcher `id` begins to watch `keys`. Its shard does not depend on `id`. */
+export function watchRequest(id: string, keys: readonly Argument[]): Request {
+  return requestOf(['HOLDFAST.WATCH', id, ...keys]);
 }

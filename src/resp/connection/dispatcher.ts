@@ -3,6 +3,7 @@
  * can run at the same time, but they take effect in their order.
  */
 
+import { watchRequest } from '../../commands/api/watch.js';
 import { mayBlock, parseBlocking } from '../../commands/blocking/blocking-request.js';
 import type { EncodedExecutor, ReadStrategy, Request } from '../../commands/executor.js';
 import { RUNS_SCRIPT, withCaller } from '../../commands/script-caller.js';
@@ -24,6 +25,7 @@ import { GATES, type Refusal } from './gates.js';
 import { MessageBarrier } from './message-barrier.js';
 import { type Pipeline, Pipelines } from './pipeline.js';
 import { ReplyBudget } from './reply-budget.js';
+import { ShardOrder } from './shard-order.js';
 import { type Dispatched, Supervisor } from './supervisor.js';
 import { TransactionQueue } from './transaction-queue.js';
 import { GOODBYE, Waits } from './waits.js';
@@ -63,6 +65,7 @@ export class Dispatcher {
   readonly #watched: WatchedKeys;
   readonly #messageBarrier: MessageBarrier;
   readonly #budget: ReplyBudget;
+  readonly #order: ShardOrder;
   #queue: TransactionQueue | undefined;
   /**
    * Numbers of pending requests in the log, and of pending reads that wait for a barrier. One of them is 0, see `#run`.
@@ -84,8 +87,13 @@ export class Dispatcher {
     this.#client = client;
     this.#server = server;
     this.#budget = new ReplyBudget(executor);
-    this.#pipelines = new Pipelines(executor, client, this.#budget, (shard, onlyReads) =>
-      redirectionOf(shard, onlyReads, client, server),
+    this.#order = new ShardOrder(client, server.keyspaces.length);
+    this.#pipelines = new Pipelines(
+      executor,
+      client,
+      this.#budget,
+      (shard, onlyReads) =>
+        this.#order.admits(shard) && redirectionOf(shard, onlyReads, client, server) === undefined,
     );
     this.#supervisor = new Supervisor(client, server, (name, argv) => this.#dispatch(name, argv));
   }
@@ -142,6 +150,7 @@ export class Dispatcher {
     });
     if (pipeline?.replies instanceof Promise) {
       const isLogged = !pipeline.awaitsBarrier;
+      this.#order.add(pipeline.shard);
       this.#count(isLogged, 1);
       void pipeline.replies.then(() => this.#count(isLogged, -1));
     }
@@ -253,7 +262,9 @@ export class Dispatcher {
         return encode.OK;
       case 'WATCH':
         if (this.#queue !== undefined) return encode.error('ERR WATCH inside MULTI is not allowed');
-        return this.#run(true, () => this.#watched.add(argv.slice(1), this.#client.database));
+        return this.#run([watchRequest('0', argv.slice(1))], true, () =>
+          this.#watched.add(argv.slice(1), this.#client.database),
+        );
       case 'HOLDFAST.BLOCK':
         return this.#startWait(argv);
       case 'HOLDFAST.DB':
@@ -318,7 +329,7 @@ export class Dispatcher {
     if (requests.length < queue.length) return this.#execMixed(queue, requests);
     if (!writes && this.#lacks(requests) && !this.#admitsLackedReads(requests.length)) return undefined;
     const { protocol } = this.#client;
-    return this.#run(writes, (strategy) => {
+    return this.#run(this.#watched.guard(requests), writes, (strategy) => {
       try {
         return this.#watched.exec(requests, protocol, strategy);
       } finally {
@@ -356,10 +367,12 @@ export class Dispatcher {
     const request = this.#withCaller({ argv, command, database, origin }, command.write);
     if (!command.write && !this.#admitsRead(request)) return undefined;
     if (this.#client.cluster.isEnabled && command.isPerNode)
-      return this.#run(command.write, (strategy) =>
+      return this.#run([request], command.write, (strategy) =>
         executeOnOwnShards({ ...request, argv }, strategy, this.#client, this.#server),
       );
-    return this.#run(command.write, (strategy) => this.#executor.execute(request, protocol, strategy));
+    return this.#run([request], command.write, (strategy) =>
+      this.#executor.execute(request, protocol, strategy),
+    );
   }
 
   /** Returns whether a read may start now, and reserves the memory for its reply. */
@@ -450,12 +463,20 @@ export class Dispatcher {
   /**
    * Starts a request of the store so that it cannot overtake earlier ones. A write waits until no read waits for a barrier.
    * After pending writes, a read goes through the log. After reads that wait for a barrier, it waits for one, too.
+   * These rules order the requests of one shard, so `requests` also wait for the pending ones of other shards.
    */
-  #run(writes: boolean, start: (strategy: ReadStrategy) => Encoded | Promise<Encoded>): Dispatched {
+  #run(
+    requests: readonly Request[],
+    writes: boolean,
+    start: (strategy: ReadStrategy) => Encoded | Promise<Encoded>,
+  ): Dispatched {
     if (writes ? this.#barrierReads > 0 : this.#awaitsReadLease) return undefined;
+    if (!this.#order.admits(requests)) return undefined;
     const strategy = this.#logRequests > 0 ? 'log' : this.#barrierReads > 0 ? 'barrier' : 'quickest';
     const reply = start(strategy);
-    return reply instanceof Promise ? this.#counted(reply, writes || strategy === 'log') : reply;
+    if (!(reply instanceof Promise)) return reply;
+    this.#order.add(requests);
+    return this.#counted(reply, writes || strategy === 'log');
   }
 
   async #counted(reply: Promise<Encoded>, logged: boolean): Promise<Encoded> {
@@ -474,7 +495,10 @@ export class Dispatcher {
   #count(isLogged: boolean, change: number): void {
     if (isLogged) this.#logRequests += change;
     else this.#barrierReads += change;
-    if (this.#logRequests === 0 && this.#barrierReads === 0) this.#budget.release();
+    if (this.#logRequests === 0 && this.#barrierReads === 0) {
+      this.#budget.release();
+      this.#order.release();
+    }
     if (isLogged || change < 0 || this.#hasNewBarrier) return;
     this.#hasNewBarrier = true;
     void Promise.resolve().then(() => {

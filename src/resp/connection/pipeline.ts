@@ -11,7 +11,6 @@ import { PipelineState } from '../../native/pipeline.js';
 import * as encode from '../../resp-codec/encode.js';
 import type { Client } from '../client.js';
 import { descriptionOf } from '../command.js';
-import type { Node } from '../topology/view.js';
 import type { ReplyBudget } from './reply-budget.js';
 
 /** Requests that were started together. */
@@ -23,6 +22,8 @@ export interface Pipeline {
   readonly replies: Encoded | Promise<Encoded[]>;
   /** Whether the promise waits for a read barrier or for reads of the leader, instead of the log. */
   readonly awaitsBarrier: boolean;
+  /** The shard for which the promise waits. */
+  readonly shard: number;
 }
 
 /** The pending requests of a client. At most one of the numbers is above 0. */
@@ -31,8 +32,8 @@ export interface PendingCounts {
   readonly atBarrier: number;
 }
 
-/** Returns `undefined` if this peer serves the requests for a shard. Otherwise the dispatcher redirects or refuses them. */
-type RedirectionOf = (shard: number, onlyReads: boolean) => Node | 'down' | undefined;
+/** Returns whether requests for a shard may start now. Otherwise the dispatcher delays, redirects or refuses them. */
+type MayStart = (shard: number, onlyReads: boolean) => boolean;
 
 /** Takes encoded requests for a shard: the log, or the leader if they only read. */
 type Target = Partial<Pick<LeaderReads, 'batch'>>;
@@ -101,11 +102,11 @@ export class Pipelines {
   readonly #executor: EncodedExecutor;
   readonly #client: Client;
   readonly #budget: ReplyBudget;
-  readonly #redirectionOf: RedirectionOf;
+  readonly #mayStart: MayStart;
 
-  constructor(executor: EncodedExecutor, client: Client, budget: ReplyBudget, redirectionOf: RedirectionOf) {
+  constructor(executor: EncodedExecutor, client: Client, budget: ReplyBudget, mayStart: MayStart) {
     this.#budget = budget;
-    this.#redirectionOf = redirectionOf;
+    this.#mayStart = mayStart;
     this.#executor = executor;
     this.#client = client;
   }
@@ -143,6 +144,7 @@ export class Pipelines {
       bytes: (state[PipelineState.end] ?? 0) - start,
       replies,
       awaitsBarrier,
+      shard: state[PipelineState.shard] ?? 0,
     };
   }
 
@@ -162,7 +164,7 @@ export class Pipelines {
     executor.handle.measureReads(input, state);
     const count = state[PipelineState.count] ?? 0;
     const shard = state[PipelineState.shard] ?? 0;
-    if (count === 0 || this.#redirectionOf(shard, true) !== undefined) return undefined;
+    if (count === 0 || !this.#mayStart(shard, true)) return undefined;
     if (executor.leaderReads !== undefined) {
       // The input ends after the reads, because `encodePipeline` would also take the writes that follow them.
       return this.#send(
@@ -195,7 +197,7 @@ export class Pipelines {
     const requests = executor.handle.encodePipeline(input, state, pending);
     const count = state[PipelineState.count] ?? 0;
     const shard = state[PipelineState.shard] ?? 0;
-    if (count === 0 || this.#redirectionOf(shard, target !== executor) !== undefined) return undefined;
+    if (count === 0 || !this.#mayStart(shard, target !== executor)) return undefined;
     if (target === executor && executor.leaderReads !== undefined) this.#client.noteWrite(shard);
     const start = state[PipelineState.start] ?? 0;
     const startedAtMs = native.boottimeMs();

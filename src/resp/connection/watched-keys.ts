@@ -60,6 +60,11 @@ export class WatchedKeys {
     this.#hasFailed = false;
   }
 
+  /** Returns all requests that {@link exec} would run. The watched keys also decide the shard of a transaction. */
+  guard(requests: readonly Request[]): readonly Request[] {
+    return this.#watcher?.guard(requests) ?? requests;
+  }
+
   /** Runs a transaction, and ends all watches. Returns a null reply if a watched key has changed. */
   exec(requests: readonly Request[], protocol: ReplyEncoding, strategy: ReadStrategy): Pending {
     const watcher = this.#watcher;
