@@ -20,6 +20,7 @@ export interface Reads {
   readonly round: number;
   /** The request id of the first read. */
   readonly firstId: number;
+  /** If it is empty, the frame cancels the reads before `firstId`, which have timed out. */
   readonly requests: Uint8Array;
 }
 

@@ -1,5 +1,5 @@
 import type { Raft } from '../../raft/raft.js';
-import type { MemberId, ReadState } from '../../raft/types.js';
+import type { MemberId, ReadState, Role } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 import { decodeOutcomes, skipRequests } from '../entry-payload.js';
 import { Barriers } from '../shard/barriers.js';
@@ -8,11 +8,13 @@ import type { Reads, SentOutcomes } from './guest-frames.js';
 
 /** How long one turn of the event loop executes reads (rule G4). */
 const TURN_MS = 5;
-const NO_OUTCOMES = Buffer.alloc(0);
+/** Waiting frames are joined up to this size. Each further frame copies the earlier ones, so it has to be small. */
+const JOINED_BYTES_MAX = 16 * 1024;
+const NO_BYTES = Buffer.alloc(0);
 
 /** Dependencies of {@link LeaderReads}. */
 export interface LeaderReadsDeps {
-  readonly raft: Raft;
+  readonly raft: Pick<Raft, 'readIndex'> & { status(): { readonly role: Role } };
   readonly machine: Replica;
   readonly clock: Clock;
   /** Whether the connection to a process can take further outcomes. */
@@ -22,9 +24,50 @@ export interface LeaderReadsDeps {
   readonly guard: (work: () => void) => void;
 }
 
-/** The reads of one frame that are not executed yet. */
-interface Waiting extends Reads {
+/** Consecutive reads of one process that are not executed yet. */
+class Waiting {
   readonly from: MemberId;
+  readonly round: number;
+  firstId: number;
+  requests: Uint8Array;
+  #endId: number;
+
+  constructor(from: MemberId, { round, firstId, requests }: Reads) {
+    this.from = from;
+    this.round = round;
+    this.firstId = firstId;
+    this.requests = requests;
+    this.#endId = firstId;
+    // The rest of a malformed chunk can be too short for a request, so that skipping one makes no progress.
+    for (let rest = requests, bytes = 0; rest.length > 0 && rest.length !== bytes; this.#endId++) {
+      bytes = rest.length;
+      rest = skipRequests(rest, 1);
+    }
+  }
+
+  get isEmpty(): boolean {
+    return this.requests.length === 0;
+  }
+
+  /**
+   * Appends `next` if it continues these reads, and returns whether it did. An execution on the other thread costs a turn
+   * of the event loop, however few reads it has. A busy leader receives many frames in a turn, so it would fall behind
+   * without end if it executed them one by one.
+   */
+  join(next: Waiting): boolean {
+    if (next.round !== this.round || next.firstId !== this.#endId) return false;
+    if (this.requests.length + next.requests.length > JOINED_BYTES_MAX) return false;
+    this.requests = Buffer.concat([this.requests, next.requests]);
+    this.#endId = next.#endId;
+    return true;
+  }
+
+  /** Removes the reads with ids below `id`. */
+  removeBefore(id: number): void {
+    if (id <= this.firstId) return;
+    this.requests = id < this.#endId ? skipRequests(this.requests, id - this.firstId) : NO_BYTES;
+    this.firstId = Math.min(id, this.#endId);
+  }
 }
 
 /**
@@ -59,8 +102,12 @@ export class LeaderReads {
     return this.#barriers.needsRequest;
   }
 
-  /** Accepts reads, or refuses them if this peer does not lead. */
+  /** Accepts reads, or refuses them if this peer does not lead. A frame without requests cancels earlier ones. */
   add(from: MemberId, reads: Reads): void {
+    if (reads.requests.length === 0) {
+      this.#cancel(from, reads);
+      return;
+    }
     const newest = this.#newest.get(from);
     // A process repeats reads that take long. Each copy would make the next reply later still.
     if (newest?.round === reads.round && reads.firstId <= newest.firstId) return;
@@ -70,7 +117,7 @@ export class LeaderReads {
       return;
     }
     this.#newest.set(from, reads);
-    this.#unconfirmed.push({ ...reads, from });
+    this.#unconfirmed.push(new Waiting(from, reads));
     this.#barriers.add(Number.POSITIVE_INFINITY);
     this.advance([]);
   }
@@ -80,9 +127,10 @@ export class LeaderReads {
     const { raft, machine, clock } = this.#deps;
     for (const { id, index } of replies) this.#barriers.onReply(id, index);
     for (const reads of this.#unconfirmed.splice(0, this.#barriers.takePassed(machine.applied))) {
-      if (this.#newest.get(reads.from)?.round !== reads.round) continue;
-      if (!this.#confirmed.has(reads.from)) this.#confirmed.set(reads.from, []);
-      this.#confirmed.get(reads.from)?.push(reads);
+      if (reads.isEmpty || this.#newest.get(reads.from)?.round !== reads.round) continue;
+      const queue = this.#confirmed.get(reads.from) ?? [];
+      if (!queue.at(-1)?.join(reads)) queue.push(reads);
+      this.#confirmed.set(reads.from, queue);
     }
     // After a refusal, the request waits for the next tick. The core would refuse it again at once.
     const id = replies.some(({ index }) => index < 0) ? undefined : this.#barriers.nextRequest();
@@ -111,12 +159,32 @@ export class LeaderReads {
     await this.#executing;
   }
 
+  #cancel(from: MemberId, { round, firstId }: Reads): void {
+    const queue = this.#confirmed.get(from) ?? [];
+    for (const reads of [...queue, ...this.#unconfirmed])
+      if (reads.from === from && reads.round === round) reads.removeBefore(firstId);
+    this.#setQueue(
+      from,
+      queue.filter(({ isEmpty }) => !isEmpty),
+    );
+  }
+
+  /** Once no read of a process waits, its repeated frames are accepted again, because their outcomes may be lost. */
+  #setQueue(from: MemberId, queue: Waiting[]): void {
+    if (queue.length > 0) {
+      this.#confirmed.set(from, queue);
+      return;
+    }
+    this.#confirmed.delete(from);
+    if (this.#unconfirmed.every((other) => other.from !== from || other.isEmpty)) this.#newest.delete(from);
+  }
+
   #newBarriers(): Barriers {
     return new Barriers(this.#deps.clock.random32() * 2 ** 16);
   }
 
-  #refuse({ from, round }: Waiting): void {
-    this.#deps.send(from, { isRead: true, key: round, index: 0, outcomes: NO_OUTCOMES });
+  #refuse({ from, round }: Pick<Waiting, 'from' | 'round'>): void {
+    this.#deps.send(from, { isRead: true, key: round, index: 0, outcomes: NO_BYTES });
   }
 
   #execute(): void {
@@ -155,21 +223,20 @@ export class LeaderReads {
   }
 
   #executed(reads: Waiting, outcomes: Outcomes): void {
-    const { from, round, firstId } = reads;
+    const { from, round } = reads;
     const queue = this.#confirmed.get(from);
     if (queue?.[0] !== reads) return;
-    const count = outcomes === undefined ? 0 : decodeOutcomes(outcomes).length;
-    const requests = skipRequests(reads.requests, count);
-    if (count > 0 && requests.length > 0) queue[0] = { ...reads, firstId: firstId + count, requests };
-    else queue.shift();
+    // Reads can have been joined or cancelled during the execution, so only the outcomes tell which ones are finished.
+    const last = outcomes === undefined ? undefined : decodeOutcomes(outcomes).at(-1);
+    if (last !== undefined) reads.removeBefore(last.seq + 1);
+    if (last === undefined || reads.isEmpty) queue.shift();
     this.#confirmed.delete(from);
-    if (queue.length > 0) this.#confirmed.set(from, queue);
-    else if (this.#unconfirmed.every((other) => other.from !== from)) this.#newest.delete(from);
+    this.#setQueue(from, queue);
     this.#deps.send(from, {
       isRead: true,
       key: round,
       index: ++this.#executions,
-      outcomes: outcomes ?? NO_OUTCOMES,
+      outcomes: outcomes ?? NO_BYTES,
     });
   }
 }

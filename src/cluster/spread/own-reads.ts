@@ -10,6 +10,7 @@ import type { Reads, SentOutcomes } from './guest-frames.js';
 const WINDOW_BYTES_MAX = 4 * 1024 * 1024;
 /** The pause after a refusal, and the time between attempts while the leader cannot be reached. */
 const RETRY_MS = 10;
+const NO_REQUESTS = new Uint8Array(0);
 
 /** Dependencies of {@link OwnReads}. */
 export interface OwnReadsDeps {
@@ -48,6 +49,8 @@ export class OwnReads {
   /** How many of `#chunks` were sent in this round, and their size. */
   #sent = 0;
   #sentBytes = 0;
+  /** Whether the leader has yet to learn that reads of this round have timed out. */
+  #mustCancel = false;
   #retryAtMs = Number.POSITIVE_INFINITY;
 
   constructor(deps: OwnReadsDeps) {
@@ -82,6 +85,7 @@ export class OwnReads {
     const now = this.#deps.clock.now();
     this.#round++;
     this.#execution = 0;
+    this.#mustCancel = false;
     [this.#sent, this.#sentBytes] = [0, 0];
     this.#inquiries.restart(now);
     if (this.hasPending) this.#retryAtMs = now + delayMs;
@@ -94,17 +98,21 @@ export class OwnReads {
     if (now >= this.#retryAtMs) this.#send();
   }
 
-  /** Rejects the reads with a deadline up to `untilMs`. */
+  /**
+   * Rejects the reads with a deadline up to `untilMs`, and cancels them on the leader, so that later reads do not wait for
+   * them there. The round must stay. After a stall, reads time out as often as they had started. If that is more than once
+   * in a round trip, and each timeout began a round, no outcome would ever arrive in its own round again.
+   */
   expire(untilMs: Milliseconds, code: 'NO_QUORUM' | 'TIMEOUT'): void {
     const { shard, post } = this.#deps;
-    // The leader drops the reads of an earlier round. Otherwise new reads would wait there for those that have timed out.
-    if (this.#sent > 0 && this.deadlineMs <= untilMs) this.resend();
     while (this.hasPending && this.deadlineMs <= untilMs) {
       const { firstId, endId } = this.#chunks[0] as Chunk;
-      this.#remove(endId - firstId);
+      this.#mustCancel = true;
+      this.#removeBefore(endId);
       const abandoned = [{ firstId, count: endId - firstId, code, mayTakeEffect: false }];
       post({ type: 'abandoned', shard, lane: 'reads', abandoned });
     }
+    if (this.#retryAtMs === Number.POSITIVE_INFINITY) this.#send();
   }
 
   received({ key: round, index: execution, outcomes }: SentOutcomes): void {
@@ -112,33 +120,40 @@ export class OwnReads {
     if (round !== this.#round || first === undefined) return;
     const decoded = decodeOutcomes(outcomes);
     const firstId = decoded[0]?.seq ?? Number.POSITIVE_INFINITY;
-    const count = Math.min(firstId + decoded.length, first.endId) - first.firstId;
-    if (count <= 0) return;
+    const endId = firstId + decoded.length;
+    if (endId <= first.firstId) return;
     if (firstId > first.firstId || execution < this.#execution) {
       this.resend(RETRY_MS);
       return;
     }
     this.#execution = execution;
-    this.#remove(count);
+    this.#removeBefore(endId);
     this.#inquiries.restart(this.#deps.clock.now());
     this.#deps.post({ type: 'outcomes', shard: this.#deps.shard, lane: 'reads', base: 0, outcomes }, decoded);
     if (this.#retryAtMs === Number.POSITIVE_INFINITY) this.#send();
   }
 
-  /** Removes reads from the start of the first chunk. */
-  #remove(count: number): void {
-    const first = this.#chunks[0] as Chunk;
-    const rest = skipRequests(first.requests, count);
-    if (this.#sent > 0) this.#sentBytes -= first.requests.length - rest.length;
-    first.firstId += count;
-    first.requests = rest;
-    if (first.firstId < first.endId) return;
-    this.#chunks.shift();
-    this.#sent = Math.max(0, this.#sent - 1);
+  /** Removes the reads with ids below `id`. */
+  #removeBefore(id: number): void {
+    for (let first = this.#chunks[0]; first !== undefined && first.firstId < id; first = this.#chunks[0]) {
+      const count = Math.min(id, first.endId) - first.firstId;
+      const rest = skipRequests(first.requests, count);
+      if (this.#sent > 0) this.#sentBytes -= first.requests.length - rest.length;
+      first.firstId += count;
+      first.requests = rest;
+      if (first.firstId < first.endId) return;
+      this.#chunks.shift();
+      this.#sent = Math.max(0, this.#sent - 1);
+    }
   }
 
   #send(): void {
     this.#retryAtMs = Number.POSITIVE_INFINITY;
+    if (this.#mustCancel) {
+      const firstId = this.#chunks[0]?.firstId ?? this.#nextId;
+      this.#mustCancel = !this.#deps.send({ round: this.#round, firstId, requests: NO_REQUESTS });
+      if (this.#mustCancel && this.hasPending) this.#retryAtMs = this.#deps.clock.now() + RETRY_MS;
+    }
     for (let chunk = this.#chunks[this.#sent]; chunk !== undefined; chunk = this.#chunks[this.#sent]) {
       const { firstId, requests } = chunk;
       if (this.#sentBytes > 0 && this.#sentBytes + requests.length > WINDOW_BYTES_MAX) return;
