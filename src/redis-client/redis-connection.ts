@@ -78,10 +78,11 @@ export class RedisConnection {
 
   /**
    * Asks a holdfast peer to accept the keys of all shards on this connection, even if its port has the option `cluster`.
+   * Requests for different shards may then overtake each other.
    * Every user may send this request. Returns false for another server, which does not know the command.
    */
   async enableForwarding(): Promise<boolean> {
-    return this.call('HOLDFAST.FORWARD').then(
+    return this.call('HOLDFAST.FORWARD', 'UNORDERED').then(
       () => true,
       (error: HoldfastError) => (['IO', 'PROTOCOL'].includes(error.code) ? Promise.reject(error) : false),
     );

@@ -100,6 +100,8 @@ interface BlockingState {
 interface ClusterMode {
   /** Whether the port is a node of a Redis Cluster for this client. */
   isEnabled: boolean;
+  /** Whether requests for different shards may overtake each other even without `isEnabled`. */
+  isUnordered: boolean;
   /** Whether the client has sent `READONLY`, so that its reads need not go to the master. */
   readsAnyShard: boolean;
   /** When such a read has last received `MOVED`, because this peer had no copy of its shard. */
@@ -164,6 +166,7 @@ export class Client {
   readonly blocking: BlockingState = { unblock: undefined, hasTimeout: false, requests: new Set() };
   readonly cluster: ClusterMode = {
     isEnabled: false,
+    isUnordered: false,
     readsAnyShard: false,
     readMovedAtMs: Number.NEGATIVE_INFINITY,
   };

@@ -1,10 +1,13 @@
 /** The order of the commands of one connection in a store with several shards. */
+
+import { join } from 'node:path';
 import { open } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
+import { restoreRdb } from 'holdfast/rdb';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { ReplicatedEncodedExecutor } from '../../dist/cluster/app/executor.js';
 import type { Request } from '../../dist/commands/executor.js';
-import type { TestCluster } from '../support/cluster.js';
+import { type TestCluster, temporaryDirectory } from '../support/cluster.js';
 import { connect, ending, lead, openPeers, portOf } from './topology.js';
 
 vi.setConfig({ testTimeout: 120_000 });
@@ -96,11 +99,19 @@ test.each(KINDS)('each command for another shard waits for %s', async (first) =>
   }
 });
 
-test('the writes of a light client to alternating shards share log entries', async () => {
+test('the writes of a light client and of a restore to alternating shards share log entries', async () => {
   const peer = cluster.store('a');
   await using light = await open({ connect: `127.0.0.1:${portOf(peer)}` });
   const entries = async () => (await peer.status()).shards[0]?.commit ?? Number.NaN;
   const before = await entries();
   await Promise.all(Array.from({ length: 400 }, (_, at) => light.set(`${TAGS[at % 2]}${at}`, 'x')));
-  expect((await entries()) - before).toBeLessThan(100);
+  expect((await entries()) - before).toBeLessThan(50);
+  using dir = temporaryDirectory();
+  const file = join(dir.path, 'keys.rdb');
+  // The file of a single shard mixes the keys of both.
+  await using single = await open();
+  for (let at = 0; at < 1_000; at++) await single.set(`restored:${at}`, 'x');
+  await single.save(file);
+  expect(await restoreRdb(file, `127.0.0.1:${portOf(peer)}`)).toMatchObject({ restored: 1_000 });
+  expect((await entries()) - before).toBeLessThan(150);
 });

@@ -16,6 +16,7 @@ import {
   NOT_INTEGER,
   nameOf,
   type Run,
+  SYNTAX_ERROR,
   wrongArity,
 } from '../command.js';
 import { type Description, serverCommandOf } from '../reference/catalog.js';
@@ -59,8 +60,13 @@ function select([, index]: readonly Buffer[], client: Client): string {
   return encode.OK;
 }
 
-/** Turns off `MOVED` for a connection. A light client opens such connections for `holdfast/ioredis`. */
-function forward(_: readonly Buffer[], client: Client): string {
+/**
+ * Turns off `MOVED` for a connection. A light client opens such connections for `holdfast/ioredis`. With `UNORDERED`,
+ * requests for different shards run in parallel. A restore would otherwise need a log entry for nearly each key.
+ */
+function forward([, ...options]: readonly Buffer[], client: Client): string {
+  if (options.some((option) => nameOf(option) !== 'UNORDERED')) return SYNTAX_ERROR;
+  client.cluster.isUnordered = options.length > 0;
   client.cluster.isEnabled = false;
   return encode.OK;
 }

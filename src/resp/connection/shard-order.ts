@@ -9,8 +9,8 @@ import type { Client } from '../client.js';
  * return an older state than an earlier read of another shard. So all pending requests of a connection belong to one
  * shard, and a request for another one waits for their replies. A request for all shards runs alone.
  *
- * Two kinds of clients do not take the store for one server, and keep the speed of parallel shards: those in cluster mode,
- * and light clients, whose methods promise the same as those of a peer.
+ * Some clients do not take the store for one server, and keep the speed of parallel shards: those in cluster mode,
+ * our own tools with independent requests, and light clients, whose methods promise the same as those of a peer.
  */
 export class ShardOrder {
   readonly #client: Client;
@@ -24,7 +24,8 @@ export class ShardOrder {
   }
 
   get #isNeeded(): boolean {
-    return this.#shards > 1 && !this.#client.cluster.isEnabled && this.#client.protocol !== 0;
+    const { cluster, protocol } = this.#client;
+    return this.#shards > 1 && !cluster.isEnabled && !cluster.isUnordered && protocol !== 0;
   }
 
   /** Returns whether a pipeline for a shard, or a command or transaction, may start now. */
