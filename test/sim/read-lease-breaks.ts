@@ -85,6 +85,18 @@ export const READ_LEASE_DEFECTS = {
     install: marksInstead(rewritten('EVAL', 'SADD')),
     flavour: 'holders',
   },
+  'script-marks-first-key': {
+    text: 'F3: a script that writes only its keys marks just the first of them',
+    seed: 1,
+    install: marksInstead(rewritten('ARGV[1])\r\n$1\r\n2', 'ARGV[1])\r\n$1\r\n1')),
+    flavour: 'holders',
+  },
+  'script-misses-prefix': {
+    text: 'F3: a script does not mark each prefix that its user may access',
+    seed: 1,
+    install: marksInstead(rewritten('~c*', '~z*')),
+    flavour: 'holders',
+  },
   'eviction-marks-nothing': {
     text: 'F3: an eviction does not mark the keys that it removes',
     seed: 1,

@@ -18,6 +18,14 @@ type Write = (value: string, random: Random) => readonly (readonly Argument[])[]
 
 const shortMs = (random: Random) => random.int(5, 150);
 
+const SET_UNDECLARED = "redis.call('SET', 'c', ARGV[1])";
+/** Scripts that mark all keys, their `KEYS`, and the prefixes that their user may access. */
+const SCRIPTS: readonly (readonly Argument[])[] = [
+  ['EVAL', SET_UNDECLARED, 1, 'x'],
+  ['EVAL', "redis.call('SET', KEYS[2], ARGV[1])", 2, 'x', 'c'],
+  ['HOLDFAST.AS', '-* +set ~x ~c*', '', '', 'eval', SET_UNDECLARED, 1, 'x'],
+];
+
 /** Each way in which an entry can change what `checkers/states.ts` reads (rule F3). */
 const WRITES: readonly Write[] = [
   (value) => [['SET', 'a', value]],
@@ -28,7 +36,7 @@ const WRITES: readonly Write[] = [
     ['HSET', 'h', 'f0', value, 'f1', value],
     ['HPEXPIRE', 'h', shortMs(random), 'FIELDS', 1, 'f0'],
   ],
-  (value) => [['EVAL', "redis.call('SET', 'c', ARGV[1])", 1, 'x', value]],
+  (value) => [[...(SCRIPTS[Number(value) % SCRIPTS.length] ?? []), value]],
   (value, random) => [['HOLDFAST.DB', 1, 'SET', 'a', value, 'PX', 10 * shortMs(random)]],
   (_, random) => [
     random.pick([

@@ -40,6 +40,7 @@ pub use execute::{
 };
 pub use families::rdb::reload;
 pub use inline::is_inline;
+pub use script::prediction::Reach;
 pub use script::{kill_script, observe, wrap_for_client};
 pub use transaction::{
     TRANSACTION_OUT_OF_MEMORY, execute_transaction, execute_transaction_by, execute_transaction_now,

@@ -9,8 +9,9 @@
 
 use super::args::is_option;
 use super::key_use::KeyFlag;
-use super::{Args, KeyList, Spec, families::sort, resolve, subcommand};
+use super::{Args, FAMILIES, KeyList, Keys, Spec, families::sort, resolve, subcommand};
 use crate::glob;
+use std::sync::LazyLock;
 
 const READ: u8 = 1;
 const WRITE: u8 = 2;
@@ -40,6 +41,28 @@ pub fn denial_of<'a>(permissions: &[u8], argv: Args<'a>, version: u16) -> Option
 /// Whether a pattern of a user allows a key or a channel. If the pattern is too slow for `name`, access is denied.
 pub fn allows_name(pattern: &[u8], name: &[u8]) -> bool {
     glob::try_matches(pattern, name) == Some(true)
+}
+
+/// Returns strings with one of which each key begins that a script with `permissions` can change. Returns `None` if
+/// a pattern begins with a wildcard, or if a command such as `FLUSHALL` is allowed, which no pattern restricts.
+pub fn key_prefixes(permissions: &[u8]) -> Option<KeyList<'_>> {
+    static UNRESTRICTED: LazyLock<Vec<&Spec>> = LazyLock::new(|| {
+        let rows = FAMILIES.iter().flat_map(|(_, rows)| *rows);
+        rows.filter(|spec| spec.write && matches!(spec.keys, Keys::All) && spec.is_for_scripts())
+            .collect()
+    });
+    let mut prefixes = KeyList::new();
+    for selector in permissions.split(|&byte| byte == b'\n').map(Selector) {
+        if UNRESTRICTED.iter().any(|spec| selector.allows_any_use(spec.name)) {
+            return None;
+        }
+        // Patterns for reads count too, because a write such as `XREADGROUP` may need only that permission.
+        for pattern in selector.key_patterns(0) {
+            let literal = pattern.split(|byte| b"*?[\\".contains(byte)).next();
+            prefixes.push(literal.filter(|literal| !literal.is_empty())?);
+        }
+    }
+    Some(prefixes)
 }
 
 /// Everything that a request needs a permission for.
@@ -101,9 +124,9 @@ fn mode_of(flags: &[KeyFlag]) -> u8 {
 /// A line of the permissions.
 struct Selector<'p>(&'p [u8]);
 
-impl Selector<'_> {
+impl<'p> Selector<'p> {
     /// The first byte and the rest of each word, starting with the last word.
-    fn words(&self) -> impl Iterator<Item = (&u8, &[u8])> {
+    fn words(&self) -> impl Iterator<Item = (&'p u8, &'p [u8])> {
         self.0
             .rsplit(|&byte| byte == b' ')
             .filter_map(<[u8]>::split_first)
@@ -142,7 +165,17 @@ impl Selector<'_> {
         rule.is_some_and(|(&sign, _)| sign == b'+')
     }
 
-    fn key_patterns(&self, mode: u8) -> impl Iterator<Item = &[u8]> {
+    /// Whether the command may be allowed, at least with a certain first argument.
+    fn allows_any_use(&self, command: &str) -> bool {
+        let is_named = |rule: &[u8]| {
+            let name = rule.split(|&byte| byte == b'|').next();
+            name.is_some_and(|name| name.eq_ignore_ascii_case(command.as_bytes()))
+        };
+        self.allows_command(&[command.as_bytes()])
+            || self.words().any(|(&sign, rule)| sign == b'+' && is_named(rule))
+    }
+
+    fn key_patterns(&self, mode: u8) -> impl Iterator<Item = &'p [u8]> {
         self.words().filter_map(move |(kind, pattern)| {
             matches!((kind, mode), (b'~', _) | (b'R', 0 | READ) | (b'W', 0 | WRITE)).then_some(pattern)
         })

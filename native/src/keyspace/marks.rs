@@ -13,11 +13,15 @@ use std::sync::atomic::{AtomicI64, AtomicU64};
 
 /// Keys share a slot by their hash. With 100 keys in unapplied entries, one other read in 80 is refused needlessly.
 const SLOTS: usize = 8192;
+/// A longer prefix is shortened, because a read looks up one slot for each length in use.
+const PREFIX_BYTES_MAX: usize = 16;
 
 /// The marks of one shard. They do not distinguish databases.
 pub struct Marks {
     /// For each slot, the newest entry that can change one of its keys.
     slots: Box<[AtomicU64]>,
+    /// Has a bit for the length of each prefix that was ever marked. A prefix uses the slot of the key with its name.
+    prefix_lengths: AtomicU64,
     /// The newest entry that can change any key.
     all: AtomicU64,
     /// The newest entry, whatever it contains.
@@ -38,6 +42,7 @@ impl Default for Marks {
     fn default() -> Marks {
         Marks {
             slots: (0..SLOTS).map(|_| AtomicU64::new(0)).collect(),
+            prefix_lengths: AtomicU64::new(0),
             all: AtomicU64::new(0),
             newest: AtomicU64::new(0),
             newest_ms: AtomicI64::new(i64::MIN),
@@ -78,6 +83,13 @@ impl Marks {
         self.slot(keyspace.hash_of(key)).fetch_max(index, Release);
     }
 
+    /// Records that the entry at `index` can change each key that begins with `prefix`.
+    pub fn mark_prefix(&self, keyspace: &Keyspace, index: u64, prefix: &[u8]) {
+        let length = prefix.len().min(PREFIX_BYTES_MAX);
+        self.prefix_lengths.fetch_or(1 << length, Release);
+        self.mark_key(keyspace, index, &prefix[..length]);
+    }
+
     /// Records that the entry at `index` can change any key.
     pub fn mark_all(&self, index: u64) {
         self.all.fetch_max(index, Release);
@@ -94,7 +106,16 @@ impl Marks {
     fn allow_key(&self, keyspace: &Keyspace, applied: u64, key: &[u8]) -> bool {
         let hash = keyspace.hash_of(key);
         self.slot(hash).load(Acquire) <= applied
+            && self.allow_prefixes(keyspace, applied, key)
             && !expires_by(keyspace, hash, key, self.newest_ms.load(Acquire))
+    }
+
+    fn allow_prefixes(&self, keyspace: &Keyspace, applied: u64, key: &[u8]) -> bool {
+        let lengths = self.prefix_lengths.load(Acquire);
+        lengths == 0
+            || (0..=key.len().min(PREFIX_BYTES_MAX))
+                .filter(|length| lengths >> length & 1 != 0)
+                .all(|length| self.slot(keyspace.hash_of(&key[..length])).load(Acquire) <= applied)
     }
 
     fn slot(&self, hash: u64) -> &AtomicU64 {

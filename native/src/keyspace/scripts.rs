@@ -3,7 +3,7 @@
 use super::{Db, EntryView, Keyspace, LockedSegments, SEGMENTS, Scope, Statistics};
 use crate::activity::Activity;
 use crate::clock::boottime_ns;
-use crate::script::{Catalog, Engine};
+use crate::script::{Catalog, Engine, Script};
 use crate::value::Value;
 use parking_lot::Mutex;
 use smallvec::SmallVec;
@@ -61,6 +61,11 @@ impl Scripts {
     /// The present scripts and libraries. Later changes do not affect the result.
     pub fn catalog(&self) -> Arc<Catalog> {
         self.catalog.lock().clone()
+    }
+
+    /// Finds a script without waiting, because a change of large libraries locks the catalog for long (rule G4).
+    pub fn script_unless_locked(&self, sha: &[u8]) -> Option<Arc<Script>> {
+        self.catalog.try_lock()?.script(sha)
     }
 
     /// Changes the scripts or libraries in one step.

@@ -2,7 +2,7 @@
 
 use super::request::Request;
 use super::{Control, EntryPayload};
-use crate::command::{Args, resolve, split_database};
+use crate::command::{Args, Reach, resolve, split_database};
 use crate::keyspace::WallOffset;
 use crate::keyspace::registry::Registered;
 
@@ -26,9 +26,12 @@ pub fn mark_entry(registered: &Registered, index: u64, payload: &[u8]) {
         let Some(spec) = resolve(argv, payload.version).ok().filter(|spec| spec.write) else {
             return;
         };
-        match spec.all_keys(argv) {
-            Some(keys) => mark_keys(&keys),
-            None => marks.mark_all(index),
+        match spec.reach(keyspace, argv, payload.version) {
+            Reach::Keys(keys) => mark_keys(&keys),
+            Reach::Prefixes(prefixes) => prefixes
+                .iter()
+                .for_each(|prefix| marks.mark_prefix(keyspace, index, prefix)),
+            Reach::All => marks.mark_all(index),
         }
     };
     for run in &payload.runs {
@@ -115,9 +118,22 @@ mod tests {
         }
 
         fn receive(&mut self, clocks: Clocks, request: &str) {
+            self.receive_encoded(clocks, &encoded(request));
+        }
+
+        fn receive_argv(&mut self, argv: &[&str]) {
+            let mut request = Vec::new();
+            encode_request(
+                &Vec::from_iter(argv.iter().map(|arg| arg.as_bytes())),
+                &mut request,
+            );
+            self.receive_encoded(at(1_000), &request);
+        }
+
+        fn receive_encoded(&mut self, clocks: Clocks, request: &[u8]) {
             let seq = self.next_seq;
             self.next_seq += 1;
-            self.receive_payload(encode(clocks, 0, &[(7, seq, seq, &[&encoded(request)])]));
+            self.receive_payload(encode(clocks, 0, &[(7, seq, seq, &[request])]));
         }
 
         fn receive_control(&mut self, argv: Args<'_>) {
@@ -174,6 +190,56 @@ mod tests {
             assert!(!holder.allows(None), "{request}");
             holder.apply_all();
             assert!(holder.marked().is_empty() && holder.allows(None), "{request}");
+        }
+    }
+
+    /// Runs a script with `a` in `KEYS` and `b` in `ARGV`. Returns the marks of further calls, and whether `b` was written.
+    fn script_marks(script: &str) -> (String, bool) {
+        let mut holder = Holder::new(&[]);
+        holder.receive_argv(&["EVAL", script, "1", "a", "b"]);
+        assert_eq!(holder.marked(), "abc");
+        holder.apply_all();
+        let sha = crate::script::sha_of(script.as_bytes());
+        let sha = str::from_utf8(&sha).unwrap();
+        holder.receive_argv(&["EVAL", script, "1", "a", "b"]);
+        let marked = holder.marked();
+        holder.apply_all();
+        holder.receive_argv(&["HOLDFAST.AS", "+* ~* &*", "", "", "evalsha", sha, "1", "a", "b"]);
+        assert_eq!(holder.marked(), marked);
+        (marked, holder.registered.keyspace.value_digest(0, b"b") != 0)
+    }
+
+    #[test]
+    fn a_script_marks_only_its_keys_if_its_code_can_write_no_others() {
+        let (confined, escaping) = include_str!("tests/marked-scripts.txt")
+            .split_once("\n\n")
+            .unwrap();
+        for (scripts, marked, writes_other) in [(confined, "a", false), (escaping, "abc", true)] {
+            let is_wrong = |script: &&str| script_marks(script) != (marked.into(), writes_other);
+            assert_eq!(Vec::from_iter(scripts.lines().skip(1).filter(is_wrong)), [""; 0]);
+        }
+        assert_eq!(script_marks("redis.call('flushall')").0, "abc");
+    }
+
+    #[test]
+    fn a_script_marks_only_the_prefixes_that_its_user_may_access() {
+        const SAFE: &str = "+* -flushall -flushdb -swapdb";
+        for (permissions, marked) in [
+            (format!("{SAFE} ~a* &*"), "a"),
+            (format!("{SAFE} Wa?x Rb[xy]"), "ab"),
+            (format!("{SAFE} ~a*\n-* +set ~c\\x"), "ac"),
+            (format!("{SAFE} ~a* ~*b"), "abc"),
+            (format!("{SAFE} ~a*\n-* +swapdb"), "abc"),
+            (format!("{SAFE} +flushall|sync ~a*"), "abc"),
+            ("+* -flushall -swapdb ~a*".into(), "abc"),
+        ] {
+            let mut holder = Holder::new(&[]);
+            holder.receive_argv(&["HOLDFAST.AS", &permissions, "", "", "fcall", "f", "0"]);
+            assert_eq!(holder.marked(), marked, "{permissions}");
+            assert!(!holder.allows(Some(&[b"a:x"])));
+            holder.apply_all();
+            holder.receive(at(1_000), "SET c 1");
+            assert!(holder.allows(Some(&[b"a:x"])));
         }
     }
 

@@ -3,6 +3,7 @@
 use super::library::{JsonSettings, Rand48};
 use super::lua::{self, Error, Lua, REGISTRY, State, Value};
 use super::meter::{Limits, Stop, steps_within};
+use super::outline::{OUTLINED_BYTES_MAX, Outline};
 use super::source::{Function, Script, line_of};
 use super::{convert, library};
 use crate::reply::Reply;
@@ -25,6 +26,10 @@ pub trait Host {
     fn is_killed(&self) -> bool;
     /// The steps after which the script is stopped: a result of [`super::steps_within`].
     fn steps_max(&self) -> usize;
+    /// Whether the script needs an [`Outline`] for its later calls.
+    fn needs_outline(&self) -> bool {
+        false
+    }
 }
 
 /// The call of a script, or of a function in a library.
@@ -152,9 +157,14 @@ impl Engine {
     /// # Errors
     /// The error that the script raises or returns. Its earlier writes remain.
     pub fn call(&self, call: &Call<'_>, seed: u64, host: &mut dyn Host) -> Result<Reply, Status> {
+        let needs_outline =
+            host.needs_outline() && call.function.is_none() && call.script.source.len() <= OUTLINED_BYTES_MAX;
         self.run(Some(host), |lua| {
             lua.push_function(record_position);
             push_compiled(lua, call.script, call.function.is_some())?;
+            if needs_outline {
+                call.script.outline.get_or_init(|| Outline::of(&lua.dump()));
+            }
             match invoke(lua, call, seed) {
                 Ok(Reply::Error(status)) => Err(status),
                 Ok(reply) => Ok(reply),

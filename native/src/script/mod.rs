@@ -6,10 +6,12 @@
 //! Reading order:
 //!
 //! - `source`, `catalog`: the scripts and libraries of a shard; `mentions`: what they may ask about the process.
+//! - `outline`, `bytecode`: the commands that a script can call.
 //! - `engine`: runs a script; `loader`: loads a library; `meter`: their limits.
 //! - `lua`: the C API, with all unsafe code; `convert`: replies and Lua values.
 //! - `library`: the functions that scripts can call.
 
+mod bytecode;
 mod catalog;
 mod convert;
 mod engine;
@@ -18,6 +20,7 @@ mod loader;
 mod lua;
 mod mentions;
 mod meter;
+mod outline;
 mod power;
 mod source;
 #[cfg(test)]
@@ -30,6 +33,7 @@ pub use loader::LibraryLoader;
 pub use lua::planned_stop::{PlannedStop, with_planned_stop};
 pub use mentions::Mentions;
 pub use meter::{Limits, NO_SYSTEM_MEMORY, steps_within};
+pub use outline::{CallSite, OUTLINED_BYTES_MAX, Outline};
 pub use source::{Flags, Function, Library, Script, Sha, sha_of};
 
 /// The version of Redis that scripts see.

@@ -1,7 +1,8 @@
 //! Scripts and function libraries, and their first line, such as `#!lua flags=no-writes`.
 
-use super::Mentions;
+use super::{Mentions, Outline};
 use crate::status::Status;
+use std::sync::OnceLock;
 
 /// Maximum size of a script or a library.
 const SOURCE_BYTES_MAX: usize = 4 << 20;
@@ -65,9 +66,16 @@ pub struct Script {
     pub flags: Option<Flags>,
     /// The facts about the process that the code may ask for.
     pub mentions: Mentions,
+    /// Set by the first run in the log, which has the compiled code at hand.
+    pub(super) outline: OnceLock<Option<Outline>>,
 }
 
 impl Script {
+    /// Returns what the script can do. `None` if that is not certain, or if this process has not run it yet.
+    pub fn outline(&self) -> Option<&Outline> {
+        self.outline.get()?.as_ref()
+    }
+
     /// Parses the first line of a script. Does not compile the code.
     ///
     /// # Errors
@@ -105,6 +113,7 @@ impl Script {
             source: source.into(),
             flags,
             mentions: Mentions::of_source(source),
+            outline: OnceLock::new(),
         })
     }
 

@@ -2,7 +2,7 @@
 
 use super::caller::Caller;
 use super::observed::Observed;
-use super::{cost, info, refusal};
+use super::{cost, info, prediction, refusal};
 use crate::clock::boottime_ns;
 use crate::command::args::{QUOTED_BYTES_MAX, is_option, quoted_start};
 use crate::command::permissions::{Denial, denial_of};
@@ -133,6 +133,13 @@ pub fn kill_script(phase: &AtomicU8) -> CommandResult {
     }
 }
 
+impl Spec {
+    /// Whether a script may call the command.
+    pub fn is_for_scripts(&self) -> bool {
+        self.locks == Locks::Keys && !self.name.starts_with("holdfast.")
+    }
+}
+
 /// The [`Host`] of one running script: checks each command, locks its keys and runs it.
 struct Commands<'d, 'k> {
     db: &'d mut Db<'k>,
@@ -180,6 +187,11 @@ impl Host for Commands<'_, '_> {
     fn steps_max(&self) -> usize {
         steps_within(self.db.limits().script_ms)
     }
+
+    /// Only the log uses outlines. A debug build, such as that of the fuzzer, checks them against each write.
+    fn needs_outline(&self) -> bool {
+        self.db.is_replicated() || cfg!(debug_assertions)
+    }
 }
 
 impl<'d> Commands<'d, '_> {
@@ -205,6 +217,12 @@ impl<'d> Commands<'d, '_> {
             self.db.lock_more(Scope::All);
         }
         let keys = spec.keys_of(argv);
+        debug_assert!(
+            !spec.write
+                || !prediction::writes_only_keys(self.call.script, self.db.version)
+                || (!spec.needs_all(argv) && keys.iter().all(|key| self.call.keys.contains(key))),
+            "the outline of the script has missed a write"
+        );
         self.db.lock_more(Scope::Keys(&keys));
         self.is_accepted = true;
         if let Some(client) = self.caller.client.filter(|_| !spec.write) {
@@ -312,7 +330,7 @@ impl<'d> Commands<'d, '_> {
     /// Refuses the commands that a script must not call, and those for keys of another shard. Each shard has
     /// its own log, so a script can neither read nor change another one atomically (rule G6).
     fn check(&self, spec: &Spec, argv: Args<'_>) -> Result<(), Status> {
-        if spec.locks != Locks::Keys || spec.name.starts_with("holdfast.") {
+        if !spec.is_for_scripts() {
             return Err(NOT_ALLOWED);
         }
         if spec.name == "memory" {

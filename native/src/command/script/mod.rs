@@ -7,6 +7,7 @@ mod function;
 mod host;
 mod info;
 mod observed;
+pub(super) mod prediction;
 mod refusal;
 
 pub use caller::wrap_for_client;

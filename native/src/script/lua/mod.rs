@@ -23,7 +23,7 @@ pub use state::{DELEGATE, State};
 use super::meter::BYTES_PER_STEP;
 use mlua_sys as ffi;
 use state::Context;
-use std::ffi::CStr;
+use std::ffi::{CStr, c_int, c_void};
 
 /// The index of the table with the global variables.
 pub const GLOBALS: i32 = ffi::LUA_GLOBALSINDEX;
@@ -391,6 +391,28 @@ impl<'a> Lua<'a> {
         let loaded = self.enter(|| api!(self.luaL_loadbuffer(source.as_ptr().cast(), source.len(), name)));
         self.replace(-2);
         loaded
+    }
+
+    /// Returns the bytecode of the function at the top. It uses neither steps nor memory of the script.
+    pub fn dump(self) -> Vec<u8> {
+        unsafe extern "C-unwind" fn append(
+            _: *mut ffi::lua_State,
+            bytes: *const c_void,
+            length: usize,
+            out: *mut c_void,
+        ) -> c_int {
+            if length > 0 {
+                // SAFETY: Lua passes `length` bytes, and the pointer to the vector below.
+                unsafe {
+                    (*out.cast::<Vec<u8>>())
+                        .extend_from_slice(std::slice::from_raw_parts(bytes.cast(), length))
+                };
+            }
+            0
+        }
+        let mut out = Vec::<u8>::new();
+        api!(self.lua_dump_(append, (&raw mut out).cast()));
+        out
     }
 
     /// Calls the function below the `arguments` top values. With -1 `results`, all of them are kept.
