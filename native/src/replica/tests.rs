@@ -1,5 +1,6 @@
 //! Rules for applying entries that must be the same on all peers.
 
+mod comparisons;
 mod guests;
 mod threads;
 
