@@ -5,7 +5,8 @@
 //! not even the access time of a key or the visibility of an expired field.
 
 use super::cost::bytes_of;
-use super::{Args, Cost, Flag, Locks, Spec, resolve, split_database};
+use super::script::prediction::{known_script, uses_only_keys};
+use super::{Args, Cost, Flag, Keys, Locks, Spec, find, resolve, split_database};
 use crate::keyspace::{Database, Extent, Keyspace};
 use crate::version::LOCAL;
 
@@ -18,6 +19,12 @@ const STEPS_MAX: usize = 2048;
 /// The least steps of such a command. It can also work on the data that earlier commands of its transaction have
 /// added or moved, which no size includes. So a transaction has few of them.
 const COMMAND_STEPS_MIN: usize = 128;
+/// Maximum size of the request of a script, of its code, and of the values that its commands can work on. A script
+/// can repeat these bytes in each argument of its commands, so their number has a limit too.
+const SCRIPT_BYTES_MAX: usize = 4 * 1024;
+const SCRIPT_ARGUMENTS_MAX: usize = 48;
+/// Maximum size of the shared Lua state, because any script may have to collect its garbage.
+const ENGINE_BYTES_MAX: usize = 2 << 20;
 
 /// Whether the commands of a request take microseconds, if they run now. There are several in a transaction.
 pub fn is_inline<'a>(keyspace: &Keyspace, commands: impl ExactSizeIterator<Item = Args<'a>>) -> bool {
@@ -28,6 +35,44 @@ pub fn is_inline<'a>(keyspace: &Keyspace, commands: impl ExactSizeIterator<Item 
     commands
         .map(split_database)
         .all(|(database, argv)| totals.add(keyspace, database, argv).is_some() && totals.is_short())
+}
+
+/// Whether a request runs a script that takes microseconds, if it runs now. A script that has begun cannot change
+/// threads, so this must follow from its code: earlier runs say nothing about other arguments and values.
+pub fn is_inline_script(keyspace: &Keyspace, request: Args<'_>) -> bool {
+    script_value_bytes(keyspace, request).is_some_and(|bytes| bytes <= SCRIPT_BYTES_MAX)
+        && keyspace.scripts().engine.bytes() <= ENGINE_BYTES_MAX
+}
+
+/// Returns the size of the values on which the work of a script depends. `None` as for [`Totals::add`].
+fn script_value_bytes(keyspace: &Keyspace, request: Args<'_>) -> Option<usize> {
+    let (database, argv) = split_database(request);
+    let spec = resolve(argv, LOCAL).ok()?;
+    if spec.locks != Locks::OnDemand || argv.len() + bytes_of(argv) > SCRIPT_BYTES_MAX {
+        return None;
+    }
+    let script =
+        known_script(keyspace, spec, argv).filter(|script| script.source.len() <= SCRIPT_BYTES_MAX)?;
+    let (mut arguments, mut depends_on_values) = (0, false);
+    for call in &script.outline().filter(|outline| outline.is_short)?.calls {
+        let called = find(&call.name, LOCAL).filter(|called| uses_only_keys(called, call))?;
+        let is_always_short =
+            (called.has(Flag::Inline) && called.not_inline.is_none()) || called.name == "time";
+        let is_bounded = is_bounded_by_values(called) && !matches!(called.keys, Keys::None);
+        arguments += 1 + call.is_key.len();
+        // With `GET` and `APPEND` in turn, a script could double a string several times.
+        if !(is_always_short || is_bounded) || called.name == "append" || arguments > SCRIPT_ARGUMENTS_MAX {
+            return None;
+        }
+        depends_on_values |= !is_always_short;
+    }
+    let extents = spec
+        .keys_of(argv)
+        .into_iter()
+        .map(|key| keyspace.extent_unless_locked(database, key));
+    extents
+        .map(|extent| Some(extent?.bytes * usize::from(depends_on_values)))
+        .sum()
 }
 
 /// The work of the commands of a request.

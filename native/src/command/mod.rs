@@ -39,7 +39,7 @@ pub use execute::{
     KeyList, execute, execute_by, execute_now, execute_resolved, find, grows, known, resolve, writes,
 };
 pub use families::rdb::reload;
-pub use inline::is_inline;
+pub use inline::{is_inline, is_inline_script};
 pub use script::prediction::Reach;
 pub use script::{kill_script, observe, wrap_for_client};
 pub use transaction::{

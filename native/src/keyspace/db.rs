@@ -12,7 +12,6 @@ use crate::random::Rng;
 use crate::status::Status;
 use crate::value::{Collection, LimitsRef, Value};
 use crate::version::LOCAL;
-use parking_lot::MutexGuard;
 use smallvec::SmallVec;
 use std::cell::Cell;
 use std::sync::atomic::Ordering;
@@ -38,7 +37,7 @@ pub struct Db<'k> {
     pub(super) keyspace: &'k Keyspace,
     pub(super) locked: LockedSegments<'k>,
     /// Held by a script: see [`super::table::locking`].
-    pub(super) gate: Option<MutexGuard<'k, ()>>,
+    pub(super) gate: Option<super::Gate<'k>>,
     /// For a script: the cluster version of its commands.
     pub version: u16,
     /// For a script: whether the memory limit was reached before it.

@@ -66,6 +66,7 @@ pub use statistics::Statistics;
 pub use strings::{NO_MEMORY, check_memory};
 pub use table::entry::StringBuilder;
 pub use table::hasher::KeyHasher;
+pub use table::locking::Gate;
 pub use table::staging::{StagingPlan, StagingTable};
 pub use table::stripe::{DATABASE_PREFIX, DATABASES, Database, DatabaseKey};
 pub use time::{TestTime, WallOffset};
@@ -78,7 +79,7 @@ use crate::value::{CurrentLimits, LimitsRef, Value};
 use blocking::{BlockedClients, ChangedKeys};
 use memory::access::Tracking;
 use memory::eviction::Pool;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::{Mutex, MutexGuard, ReentrantMutex};
 use smallvec::SmallVec;
 use snapshot::{KeyspaceSnapshot, RemovedEntry};
 use std::sync::Arc;
@@ -175,7 +176,7 @@ impl<'a> Scope<'a> {
 pub struct Keyspace {
     segments: Box<[Padded]>,
     /// See [`locking`].
-    gate: Mutex<()>,
+    gate: ReentrantMutex<()>,
     scripts: Scripts,
     upstream: Upstream,
     hasher: CurrentHasher,
@@ -239,7 +240,7 @@ impl Keyspace {
         budget.add((SEGMENTS * size_of::<Padded>()) as isize);
         Keyspace {
             segments: (0..SEGMENTS).map(|_| Padded::default()).collect(),
-            gate: Mutex::default(),
+            gate: ReentrantMutex::default(),
             scripts: Scripts::default(),
             upstream: Upstream::default(),
             hasher: CurrentHasher::default(),

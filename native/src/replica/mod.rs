@@ -33,7 +33,7 @@ use crate::command;
 use crate::keyspace::changes::broker::Inbox;
 use crate::keyspace::changes::history::History;
 use crate::keyspace::registry::Registered;
-use crate::keyspace::{Keyspace, WallOffset};
+use crate::keyspace::{Gate, Keyspace, WallOffset};
 use crate::reply::Reply;
 use crate::resp::{self, Protocol};
 use crate::status::Status;
@@ -99,6 +99,25 @@ enum Thread {
     Worker { until_ns: u64 },
     /// A thread that may take any time.
     Apply,
+}
+
+impl Thread {
+    /// Whether this thread may start a request now. For a script, the worker receives a `gate` to hold meanwhile.
+    fn may_start<'k>(
+        self,
+        request: &Request<'_>,
+        keyspace: &'k Keyspace,
+        gate: &mut Option<Gate<'k>>,
+    ) -> bool {
+        let Thread::Worker { until_ns } = self else {
+            return true;
+        };
+        let is_inline = request.is_inline(keyspace) || {
+            *gate = request.gate_for_inline_script(keyspace);
+            gate.is_some()
+        };
+        is_inline && boottime_ns() < until_ns
+    }
 }
 
 /// The state machine of one shard.
@@ -260,14 +279,6 @@ impl Replica {
         None
     }
 
-    /// Whether `thread` may start a request now.
-    fn may_start(&self, request: &Request<'_>, thread: Thread) -> bool {
-        let Thread::Worker { until_ns } = thread else {
-            return true;
-        };
-        request.is_inline(&self.registered.keyspace) && boottime_ns() < until_ns
-    }
-
     /// Adds the remembered outcomes of a session from `seq` on. Callers need them after a snapshot has
     /// replaced the entries with their requests. See [`Sessions::remembered`].
     pub fn remembered(&self, session: SessionId, seq: u64, seen_index: u64, outcomes: &mut Outcomes) {
@@ -409,7 +420,8 @@ impl Replica {
         };
         self.registered.keyspace.scripts().set_own(is_own);
         for (seq, request) in (run.first_seq..).zip(&run.requests).skip(at.request) {
-            if seq >= expected && !self.may_start(request, thread) {
+            let mut gate = None;
+            if seq >= expected && !thread.may_start(request, &self.registered.keyspace, &mut gate) {
                 return false;
             }
             at.request += 1;

@@ -1,7 +1,7 @@
 //! A request of the log: a command, or a transaction between `MULTI` and `EXEC`, as in the AOF of Redis.
 
 use crate::command;
-use crate::keyspace::Keyspace;
+use crate::keyspace::{Gate, Keyspace};
 use crate::resp::{self, Argv, Progress};
 
 /// The name of a part of a long request: its offset, the length of the request, and bytes of it. The last part
@@ -85,6 +85,15 @@ impl<'a> Request<'a> {
             Request::Transaction(commands) => {
                 command::is_inline(keyspace, commands.iter().map(|argv| &argv[..]))
             }
+        }
+    }
+
+    /// Locks the gate if the request is a script that takes microseconds. The caller holds it until the script has
+    /// ended. Otherwise a long `EVAL_RO` of another thread could start after this check, and the script would wait for it.
+    pub fn gate_for_inline_script<'k>(&self, keyspace: &'k Keyspace) -> Option<Gate<'k>> {
+        match self {
+            Request::Command(argv) if command::is_inline_script(keyspace, argv) => keyspace.try_gate(),
+            _ => None,
         }
     }
 

@@ -8,17 +8,26 @@
 //! another one. A script holds the gate to its end. Other commands need it only if a segment is busy.
 
 use crate::keyspace::{Db, Guard, Keyspace, LockedSegments, SEGMENTS, Scope, segment_of, table::spin_lock};
-use parking_lot::MutexGuard;
+use parking_lot::ReentrantMutexGuard;
 use smallvec::SmallVec;
 use std::time::Duration;
 
 /// How often a waiting thread checks whether the holder of a segment has turned out to be a long script.
 const BUSY_CHECK_INTERVAL: Duration = Duration::from_millis(1);
 
+/// The locked gate of a keyspace. Its thread can lock it again.
+pub type Gate<'k> = ReentrantMutexGuard<'k, ()>;
+
 impl Keyspace {
+    /// Locks the gate if it is free. A script that this thread runs meanwhile waits for no other script.
+    pub fn try_gate(&self) -> Option<Gate<'_>> {
+        self.gate.try_lock()
+    }
+
     /// The caller must hold no segment.
-    pub(in crate::keyspace) fn lock_gate(&self) -> MutexGuard<'_, ()> {
-        spin_lock::lock(&self.gate)
+    pub(in crate::keyspace) fn lock_gate(&self) -> Gate<'_> {
+        let spin = || spin_lock::spin(|| self.gate.is_locked(), || self.try_gate());
+        self.try_gate().or_else(spin).unwrap_or_else(|| self.gate.lock())
     }
 
     /// Waits for a segment, unless a long script runs. The caller must hold no segment.

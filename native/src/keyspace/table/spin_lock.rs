@@ -23,17 +23,22 @@ pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 #[cold]
 fn lock_busy<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    spin(|| mutex.is_locked(), || mutex.try_lock()).unwrap_or_else(|| mutex.lock())
+}
+
+/// Tries to take a lock for a short time. After `None`, the caller should sleep until the lock is free.
+pub fn spin<G>(is_locked: impl Fn() -> bool, try_lock: impl Fn() -> Option<G>) -> Option<G> {
     let begun = Instant::now();
     while begun.elapsed() < SPIN {
         // `is_locked` only reads, so the cache line stays with the owner of the lock.
-        if !mutex.is_locked()
-            && let Some(guard) = mutex.try_lock()
+        if !is_locked()
+            && let Some(guard) = try_lock()
         {
-            return guard;
+            return Some(guard);
         }
         spin_loop();
     }
-    mutex.lock()
+    None
 }
 
 #[cfg(all(test, target_os = "linux", not(miri)))]

@@ -123,6 +123,62 @@ fn the_worker_leaves_each_request_that_can_take_long() {
     }
 }
 
+/// Whether the worker executes the second call of a script with one key. Another thread may be in a script meanwhile.
+fn is_script_inline(script: &str, key: &str, is_busy: bool) -> bool {
+    let mut log = Log::with(&["SET small 1", "HSET large f #100000"]);
+    let call = request(&["EVAL", script, "1", key, "1"]);
+    log.run(7, 1, slice::from_ref(&call));
+    let (registered, data) = (
+        log.replica.registered.clone(),
+        entry_payload::encode(clocks(NOW), 1, &[(7, 2, 2, &[&call])]),
+    );
+    let _other = is_busy.then(|| registered.keyspace.try_gate());
+    let apply =
+        || (log.replica).apply_inline(log.index + 1, &parsed(&data), 7, &mut Outcomes::default(), NEVER);
+    std::thread::scope(|scope| scope.spawn(apply).join().unwrap().unwrap().is_none())
+}
+
+#[test]
+fn the_worker_executes_a_script_only_if_no_run_of_it_can_take_long() {
+    for script in [
+        "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) end return 0",
+        "redis.call('set', KEYS[1], math.max(tonumber(ARGV[1]), redis.call('time')[1])) return { 1, 2 }",
+    ] {
+        assert!(is_script_inline(script, "small", false), "{script}");
+        assert!(!is_script_inline(script, "small", true), "{script}");
+    }
+    assert!(is_script_inline(
+        "return redis.call('hincrby', KEYS[1], 'n', 1)",
+        "large",
+        false
+    ));
+    assert!(!is_script_inline(
+        "return redis.call('hgetall', KEYS[1])",
+        "large",
+        false
+    ));
+    for script in [
+        "for i = 1, ARGV[1] do end",
+        "while ARGV[2] do end",
+        "repeat until ARGV[1]",
+        "local function f() return ARGV[2] and f() end f()",
+        "return ('x'):rep(ARGV[1])",
+        "return string.find(KEYS[1], ARGV[1])",
+        "return cjson.decode(ARGV[1])",
+        "return ARGV[1] .. ARGV[1]",
+        "local t = { ARGV, ARGV } return { t, t }",
+        "ARGV[1] = ARGV",
+        "redis.call('hgetall', 'large')",
+        "redis.call('select', 3)",
+        "redis.call('keys', '*')",
+        "redis.call('setrange', KEYS[1], ARGV[1], 'x')",
+        "redis.call('append', KEYS[1], redis.call('get', KEYS[1]))",
+        &"redis.call('incr', KEYS[1]) ".repeat(30),
+    ] {
+        assert!(!is_script_inline(script, "small", false), "{script}");
+    }
+}
+
 #[test]
 fn the_worker_sees_what_earlier_requests_of_the_entry_have_changed() {
     assert_eq!(inline_count(&["LPOP heavy", "LPOP heavy", "SET k v"]), 1);
