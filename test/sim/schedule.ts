@@ -243,7 +243,7 @@ async function runUntil(world: World, until: number, reached: () => boolean): Pr
 }
 
 /** Reads all lists through the log and compares them with what the clients saw. */
-async function checkLists(world: World, healthy: readonly Peer[]): Promise<void> {
+export async function checkLists(world: World, healthy: readonly Peer[]): Promise<void> {
   const [reader] = healthy;
   for (const [name, list] of world.lists) {
     const [shard = '', key = ''] = name.split('/');

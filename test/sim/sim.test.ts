@@ -2,8 +2,10 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { TIMERS } from '../../src/raft/limits.js';
 import { repetitions } from '../support/effort.js';
 import { runHarmless } from './harmless.js';
+import type { Peer } from './peer.js';
+import { TIMEOUT_MS } from './process.js';
 import { HAND_OVERS } from './replays.js';
-import { runSchedule } from './schedule.js';
+import { checkLists, runSchedule } from './schedule.js';
 import { explain, search, UNTIMED } from './search.js';
 import { ROUND_TRIPS_MS } from './slow-network.js';
 import { VirtualSnapshotFiles } from './snapshot-files.js';
@@ -12,7 +14,7 @@ import { World } from './world.js';
 
 const light = { clients: 1, pendingMax: 1, thinkMs: 50, snapshotLogBytes: 1e9 } as const;
 
-const faultless: Partial<Swarm> = {
+const faultless = {
   peers: 3,
   shards: 1,
   timers: TIMERS,
@@ -34,7 +36,22 @@ const faultless: Partial<Swarm> = {
     resets: true,
   },
   disk: { syncMs: 1, bytesPerMs: 100_000 },
-};
+} satisfies Partial<Swarm>;
+
+/** Returns three peers that have run for a second without faults. A scenario needs no particular seed. */
+async function started(swarm: Partial<Swarm>) {
+  const world = new World(1, { swarm: { ...faultless, ...swarm } });
+  onTestFinished(() => world.close());
+  for (const peer of world.peers) world.start(peer);
+  await world.run(1_000);
+  const leader = world.leader(0) ?? expect.fail('no leader');
+  const [follower, other] = world.peers.filter((peer) => peer !== leader) as [Peer, Peer];
+  const until = async (reached: () => boolean | undefined) => {
+    await world.run(world.scheduler.now + 2 * TIMEOUT_MS, () => reached() === true);
+    expect(reached(), String(reached)).toBe(true);
+  };
+  return { world, leader, follower, other, until };
+}
 
 describe('simulated clusters', UNTIMED, () => {
   it('keep every promise in schedules with known seeds', async () => {
@@ -42,11 +59,7 @@ describe('simulated clusters', UNTIMED, () => {
   });
 
   it('let a deposed leader apply its commits while its read leases run', async () => {
-    const world = new World(1, { swarm: { ...faultless, readers: { thinkMs: 30, writeShare: 0.5 } } });
-    onTestFinished(() => world.close());
-    for (const peer of world.peers) world.start(peer);
-    await world.run(1_000);
-    const leader = world.leader(0) ?? expect.fail('no leader');
+    const { world, leader } = await started({ readers: { thinkMs: 30, writeShare: 0.5 } });
     const process = leader.process ?? expect.fail('no process');
     const { raft } = leader.host(0) ?? expect.fail('no shard');
     const release = process.holdBack();
@@ -70,11 +83,29 @@ describe('simulated clusters', UNTIMED, () => {
   });
 
   it('replace a member after its silent connection has closed', async () => {
-    expect(explain(await search(50_009_109, 1))).toBe('nothing');
+    const network = { ...faultless.network, resets: false, noticeMs: 1e9 };
+    const { world, leader, follower, until } = await started({ network, clients: 0 });
+    follower.end('kill');
+    world.network.ended(follower.id);
+    const successor = world.join(follower.name);
+    await until(() => successor.host(0)?.ready);
+    expect(world.network.isUp(leader.id, follower.id)).toBe(true);
+    world.network.calm(1e9);
+    await until(() => successor.votes(0) && world.isSettled);
   });
 
   it('serve calls with failFast as soon as they are connected again', async () => {
-    expect(explain(await search(61_003_948, 1))).toBe('nothing');
+    const { world, leader, follower, other, until } = await started({ failFast: true });
+    await until(() => world.lists.size > 0);
+    world.isCalm = true;
+    await until(() => world.clients.every(({ waitsFor }) => waitsFor === undefined));
+    for (const { id } of [leader, other]) {
+      world.network.cut(id, follower.id);
+      world.network.cut(follower.id, id);
+    }
+    await until(() => follower.host(0)?.own.isIsolated());
+    world.network.heal();
+    await checkLists(world, [follower]);
   });
 
   it('keep every promise in schedules with new seeds', async () => {
@@ -152,8 +183,19 @@ describe('simulated clusters', UNTIMED, () => {
   });
 
   it('commit an aborted change with the previous voters alone (C11)', async () => {
-    const swarm = { peers: 3, faultEveryMs: 100, weights: only({ remove: 1, isolate: 0.5 }) };
-    expect((await runSchedule(40, { flavour: 'memberChanges', swarm })).failure).toBeUndefined();
+    const network = { ...faultless.network, noticeMs: 1e9 };
+    const { world, leader, follower, other, until } = await started({ network });
+    const status = () => leader.process?.worker.status()[0];
+    const { term, voters } = status() ?? expect.fail('no shard');
+    // The new voters are the leader and `follower`, which receives nothing. So only the previous voters have a majority.
+    world.network.cut(leader.id, follower.id);
+    leader.run(0, () => leader.process?.worker.change({ action: 'remove', name: other.name }));
+    await until(() => status()?.joint !== undefined);
+    await until(() => leader.members(0)?.committed);
+    const commit = status()?.commit ?? 0;
+    await until(() => (other.host(0)?.applied ?? 0) >= commit);
+    expect(status()).toMatchObject({ role: 'leader', term, voters });
+    expect(status()?.joint).toBeUndefined();
   });
 
   it('lose nothing while two releases alternate (V4)', async () => {

@@ -334,7 +334,6 @@ const MEMBER_FLAVOURS = {
       },
       storage: random.pick(['memory', 'memory', 'keptDirectories', 'newDirectories']),
       peers,
-      ...(peers > 2 && skipDraw(random)),
       timers: TIMERS,
       limits: {},
       shards: random.pick([1, 2, 3]),
@@ -357,7 +356,6 @@ const MEMBER_FLAVOURS = {
     faultEveryMs: 120,
     buggify: 0.1,
     rollbackWindowMs: random.pick([0, 200, 800]),
-    ...skipDraw(random),
     weights: only({ kill: 3, powerFailure: 1, endAll: 0.2, replace: 1, transfer: 1, isolate: 0.5, heal: 3 }),
   }),
   /** The members change while connections fail, which the processes notice late. */
@@ -479,12 +477,6 @@ export function drawSwarm(random: Random, hunting?: Flavour, share = 0.8): Swarm
   const flavour = random.chance(0.2) ? random.pick(Object.keys(FLAVOURS) as Flavour[]) : undefined;
   const chosen = hunting !== undefined && random.chance(share) ? hunting : flavour;
   return chosen === undefined ? drawn : { ...drawn, ...ALL_FLAVOURS[chosen](random) };
-}
-
-/** Draws a number and sets nothing. The stored seeds of the breaks depend on the position of each later draw. */
-function skipDraw(random: Random): Partial<Swarm> {
-  random.chance(0.5);
-  return {};
 }
 
 function drawOrdinary(random: Random): Swarm {
