@@ -1,6 +1,6 @@
 /** The order of taking, sending, receiving and loading snapshots, with a host and a store that only take note. */
 
-import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -218,6 +218,29 @@ const setUp = (overrides: Overrides = {}) => {
 };
 
 const aWhile = () => sleep(30);
+
+describe('chunks that arrive in one turn', () => {
+  const texts = [...'abcdefghijklmnopqrstuvwxyz0123'].map((letter) => letter.repeat(200_000));
+
+  it('share a write', async () => {
+    const { offer, chunk, acks } = setUp();
+    offer(1, 9, 1e7);
+    for (const [at, text] of texts.entries()) {
+      chunk(1, at * text.length, text, false);
+      if (at % 15 === 14) await until(() => acks().at(-1)?.offset === (at + 1) * text.length);
+    }
+    // The second group wraps around the end of the buffer.
+    expect([...new Set(acks().map(({ offset }) => offset))]).toEqual([0, 3e6, 2 ** 22, 6e6]);
+    expect(readFileSync(join(dir, 'draft'), 'latin1') === texts.join('')).toBe(true);
+  });
+
+  it('end the transfer if they exceed its credit', () => {
+    const { offer, chunk, acks } = setUp();
+    offer(1, 9, 1e7);
+    for (const [at, text] of texts.entries()) chunk(1, at * text.length, text, false);
+    expect(acks()[1]).toMatchObject({ state: 'refused', reason: 'the chunk exceeds the credit' });
+  });
+});
 
 describe('a follower without free descriptors', () => {
   const lack = () => Object.assign(new Error('too many open files'), { code: 'EMFILE', syscall: 'open' });

@@ -68,6 +68,8 @@ export class MemberChanges {
   #awaySinceMs = new Map<string, number>();
   /** The members after a recovery, until they are in the log. */
   #recovered: Configuration | undefined;
+  /** Whether this process has begun the last step of a change of the voters, and has not reported its end. */
+  #isCompleting = false;
 
   constructor(deps: MemberChangesDeps) {
     this.#deps = deps;
@@ -87,8 +89,11 @@ export class MemberChanges {
     if (shard === 0 && host.ready && configuration.outgoing.length === 0) network.setMembers(configuration);
     this.#noteAbsent(host.leads ? configuration.members : [], clock.now());
     if (!host.leads) return;
+    const isJoint = configuration.outgoing.length > 0;
+    if (this.#isCompleting && !isJoint && host.raft.holding.isSpread) network.reportVoters?.();
+    this.#isCompleting = isJoint;
     // A committed joint configuration is always completed first, whichever leader has begun it (rule C1).
-    if (configuration.outgoing.length > 0) this.#change(configuration, { ...configuration, outgoing: [] });
+    if (isJoint) this.#change(configuration, { ...configuration, outgoing: [] });
     else if (shard === 0) this.#decide(configuration);
     else this.#follow(configuration, network.members);
   }

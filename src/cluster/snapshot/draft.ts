@@ -9,7 +9,7 @@ const RECEIVED = 'the snapshot of the leader';
 
 /** A snapshot that is being received. Only {@link Draft.load} changes the keyspace. */
 export interface Draft {
-  /** Appends the next bytes. */
+  /** Appends the next bytes. The caller reuses their memory when the promise has resolved. */
   write(bytes: Uint8Array): Promise<void>;
   /** Called after the last bytes. Makes them durable. */
   sync(): Promise<void>;

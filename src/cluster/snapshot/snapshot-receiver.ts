@@ -20,7 +20,7 @@ import { CHUNK_BYTES } from './snapshot-source.js';
 import type { SnapshotState } from './snapshot-store.js';
 
 /** Bytes that may be sent before the follower has written them. */
-const CREDIT_BYTES = 8 * CHUNK_BYTES;
+const CREDIT_BYTES = 16 * CHUNK_BYTES;
 
 /** The transfer of a snapshot from a leader. */
 interface IncomingTransfer {
@@ -30,6 +30,8 @@ interface IncomingTransfer {
   /** Number of bytes received, and number of bytes written. */
   received: number;
   written: number;
+  /** A ring buffer of {@link CREDIT_BYTES} with the bytes from `written` to `received`. */
+  readonly ring: Buffer;
   /** The last chunk has arrived. */
   isComplete: boolean;
   /** Writes the received bytes in order. */
@@ -129,6 +131,7 @@ export class SnapshotReceiver {
       draft,
       received: 0,
       written: 0,
+      ring: Buffer.allocUnsafeSlow(CREDIT_BYTES),
       isComplete: false,
       work: Promise.resolve(),
       heardAtMs: clock.now(),
@@ -181,25 +184,35 @@ export class SnapshotReceiver {
       this.#reject(incoming, `bytes from ${incoming.received} on are missing`);
       return;
     }
-    // The chunk is written later, and the socket reuses its buffer before that, so the bytes are copied.
-    const data = Buffer.from(chunk.data);
+    const { data, last } = chunk;
+    if (incoming.received + data.length > incoming.written + CREDIT_BYTES) {
+      this.#reject(incoming, 'the chunk exceeds the credit');
+      return;
+    }
+    const start = incoming.received % CREDIT_BYTES;
+    incoming.ring.set(data.subarray(0, CREDIT_BYTES - start), start);
+    incoming.ring.set(data.subarray(CREDIT_BYTES - start));
     incoming.received += data.length;
-    incoming.isComplete ||= chunk.last;
+    const end = incoming.received;
+    incoming.isComplete ||= last;
     incoming.heardAtMs = this.#deps.clock.now();
     incoming.work = incoming.work.then(async () => {
+      while (!incoming.ended && incoming.written < end) await this.#write(incoming);
       if (incoming.ended) return;
-      if (data.length > 0) await this.#write(incoming, data);
-      incoming.written += data.length;
-      if (chunk.last) await this.#finish(incoming);
+      if (last) await this.#finish(incoming);
       else this.#acknowledge(incoming, 'going');
     });
     this.#deps.track(incoming.work);
     incoming.work.catch((error) => this.#reject(incoming, String(error)));
   }
 
-  async #write(incoming: IncomingTransfer, data: Buffer): Promise<void> {
+  /** Writes all chunks that have arrived, up to the end of the ring, because each write takes a turn of the event loop. */
+  async #write(incoming: IncomingTransfer): Promise<void> {
+    const start = incoming.written % CREDIT_BYTES;
+    const data = incoming.ring.subarray(start, start + incoming.received - incoming.written);
     try {
       await incoming.draft.write(data);
+      incoming.written += data.length;
     } catch (error) {
       // Without a directory, the bytes are loaded when they arrive. Another transfer would fail in the same way.
       if (!incoming.ended && codeOf(error) === 'VERSION')

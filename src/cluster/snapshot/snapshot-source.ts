@@ -5,13 +5,18 @@ import type { OpenFile, SnapshotIo } from '../worker/platform.js';
 
 /** Maximum size of a chunk (rule S4). */
 export const CHUNK_BYTES = 256 * 1024;
+/**
+ * Size of a read from the file. Each read takes a turn of the event loop, which lasts many milliseconds in a busy process.
+ * With a read for each chunk, the number of turns would limit the transfer.
+ */
+const READ_BYTES = 8 * CHUNK_BYTES;
 
 /** The bytes of a snapshot, for one transfer. */
 export interface SnapshotSource {
   readonly mark: SnapshotMark;
   /** The size, or an estimate. Never 0. */
   readonly sizeBytes: number;
-  /** Returns the next chunk, or undefined if the transfer cannot continue. */
+  /** Returns the next chunk, or undefined if the transfer cannot continue. The next call may overwrite `data`. */
   next(): Promise<{ readonly data: Buffer; readonly last: boolean } | undefined>;
   close(): Promise<void>;
 }
@@ -34,16 +39,18 @@ export async function openFileSource(
 }
 
 function fileSource(file: OpenFile, sizeBytes: number, mark: SnapshotMark): SnapshotSource {
+  const buffer = Buffer.allocUnsafeSlow(Math.min(READ_BYTES, sizeBytes));
+  let unsent = buffer.subarray(0, 0);
   let offset = 0;
   const next: SnapshotSource['next'] = async () => {
-    const { buffer, bytesRead } = await file.read(
-      Buffer.allocUnsafeSlow(CHUNK_BYTES),
-      0,
-      CHUNK_BYTES,
-      offset,
-    );
-    offset += bytesRead;
-    return bytesRead === 0 ? undefined : { data: buffer.subarray(0, bytesRead), last: offset === sizeBytes };
+    if (unsent.length === 0) {
+      const { bytesRead } = await file.read(buffer, 0, buffer.length, offset);
+      unsent = buffer.subarray(0, bytesRead);
+    }
+    const data = unsent.subarray(0, CHUNK_BYTES);
+    unsent = unsent.subarray(data.length);
+    offset += data.length;
+    return data.length === 0 ? undefined : { data, last: offset === sizeBytes };
   };
   return { mark, sizeBytes, next, close: () => file.close() };
 }

@@ -443,12 +443,15 @@ export class Snapshots {
     const { transport, host, clock } = this.#deps;
     const { to } = outgoing;
     const deadlineMs = clock.now() + ACK_TIMEOUT_MS;
-    while (!outgoing.hasEnded && clock.now() <= deadlineMs) {
+    for (let isFirst = true; !outgoing.hasEnded && clock.now() <= deadlineMs; isFirst = false) {
       const sign = host.raft.snapshotChunk(clock.now(), to, mark);
       if (this.#closed || sign === undefined || !transport.isUp(to)) return false;
       transport.message(sign);
       if (transport.hasCapacityForChunk(to) && transport.snapshot(to, frame)) return true;
-      await new Promise<void>((resolve) => clock.after(FULL_WAIT_MS, resolve));
+      // The connection is usually full only because the chunks of this turn are not written yet.
+      await new Promise<void>((resolve) =>
+        isFirst ? clock.defer(resolve) : clock.after(FULL_WAIT_MS, resolve),
+      );
     }
     return false;
   }

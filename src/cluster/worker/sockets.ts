@@ -241,6 +241,10 @@ export class Sockets implements Network {
     this.#report();
   }
 
+  reportVoters(): void {
+    this.#report();
+  }
+
   /** Sends a complete report to all connected processes. */
   #reportNews(): void {
     this.#reportedState = undefined;
