@@ -52,13 +52,17 @@ impl Spec {
     pub(super) fn declared_steps(&self, argv: Args<'_>) -> usize {
         /// Steps for a command that visits all segments.
         const ALL_SEGMENTS_STEPS: usize = 2000;
+        self.argument_steps() * argv.len() + usize::from(self.needs_all(argv)) * ALL_SEGMENTS_STEPS
+    }
+
+    /// The steps that the row declares for each argument, including the name.
+    pub(super) fn argument_steps(&self) -> usize {
         /// Most arguments are looked up in a table, or searched in a compact collection.
         const ARGUMENT_STEPS: usize = 4;
-        let per_argument = match self.cost {
+        match self.cost {
             Cost::PerArgument(steps) => steps,
             _ => ARGUMENT_STEPS,
-        };
-        per_argument * argv.len() + usize::from(self.needs_all(argv)) * ALL_SEGMENTS_STEPS
+        }
     }
 }
 

@@ -53,15 +53,17 @@ fn script_value_bytes(keyspace: &Keyspace, request: Args<'_>) -> Option<usize> {
     }
     let script =
         known_script(keyspace, spec, argv).filter(|script| script.source.len() <= SCRIPT_BYTES_MAX)?;
-    let (mut arguments, mut depends_on_values) = (0, false);
+    let (mut arguments, mut steps, mut depends_on_values) = (0, 0, false);
     for call in &script.outline().filter(|outline| outline.is_short)?.calls {
         let called = find(&call.name, LOCAL).filter(|called| uses_only_keys(called, call))?;
         let is_always_short =
             (called.has(Flag::Inline) && called.not_inline.is_none()) || called.name == "time";
         let is_bounded = is_bounded_by_values(called) && !matches!(called.keys, Keys::None);
         arguments += 1 + call.is_key.len();
+        steps += (1 + call.is_key.len()) * called.argument_steps();
+        let is_long = arguments > SCRIPT_ARGUMENTS_MAX || steps > STEPS_MAX;
         // With `GET` and `APPEND` in turn, a script could double a string several times.
-        if !(is_always_short || is_bounded) || called.name == "append" || arguments > SCRIPT_ARGUMENTS_MAX {
+        if !(is_always_short || is_bounded) || called.name == "append" || is_long {
             return None;
         }
         depends_on_values |= !is_always_short;

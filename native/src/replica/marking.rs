@@ -222,6 +222,13 @@ mod tests {
     }
 
     #[test]
+    fn marking_checks_a_limited_number_of_different_calls() {
+        let marks_of = |calls: String| script_marks(&format!("local call = redis.pcall {calls}")).0;
+        assert_eq!(marks_of("call('incr', KEYS[1]) ".repeat(300)), "a");
+        assert_eq!(marks_of((0..300).map(|n| format!("call'{n}' ")).collect()), "abc");
+    }
+
+    #[test]
     fn a_script_marks_only_the_prefixes_that_its_user_may_access() {
         const SAFE: &str = "+* -flushall -flushdb -swapdb";
         for (permissions, marked) in [
@@ -241,6 +248,15 @@ mod tests {
             holder.receive(at(1_000), "SET c 1");
             assert!(holder.allows(Some(&[b"a:x"])));
         }
+    }
+
+    #[test]
+    fn a_key_that_a_script_has_locked_counts_as_marked() {
+        let mut holder = Holder::new(&[]);
+        holder.receive(at(1_000), "SET a 1");
+        let keyspace = &holder.registered.keyspace;
+        let _locks = (keyspace.try_gate(), keyspace.db_for(b"b"));
+        assert_eq!(holder.marked(), "ab");
     }
 
     #[test]

@@ -16,6 +16,9 @@ pub const OUTLINED_BYTES_MAX: usize = 32 * 1024;
 const VISITS_MAX: usize = 8192;
 /// No command has a longer name. The limit keeps an outline small, because each call has a copy of its name.
 const NAME_BYTES_MAX: usize = 32;
+/// The names and arguments of all calls. The worker reads them for each request that it marks (rule G4), even those
+/// that never run, and the limit of the catalog does not count their memory.
+const WORDS_MAX: usize = 256;
 /// The limits of [`Outline::is_short`]: the instructions, and the items of the table that the script returns.
 const SHORT_INSTRUCTIONS_MAX: usize = 256;
 const SHORT_ITEMS_MAX: usize = 8;
@@ -194,6 +197,7 @@ struct Closure<'p, 'a> {
 struct Analysis {
     outline: Outline,
     visits_left: usize,
+    words_left: usize,
 }
 
 impl Outline {
@@ -206,6 +210,7 @@ impl Outline {
                 is_short: has_short_code(&prototype.code),
             },
             visits_left: VISITS_MAX,
+            words_left: WORDS_MAX,
         };
         analysis.function(&Closure {
             prototype,
@@ -355,11 +360,11 @@ impl Analysis {
         frame.fill(a..frame.registers.len(), Kind::Unknown)?;
         let result = match (function, &arguments[..]) {
             (Kind::Command, [Kind::Text(name), rest @ ..]) if name.len() <= NAME_BYTES_MAX => {
-                self.outline.calls.push(CallSite {
+                self.record(CallSite {
                     name: (*name).into(),
                     is_key: rest.iter().map(|kind| *kind == Kind::Key).collect(),
                     is_open: b == 0,
-                });
+                })?;
                 Kind::Other
             }
             (Kind::Unpack, [Kind::Keys, ..]) => Kind::Key,
@@ -370,6 +375,15 @@ impl Analysis {
             _ => release(&[function]).and(release(&arguments))?,
         };
         frame.set_list(a, c, result)
+    }
+
+    /// Each visit of a loop finds its calls again. Only a short script keeps equal calls, because their work is added up.
+    fn record(&mut self, call: CallSite) -> Option<()> {
+        if self.outline.is_short || !self.outline.calls.contains(&call) {
+            self.words_left = self.words_left.checked_sub(1 + call.is_key.len())?;
+            self.outline.calls.push(call);
+        }
+        Some(())
     }
 
     /// Analyses the function that the instruction at `pc` creates. Returns the position of the next instruction,

@@ -170,6 +170,7 @@ fn the_worker_executes_a_script_only_if_no_run_of_it_can_take_long() {
         "ARGV[1] = ARGV",
         "redis.call('hgetall', 'large')",
         "redis.call('select', 3)",
+        "redis.call('pfcount', KEYS[1], KEYS[1], KEYS[1])",
         "redis.call('keys', '*')",
         "redis.call('setrange', KEYS[1], ARGV[1], 'x')",
         "redis.call('append', KEYS[1], redis.call('get', KEYS[1]))",
