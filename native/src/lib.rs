@@ -5,6 +5,7 @@
 //! - [`structure`]: data structures; [`value`]: the data types.
 //! - [`keyspace`]: the hash table of keys, and the interface for commands, [`keyspace::Db`].
 //! - [`command`]: the commands; [`replica`]: applies the entries of a replicated log.
+//! - [`log`]: replicates and commits these entries.
 //! - [`script`]: runs scripts in Lua.
 //! - [`rdb`], [`resp`]: formats of files and messages.
 //! - `heap`: the global allocator; `binding`: the functions for Node.js.
@@ -22,6 +23,7 @@ pub mod glob;
 mod heap;
 pub mod keyspace;
 mod lazy_free;
+pub mod log;
 pub mod number;
 #[cfg(all(feature = "node", not(test)))]
 mod priority;
@@ -36,3 +38,4 @@ pub mod structure;
 mod sync;
 pub mod value;
 pub mod version;
+pub mod waker;

@@ -1,12 +1,11 @@
 /**
- * Lets several threads share the session of a shard: the application and the worker for Redis clients. Each
- * caller numbers its own requests, and the session numbers all of them. This module translates the request ids.
+ * Lets several threads share the read barriers of a shard, and its reads at the leader (rule H2). Each caller numbers its own
+ * reads, and the worker numbers all of them. This module translates the request ids.
  */
 
 import type { ShardId } from '../engine/router.js';
 import type { RequestOutcome } from './entry-payload.js';
-import type { FromWorker, Lane, ToShard } from './protocol.js';
-import type { Abandoned } from './shard/session.js';
+import type { Abandoned, FromWorker, ToShard } from './protocol.js';
 
 /** Sends a message to the thread of a caller. */
 export type Caller = (message: FromWorker) => void;
@@ -19,58 +18,32 @@ export function isShardReply(message: FromWorker): message is ShardReply {
   return message.type === 'outcomes' || message.type === 'abandoned' || message.type === 'barriers';
 }
 
-/** Consecutive requests of one caller, with the ids of the session. */
+/** Consecutive requests of one caller, with the ids of the worker. */
 interface IdRange {
   readonly caller: Caller;
   readonly firstId: number;
   lastId: number;
-  /** An id of the session minus the id of the caller. */
+  /** An id of the worker minus the id of the caller. */
   readonly offset: number;
 }
 
 /** The callers of one shard. */
 export class Callers {
   readonly #shard: ShardId;
-  readonly #lane: { readonly lane: Lane } | undefined;
   readonly #requestCounts = new Map<Caller, number>();
-  /** The first parts of a long request of each caller. */
-  readonly #parts = new Map<Caller, ToShard[]>();
   /** Ascending. The last range remains when it is settled. */
   readonly #ranges: IdRange[] = [];
   /** The caller of each pending barrier. */
   readonly #barriers: Caller[] = [];
 
-  constructor(shard: ShardId, lane?: Lane) {
+  constructor(shard: ShardId) {
     this.#shard = shard;
-    this.#lane = lane && { lane };
   }
 
-  /**
-   * Takes a message of a caller, and returns the messages for the shard. The parts of a long request wait for the
-   * last one, because a request of another caller between them would cancel it.
-   */
-  accept(caller: Caller, message: ToShard): ToShard[] {
-    const messages = this.#parts.get(caller) ?? [];
-    messages.push(message);
-    if (message.type === 'requests' && message.continues) {
-      this.#parts.set(caller, messages);
-      return [];
-    }
-    this.#parts.delete(caller);
-    return messages.map((one) => this.#translate(caller, one));
-  }
-
-  /** Records a message, and returns it with the ids of the session. */
-  #translate(caller: Caller, message: ToShard): ToShard {
-    if (message.type === 'requests') this.#add(caller, message.count);
+  /** Records a message of a caller, before the shard handles it. */
+  accept(caller: Caller, message: ToShard): void {
+    if (message.type === 'reads') this.#add(caller, message.count);
     if (message.type === 'barrier') this.#barriers.push(caller);
-    if (message.type !== 'withdraw') return message;
-    const ids = this.#ranges
-      .filter((range) => range.caller === caller)
-      .flatMap(({ firstId, lastId, offset }) =>
-        message.ids.map((id) => id + offset).filter((id) => id >= firstId && id <= lastId),
-      );
-    return { ...message, ids };
   }
 
   /** Sends each part of a message to its caller. `decoded`: the outcomes of the message, if it has any. */
@@ -112,7 +85,6 @@ export class Callers {
         shard: this.#shard,
         base: base - range.offset,
         outcomes: part,
-        ...this.#lane,
       });
       start = position;
     };
@@ -130,14 +102,13 @@ export class Callers {
 
   /** Passes abandoned requests to their caller. They belong to one request chunk, and so to one range. */
   #abandoned(requests: Abandoned): void {
-    const { firstId, code } = requests;
-    // Requests fail in order, so the ranges before them are settled. A withdrawn request is the exception:
-    // earlier ones may still wait for their outcomes, and need their ranges.
-    if (code !== 'WITHDRAWN') this.#dropBefore(firstId);
+    const { firstId } = requests;
+    // Reads fail in order, so the ranges before them are settled.
+    this.#dropBefore(firstId);
     const range = this.#ranges.find(({ lastId }) => lastId >= firstId);
     if (range === undefined) return;
     const abandoned = [{ ...requests, firstId: firstId - range.offset }];
-    range.caller({ type: 'abandoned', shard: this.#shard, abandoned, ...this.#lane });
+    range.caller({ type: 'abandoned', shard: this.#shard, abandoned });
   }
 
   #dropBefore(id: number): void {

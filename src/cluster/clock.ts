@@ -31,12 +31,22 @@ export interface Clock {
   after(ms: Milliseconds, work: () => void): () => void;
 }
 
+/** The last answer of the kernel, and until when it is used. Each step of the logs needs it, and it costs a system call. */
+let synchronized = { value: false, untilMs: 0 };
+
+function isWallAccepted(): boolean {
+  const now = native.boottimeMs();
+  if (now >= ACCEPTED_UPTIME_MS) return true;
+  if (now >= synchronized.untilMs) synchronized = { value: native.isWallSynchronized(), untilMs: now + 10 };
+  return synchronized.value;
+}
+
 /** The clocks of this process. */
 export const processClock: Clock = {
   now: () => native.boottimeMs(),
   awake: () => performance.now(),
   wall: () => native.wallMs(),
-  isWallAccepted: () => native.boottimeMs() >= ACCEPTED_UPTIME_MS || native.isWallSynchronized(),
+  isWallAccepted,
   random32: () => randomInt(2 ** 32),
   defer: (work) => void setImmediate(work),
   after: (ms, work) => {

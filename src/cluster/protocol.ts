@@ -8,31 +8,36 @@ import type { ShardId } from '../engine/router.js';
 import type { RespPort, StoreEvents } from '../events.js';
 import type { DiskNotice } from '../log/disk-protocol.js';
 import type { FoundingRecord } from '../log/identity.js';
+import type { NativeAbandoned } from '../native/addon-log.js';
 import type { ShardMemory } from '../native/addon-spread.js';
 import type { TlsMaterial } from '../net/tls.js';
 import type { WorkerSettings } from '../options/open.js';
 import type { Electorate } from '../raft/quorum.js';
 import type { MemberId, RaftStatus } from '../raft/types.js';
 import type { RequestOutcome } from './entry-payload.js';
-import type { Abandoned } from './shard/session.js';
 import type { ShardTimings } from './timings.js';
 
-/** Marks the messages about reads that the leader executes (rule H2). Their request ids count separately. */
-export type Lane = 'reads' | undefined;
+/** The threads that send requests. Each has its own request ids, and its own queue of replies in the mailbox. */
+export const CallerId = { application: 0, respWorker: 1 } as const;
+export type CallerId = number;
 
-/** From the application's thread to the shard worker, about one shard. */
+/** Consecutive requests that get no reply. */
+export interface Abandoned extends Omit<NativeAbandoned, 'caller'> {
+  /** With spread data: names the shard and its members, because calls to other shards can still succeed. */
+  readonly where?: string;
+}
+
+/** From a calling thread to the shard worker, about one shard. Writes use the mailbox instead (`app/mailbox.ts`). */
 export type ToShard =
+  /** A request chunk with reads that the leader executes (rule H2). Their request ids count separately. */
+  | { readonly type: 'reads'; readonly shard: ShardId; readonly count: number; readonly requests: Uint8Array }
+  /** The callers have cancelled these writes. Those that are not sent yet have no effect. */
   | {
-      readonly type: 'requests';
+      readonly type: 'withdraw';
       readonly shard: ShardId;
-      readonly lane?: Lane;
-      readonly count: number;
-      readonly requests: Uint8Array;
-      /** Whether this is a part of a long request, and not the last one. */
-      readonly continues?: boolean;
+      readonly caller: CallerId;
+      readonly ids: readonly number[];
     }
-  /** The callers have cancelled these requests. Those that are not sent yet have no effect. */
-  | { readonly type: 'withdraw'; readonly shard: ShardId; readonly ids: readonly number[] }
   | { readonly type: 'barrier'; readonly shard: ShardId }
   /** With spread data: a caller begins or ceases to need this shard in the memory of this process. */
   | { readonly type: 'borrow'; readonly shard: ShardId; readonly change: 1 | -1 }
@@ -240,10 +245,10 @@ export type HostEvent =
 
 /** From the shard worker to the application's thread. */
 export type FromWorker =
+  /** The outcomes of reads. */
   | {
       readonly type: 'outcomes';
       readonly shard: ShardId;
-      readonly lane?: Lane;
       /** The difference between request ids and sequence numbers. */
       readonly base: number;
       readonly outcomes: Uint8Array;
@@ -251,7 +256,8 @@ export type FromWorker =
   | {
       readonly type: 'abandoned';
       readonly shard: ShardId;
-      readonly lane?: Lane;
+      /** The thread that has sent these writes. Missing for reads. */
+      readonly caller?: CallerId;
       readonly abandoned: readonly Abandoned[];
     }
   /** The first `count` pending barriers have ended or failed. */

@@ -8,7 +8,6 @@ import type { PeerConnection } from '../net/peer-link.js';
 import type { Configuration } from '../raft/configuration.js';
 import type { Heartbeat, HeartbeatReply, MemberId, Message } from '../raft/types.js';
 import { type DigestReport, encodeDigestReport } from './comparison.js';
-import { encodeProposal } from './entry-payload.js';
 
 /** A connected process. */
 export interface ConnectedPeer {
@@ -49,6 +48,11 @@ export interface Network {
   hasCapacity(to: MemberId, connection: PeerConnection, bytesMax?: number): boolean;
   /** Returns false if the frame was refused, because the peer is not connected or the queue is full. */
   send(to: MemberId, connection: PeerConnection, frame: Uint8Array): boolean;
+  /**
+   * Sends the frames of the log in the first `length` of `bytes` on the bulk connection. The caller may reuse `bytes`
+   * afterwards. Returns whether the system has taken all of them, so that none waits in this process.
+   */
+  sendFrames(to: MemberId, bytes: Buffer, length: number): boolean;
   sendHeartbeat(shard: ShardId, message: Heartbeat | HeartbeatReply): boolean;
 }
 
@@ -104,21 +108,6 @@ export class ShardTransport {
     }
     const connection = URGENT.has(message.type) ? 'control' : 'bulk';
     this.#network.send(message.to, connection, encodeMessage(this.#shard, message));
-  }
-
-  /** Whether requests can be sent to the leader now. Checked before they are encoded. */
-  hasCapacity(leader: MemberId): boolean {
-    return this.#network.hasCapacity(leader, 'bulk');
-  }
-
-  /** Sends session runs to the leader. `isGuest`: the leader has to return their outcomes (rule H3). */
-  propose(to: MemberId, runs: readonly Uint8Array[], isGuest = false): boolean {
-    return this.#network.send(to, 'bulk', encodeProposal(this.#shard, runs, isGuest));
-  }
-
-  /** Informs a peer that its requests were refused. */
-  refuse(to: MemberId): void {
-    this.#network.send(to, 'bulk', encodeFrame(FrameKind.proposeReply, this.#shard, Buffer.alloc(0)));
   }
 
   /** Sends a digest to the leader, or returns it to a peer that differs. */

@@ -148,3 +148,9 @@ export class ByteReader {
     return start;
   }
 }
+
+/** Reads a `u32`. The methods of `Buffer` check their arguments, which is slow until V8 has optimized the caller. */
+export function wordAt(bytes: Uint8Array, at: number): number {
+  const low = (bytes[at] ?? 0) | ((bytes[at + 1] ?? 0) << 8);
+  return (low | ((bytes[at + 2] ?? 0) << 16) | ((bytes[at + 3] ?? 0) << 24)) >>> 0;
+}

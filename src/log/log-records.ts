@@ -17,9 +17,9 @@
 
 import { crc32 } from 'node:zlib';
 import { protocolError } from '../errors.js';
+import { entryKindCode, entryKindOf } from '../raft/entry-kinds.js';
 import type { Entry, HardState, LogIndex, SnapshotMark, Term } from '../raft/types.js';
 import { ByteReader, ByteWriter } from './byte-cursor.js';
-import { entryKindCode, entryKindOf } from './entry-kinds.js';
 
 /** A record for `LogFile.append`. An entry replaces all entries from its index on. */
 export type LogRecord =

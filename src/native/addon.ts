@@ -12,6 +12,7 @@ import type { NativeBrowse } from './addon-browse.js';
 import type { CommandFact, KeyFlag } from './addon-commands.js';
 import type { NativeForwardings } from './addon-forwarding.js';
 import type { NativeGuests } from './addon-guests.js';
+import type { NativeReplicatedLog } from './addon-log.js';
 import type {
   NativeRdbCheck,
   NativeRdbCompose,
@@ -224,18 +225,6 @@ export interface NativeReplicaState {
   readonly sessions: Buffer;
 }
 
-/** What a leader with a memory limit must write into an entry before its requests. */
-export interface NativeRoom {
-  /** The bytes that the requests may add: the free memory and the margin. */
-  readonly bytes: number;
-  /** Whether requests that need memory must be refused. */
-  readonly full: boolean;
-  /** Whether `eviction` does not free enough memory. */
-  readonly more: boolean;
-  /** A request in RESP that evicts keys. It must precede the other requests in the log. */
-  readonly eviction?: Buffer;
-}
-
 /** What `statistics` reports. */
 export interface NativeStatistics {
   /** Number of keys, including expired keys that are not yet removed. */
@@ -349,6 +338,7 @@ export interface Native
     NativeForwardings,
     NativeGuests,
     NativeReadLease,
+    NativeReplicatedLog,
     NativeSpread,
     NativeSubscribers {
   /** Takes a snapshot for the attached Redis replicas. Returns `null` while another snapshot exists. */
@@ -430,8 +420,6 @@ export interface Native
   replicaHashBy(id: number, secret: string): void;
   /** Sets the number of the shard, so that scripts refuse the keys of other shards. */
   replicaSetShard(id: number, shard: number, shards: number): void;
-  /** What must be appended before requests because of the memory limit, or `null`. */
-  replicaRoom(id: number): NativeRoom | null;
   /** Closes a replica and its keyspace. */
   replicaClose(id: number): void;
   /**
@@ -451,8 +439,6 @@ export interface Native
   replicaIsExecuting(id: number, isRead?: boolean): boolean;
   /** Returns the outcomes of an entry that another thread has executed, `null` for none. */
   replicaCollect(id: number, isRead?: boolean): Buffer | null;
-  /** The outcomes of the session's requests from `firstSeq` on, as far as the replica has kept them. */
-  replicaRemembered(id: number, session: number, firstSeq: number, seenIndex: number): Buffer;
   /** Returns the bytes of long requests of which parts are missing. */
   replicaReceivedBytes(id: number): number;
   /** What a snapshot contains besides the keys. */
@@ -468,8 +454,6 @@ export interface Native
   /** For the simulator: a digest of one of 64 slices of the replica's keyspace, as 32 hex digits. */
   replicaDigestSlice(id: number, slice: number): string;
   replicaSetReady(id: number, ready: boolean): void;
-  /** When the first key expires, as Unix time in milliseconds, or `null`. */
-  replicaNextExpiry(id: number): number | null;
   /** The cluster versions that this release supports. See `native/src/version.rs`. */
   readonly clusterVersions: { readonly oldest: number; readonly newest: number };
   /** The lease clock in milliseconds, with a fraction. */

@@ -3,8 +3,10 @@
  * whichever thread changed the key. It also reports new messages for subscribers, and the end of a long log entry. The
  * socket keeps the process alive only while there are waiters.
  */
-import { Socket } from 'node:net';
+
+import { Socket, type SocketConstructorOpts } from 'node:net';
 import { HoldfastError } from '../errors.js';
+import { messageOf } from '../kinds.js';
 import { setImmediate } from '../timers.js';
 import { type Argument, type NativeHandle, native, type WaiterKind } from './addon.js';
 import type { NativeSubscriber } from './addon-subscriber.js';
@@ -21,6 +23,41 @@ export interface Waiter {
 export interface WakeUps {
   register<T extends Pick<NativeSubscriber, 'id' | 'close'>>(open: (socket: number) => T, waiter: Waiter): T;
   close(registered: Pick<NativeSubscriber, 'id' | 'close'>): void;
+}
+
+/** The bytes of a wake-up mean nothing, so all sockets of a thread read them into this buffer. */
+const IGNORED = Buffer.allocUnsafeSlow(64);
+
+/** Reads the end of a native waker (`native/src/waker.rs`). The socket does not keep the process alive. */
+function readWakeUps(fd: number, onWake: () => void, onClose: () => void): Socket {
+  const onread = { buffer: IGNORED, callback: () => void onWake() };
+  const socket = new Socket({ fd, readable: true, writable: false, onread } as SocketConstructorOpts);
+  // A runtime without `onread` emits the bytes instead.
+  return socket
+    .unref()
+    .on('data', onWake)
+    .on('error', () => socket.destroy())
+    .on('close', onClose);
+}
+
+/**
+ * Calls `onWake` at once for each wake-up through the descriptor that `open` returns. Calls `onError` with `IO` if the
+ * descriptor cannot be opened, or is closed by other code. Returns a function that closes it.
+ */
+export function listenForWakeUps(
+  open: () => number,
+  onWake: () => void,
+  onError: (error: HoldfastError) => void,
+): () => void {
+  const onClose = () =>
+    onError(new HoldfastError('IO', 'a socket between the threads of the store was closed'));
+  try {
+    const socket = readWakeUps(open(), onWake, onClose);
+    return () => void socket.off('close', onClose).destroy();
+  } catch (error) {
+    onError(new HoldfastError('IO', messageOf(error)));
+    return () => {};
+  }
 }
 
 class WakeUpSocket {
@@ -92,12 +129,11 @@ class WakeUpSocket {
   #open(): Socket {
     const [id, fd] = native.openWakeUpSocket();
     this.#id = id;
-    const socket = new Socket({ fd, readable: true, writable: false });
-    socket.unref();
-    socket.on('data', () => this.#schedule());
-    socket.on('error', () => socket.destroy());
-    socket.on('close', () => this.#closed());
-    return socket;
+    return readWakeUps(
+      fd,
+      () => this.#schedule(),
+      () => this.#closed(),
+    );
   }
 
   /** Notifies waiters after the other events of this turn: a client that has disconnected must not be served. */

@@ -1,14 +1,16 @@
 import type { Socket } from 'node:net';
 import { type HoldfastError, isProtocolError, protocolError } from '../errors.js';
 import { clearTimeout, nextTick, performance, setTimeout } from '../timers.js';
-import { encodeFrame, type Frame, FrameDecoder, FrameKind, noShard } from './codec/frame.js';
-import { writeAtOnce } from './socket-io.js';
+import { encodeFrame, type Frame, FrameDecoder, FrameKind, type FrameTaker, noShard } from './codec/frame.js';
+import { writeAtOnce, writeStart } from './socket-io.js';
 import { socketError } from './tls.js';
 
 /** Receives the frames and events of a connection. */
 export interface ConnectionOwner {
   /** Handles a frame. A thrown `PROTOCOL` error ends the connection. */
   frame(frame: Frame): void;
+  /** Is offered the received bytes first, so that the frames of the log need no objects. */
+  readonly take?: FrameTaker | undefined;
   /** Called once. `error` is the reason, or undefined if the other side closed the connection normally. */
   closed(error: HoldfastError | undefined): void;
   /** All queued frames are written. */
@@ -90,6 +92,17 @@ export class Connection {
     this.traffic.bytesSent += frame.length;
   }
 
+  /**
+   * Writes the frames in the first `length` of `bytes` now, if nothing is queued before them. Returns whether the system has
+   * taken all. Otherwise a copy of the rest is queued, as by {@link send}.
+   */
+  sendNow(bytes: Buffer, length: number, done: () => void): boolean {
+    const written = this.#queuedBytes === 0 && !this.#closed ? writeStart(this.#socket, bytes, length) : 0;
+    this.traffic.bytesSent += written;
+    if (written < length) this.send(Buffer.from(bytes.subarray(written, length)), done);
+    return written === length;
+  }
+
   /** Writes the queued frames with one system call. Only what the system does not accept at once goes to the stream. */
   readonly #flush = (): void => {
     const frames = this.#unsent;
@@ -162,7 +175,7 @@ export class Connection {
     this.#receivedAt = performance.now();
     this.traffic.bytesReceived += chunk.length;
     try {
-      this.#decoder.push(chunk, this.#deliver);
+      this.#decoder.push(chunk, this.#deliver, this.#take);
     } catch (error) {
       if (!isProtocolError(error)) throw error;
       const named = error.message.startsWith(`${this.label}: `)
@@ -171,6 +184,9 @@ export class Connection {
       this.#end(named);
     }
   }
+
+  readonly #take: FrameTaker = (bytes, start, end) =>
+    this.#closed ? start : (this.#owner.take?.(bytes, start, end) ?? start);
 
   readonly #deliver = (frame: Frame): void => {
     if (this.#closed) return;

@@ -66,6 +66,11 @@ export interface LinkOptions {
   readonly hello: () => Hello;
   /** Checks a process that knows the secret. A returned error refuses it, and is reported on both sides. */
   readonly checkPeer: (hello: Hello) => Refusal | undefined;
+  /**
+   * Is offered the bytes of a bulk connection, from the start of a frame on. Returns the position of the first frame that it
+   * has not handled, which then goes to `onFrame`.
+   */
+  readonly onBytes?: PeerLinkHost['onBytes'];
   /** A frame from a peer. A thrown `PROTOCOL` error ends the connection. Other errors are not allowed. */
   readonly onFrame: (from: MemberId, frame: Frame) => void;
   /** Both connections to a peer are established. */
@@ -130,6 +135,7 @@ export class Link {
       secret,
       random,
       hello,
+      onBytes: options.onBytes ?? ((_from, _bytes, start) => start),
       onFrame,
       onRefused,
       onDrain,
@@ -252,6 +258,14 @@ export class Link {
   /** The bytes that wait to be sent to all peers. */
   get queuedBytes(): number {
     return [...this.#connected.values()].reduce((sum, peer) => sum + peer.statistics.queuedBytes, 0);
+  }
+
+  /**
+   * Sends the frames in the first `length` of `bytes` on the bulk connection, with one system call if it is free. The caller
+   * may reuse `bytes` afterwards. Returns whether the system has taken all of them.
+   */
+  sendFrames(to: MemberId, bytes: Buffer, length: number): boolean {
+    return this.#connected.get(to)?.sendFrames(bytes, length) ?? false;
   }
 
   /** Whether {@link send} would accept a frame now. */

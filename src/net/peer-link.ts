@@ -4,7 +4,7 @@ import { memberIdOf } from '../raft/configuration.js';
 import type { Heartbeat, HeartbeatReply, MemberId } from '../raft/types.js';
 import { clearTimeout, setTimeout } from '../timers.js';
 import type { Address } from './address.js';
-import { type Frame, FrameKind } from './codec/frame.js';
+import { type Frame, FrameKind, splitFrames } from './codec/frame.js';
 import { decodeBye } from './codec/json-body.js';
 import type { Connection, Traffic } from './connection.js';
 import { Dialer } from './dialer.js';
@@ -31,6 +31,7 @@ export interface PeerLinkHost {
   readonly refusalFor: (hello: Hello) => HoldfastError | undefined;
   /** Returns the link that {@link PeerLink.holds} this process. */
   readonly holderOf: (hello: Hello) => PeerLink | undefined;
+  readonly onBytes: (from: MemberId, bytes: Buffer, start: number, end: number) => number;
   readonly onFrame: (from: MemberId, frame: Frame) => void;
   readonly onUp: (peer: PeerLink, hello: Hello) => void;
   readonly onDown: (peer: MemberId, reason: HoldfastError | undefined) => void;
@@ -161,6 +162,14 @@ export class PeerLink {
     return true;
   }
 
+  /** See `Link.sendFrames`. If the connection is busy, the frames are queued one by one, so that the shards take turns. */
+  sendFrames(bytes: Buffer, length: number): boolean {
+    if (this.#waiting.bytes === 0 && this.#isBulkFree && length <= this.#host.limits.linkTurnBytes)
+      return this.#bulk?.sendNow(bytes, length, this.#sendBulk) ?? false;
+    for (const frame of splitFrames(Buffer.from(bytes.subarray(0, length)))) this.send('bulk', frame);
+    return false;
+  }
+
   /** The socket receives few bytes at a time, because they cannot be reordered any more. */
   get #isBulkFree(): boolean {
     return this.#bulk?.closed === false && this.#bulk.queuedBytes < this.#host.limits.linkTurnBytes;
@@ -254,6 +263,8 @@ export class PeerLink {
   #owner(connection: Connection): Parameters<Connection['setOwner']>[0] {
     return {
       frame: (frame) => this.#receive(frame),
+      take: (bytes, start, end) =>
+        this.#up && connection === this.#bulk ? this.#host.onBytes(this.#id, bytes, start, end) : start,
       closed: (error) => {
         if (connection === this.#control || connection === this.#bulk) this.#fail(error);
       },

@@ -85,6 +85,16 @@ export function writeAtOnce(socket: Socket, pieces: readonly Uint8Array[]): numb
   }
 }
 
+/** Like {@link writeAtOnce}, for the first `length` of `bytes`. */
+export function writeStart(socket: Socket, bytes: Uint8Array, length: number): number {
+  const descriptor = directDescriptorOf(socket);
+  try {
+    return descriptor < 0 ? 0 : writeSync(descriptor, bytes, 0, length);
+  } catch {
+    return 0;
+  }
+}
+
 /** Writes a text with one character for each byte. The stream takes the bytes that the system does not accept at once. */
 export function writeText(socket: Duplex, text: string): void {
   const descriptor = directDescriptorOf(socket);

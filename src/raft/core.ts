@@ -4,7 +4,8 @@ import { Delay } from './delay.js';
 import { Holding } from './holding.js';
 import { invariant } from './invariant.js';
 import { LIMITS } from './limits.js';
-import { Log } from './log.js';
+import type { Log } from './log.js';
+import { Condition, Field } from './native-log.js';
 import { Output } from './output.js';
 import type { Rules } from './rules.js';
 import type {
@@ -42,23 +43,12 @@ export class Core {
   role: Role = 'follower';
   /** The leader of the current term, or 0 if it is unknown. */
   leader: MemberId = 0;
-  /** The highest index known to be committed. `applied <= applying <= commit`. */
-  commit: LogIndex;
-  /**
-   * The highest commit index that a leader has reported. The log of this peer may still be shorter. A log
-   * that ends before this index lacks committed entries, so it must not win an election (rule I4).
-   */
-  reportedCommit: LogIndex = 0;
-  /** The highest index passed to the host to be applied. */
-  applying: LogIndex;
-  applied: LogIndex;
   /** The voters and replicas to which this process has an open connection. */
   readonly connected: Set<MemberId>;
   readonly contacts: Contacts = new Contacts(this);
   readonly delay: Delay = new Delay(this);
   readonly holding: Holding;
-  /** The snapshot that the host is loading. */
-  installing: SnapshotMark | undefined;
+  #installing: SnapshotMark | undefined;
   readonly reads: ReadState[] = [];
 
   constructor(options: RaftOptions, rules: Rules) {
@@ -70,20 +60,45 @@ export class Core {
     this.time = options.time ?? (() => NO_TIME);
     this.leaseReads = options.leaseReads ?? true;
     this.unsynced = options.unsynced === true || options.incomplete === true;
-    this.log = new Log(options.snapshot, options.configuration, options.entries, rules);
+    this.log = options.log;
     this.connected = new Set(this.peers);
     this.output = new Output(this.log);
     this.now = options.now;
     this.term = options.hardState.term;
     this.vote = options.hardState.vote;
-    this.commit = options.snapshot.index;
-    this.applying = options.snapshot.index;
-    this.applied = options.snapshot.index;
+    this.log.native.follow(this.term, 0);
     this.holding = new Holding(this, options);
     invariant(
       this.log.last.term <= this.term,
       'storage: no log entry has a higher term than the stored term',
     );
+  }
+
+  /** The highest index known to be committed. */
+  get commit(): LogIndex {
+    return this.log.get(Field.commit);
+  }
+
+  get applied(): LogIndex {
+    return this.log.applied;
+  }
+
+  /**
+   * The highest commit index that a leader has reported. The log of this peer may still be shorter. A log
+   * that ends before this index lacks committed entries, so it must not win an election (rule I4).
+   */
+  get reportedCommit(): LogIndex {
+    return this.log.get(Field.reportedCommit);
+  }
+
+  /** The snapshot that the host is loading. Meanwhile the log neither accepts nor applies entries. */
+  get installing(): SnapshotMark | undefined {
+    return this.#installing;
+  }
+
+  set installing(mark: SnapshotMark | undefined) {
+    this.#installing = mark;
+    this.log.set(Condition.installing, mark !== undefined);
   }
 
   /** C1: the newest configuration in the log. */
@@ -126,12 +141,5 @@ export class Core {
    */
   get announced(): LogIndex {
     return this.applied;
-  }
-
-  /** Raises the commit index. A lower `index` has no effect. */
-  advanceCommit(index: LogIndex): void {
-    if (index <= this.commit) return;
-    invariant(index <= this.log.lastIndex, 'commit stays within the log');
-    this.commit = index;
   }
 }

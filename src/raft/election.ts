@@ -43,6 +43,8 @@ export class Election {
   #transfer = false;
   /** When the last message of this term's leader arrived. */
   #heardAt: Milliseconds = Number.NEGATIVE_INFINITY;
+  /** The random election timeout that follows it. */
+  #silenceMs: Milliseconds = 0;
   /** Lost campaigns since the last message of a leader. Each one doubles the delay before the next. */
   #attempts = 0;
   #deadline: Milliseconds;
@@ -98,14 +100,25 @@ export class Election {
     return this.#recovery.mayVote && rules.upToDate(last, log.last) && last.index >= reportedCommit;
   }
 
-  /** Called for each accepted message of this term's leader. */
+  /** Called for each message of this term's leader that the core accepts. */
   leaderHeard(): void {
-    this.#heardAt = this.#core.now;
+    const { now } = this.#core;
+    this.#deadline = this.#timeout();
+    this.#silenceMs = this.#deadline - now;
+    this.leaderHeardAt(now);
+  }
+
+  /**
+   * The log has accepted entries of this term's leader at the time `at`. The timeout is not drawn again, so the deadline
+   * never moves before the time for which the host has set its timer.
+   */
+  leaderHeardAt(at: Milliseconds): void {
+    this.#heardAt = Math.max(this.#heardAt, at);
     this.#isExtended = false;
     this.#attempts = 0;
     this.#silentLeader = 0;
     this.#expiredAt = undefined;
-    this.#deadline = this.#timeout();
+    this.#deadline = Math.max(this.#deadline, at + this.#silenceMs);
   }
 
   /**

@@ -1,8 +1,8 @@
 import type { Configuration } from './configuration.js';
 import type { Core } from './core.js';
+import { Field } from './native-log.js';
 import { ReadLease } from './read-lease.js';
 import type {
-  Append,
   Heartbeat,
   LeaseGrant,
   LogIndex,
@@ -12,12 +12,10 @@ import type {
   SnapshotVerdict,
 } from './types.js';
 
-/** Handles the messages of the leader of the current term (R1, R7, S3). */
+/** Handles the heartbeats, grants and snapshots of the leader of the current term. The native log handles its entries. */
 export class Follower {
   readonly #core: Core;
   readonly readLease: ReadLease;
-  /** The highest index known to match the leader's log in this term. */
-  #matched: LogIndex = 0;
   /** `sentAt` of the newest message from this term's leader. */
   #leaderSentAt: Milliseconds = 0;
   /**
@@ -49,80 +47,16 @@ export class Follower {
    * and clock.
    */
   reset(): void {
-    this.#matched = 0;
     this.#leaderSentAt = 0;
     this.#echo = undefined;
     this.#confirmedCommit = undefined;
     this.readLease.reset();
   }
 
-  /**
-   * Appends the entries of `message` if the log contains the entry before them, and otherwise refuses with a
-   * hint (rules R1 and R2). The acknowledgement leaves when the entries are durable (rule R7).
-   */
-  onAppend(message: Append): void {
-    this.#leaderSentAt = Math.max(this.#leaderSentAt, message.sentAt);
-    const { log, output, installing, commit, unsynced, holding } = this.#core;
-    holding.noteUse();
-    // The host is installing a snapshot, and has already been told whether to keep the log. New entries could
-    // invalidate that verdict, or be dropped after they were acknowledged. So the message is ignored, and the
-    // leader probes again.
-    if (installing !== undefined) return;
-    // Without the data, the entries could not be applied. The next heartbeat reply asks for a snapshot (rule H7).
-    if (holding.isDropped) return;
-    log.checkCommitted(message.prevIndex, message.prevTerm, commit);
-    if (!this.#matches(message.prevIndex, message.prevTerm)) {
-      const hint = log.findConflictByTerm(message.prevIndex, message.prevTerm);
-      output.send(this.#reply(message, false, message.prevIndex, hint));
-      return;
-    }
-    log.merge(message.entries, commit);
-    // A snapshot contains only committed entries, so the log normally matches the leader's up to its base.
-    // But without syncs, a majority can lose committed entries in a power failure. The snapshot may then
-    // contain entries that the leader lacks, so only the entries of this message count (rule P4).
-    const last = Math.max(message.prevIndex + message.entries.length, unsynced ? 0 : log.base.index);
-    this.#matched = Math.max(this.#matched, last);
-    this.#raiseCommit(message.commit);
-    if (message.quiet) return;
-    output.sendWhenDurable(last, this.#reply(message, true, last, { index: 0, term: 0 }));
-  }
-
-  /** R1: entries covered by a snapshot are committed, so they match. */
-  #matches(index: LogIndex, term: number): boolean {
-    const { log } = this.#core;
-    return index < log.base.index || log.term(index) === term;
-  }
-
-  #reply(message: Append, ok: boolean, index: LogIndex, hint: SnapshotMark) {
-    return {
-      type: 'appendReply',
-      from: this.#core.id,
-      to: message.from,
-      term: this.#core.term,
-      ok,
-      index,
-      hintIndex: hint.index,
-      hintTerm: hint.term,
-      sentAt: message.sentAt,
-    } as const;
-  }
-
-  /**
-   * Raises the commit index, but only over entries that are known to match the leader's log. The end of this
-   * log can still contain entries of a deposed leader. If the reported index were taken as it is, this peer
-   * would apply those entries.
-   */
-  #raiseCommit(commit: LogIndex): void {
-    const { rules, log } = this.#core;
-    this.#core.reportedCommit = Math.max(this.#core.reportedCommit, commit);
-    if (!this.#core.holding.isDropped)
-      this.#core.advanceCommit(rules.knownCommit(commit, this.#matched, log.lastIndex));
-  }
-
   onHeartbeat(message: Heartbeat): void {
     this.#leaderSentAt = Math.max(this.#leaderSentAt, message.sentAt);
-    const { output, id, term, now, holding, installing } = this.#core;
-    this.#raiseCommit(message.commit);
+    const { output, id, term, now, holding, installing, log } = this.#core;
+    log.native.heartbeat(now, message.commit, message.time);
     if (holding.isSpread && holding.needsLog) holding.noteUse();
     if (message.echoAt > 0 && message.echoAt <= now) {
       this.#measureDelay(message);
@@ -149,11 +83,11 @@ export class Follower {
   /** G9: whether the committed entries that wait to be applied exceed `replayBytesMax`. */
   get #isReplaying(): boolean {
     const { log, applied, commit, limits } = this.#core;
-    return applied < commit && log.lowestIndexWithin(commit, limits.replayBytesMax) > applied;
+    return applied < commit && log.native.lowestIndexWithin(commit, limits.replayBytesMax) > applied;
   }
 
   onLeaseGrant(message: LeaseGrant): void {
-    this.readLease.onGrant(message, this.#matched);
+    this.readLease.onGrant(message, this.#core.log.get(Field.matched));
   }
 
   /**
@@ -185,8 +119,14 @@ export class Follower {
     this.#confirmedCommit = undefined;
   }
 
-  onSnapshotChunk(sentAt: Milliseconds): void {
-    this.#core.holding.noteUse();
+  /** Whether `freshAt` advances when further entries are applied. */
+  get awaitsApplied(): boolean {
+    return this.#confirmedCommit !== undefined;
+  }
+
+  /** Entries or a part of a snapshot have arrived at the time `at`. */
+  onData(sentAt: Milliseconds, at: Milliseconds): void {
+    this.#core.holding.noteUse(at);
     this.#leaderSentAt = Math.max(this.#leaderSentAt, sentAt);
   }
 
@@ -198,7 +138,7 @@ export class Follower {
     // because the leader would continue with entries.
     if (core.holding.isDropped && mark.index < core.commit) return 'refused';
     if (!core.holding.isDropped && mark.index <= core.commit) {
-      core.log.checkCommitted(mark.index, mark.term, core.commit);
+      core.log.native.checkCommitted(mark.index, mark.term);
       // The snapshot is not newer than this peer's commit index, so loading it could take the state back. The
       // refusal still reports how far the log matches, so that the leader continues with entries. Only
       // durable entries are acknowledged (rule R7). Without syncs, the leader may have lost entries after
@@ -217,9 +157,6 @@ export class Follower {
     core.holding.isDropped = false;
     core.holding.noteUse();
     core.log.restore(mark, configuration);
-    core.commit = Math.max(core.commit, mark.index);
-    core.applying = Math.max(core.applying, mark.index);
-    core.applied = Math.max(core.applied, mark.index);
     this.#replySnapshot(true, mark.index);
   }
 

@@ -59,11 +59,16 @@ export class Grants {
     return this.#grants.size === 0;
   }
 
-  /** F2: the highest index that all holders have acknowledged. */
-  get heldIndex(): LogIndex {
-    let index = Number.POSITIVE_INFINITY;
-    for (const id of this.#grants.keys()) index = Math.min(index, this.#matchOf(id));
-    return index;
+  /** F2: the processes without which the log commits nothing. */
+  get holders(): MemberId[] {
+    return [...this.#grants.keys()];
+  }
+
+  #set(id: MemberId, grant: Grant | undefined): void {
+    const { size } = this.#grants;
+    if (grant === undefined) this.#grants.delete(id);
+    else this.#grants.set(id, grant);
+    if (this.#grants.size !== size) this.#core.log.native.setHolders(this.holders);
   }
 
   #matchOf(id: MemberId): LogIndex {
@@ -72,7 +77,7 @@ export class Grants {
 
   /** Removes the grants that have ended. */
   expire(): void {
-    for (const [id, { until }] of this.#grants) if (until <= this.#core.now) this.#grants.delete(id);
+    for (const [id, { until }] of this.#grants) if (until <= this.#core.now) this.#set(id, undefined);
   }
 
   /** Records whether a heartbeat reply requests a lease. {@link grant} handles the request. */
@@ -85,7 +90,7 @@ export class Grants {
   onReturn({ from, returnedAt }: LeaseReturn): void {
     const isReturned = (repliedAt: Milliseconds | undefined) =>
       repliedAt !== undefined && repliedAt <= returnedAt;
-    if (isReturned(this.#grants.get(from)?.repliedAt)) this.#grants.delete(from);
+    if (isReturned(this.#grants.get(from)?.repliedAt)) this.#set(from, undefined);
     if (isReturned(this.#requests.get(from)?.repliedAt)) this.#requests.delete(from);
   }
 
@@ -127,7 +132,7 @@ export class Grants {
     // for a lease that is mostly over.
     if (durationMs < 2 * (now - sentAt)) return;
     const previous = this.#grants.get(to);
-    this.#grants.set(to, { until, repliedAt: Math.max(repliedAt, previous?.repliedAt ?? repliedAt) });
+    this.#set(to, { until, repliedAt: Math.max(repliedAt, previous?.repliedAt ?? repliedAt) });
     this.#promises.cover(until);
     // Entries up to `match` can commit without a further acknowledgement. The holder normally has them, and needs no
     // bound for them. But after a restart from an older disk it has lost them, and the leader may not know yet (rule I4).
@@ -145,7 +150,7 @@ export class Grants {
     // timers that are slightly late.
     if (now - this.#sample.at < 0.9 * timers.heartbeatMs) return;
     this.#dueIndex = Math.max(this.#dueIndex, this.#sample.index);
-    this.#sample = { index: this.#replication.quorumIndex, at: now };
+    this.#sample = { index: this.#core.log.native.quorumIndex(), at: now };
     for (const [id, { until }] of this.#pauses)
       if (now > until + GRANT_PAUSE_MS.forgotten) this.#pauses.delete(id);
     for (const id of this.#grants.keys()) if (this.#matchOf(id) < this.#dueIndex) this.#pause(id);

@@ -1,4 +1,5 @@
 import type { Core } from './core.js';
+import { Condition } from './native-log.js';
 import type { LogIndex, Milliseconds, RaftOptions } from './types.js';
 
 /**
@@ -18,8 +19,7 @@ export class Holding {
   readonly isSpread: boolean;
   /** Whether the host wants the log. Undefined while it does not know yet, so that nothing is copied or dropped. */
   isWanted: boolean | undefined;
-  /** Whether the data was dropped. Entries cannot be applied then, and `commit` stays until a snapshot is loaded. */
-  isDropped: boolean;
+  #isDropped = false;
   /** The end of the log at the start. */
   readonly #recoveredIndex: LogIndex;
   #usedAt: Milliseconds;
@@ -31,6 +31,16 @@ export class Holding {
     this.isDropped = isDropped;
     this.#recoveredIndex = core.log.lastIndex;
     this.#usedAt = now;
+  }
+
+  /** Whether the data was dropped. Entries cannot be applied then, and `commit` stays until a snapshot is loaded. */
+  get isDropped(): boolean {
+    return this.#isDropped;
+  }
+
+  set isDropped(isDropped: boolean) {
+    this.#isDropped = isDropped;
+    this.#core.log.set(Condition.dropped, isDropped);
   }
 
   /**
@@ -63,7 +73,7 @@ export class Holding {
   }
 
   /** This process has asked for the log, or has received entries or a part of a snapshot. */
-  noteUse(): void {
-    this.#usedAt = this.#core.now;
+  noteUse(at = this.#core.now): void {
+    this.#usedAt = Math.max(this.#usedAt, at);
   }
 }

@@ -5,9 +5,6 @@ export class InvariantError extends Error {
   override readonly name = 'InvariantError';
 }
 
-/** P4: this peer knows a committed entry that the leader lacks. A majority has lost it. */
-export class LostCommitError extends InvariantError {}
-
 /** Throws an `InvariantError` with the text of `rule` if `holds` is false. */
 export function invariant(holds: boolean, rule: string): asserts holds {
   if (!holds) throw new InvariantError(rule);

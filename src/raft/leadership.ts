@@ -3,11 +3,11 @@ import type { Core } from './core.js';
 import { Grants } from './grants.js';
 import { Lease, type Promises } from './lease.js';
 import { LATE_MS, MIN_BYTES_PER_MS } from './limits.js';
+import { Condition, Field } from './native-log.js';
 import type { Reads } from './reads.js';
 import { Replication } from './replication.js';
 import type {
   AppendReply,
-  Entry,
   HeartbeatReply,
   LeaseReturn,
   LogIndex,
@@ -26,15 +26,15 @@ export type FollowerReply = HeartbeatReply | AppendReply | SnapshotReply | Lease
  */
 export type TickResult = 'lead' | 'stepDown' | 'reelect';
 
-/** One term of leadership: proposals, commits, heartbeats and transfers (E7 to E10, R4 to R8). */
+/** One term of leadership: heartbeats, changes of the members and transfers (E7 to E10, C1). The native log commits. */
 export class Leadership {
   readonly #core: Core;
   readonly #reads: Reads;
   readonly lease: Lease;
   readonly replication: Replication;
   readonly #grants: Grants;
-  /** R8: bytes of uncommitted entries. */
-  #uncommittedBytes = 0;
+  /** Whether replies have arrived since the last {@link flush}. */
+  #hasReplies = false;
   /** When the commit index last changed, or when no entry was waiting for a commit. */
   #commitMovedAt: Milliseconds;
   #heartbeatAt: Milliseconds = 0;
@@ -50,43 +50,24 @@ export class Leadership {
     this.#core = core;
     this.#reads = reads;
     this.#commitMovedAt = Math.max(core.now, barrierUntil);
-    // Entries of earlier terms commit together with the no-op entry, and `commit` subtracts their sizes, too.
-    for (let index = core.commit + 1; index <= core.log.lastIndex; index++) {
-      this.#uncommittedBytes += core.log.entry(index)?.data.length ?? 0;
-    }
+    core.log.native.lead(barrierUntil);
     this.lease = new Lease(core, core.log.lastIndex + 1, barrierUntil);
     this.replication = new Replication(core, this.lease);
     this.#grants = new Grants(core, this.lease, this.replication, promises);
     this.#tickedAt = core.now;
-    this.#append('noop', core.time());
+    core.log.append(core.now, 'noop', core.time());
     // H1: a process that receives no entries learns of this leader only from a heartbeat.
     this.#heartbeatAt = core.holding.isSpread ? core.now : this.#nextHeartbeat();
   }
 
-  get uncommittedBytes(): number {
-    return this.#uncommittedBytes;
+  get #isTransferring(): boolean {
+    return this.#transfer !== undefined || this.lease.relinquished;
   }
 
-  #append(kind: Entry['kind'], data: Uint8Array): LogIndex {
-    const { log, term } = this.#core;
-    const index = log.lastIndex + 1;
-    log.append({ index, term, kind, data });
-    this.#uncommittedBytes += data.length;
-    return index;
-  }
-
-  propose(data: Uint8Array, senders: Iterable<MemberId>): LogIndex | ProposalRefusal {
-    // A transfer waits until its target has the whole log, which might never happen if the log kept growing
-    // (rule E9).
-    if (this.#transfer !== undefined || this.lease.relinquished) return 'busy';
-    const { uncommittedBytesMax } = this.#core.limits;
-    const bytes = this.#uncommittedBytes;
-    // With nothing uncommitted, an entry of any size is accepted. An entry above the limit could otherwise
-    // never be written (rule R8).
-    if (bytes > 0 && bytes + data.length > uncommittedBytesMax) return 'busy';
-    const index = this.#append('normal', data);
-    for (const id of senders) this.replication.awaits(id, index);
-    return index;
+  propose(data: Uint8Array): LogIndex | ProposalRefusal {
+    const { log, now } = this.#core;
+    log.set(Condition.transferring, this.#isTransferring);
+    return log.native.accepts(data.length) ? log.append(now, 'normal', data) : 'busy';
   }
 
   /**
@@ -95,7 +76,7 @@ export class Leadership {
    */
   change(next: Configuration): LogIndex | ProposalRefusal {
     const { log, rules, commit } = this.#core;
-    if (this.#transfer !== undefined || this.lease.relinquished) return 'busy';
+    if (this.#isTransferring) return 'busy';
     const { index: changedAt, configuration } = log.configurations.newest;
     if (!rules.mayChange(commit, this.lease.noopIndex, changedAt)) return 'busy';
     checkChange(configuration, next);
@@ -103,7 +84,7 @@ export class Leadership {
   }
 
   #appendConfiguration(next: Configuration): LogIndex {
-    const index = this.#append('configuration', encodeConfiguration(next));
+    const index = this.#core.log.append(this.#core.now, 'configuration', encodeConfiguration(next));
     this.replication.update();
     return index;
   }
@@ -134,20 +115,6 @@ export class Leadership {
     return !votes && commit >= log.configurations.newest.index;
   }
 
-  /** Raises the commit index to the highest index that a quorum (rule R5) and all holders of read leases (F2) have. */
-  commit(): void {
-    const core = this.#core;
-    const index = Math.min(this.replication.quorumIndex, this.#grants.heldIndex);
-    if (index <= core.commit) return;
-    if (!core.rules.mayCommit(core.log.term(index) ?? 0, core.term, this.lease.barrierUntil, core.now))
-      return;
-    for (let at = core.commit + 1; at <= index; at++) {
-      this.#uncommittedBytes -= core.log.entry(at)?.data.length ?? 0;
-    }
-    core.advanceCommit(index);
-    this.#commitMovedAt = core.now;
-  }
-
   /** After new acknowledgements: extends the lease and confirms read rounds. */
   extendLease(): void {
     this.lease.extend((id) => this.replication.ackedAt(id));
@@ -159,13 +126,7 @@ export class Leadership {
     const { barrierUntil } = this.lease;
     // When the barrier ends, the waiting entries can commit, but no message arrives to trigger that.
     const barrierAt = barrierUntil > this.#tickedAt ? barrierUntil : Number.POSITIVE_INFINITY;
-    return Math.min(
-      this.#heartbeatAt,
-      barrierAt,
-      this.replication.wakeAt,
-      this.#grants.wakeAt,
-      this.#transferEndsAt,
-    );
+    return Math.min(this.#heartbeatAt, barrierAt, this.#grants.wakeAt, this.#transferEndsAt);
   }
 
   get #transferEndsAt(): Milliseconds {
@@ -176,13 +137,14 @@ export class Leadership {
 
   tick(): TickResult {
     const { now, log, commit, delay } = this.#core;
+    this.#noteCommit();
     this.#notePause();
     this.#tickedAt = now;
     this.#grants.expire();
     this.extendLease();
     this.#abortChange();
-    this.commit();
-    this.replication.tick();
+    log.native.tick(now, delay.electionTimeoutMs);
+    this.#noteCommit();
     // The timeout for commits runs only while entries wait. It detects a leader that gets replies to its
     // heartbeats, but cannot get its entries onto the disks of a quorum (rule E10).
     if (log.lastIndex === commit) this.#commitMovedAt = now;
@@ -191,6 +153,10 @@ export class Leadership {
     const result = this.#tickTransfer();
     if (now >= this.#heartbeatAt) this.#heartbeat();
     return result;
+  }
+
+  #noteCommit(): void {
+    this.#commitMovedAt = Math.max(this.#commitMovedAt, this.#core.log.get(Field.committedAt));
   }
 
   /**
@@ -211,8 +177,12 @@ export class Leadership {
 
   /** E10: how long entries may wait for a commit. Slow disks and large values need more time. */
   get #commitMs(): Milliseconds {
-    const { delay, output, now } = this.#core;
-    return 8 * delay.electionTimeoutMs + 4 * output.syncMs(now) + this.#uncommittedBytes / MIN_BYTES_PER_MS;
+    const { delay, output, now, log } = this.#core;
+    return (
+      8 * delay.electionTimeoutMs +
+      4 * output.syncMs(now) +
+      log.get(Field.uncommittedBytes) / MIN_BYTES_PER_MS
+    );
   }
 
   /**
@@ -258,13 +228,29 @@ export class Leadership {
     return this.lease.barrierOver && this.#core.applied >= this.lease.noopIndex;
   }
 
-  /** Sends the entries proposed since the last call, and starts a read round if reads wait. */
+  /** Takes notice of the replies that the log has handled by itself. */
+  noteReplies(): void {
+    if (this.replication.noteReplies()) this.#hasReplies = true;
+  }
+
+  /** Does what has waited for replies, starts a read round if reads wait, and tells the log what it may send. */
   flush(): void {
+    const { log } = this.#core;
+    if (this.#hasReplies) {
+      this.#hasReplies = false;
+      this.extendLease();
+      if (this.#transfer === undefined) this.#grants.grant();
+      else this.#tickTransfer();
+    }
     if (this.#reads.hasNewReads && !this.#reads.roundOpen && this.#canServeReads) {
       this.#heartbeat();
       this.extendLease();
     }
-    this.replication.sendEntries();
+    this.replication.supply();
+    log.set(Condition.transferring, this.#isTransferring);
+    // A valid lease can wait for the next heartbeat. Without one, or in a transfer, each acknowledgement may be the last
+    // one that is missing.
+    log.set(Condition.reportsReplies, this.#isTransferring || this.lease.until === 0);
   }
 
   /**
@@ -273,7 +259,7 @@ export class Leadership {
    */
   transfer(to: MemberId): boolean {
     const { configuration, connected, now, rules, delay } = this.#core;
-    if (this.#transfer !== undefined || this.lease.relinquished) return false;
+    if (this.#isTransferring) return false;
     if (!rules.mayTransfer(this.lease.barrierUntil, now)) return false;
     if (!votersOf(configuration).includes(to) || !connected.has(to)) return false;
     const stepMs = 2 * delay.timeoutFor(this.replication.progress(to)?.roundTripMs ?? 0);
@@ -313,21 +299,18 @@ export class Leadership {
     if (this.#transfer?.to === id) this.#transfer.since = Number.NEGATIVE_INFINITY;
   }
 
-  /** Handles a message of a follower in this term. A commit, a grant or a transfer may have waited for it. */
+  /** Handles a message of a follower in this term. */
   onReply(message: FollowerReply): void {
     const { replication } = this;
     const progress = replication.progress(message.from);
     if (message.type === 'leaseReturn') this.#grants.onReturn(message);
     else if (progress === undefined) return;
-    else if (message.type === 'appendReply') replication.onAppendReply(progress, message);
+    else if (message.type === 'appendReply') this.#core.log.native.receive(this.#core.now, message.body);
     else if (message.type === 'snapshotReply') replication.onSnapshotReply(progress, message);
     else {
       replication.onHeartbeatReply(progress, message);
       this.#grants.onHeartbeatReply(message);
     }
-    this.extendLease();
-    this.commit();
-    if (this.#transfer === undefined) this.#grants.grant();
-    else this.#tickTransfer();
+    this.#hasReplies = true;
   }
 }

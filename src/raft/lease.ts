@@ -21,9 +21,9 @@ export class Promises {
     this.#forgottenUntil = restarted ? startedAt + core.timers.leaseMs : Number.NEGATIVE_INFINITY;
   }
 
-  /** E4: promises support for `leaseMs` after a message of the leader. */
-  renew(): void {
-    this.#until = Math.max(this.#until, this.#core.now + this.#core.timers.leaseMs);
+  /** E4: promises support for `leaseMs` after a message of the leader that was accepted at the time `at`. */
+  renew(at: Milliseconds): void {
+    this.#until = Math.max(this.#until, at + this.#core.timers.leaseMs);
   }
 
   /**

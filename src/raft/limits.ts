@@ -7,7 +7,6 @@ export const LIMITS: Limits = {
   inflightBytesMax: 8 * 1024 * 1024,
   inflightMessagesMax: 256,
   uncommittedBytesMax: 64 * 1024 * 1024,
-  applyBytesMax: 8 * 1024 * 1024,
   replayBytesMax: 1024 * 1024,
   readsMax: 65_536,
 };
@@ -44,9 +43,6 @@ export const DELAY = { growthMax: 16, halfLifeMs: 10_000 } as const;
 
 /** G4: a timer that is later than this was delayed by a pause of the thread. */
 export const LATE_MS = 10;
-
-/** R10: how long a commit index waits for the next entry, if the previous commit was at most this long ago. */
-export const COMMIT_DELAY_MS = 2;
 
 /**
  * F7: how long a follower gets no read lease after it has delayed a write. The time doubles if this happens again within

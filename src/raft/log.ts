@@ -1,216 +1,116 @@
 import { type Configuration, ConfigurationHistory, decodeConfiguration } from './configuration.js';
-import { invariant, LostCommitError } from './invariant.js';
-import type { Rules } from './rules.js';
-import type { Entry, LogIndex, SnapshotMark, Term } from './types.js';
+import { entryKindCode, entryKindOf } from './entry-kinds.js';
+import { invariant } from './invariant.js';
+import { Field, type NativeEntry, type NativeLog } from './native-log.js';
+import type { Entry, EntryKind, LogIndex, Milliseconds, SnapshotMark, Term } from './types.js';
 
 /** Approximate memory of an entry besides its data. */
 export const ENTRY_BYTES = 64;
 
-/** A `Persist` that is not durable yet, with its last entry. Truncation lowers `last`. */
-interface InFlight {
-  readonly seq: number;
-  last: LogIndex;
-}
-
 /**
- * The log in memory, and which part of it is on disk.
- *
- *     base.index  <=  durable  <=  submitted  <=  last.index
+ * The native log of a shard, with the configurations in it. Native code appends, commits and applies entries without
+ * calling TypeScript. Each getter still returns the present state, because it reads an array that native code updates.
  */
-export class Log {
-  readonly #rules: Rules;
-  /** The log starts after this entry. All entries up to it are committed and covered by a snapshot. */
-  #base: SnapshotMark;
-  #entries: Entry[] = [];
+export class Log<Native extends NativeLog = NativeLog> {
+  readonly native: Native;
+  readonly #fields = new Float64Array(Object.keys(Field).length);
   #configurations: ConfigurationHistory;
-  /** The highest index passed to the host to be written. Truncation lowers it. */
-  #submitted: LogIndex;
+  #conditions = 0;
+
   /**
-   * The highest index on disk (rule R7). Truncation lowers it, because the disk then has the replaced
-   * entries, and not yet their successors.
+   * @param open - Creates an empty native log after the newest snapshot.
+   * @param configuration - The configuration at that snapshot.
+   * @param entries - The durable entries after it.
    */
-  #durable: LogIndex;
-  readonly #inFlight: InFlight[] = [];
-
-  /** @param configuration - The configuration at `base`. */
-  constructor(base: SnapshotMark, configuration: Configuration, entries: readonly Entry[], rules: Rules) {
-    this.#rules = rules;
-    this.#base = base;
-    this.#configurations = new ConfigurationHistory(base.index, configuration);
-    for (const entry of entries) this.append(entry);
-    this.#submitted = this.lastIndex;
-    this.#durable = this.lastIndex;
+  constructor(
+    open: (fields: Float64Array) => Native,
+    configuration: Configuration,
+    entries: readonly Entry[],
+  ) {
+    this.native = open(this.#fields);
+    this.#configurations = new ConfigurationHistory(this.base.index, configuration);
+    for (const { index, term, kind, data } of entries) {
+      invariant(index === this.lastIndex + 1, 'R1: entries are appended in order');
+      this.native.recover(term, entryKindCode(kind), data);
+    }
   }
 
+  get(field: Field): number {
+    return this.#fields[field] as number;
+  }
+
+  /** Sets or clears one bit of `Condition`. */
+  set(condition: number, holds: boolean): void {
+    const conditions = holds ? this.#conditions | condition : this.#conditions & ~condition;
+    if (conditions !== this.#conditions) this.native.setConditions(conditions);
+    this.#conditions = conditions;
+  }
+
+  /** The log starts after this entry. All entries up to it are committed and covered by a snapshot. */
   get base(): SnapshotMark {
-    return this.#base;
-  }
-
-  get configurations(): ConfigurationHistory {
-    return this.#configurations;
-  }
-
-  get lastIndex(): LogIndex {
-    return this.#base.index + this.#entries.length;
+    return { index: this.get(Field.baseIndex), term: this.get(Field.baseTerm) };
   }
 
   get last(): SnapshotMark {
-    const entry = this.#entries[this.#entries.length - 1];
-    return entry ?? this.#base;
+    return { index: this.lastIndex, term: this.get(Field.lastTerm) };
   }
 
+  get lastIndex(): LogIndex {
+    return this.get(Field.lastIndex);
+  }
+
+  /** R7: the highest index on disk. */
   get durable(): LogIndex {
-    return this.#durable;
+    return this.get(Field.durable);
+  }
+
+  /** The last entry that the state machine has finished. */
+  get applied(): LogIndex {
+    return this.get(Field.applied);
+  }
+
+  /** C1: follows the appends and truncations of native code first, so that no decision uses outdated members. */
+  get configurations(): ConfigurationHistory {
+    if (this.get(Field.configurationChanges) > 0) {
+      for (const { index, data } of this.native.takeConfigurations()) {
+        if (data === undefined) this.#configurations.truncate(index);
+        else this.#configurations.append(index, decodeConfiguration(data));
+      }
+    }
+    return this.#configurations;
   }
 
   /** Returns undefined if `index` is compacted or after the end of the log. */
   term(index: LogIndex): Term | undefined {
-    if (index === this.#base.index) return this.#base.term;
-    return this.#entries[index - this.#base.index - 1]?.term;
+    if (index === this.applied) return this.get(Field.appliedTerm);
+    return this.native.termAt(index) ?? undefined;
   }
 
-  entry(index: LogIndex): Entry | undefined {
-    return this.#entries[index - this.#base.index - 1];
+  /** Returns a copy of an entry, which must be in the log. */
+  entry(index: LogIndex): Entry {
+    const entry = this.native.entry(index);
+    invariant(entry !== null, 'only entries in the log are read');
+    return entryOf(entry);
   }
 
-  append(entry: Entry): void {
-    const { index, kind, data } = entry;
-    invariant(index === this.lastIndex + 1, 'R1: entries are appended in order');
-    this.#entries.push(entry);
-    if (kind === 'configuration') this.#configurations.append(index, decodeConfiguration(data));
+  /** Appends an entry of the current term, and returns its index. */
+  append(now: Milliseconds, kind: EntryKind, data: Uint8Array): LogIndex {
+    return this.native.append(now, entryKindCode(kind), data);
   }
 
-  /** Returns entries from `first` to `last` with at most `bytesMax` bytes, but at least one entry. */
-  slice(first: LogIndex, last: LogIndex, bytesMax: number): Entry[] {
-    const found: Entry[] = [];
-    let bytes = 0;
-    for (let index = first; index <= last; index++) {
-      const entry = this.entry(index);
-      if (entry === undefined) break;
-      bytes += entry.data.length;
-      if (found.length > 0 && bytes > bytesMax) break;
-      found.push(entry);
-    }
-    return found;
-  }
-
-  /**
-   * R1: appends entries that the leader sent after a matching one. Equal entries are kept, so a delayed or
-   * repeated message removes nothing. Only a conflict truncates the log, and never at or below the commit
-   * index.
-   */
-  merge(entries: readonly Entry[], commit: LogIndex): void {
-    for (const entry of entries) {
-      this.checkCommitted(entry.index, entry.term, commit);
-      if (entry.index <= this.#base.index) continue;
-      if (entry.index <= this.lastIndex) {
-        if (this.#rules.sameEntry(this.term(entry.index), entry.term)) continue;
-        invariant(entry.index > commit, 'R1: a committed entry is never replaced');
-        this.#truncate(entry.index);
-      }
-      this.append(entry);
-    }
-  }
-
-  /**
-   * Throws a `LostCommitError` if the leader's entry at `index` contradicts the committed part of this log
-   * (rule P4). This happens if a majority has lost entries in a power failure, and this peer has already
-   * applied them. The terms of compacted entries are unknown, but none of them can be higher than the term of
-   * the base.
-   */
-  checkCommitted(index: LogIndex, term: Term, commit: LogIndex): void {
-    if (index > commit) return;
-    const agrees = index < this.#base.index ? term <= this.#base.term : term === this.term(index);
-    if (!agrees) throw new LostCommitError('R1: a committed entry is never replaced');
-  }
-
-  #truncate(from: LogIndex): void {
-    this.#entries.length = from - this.#base.index - 1;
-    this.#configurations.truncate(from);
-    this.#submitted = Math.min(this.#submitted, from - 1);
-    this.#durable = Math.min(this.#durable, from - 1);
-    // Suppose that entry 7 is being written when a new leader replaces it. The end of that write must not
-    // make index 7 count as durable, because the disk has the old entry (rule R7).
-    for (const write of this.#inFlight) write.last = Math.min(write.last, from - 1);
-  }
-
-  /**
-   * Returns the last entry at or before `index` with a term of at most `term`, or else the base (rule R2).
-   * Terms never fall within a log. So if another log has `term` at `index`, the skipped entries cannot match
-   * it, and need no probes.
-   */
-  findConflictByTerm(index: LogIndex, term: Term): SnapshotMark {
-    for (let at = Math.min(index, this.lastIndex); at > this.#base.index; at--) {
-      const own = this.term(at) ?? 0;
-      if (own <= term) return { index: at, term: own };
-    }
-    return this.#base;
-  }
-
-  /**
-   * Returns the entries that are not submitted yet, to be written as part of the `Persist` with number `seq`.
-   */
+  /** Returns the entries that the host has not written yet, for the `Persist` with the number `seq`. */
   takeUnsubmitted(seq: number): Entry[] {
-    const entries = this.#entries.slice(this.#submitted - this.#base.index);
-    this.#submitted = this.lastIndex;
-    if (entries.length > 0) this.#inFlight.push({ seq, last: this.lastIndex });
+    const entries: Entry[] = [];
+    for (let index = this.native.submit(seq) + 1; index <= this.lastIndex; index++)
+      entries.push(this.entry(index));
     return entries;
-  }
-
-  get hasUnsubmitted(): boolean {
-    return this.#submitted < this.lastIndex;
-  }
-
-  /**
-   * Returns the `seq` of the `Persist` that makes `index` durable: 0 if it is durable, `next` if it is not
-   * submitted.
-   */
-  seqOf(index: LogIndex, next: number): number {
-    if (index <= this.#durable) return 0;
-    if (index > this.#submitted) return next;
-    return this.#inFlight.find((write) => write.last >= index)?.seq ?? next;
-  }
-
-  /** All writes up to `seq` are durable. */
-  persisted(seq: number): void {
-    for (;;) {
-      const write = this.#inFlight[0];
-      if (write === undefined || write.seq > seq) return;
-      this.#inFlight.shift();
-      this.#durable = Math.max(this.#durable, write.last);
-    }
-  }
-
-  /** Returns the lowest index after which the entries up to `index` hold at most `bytes`. */
-  lowestIndexWithin(index: LogIndex, bytes: number): LogIndex {
-    let left = bytes;
-    for (let at = index; at > this.#base.index; at--) {
-      left -= ENTRY_BYTES + (this.entry(at)?.data.length ?? 0);
-      if (left < 0) return at;
-    }
-    return this.#base.index;
-  }
-
-  /** Returns the size of all entries after `index`. */
-  bytesAfter(index: LogIndex): number {
-    const first = Math.max(0, index - this.#base.index);
-    let bytes = 0;
-    for (let at = first; at < this.#entries.length; at++) {
-      bytes += ENTRY_BYTES + (this.#entries[at]?.data.length ?? 0);
-    }
-    return bytes;
   }
 
   /** Removes the entries up to `index`, which a snapshot covers. */
   compact(index: LogIndex): void {
-    const term = this.term(index);
-    if (index <= this.#base.index) return;
-    invariant(term !== undefined, 'compaction stays within the log');
-    this.#entries = this.#entries.slice(index - this.#base.index);
-    this.#configurations.compact(index);
-    this.#base = { index, term };
-    this.#submitted = Math.max(this.#submitted, index);
-    this.#durable = Math.max(this.#durable, index);
+    if (index <= this.base.index) return;
+    this.native.compact(index);
+    this.configurations.compact(index);
   }
 
   /** S3: whether the log contains the last entry of the snapshot. */
@@ -218,22 +118,18 @@ export class Log {
     return this.term(mark.index) === mark.term;
   }
 
-  /**
-   * S3: starts the log after an installed snapshot. Later entries stay if the log contains the snapshot's
-   * last entry. `configuration`: the one at `mark`.
-   */
+  /** S3: starts the log after an installed snapshot. `configuration` is the one at `mark`. */
   restore(mark: SnapshotMark, configuration: Configuration): void {
-    if (this.matchTerm(mark)) {
-      this.compact(mark.index);
-      return;
-    }
-    this.#entries = [];
-    this.#configurations = new ConfigurationHistory(mark.index, configuration);
-    this.#base = mark;
-    this.#submitted = mark.index;
-    this.#durable = mark.index;
-    // Unfinished writes contain entries of the dropped log. Their end must not raise `#durable` above the
-    // snapshot.
-    for (const write of this.#inFlight) write.last = mark.index;
+    const { configurations } = this;
+    if (this.matchTerm(mark)) configurations.compact(mark.index);
+    else this.#configurations = new ConfigurationHistory(mark.index, configuration);
+    this.native.restore(mark.index, mark.term);
   }
+}
+
+/** Converts an entry of native code. */
+export function entryOf({ index, term, kind: code, data }: NativeEntry): Entry {
+  const kind = entryKindOf(code);
+  invariant(kind !== undefined, 'the log has only known kinds of entries');
+  return { index, term, kind, data };
 }

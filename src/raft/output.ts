@@ -1,6 +1,7 @@
 import { invariant } from './invariant.js';
 import type { Log } from './log.js';
-import type { HardState, LogIndex, Message, Milliseconds, Persist } from './types.js';
+import { Condition, Field } from './native-log.js';
+import type { HardState, Message, Milliseconds, Persist } from './types.js';
 
 /** The factor by which the measured sync time decreases with each faster write. */
 const SYNC_DECAY = 0.9;
@@ -60,13 +61,14 @@ export class Output {
   }
 
   /**
-   * Adds term and vote to the next write, as one record. From now on, `send` holds messages back until that
+   * Adds term and vote to the next write, as one record. From now on, `send` and the log hold messages back until that
    * write is durable. Otherwise a peer could reply in a term, crash, and then accept an older leader or vote
    * a second time.
    */
   setHardState(hardState: HardState): void {
     this.#hardState = hardState;
     this.#hardSeq = this.nextSeq;
+    this.#log.set(Condition.termUnsynced, true);
   }
 
   /** Sends a message when the current term and vote are durable. */
@@ -74,20 +76,10 @@ export class Output {
     this.sendAfter(this.#hardSeq, message);
   }
 
-  /** R7: sends a message when the log up to `index` is durable as well. */
-  sendWhenDurable(index: LogIndex, message: Message): void {
-    this.sendAfter(Math.max(this.#hardSeq, this.#log.seqOf(index, this.nextSeq)), message);
-  }
-
   /** Sends a message when the write `seq` is durable. */
   sendAfter(seq: number, message: Message): void {
-    if (seq <= this.#persisted) {
-      if (!merges(this.#messages, message)) this.#messages.push(message);
-      return;
-    }
-    const before = this.#held[this.#held.length - 1];
-    if (before !== undefined && before.seq === seq && supersedes(message, before.message)) this.#held.pop();
-    this.#held.push({ seq, message });
+    if (seq <= this.#persisted) this.#messages.push(message);
+    else this.#held.push({ seq, message });
   }
 
   /** Sends a message at once. Only for messages that report no durable state, such as pre-votes. */
@@ -102,7 +94,7 @@ export class Output {
   }
 
   takePersist(now: Milliseconds): Persist | undefined {
-    if (this.#hardState === undefined && !this.#log.hasUnsubmitted) return undefined;
+    if (this.#hardState === undefined && this.#log.get(Field.hasUnsubmitted) === 0) return undefined;
     const seq = ++this.#seq;
     this.#writing.push({ seq, at: now });
     const persist = {
@@ -125,36 +117,11 @@ export class Output {
       this.#syncMs = Math.min(SYNC_MS_MAX, Math.max(now - write.at, SYNC_DECAY * this.#syncMs));
       this.#writing.shift();
     }
-    this.#log.persisted(seq);
+    this.#log.set(Condition.termUnsynced, !this.hardStateDurable);
+    this.#log.native.persisted(now, seq);
     const waiting = this.#held;
     if (waiting.length === 0) return;
     this.#held = waiting.filter((held) => held.seq > seq);
     for (const held of waiting) if (held.seq <= seq) this.sendAfter(held.seq, held.message);
   }
-}
-
-/**
- * Whether `newer` makes `older` redundant: acknowledgements to the same leader in the same term are
- * cumulative.
- */
-function supersedes(newer: Message, older: Message): boolean {
-  return (
-    newer.type === 'appendReply' &&
-    older.type === 'appendReply' &&
-    newer.ok &&
-    older.ok &&
-    newer.to === older.to &&
-    newer.term === older.term &&
-    newer.index >= older.index &&
-    newer.sentAt >= older.sentAt
-  );
-}
-
-/** Replaces the last of `messages` by `message` if that makes it redundant. Returns whether it did. */
-function merges(messages: Message[], message: Message): boolean {
-  const last = messages.length - 1;
-  const before = messages[last];
-  if (before === undefined || !supersedes(message, before)) return false;
-  messages[last] = message;
-  return true;
 }

@@ -1,69 +1,21 @@
-import { invariant } from './invariant.js';
+import { FollowerField, Supply } from './native-log.js';
 import type { FollowerStatus, LogIndex, MemberId, Milliseconds } from './types.js';
 
-interface InflightMessage {
-  readonly last: LogIndex;
-  readonly bytes: number;
-}
-
-/** R3: `append` messages with entries that one follower has not acknowledged yet. */
-export class Inflights {
-  #messages: InflightMessage[] = [];
-  #bytes = 0;
-
-  get count(): number {
-    return this.#messages.length;
-  }
-
-  get bytes(): number {
-    return this.#bytes;
-  }
-
-  add(last: LogIndex, bytes: number): void {
-    this.#messages.push({ last, bytes });
-    this.#bytes += bytes;
-  }
-
-  /** Removes the messages up to `index`, which the follower has acknowledged. */
-  removeUpTo(index: LogIndex): void {
-    const first = this.#messages.findIndex((message) => message.last > index);
-    this.#messages = first < 0 ? [] : this.#messages.slice(first);
-    this.#bytes = this.#messages.reduce((sum, message) => sum + message.bytes, 0);
-  }
-
-  clear(): void {
-    this.#messages = [];
-    this.#bytes = 0;
-  }
-}
+const STATES = ['probe', 'replicate', 'snapshot'] as const;
 
 /**
- * What a leader knows about one follower (R3). `match` is always less than `next`, and never decreases (I4).
- *
- * - `probe`: the leader searches the last matching entry, and sends one message at a time.
- * - `replicate`: the leader sends entries without waiting for acknowledgements, up to the limits.
- * - `snapshot`: the log no longer contains the next entry, and the host sends a snapshot.
+ * What a leader knows about one follower: from its heartbeat replies, and in `fields` from the native log, which handles the
+ * replies to entries (`native/src/log/raft/progress.rs`).
  */
 export class Progress {
   readonly id: MemberId;
-  /** The highest index that is durable on the follower. */
-  match: LogIndex = 0;
-  /** When `match` last increased, by the leader's clock. */
-  matchedAt: Milliseconds;
-  /** The index of the next entry to send. */
-  next: LogIndex;
-  state: FollowerStatus['state'] = 'probe';
-  /** In the state `probe`: when the next probe may be sent. */
-  probeAt: Milliseconds = 0;
-  /** Whether a probe was sent since the state became `probe`. Only the first one contains entries. */
-  probed = false;
-  readonly inflights = new Inflights();
-  /**
-   * When the oldest unacknowledged message was sent, or the last acknowledgement arrived if that was later.
-   */
-  waitingSince: Milliseconds;
-  /** E8: the newest `sentAt` that the follower has acknowledged in this term. */
-  ackedAt: Milliseconds = Number.NEGATIVE_INFINITY;
+  fields: Float64Array = new Float64Array(0);
+  /** The last value that the log was given. */
+  supply: number = Supply.nothing;
+  /** The number of replies to entries at the last {@link takeReplies}. */
+  #replies = 0;
+  /** The newest `sentAt` in a reply to a heartbeat or snapshot. */
+  #ackedAt: Milliseconds = Number.NEGATIVE_INFINITY;
   /** The newest read round that the follower has acknowledged. */
   round = 0;
   /** The follower's clock in its newest heartbeat reply. */
@@ -73,17 +25,6 @@ export class Progress {
   /** The oldest heartbeat reply that {@link echo} could not return yet, and when it arrived by the leader's clock. */
   #unconfirmed: { readonly repliedAt: Milliseconds; readonly arrivedAt: Milliseconds } | undefined;
   #echoAt: Milliseconds = 0;
-  /** The highest commit index sent to the follower. */
-  sentCommit: LogIndex = 0;
-  /** R10: the highest index for which a caller on the follower waits. */
-  awaited: LogIndex = 0;
-  /**
-   * Whether the follower has lost entries that it had acknowledged (rule I4). For the rest of this term it
-   * receives no entries, and its replies count for no quorum.
-   */
-  lostState = false;
-  /** The follower may be loading a snapshot until this time, so no other one is sent. */
-  loadingUntil: Milliseconds = Number.NEGATIVE_INFINITY;
   /** H1, H7: what the follower has reported in its newest heartbeat reply. */
   wantsLog = false;
   lacksData = false;
@@ -92,53 +33,38 @@ export class Progress {
   /** Replies to heartbeats up to this time are outdated for these three fields. */
   reportedAt: Milliseconds = Number.NEGATIVE_INFINITY;
 
-  constructor(id: MemberId, next: LogIndex, now: Milliseconds) {
+  constructor(id: MemberId) {
     this.id = id;
-    this.next = next;
-    this.matchedAt = now;
-    this.waitingSince = now;
   }
 
-  /**
-   * Begins to search for the last matching entry, with a first probe for `next` at the time `at`. The search
-   * never goes below `match`, because the follower has acknowledged those entries.
-   */
-  becomeProbe(next: LogIndex, at: Milliseconds): void {
-    this.state = 'probe';
-    this.next = Math.max(next, this.match + 1);
-    this.probeAt = at;
-    this.probed = false;
-    this.inflights.clear();
+  /** The highest index that is durable on the follower. It never decreases (rule I4). */
+  get match(): LogIndex {
+    return this.fields[FollowerField.match] ?? 0;
   }
 
-  /**
-   * Begins to send entries without waiting for replies. It continues after `match`, because the entries of an
-   * earlier probe may not have arrived.
-   */
-  becomeReplicate(now: Milliseconds): void {
-    this.state = 'replicate';
-    this.next = this.match + 1;
-    this.loadingUntil = Number.NEGATIVE_INFINITY;
-    this.waitingSince = now;
-    this.inflights.clear();
+  get state(): FollowerStatus['state'] {
+    return STATES[this.fields[FollowerField.state] ?? 0] ?? 'probe';
   }
 
-  becomeSnapshot(): void {
-    this.state = 'snapshot';
-    this.inflights.clear();
+  /** I4: whether the follower has lost entries that it had acknowledged. */
+  get lostState(): boolean {
+    return this.fields[FollowerField.lostState] === 1;
   }
 
-  /**
-   * Records that the follower has all entries up to `index` on disk. Replies can be repeated or reordered, so
-   * a lower index than `match` changes neither `match` nor `next`.
-   */
-  acknowledge(index: LogIndex, now: Milliseconds): void {
-    this.inflights.removeUpTo(index);
-    this.waitingSince = now;
-    if (index <= this.match) return;
-    this.match = index;
-    this.matchedAt = now;
-    this.next = Math.max(this.next, index + 1);
+  /** E8: the newest `sentAt` that the follower has acknowledged in this term, by any kind of reply. */
+  get ackedAt(): Milliseconds {
+    return Math.max(this.#ackedAt, this.fields[FollowerField.ackedAt] ?? this.#ackedAt);
+  }
+
+  acknowledged(sentAt: Milliseconds): void {
+    this.#ackedAt = Math.max(this.#ackedAt, sentAt);
+  }
+
+  /** Returns whether the follower has replied to entries since the last call. */
+  takeReplies(): boolean {
+    const before = this.#replies;
+    this.#replies = this.fields[FollowerField.replies] ?? 0;
+    return this.#replies !== before;
   }
 
   /**
@@ -174,14 +100,6 @@ export class Progress {
     this.repliedAt = 0;
     this.#echoAt = 0;
     this.#unconfirmed = undefined;
-  }
-
-  checkInvariants(): void {
-    invariant(this.match < this.next, 'R3: match is below next');
-    invariant(
-      this.state === 'replicate' || this.inflights.count === 0,
-      'R3: messages are in flight only in state `replicate`',
-    );
   }
 
   status(votes: boolean): FollowerStatus {

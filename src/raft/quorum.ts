@@ -24,8 +24,8 @@ export function majority(voters: number): number {
 }
 
 /**
- * Returns the largest value that a majority has reached. `values` has one value for each voter: match indexes
- * for the commit index (R5), send times for the lease (E8), or read rounds.
+ * Returns the largest value that a majority has reached. `values` has one value for each voter: votes,
+ * send times for the lease (E8), or read rounds.
  */
 export function quorumValue(values: readonly number[]): number {
   const needed = majority(values.length);

@@ -9,11 +9,11 @@ import { invariant } from './invariant.js';
 import { type FollowerReply, Leadership } from './leadership.js';
 import { Promises } from './lease.js';
 import { checkTimers } from './limits.js';
+import { Field } from './native-log.js';
 import { Reads } from './reads.js';
 import { Recovery } from './recovery.js';
 import { Rules } from './rules.js';
 import type {
-  Entry,
   FollowerStatus,
   LeaseGrant,
   LeaseRecall,
@@ -47,10 +47,10 @@ function adoptsTerm(message: Message): boolean {
  * Its parts are `Election` (votes), `Leadership` (one term as leader), `Follower`, `Promises` (the voter's side of the
  * lease) and `Reads`. `Leadership` has `Lease`, `Replication` and `Grants`, and `Follower` has `ReadLease`.
  * They share the state in `Core` and write to `Output`. `Rules` contains the decisions that safety depends on.
- * Only this class changes roles and terms.
+ * Only this class changes roles and terms. The entries, their replication and their commit belong to the native `Log`.
  *
  * The class is a state machine without I/O or clock. Each input contains the time. After each input, the host
- * calls `ready()` until it returns undefined. Several `Persist` may be in progress at the same time.
+ * calls `ready()` until it returns undefined, and then advances the log. Several `Persist` may be in progress at the same time.
  *
  * After an `InvariantError` the object must not be used again.
  */
@@ -66,8 +66,8 @@ export class Raft {
   /** The last lease end and status returned by `ready()`. */
   #reportedLeaseUntil: Milliseconds = 0;
   #reportedStatus: { role: string; term: Term; leader: MemberId } | undefined;
-  /** Bytes of the entries passed to the host and not applied yet. */
-  #applyBytes = 0;
+  /** The number of `append` messages that `#noteAppends` has seen. */
+  #appends = 0;
 
   /** @param rules - The safety rules. Only tests replace them, to check that violations are found. */
   constructor(options: RaftOptions, rules: Rules = new Rules()) {
@@ -132,11 +132,11 @@ export class Raft {
 
   /**
    * Appends an entry if this peer is the leader. Another leader may replace it: the caller must compare the
-   * entry that commits at the returned index. R10: `senders` are the peers with callers that wait for it.
+   * entry that commits at the returned index. The requests of callers do not come this way: the log appends them itself.
    */
-  propose(now: Milliseconds, data: Uint8Array, senders: Iterable<MemberId> = []): LogIndex | ProposalRefusal {
+  propose(now: Milliseconds, data: Uint8Array): LogIndex | ProposalRefusal {
     this.#advance(now);
-    return this.#leadership?.propose(data, senders) ?? 'notLeader';
+    return this.#leadership?.propose(data) ?? 'notLeader';
   }
 
   /** C1: changes the members if this peer is the leader. See {@link Leadership.change}. */
@@ -155,11 +155,10 @@ export class Raft {
     const core = this.#core;
     if (core.installing !== undefined || core.holding.isDropped) return false;
     this.#becomeFollower(core.term + 1, 0);
-    const data = encodeConfiguration(configuration);
-    core.log.append({ index: core.log.lastIndex + 1, term: core.term, kind: 'configuration', data });
+    core.log.append(core.now, 'configuration', encodeConfiguration(configuration));
     // The previous leader may have reported commits that never reached this log. Rule I4 would keep this peer
     // from campaigning without them, but a recovery accepts their loss.
-    core.reportedCommit = 0;
+    core.log.native.forgetReportedCommit();
     this.#campaign(false);
     return true;
   }
@@ -174,7 +173,7 @@ export class Raft {
   /** H11: commits the whole log of the survivor. Its last entries may have been acknowledged without its knowledge. */
   commitOwnLog(): void {
     const { holding, installing, log } = this.#core;
-    if (!holding.isDropped && installing === undefined) this.#core.advanceCommit(log.lastIndex);
+    if (!holding.isDropped && installing === undefined) log.native.commitAll();
   }
 
   /** The newest configuration in the log, and whether it is committed. */
@@ -226,20 +225,11 @@ export class Raft {
     this.#advance(now);
     this.#core.output.persisted(seq, this.#core.now);
     this.#onVoteResult(this.#election.persisted());
-    this.#leadership?.commit();
   }
 
-  /** All entries up to `index` are applied. */
-  applied(now: Milliseconds, index: LogIndex): void {
-    this.#advance(now);
-    const core = this.#core;
-    if (index <= core.applied) return;
-    invariant(index <= core.applying, 'only entries from `Ready.committed` are applied');
-    for (let at = core.applied + 1; at <= index; at++) {
-      this.#applyBytes -= core.log.entry(at)?.data.length ?? 0;
-    }
-    core.applied = index;
-    this.#follower.updateFreshAt();
+  /** Whether the host has to call `ready()` when further entries are applied. It always does for a new term or configuration. */
+  get awaitsApplied(): boolean {
+    return this.#follower.awaitsApplied;
   }
 
   /** The last connection to a peer closed. */
@@ -298,7 +288,7 @@ export class Raft {
   /**
    * S3: a complete snapshot arrived. If it is accepted, the host waits for its unfinished writes, then
    * publishes and loads the snapshot. With `dropLog`, it removes the log in the same durable step. At the end
-   * it calls `snapshotInstalled` or `snapshotAbandoned`. Until then, `ready()` returns no committed entries.
+   * it calls `snapshotInstalled` or `snapshotAbandoned`. Until then, no entry is applied.
    */
   installSnapshot(now: Milliseconds, mark: SnapshotMark): SnapshotVerdict {
     this.#advance(now);
@@ -310,7 +300,6 @@ export class Raft {
     this.#advance(now);
     invariant(this.#core.installing?.index === mark.index, 'S3: only an accepted snapshot is installed');
     this.#follower.snapshotInstalled(mark, configuration);
-    this.#applyBytes = 0;
   }
 
   /** The snapshot accepted by `installSnapshot` was neither published nor loaded. */
@@ -321,7 +310,6 @@ export class Raft {
 
   /** Removes the log up to `index`, which a durable snapshot covers. */
   compact(index: LogIndex): void {
-    invariant(index <= this.#core.applied, 'compaction stops at the applied index');
     this.#core.log.compact(index);
   }
 
@@ -330,7 +318,7 @@ export class Raft {
    * log size.
    */
   lowestIndexWithin(index: LogIndex, bytes: number): LogIndex {
-    return this.#core.log.lowestIndexWithin(index, bytes);
+    return this.#core.log.native.lowestIndexWithin(index, bytes);
   }
 
   /** The last entry that the host has reported as durable. A leader can commit beyond it (rule R4). */
@@ -350,7 +338,7 @@ export class Raft {
 
   /** Returns the size of all entries after `index`. */
   bytesAfter(index: LogIndex): number {
-    return this.#core.log.bytesAfter(index);
+    return this.#core.log.native.bytesAfter(index);
   }
 
   /** E10: resigns at once, because the disk failed, the host was suspended or the store is faulted. */
@@ -358,6 +346,19 @@ export class Raft {
     this.#advance(now);
     if (this.#leadership !== undefined) this.#becomeFollower(this.#core.term, 0);
     this.#election.postpone();
+  }
+
+  get term(): Term {
+    return this.#core.term;
+  }
+
+  /** The leader that accepts requests, or 0 if none is known. */
+  get leader(): MemberId {
+    return this.#core.leader;
+  }
+
+  get leads(): boolean {
+    return this.#leadership !== undefined;
   }
 
   status(): RaftStatus {
@@ -387,13 +388,13 @@ export class Raft {
   ready(now: Milliseconds): Ready | undefined {
     this.#advance(now);
     this.#recovery.update();
+    this.#follower.updateFreshAt();
     this.#leadership?.flush();
     const { output, reads } = this.#core;
     const leaseUntil = this.#leaseChange();
     const readLease = this.#follower.readLease.takeChange();
     const persist = output.takePersist(this.#core.now);
     const messages = output.takeMessages();
-    const committed = this.#takeCommitted();
     const readStates = reads.length > 0 ? reads.splice(0) : reads;
     const snapshots = this.#leadership?.replication.takeSnapshots() ?? [];
     const status = this.#statusChange();
@@ -401,14 +402,33 @@ export class Raft {
       leaseUntil === undefined &&
       readLease === undefined &&
       persist === undefined &&
-      messages.length + committed.length + readStates.length + snapshots.length === 0 &&
+      messages.length + readStates.length + snapshots.length === 0 &&
       status === undefined;
     if (idle) return undefined;
-    return { leaseUntil, readLease, messages, persist, committed, reads: [...readStates], snapshots, status };
+    return { leaseUntil, readLease, messages, persist, reads: [...readStates], snapshots, status };
   }
 
+  /** Each input begins here, so that it sees the effects of the messages that the log has handled since the last one. */
   #advance(now: Milliseconds): void {
     if (now > this.#core.now) this.#core.now = now;
+    this.#noteAppends();
+    this.#leadership?.noteReplies();
+  }
+
+  /**
+   * The log has acknowledged entries, and the leader extends its lease by these replies. A vote that did not report the
+   * promise in them would let the next leader commit too early (rule E4). Term and leader are still those of the messages,
+   * because only an input changes them.
+   */
+  #noteAppends(): void {
+    const { log, contacts, leader } = this.#core;
+    if (log.get(Field.appends) === this.#appends) return;
+    this.#appends = log.get(Field.appends);
+    const at = log.get(Field.appendAt);
+    this.#promises.renew(at);
+    this.#election.leaderHeardAt(at);
+    this.#follower.onData(log.get(Field.appendSentAt), at);
+    contacts.reset(leader);
   }
 
   #dispatch(message: Message): void {
@@ -424,7 +444,7 @@ export class Raft {
         return;
       case 'readIndex':
         this.#reads.onReadIndex(message, this.#leased);
-        this.#leadership?.replication.awaits(message.from, this.#core.commit);
+        if (this.#leadership !== undefined) this.#core.log.native.awaits(message.from, this.#core.commit);
         return;
       case 'readIndexReply':
         this.#reads.onReadIndexReply(message);
@@ -453,11 +473,11 @@ export class Raft {
     invariant(core.role !== 'leader', 'one leader per term');
     invariant(core.leader === 0 || core.leader === message.from, 'one leader per term');
     if (core.leader === 0) this.#becomeFollower(core.term, message.from);
-    this.#promises.renew();
+    this.#promises.renew(core.now);
     this.#election.leaderHeard();
-    if (message.type === 'append') this.#follower.onAppend(message);
+    if (message.type === 'append') core.log.native.receive(core.now, message.body);
     else if (message.type === 'heartbeat') this.#follower.onHeartbeat(message);
-    else this.#follower.onSnapshotChunk(message.sentAt);
+    else this.#follower.onData(message.sentAt, core.now);
   }
 
   /** Handles a message that counts only in its own term. */
@@ -489,6 +509,7 @@ export class Raft {
     if (this.#core.leader === 0) return;
     this.#election.leaderTimedOut(this.#core.leader);
     this.#core.leader = 0;
+    this.#core.log.native.follow(this.#core.term, 0);
     this.#reads.fail();
   }
 
@@ -533,6 +554,7 @@ export class Raft {
     core.role = 'follower';
     if (core.leader !== leader) this.#reads.fail();
     core.leader = leader;
+    core.log.native.follow(term, leader);
     if (leader !== 0) core.contacts.clear();
     this.#election.reset();
   }
@@ -557,22 +579,6 @@ export class Raft {
     if (until === this.#reportedLeaseUntil) return undefined;
     this.#reportedLeaseUntil = until;
     return until;
-  }
-
-  /**
-   * Returns the next committed entries for the host, up to `applyBytesMax` of unapplied data. It returns none
-   * while a snapshot is installed, because the host must not execute entries in a keyspace that is being
-   * replaced.
-   */
-  #takeCommitted(): Entry[] {
-    const core = this.#core;
-    const bytesLeft = core.limits.applyBytesMax - this.#applyBytes;
-    if (core.applying >= core.commit || core.installing !== undefined) return [];
-    if (bytesLeft <= 0) return [];
-    const entries = core.log.slice(core.applying + 1, core.commit, bytesLeft);
-    for (const entry of entries) this.#applyBytes += entry.data.length;
-    core.applying += entries.length;
-    return entries;
   }
 
   #statusChange(): RaftStatus | undefined {

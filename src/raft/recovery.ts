@@ -1,6 +1,7 @@
 /** Elections after a power failure, if entries are acknowledged before they are synced (rules P1 to P4). */
 import type { Core } from './core.js';
 import { RECOVERY_TIMEOUTS } from './limits.js';
+import { Field } from './native-log.js';
 import type { MemberId, Milliseconds } from './types.js';
 
 /**
@@ -46,13 +47,14 @@ export class Recovery {
     const { id, leader, log, commit, term, rules, configuration, connected } = core;
     // A committed entry of the current term comes after all entries that earlier terms have kept. With it and
     // with every reported commit, the log is complete again.
-    if (leader !== 0 && log.term(commit) === term && commit >= core.reportedCommit) this.#incomplete = false;
+    if (leader !== 0 && log.get(Field.commitTerm) === term && commit >= core.reportedCommit)
+      this.#incomplete = false;
     const isConnected = (voter: MemberId) => Number(voter === id || connected.has(voter));
     const isLeaderless = leader === 0 && rules.quorum(configuration, isConnected) > 0;
     this.#leaderlessSince = isLeaderless ? (this.#leaderlessSince ?? core.now) : undefined;
     // This peer may have heard of a commit that the power failure has removed from all logs. Rule I4 would
     // then refuse every candidate for ever, so the reported index is dropped (rule P3).
-    if (this.#waited(RECOVERY_TIMEOUTS.vote)) core.reportedCommit = 0;
+    if (this.#waited(RECOVERY_TIMEOUTS.vote)) log.native.forgetReportedCommit();
   }
 
   #waited(timeouts: number): boolean {

@@ -1,47 +1,31 @@
+import { versionOf, votersOf } from './configuration.js';
 import type { Core } from './core.js';
 import type { Lease } from './lease.js';
-import { COMMIT_DELAY_MS } from './limits.js';
+import { Field, FollowerField, Supply } from './native-log.js';
 import { Progress } from './progress.js';
 import type {
-  AppendReply,
   FollowerStatus,
   HeartbeatReply,
-  LogIndex,
   MemberId,
   Milliseconds,
   SnapshotMark,
   SnapshotReply,
 } from './types.js';
 
-/** A leader's view of its followers, for one term (R2 to R4). */
+const FOLLOWER_FIELDS = Object.keys(FollowerField).length;
+
+/** A leader's followers, for one term. Decides who they are and what each may receive. The native log sends it. */
 export class Replication {
   readonly #core: Core;
-  readonly #progress = new Map<MemberId, Progress>();
-  /** Followers that need a snapshot and are not reported to the host yet. */
-  #snapshots: MemberId[] = [];
   readonly #lease: Lease;
-  /** R10: the newest commit index, when it was reached, and when it is sent without an entry. */
-  #commit: { index: LogIndex; at: Milliseconds; sendAt: Milliseconds };
-  #isCommitDelayed = false;
+  #progress = new Map<MemberId, Progress>();
   /** The other voters of the newest configuration. */
   #voters: readonly MemberId[] = [];
 
   constructor(core: Core, lease: Lease) {
     this.#core = core;
     this.#lease = lease;
-    this.#commit = { index: core.announced, at: Number.NEGATIVE_INFINITY, sendAt: 0 };
     this.update();
-  }
-
-  /** When a delayed commit index has to be sent. */
-  get wakeAt(): Milliseconds {
-    return this.#isCommitDelayed ? this.#commit.sendAt : Number.POSITIVE_INFINITY;
-  }
-
-  /** R10: a caller on the peer `id` waits until `index` is committed. */
-  awaits(id: MemberId, index: LogIndex): void {
-    const progress = this.#progress.get(id);
-    if (progress !== undefined) progress.awaited = Math.max(progress.awaited, index);
   }
 
   /**
@@ -56,15 +40,20 @@ export class Replication {
     return connected.has(id) && (contacts.silentMs(id) < timers.leaseMs / 2 || this.#lease.isInContact);
   }
 
-  /** The followers are all voters, connected or not, and the connected replicas (rule C9). */
+  /**
+   * Passes the newest configuration to the log. That must follow its entry at once, before the next commit is computed
+   * (rule C1). The followers are all voters, connected or not, and the connected replicas (rule C9).
+   */
   update(): void {
-    const { peers, connected, log, now } = this.#core;
+    const { peers, connected, configuration, log, now } = this.#core;
+    const ids = [...new Set([...peers, ...connected])];
+    const fields = new Float64Array(Math.max(1, ids.length) * FOLLOWER_FIELDS);
+    log.native.setMembers(now, votersOf(configuration), configuration.outgoing, ids, fields);
+    log.native.setVersion(versionOf(configuration));
     this.#voters = peers;
-    const followers = new Set([...peers, ...connected]);
-    for (const id of this.#progress.keys()) if (!followers.has(id)) this.#progress.delete(id);
-    for (const id of followers) {
-      if (!this.#progress.has(id)) this.#progress.set(id, new Progress(id, log.lastIndex + 1, now));
-    }
+    this.#progress = new Map(ids.map((id) => [id, this.#progress.get(id) ?? new Progress(id)]));
+    for (const [at, progress] of [...this.all].entries())
+      progress.fields = fields.subarray(at * FOLLOWER_FIELDS);
   }
 
   /** H1: whether a follower receives the log. With spread data, the other ones only get heartbeats. */
@@ -80,261 +69,108 @@ export class Replication {
     return this.#progress.values();
   }
 
-  /** Returns the value that a quorum has reached. A follower that lost its state counts with `none`. */
-  #quorum(own: number, reachedBy: (progress: Progress) => number, none: number): number {
-    const { rules, configuration, id: self } = this.#core;
-    return rules.quorum(configuration, (id) => {
-      if (id === self) return own;
-      const progress = this.#progress.get(id);
-      return progress === undefined || progress.lostState ? none : reachedBy(progress);
-    });
-  }
-
-  /**
-   * R5: the index that a quorum has on disk. R4: the leader's own log counts only as far as it is durable.
-   */
-  get quorumIndex(): LogIndex {
-    return this.#quorum(this.#core.log.durable, ({ match }) => match, 0);
+  /** Returns a follower unless it has lost its state, after which it counts for no quorum (rule I4). */
+  #counted(id: MemberId): Progress | undefined {
+    const progress = this.#progress.get(id);
+    return progress?.lostState ? undefined : progress;
   }
 
   /** E8: returns the newest send time that a follower has acknowledged. */
   ackedAt(id: MemberId): Milliseconds {
-    const progress = this.#progress.get(id);
-    return progress === undefined || progress.lostState ? Number.NEGATIVE_INFINITY : progress.ackedAt;
+    return this.#counted(id)?.ackedAt ?? Number.NEGATIVE_INFINITY;
   }
 
   /** Section 2.10: the read round that a quorum has acknowledged. */
   get quorumRound(): number {
-    return this.#quorum(Number.POSITIVE_INFINITY, ({ round }) => round, 0);
+    const { rules, configuration, id: self } = this.#core;
+    return rules.quorum(configuration, (id) =>
+      id === self ? Number.POSITIVE_INFINITY : (this.#counted(id)?.round ?? 0),
+    );
   }
 
   status(): FollowerStatus[] {
-    const voters = this.#core.peers;
     const following = [...this.all].filter((progress) => this.#receivesLog(progress));
-    return following.map((progress) => progress.status(voters.includes(progress.id)));
+    return following.map((progress) => progress.status(this.#voters.includes(progress.id)));
   }
 
   takeSnapshots(): MemberId[] {
-    const snapshots = this.#snapshots;
-    if (snapshots.length > 0) this.#snapshots = [];
-    return snapshots;
+    const { log } = this.#core;
+    return log.get(Field.snapshots) > 0 ? log.native.takeSnapshots() : [];
   }
 
-  /**
-   * Sends entries to all followers that can receive them. Called once for each `Ready`, so that proposals
-   * share messages.
-   */
-  sendEntries(): void {
-    const { announced, now } = this.#core;
-    if (announced > this.#commit.index) {
-      // If commits follow each other closely, the next entry will probably leave soon and can carry the
-      // commit index. That saves a message for each write. A lone commit is reported at once (rule R10).
-      const isSeries = now - this.#commit.at <= COMMIT_DELAY_MS;
-      this.#commit = { index: announced, at: now, sendAt: isSeries ? now + COMMIT_DELAY_MS : now };
-    }
-    this.#isCommitDelayed = false;
+  /** Ends the silence of each follower from which the log has received a reply. Returns whether there is one. */
+  noteReplies(): boolean {
+    let hasReplies = false;
     for (const progress of this.all) {
-      if (progress.lostState || !this.maySendTo(progress.id) || !this.#receivesLog(progress)) continue;
-      if (progress.lacksData) this.#restoreData(progress);
-      else if (progress.state === 'probe') this.#probe(progress);
-      else if (progress.state === 'replicate') this.#replicate(progress);
+      if (!progress.takeReplies()) continue;
+      this.#core.contacts.reset(progress.id);
+      hasReplies = true;
     }
+    return hasReplies;
   }
 
-  /** H7: requests a snapshot for a follower that has dropped its data, unless one is under way or has just failed. */
-  #restoreData(progress: Progress): void {
-    if (progress.state === 'snapshot' || this.#core.now < Math.max(progress.loadingUntil, progress.probeAt))
-      return;
-    progress.becomeSnapshot();
-    this.#snapshots.push(progress.id);
-  }
-
-  /**
-   * Sends a probe, at most once in two heartbeats. The first one contains entries, because the logs usually
-   * match and this saves a round trip. Repetitions are empty, so that a slow follower does not get the same
-   * entries again and again.
-   */
-  #probe(progress: Progress): void {
-    const { now, timers } = this.#core;
-    if (now < progress.probeAt) return;
-    if (this.#send(progress, progress.probed ? 'probe' : 'entries')) {
-      progress.probed = true;
-      progress.probeAt = now + 2 * timers.heartbeatMs;
-    }
-  }
-
-  #replicate(progress: Progress): void {
-    const { log, limits, announced, now } = this.#core;
-    const { inflights } = progress;
-    if (inflights.count === 0) progress.waitingSince = now;
-    while (
-      progress.next <= log.lastIndex &&
-      inflights.count < limits.inflightMessagesMax &&
-      inflights.bytes < limits.inflightBytesMax
-    ) {
-      const first = progress.next;
-      if (!this.#send(progress, 'entries') || progress.next === first) return;
-    }
-    // No entry has carried the newest commit index. It leaves alone if a caller on the follower waits for it,
-    // or if its delay is over (rule R10).
-    if (progress.sentCommit >= announced) return;
-    if (progress.awaited > progress.sentCommit || now >= this.#commit.sendAt) this.#send(progress, 'commit');
-    else this.#isCommitDelayed = true;
-  }
-
-  /** Sends one `append` from `progress.next` on. Returns false if the follower needs a snapshot instead. */
-  #send(progress: Progress, purpose: 'entries' | 'probe' | 'commit'): boolean {
-    const { log, output, limits, id, term, announced, now } = this.#core;
-    const prevIndex = progress.next - 1;
-    const prevTerm = log.term(prevIndex);
-    if (prevTerm === undefined) {
-      // The entry before `next` is compacted. If a snapshot was just sent, the follower may still be loading
-      // it, and ignores probes meanwhile. Another snapshot would only make it start again, so the leader
-      // waits for its reply.
-      if (now < progress.loadingUntil) return true;
-      progress.becomeSnapshot();
-      this.#snapshots.push(progress.id);
-      return false;
-    }
-    const entries =
-      purpose === 'entries' ? log.slice(progress.next, log.lastIndex, limits.appendBytesMax) : [];
-    output.send({
-      type: 'append',
-      from: id,
-      to: progress.id,
-      term,
-      prevIndex,
-      prevTerm,
-      commit: announced,
-      sentAt: now,
-      quiet: purpose === 'commit',
-      entries,
-    });
-    progress.sentCommit = announced;
-    const last = entries[entries.length - 1];
-    if (last !== undefined && progress.state === 'replicate') {
-      progress.next = last.index + 1;
-      progress.inflights.add(
-        last.index,
-        entries.reduce((sum, entry) => sum + entry.data.length, 0),
-      );
-    }
-    return true;
-  }
-
-  /**
-   * R3: after an election timeout without an acknowledgement, asks the follower for the last entry sent. The
-   * follower replies when the entry is durable. Entries are sent again only if the follower refuses.
-   */
-  tick(): void {
-    const { now, delay } = this.#core;
+  /** Tells the log what each follower may receive now. */
+  supply(): void {
     for (const progress of this.all) {
-      if (progress.inflights.count === 0 || now - progress.waitingSince <= delay.electionTimeoutMs) continue;
-      progress.waitingSince = now;
-      if (this.maySendTo(progress.id) && this.#receivesLog(progress)) this.#send(progress, 'probe');
+      const needed = progress.lacksData ? Supply.snapshot : Supply.entries;
+      const supply = this.maySendTo(progress.id) && this.#receivesLog(progress) ? needed : Supply.nothing;
+      if (supply !== progress.supply) this.#core.log.native.setSupply(progress.id, supply);
+      progress.supply = supply;
     }
-  }
-
-  onAppendReply(progress: Progress, message: AppendReply): void {
-    progress.ackedAt = Math.max(progress.ackedAt, message.sentAt);
-    if (message.ok) this.#accepted(progress, message.index);
-    else this.#refused(progress, message);
-    progress.checkInvariants();
-  }
-
-  #accepted(progress: Progress, index: LogIndex): void {
-    const { log, now } = this.#core;
-    progress.acknowledge(Math.min(index, log.lastIndex), now);
-    // A successful probe ends the search. In the state `snapshot`, a delayed acknowledgement can show that
-    // the follower reaches the start of the log after all. Entries are then enough.
-    if (progress.state === 'probe' || (progress.state === 'snapshot' && progress.match >= log.base.index)) {
-      progress.becomeReplicate(now);
-    }
-  }
-
-  #refused(progress: Progress, message: AppendReply): void {
-    const { log, now } = this.#core;
-    if (message.index <= progress.match) {
-      // The follower refuses an index that it has acknowledged. Usually the refusal is just older than the
-      // acknowledgement, and is ignored. But if the refused message was sent after the acknowledgement
-      // arrived, the follower has lost data, for example to a restored disk. Commits may rest on `match`, so
-      // it is not lowered: the follower stops counting instead (rule I4).
-      if (message.sentAt > progress.matchedAt && message.hintIndex < progress.match)
-        progress.lostState = true;
-      return;
-    }
-    // When one message is lost, the follower refuses all later ones in flight. The first refusal has already
-    // started a probe or a snapshot, and the others must not restart it.
-    if (progress.state === 'snapshot') return;
-    if (progress.state === 'probe' && progress.next - 1 !== message.index) return;
-    progress.loadingUntil = Number.NEGATIVE_INFINITY;
-    // The hint skips the follower's entries that cannot match, and this search skips the leader's (rule R2).
-    // If the hint is before the start of this log, `next` points to a compacted entry, so `#send` requests a
-    // snapshot.
-    const meets = log.findConflictByTerm(message.hintIndex, message.hintTerm);
-    const next = Math.min(meets.index + 1, message.index);
-    progress.becomeProbe(message.hintIndex < log.base.index ? message.hintIndex + 1 : next, now);
   }
 
   onHeartbeatReply(progress: Progress, message: HeartbeatReply): void {
-    progress.ackedAt = Math.max(progress.ackedAt, message.sentAt);
+    const { log, now } = this.#core;
+    progress.acknowledged(message.sentAt);
     progress.round = Math.max(progress.round, message.readRound);
-    progress.roundTripMs = this.#core.now - progress.ackedAt;
-    progress.replied(message.repliedAt, this.#core.now);
+    progress.roundTripMs = now - progress.ackedAt;
+    progress.replied(message.repliedAt, now);
     if (message.sentAt <= progress.reportedAt) return;
     progress.reportedAt = message.sentAt;
     progress.wantsLog = message.wantsLog;
     progress.lacksData = message.lacksData;
     progress.isReplaying = message.isReplaying;
     // A follower that asks again later must not count as current before it has replied to entries (rule C3).
-    if (!this.#receivesLog(progress)) progress.becomeProbe(this.#core.log.lastIndex + 1, this.#core.now);
+    if (!this.#receivesLog(progress)) log.native.probeEnd(now, progress.id);
   }
 
-  /**
-   * The follower loaded the snapshot, or refused it because its log is as long. In both cases it has `index`.
-   */
+  /** The follower loaded the snapshot, or refused it because its log is as long. In both cases it has `index`. */
   onSnapshotReply(progress: Progress, message: SnapshotReply): void {
-    progress.ackedAt = Math.max(progress.ackedAt, message.sentAt);
+    const { log, now } = this.#core;
+    progress.acknowledged(message.sentAt);
     if (progress.lacksData) {
       // Heartbeats use the other connection, so a reply from before the load can still arrive. It would cause another snapshot.
       progress.lacksData = false;
-      progress.reportedAt = this.#core.now;
+      progress.reportedAt = now;
     }
-    this.#accepted(progress, message.index);
-    progress.checkInvariants();
+    log.native.snapshotReplied(now, progress.id, message.index);
   }
 
-  /** The snapshot was sent. Its reply may be lost, so the leader also probes the log after the snapshot. */
+  /** The snapshot was sent. The follower gets twenty election timeouts to load it. */
   snapshotSent(id: MemberId, mark: SnapshotMark): void {
-    const progress = this.progress(id);
-    if (progress?.state !== 'snapshot') return;
-    progress.becomeProbe(mark.index + 1, this.#core.now);
-    progress.loadingUntil = this.#core.now + 20 * this.#core.delay.timeoutFor(progress.roundTripMs);
+    const { log, now, delay } = this.#core;
+    log.native.snapshotSent(
+      now,
+      id,
+      mark.index,
+      now + 20 * delay.timeoutFor(this.progress(id)?.roundTripMs ?? 0),
+    );
   }
 
-  /**
-   * Returns to probing after a pause of four heartbeats. The next probe requests the snapshot again if it is
-   * still needed.
-   */
+  /** The snapshot is requested again after four heartbeats, if it is still needed. */
   snapshotFailed(id: MemberId): void {
-    const progress = this.progress(id);
-    if (progress?.state !== 'snapshot') return;
-    progress.becomeProbe(progress.match + 1, this.#core.now + 4 * this.#core.timers.heartbeatMs);
+    const { log, now, timers } = this.#core;
+    log.native.snapshotFailed(id, now + 4 * timers.heartbeatMs);
   }
 
-  /** Messages in flight are lost, and the peer may have restarted before it connects again. */
   peerDown(id: MemberId): void {
     this.update();
-    const progress = this.progress(id);
-    if (progress === undefined) return;
-    progress.forgetClock();
-    progress.loadingUntil = Number.NEGATIVE_INFINITY;
-    if (progress.state === 'replicate') progress.becomeProbe(progress.match + 1, this.#core.now);
+    this.progress(id)?.forgetClock();
+    this.#core.log.native.setConnected(this.#core.now, id, false);
   }
 
   peerUp(id: MemberId): void {
     this.update();
-    const progress = this.progress(id);
-    if (progress?.state === 'probe') progress.becomeProbe(progress.next, this.#core.now);
+    this.#core.log.native.setConnected(this.#core.now, id, true);
   }
 }

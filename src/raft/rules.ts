@@ -1,6 +1,6 @@
 import { type Configuration, quorumOf } from './configuration.js';
 import { quorumValue } from './quorum.js';
-import type { LogIndex, MemberId, Milliseconds, SnapshotMark, Term, Timers } from './types.js';
+import type { LogIndex, MemberId, Milliseconds, SnapshotMark, Timers } from './types.js';
 
 /** The state that decides whether a lease serves reads. */
 export interface LeaseState {
@@ -35,7 +35,7 @@ export class Rules {
     return receivedAt + (remaining * (1 + timers.drift)) / (1 - timers.drift);
   }
 
-  /** C1: the largest value that a quorum has reached: of votes, match indexes or read rounds. */
+  /** C1: the largest value that a quorum has reached: of votes or read rounds. */
   quorum(configuration: Configuration, reachedBy: (id: MemberId) => number): number {
     return quorumOf(configuration, reachedBy);
   }
@@ -92,28 +92,6 @@ export class Rules {
   /** F4: the index up to which entries may be committed although the holder has not marked their keys. */
   readLeaseBound(grantIndex: LogIndex, lastIndex: LogIndex): LogIndex {
     return Math.max(grantIndex, lastIndex);
-  }
-
-  /** The commit index that applies to a log which matches the leader's log up to `matched`. */
-  knownCommit(commit: LogIndex, matched: LogIndex, _last: LogIndex): LogIndex {
-    return Math.min(commit, matched);
-  }
-
-  /**
-   * Whether the leader may commit an entry that a quorum has on disk.
-   *
-   * An entry of an earlier term is not safe on a quorum. A peer with a later last term could still be elected
-   * and replace it (thesis, 3.6.2). So it commits only together with an entry of the current term (rule R5).
-   * Nothing commits before the commit barrier, because an earlier leader may still serve reads that would
-   * miss the write (rule E7).
-   */
-  mayCommit(entryTerm: Term, term: Term, barrierUntil: Milliseconds, now: Milliseconds): boolean {
-    return entryTerm === term && now >= barrierUntil;
-  }
-
-  /** R1: whether a received entry is equal to the stored entry with the same index. */
-  sameEntry(ownTerm: Term | undefined, arrivedTerm: Term): boolean {
-    return ownTerm === arrivedTerm;
   }
 
   /** E1: a voter agrees to an election after this time without a message of the leader. */

@@ -6,7 +6,7 @@
  * fractions.
  */
 
-import type { Configuration } from './configuration.js';
+import type { Log } from './log.js';
 
 /** A Raft term (thesis, 3.3). Starts at 0 and never decreases. */
 export type Term = number;
@@ -121,29 +121,18 @@ export interface HeartbeatReply extends Envelope {
   readonly isReplaying: boolean;
 }
 /**
- * Entries of the leader's log. The follower accepts them only if its log has `prevTerm` at `prevIndex`
- * (rule R1). Without entries, the message is a probe or reports the commit index.
+ * Entries of the leader's log, a probe or a commit index. The native log handles most of these messages by itself. The
+ * core sees one only if it has to decide something first, such as a new term, and then passes `body` back.
  */
 export interface Append extends Envelope {
   readonly type: 'append';
-  readonly prevIndex: LogIndex;
-  readonly prevTerm: Term;
-  readonly commit: LogIndex;
-  readonly sentAt: Milliseconds;
-  /** R10: the message only reports the commit index. The follower replies only to refuse it. */
-  readonly quiet: boolean;
-  readonly entries: readonly Entry[];
+  /** The whole encoded message. `native/src/log/frames.rs` describes it. */
+  readonly body: Uint8Array;
 }
-/** Acknowledges or refuses an {@link Append}, and repeats its `sentAt`. */
+/** Acknowledges or refuses an {@link Append}, and takes the same way. */
 export interface AppendReply extends Envelope {
   readonly type: 'appendReply';
-  readonly ok: boolean;
-  /** If `ok`, the durable index that matches the leader's log. Otherwise the refused `prevIndex`. */
-  readonly index: LogIndex;
-  /** R2: in a refusal, the last index at or before `prevIndex` with a term of at most `prevTerm`. */
-  readonly hintIndex: LogIndex;
-  readonly hintTerm: Term;
-  readonly sentAt: Milliseconds;
+  readonly body: Uint8Array;
 }
 /** Accompanies each chunk of a snapshot, so that the follower renews its promise (E4, S3). */
 export interface SnapshotChunk extends Envelope {
@@ -257,8 +246,6 @@ export interface Limits {
   readonly inflightMessagesMax: number;
   /** R8: bytes of uncommitted entries. Above this limit, the leader refuses proposals. */
   readonly uncommittedBytesMax: number;
-  /** Bytes of committed entries that the host has received and not applied. */
-  readonly applyBytesMax: number;
   /** G9: bytes of committed entries that wait to be applied. Above this limit, a follower *replays*. */
   readonly replayBytesMax: number;
   /** Read barriers that wait on one peer, for itself and for others. */
@@ -272,10 +259,10 @@ export interface RaftOptions {
   readonly id: MemberId;
   /** H1: whether a process without a vote receives the log only on request. Default: false. */
   readonly isSpread?: boolean;
-  /** H7: whether the data at `snapshot` was dropped. Default: false. */
+  /** H7: whether the data was dropped. Default: false. */
   readonly isDropped?: boolean;
-  /** The configuration at `snapshot`. Later ones are in `entries`. */
-  readonly configuration: Configuration;
+  /** The durable log. The content of the snapshot before it is already applied. */
+  readonly log: Log;
   readonly timers: Timers;
   /** Returns a random number, uniform in [0, 1). */
   readonly random: () => number;
@@ -286,17 +273,13 @@ export interface RaftOptions {
   /** The current time. */
   readonly now: Milliseconds;
   readonly hardState: HardState;
-  /** The newest durable snapshot, or `{ index: 0, term: 0 }`. Its content is already applied. */
-  readonly snapshot: SnapshotMark;
-  /** The durable log after the snapshot, in ascending order and without gaps. */
-  readonly entries: readonly Entry[];
   /** E5: whether this incarnation ran before. It may have made promises that are no longer known. */
   readonly restarted: boolean;
   /** E5: a time at which the earlier runs had certainly ended. Default: `now`. */
   readonly startedAt?: Milliseconds;
   /** P1: whether the host reports normal entries as durable before they are synced. Default: false. */
   readonly unsynced?: boolean;
-  /** P2: whether `entries` may lack acknowledged entries, after a power failure. Default: false. */
+  /** P2: whether `log` may lack acknowledged entries, after a power failure. Default: false. */
   readonly incomplete?: boolean;
 }
 
@@ -323,7 +306,7 @@ export interface ReadState {
 
 /** A change of the read lease of this peer. */
 export interface ReadLeaseChange {
-  /** The end of the lease, or 0. Unless it is 0, the host marks the keys of all entries in `Ready.persist` (rule F3). */
+  /** The end of the lease, or 0. Unless it is 0, the host has the keys of all new entries marked (rule F3). */
   readonly until: Milliseconds;
   /** F4: if it is set, all keys count as marked up to this index, and the marks of later entries are dropped. */
   readonly boundIndex: LogIndex | undefined;
@@ -331,7 +314,7 @@ export interface ReadLeaseChange {
 
 /**
  * The work that results from one or more inputs, returned by `ready()`. The host does it in the order of the
- * fields.
+ * fields, and only then advances the native log.
  */
 export interface Ready {
   /** The end of the lease, to publish before any other step. 0 if there is none, undefined if unchanged. */
@@ -344,8 +327,6 @@ export interface Ready {
   readonly messages: readonly Message[];
   /** Changes to make durable, if any. */
   readonly persist: Persist | undefined;
-  /** Entries to apply in order. Afterwards the host calls `applied(index)`. */
-  readonly committed: readonly Entry[];
   readonly reads: readonly ReadState[];
   /** Followers that need a snapshot. The host sends one and calls `snapshotSent` or `snapshotFailed`. */
   readonly snapshots: readonly MemberId[];

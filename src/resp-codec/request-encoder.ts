@@ -23,6 +23,11 @@ export class RequestEncoder {
     return this.#at;
   }
 
+  /** The memory that begins with the content. Unlike {@link view}, this creates no object. */
+  get memory(): Buffer {
+    return this.#buffer;
+  }
+
   /** Appends a command. Strings are encoded as UTF-8, and numbers as decimal text. */
   command(argv: readonly Argument[]): void {
     this.#header(STAR, argv.length);

@@ -1,4 +1,3 @@
-import { encodeControl } from '../../src/cluster/entry-payload.js';
 import { MemberChanges } from '../../src/cluster/members/member-changes.js';
 import { VersionChanges } from '../../src/cluster/members/version-changes.js';
 import { ShardHost } from '../../src/cluster/shard/shard-host.js';
@@ -25,6 +24,7 @@ import type {
   Term,
   Timers,
 } from '../../src/raft/types.js';
+import { encodeControl } from '../support/payloads.js';
 import { type Defect, replace, replaceGetter, rules } from './defect.js';
 import { EVENT_DEFECTS } from './events/breaks.js';
 import { READ_LEASE_DEFECTS } from './read-lease-breaks.js';

@@ -1,17 +1,18 @@
-import { ShardClient } from '../../src/cluster/app/client.js';
+import type { ShardClient } from '../../src/cluster/app/client.js';
 import { isShardReply } from '../../src/cluster/callers.js';
 import type { Clock } from '../../src/cluster/clock.js';
 import type { Founded, FromWorker, WorkerSetup } from '../../src/cluster/protocol.js';
 import type { ConnectedPeer, Network } from '../../src/cluster/transport.js';
 import { ShardWorker } from '../../src/cluster/worker/shard-worker.js';
 import { type NativeHandle, native } from '../../src/native/addon.js';
-import { frameHeaderBytes } from '../../src/net/codec/frame.js';
+import { splitFrames } from '../../src/net/codec/frame.js';
 import { checkOpenOptions, workerSettingsOf } from '../../src/options/open.js';
 import type { Configuration } from '../../src/raft/configuration.js';
-import type { Entry, MemberId } from '../../src/raft/types.js';
+import type { MemberId } from '../../src/raft/types.js';
 import { check } from './checkers/violation.js';
 import { DiskThread } from './disk-thread.js';
 import { ProcessEvents } from './events/process-events.js';
+import { VirtualMailbox } from './mailbox.js';
 import { memoryOf } from './memory.js';
 import type { Peer } from './peer.js';
 import { generationIn, generationOfKey } from './recoveries.js';
@@ -49,6 +50,7 @@ export class Process {
   readonly startedAt: number;
   /** Its publisher and subscribers, in schedules with events. */
   readonly events: ProcessEvents | undefined;
+  readonly #mailbox: VirtualMailbox;
   readonly #disk: DiskThread;
   readonly #files: VirtualSnapshotFiles;
   /** While the process is held back: continues each shard that has begun an entry. */
@@ -70,10 +72,11 @@ export class Process {
     this.reads = this.replicas.map(({ id }) => native.attach([id], 'local', false));
     this.linearizable = this.replicas.map(({ id }) => native.attach([id], 'linearizable', false));
     this.plain = this.replicas.map(({ id }) => native.attach([id], 'plain', false));
-    this.clients = shards.map(
-      (shard) =>
-        new ShardClient(shard, (message) => this.after(0, 'io', () => this.worker.application(message))),
+    this.#mailbox = new VirtualMailbox(
+      this,
+      this.replicas.map(({ id }) => id),
     );
+    this.clients = this.#mailbox.clients;
     this.closing = new Promise((resolve) => {
       this.close = () => {
         this.isClosing = true;
@@ -93,6 +96,7 @@ export class Process {
         wakeUps: this.events?.wakeUps,
         versions: { oldest: 1, newest: peer.newest },
         raft: { rules: world.rules, limits: world.swarm.limits },
+        logs: (replica) => native.logsOpen(replica, true),
         machine: (id) => this.replicas.find((replica) => replica.id === id) as VirtualReplica,
       },
     );
@@ -138,8 +142,14 @@ export class Process {
     if (this.#waiting === undefined) {
       work();
       this.#checkAlarm();
+      if (!this.#hasEnded) this.#mailbox.takeReplies();
       if (!this.#hasEnded) this.events?.stepped();
     } else this.#waiting[phase].push(work);
+  }
+
+  /** Offers a frame to the native log, as a connection does. Returns whether the log has handled it. */
+  takes(from: MemberId, frame: Buffer): boolean {
+    return this.worker.driver.receive(from, frame, 0, frame.length) > 0;
   }
 
   /** No shard sleeps beyond one of its timers. */
@@ -176,6 +186,8 @@ export class Process {
 
   end(): void {
     this.#hasEnded = true;
+    this.worker.driver.stop();
+    this.worker.driver.logs.close();
     this.#files.end();
     this.#disk.end();
     this.events?.wakeUps.end();
@@ -208,7 +220,7 @@ export class Process {
         const { swarm, random } = this.#world;
         return swarm.readers !== undefined && random.chance(0.05) ? random.pick(['a', 'c', 'h']) : undefined;
       },
-      execute: (entry, finished) => this.#execute(entry, finished),
+      execute: (finished) => this.#execute(finished),
     });
   }
 
@@ -224,7 +236,7 @@ export class Process {
     }
   }
 
-  #execute(_entry: Entry, finished: () => void): boolean {
+  #execute(finished: () => void): boolean {
     const { random, swarm, isCalm } = this.#world;
     if (this.#heldBack !== undefined) {
       this.#heldBack.push(finished);
@@ -305,14 +317,18 @@ export class Process {
       hasCapacity,
       send: (to, connection, frame) => {
         if (!hasCapacity(to, connection)) return false;
-        const bytes = Buffer.from(frame);
-        const head = { kind: bytes.readUInt8(5), shard: bytes.readUInt16LE(6) };
-        this.#world.sendFrame(id, to, connection, { ...head, body: bytes.subarray(frameHeaderBytes) });
+        this.#world.sendFrame(id, to, connection, Buffer.from(frame));
         return true;
+      },
+      sendFrames: (to, bytes, length) => {
+        if (!network.isUp(id, to)) return false;
+        for (const frame of splitFrames(Buffer.from(bytes.subarray(0, length))))
+          this.#world.sendFrame(id, to, 'bulk', frame);
+        return false;
       },
       sendHeartbeat: (shard, message) => {
         if (!network.isUp(id, message.to)) return false;
-        this.#world.sendMessage('control', shard, message, 64);
+        this.#world.sendMessage('control', shard, message);
         return true;
       },
     };

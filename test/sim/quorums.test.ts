@@ -149,7 +149,7 @@ it(
       const hasNoticed = () => lost.every(({ id }) => !guest.process?.network.isUp(id));
       await world.run(world.scheduler.now + 5_000, hasNoticed);
       expect(guest.process?.network.isUp(guest.host(1)?.raft.status().leader ?? 0)).toBe(false);
-      return guest.host(1)?.own.isIsolated();
+      return guest.host(1)?.role.isIsolated;
     };
     expect(await isIsolatedAfter(leader, target)).toBe(false);
     expect(await isIsolatedAfter(source)).toBe(true);

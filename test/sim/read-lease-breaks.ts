@@ -1,11 +1,13 @@
 /** Deliberate defects in the rules of read leases. `breaks.ts` has those of all other rules. */
-import { encodeTime, timeOf } from '../../src/cluster/entry-payload.js';
+
+import { timeOf } from '../../src/cluster/entry-payload.js';
 import { Replica } from '../../src/cluster/shard/state-machine.js';
 import { Grants } from '../../src/raft/grants.js';
 import { Promises } from '../../src/raft/lease.js';
 import { Raft } from '../../src/raft/raft.js';
 import { ReadLease } from '../../src/raft/read-lease.js';
 import type { Entry, Message } from '../../src/raft/types.js';
+import { encodeTime } from '../support/payloads.js';
 import { type Defect, replace, replaceGetter, rules } from './defect.js';
 
 /** Changes each message before the Raft core handles it. */

@@ -1,8 +1,9 @@
-import type { SessionId } from '../../src/cluster/entry-payload.js';
-import { type MachineState, type Outcomes, Replica } from '../../src/cluster/shard/state-machine.js';
+import type { ReplicatedLog } from '../../src/cluster/shard/replicated-log.js';
+import { type MachineState, Replica } from '../../src/cluster/shard/state-machine.js';
 import { entryVersion } from '../../src/log/entry-version.js';
-import { type NativeRoom, native } from '../../src/native/addon.js';
+import { native } from '../../src/native/addon.js';
 import type { ShardMemory } from '../../src/native/addon-spread.js';
+import { Field } from '../../src/raft/native-log.js';
 import type { Entry, SnapshotMark } from '../../src/raft/types.js';
 
 /** What a {@link VirtualReplica} reports, and how long entries take. */
@@ -22,7 +23,7 @@ export interface ReplicaOptions {
   /** Returns a key that the leader evicts with its next entry, if any. */
   readonly victim: () => string | undefined;
   /** Calls `finished` when a long entry has been executed. Returns false if the entry takes no time. */
-  readonly execute: (entry: Entry, finished: () => void) => boolean;
+  readonly execute: (finished: () => void) => boolean;
 }
 
 /** Real time passes while an entry is executed, but no virtual time. */
@@ -46,24 +47,33 @@ export class VirtualReplica extends Replica {
   /** Until when the lease serves reads, on the lease clock. */
   leaseUntil = 0;
   readLeaseUntil = 0;
-  #executing: { readonly entry: Entry; readonly own: SessionId } | undefined;
+  #log: ReplicatedLog | undefined;
 
   constructor(id: number, options: ReplicaOptions) {
     super(id, WAIT_MS);
     this.#options = options;
   }
 
-  override apply(entry: Entry, own: SessionId): Outcomes | 'pending' {
-    if (!this.#options.execute(entry, () => this.onFinished())) return this.#apply(entry, own);
-    this.#executing = { entry, own };
-    return 'pending';
+  override follow(log: ReplicatedLog): void {
+    super.follow(log);
+    this.#log = log;
   }
 
-  override collect(): Outcomes {
-    if (this.#executing === undefined) throw new TypeError('no entry is being executed');
-    const { entry, own } = this.#executing;
-    this.#executing = undefined;
-    return this.#apply(entry, own);
+  override awaitEntry(onEnd: () => void): void {
+    if (!this.#options.execute(onEnd)) onEnd();
+  }
+
+  /** A stepped log leaves each entry to its host. It is executed at its end, so that the checkers see each state. */
+  override finishEntry(now: number): void {
+    const log = this.#log as ReplicatedLog;
+    const entry = log.entry(log.applied + 1);
+    const payload = entry.kind === 'configuration' ? null : withNativeVersion(entry).data;
+    const outcomes = native.replicaApply(this.id, entry.index, payload, log.get(Field.executing), WAIT_MS);
+    log.native.finishEntry(now, outcomes || undefined);
+    this.#options.onApplied(entry, this);
+    // A real memory limit would evict the lists, and its choice of keys does not follow from the seed.
+    const key = this.#options.victim();
+    if (key !== undefined) log.native.evictNext(key);
   }
 
   override restore(mark: SnapshotMark, state: MachineState): void {
@@ -92,23 +102,5 @@ export class VirtualReplica extends Replica {
     this.readLeaseUntil = untilMs;
     super.publishReadLease(untilMs > 0 ? NEVER_MS : 0);
     if (untilMs > 0) this.#options.onReadLease(untilMs);
-  }
-
-  override mark(entry: Entry): void {
-    super.mark(withNativeVersion(entry));
-  }
-
-  /** A real memory limit would evict the lists, and its choice of keys does not follow from the seed. */
-  override planEviction(): NativeRoom | undefined {
-    const key = this.#options.victim();
-    if (key === undefined) return undefined;
-    const eviction = Buffer.from(`*3\r\n$14\r\nHOLDFAST.EVICT\r\n$1\r\n\0\r\n$${key.length}\r\n${key}\r\n`);
-    return { full: false, more: false, eviction, bytes: 2 ** 40 };
-  }
-
-  #apply(entry: Entry, own: SessionId): Outcomes {
-    const outcomes = super.apply(withNativeVersion(entry), own);
-    this.#options.onApplied(entry, this);
-    return outcomes === 'pending' ? undefined : outcomes;
   }
 }

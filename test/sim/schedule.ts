@@ -249,7 +249,7 @@ export async function checkLists(world: World, healthy: readonly Peer[]): Promis
     const [shard = '', key = ''] = name.split('/');
     const peer = reader ?? world.leader(Number(shard));
     // A short schedule can be settled before the connections are back. Until then, `failFast` rightly rejects the read.
-    const isConnected = () => peer?.host(Number(shard))?.own.isIsolated() === false;
+    const isConnected = () => peer?.host(Number(shard))?.role.isIsolated === false;
     await runUntil(world, world.scheduler.now + TIMEOUT_MS, isConnected);
     const client = peer?.process?.clients[Number(shard)];
     let elements: unknown;

@@ -103,7 +103,7 @@ describe('simulated clusters', UNTIMED, () => {
       world.network.cut(id, follower.id);
       world.network.cut(follower.id, id);
     }
-    await until(() => follower.host(0)?.own.isIsolated());
+    await until(() => follower.host(0)?.role.isIsolated);
     world.network.heal();
     await checkLists(world, [follower]);
   });

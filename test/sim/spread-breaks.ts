@@ -3,7 +3,6 @@ import { MemberChanges } from '../../src/cluster/members/member-changes.js';
 import { Succession } from '../../src/cluster/members/succession.js';
 import { Barriers } from '../../src/cluster/shard/barriers.js';
 import { OwnRequests } from '../../src/cluster/shard/own-requests.js';
-import { Session } from '../../src/cluster/shard/session.js';
 import { ShardHost } from '../../src/cluster/shard/shard-host.js';
 import { partsOf } from '../../src/cluster/spread/budgets.js';
 import { LeaderReads } from '../../src/cluster/spread/leader-reads.js';

@@ -155,7 +155,6 @@ function limits(random: Random): Partial<Limits> {
     inflightBytesMax: random.pick([200, 5_000, 50_000]),
     inflightMessagesMax: random.pick([1, 2, 8, 64]),
     uncommittedBytesMax: random.pick([1_000, 20_000]),
-    applyBytesMax: random.pick([100, 10_000]),
     readsMax: random.pick([3, 100]),
   };
 }

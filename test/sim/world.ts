@@ -8,7 +8,7 @@ import type { Failure, HostEvent } from '../../src/cluster/protocol.js';
 import { firstPlacement } from '../../src/cluster/spread/placement-table.js';
 import type { FoundingRecord } from '../../src/log/identity.js';
 import { native } from '../../src/native/addon.js';
-import { FrameKind } from '../../src/net/codec/frame.js';
+import { FrameKind, frameHeaderBytes, shardOfFrame } from '../../src/net/codec/frame.js';
 import { decodeMessage } from '../../src/net/codec/message-codec.js';
 import type { PeerConnection } from '../../src/net/peer-link.js';
 import { type Configuration, electorateOf, quorumOf, votersOf } from '../../src/raft/configuration.js';
@@ -44,13 +44,6 @@ interface ShardTruth {
   readonly elections: Elections;
   readonly logs: Logs;
   readonly state: NewestState;
-}
-
-/** A frame on its way. */
-interface Frame {
-  readonly kind: number;
-  readonly shard: number;
-  readonly body: Buffer;
 }
 
 export interface WorldOptions {
@@ -316,10 +309,10 @@ export class World {
     rmSync(this.dir, { recursive: true, force: true });
   }
 
-  sendFrame(from: MemberId, to: MemberId, connection: PeerConnection, frame: Frame): void {
-    const { kind, shard, body } = frame;
+  sendFrame(from: MemberId, to: MemberId, connection: PeerConnection, frame: Buffer): void {
+    const [kind, shard, body] = [frame.readUInt8(5), shardOfFrame(frame), frame.subarray(frameHeaderBytes)];
     if (kind === FrameKind.message) {
-      this.sendMessage(connection, shard, decodeMessage(body), body.length);
+      this.sendMessage(connection, shard, decodeMessage(body), frame);
       return;
     }
     this.#note(from * 64 + to, body.length);
@@ -327,7 +320,8 @@ export class World {
       const { process } = this.peer(to);
       process?.enter('io', () => {
         this.trace(() => `${to}/${shard} <- frame ${kind} from ${from}, ${body.length} bytes`);
-        process.worker.frame(from, kind as FrameKind, shard, Buffer.from(body));
+        if (!process.takes(from, frame))
+          process.worker.frame(from, kind as FrameKind, shard, Buffer.from(body));
       });
     };
     // Sessions cope with any loss (X2, X3). The transfer of a snapshot relies on its connection.
@@ -336,7 +330,7 @@ export class World {
     else this.network.sendReliably(from, to, connection, body.length, deliver);
   }
 
-  sendMessage(connection: PeerConnection, shard: number, message: Message, bytes: number): void {
+  sendMessage(connection: PeerConnection, shard: number, message: Message, frame?: Buffer): void {
     const { from, to } = message;
     const sender = this.peer(from);
     const durable = sender.disk.log(shard);
@@ -344,11 +338,11 @@ export class World {
       this.checked(() => this.truths[shard]?.elections.sends(message, durable.hardState));
     if (message.type === 'timeoutNow') this.onHandOver(sender);
     this.#note(from * 64 + to + message.term * 4_096, message.type.length);
-    this.network.send(from, to, connection, bytes, () => {
+    this.network.send(from, to, connection, frame?.length ?? 64, () => {
       const { process } = this.peer(to);
       process?.enter('io', () => {
         this.trace(() => `${to}/${shard} <- ${JSON.stringify(message, brief)}`);
-        process.worker.message(shard, message);
+        if (frame === undefined || !process.takes(from, frame)) process.worker.message(shard, message);
       });
     });
   }
@@ -465,7 +459,7 @@ function isJoint({ outgoing }: Configuration): boolean {
 }
 
 function brief(name: string, value: unknown): unknown {
-  if (name === 'data') return undefined;
+  if (name === 'body') return undefined;
   return name === 'entries' && Array.isArray(value) ? value.length : value;
 }
 

@@ -15,11 +15,12 @@ use std::time::Duration;
 /// After this time, the thread for reads returns its outcomes, so that the reads of other processes get their turn.
 const READS_NS_MAX: u64 = 10_000_000;
 
-/// Sets the sessions for which the replica collects outcomes. Must be called between two entries.
+/// Sets the sessions for which the replica collects outcomes, from the next entry on.
 #[napi(catch_unwind)]
 pub fn replica_set_guests(id: u32, sessions: Vec<f64>) -> Result<(), Refused> {
     let sessions = sessions.into_iter().map(|session| session as u64).collect();
-    with_replica(id, |replica| replica.set_guests(sessions))
+    *shard(id)?.next_guests.lock() = Some(sessions);
+    Ok(())
 }
 
 /// Returns the outcomes that were collected for guests, null for none. Must be called between two entries.

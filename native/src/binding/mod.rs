@@ -15,6 +15,7 @@ mod exports;
 mod files;
 mod forwarding;
 mod guests;
+mod log;
 mod memory_limit;
 mod peer_socket;
 mod permissions;

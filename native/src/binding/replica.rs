@@ -8,11 +8,9 @@ use super::runtime::env::{is_main_thread, thread_state};
 use super::runtime::guard::{Refused, caught, guarded, panicked};
 use crate::clock::boottime_ns;
 use crate::keyspace::registry::{self, Registered};
-use crate::keyspace::{KeyHasher, Keyspace, Pressure};
-use crate::replica::{
-    ApplyError, Background, Clocks, EVICT, EVICT_EXPIRING, EntryPayload, Outcomes, Replica,
-};
-use crate::resp::encode_request;
+use crate::keyspace::{KeyHasher, Keyspace};
+use crate::log::Mailbox;
+use crate::replica::{ApplyError, Background, Clocks, EntryPayload, Outcomes, Replica, SessionId};
 use crate::version::{NEWEST, OLDEST};
 use napi::Env;
 use napi::bindgen_prelude::{Buffer, BufferSlice, Either, Null, Uint8ArraySlice};
@@ -23,9 +21,9 @@ use std::collections::HashMap;
 use std::sync::{Arc, LazyLock, OnceLock};
 use std::time::Duration;
 
-const CLOSED: &str = "CLOSED";
+pub(super) const CLOSED: &str = "CLOSED";
 const CORRUPT: &str = "CORRUPT";
-const FAULTED: &str = "FAULTED";
+pub(super) const FAULTED: &str = "FAULTED";
 pub(super) const IO: &str = "IO";
 pub(super) const VERSION: &str = "VERSION";
 pub(super) const NS_PER_MS: f64 = 1_000_000.0;
@@ -40,6 +38,10 @@ pub(super) struct Shard {
     background: Executor,
     /// Executes the long reads of other processes. Only a leader with spread data starts it.
     pub reader: OnceLock<Executor>,
+    /// The sessions of guests from the next entry on. They wait here, because a long entry keeps the replica locked.
+    pub next_guests: Mutex<Option<Vec<SessionId>>>,
+    /// The queues of the callers. A store uses that of its first shard for all shards.
+    pub mailbox: Arc<Mailbox>,
 }
 
 /// A thread that returns outcomes.
@@ -66,6 +68,40 @@ impl Shard {
     fn executor(&self, is_read: Option<bool>) -> &Executor {
         let reader = self.reader.get().filter(|_| is_read == Some(true));
         reader.unwrap_or(&self.background)
+    }
+
+    /// Applies an entry, and returns the outcomes of the session `own`. Returns `None` if the apply thread needs longer
+    /// than `wait` for its part of the entry.
+    pub fn apply(
+        self: Arc<Self>,
+        index: u64,
+        payload: Option<&Arc<[u8]>>,
+        own: SessionId,
+        wait: Duration,
+    ) -> Result<Option<Outcomes>, Refused> {
+        let mut outcomes = Outcomes::default();
+        if let Some(guests) = self.next_guests.lock().take() {
+            self.run(|replica| replica.set_guests(guests))?;
+        }
+        let Some(payload) = payload else {
+            let skipped = self.run(|replica| replica.skip(index))?;
+            return skipped.map(|()| Some(outcomes)).map_err(|error| refused(&error));
+        };
+        let parsed = EntryPayload::parse(payload).map_err(|error| refused(&error))?;
+        let until_ns = boottime_ns() + INLINE_NS_MAX;
+        let stopped =
+            self.run(|replica| replica.apply_inline(index, &parsed, own, &mut outcomes, until_ns))?;
+        let Some(position) = stopped.map_err(|error| refused(&error))? else {
+            return Ok(Some(outcomes));
+        };
+        let (owner, payload) = (self.clone(), payload.clone());
+        self.background.start(move || {
+            let parsed = EntryPayload::parse(&payload).map_err(|error| refused(&error))?;
+            owner.run(|replica| replica.finish(&parsed, position, own, &mut outcomes))?;
+            Ok(outcomes)
+        });
+        self.background.wait(wait);
+        self.background.take().transpose()
     }
 
     fn run<T>(&self, work: impl FnOnce(&mut Replica) -> T) -> Result<T, Refused> {
@@ -119,6 +155,8 @@ pub fn replica_create(
         replica: Mutex::new(Replica::new(registered)),
         background: Background::new().map_err(|error| Refused::new(IO, error.to_string()))?,
         reader: OnceLock::new(),
+        next_guests: Mutex::default(),
+        mailbox: Arc::default(),
     };
     REPLICAS.write().insert(id, Arc::new(shard));
     close_with_thread(&env, id);
@@ -140,58 +178,6 @@ pub fn replica_set_shard(id: u32, shard: u32, shards: u32) -> Result<(), Refused
         let scripts = replica.registered().keyspace.scripts();
         scripts.shard.get_or_init(|| (shard as usize, shards as usize));
     })
-}
-
-/// What a leader has to do to keep the memory limit before it appends requests.
-#[napi(object)]
-pub struct MemoryRoom {
-    /// Whether to refuse requests that need memory.
-    pub full: bool,
-    /// Whether more keys must be evicted after this eviction.
-    pub more: bool,
-    /// The request that evicts keys, if this is necessary.
-    pub eviction: Option<Buffer>,
-    /// The bytes that requests may add: the free memory and the margin.
-    pub bytes: f64,
-}
-
-/// Checks the memory limit. Returns null if there is none.
-#[napi(catch_unwind)]
-pub fn replica_room(id: u32) -> Result<Option<MemoryRoom>, Refused> {
-    let registered = registered(id)?;
-    let keyspace = &registered.keyspace;
-    let Some(bytes) = keyspace.room().map(|bytes| bytes as f64) else {
-        return Ok(None);
-    };
-    let (victims, pressure) = keyspace.choose_victims();
-    let (full, more) = (pressure == Pressure::Full, pressure == Pressure::Tight);
-    if victims.is_empty() {
-        let eviction = None;
-        return Ok(Some(MemoryRoom {
-            full,
-            more: false,
-            eviction,
-            bytes,
-        }));
-    }
-    let name = if keyspace.evicts_expiring() {
-        EVICT_EXPIRING
-    } else {
-        EVICT
-    };
-    let databases: Vec<_> = victims.iter().map(|(database, _)| *database).collect();
-    let argv: Vec<&[u8]> = [name, &databases]
-        .into_iter()
-        .chain(victims.iter().map(|(_, key)| &**key))
-        .collect();
-    let mut eviction = Vec::new();
-    encode_request(&argv, &mut eviction);
-    Ok(Some(MemoryRoom {
-        full,
-        more,
-        eviction: Some(eviction.into()),
-        bytes,
-    }))
 }
 
 /// Creates a keyspace and returns its id. `collections` replaces the default limits of collection encodings.
@@ -261,29 +247,14 @@ pub fn replica_apply<'env>(
     own: f64,
     wait_ms: u32,
 ) -> Result<Either<Option<BufferSlice<'env>>, bool>, Refused> {
-    let (index, own) = (index as u64, own as u64);
-    let Either::A(payload) = &payload else {
-        let skipped = with_replica(id, |replica| replica.skip(index))?;
-        return skipped.map(|()| Either::A(None)).map_err(|error| refused(&error));
+    let payload = match &payload {
+        Either::A(bytes) => Some(Arc::from(&**bytes)),
+        Either::B(Null) => None,
     };
-    let shard = shard(id)?;
-    let parsed = EntryPayload::parse(payload).map_err(|error| refused(&error))?;
-    let (mut outcomes, until_ns) = (Outcomes::default(), boottime_ns() + INLINE_NS_MAX);
-    let stopped = shard.run(|replica| replica.apply_inline(index, &parsed, own, &mut outcomes, until_ns))?;
-    let Some(position) = stopped.map_err(|error| refused(&error))? else {
-        return encoded(env, outcomes.into_bytes()).map(Either::A);
-    };
-    // The parsed requests borrow memory of JavaScript, which the apply thread must not use after this call.
-    let (owner, payload) = (shard.clone(), payload.to_vec());
-    shard.background.start(move || {
-        let parsed = EntryPayload::parse(&payload).map_err(|error| refused(&error))?;
-        owner.run(|replica| replica.finish(&parsed, position, own, &mut outcomes))?;
-        Ok(outcomes)
-    });
-    if shard.background.wait(Duration::from_millis(wait_ms.into())) {
-        replica_collect(env, id, None).map(Either::A)
-    } else {
-        Ok(Either::B(false))
+    let wait = Duration::from_millis(wait_ms.into());
+    match shard(id)?.apply(index as u64, payload.as_ref(), own as u64, wait)? {
+        Some(outcomes) => encoded(env, outcomes.into_bytes()).map(Either::A),
+        None => Ok(Either::B(false)),
     }
 }
 
@@ -326,16 +297,6 @@ pub(super) fn encoded(env: &Env, bytes: Vec<u8>) -> Result<Option<BufferSlice<'_
     buffer
         .map(Some)
         .map_err(|error| Refused::new(FAULTED, format!("the replies of an entry need a Buffer: {error}")))
-}
-
-/// Returns the remembered outcomes of the session's requests from `first_seq` on.
-#[napi(catch_unwind)]
-pub fn replica_remembered(id: u32, session: f64, first_seq: f64, seen_index: f64) -> Result<Buffer, Refused> {
-    let mut outcomes = Outcomes::default();
-    with_replica(id, |replica| {
-        replica.remembered(session as u64, first_seq as u64, seen_index as u64, &mut outcomes)
-    })?;
-    Ok(outcomes.into_bytes().into())
 }
 
 /// [`Clocks`] for JavaScript.
@@ -438,12 +399,6 @@ pub fn replica_set_lease(id: u32, until_ms: f64) -> Result<(), Refused> {
 pub fn replica_set_ready(id: u32, ready: bool) -> Result<(), Refused> {
     registered(id)?.replica.set_ready(ready);
     Ok(())
-}
-
-/// Returns the time of the next expiry, in Unix milliseconds of the group clock.
-#[napi(catch_unwind)]
-pub fn replica_next_expiry(id: u32) -> Result<Option<f64>, Refused> {
-    Ok(registered(id)?.keyspace.next_due().map(|at| at as f64))
 }
 
 /// Returns the digest of the last applied comparison (rule D6), as 16 hexadecimal digits.

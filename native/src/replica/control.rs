@@ -1,5 +1,6 @@
 //! The requests of session 0, which is the group itself. They exist only in the log, not in the command table.
 
+use super::RunHeader;
 use super::session::SessionId;
 use crate::keyspace::{DATABASES, Database};
 use crate::resp::{self, Progress};
@@ -47,6 +48,26 @@ pub enum Control<'a> {
 }
 
 impl<'a> Control<'a> {
+    /// Returns a session run with only this request.
+    pub fn to_run(&self) -> Vec<u8> {
+        let (mut request, text) = (Vec::new(), |number: &u64| number.to_string().into_bytes());
+        let mut encode = |argv: &[&[u8]]| resp::encode_request(argv, &mut request);
+        match self {
+            Control::Open { id, unused_index } => encode(&[SESSION, b"OPEN", &text(id), &text(unused_index)]),
+            Control::Touch(id) => encode(&[SESSION, b"TOUCH", &text(id)]),
+            Control::Room { bytes, measured_at } => encode(&[ROOM, &text(bytes), &text(measured_at)]),
+            Control::Evict {
+                databases,
+                keys,
+                only_expiring,
+            } => {
+                let name = if *only_expiring { EVICT_EXPIRING } else { EVICT };
+                encode(&[&[name, databases], &keys[..]].concat());
+            }
+        }
+        RunHeader::default().with_requests(&[&request])
+    }
+
     /// Parses a request. Returns `None` if this release does not know it.
     pub fn parse(bytes: &'a [u8]) -> Option<Control<'a>> {
         let Ok(Progress::Done(argv, consumed)) = resp::parse_request(bytes) else {

@@ -10,7 +10,7 @@
 //! request: length u32, RESP (one array, or MULTI, arrays, EXEC)
 //! ```
 //! Integers are little endian. The process that sends requests encodes them as a session run. The leader copies
-//! it to the payload without decoding it.
+//! it to the payload as it is.
 
 use super::ApplyError;
 use super::control::Control;
@@ -22,6 +22,9 @@ const REQUESTS: u8 = 1;
 const COMPARISON: u8 = 2;
 const FULL: u8 = 1;
 const OUTAGE_PENDING: u8 = 2;
+/// The size of a payload before its first run, and that of a run before its first request.
+const HEADER_BYTES: usize = 48;
+const RUN_HEADER_BYTES: usize = 28;
 
 /// The clocks of the leader that made an entry (rule D3), in Unix milliseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -80,7 +83,7 @@ pub struct SessionRun<'a> {
 }
 
 /// Decodes numbers and strings. `expected` describes the missing data in errors.
-pub(super) struct Cursor<'a> {
+pub(crate) struct Cursor<'a> {
     pub bytes: &'a [u8],
     pub at: usize,
 }
@@ -99,6 +102,12 @@ impl<'a> Cursor<'a> {
         let taken = &self.bytes[self.at..end];
         self.at = end;
         Ok(taken)
+    }
+
+    /// Reads a length, and that number of bytes.
+    pub fn sized(&mut self, expected: &'static str) -> Result<&'a [u8], MalformedPayload> {
+        let length = self.u32(expected)?;
+        self.take(length as usize, expected)
     }
 
     fn array<const N: usize>(&mut self, expected: &'static str) -> Result<[u8; N], MalformedPayload> {
@@ -200,30 +209,148 @@ impl<'a> EntryPayload<'a> {
     }
 }
 
-/// Encodes a payload for tests. In production, `src/cluster/entry-payload.ts` does this.
+impl<'a> SessionRun<'a> {
+    /// Parses a run that fills all of `bytes`. Returns `None` if an entry with it could not be applied.
+    pub fn parse(bytes: &'a [u8]) -> Option<SessionRun<'a>> {
+        let mut cursor = Cursor { bytes, at: 0 };
+        let run = cursor.run(version::NEWEST).ok()?;
+        (cursor.at == bytes.len()).then_some(run)
+    }
+}
+
+/// The fields of a session run before its requests. See [`SessionRun`].
+#[derive(Clone, Copy, Debug, Default)]
+pub struct RunHeader {
+    /// The session, or 0 for the group itself.
+    pub session: SessionId,
+    /// The sequence number of the first request.
+    pub first_seq: u64,
+    /// The caller has the replies of all lower numbers.
+    pub lowest_unacked: u64,
+    /// The number of requests.
+    pub count: u32,
+}
+
+impl RunHeader {
+    /// Returns the start of the run, with capacity for `bytes` of requests.
+    pub fn begin(self, bytes: usize) -> Vec<u8> {
+        let mut run = Vec::with_capacity(RUN_HEADER_BYTES + bytes);
+        for number in [self.session, self.first_seq, self.lowest_unacked] {
+            run.extend(number.to_le_bytes());
+        }
+        run.extend(self.count.to_le_bytes());
+        run
+    }
+
+    /// Returns the run with these requests, each of which is RESP.
+    pub fn with_requests(self, requests: &[&[u8]]) -> Vec<u8> {
+        let count = requests.len() as u32;
+        let mut run = RunHeader { count, ..self }.begin(0);
+        for request in requests {
+            run.extend((request.len() as u32).to_le_bytes());
+            run.extend_from_slice(request);
+        }
+        run
+    }
+}
+
+/// The fields of a payload before its runs. A heartbeat carries them, too, for the clocks.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct PayloadHeader {
+    /// The cluster version (rule V1).
+    pub version: u16,
+    /// Whether the peers compare digests at this entry (rule D6).
+    pub is_comparison: bool,
+    /// Whether all peers refuse the requests that need memory.
+    pub is_full: bool,
+    /// The leader's clocks.
+    pub clocks: Clocks,
+    /// The seed of all random choices in the entry.
+    pub seed: u64,
+}
+
+impl PayloadHeader {
+    /// Returns the cluster version, which is the first field in the payloads of all releases.
+    pub fn version_of(payload: &[u8]) -> Option<u16> {
+        payload.first_chunk().copied().map(u16::from_le_bytes)
+    }
+
+    /// Reads the header without checking it or the runs. Returns `None` if the payload is too short.
+    pub fn peek(payload: &[u8]) -> Option<PayloadHeader> {
+        let bytes = payload.get(..HEADER_BYTES)?;
+        let mut cursor = Cursor { bytes, at: 0 };
+        let (version, [kind, flags]) = (cursor.u16("version").ok()?, cursor.array("kind and flags").ok()?);
+        Some(PayloadHeader {
+            version,
+            is_comparison: kind == COMPARISON,
+            is_full: flags & FULL != 0,
+            clocks: cursor.clocks(flags & OUTAGE_PENDING != 0).ok()?,
+            seed: cursor.u64("seed").ok()?,
+        })
+    }
+}
+
+/// Encodes a payload.
+#[derive(Debug)]
+pub struct PayloadWriter {
+    bytes: Vec<u8>,
+    runs: u32,
+}
+
+impl PayloadWriter {
+    /// Begins a payload without runs.
+    pub fn new(header: PayloadHeader) -> PayloadWriter {
+        let (mut bytes, clocks) = (Vec::with_capacity(512), header.clocks);
+        bytes.extend(header.version.to_le_bytes());
+        bytes.push(if header.is_comparison {
+            COMPARISON
+        } else {
+            REQUESTS
+        });
+        bytes.push(u8::from(header.is_full) * FULL + u8::from(clocks.outage_pending) * OUTAGE_PENDING);
+        for ms in [
+            clocks.group_ms,
+            clocks.wall_ms,
+            clocks.trusted_ms,
+            clocks.added_ms,
+        ] {
+            bytes.extend(ms.to_le_bytes());
+        }
+        bytes.extend(header.seed.to_le_bytes());
+        bytes.resize(HEADER_BYTES, 0);
+        PayloadWriter { bytes, runs: 0 }
+    }
+
+    /// Adds an encoded session run.
+    pub fn add(&mut self, run: &[u8]) {
+        self.bytes.extend_from_slice(run);
+        self.runs += 1;
+    }
+
+    /// Returns the payload.
+    pub fn finish(mut self) -> Vec<u8> {
+        self.bytes[HEADER_BYTES - 4..HEADER_BYTES].copy_from_slice(&self.runs.to_le_bytes());
+        self.bytes
+    }
+}
+
+/// Encodes a payload for tests.
 #[cfg(test)]
 pub fn encode(clocks: Clocks, seed: u64, runs: &[(SessionId, u64, u64, &[&[u8]])]) -> Vec<u8> {
-    let mut out = version::NEWEST.to_le_bytes().to_vec();
-    out.extend([REQUESTS, u8::from(clocks.outage_pending) * OUTAGE_PENDING]);
-    for ms in [
-        clocks.group_ms,
-        clocks.wall_ms,
-        clocks.trusted_ms,
-        clocks.added_ms,
-    ] {
-        out.extend(ms.to_le_bytes());
+    let mut payload = PayloadWriter::new(PayloadHeader {
+        version: version::NEWEST,
+        clocks,
+        seed,
+        ..PayloadHeader::default()
+    });
+    for &(session, first_seq, lowest_unacked, requests) in runs {
+        let header = RunHeader {
+            session,
+            first_seq,
+            lowest_unacked,
+            count: 0,
+        };
+        payload.add(&header.with_requests(requests));
     }
-    out.extend(seed.to_le_bytes());
-    out.extend((runs.len() as u32).to_le_bytes());
-    for (session, first_seq, lowest_unacked, requests) in runs {
-        out.extend(session.to_le_bytes());
-        out.extend(first_seq.to_le_bytes());
-        out.extend(lowest_unacked.to_le_bytes());
-        out.extend((requests.len() as u32).to_le_bytes());
-        for request in *requests {
-            out.extend((request.len() as u32).to_le_bytes());
-            out.extend(*request);
-        }
-    }
-    out
+    payload.finish()
 }

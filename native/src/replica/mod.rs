@@ -20,9 +20,12 @@ mod watches;
 
 pub use background::Background;
 pub use control::{Control, EVICT, EVICT_EXPIRING};
-pub use entry_payload::{Clocks, EntryPayload, MalformedPayload, SessionRun};
+pub(crate) use entry_payload::Cursor;
+pub use entry_payload::{
+    Clocks, EntryPayload, MalformedPayload, PayloadHeader, PayloadWriter, RunHeader, SessionRun,
+};
 pub use marking::mark_entry;
-pub use outcomes::Outcomes;
+pub use outcomes::{Outcome, OutcomeKind, Outcomes};
 pub use reads::{Pace, execute_reads};
 pub use session::{IDLE_MS, SessionId, Sessions};
 

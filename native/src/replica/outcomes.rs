@@ -4,11 +4,60 @@
 //! outcome: kind u8, seq u64, length u32, bytes     (little endian)
 //! ```
 
-const REPLY: u8 = 0;
-const GONE: u8 = 1;
-const GAP: u8 = 2;
-const EXPIRED: u8 = 3;
-const FORGOTTEN: u8 = 4;
+use super::{Cursor, MalformedPayload};
+use OutcomeKind::{Expired, Forgotten, Gap, Gone, Reply};
+
+/// What has become of a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OutcomeKind {
+    /// See [`Outcomes::reply`].
+    Reply,
+    /// See [`Outcomes::gone`].
+    Gone,
+    /// See [`Outcomes::gap`].
+    Gap,
+    /// See [`Outcomes::expired`].
+    Expired,
+    /// See [`Outcomes::forgotten`].
+    Forgotten,
+}
+
+/// The outcome of one request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Outcome<'a> {
+    /// What has become of the request.
+    pub kind: OutcomeKind,
+    /// The sequence number of the request.
+    pub seq: u64,
+    /// Empty unless `kind` is `Reply`.
+    pub reply: &'a [u8],
+}
+
+impl<'a> Outcome<'a> {
+    /// Decodes a list of outcomes. The caller must stop at the first error.
+    pub fn all_in(bytes: &'a [u8]) -> impl Iterator<Item = Result<Outcome<'a>, MalformedPayload>> {
+        let mut cursor = Cursor { bytes, at: 0 };
+        std::iter::from_fn(move || (cursor.at < bytes.len()).then(|| Outcome::read(&mut cursor)))
+    }
+
+    fn read(cursor: &mut Cursor<'a>) -> Result<Outcome<'a>, MalformedPayload> {
+        let code = usize::from(cursor.take(1, "an outcome")?[0]);
+        let kind = [Reply, Gone, Gap, Expired, Forgotten].get(code).copied();
+        Ok(Outcome {
+            kind: kind.ok_or(cursor.error("a kind of outcome"))?,
+            seq: cursor.u64("a sequence number")?,
+            reply: cursor.sized("a reply")?,
+        })
+    }
+
+    /// Appends the encoded outcome to `out`.
+    pub fn write(&self, out: &mut Vec<u8>) {
+        out.push(self.kind as u8);
+        out.extend(self.seq.to_le_bytes());
+        out.extend((self.reply.len() as u32).to_le_bytes());
+        out.extend_from_slice(self.reply);
+    }
+}
 
 /// A growing list of outcomes.
 #[derive(Debug, Default)]
@@ -17,30 +66,30 @@ pub struct Outcomes(Vec<u8>);
 impl Outcomes {
     /// The request took effect, and this is its reply, in [`Protocol::Lossless`](crate::resp::Protocol::Lossless).
     pub fn reply(&mut self, seq: u64, resp: &[u8]) {
-        self.push(REPLY, seq, resp);
+        self.push(Reply, seq, resp);
     }
 
     /// The request took effect, but its reply is not remembered.
     pub fn gone(&mut self, seq: u64) {
-        self.push(GONE, seq, &[]);
+        self.push(Gone, seq, &[]);
     }
 
     /// The requests arrived too early and had no effect. All requests from `expected` on have to be sent
     /// again, in order.
     pub fn gap(&mut self, expected: u64) {
-        self.push(GAP, expected, &[]);
+        self.push(Gap, expected, &[]);
     }
 
     /// The session does not exist or has expired. This copy of the requests from `seq` on had no effect, but an
     /// earlier copy may have had one.
     pub fn expired(&mut self, seq: u64) {
-        self.push(EXPIRED, seq, &[]);
+        self.push(Expired, seq, &[]);
     }
 
     /// The session is missing in a snapshot, and may have expired in the entries that the snapshot replaces. It is
     /// unknown whether the requests from `seq` on took effect.
     pub fn forgotten(&mut self, seq: u64) {
-        self.push(FORGOTTEN, seq, &[]);
+        self.push(Forgotten, seq, &[]);
     }
 
     /// The bytes.
@@ -58,10 +107,7 @@ impl Outcomes {
         self.0.is_empty()
     }
 
-    fn push(&mut self, kind: u8, seq: u64, bytes: &[u8]) {
-        self.0.push(kind);
-        self.0.extend(seq.to_le_bytes());
-        self.0.extend((bytes.len() as u32).to_le_bytes());
-        self.0.extend(bytes);
+    fn push(&mut self, kind: OutcomeKind, seq: u64, reply: &[u8]) {
+        Outcome { kind, seq, reply }.write(&mut self.0);
     }
 }

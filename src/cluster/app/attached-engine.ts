@@ -7,11 +7,11 @@ import { memoryEncodedExecutor } from '../../engine/memory-engine.js';
 import { HoldfastError } from '../../errors.js';
 import { native } from '../../native/addon.js';
 import { KeyspaceClock } from '../../native/keyspace-clock.js';
-import { setImmediate } from '../../timers.js';
 import { isShardReply } from '../callers.js';
 import type { FromWorker, HostStatus, PeerInfo, ToWorker } from '../protocol.js';
-import { ShardClient } from './client.js';
+import { CallerId } from '../protocol.js';
 import { ReplicatedEncodedExecutor } from './executor.js';
+import { Mailbox } from './mailbox.js';
 import { storeStatusOf } from './store-status.js';
 
 /**
@@ -47,7 +47,7 @@ class AttachedPeer implements AttachedEngine {
   onChange = (): void => {};
   readonly #name: string;
   readonly #port: MessagePort;
-  readonly #clients: readonly ShardClient[];
+  readonly #mailbox: Mailbox;
   readonly #queries = new Map<number, StatusQuery>();
   #lastQueryId = 0;
   #peers: readonly PeerInfo[] = [];
@@ -56,18 +56,17 @@ class AttachedPeer implements AttachedEngine {
   constructor({ keyspaces, status }: Attachment, port: MessagePort) {
     this.#name = status.name;
     this.#port = port;
-    this.#clients = keyspaces.map((_, shard) => {
-      // `setImmediate` sends the requests after the I/O of the turn, so that all connections share a request
-      // chunk.
-      return new ShardClient(shard, (message, transfer) => port.postMessage(message, transfer), setImmediate);
-    });
+    this.#mailbox = new Mailbox(keyspaces, CallerId.respWorker, (message, transfer) =>
+      port.postMessage(message, transfer),
+    );
     this.executor = new ReplicatedEncodedExecutor({
-      clients: this.#clients,
+      clients: this.#mailbox.clients,
       afterBarrier: native.attach(keyspaces, 'afterBarrier', false),
       linearizable: native.attach(keyspaces, 'linearizable', false),
       blockedClients: new BlockedClients(undefined, status.moves !== undefined),
       isSpread: status.moves !== undefined,
     });
+    this.#mailbox.listen((error) => this.#fault(error));
     port.on('message', (message: FromWorker) => this.#receive(message));
     port.on('close', () => this.#fault(new HoldfastError('FAULTED', 'a worker ended')));
   }
@@ -85,9 +84,10 @@ class AttachedPeer implements AttachedEngine {
   }
 
   #receive(message: FromWorker): void {
-    if (isShardReply(message)) this.#clients[message.shard]?.receive(message);
+    this.#mailbox.takeReplies();
+    if (isShardReply(message)) this.#mailbox.clients[message.shard]?.receive(message);
     else if (message.type === 'holds') {
-      const client = this.#clients[message.shard];
+      const client = this.#mailbox.clients[message.shard];
       if (client !== undefined) client.isHeld = message.isHeld;
       this.onChange();
     } else if (message.type === 'event') this.onChange();
@@ -105,7 +105,7 @@ class AttachedPeer implements AttachedEngine {
   #fault(error: HoldfastError): void {
     if (this.#failure !== undefined) return;
     this.#failure = error;
-    for (const client of this.#clients) client.refuse(error);
+    this.#mailbox.refuse(error);
     for (const query of this.#queries.values()) query.reject(error);
     this.executor.blockedClients.refuse(error);
   }

@@ -9,11 +9,9 @@ import { copyError, HoldfastError } from '../../errors.js';
 import { limits } from '../../limits.js';
 import type { Argument, Encoded, ReplyValue } from '../../native/addon.js';
 import { decodeReply } from '../../resp-codec/reply.js';
-import { queueMicrotask } from '../../timers.js';
 import type { ShardReply } from '../callers.js';
-import { asBuffer, decodeOutcomes, RequestWriter } from '../entry-payload.js';
-import type { Lane, ToShard } from '../protocol.js';
-import type { Abandoned } from '../shard/session.js';
+import { asBuffer, decodeOutcome, RequestWriter } from '../entry-payload.js';
+import type { Abandoned, CallerId, ToShard } from '../protocol.js';
 import { PendingBatch } from './pending-batch.js';
 import { PendingQueue } from './pending-queue.js';
 
@@ -25,12 +23,12 @@ const TURN_BYTES_MAX = 128 * 1024;
 const COPIED_BYTES_MAX = 4 * 1024;
 /** Larger requests are sent in parts of this size. */
 const PART_BYTES_MAX = 120 * 1024;
-/** The number of microtasks for which a request chunk waits, if the last outcomes have woken several callers. */
-const GATHER_MICROTASKS = 8;
 /** The command that contains a part, for `native/src/replica/mod.rs`. */
 const PART = 'HOLDFAST.PART';
 
-/** Decodes the reply between `start` and `end`. */
+const RESOLVED = Promise.resolve();
+
+/** Decodes the reply between `start` and `end`. The result must be no view of `replies`, which is reused. */
 export type Decode<T> = (replies: Buffer, start: number, end: number) => T;
 
 /** Receives the outcome of a request. */
@@ -81,23 +79,30 @@ interface Barrier {
 /** Sends a message to the worker of the shard. */
 export type Post = (message: ToShard, transfer: ArrayBuffer[]) => void;
 
+/** The ways from this thread to the shard worker. */
+export interface Channel {
+  readonly caller: CallerId;
+  readonly post: Post;
+  /** Copies a chunk of writes. `continues`: it is a part of a long request, and not the last one. */
+  submit(shard: ShardId, firstId: number, chunk: RequestWriter, continues: boolean): void;
+  /** Runs `work` after the I/O of this turn of the event loop. */
+  defer(work: () => void): void;
+}
+
 /** The requests of the application to one shard. */
 export class ShardClient {
   readonly shard: ShardId;
   /** With spread data: whether this process has the keys of the shard, as far as this thread knows. */
   isHeld = false;
-  readonly #lane: Lane;
+  readonly #onlyReads: boolean;
   #reads: ShardClient | undefined;
-  readonly #post: Post;
-  readonly #defer: (flush: () => void) => void;
+  readonly #channel: Channel;
   readonly #writer = new RequestWriter();
   /** The requests without an outcome, by request id. */
   readonly #pending = new PendingQueue<Pending>();
   #pendingBytes = 0;
   #lastId = 0;
   #flushing = false;
-  /** Whether the last outcomes have settled several requests, and no chunk was sent since. */
-  #hasWokenSeveral = false;
   /** Ids of requests that their callers have cancelled. */
   #cancelled: number[] = [];
   /** Read barriers that the worker handles, in order. */
@@ -106,17 +111,11 @@ export class ShardClient {
   #nextBarrier: Barrier | undefined;
   #refusal: HoldfastError | undefined;
 
-  /** `defer`: schedules the sending of a request chunk. */
-  constructor(
-    shard: ShardId,
-    post: Post,
-    defer = (flush: () => void): unknown => queueMicrotask(flush),
-    lane?: Lane,
-  ) {
-    this.#lane = lane;
-    this.#defer = defer;
+  /** @param onlyReads - See {@link reads}. */
+  constructor(shard: ShardId, channel: Channel, onlyReads = false) {
     this.shard = shard;
-    this.#post = post;
+    this.#channel = channel;
+    this.#onlyReads = onlyReads;
   }
 
   /**
@@ -125,7 +124,7 @@ export class ShardClient {
    */
   get reads(): ShardClient {
     if (this.#reads === undefined) {
-      this.#reads = new ShardClient(this.shard, this.#post, this.#defer, 'reads');
+      this.#reads = new ShardClient(this.shard, this.#channel, true);
       this.#reads.#refusal = this.#refusal;
     }
     return this.#reads;
@@ -173,16 +172,20 @@ export class ShardClient {
    */
   barrier(): Promise<void> {
     if (this.#refusal !== undefined) return Promise.reject(copyError(this.#refusal));
-    this.#nextBarrier ??= newBarrier();
-    this.#flushSoon();
+    if (this.#nextBarrier === undefined) {
+      this.#nextBarrier = newBarrier();
+      if (this.#barriers.length > 0) this.#channel.defer(this.#postBarrier);
+      else void RESOLVED.then(this.#postBarrier);
+    }
     return this.#nextBarrier.promise;
   }
 
   /** Handles a message of the shard's worker. */
   receive(message: ShardReply): void {
-    if (message.type !== 'barriers' && message.lane !== this.#lane) this.#reads?.receive(message);
-    else if (message.type === 'outcomes') this.outcomes(message.outcomes, message.base);
-    else if (message.type === 'abandoned') this.abandoned(message.abandoned);
+    if (message.type === 'outcomes')
+      this.reads.outcomes(asBuffer(message.outcomes), 0, message.outcomes.length, message.base);
+    else if (message.type === 'abandoned')
+      (message.caller === undefined ? this.reads : this).abandoned(message.abandoned);
     else {
       const { count, failure } = message;
       this.barriersDone(count, failure && new HoldfastError(failure.code, failure.message));
@@ -197,16 +200,16 @@ export class ShardClient {
     }
   }
 
-  /** Handles the outcomes of applied requests. A request id is the sum of a sequence number and `base`. */
-  outcomes(encoded: Uint8Array, base: number): void {
-    const replies = asBuffer(encoded);
-    const outcomes = decodeOutcomes(replies);
-    this.#hasWokenSeveral = outcomes.length > 1;
-    for (const outcome of outcomes) {
-      const id = outcome.seq + base;
-      if (outcome.kind === 'reply') this.#remove(id)?.settle(replies, outcome.replyAt, outcome.replyEnd);
-      else if (outcome.kind === 'gone') this.#remove(id)?.reject(replyGone());
+  /** Handles the outcomes between `start` and `end`, and returns their number. `base` is added to their request ids. */
+  outcomes(replies: Buffer, start: number, end: number, base = 0): number {
+    let count = 0;
+    for (let at = start; at < end; count++) {
+      const { kind, seq, replyAt, replyEnd } = decodeOutcome(replies, at);
+      if (kind === 'reply') this.#remove(seq + base)?.settle(replies, replyAt, replyEnd);
+      else if (kind === 'gone') this.#remove(seq + base)?.reject(replyGone());
+      at = replyEnd;
     }
+    return count;
   }
 
   /** Rejects requests that get no reply. */
@@ -225,6 +228,7 @@ export class ShardClient {
     this.#reads?.close(error);
     // The worker is asked next to finish its pending requests, so it must have received them.
     this.#flush();
+    this.#postBarrier();
   }
 
   /** Rejects all pending and further requests. */
@@ -234,7 +238,7 @@ export class ShardClient {
     const pendingRequests = this.#pending.takeAll();
     this.#pendingBytes = 0;
     for (const pending of pendingRequests) {
-      pending.reject(copyError(error, { mayTakeEffect: this.#lane === undefined }));
+      pending.reject(copyError(error, { mayTakeEffect: !this.#onlyReads }));
     }
     this.barriersDone(this.#barriers.length, error);
     this.#nextBarrier?.reject(error);
@@ -258,9 +262,9 @@ export class ShardClient {
       this.#writer.removeLast(bytes, count);
       return Promise.reject(error ?? tooLarge(sizeBytes));
     }
-    if (sizeBytes > PART_BYTES_MAX && this.#lane === undefined) this.#sendParts(bytes, count);
+    if (sizeBytes > PART_BYTES_MAX && !this.#onlyReads) this.#sendParts(bytes, count);
     const id = ++this.#lastId;
-    if (attempt !== undefined && this.#lane === undefined) attempt.withdraw = () => this.#cancel(id);
+    if (attempt !== undefined && !this.#onlyReads) attempt.withdraw = () => this.#cancel(id);
     this.#pendingBytes += sizeBytes;
     const promise = new Promise<T>((resolve, reject) => {
       this.#pending.add(id, new PendingRequest(sizeBytes, decode, resolve, reject));
@@ -274,23 +278,15 @@ export class ShardClient {
     else this.#flushSoon();
   }
 
+  /**
+   * Writes go to the mailbox in a microtask, so that they leave whatever the caller does next. Each chunk of reads costs a
+   * message, so they wait for the end of the turn while others are under way. Their replies could not arrive earlier.
+   */
   #flushSoon(): void {
     if (this.#flushing) return;
     this.#flushing = true;
-    const microtasks = this.#hasWokenSeveral ? GATHER_MICROTASKS : 0;
-    this.#hasWokenSeveral = false;
-    this.#defer(() => this.#flushAfter(microtasks));
-  }
-
-  /**
-   * Callers that are woken together send their next requests some microtasks apart, because their replies pass
-   * different numbers of promises. A transaction has more of them than a command. If the first caller's chunk left at
-   * once, each group would get its own messages and log entries, which cost far more than the commands. The wait has
-   * a limit, because a loop of reads from memory can keep the queue of microtasks busy until it sees this write.
-   */
-  #flushAfter(microtasks: number): void {
-    if (microtasks === 0) this.#flush();
-    else void Promise.resolve().then(() => this.#flushAfter(microtasks - 1));
+    if (this.#onlyReads && this.#pending.size > this.#writer.count) this.#channel.defer(this.#flush);
+    else void RESOLVED.then(this.#flush);
   }
 
   #cancel(id: number): void {
@@ -326,45 +322,46 @@ export class ShardClient {
     const parts = new RequestWriter();
     for (let offset = 0; offset < request.length; offset += PART_BYTES_MAX) {
       parts.write([PART, offset, request.length, request.subarray(offset, offset + PART_BYTES_MAX)]);
-      this.#postRequests(parts, offset + PART_BYTES_MAX < request.length);
       // Each part uses a request id. That of the last part is released after the loop, because `#enqueue`
       // assigns it.
       this.#lastId++;
+      this.#submit(parts, offset + PART_BYTES_MAX < request.length);
     }
     this.#lastId--;
-    // The writer still has the large buffer of the request, which `take` releases.
-    this.#writer.take();
+    // The writer still has the large buffer of the request, which `clear` releases.
+    this.#writer.clear();
   }
 
-  #flush(): void {
+  readonly #flush = (): void => {
     this.#flushing = false;
-    if (this.#writer.count > 0) this.#postRequests(this.#writer);
-    if (this.#nextBarrier !== undefined) {
-      this.#barriers.push(this.#nextBarrier);
-      this.#nextBarrier = undefined;
-      this.#post({ type: 'barrier', shard: this.shard }, []);
+    if (this.#writer.count > 0) {
+      if (this.#onlyReads) this.#postReads();
+      else this.#submit(this.#writer, false);
     }
     if (this.#cancelled.length === 0) return;
-    this.#post({ type: 'withdraw', shard: this.shard, ids: this.#cancelled }, []);
-    this.#cancelled = [];
+    const { caller } = this.#channel;
+    this.#channel.post({ type: 'withdraw', shard: this.shard, caller, ids: this.#cancelled.splice(0) }, []);
+  };
+
+  /** The chunk ends with the newest request. */
+  #submit(chunk: RequestWriter, continues: boolean): void {
+    this.#channel.submit(this.shard, this.#lastId - chunk.count + 1, chunk, continues);
+    chunk.clear();
   }
 
-  #postRequests(writer: RequestWriter, continues = false): void {
-    const { count } = writer;
-    const requests = writer.take();
+  #postReads(): void {
+    const { count } = this.#writer;
+    const requests = this.#writer.take();
     const transfer = requests.length > COPIED_BYTES_MAX ? [requests.buffer] : [];
-    this.#post(
-      {
-        type: 'requests',
-        shard: this.shard,
-        count,
-        requests,
-        ...(continues && { continues }),
-        ...(this.#lane && { lane: this.#lane }),
-      },
-      transfer,
-    );
+    this.#channel.post({ type: 'reads', shard: this.shard, count, requests }, transfer);
   }
+
+  readonly #postBarrier = (): void => {
+    if (this.#nextBarrier === undefined) return;
+    this.#barriers.push(this.#nextBarrier);
+    this.#nextBarrier = undefined;
+    this.#channel.post({ type: 'barrier', shard: this.shard }, []);
+  };
 }
 
 /** Decodes replies with strings. */

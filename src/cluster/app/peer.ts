@@ -33,9 +33,11 @@ import type {
   ToWorker,
   WorkerSetup,
 } from '../protocol.js';
+import { CallerId } from '../protocol.js';
 import { newTimings, type ShardTimings } from '../timings.js';
-import { ShardClient } from './client.js';
+import type { ShardClient } from './client.js';
 import { joined, type LifeCycleDeps, leave } from './life-cycle.js';
+import { Mailbox } from './mailbox.js';
 import { nameAmong } from './store-status.js';
 
 /** How long the worker may take to stop. */
@@ -74,6 +76,7 @@ export class Peer {
   readonly syncDurations = newDurations();
   readonly #options: CheckedOptions;
   readonly #deps: PeerDeps;
+  readonly #mailbox: Mailbox;
   #worker: Worker | undefined;
   readonly #freshness: Float64Array;
   /** The shards that this process holds for its whole life. */
@@ -115,15 +118,17 @@ export class Peer {
     this.replicas = [...replica, ...others.map(() => native.replicaCreate(memoryLimit, replica[0], limits))];
     for (const [shard, id] of this.replicas.entries())
       native.replicaSetShard(id, shard, this.replicas.length);
-    this.clients = shards.map(
-      (shard) => new ShardClient(shard, (message, transfer) => this.#post(message, transfer)),
+    this.#mailbox = new Mailbox(this.replicas, CallerId.application, (message, transfer) =>
+      this.#post(message, transfer),
     );
+    this.clients = this.#mailbox.clients;
     if (options.tls !== undefined) options.tls.onChange = (tls) => this.#post({ type: 'tls', tls });
   }
 
   /** Starts the threads. Resolves when this peer has the data of all shards, and its vote if one is due to it. */
   async start(): Promise<void> {
-    if (!this.#lockDirectory()) return this.#ready.promise;
+    this.#mailbox.listen((error) => this.#fault(error));
+    if (this.#failure !== undefined || !this.#lockDirectory()) return this.#ready.promise;
     if (this.#options.dir !== undefined) {
       const onError = ({ code, message }: HoldfastError) => this.#fault({ code, message });
       const onFull = (notice: DiskNotice) => this.#event({ event: 'disk', ...notice });
@@ -326,6 +331,7 @@ export class Peer {
   }
 
   #receive(message: FromWorker): void {
+    this.#mailbox.takeReplies();
     switch (message.type) {
       case 'outcomes':
       case 'abandoned':
@@ -394,7 +400,7 @@ export class Peer {
   }
 
   #refuse(error: HoldfastError): void {
-    for (const client of this.clients) client.refuse(error);
+    this.#mailbox.refuse(error);
     for (const queries of [this.#statuses, this.#transfers, this.#changes]) {
       for (const query of queries.values()) query.reject(error);
       queries.clear();

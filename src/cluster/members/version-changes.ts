@@ -6,7 +6,6 @@ import { type VersionRange, versionError } from '../../log/entry-version.js';
 import { type ClusterVersion, versionOf } from '../../raft/configuration.js';
 import type { LogIndex, MemberId, Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
-import { encodeTime } from '../entry-payload.js';
 import type { GroupClock } from '../shard/group-clock.js';
 import type { ShardHost } from '../shard/shard-host.js';
 import type { ConnectedPeer, Network } from '../transport.js';
@@ -129,7 +128,7 @@ export class VersionChanges {
     if (configuration.outgoing.length > 0) return;
     if (typeof host.raft.change(clock.now(), { ...configuration, version }) !== 'number') return;
     // The state machine learns the version from an ordinary entry, and an idle shard would get none.
-    host.raft.propose(clock.now(), encodeTime(version.current, groupClock.read()));
+    host.raft.propose(clock.now(), groupClock.payload());
   }
 
   /** This process and the connected ones. Replicas count, because they also execute the log. */

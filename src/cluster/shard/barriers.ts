@@ -42,6 +42,11 @@ export class Barriers {
     return this.#deadlines.length > 0 && this.#requested === undefined && this.#index === undefined;
   }
 
+  /** Whether the leader has replied, so that barriers only wait for entries. */
+  get hasIndex(): boolean {
+    return this.#index !== undefined;
+  }
+
   /** When the next barrier is overdue. Infinity if there is none. */
   get deadlineMs(): number {
     return this.#deadlines[0] ?? Number.POSITIVE_INFINITY;

@@ -7,7 +7,6 @@ import {
   DivergenceError,
   lostEntryError,
 } from '../comparison.js';
-import { encodeComparison } from '../entry-payload.js';
 import type { ShardHostDeps } from './shard-host.js';
 
 /** Finds the peers of a shard that have other keys than the majority (rule D6), or have lost entries (rule I4). */
@@ -27,11 +26,11 @@ export class Digests {
     this.#comparisons.clear();
   }
 
-  /** Appends a comparison if enough entries have followed the last one. `proposedIndex` is the newest of them. */
-  propose(proposedIndex: LogIndex): void {
-    if (proposedIndex - this.#comparedIndex < COMPARE_EVERY_ENTRIES) return;
-    const { raft, clock, groupClock } = this.#deps;
-    const index = raft.propose(clock.now(), encodeComparison(raft.version, groupClock.read()));
+  /** Appends a comparison if enough entries have followed the last one. */
+  propose(): void {
+    const { raft, replicated, clock, groupClock } = this.#deps;
+    if (!raft.leads || replicated.lastIndex - this.#comparedIndex < COMPARE_EVERY_ENTRIES) return;
+    const index = raft.propose(clock.now(), groupClock.payload('comparison'));
     if (typeof index === 'number') this.#comparedIndex = index;
   }
 
@@ -39,7 +38,7 @@ export class Digests {
   applied(index: LogIndex): void {
     const { raft, machine, transport } = this.#deps;
     const { id, role, leader } = raft.status();
-    this.#comparedIndex = index;
+    this.#comparedIndex = Math.max(this.#comparedIndex, index);
     const report = { index, digest: machine.comparedDigest() };
     if (role === 'leader') this.received(id, report);
     else if (leader !== 0) transport.report(leader, report);

@@ -1,21 +1,22 @@
-import type { Milliseconds, Ready } from '../../raft/types.js';
+import { Condition } from '../../raft/native-log.js';
+import type { Milliseconds, ReadLeaseChange } from '../../raft/types.js';
 import type { ShardHostDeps } from './shard-host.js';
 
 /** A lease is returned after this time without a read. Getting it back takes one heartbeat. */
 const IDLE_MS = 5_000;
 
 /**
- * Connects the read lease of the Raft core with the keyspace: decides when this process wants one (rule F7), marks the
+ * Connects the read lease of the Raft core with the keyspace: decides when this process wants one (rule F7), has the log mark the
  * keys of received entries (rule F3), and publishes the lease for the threads that read.
  */
 export class ReadLeaseHost {
-  readonly #deps: Pick<ShardHostDeps, 'raft' | 'machine'>;
+  readonly #deps: Pick<ShardHostDeps, 'raft' | 'machine' | 'replicated'>;
   #isEnabled: boolean;
   #readAtMs = Number.NEGATIVE_INFINITY;
   /** The published end of the lease, or 0. */
   #untilMs: Milliseconds = 0;
 
-  constructor(deps: Pick<ShardHostDeps, 'raft' | 'machine' | 'readLeases'>) {
+  constructor(deps: Pick<ShardHostDeps, 'raft' | 'machine' | 'replicated' | 'readLeases'>) {
     this.#deps = deps;
     this.#isEnabled = deps.readLeases;
   }
@@ -40,14 +41,14 @@ export class ReadLeaseHost {
   }
 
   /**
-   * Must be called before any message of `ready` is sent, and before its entries are written. The acknowledgement of an
-   * entry then follows its marks, and the return of a lease follows its end.
+   * Must be called before any message of the same `Ready` is sent, and before the log receives further entries. The return
+   * of a lease then follows its end, and each entry after the bound has marks.
    */
-  publish({ readLease, persist }: Ready): void {
-    const { machine } = this.#deps;
-    this.#untilMs = readLease?.until ?? this.#untilMs;
-    if (readLease?.boundIndex !== undefined) machine.restartMarks(readLease.boundIndex);
-    if (this.#untilMs > 0 && persist !== undefined) for (const entry of persist.entries) machine.mark(entry);
-    if (readLease !== undefined) machine.publishReadLease(readLease.until);
+  publish({ until, boundIndex }: ReadLeaseChange): void {
+    const { machine, replicated } = this.#deps;
+    this.#untilMs = until;
+    if (boundIndex !== undefined) machine.restartMarks(boundIndex);
+    replicated.set(Condition.marking, until > 0);
+    machine.publishReadLease(until);
   }
 }

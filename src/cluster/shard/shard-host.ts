@@ -1,51 +1,57 @@
 import type { ShardId } from '../../engine/router.js';
+import { addDuration, type Durations } from '../../histogram.js';
+import type { VersionRange } from '../../log/entry-version.js';
 import type { Configuration } from '../../raft/configuration.js';
+import { Condition, Field } from '../../raft/native-log.js';
 import type { Raft } from '../../raft/raft.js';
 import type {
-  Entry,
+  Heartbeat,
   LogIndex,
   MemberId,
   Message,
   Milliseconds,
   Persist,
   RaftStatus,
-  ReadState,
   Ready,
   SnapshotMark,
 } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 import type { DigestReport } from '../comparison.js';
-import { isComparison, newestTime, timeOf } from '../entry-payload.js';
+import type { SessionId } from '../entry-payload.js';
 import { heirOf, votersStatus, withoutReplicas } from '../followers.js';
-import type { HostStatus, PostFromShard } from '../protocol.js';
+import type { CallerId, HostStatus, PostFromShard } from '../protocol.js';
 import type { SnapshotState } from '../snapshot/snapshot-store.js';
 import type { ShardTransport } from '../transport.js';
 import type { Alarm } from '../worker/alarm.js';
-import { Applier } from './applier.js';
 import { type Allowance, compactIndex, lagBytes, type SentSnapshots, writeRate } from './compaction.js';
 import { Digests } from './digests.js';
-import { Evictions } from './evictions.js';
 import type { GroupClock } from './group-clock.js';
+import { LongEntries } from './long-entries.js';
 import { Observer } from './observer.js';
 import { OwnRequests } from './own-requests.js';
-import { Proposals } from './proposals.js';
 import { ReadLeaseHost } from './read-lease-host.js';
 import { Readiness } from './readiness.js';
-import type { Session } from './session.js';
+import { checkMessage, parsing, type ReplicatedLog } from './replicated-log.js';
+import { FullCopy, type ShardRole } from './role.js';
 import type { ShardLog } from './shard-log.js';
-import type { StateMachine } from './state-machine.js';
+import type { Replica } from './state-machine.js';
 
-/** The time between two checks whether the group clock needs an entry (rule D3). It depends on the next expiry. */
-const CLOCK_CHECK_MS = { min: 20, max: 400 } as const;
-/** How soon work is tried again that waits for a queue or a transfer. These can end without an event. */
+/** How soon a read barrier is sent again that the leader could not answer. */
 const RETRY_MS = 10;
 
 /** Dependencies of a {@link ShardHost}. */
 export interface ShardHostDeps {
   readonly shard: ShardId;
   readonly raft: Raft;
-  readonly machine: StateMachine;
-  readonly session: Session;
+  readonly machine: Replica;
+  /** The entries in memory, which `raft` also has, and what makes them advance. */
+  readonly replicated: ReplicatedLog;
+  readonly driver: { advanceSoon(): void };
+  /** The cluster versions of this release. */
+  readonly versions: VersionRange;
+  /** Receives the time from each proposal to its commit. */
+  readonly commitDurations: Durations | undefined;
+  /** Where the entries are stored. */
   readonly log: ShardLog;
   readonly transport: ShardTransport;
   readonly clock: Clock;
@@ -67,74 +73,45 @@ export interface ShardHostDeps {
   readonly guard: (work: () => void) => void;
 }
 
-/** The part of a shard that exists only with spread data. The host calls it while it handles the output of Raft. */
-export interface ShardListener {
-  /** When {@link ShardListener.tick} has to be called. */
-  readonly wakeAt: Milliseconds;
-  tick(now: Milliseconds): void;
-  /** Called after each entry, before the next one. */
-  entryApplied(index: LogIndex): void;
-  /** Called with the replies to read barriers, and without any when entries were applied. */
-  advanced(reads: readonly ReadState[]): void;
-  leaderChanged(): void;
-  /** Called with the commit index of each heartbeat. */
-  heardCommit(commit: LogIndex): void;
-}
-
 /**
- * One shard on one peer. Runs on the worker thread of the shard and never blocks.
+ * One shard on one peer. Runs on the shard worker and never blocks. Ordinary writes pass through the native log without it.
  *
- *     requests, messages, ticks  ->  Raft  ->  Ready: lease, messages, log, apply, reads
+ *     messages, ticks, reports of the log  ->  Raft  ->  Ready: lease, messages, disk, reads  ->  the log advances
  */
 export class ShardHost {
   readonly shard: ShardId;
   readonly raft: Raft;
-  readonly own: OwnRequests;
-  listener: ShardListener | undefined;
+  role: ShardRole;
   readonly #deps: ShardHostDeps;
   readonly #clock: Clock;
-  readonly #groupClock: GroupClock;
-  readonly #proposals = new Proposals();
+  readonly #own: OwnRequests;
   readonly #readLease: ReadLeaseHost;
-  readonly #evictions: Evictions;
   readonly #observer: Observer;
-  readonly #applier: Applier;
+  readonly #longEntries: LongEntries;
   readonly #readiness: Readiness;
   readonly #digests: Digests;
-  #flushing = false;
   #processing = false;
   #stopped = false;
-  /** The newest entry proposed by this peer in this term. */
-  #proposedIndex = 0;
+  /** The applied index and the number of `append` messages when this host has last looked at the log. */
+  #seenApplied: LogIndex;
+  #seenAppends = 0;
   #retryAtMs = Number.POSITIVE_INFINITY;
-  /** When this leader checks the group clock. */
-  #clockAtMs = 0;
-  /** Bytes per millisecond that this leader may append, and when it may append the next entry. */
-  #writeRate = Number.POSITIVE_INFINITY;
-  #writeAtMs = 0;
   /** The published end of the lease, or 0. */
   #leaseUntilMs: Milliseconds = 0;
 
   constructor(deps: ShardHostDeps) {
     this.shard = deps.shard;
     this.raft = deps.raft;
+    this.role = new FullCopy(deps.raft);
     this.#deps = deps;
     this.#clock = deps.clock;
     this.#readiness = new Readiness(deps);
     this.#digests = new Digests(deps);
-    this.#groupClock = deps.groupClock;
-    this.own = new OwnRequests(deps, this.#proposals);
+    this.#own = new OwnRequests(deps);
     this.#readLease = new ReadLeaseHost(deps);
-    this.#evictions = new Evictions(deps.machine);
     this.#observer = new Observer(deps.shard, (event) => deps.post({ type: 'event', event }));
-    this.#applier = new Applier({
-      clock: deps.clock,
-      machine: deps.machine,
-      session: () => (this.own.isGuest ? 0 : deps.session.id),
-      onEntry: (entry) => this.#entryApplied(entry),
-      onApplied: (outcomes) => this.#applied(outcomes),
-      guard: deps.guard,
-    });
+    this.#longEntries = new LongEntries(deps);
+    this.#seenApplied = this.applied;
     deps.log.onDurable = (persist) => deps.guard(() => this.#durable(persist));
   }
 
@@ -145,52 +122,44 @@ export class ShardHost {
 
   /** The index of the last applied entry. */
   get applied(): number {
-    return this.#deps.machine.applied;
+    return this.#deps.replicated.applied;
   }
 
   /** When {@link tick} has to be called. */
   get wakeAt(): Milliseconds {
-    const clockAtMs = this.leads ? this.#clockAtMs : Number.POSITIVE_INFINITY;
-    return Math.min(
-      this.raft.wakeAt,
-      this.own.deadlineMs,
-      this.#retryAtMs,
-      clockAtMs,
-      this.listener?.wakeAt ?? clockAtMs,
-    );
+    return Math.min(this.raft.wakeAt, this.#own.deadlineMs, this.#retryAtMs, this.role.wakeAt);
   }
 
   /** Called at {@link wakeAt}, and with each maintenance. */
   tick(): void {
     if (this.#stopped) return;
-    const now = this.#clock.now();
-    this.#observer.tick(now);
+    const now = this.#observe();
     this.raft.tick(now);
     this.#retryAtMs = Number.POSITIVE_INFINITY;
-    this.own.failIfIsolated();
-    this.own.tick(now, this.#observer.silentMs(now));
-    this.listener?.tick(now);
-    this.#tickClock(now);
+    this.#own.tick(now, this.#observer.silentMs(now));
+    this.role.tick(now);
+    if (this.raft.isInContact) this.#observer.heard(this.raft.term, now);
+    this.#recordCommits();
+    this.#digests.propose();
     this.#digests.reportLosses();
-    const index = this.#applier.takeSlow(now);
+    const index = this.#longEntries.takeSlow(now);
     if (index !== undefined)
       this.#deps.post({ type: 'event', event: { event: 'slowEntry', shard: this.shard, index } });
     // The queue of this leader's disk is full, so it appends nothing more. The other peers have committed
     // without that disk, so one of them can lead and accept writes (rule E10).
     if (this.#deps.log.full && this.leads) this.transfer(undefined);
-    if (this.#proposals.waiting) this.#scheduleFlush();
-    this.#processReady();
+    this.flush();
   }
 
-  /** Handles a Raft message. */
+  /** Handles a Raft message. Throws `PROTOCOL` if it is malformed. */
   message(message: Message): void {
     if (this.#stopped) return;
-    const now = this.#clock.now();
-    this.#observer.tick(now);
-    this.#observeLeader(message, now);
-    if (message.type === 'heartbeat') this.#readLease.beforeHeartbeat(now);
+    const now = this.#observe();
+    if (message.type === 'heartbeat') this.#beforeHeartbeat(message, now);
+    else if ('body' in message)
+      checkMessage(this.#deps.replicated, message, this.raft.term, this.#deps.versions);
     this.raft.step(now, message);
-    this.#processReady();
+    this.flush();
   }
 
   /** The connections to a peer are established. */
@@ -199,51 +168,41 @@ export class ShardHost {
     this.raft.peerUp(this.#clock.now(), peer);
     // Requests that were under way on the previous connection may be lost, although the leader is the same
     // (rule X3).
-    if (peer === this.raft.status().leader) this.#leaderChanged();
-    this.#processReady();
+    if (peer === this.raft.leader) this.#own.resend();
+    this.flush();
   }
 
   /** The connections to a peer are closed. */
   peerDown(peer: MemberId): void {
     if (this.#stopped) return;
     this.raft.peerDown(this.#clock.now(), peer);
-    this.own.failIfIsolated();
-    this.#processReady();
+    this.flush();
   }
 
-  /** Accepts requests of this process. */
-  requests(count: number, requests: Uint8Array): void {
-    if (this.#stopped) return;
-    this.own.add(count, requests);
-    this.#flushNew();
+  /** A calling thread has cancelled these requests. */
+  withdraw(caller: CallerId, ids: readonly number[]): void {
+    this.#deps.replicated.native.withdraw(caller, ids);
+    this.flush();
   }
 
-  /** Callers in this process cancelled these requests. */
-  withdraw(ids: readonly number[]): void {
-    if (!this.#stopped) this.own.withdraw(ids);
-  }
-
-  /** Accepts session runs of another process. */
-  proposal(from: MemberId, runs: readonly Uint8Array[]): void {
-    if (this.#stopped) return;
-    if (this.raft.status().role !== 'leader' || !this.#proposals.add(from, runs)) {
-      this.#deps.transport.refuse(from);
-      return;
-    }
-    this.#flushNew();
+  /** Accepts the body of a frame with session runs. Returns their session, or 0. Throws `PROTOCOL` if it is malformed. */
+  proposal(from: MemberId, body: Uint8Array): SessionId {
+    const { replicated, driver } = this.#deps;
+    driver.advanceSoon();
+    return parsing(() => replicated.native.proposal(from, body));
   }
 
   /** A leader refused the runs of this process. They are sent again after a pause. */
   refused(from: MemberId): void {
-    if (from === this.raft.status().leader) this.own.refused();
-    this.#setAlarm();
+    if (from === this.raft.leader) this.#deps.replicated.native.refused(this.#clock.now());
+    this.flush();
   }
 
   /** Starts a read barrier for the application. */
   barrier(): void {
     if (this.#stopped) return;
-    this.own.addBarrier();
-    this.#processReady();
+    this.#own.addBarrier();
+    this.flush();
   }
 
   /**
@@ -253,51 +212,44 @@ export class ShardHost {
   transfer(to: MemberId | undefined): boolean {
     const target = to ?? heirOf(this.raft);
     const begun = target !== undefined && this.raft.transfer(this.#clock.now(), target);
-    this.#processReady();
+    this.flush();
     return begun;
   }
 
   /** Returns the read lease, because this process is about to end. */
   endReadLeases(): void {
     this.#readLease.disable(this.#clock.now());
-    this.#processReady();
+    this.flush();
   }
 
   /** Changes the members, if this peer leads the shard (rule C1). */
   change(next: Configuration): void {
     this.raft.change(this.#clock.now(), next);
-    this.#processReady();
+    this.flush();
   }
 
   /** Replaces the members without a majority. See {@link Raft.recover}. */
   recover(configuration: Configuration): boolean {
     const isDone = this.raft.recover(this.#clock.now(), configuration);
-    this.#processReady();
+    this.flush();
     return isDone;
   }
 
   /** Whether this peer is the leader. */
   get leads(): boolean {
-    return this.raft.status().role === 'leader';
+    return this.raft.leads;
   }
 
   /** Resigns at once. */
   stepDown(reason: string): void {
     this.raft.stepDown(this.#clock.now(), reason);
-    this.#processReady();
-  }
-
-  /** Handles the output of Raft after the listener has used the core or {@link own}. */
-  flush(): void {
-    if (this.#stopped) return;
-    if (this.#proposals.waiting) this.#scheduleFlush();
-    this.#processReady();
+    this.flush();
   }
 
   /** Campaigns at once. Used in a new cluster, to distribute the leaders. */
   campaign(): void {
     this.raft.campaign(this.#clock.now());
-    this.#processReady();
+    this.flush();
   }
 
   /** Handles a digest report. `differs` and `lost` fault the store, other reports are for the leader. */
@@ -307,18 +259,18 @@ export class ShardHost {
 
   /** Applies no further entry until {@link releaseApply}. Resolves when none is being executed. */
   holdApply(): Promise<void> {
-    return this.#applier.hold();
+    return this.#longEntries.hold();
   }
 
   /** Ends one {@link holdApply}. */
   releaseApply(): void {
-    this.#applier.release();
-    this.#processReady();
+    this.#longEntries.release();
+    this.flush();
   }
 
   /** Whether an entry is being executed. Meanwhile the state belongs to no single index. */
   get applying(): boolean {
-    return this.#applier.executing;
+    return this.#longEntries.executing;
   }
 
   /**
@@ -329,15 +281,12 @@ export class ShardHost {
     mark: SnapshotMark,
     { time, configuration }: Pick<SnapshotState, 'time' | 'configuration'>,
   ): void {
-    this.#groupClock.observeEntry(time);
-    this.#applier.drop(mark.index);
-    this.raft.snapshotInstalled(this.#clock.now(), mark, configuration);
+    const now = this.#clock.now();
+    this.raft.snapshotInstalled(now, mark, configuration);
     // The snapshot may contain requests of this process. Their entries are never applied here, so the replies
     // come from the sessions in the snapshot (rule X2).
-    this.own.snapshotLoaded();
-    this.#readiness.observe();
-    this.own.endBarriers();
-    this.#setAlarm();
+    this.#deps.replicated.native.snapshotLoaded(now, time);
+    this.flush();
   }
 
   /** A snapshot covers the log up to `mark`. Removes the entries that no follower needs. */
@@ -349,7 +298,9 @@ export class ShardHost {
 
   /** Slows writes down while a follower lags. See {@link writeRate}. Returns the size of the entries that followers need. */
   limitWrites(sent: SentSnapshots, allowance: Allowance): number {
-    this.#writeRate = writeRate(withoutReplicas(this.raft, this.#deps.transport), sent, allowance);
+    this.#deps.replicated.native.setWriteRate(
+      writeRate(withoutReplicas(this.raft, this.#deps.transport), sent, allowance),
+    );
     return lagBytes(this.raft, withoutReplicas(this.raft, this.#deps.transport, sent).followers(), sent);
   }
 
@@ -357,6 +308,7 @@ export class ShardHost {
   status(): Omit<HostStatus, 'version' | 'standing' | 'revision' | 'hasMajority'> {
     const now = this.#clock.now();
     const status = this.raft.status();
+    if (!this.#stopped) this.#recordCommits();
     return {
       ...status,
       shard: this.shard,
@@ -373,7 +325,7 @@ export class ShardHost {
 
   /** Whether requests of this process have no outcome yet. */
   get hasPending(): boolean {
-    return this.#deps.session.pending > 0;
+    return this.#deps.replicated.get(Field.pending) > 0;
   }
 
   /** Stops this host. The application's thread rejects the pending calls. */
@@ -385,34 +337,50 @@ export class ShardHost {
     this.#deps.machine.publishReady(false);
   }
 
+  /** The log has left an entry to another thread. */
+  awaitEntry(): void {
+    const { replicated, driver } = this.#deps;
+    this.#longEntries.await(() =>
+      replicated.get(Field.isPaused) === 1 ? this.flush() : driver.advanceSoon(),
+    );
+  }
+
   /**
-   * Handles the output of the Raft core until there is none. Handling it can produce input, as when a log in
-   * memory reports a write as durable at once. Such a nested call returns, and the outer loop takes the
-   * output in order.
+   * Handles the reports of the log and the output of the Raft core until there is none. Must follow each use of the core.
+   * Handling the output can produce input, as when a log in memory reports a write as durable at once. Such a nested call
+   * returns, and the outer loop takes the output in order.
    */
-  #processReady(): void {
+  flush(): void {
     if (this.#processing || this.#stopped) return;
     this.#processing = true;
     try {
-      for (;;) {
-        const ready = this.raft.ready(this.#clock.now());
-        if (ready === undefined) break;
+      const now = this.#clock.now();
+      this.#noteApplied(now);
+      for (let ready = this.raft.ready(now); ready !== undefined; ready = this.raft.ready(now))
         this.#handleReady(ready);
-      }
       this.#publishFreshness();
       this.#readiness.observe();
-      this.#setAlarm();
+      this.#own.flush(this.role);
+      this.#prepareSleep(now);
     } finally {
       this.#processing = false;
     }
   }
 
-  #setAlarm(): void {
-    const retries = this.#proposals.waiting || this.own.needsRetry;
-    this.#retryAtMs = retries
-      ? Math.min(this.#retryAtMs, this.#clock.now() + RETRY_MS)
+  /** Names the events of the log and the time at which this host has to be called again. */
+  #prepareSleep(now: Milliseconds): void {
+    const { replicated, log, driver, alarm } = this.#deps;
+    replicated.set(Condition.diskFull, log.full);
+    replicated.set(Condition.reportsEntries, this.role.seesEntries);
+    replicated.set(
+      Condition.reportsApplied,
+      !this.ready || this.#own.awaitsApplied || this.raft.awaitsApplied,
+    );
+    driver.advanceSoon();
+    this.#retryAtMs = this.#own.needsRetry
+      ? Math.min(this.#retryAtMs, now + RETRY_MS)
       : Number.POSITIVE_INFINITY;
-    this.#deps.alarm.set(this.wakeAt);
+    alarm.set(this.wakeAt);
   }
 
   #handleReady(ready: Ready): void {
@@ -423,18 +391,13 @@ export class ShardHost {
       this.#deps.machine.publishLease(ready.leaseUntil);
       this.#readiness.observe();
     }
-    this.#readLease.publish(ready);
+    if (ready.readLease !== undefined) this.#readLease.publish(ready.readLease);
     if (ready.status !== undefined) this.#statusChanged(ready.status);
     for (const message of ready.messages) this.#deps.transport.message(message);
-    if (ready.persist !== undefined) {
-      const time = newestTime(ready.persist.entries);
-      if (time !== undefined) this.#groupClock.observeEntry(time);
-      this.#deps.log.append(ready.persist);
-    }
-    if (ready.committed.length > 0) this.#applier.add(ready.committed);
+    if (ready.persist !== undefined) this.#deps.log.append(ready.persist);
     if (ready.reads.length > 0) {
-      this.own.onReads(ready.reads);
-      this.listener?.advanced(ready.reads);
+      this.#own.onReads(ready.reads);
+      this.role.advanced(ready.reads);
     }
     for (const follower of ready.snapshots) this.#deps.sendSnapshot(follower);
   }
@@ -443,138 +406,63 @@ export class ShardHost {
     if (this.#stopped) return;
     for (const message of persist.messages) this.#deps.transport.message(message);
     this.raft.persisted(this.#clock.now(), persist.seq);
-    if (this.#proposals.waiting) this.#scheduleFlush();
-    this.#processReady();
+    this.flush();
   }
 
-  #entryApplied(entry: Entry): void {
-    if (this.#stopped) return;
-    if (entry.kind === 'normal' && isComparison(entry.data)) this.#digests.applied(entry.index);
-    this.listener?.entryApplied(entry.index);
-    this.#observer.applied(entry.term, this.#clock.now(), this.#readiness.isReady);
-  }
-
-  /**
-   * Reports applied entries to the Raft core, and their outcomes to the callers. The leader announces a
-   * commit only after this call (rule R6). Otherwise a follower could resolve a write that the next leased
-   * read on the leader misses.
-   */
-  #applied(outcomes: readonly Buffer[]): void {
-    if (this.#stopped) return;
-    const now = this.#clock.now();
-    this.raft.applied(now, this.applied);
-    this.#clockAtMs = Math.min(this.#clockAtMs, now + CLOCK_CHECK_MS.min);
-    this.#deps.alarm.changed();
-    this.own.applied(outcomes);
+  /** Does what has waited for entries. The log pauses after each one that has to be seen before the next. */
+  #noteApplied(now: Milliseconds): void {
+    const { replicated, alarm } = this.#deps;
+    const { applied } = replicated;
+    if (applied === this.#seenApplied) return;
+    this.#seenApplied = applied;
+    if (replicated.get(Field.isPaused) === 1) {
+      if (replicated.native.isAtComparison()) this.#digests.applied(applied);
+      this.role.entryApplied(applied);
+      this.#observer.applied(replicated.get(Field.appliedTerm), now, this.ready);
+      replicated.native.resume(now);
+    }
+    alarm.changed();
     this.#readiness.observe();
-    this.own.endBarriers();
-    this.listener?.advanced([]);
-    if (this.#proposals.waiting) this.#scheduleFlush();
-    this.#processReady();
+    this.#own.endBarriers();
+    this.role.advanced([]);
   }
 
-  /**
-   * Appends new session runs at once if no entry is in progress, so that a lone request does not wait. Under
-   * load they wait for the end of the turn, and share an entry.
-   */
-  #flushNew(): void {
-    if (this.#proposals.waiting) {
-      if (this.#flushing || this.#proposedIndex > this.applied) this.#scheduleFlush();
-      else this.#flush();
-    }
-    this.#setAlarm();
-  }
-
-  /** Runs after the I/O of the turn, so that all session runs of the turn share an entry. */
-  #scheduleFlush(): void {
-    if (this.#flushing) return;
-    this.#flushing = true;
-    this.#clock.defer(() => {
-      this.#flushing = false;
-      this.#deps.guard(() => this.#flush());
-    });
-  }
-
-  #flush(): void {
-    if (this.#stopped) return;
-    for (;;) {
-      if (this.#deps.log.full || this.#evictions.inProgress || this.#clock.now() < this.#writeAtMs) break;
-      const inProgress = Math.max(0, this.#proposedIndex - this.applied);
-      const runs = this.#proposals.next(inProgress);
-      const taken = runs.length === 0 ? undefined : this.#propose(runs);
-      if (taken === undefined) break;
-      this.#proposals.taken(taken);
-      this.#processReady();
-    }
-    this.#digests.propose(this.#proposedIndex);
-    this.#processReady();
-  }
-
-  /** Returns the number of runs in the proposed entry, or undefined if none was proposed. */
-  #propose(runs: readonly Uint8Array[]): number | undefined {
-    const now = this.#clock.now();
-    const seed = [this.#clock.random32(), this.#clock.random32()] as const;
-    const { data, taken } = this.#evictions.encode(this.raft.version, this.#groupClock.read(), seed, runs);
-    const index = this.raft.propose(now, data, this.#proposals.senders);
-    if (typeof index !== 'number') return undefined;
-    this.#evictions.proposed(index);
-    this.#proposedIndex = index;
-    this.#clockAtMs = now + CLOCK_CHECK_MS.min;
-    this.#writeAtMs = now + data.byteLength / this.#writeRate;
-    return taken;
+  #recordCommits(): void {
+    const { replicated, commitDurations } = this.#deps;
+    if (replicated.get(Field.durations) === 0) return;
+    for (const ms of replicated.native.takeDurations()) if (commitDurations) addDuration(commitDurations, ms);
   }
 
   #statusChanged(status: RaftStatus): void {
     if (!this.#observer.status(status)) return;
-    this.#proposedIndex = 0;
-    this.#evictions.clear();
     this.#digests.clear();
-    this.listener?.leaderChanged();
-    this.#leaderChanged();
+    this.role.leaderChanged();
+    this.#own.resend();
   }
 
-  /**
-   * Called when the leader or the connection to it has changed. The queued runs are dropped, and their
-   * senders are asked to send them again. This process repeats its own requests, too. The sessions skip those
-   * that were already executed (rule X3).
-   */
-  #leaderChanged(): void {
-    const { transport } = this.#deps;
-    const { id } = this.raft.status();
-    for (const sender of this.#proposals.drop()) if (sender !== id) transport.refuse(sender);
-    this.own.resend();
-    if (this.#proposals.waiting) this.#scheduleFlush();
-  }
-
-  /**
-   * Appends an empty entry on an idle leader when a key is due or the clocks have changed. Keys expire by the
-   * time of the newest applied entry, so without writes they would never expire (rule D3).
-   */
-  #tickClock(now: Milliseconds): void {
-    if (this.raft.isInContact) this.#observer.heard(this.raft.status().term, now);
-    if (now < this.#clockAtMs || !this.leads) return;
-    this.#clockAtMs = now + CLOCK_CHECK_MS.min;
-    // Pending entries update the clock as well.
-    if (this.#deps.log.full || this.#proposedIndex > this.applied) return;
-    const dueMs = this.#deps.machine.nextExpiryMs();
-    const leftMs = (dueMs ?? Number.POSITIVE_INFINITY) - this.#groupClock.read().groupMs;
-    if (this.#groupClock.needsEntry(dueMs)) this.#propose([]);
-    else this.#clockAtMs = now + Math.min(leftMs, CLOCK_CHECK_MS.max);
-  }
-
-  #observeLeader(message: Message, now: Milliseconds): void {
-    if (message.type !== 'heartbeat' && message.type !== 'append') return;
-    if (message.term < this.raft.status().term) return;
-    if (message.type === 'heartbeat') {
-      this.#readiness.heard(message);
-      this.own.heardCommit(message.commit);
-      this.listener?.heardCommit(message.commit);
+  /** Tells the observer the time, and when the log has last received entries. Returns the time. */
+  #observe(): Milliseconds {
+    const { replicated } = this.#deps;
+    const appends = replicated.get(Field.appends);
+    if (appends !== this.#seenAppends) {
+      const at = replicated.get(Field.appendAt);
+      this.#observer.tick(at);
+      this.#observer.heard(this.raft.term, at);
+      this.#seenAppends = appends;
     }
+    const now = this.#clock.now();
+    this.#observer.tick(now);
+    return now;
+  }
+
+  #beforeHeartbeat(message: Heartbeat, now: Milliseconds): void {
+    this.#readLease.beforeHeartbeat(now);
+    if (message.term < this.raft.term) return;
+    this.#readiness.heard(message);
+    this.role.heardCommit(message.commit);
     // A process that lacks the shard applies no entry that could show it that a new leader serves.
-    if (this.own.isGuest) this.#observer.applied(message.term, now, false);
+    if (this.role.isGuest) this.#observer.applied(message.term, now, false);
     this.#observer.heard(message.term, now);
-    const time = message.type === 'heartbeat' ? timeOf(message.time) : undefined;
-    if (time !== undefined) this.#groupClock.observe(time);
   }
 
   /** Publishes for the application's thread how old the memory of this shard is at most (section 2.6.4). */

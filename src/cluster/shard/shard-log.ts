@@ -1,9 +1,7 @@
 /** The log of a shard: in a directory, or only in memory. */
 import type { HoldfastError } from '../../errors.js';
-import { checkEntryVersions, type VersionRange } from '../../log/entry-version.js';
 import type { LogRecord } from '../../log/log-records.js';
 import { LogWriter, type LogWriterOptions, type RecoveredShard } from '../../log/log-writer.js';
-import { native } from '../../native/addon.js';
 import { ENTRY_BYTES } from '../../raft/log.js';
 import type { Entry, LogIndex, Persist, SnapshotMark } from '../../raft/types.js';
 
@@ -17,10 +15,7 @@ export interface ShardLog {
   readonly full: boolean;
   /** The newest snapshot that the log refers to. Its index is 0 if there is none. */
   readonly mark: SnapshotMark;
-  /**
-   * Makes these changes durable after all earlier ones. Throws `VERSION` and stores nothing if this release does
-   * not support an entry (rule V3).
-   */
+  /** Makes these changes durable after all earlier ones. */
   append(persist: Persist): void;
   /** Resolves when all earlier changes are durable. */
   drained(): Promise<void>;
@@ -34,16 +29,24 @@ export interface ShardLog {
   close(): Promise<void>;
 }
 
-/** The log of a peer without a directory. The Raft core keeps all entries in memory. */
+/** The log of a peer without a directory. The native log keeps all entries in memory, so only terms and votes arrive here. */
 export class MemoryLog implements ShardLog {
   onDurable: (persist: Persist) => void = () => {};
   readonly full: boolean = false;
-  bytes = 0;
   mark: SnapshotMark = { index: 0, term: 0 };
+  readonly #appendedBytes: () => number;
+  #compactedBytes = 0;
+
+  /** @param appendedBytes - Returns the size of all entries that were ever appended. */
+  constructor(appendedBytes: () => number) {
+    this.#appendedBytes = appendedBytes;
+  }
+
+  get bytes(): number {
+    return this.#appendedBytes() - this.#compactedBytes;
+  }
 
   append(persist: Persist): void {
-    checkVersions(persist.entries);
-    this.bytes += bytesOf(persist.entries);
     this.onDurable(persist);
   }
 
@@ -54,7 +57,7 @@ export class MemoryLog implements ShardLog {
   }
 
   compact(): void {
-    this.bytes = 0;
+    this.#compactedBytes = this.#appendedBytes();
   }
 
   async close(): Promise<void> {}
@@ -70,24 +73,19 @@ interface Waiting {
 const bytesOf = (entries: readonly Entry[]): number =>
   entries.reduce((sum, { data }) => sum + ENTRY_BYTES + data.length, 0);
 
-const checkVersions = (entries: readonly Entry[], versions: VersionRange = native.clusterVersions): void =>
-  checkEntryVersions(entries, versions, 'the log of the leader');
-
 /** A log in a directory, written by the disk thread. */
 export class DiskLog implements ShardLog {
   onDurable: (persist: Persist) => void = () => {};
   bytes = 0;
   mark: SnapshotMark;
   readonly #writer: LogWriter;
-  readonly #versions: VersionRange | undefined;
   #seq = 0;
   #durableSeq = 0;
   #waiting: Waiting[] = [];
   #failure: HoldfastError | undefined;
 
-  private constructor(writer: LogWriter, mark: SnapshotMark, versions: VersionRange | undefined) {
+  private constructor(writer: LogWriter, mark: SnapshotMark) {
     this.#writer = writer;
-    this.#versions = versions;
     this.mark = mark;
   }
 
@@ -103,7 +101,7 @@ export class DiskLog implements ShardLog {
       onError(error);
     };
     const { writer, recovered } = await LogWriter.open({ ...options, onDurable, onError: failed });
-    log = new DiskLog(writer, recovered.mark, options.versions);
+    log = new DiskLog(writer, recovered.mark);
     log.bytes = bytesOf(recovered.entries);
     return { log, recovered };
   }
@@ -114,7 +112,6 @@ export class DiskLog implements ShardLog {
 
   append(persist: Persist): void {
     const { hardState, entries } = persist;
-    checkVersions(entries, this.#versions);
     const records: LogRecord[] = entries.map((entry) => ({ type: 'entry', entry }));
     // The term comes first, and both share a block. A log must never contain an entry of a higher term than
     // the stored one.

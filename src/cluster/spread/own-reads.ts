@@ -3,8 +3,8 @@ import type { Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 import { decodeOutcomes, skipRequests } from '../entry-payload.js';
 import type { PostFromShard } from '../protocol.js';
-import { Inquiries } from '../shard/session.js';
 import type { Reads, SentOutcomes } from './guest-frames.js';
+import { Inquiries } from './inquiries.js';
 
 /** Size of the reads that a leader receives before their outcomes are known. A single chunk may be larger. */
 const WINDOW_BYTES_MAX = 4 * 1024 * 1024;
@@ -110,7 +110,7 @@ export class OwnReads {
       this.#mustCancel = true;
       this.#removeBefore(endId);
       const abandoned = [{ firstId, count: endId - firstId, code, mayTakeEffect: false }];
-      post({ type: 'abandoned', shard, lane: 'reads', abandoned });
+      post({ type: 'abandoned', shard, abandoned });
     }
     if (this.#retryAtMs === Number.POSITIVE_INFINITY) this.#send();
   }
@@ -129,7 +129,7 @@ export class OwnReads {
     this.#execution = execution;
     this.#removeBefore(endId);
     this.#inquiries.restart(this.#deps.clock.now());
-    this.#deps.post({ type: 'outcomes', shard: this.#deps.shard, lane: 'reads', base: 0, outcomes }, decoded);
+    this.#deps.post({ type: 'outcomes', shard: this.#deps.shard, base: 0, outcomes }, decoded);
     if (this.#retryAtMs === Number.POSITIVE_INFINITY) this.#send();
   }
 

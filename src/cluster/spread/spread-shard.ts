@@ -6,13 +6,15 @@ import { electorateOf, type PlacementTable, votersOf } from '../../raft/configur
 import { type Electorate, hasQuorum } from '../../raft/quorum.js';
 import type { LogIndex, MemberId, Milliseconds, ReadState } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
-import { decodeProposal, type SessionId, sessionOfRun, splitGuestOutcomes } from '../entry-payload.js';
+import { type SessionId, splitGuestOutcomes } from '../entry-payload.js';
 import { ShardEvents } from '../events/shard-events.js';
 import type { HostStatus, PostFromShard } from '../protocol.js';
-import type { ShardHost, ShardListener } from '../shard/shard-host.js';
+import { parsing, type ReplicatedLog } from '../shard/replicated-log.js';
+import type { ShardRole } from '../shard/role.js';
+import type { ShardHost } from '../shard/shard-host.js';
 import type { Replica } from '../shard/state-machine.js';
 import type { Snapshots } from '../snapshot/snapshots.js';
-import { type Network, ShardTransport } from '../transport.js';
+import type { Network } from '../transport.js';
 import type { Platform } from '../worker/platform.js';
 import { partsOf } from './budgets.js';
 import {
@@ -44,6 +46,7 @@ export interface SpreadShardDeps {
   readonly settings: Pick<WorkerSettings, 'self' | 'hold' | 'shards' | 'timeoutMs' | 'failFast'>;
   readonly host: ShardHost;
   readonly machine: Replica;
+  readonly replicated: ReplicatedLog;
   readonly snapshots: Pick<Snapshots, 'drop'>;
   readonly survivor: Pick<SurvivorShard, 'maintain'>;
   readonly network: Network;
@@ -58,7 +61,8 @@ export interface SpreadShardDeps {
  * What a shard needs beyond its host in a cluster with spread data (section 2.23). It decides whether this process holds the
  * shard, sends its reads to the leader, and on the leader serves the processes that lack the shard.
  */
-export class SpreadShard implements ShardListener {
+export class SpreadShard implements ShardRole {
+  readonly seesEntries = true;
   /** Missing for shard 0, which every process holds. */
   readonly events: ShardEvents | undefined;
   readonly #deps: SpreadShardDeps;
@@ -105,8 +109,7 @@ export class SpreadShard implements ShardListener {
     const { wakeUps } = deps.platform;
     if (shard !== 0 && wakeUps !== undefined)
       this.events = new ShardEvents({ ...deps, wakeUps, shards: settings.shards, replica: machine.id });
-    host.listener = this;
-    host.own.isIsolated = () => this.#isIsolated;
+    host.role = this;
     if (shard === 0) post({ type: 'holds', shard, isHeld: true });
     else machine.setGuests([]);
   }
@@ -147,6 +150,7 @@ export class SpreadShard implements ShardListener {
 
   /** Accepts reads of this process. */
   read(count: number, requests: Uint8Array): void {
+    this.beforeRequests();
     this.#ownReads.add(count, requests);
     this.#failIfIsolated();
     this.#deps.host.flush();
@@ -156,7 +160,7 @@ export class SpreadShard implements ShardListener {
   frame(from: MemberId, kind: FrameKind, body: Buffer): boolean {
     if (this.events?.frame(from, kind, body)) return true;
     if (kind === FrameKind.propose) this.#setGuest(from, undefined);
-    if (kind === FrameKind.guestPropose) this.#proposal(from, decodeProposal(body));
+    if (kind === FrameKind.guestPropose) this.#proposal(from, body);
     else if (kind === FrameKind.reads) this.#leaderReads.add(from, decodeReads(body));
     else if (kind === FrameKind.outcomes) this.#piece(from, body);
     else return false;
@@ -195,7 +199,7 @@ export class SpreadShard implements ShardListener {
 
   /** H3: sends the outcomes of an entry to the processes that do not apply it. */
   entryApplied(index: LogIndex): void {
-    const { shard, machine, network } = this.#deps;
+    const { machine, replicated } = this.#deps;
     // Before the outcomes: a caller must not find its own write missing from its cache.
     this.events?.entryApplied(index);
     const collected = machine.takeGuestOutcomes();
@@ -208,7 +212,7 @@ export class SpreadShard implements ShardListener {
     for (const [to, key] of this.#guests) {
       const outcomes = bySession.get(key);
       if (outcomes !== undefined && !this.#outbox.add(to, { isRead: false, key, index, outcomes }))
-        new ShardTransport(shard, network).refuse(to);
+        replicated.native.refuse(to);
     }
     this.#retryLater();
   }
@@ -264,7 +268,7 @@ export class SpreadShard implements ShardListener {
       connectedCopies: voters.length === 0 ? undefined : this.#connectedOf(voters),
       usedBytes,
       ready: isLacked || this.#isReadyReported,
-      hasMajority: !this.#isIsolated,
+      hasMajority: !this.isIsolated,
     };
   }
 
@@ -322,11 +326,25 @@ export class SpreadShard implements ShardListener {
 
   /** H3: a process takes the outcomes of its requests from the entries only while it follows the log closely. */
   #chooseOutcomes(): void {
-    const { shard, host } = this.#deps;
-    if (shard !== 0 && !host.applying) host.own.setGuest(!host.ready && !host.leads);
+    const { host, replicated, clock } = this.#deps;
+    if (!host.applying) replicated.native.setGuest(clock.now(), this.isGuest);
   }
 
-  get #isIsolated(): boolean {
+  get isGuest(): boolean {
+    const { shard, host } = this.#deps;
+    return shard !== 0 && !host.ready && !host.leads;
+  }
+
+  get seesRequests(): boolean {
+    return this.events !== undefined;
+  }
+
+  beforeRequests(): void {
+    this.events?.beforeRequests();
+  }
+
+  /** The log of a guest has outdated voters, so the Raft core cannot tell. */
+  get isIsolated(): boolean {
     const { shard, host, network, reports } = this.#deps;
     if (host.ready || host.raft.holding.mayVote || network.members === undefined) return host.raft.isolated;
     if (network.isUp(host.raft.status().leader)) return false;
@@ -337,15 +355,14 @@ export class SpreadShard implements ShardListener {
   }
 
   #failIfIsolated(): void {
-    if (this.#deps.settings.failFast && this.#isIsolated)
+    if (this.#deps.settings.failFast && this.isIsolated)
       this.#ownReads.expire(Number.POSITIVE_INFINITY, 'NO_QUORUM');
   }
 
-  #proposal(from: MemberId, runs: readonly Uint8Array[]): void {
+  #proposal(from: MemberId, body: Buffer): void {
     const { host } = this.#deps;
-    const session = runs.map(sessionOfRun).find((id) => id !== 0);
-    if (session !== undefined && host.leads) this.#setGuest(from, session);
-    host.proposal(from, runs);
+    const session = host.proposal(from, body);
+    if (session !== 0 && host.leads) this.#setGuest(from, session);
   }
 
   #setGuest(peer: MemberId, session: SessionId | undefined): void {
@@ -362,7 +379,8 @@ export class SpreadShard implements ShardListener {
     if (sent?.isRead) this.#ownReads.received(sent);
     else if (sent !== undefined) {
       this.events?.noteApplied(sent.index);
-      this.#deps.host.own.received(sent.key, sent.index, sent.outcomes);
+      const { replicated, clock } = this.#deps;
+      parsing(() => replicated.native.guestOutcomes(clock.now(), sent.key, sent.index, sent.outcomes));
     }
   }
 

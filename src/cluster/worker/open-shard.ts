@@ -2,15 +2,20 @@
 
 import type { ShardId } from '../../engine/router.js';
 import { type FoundingRecord, shardDirectory } from '../../log/identity.js';
+import type { NativeLogOptions } from '../../native/addon-log.js';
 import { memberOf } from '../../raft/configuration.js';
-import type { Entry, HardState, MemberId, SnapshotMark } from '../../raft/types.js';
-import { encodeTime, newestTime } from '../entry-payload.js';
+import { LIMITS } from '../../raft/limits.js';
+import { Log } from '../../raft/log.js';
+import { Field } from '../../raft/native-log.js';
+import { Raft } from '../../raft/raft.js';
+import type { Entry, HardState, MemberId, RaftOptions, SnapshotMark } from '../../raft/types.js';
+import { newestTime } from '../entry-payload.js';
 import { firstConfiguration } from '../members/founding.js';
 import { MemberChanges } from '../members/member-changes.js';
 import { VersionChanges } from '../members/version-changes.js';
 import type { Failure, PostFromShard, WorkerSetup } from '../protocol.js';
 import { GroupClock } from '../shard/group-clock.js';
-import { Session } from '../shard/session.js';
+import type { ReplicatedLog } from '../shard/replicated-log.js';
 import { ShardHost, type ShardHostDeps } from '../shard/shard-host.js';
 import { DiskLog, MemoryLog, type ShardLog } from '../shard/shard-log.js';
 import type { Replica } from '../shard/state-machine.js';
@@ -23,9 +28,10 @@ import type { LeaderReports } from '../spread/leader-reports.js';
 import { Moves } from '../spread/moves.js';
 import { SpreadShard, type SpreadShardDeps } from '../spread/spread-shard.js';
 import { SurvivorShard } from '../spread/survivor-shard.js';
-import { TimedRaft, timedIo } from '../timings.js';
+import { timedIo } from '../timings.js';
 import { type Network, ShardTransport } from '../transport.js';
 import type { Alarm } from './alarm.js';
+import type { LogDriver } from './log-driver.js';
 import type { Platform } from './platform.js';
 
 /** Dependencies of {@link openShard}. */
@@ -47,6 +53,7 @@ export interface ShardDeps {
   readonly network: Network;
   readonly platform: Platform;
   readonly alarm: Alarm;
+  readonly driver: LogDriver;
   readonly budget: LogBudget;
   readonly reports: LeaderReports;
   readonly post: PostFromShard;
@@ -85,21 +92,26 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
   const { settings } = setup;
   const { clock } = platform;
   const dir = settings.dir === undefined ? undefined : shardDirectory(settings.dir, shard);
-  const recovered = await recover(deps, dir);
-  const { log, mark, entries } = recovered;
+  const recovered = await recover(deps, dir, () => replicated.get(Field.appendedBytes));
+  const { log, mark } = recovered;
   const timings = setup.timings?.[shard];
   const store = new SnapshotStore({ clusterId: founding.logId, shard }, dir, timedIo(platform, timings));
   const machine = platform.machine(deps.replica);
   machine.hashBy(founding.hashSecret);
   const state = mark.index > 0 ? await store.loadAt(mark, machine.id) : undefined;
   if (state !== undefined) machine.restore(mark, state);
-  const groupClock = new GroupClock(clock);
-  const time = newestTime(entries) ?? state?.time;
-  if (time !== undefined) groupClock.recover(time, deps.isSameBoot);
-  const raft = newRaft(deps, recovered, state, groupClock);
+  const replicated: ReplicatedLog = newLog(deps, recovered, state);
+  machine.follow(replicated);
+  const groupClock = new GroupClock(replicated.native, clock);
+  const raft = newRaft(deps, {
+    log: replicated,
+    hardState: recovered.hardState,
+    isDropped: state?.isDropped ?? false,
+    time: () => groupClock.payload(),
+  });
   const transport = new ShardTransport(shard, deps.network);
   const sendSnapshot = (to: MemberId): void => snapshots.send(to);
-  const host = newHost(deps, { raft, machine, log, transport, groupClock, sendSnapshot });
+  const host = newHost(deps, { raft, replicated, machine, log, transport, groupClock, sendSnapshot });
   const changes = newChanges(deps, host, machine, groupClock);
   const parts: SnapshotsDeps = {
     shard,
@@ -117,7 +129,7 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
     failed: (failure) => post({ type: 'event', event: { event: 'snapshotFailed', shard, ...failure } }),
   };
   const snapshots = new Snapshots(parts);
-  const spread = newSpread(deps, { ...parts, host, machine }, snapshots);
+  const spread = newSpread(deps, { ...parts, host, machine, replicated }, snapshots);
   return {
     host,
     snapshots,
@@ -134,7 +146,7 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
 /** Returns undefined without spread data. */
 function newSpread(
   deps: ShardDeps,
-  parts: SnapshotsDeps & Pick<SpreadShardDeps, 'host' | 'machine'>,
+  parts: SnapshotsDeps & Pick<SpreadShardDeps, 'host' | 'machine' | 'replicated'>,
   snapshots: Snapshots,
 ): SpreadShard | undefined {
   if (deps.founding.copies === undefined) return undefined;
@@ -144,42 +156,73 @@ function newSpread(
   return new SpreadShard({ ...deps, ...parts, settings, snapshots, survivor });
 }
 
-/** Creates the Raft core from the content of the storage. `state` is that of its snapshot, if it has one. */
+/** H1: every process holds shard 0. */
+const isSpread = ({ founding, shard }: ShardDeps): boolean => founding.copies !== undefined && shard !== 0;
+
+/** P1: whether a power failure can remove acknowledged entries, or may have done so. */
+const isUnsynced = ({ setup, incomplete }: ShardDeps): boolean =>
+  setup.settings.fsync === 'everysec' || incomplete;
+
+/** Creates the native log from the content of the storage. `state` is that of its snapshot, if it has one. */
+function newLog(
+  deps: ShardDeps,
+  { log, mark, entries }: Recovered,
+  state: SnapshotState | undefined,
+): ReplicatedLog {
+  const { shard, replica, founding, driver } = deps;
+  const { clock, raft, versions } = deps.platform;
+  const options: NativeLogOptions = {
+    ...LIMITS,
+    ...raft.limits,
+    shard,
+    replica,
+    id: deps.self,
+    baseIndex: mark.index,
+    baseTerm: mark.term,
+    heartbeatMs: founding.timers.heartbeatMs,
+    timeoutMs: deps.setup.settings.timeoutMs,
+    isStored: log instanceof DiskLog,
+    isUnsynced: isUnsynced(deps),
+    isGuest: isSpread(deps),
+    oldestVersion: versions.oldest,
+    newestVersion: versions.newest,
+    seed: clock.random32() + (clock.random32() % 2 ** 21) * 2 ** 32,
+  };
+  const configuration = state?.configuration ?? firstConfiguration(founding, shard);
+  const replicated = new Log((fields) => driver.logs.open(options, fields), configuration, entries);
+  const time = newestTime(entries) ?? state?.time;
+  if (time !== undefined) replicated.native.recoverClock(clock.now(), time, deps.isSameBoot);
+  return replicated;
+}
+
 function newRaft(
   deps: ShardDeps,
-  recovered: Recovered,
-  state: SnapshotState | undefined,
-  groupClock: GroupClock,
-): TimedRaft {
-  const { setup, shard, founding, platform } = deps;
-  const { clock } = platform;
-  const { hardState, mark, entries } = recovered;
+  stored: Pick<RaftOptions, 'log' | 'hardState' | 'isDropped' | 'time'>,
+): Raft {
+  const { clock, raft } = deps.platform;
   const options = {
+    ...stored,
     id: deps.self,
-    configuration: state?.configuration ?? firstConfiguration(founding, shard),
-    isSpread: founding.copies !== undefined && shard !== 0,
-    isDropped: state?.isDropped ?? false,
-    timers: founding.timers,
-    limits: platform.raft.limits,
+    isSpread: isSpread(deps),
+    timers: deps.founding.timers,
+    limits: raft.limits,
     random: () => clock.random32() / 2 ** 32,
-    time: (): Uint8Array => encodeTime(raft.version, groupClock.read()),
     now: clock.now(),
-    hardState,
-    snapshot: mark,
-    entries,
     restarted: deps.restarted,
-    startedAt: setup.lockedAtMs,
-    unsynced: setup.settings.fsync === 'everysec',
+    startedAt: deps.setup.lockedAtMs,
+    unsynced: isUnsynced(deps),
     incomplete: deps.incomplete,
   };
-  const raft = new TimedRaft(options, platform.raft.rules, setup.timings?.[shard]?.commit);
-  return raft;
+  return new Raft(options, raft.rules);
 }
 
 /** Creates the host from the parts of its shard, and from those that all shards of the worker share. */
 function newHost(
   deps: ShardDeps,
-  parts: Pick<ShardHostDeps, 'raft' | 'machine' | 'log' | 'transport' | 'groupClock' | 'sendSnapshot'>,
+  parts: Pick<
+    ShardHostDeps,
+    'raft' | 'replicated' | 'machine' | 'log' | 'transport' | 'groupClock' | 'sendSnapshot'
+  >,
 ): ShardHost {
   const { setup, shard, post, guard, alarm } = deps;
   const { clock } = deps.platform;
@@ -187,7 +230,9 @@ function newHost(
     ...parts,
     shard,
     clock,
-    session: new Session(() => clock.random32() + (clock.random32() % 2 ** 16) * 2 ** 32),
+    driver: deps.driver,
+    versions: deps.platform.versions,
+    commitDurations: setup.timings?.[shard]?.commit,
     post,
     guard,
     alarm,
@@ -231,11 +276,15 @@ function newChanges(
   };
 }
 
-async function recover(deps: ShardDeps, dir: string | undefined): Promise<Recovered> {
+async function recover(
+  deps: ShardDeps,
+  dir: string | undefined,
+  appendedBytes: () => number,
+): Promise<Recovered> {
   const { disk, shard, founding, fault } = deps;
   if (dir === undefined || disk === undefined) {
     const nothing = { index: 0, term: 0 };
-    return { log: new MemoryLog(), hardState: { term: 0, vote: 0 }, mark: nothing, entries: [] };
+    return { log: new MemoryLog(appendedBytes), hardState: { term: 0, vote: 0 }, mark: nothing, entries: [] };
   }
   const options = { port: disk, dir, shard, clusterId: founding.logId, versions: deps.platform.versions };
   const { log, recovered } = await DiskLog.open(options, ({ code, message }) => fault({ code, message }));

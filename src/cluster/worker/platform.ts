@@ -2,6 +2,7 @@ import { open, rename, rm } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import type { VersionRange } from '../../log/entry-version.js';
 import { native } from '../../native/addon.js';
+import type { NativeLogs } from '../../native/addon-log.js';
 import { type WakeUps, wakeUpSocket } from '../../native/wake-up-socket.js';
 import { openPrivate } from '../../private-files.js';
 import { Rules } from '../../raft/rules.js';
@@ -57,6 +58,8 @@ export interface Platform {
   readonly raft: { readonly rules: Rules; readonly limits: Partial<Limits> };
   /** Reports that native code has events or subscriptions to send. Without it, shards exchange no events (rule H9). */
   readonly wakeUps?: WakeUps | undefined;
+  /** Returns the logs of the store that has `replica` as its first shard. */
+  logs(replica: number | undefined): NativeLogs;
   /** Returns the state machine of a native replica. */
   machine(replica: number): Replica;
 }
@@ -89,5 +92,6 @@ export const processPlatform: Platform = {
   versions: native.clusterVersions,
   raft: { rules: new Rules(), limits: {} },
   wakeUps: wakeUpSocket,
+  logs: (replica) => native.logsOpen(replica, false),
   machine: (replica) => new Replica(replica),
 };

@@ -11,10 +11,9 @@ import type { FoundingRecord } from '../../log/identity.js';
 import { FrameKind } from '../../net/codec/frame.js';
 import { decodeSnapshotOffer } from '../../net/codec/snapshot-codec.js';
 import { type Configuration, electorateOf, revisionOf, votersOf } from '../../raft/configuration.js';
-import { InvariantError, LostCommitError } from '../../raft/invariant.js';
+import { InvariantError } from '../../raft/invariant.js';
 import type { MemberId, Message } from '../../raft/types.js';
 import { decodeDigestReport } from '../comparison.js';
-import { decodeProposal } from '../entry-payload.js';
 import { heirOf } from '../followers.js';
 import { firstConfiguration } from '../members/founding.js';
 import { LOST_COMMIT } from '../members/repair.js';
@@ -37,6 +36,7 @@ import type { Moves } from '../spread/moves.js';
 import { logEndOf } from '../spread/survivor-shard.js';
 import type { Network } from '../transport.js';
 import { Alarm } from './alarm.js';
+import { LogDriver } from './log-driver.js';
 import { type OpenedShard, openShard } from './open-shard.js';
 import type { Move } from './placement.js';
 import { type Platform, processPlatform } from './platform.js';
@@ -53,6 +53,7 @@ const PERIODIC: ReadonlySet<Message['type']> = new Set(['heartbeat', 'heartbeatR
 /** All shards of a process. */
 export class ShardWorker {
   readonly alarm: Alarm;
+  readonly driver: LogDriver;
   readonly #setup: WorkerSetup;
   readonly #network: Network;
   readonly #post: PostFromShard;
@@ -89,6 +90,14 @@ export class ShardWorker {
     this.#budget = new LogBudget(setup.settings.snapshotLogBytes, setup.shards.length);
     this.#moveEvents = new MoveEvents(this.#reports, (event) => post({ type: 'event', event }));
     this.alarm = new Alarm(platform.clock, (maintains) => this.#try(() => this.#tick(maintains)));
+    this.driver = new LogDriver({
+      logs: platform.logs(setup.shards[0]?.replica),
+      clock: platform.clock,
+      network,
+      alarm: this.alarm,
+      host: (shard) => this.host(shard),
+      fail: (error) => this.fault(failureOf(error)),
+    });
     this.#clockGapMs = this.#clockGap().most;
   }
 
@@ -120,6 +129,9 @@ export class ShardWorker {
       for (const id of this.#network.connected.keys()) host.peerUp(id);
     }
     if (!restarted) this.#distributeLeaders(founding, self);
+    // The first flush tells each log what it has to report.
+    for (const { host } of this.#shards.values()) host.flush();
+    this.driver.start();
     const early = this.#earlyMessages ?? [];
     this.#earlyMessages = undefined;
     for (const deliver of early) deliver();
@@ -138,6 +150,7 @@ export class ShardWorker {
         platform: this.#platform,
         post: (message, decoded) => this.#post(this.#located(message), decoded),
         alarm: this.alarm,
+        driver: this.driver,
         budget: this.#budget,
         reports: this.#reports,
         fault: (failure) => this.fault(failure),
@@ -161,12 +174,10 @@ export class ShardWorker {
     const { host, spread } = this.#shards.get(message.shard) ?? {};
     if (host === undefined) return;
     this.#guard(() => {
-      if (message.type === 'requests') spread?.events?.beforeRequests();
+      this.driver.takeRequests();
       if (message.type === 'borrow') spread?.borrow(message.change);
-      else if (message.type === 'requests' && message.lane === 'reads')
-        spread?.read(message.count, message.requests);
-      else if (message.type === 'requests') host.requests(message.count, message.requests);
-      else if (message.type === 'withdraw') host.withdraw(message.ids);
+      else if (message.type === 'reads') spread?.read(message.count, message.requests);
+      else if (message.type === 'withdraw') host.withdraw(message.caller, message.ids);
       else if (message.type === 'barrier') host.barrier();
       else if (message.type === 'compact') this.#shards.get(message.shard)?.snapshots?.request();
       else this.#post({ type: 'transferred', id: message.id, begun: host.transfer(message.to) });
@@ -197,7 +208,7 @@ export class ShardWorker {
       const opened = this.#shards.get(shard) ?? unknownShard(shard);
       if (opened.spread?.frame(from, kind, body)) return;
       if (kind === FrameKind.proposeReply) opened.host.refused(from);
-      else if (kind === FrameKind.propose) opened.host.proposal(from, decodeProposal(body));
+      else if (kind === FrameKind.propose) opened.host.proposal(from, body);
       else if (kind === FrameKind.digest)
         opened.host.compared(from, decodeDigestReport(body) ?? malformed('digest'));
       else opened.snapshots.frame(from, kind, body);
@@ -236,7 +247,8 @@ export class ShardWorker {
       return this.#change(request);
     } catch (error) {
       // A refusal is a reply for the operator. After a broken invariant, the Raft core must not be used again.
-      if (error instanceof InvariantError) this.fault(failureOf(error));
+      if (error instanceof InvariantError || (isError(error) && 'code' in error && error.code === 'FAULTED'))
+        this.fault(failureOf(error));
       throw error;
     }
   }
@@ -349,6 +361,7 @@ export class ShardWorker {
     const isBusy = ({ host, spread }: OpenedShard) =>
       host.hasPending || spread?.hasPending || (host.leads && heirOf(host.raft) !== undefined);
     const busy = () => !over() && [...this.#shards.values()].some(isBusy);
+    this.#try(() => this.driver.takeRequests());
     for (const host of hosts) this.#try(() => host.endReadLeases());
     while (busy()) {
       for (const host of hosts) if (host.leads) this.#try(() => host.transfer(undefined));
@@ -364,6 +377,7 @@ export class ShardWorker {
     this.#stopping = true;
     await this.#starting;
     this.alarm.stop();
+    this.driver.stop();
     for (const { host } of this.#shards.values()) host.stop();
     await Promise.all([...this.#shards.values()].map((opened) => opened.close()));
     return !this.#faulted;
@@ -374,6 +388,7 @@ export class ShardWorker {
     if (this.#faulted) return;
     this.#faulted = true;
     this.alarm.stop();
+    this.driver.stop();
     for (const { host } of this.#shards.values()) host.stop();
     this.#post({ type: 'fault', failure });
     this.#onFault(failure);
@@ -400,6 +415,7 @@ export class ShardWorker {
       else this.alarm.set(wakeAt);
     }
     if (maintains) this.#observeMoves();
+    this.driver.advance();
   }
 
   /**
@@ -476,8 +492,8 @@ const NATIVE_CODES: ReadonlySet<unknown> = new Set(['CLOSED', 'CORRUPT', 'FAULTE
 /** Converts an error so that it can be sent to another thread. */
 export function failureOf(error: unknown): Failure {
   if (error instanceof HoldfastError) return { code: error.code, message: error.message };
-  if (error instanceof LostCommitError) return { code: 'LOST_STATE', message: LOST_COMMIT };
   if (!isError(error)) return { code: 'FAULTED', message: `a broken invariant: ${String(error)}` };
+  if ('code' in error && error.code === 'LOST_STATE') return { code: error.code, message: LOST_COMMIT };
   const code = 'code' in error && NATIVE_CODES.has(error.code) ? String(error.code) : 'FAULTED';
   return { code, message: code === 'FAULTED' ? `a broken invariant: ${error.message}` : error.message };
 }

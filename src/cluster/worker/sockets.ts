@@ -28,6 +28,8 @@ import { SubscriberCounts } from './subscriber-counts.js';
 
 /** Handles the messages and events of the connections. */
 export interface SocketsOwner {
+  /** See `LinkOptions.onBytes`. */
+  offer(from: MemberId, bytes: Buffer, start: number, end: number): number;
   message(shard: ShardId, message: Message): void;
   /** Another frame of a shard. */
   frame(from: MemberId, kind: FrameKind, shard: ShardId, body: Buffer): void;
@@ -228,6 +230,10 @@ export class Sockets implements Network {
     return this.#link?.send(to, connection, frame) ?? false;
   }
 
+  sendFrames(to: MemberId, bytes: Buffer, length: number): boolean {
+    return this.#link?.sendFrames(to, bytes, length) ?? false;
+  }
+
   sendHeartbeat(shard: ShardId, message: Heartbeat | HeartbeatReply): boolean {
     return this.#link?.sendHeartbeat(shard, message) ?? false;
   }
@@ -318,6 +324,8 @@ export class Sockets implements Network {
       random: Math.random,
       hello: () => this.#membership.hello(),
       checkPeer: (hello) => this.#membership.checkPeer(hello),
+      onBytes: (from, bytes, start, end) =>
+        this.#membership.sharesCluster(from) ? this.#owner.offer(from, bytes, start, end) : start,
       onFrame: (from, frame) => this.#receive(from, frame),
       onUp: (id, { name, address, role, ...hello }) => {
         const { runId, zone, versions, syncsFirst } = hello;

@@ -10,14 +10,15 @@ import { tooFewMembersText } from '../../engine/moves.js';
 import type { StoreEvents } from '../../events.js';
 import { type FoundingLimits, type FoundingRecord, Identity } from '../../log/identity.js';
 import { native } from '../../native/addon.js';
+import { listenForWakeUps } from '../../native/wake-up-socket.js';
 import { type Configuration, memberIdOf, versionOf } from '../../raft/configuration.js';
 import { queueMicrotask } from '../../timers.js';
-import { type Caller, Callers, isShardReply, type ShardReply } from '../callers.js';
+import { type Caller, Callers, isShardReply } from '../callers.js';
 import { processClock } from '../clock.js';
 import type { RequestOutcome } from '../entry-payload.js';
 import { checkTimers, foundingOf, newId } from '../members/founding.js';
 import { Membership } from '../members/membership.js';
-import type { FromWorker, ToShard, ToWorker, WorkerSetup } from '../protocol.js';
+import { CallerId, type FromWorker, type ToWorker, type WorkerSetup } from '../protocol.js';
 import type { ConnectedPeer } from '../transport.js';
 import { failureOf, ShardWorker } from './shard-worker.js';
 import { Sockets, type SocketsOwner } from './sockets.js';
@@ -37,7 +38,6 @@ if (port === null) throw new Error('this file is the entry of a worker thread');
 const toApplication: Caller = (message) => port.postMessage(message);
 const toRespWorker: Caller = (message) => setup.respPort?.postMessage(message);
 const callers = new Map(setup.shards.map(({ shard }) => [shard, new Callers(shard)]));
-const readers = new Map(setup.shards.map(({ shard }) => [shard, new Callers(shard, 'reads')]));
 
 /** Undefined without a directory, after a fault, and before lost data is replaced. */
 let identity: Identity | undefined;
@@ -46,19 +46,23 @@ let reportedVoters: StoreEvents['voters'][0] | undefined;
 /** The number of members that are not being removed, in the last committed configuration. */
 let stayingCount: number | undefined;
 const { worker, network } = start();
+const { driver } = worker;
+const stopListening = listenForWakeUps(
+  () => driver.logs.listen(),
+  () => driver.wake(),
+  (error) => worker.fault(failureOf(error)),
+);
 port.on('message', (message: ToWorker) => receive(message, toApplication));
 setup.respPort?.on('message', (message: ToWorker) => receive(message, toRespWorker));
 
 function post(message: FromWorker, decoded?: readonly RequestOutcome[]): void {
-  if (isShardReply(message)) callersOf(message)?.deliver(message, decoded);
+  if (message.type === 'abandoned' && message.caller !== undefined)
+    (message.caller === CallerId.respWorker ? toRespWorker : toApplication)(message);
+  else if (isShardReply(message)) callers.get(message.shard)?.deliver(message, decoded);
   else toApplication(message);
   const isLeaderEvent = message.type === 'event' && message.event.event === 'leader';
   if (isLeaderEvent || message.type === 'peers' || message.type === 'holds' || message.type === 'fault')
     toRespWorker(message);
-}
-
-function callersOf(message: ToShard | ShardReply): Callers | undefined {
-  return ('lane' in message && message.lane === 'reads' ? readers : callers).get(message.shard);
 }
 
 function receive(message: ToWorker, caller: Caller): void {
@@ -94,9 +98,8 @@ function receive(message: ToWorker, caller: Caller): void {
       void stop();
       break;
     default:
-      for (const accepted of callersOf(message)?.accept(caller, message) ?? []) {
-        worker.application(accepted);
-      }
+      callers.get(message.shard)?.accept(caller, message);
+      worker.application(message);
   }
 }
 
@@ -112,6 +115,7 @@ async function stop(): Promise<void> {
   identity?.close(isClean);
   setup.respPort?.close();
   port?.close();
+  stopListening();
 }
 
 /** Reads the identity and connects to the peers. The shards are opened as soon as this process belongs to a cluster. */
@@ -200,6 +204,7 @@ function foundingDelayMs(): number {
 /** Passes the events of the sockets on. None arrives before `worker` is set. */
 function socketsOwner(recover: SocketsOwner['recover']): SocketsOwner {
   return {
+    offer: (from, bytes, start, end) => worker.driver.receive(from, bytes, start, end),
     message: (shard, message) => worker.message(shard, message),
     frame: (from, kind, shard, body) => worker.frame(from, kind, shard, body),
     up: (peer) => connected(peer, true),

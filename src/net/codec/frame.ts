@@ -9,7 +9,7 @@
 import { crc32 } from 'node:zlib';
 import { protocolError } from '../../errors.js';
 import { limits } from '../../limits.js';
-import { ByteWriter } from '../../log/byte-cursor.js';
+import { ByteWriter, wordAt } from '../../log/byte-cursor.js';
 
 /** Version of the header. Another one ends the connection. A new layout of a body needs a new kind (rule V6). */
 export const frameVersion = 1;
@@ -133,11 +133,19 @@ function checksum(bytes: Buffer, start: number, body: Buffer): number {
   return crc32(body, initial);
 }
 
-/** Reads a `u32`. The methods of `Buffer` check their arguments, which is slow until V8 has optimized the caller. */
-function wordAt(bytes: Uint8Array, at: number): number {
-  const low = (bytes[at] ?? 0) | ((bytes[at + 1] ?? 0) << 8);
-  return (low | ((bytes[at + 2] ?? 0) << 16) | ((bytes[at + 3] ?? 0) << 24)) >>> 0;
+/** Returns views of the complete frames that follow each other in `bytes`. */
+export function splitFrames(bytes: Buffer): Buffer[] {
+  const frames: Buffer[] = [];
+  for (let at = 0; at < bytes.length; ) {
+    const end = at + LENGTH_BYTES + wordAt(bytes, at);
+    frames.push(bytes.subarray(at, end));
+    at = end;
+  }
+  return frames;
 }
+
+/** Handles encoded frames from `start` on, and returns the position of the first one that it leaves to the decoder. */
+export type FrameTaker = (bytes: Buffer, start: number, end: number) => number;
 
 /** Returns the shard number of the encoded frame that starts at `start`. */
 export function shardOfFrame(bytes: Uint8Array, start = 0): number {
@@ -169,13 +177,15 @@ export class FrameDecoder {
   }
 
   /**
-   * Adds received bytes and calls `onFrame` for each complete frame.
+   * Adds received bytes and calls `onFrame` for each complete frame that `take` does not handle.
    *
    * @throws HoldfastError `PROTOCOL` if the stream is malformed. The decoder must not be used again.
    */
-  push(chunk: Buffer, onFrame: (frame: Frame) => void): void {
-    let at = this.#pendingBytes === 0 ? 0 : this.#continue(chunk, onFrame);
+  push(chunk: Buffer, onFrame: (frame: Frame) => void, take?: FrameTaker): void {
+    let at = this.#pendingBytes === 0 ? 0 : this.#continue(chunk, onFrame, take);
     while (at < chunk.length) {
+      at = take?.(chunk, at, chunk.length) ?? at;
+      if (at === chunk.length) return;
       const left = chunk.length - at;
       const needed = left < LENGTH_BYTES ? LENGTH_BYTES : this.#frameBytes(chunk, at);
       if (left < needed) {
@@ -190,7 +200,7 @@ export class FrameDecoder {
   }
 
   /** Continues the frame that an earlier chunk has begun. Returns the number of bytes of `chunk` that belong to it. */
-  #continue(chunk: Buffer, onFrame: (frame: Frame) => void): number {
+  #continue(chunk: Buffer, onFrame: (frame: Frame) => void, take: FrameTaker | undefined): number {
     const available = this.#pendingBytes + chunk.length;
     if (this.#neededBytes === LENGTH_BYTES && available >= LENGTH_BYTES)
       this.#neededBytes = this.#frameBytes(Buffer.concat([...this.#chunks, chunk], LENGTH_BYTES), 0);
@@ -203,7 +213,7 @@ export class FrameDecoder {
     const taken = bytes.length - this.#pendingBytes;
     this.#chunks = [];
     this.#pendingBytes = 0;
-    onFrame(this.#open(bytes, 0, bytes.length));
+    if (take?.(bytes, 0, bytes.length) !== bytes.length) onFrame(this.#open(bytes, 0, bytes.length));
     return taken;
   }
 

@@ -1,15 +1,14 @@
 /**
  * Encodes the messages of `raft/types.ts`. Each message type has a layout, and the compiler compares it with
  * the type. A new field does not compile until the layout contains it.
- * Each write needs `append` and `appendReply`, so their fields are accessed directly instead of by name.
+ * Of `append` and `appendReply`, only the envelope is read here. The rest belongs to `native/src/log/frames.rs`.
  */
 
 import { protocolError } from '../../errors.js';
 import { limits } from '../../limits.js';
 import { ByteReader, type ByteWriter } from '../../log/byte-cursor.js';
-import { entryKindCode, entryKindOf } from '../../log/entry-kinds.js';
-import type { Entry, Heartbeat, HeartbeatReply, Message, SnapshotMark } from '../../raft/types.js';
-import { beginFrame, endFrame, FrameKind, noShard } from './frame.js';
+import type { Heartbeat, HeartbeatReply, Message, SnapshotMark } from '../../raft/types.js';
+import { beginFrame, encodeFrame, endFrame, FrameKind, noShard } from './frame.js';
 import { memberIdBytes, readMemberId, writeMemberId } from './member-id.js';
 
 type MessageType = Message['type'];
@@ -22,11 +21,11 @@ type FieldCodec<V> = V extends boolean
     ? 'count' | 'countOrNone' | 'time'
     : V extends SnapshotMark
       ? 'mark'
-      : V extends Uint8Array
-        ? 'bytes'
-        : 'entries';
-type AnyCodec = 'flag' | 'count' | 'countOrNone' | 'time' | 'mark' | 'bytes' | 'entries';
-type Layout<M> = { readonly [K in Exclude<keyof M, 'type' | 'from' | 'to' | 'term'>]: FieldCodec<M[K]> };
+      : 'bytes';
+type AnyCodec = 'flag' | 'count' | 'countOrNone' | 'time' | 'mark' | 'bytes';
+type Layout<M> = {
+  readonly [K in Exclude<keyof M, 'type' | 'from' | 'to' | 'term' | 'body'>]: FieldCodec<M[K]>;
+};
 
 /** The fields in the order in which they are encoded. */
 const layouts: { readonly [T in MessageType]: Layout<MessageOf<T>> } = {
@@ -51,15 +50,8 @@ const layouts: { readonly [T in MessageType]: Layout<MessageOf<T>> } = {
     lacksData: 'flag',
     isReplaying: 'flag',
   },
-  append: {
-    prevIndex: 'count',
-    prevTerm: 'count',
-    commit: 'count',
-    sentAt: 'time',
-    quiet: 'flag',
-    entries: 'entries',
-  },
-  appendReply: { ok: 'flag', index: 'count', hintIndex: 'count', hintTerm: 'count', sentAt: 'time' },
+  append: {},
+  appendReply: {},
   snapshotChunk: { mark: 'mark', sentAt: 'time' },
   snapshotReply: { ok: 'flag', index: 'count', sentAt: 'time' },
   timeoutNow: {},
@@ -104,9 +96,7 @@ for (const [type, code] of Object.entries(typeCodes) as [MessageType, number][])
 }
 
 const ENVELOPE_BYTES = 1 + 2 * memberIdBytes + 8;
-/** index, term, kind, length */
-const ENTRY_HEADER_BYTES = 8 + 8 + 1 + 4;
-const fixedBytes: { readonly [C in Exclude<AnyCodec, 'bytes' | 'entries'>]: number } = {
+const fixedBytes: { readonly [C in Exclude<AnyCodec, 'bytes'>]: number } = {
   flag: 1,
   count: 8,
   countOrNone: 8,
@@ -115,12 +105,6 @@ const fixedBytes: { readonly [C in Exclude<AnyCodec, 'bytes' | 'entries'>]: numb
 };
 
 type Fields = Record<string, unknown>;
-
-function entriesBytes(entries: readonly Entry[]): number {
-  let sum = 4;
-  for (const entry of entries) sum += ENTRY_HEADER_BYTES + entry.data.length;
-  return sum;
-}
 
 function layoutOf(message: Message): WireLayout {
   const layout = layoutsByType.get(message.type);
@@ -131,8 +115,7 @@ function layoutOf(message: Message): WireLayout {
 function messageBytes(message: Message): number {
   let sum = ENVELOPE_BYTES;
   for (const [, codec] of layoutOf(message).fields) {
-    if (codec === 'entries') sum += entriesBytes((message as MessageOf<'append'>).entries);
-    else if (codec === 'bytes') sum += 1 + (message as MessageOf<'heartbeat'>).time.length;
+    if (codec === 'bytes') sum += 1 + (message as MessageOf<'heartbeat'>).time.length;
     else sum += fixedBytes[codec];
   }
   return sum;
@@ -142,16 +125,8 @@ function writeMessage(writer: ByteWriter, message: Message): void {
   writer.u8(typeCodes[message.type]);
   writeMemberId(writer, message.from);
   writeMemberId(writer, message.to).count(message.term);
-  if (message.type === 'append') {
-    writer.count(message.prevIndex).count(message.prevTerm).count(message.commit).f64(message.sentAt);
-    writeEntries(writer.u8(Number(message.quiet)), message.entries);
-  } else if (message.type === 'appendReply') {
-    writer.u8(Number(message.ok)).count(message.index);
-    writer.count(message.hintIndex).count(message.hintTerm).f64(message.sentAt);
-  } else {
-    const fields = message as Message & Fields;
-    for (const [name, codec] of layoutOf(message).fields) writeField(writer, codec, fields[name]);
-  }
+  const fields = message as Message & Fields;
+  for (const [name, codec] of layoutOf(message).fields) writeField(writer, codec, fields[name]);
 }
 
 function writeField(writer: ByteWriter, codec: AnyCodec, value: unknown): void {
@@ -173,25 +148,11 @@ function writeField(writer: ByteWriter, codec: AnyCodec, value: unknown): void {
       return;
     case 'bytes':
       writer.u8((value as Uint8Array).length).bytes(value as Uint8Array);
-      return;
-    case 'entries':
-      writeEntries(writer, value as readonly Entry[]);
-  }
-}
-
-function writeEntries(writer: ByteWriter, entries: readonly Entry[]): void {
-  if (entries.length > limits.appendEntriesMax)
-    throw new RangeError(`${entries.length} entries in one append`);
-  writer.u32(entries.length);
-  for (const { index, term, kind, data } of entries) {
-    writer.count(index).count(term).u8(entryKindCode(kind)).u32(data.length).bytes(data);
   }
 }
 
 function readMessage(reader: ByteReader): Message {
   const code = reader.u8();
-  if (code === typeCodes.append) return readAppend(reader);
-  if (code === typeCodes.appendReply) return readAppendReply(reader);
   const layout = layoutsByCode.get(code);
   if (layout === undefined) throw protocolError(`message type ${code} is unknown`);
   const message: Fields = { type: layout.type };
@@ -200,35 +161,6 @@ function readMessage(reader: ByteReader): Message {
   message.term = reader.count();
   for (const [name, codec] of layout.fields) message[name] = readField(reader, codec);
   return message as Fields & Message;
-}
-
-function readAppend(reader: ByteReader): Message {
-  return {
-    type: 'append',
-    from: readMemberId(reader),
-    to: readMemberId(reader),
-    term: reader.count(),
-    prevIndex: reader.count(),
-    prevTerm: reader.count(),
-    commit: reader.count(),
-    sentAt: reader.f64(),
-    quiet: reader.flag(),
-    entries: readEntries(reader),
-  };
-}
-
-function readAppendReply(reader: ByteReader): Message {
-  return {
-    type: 'appendReply',
-    from: readMemberId(reader),
-    to: readMemberId(reader),
-    term: reader.count(),
-    ok: reader.flag(),
-    index: reader.count(),
-    hintIndex: reader.count(),
-    hintTerm: reader.count(),
-    sentAt: reader.f64(),
-  };
 }
 
 function readField(reader: ByteReader, codec: AnyCodec): unknown {
@@ -246,45 +178,26 @@ function readField(reader: ByteReader, codec: AnyCodec): unknown {
     case 'bytes':
       // A copy, because a view would keep the whole frame in memory.
       return new Uint8Array(reader.bytes(reader.u8()));
-    case 'entries':
-      return readEntries(reader);
   }
 }
 
-function readEntries(reader: ByteReader): Entry[] {
-  const length = reader.u32();
-  if (length > limits.appendEntriesMax) throw protocolError(`${length} entries in one append`);
-  const entries: Entry[] = [];
-  for (let i = 0; i < length; i += 1) {
-    const index = reader.count();
-    const term = reader.count();
-    const code = reader.u8();
-    const kind = entryKindOf(code);
-    if (kind === undefined) throw protocolError(`entry kind ${code} is unknown`);
-    const previous = entries.at(-1);
-    if (previous !== undefined && index !== previous.index + 1) {
-      throw protocolError(`entry ${index} follows entry ${previous.index}`);
-    }
-    entries.push({ index, term, kind, data: reader.bytes(reader.u32()) });
-  }
-  return entries;
-}
-
-/** Encodes a frame with one message of a shard. Copies the data of entries. */
+/** Encodes a frame with one message of a shard. */
 export function encodeMessage(shard: number, message: Message): Buffer {
+  if ('body' in message) return encodeFrame(FrameKind.message, shard, message.body);
   const writer = beginFrame(FrameKind.message, shard, messageBytes(message));
   writeMessage(writer, message);
   return endFrame(writer);
 }
 
 /**
- * Decodes the body of a `message` frame. The data of entries are views of `body`.
+ * Decodes the body of a `message` frame.
  *
  * @throws HoldfastError `PROTOCOL`
  */
 export function decodeMessage(body: Uint8Array): Message {
   const reader = new ByteReader(body);
   const message = readMessage(reader);
+  if (message.type === 'append' || message.type === 'appendReply') return { ...message, body };
   reader.finish();
   return message;
 }

@@ -11,10 +11,10 @@ use crate::command::route::shard_of;
 use crate::keyspace::blocking::{Kind, Reason, WAITERS_MAX, WaiterId, WakeupSocket};
 use crate::keyspace::registry::Registered;
 use crate::status::Status;
+use crate::waker::into_descriptor;
 use napi_sys::{napi_env, napi_value};
 use std::cell::RefCell;
 use std::collections::HashMap;
-use std::os::fd::IntoRawFd;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -53,7 +53,7 @@ pub fn open_wakeup_socket(env: napi_env, []: [napi_value; 0]) -> Outcome {
     blocked_clients.sockets_opened += 1;
     let id = blocked_clients.sockets_opened;
     blocked_clients.sockets.insert(id, socket);
-    array(env, &[id, i64::from(read_end.into_raw_fd())], |&n| {
+    array(env, &[id, i64::from(into_descriptor(read_end))], |&n| {
         integer(env, n)
     })
 }

@@ -1,14 +1,13 @@
 //! Wakes the event loop of a thread with blocked clients.
 //!
-//! A write to a key sends a byte to a socket, which the event loop polls. Many waiters need only one byte. A
-//! thread-safe function of Node-API would do the same, but crashes Node.js before 24.14 when a worker ends.
+//! A write to a key sends a byte to a socket, which the event loop polls. Many waiters need only one byte.
 
 use super::WaiterId;
 use super::ready_queue::ReadyQueue;
 use crate::clock::boottime_ns;
+use crate::waker::{ReadEnd, Waker};
 use parking_lot::Mutex;
-use std::io::{self, Write};
-use std::os::unix::net::UnixStream;
+use std::io;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -22,7 +21,7 @@ static SOCKETS: Mutex<Vec<Weak<WakeupSocket>>> = Mutex::new(Vec::new());
 #[derive(Debug)]
 pub struct WakeupSocket {
     ready: ReadyQueue<WaiterId>,
-    sender: UnixStream,
+    sender: Waker,
 }
 
 impl WakeupSocket {
@@ -30,9 +29,8 @@ impl WakeupSocket {
     ///
     /// # Errors
     /// If the system cannot create a socket.
-    pub fn new() -> io::Result<(Arc<WakeupSocket>, UnixStream)> {
-        let (sender, receiver) = UnixStream::pair()?;
-        sender.set_nonblocking(true)?;
+    pub fn new() -> io::Result<(Arc<WakeupSocket>, ReadEnd)> {
+        let (sender, receiver) = Waker::new()?;
         let socket = Arc::new(WakeupSocket {
             ready: ReadyQueue::new(),
             sender,
@@ -60,9 +58,7 @@ impl WakeupSocket {
 
     pub(in crate::keyspace) fn wake(&self, waiter: WaiterId) {
         if self.ready.add(waiter, boottime_ns()) {
-            // If the socket is full, the event loop will wake up anyway. If it is closed, the thread has
-            // ended.
-            let _ = (&self.sender).write(&[0]);
+            self.sender.wake();
         }
     }
 

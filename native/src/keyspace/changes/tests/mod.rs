@@ -5,14 +5,14 @@ mod broker;
 
 use super::broker::Inbox;
 use crate::keyspace::blocking::WakeupSocket;
-use std::os::unix::net::UnixStream;
+use crate::waker::ReadEnd;
 use std::sync::Arc;
 
 /// An inbox with a wake-up socket of its own.
 pub(super) struct Reader {
     pub inbox: Arc<Inbox>,
     pub socket: Arc<WakeupSocket>,
-    _read_end: UnixStream,
+    _read_end: ReadEnd,
 }
 
 impl Reader {

@@ -1,5 +1,5 @@
 /** The numbers of entry kinds, in log files and in messages. */
-import type { EntryKind } from '../raft/types.js';
+import type { EntryKind } from './types.js';
 
 const codes: { readonly [K in EntryKind]: number } = { noop: 1, normal: 2, configuration: 3 };
 const kinds = new Map((Object.entries(codes) as [EntryKind, number][]).map(([kind, code]) => [code, kind]));

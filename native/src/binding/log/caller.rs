@@ -1,0 +1,106 @@
+//! The end of the mailbox in a thread that sends requests.
+
+use super::super::replica::{encoded, shard};
+use super::super::runtime::guard::{Refused, finalize};
+use super::listen;
+use crate::log::{Mailbox, Submission};
+use napi::Env;
+use napi::bindgen_prelude::{BufferSlice, Either};
+use napi_derive::napi;
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+finalize!(LogCaller);
+
+/// One calling thread of a store.
+#[napi(custom_finalize)]
+pub struct LogCaller {
+    mailbox: Arc<Mailbox>,
+    caller: usize,
+    /// The first parts of a long request. They wait for the last one, because a request of another thread between them
+    /// would cancel the long request (rule X6).
+    parts: Vec<Submission>,
+    /// Blocks of replies that were taken from the mailbox, but not by JavaScript.
+    blocks: VecDeque<Vec<u8>>,
+}
+
+/// Connects the calling thread to the store that has `replica` as its first shard.
+#[napi(catch_unwind)]
+pub fn log_caller_open(replica: u32, caller: u32) -> Result<LogCaller, Refused> {
+    Ok(LogCaller {
+        mailbox: shard(replica)?.mailbox.clone(),
+        caller: caller as usize,
+        parts: Vec::new(),
+        blocks: VecDeque::new(),
+    })
+}
+
+#[napi]
+impl LogCaller {
+    /// Returns a descriptor that becomes readable when there are replies.
+    #[napi(catch_unwind)]
+    pub fn listen(&self) -> Result<i32, Refused> {
+        listen(&self.mailbox.replies[self.caller])
+    }
+
+    /// Copies the request chunk in the first `length` of `bytes` into the mailbox.
+    #[napi(catch_unwind)]
+    pub fn submit(
+        &mut self,
+        shard: u32,
+        first_id: f64,
+        count: u32,
+        bytes: &[u8],
+        length: u32,
+        continues: bool,
+    ) {
+        self.parts.push(Submission {
+            shard: shard as u16,
+            caller: self.caller,
+            first_id: first_id as u64,
+            count: count.into(),
+            requests: bytes[..length as usize].to_vec(),
+        });
+        if !continues {
+            self.mailbox.requests.add(self.parts.drain(..));
+        }
+    }
+
+    /// Wakes the shard worker, unless it has already taken the requests.
+    #[napi(catch_unwind)]
+    pub fn wake(&self) {
+        self.mailbox.requests.wake();
+    }
+
+    /// Copies the next blocks of replies to `into`, and returns their size. Returns a larger block itself.
+    #[napi(catch_unwind)]
+    pub fn take<'env>(
+        &mut self,
+        env: &'env Env,
+        mut into: BufferSlice<'_>,
+    ) -> Result<Either<u32, Option<BufferSlice<'env>>>, Refused> {
+        self.mailbox.replies[self.caller].take(&mut self.blocks);
+        if let Some(block) = self.blocks.pop_front_if(|block| block.len() > into.len()) {
+            return encoded(env, block).map(Either::B);
+        }
+        let mut length = 0;
+        while let Some(block) = self
+            .blocks
+            .pop_front_if(|block| length + block.len() <= into.len())
+        {
+            into[length..][..block.len()].copy_from_slice(&block);
+            length += block.len();
+        }
+        Ok(Either::A(length as u32))
+    }
+
+    /// Closes the socket of [`LogCaller::listen`], and frees the replies.
+    #[napi(catch_unwind)]
+    pub fn close(&mut self) {
+        let replies = &self.mailbox.replies[self.caller];
+        replies.set_wake(None);
+        replies.take(&mut self.blocks);
+        self.blocks = VecDeque::new();
+        self.mailbox = Arc::default();
+    }
+}

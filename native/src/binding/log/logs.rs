@@ -1,0 +1,211 @@
+//! The calls that concern all shards of the worker: bytes in, a step, bytes out.
+
+use super::super::replica::shard;
+use super::super::runtime::guard::{Refused, finalize};
+use super::machine::ReplicaMachine;
+use super::raft::ShardLog;
+use super::state::{Shared, State, View};
+use super::{copied, listen};
+use crate::clock::boottime_ns;
+use crate::log::{self, Limits, Mailbox, Mark, Options, Time};
+use napi::Env;
+use napi::bindgen_prelude::{BufferSlice, Either, Float64Array};
+use napi_derive::napi;
+use std::rc::Rc;
+use std::sync::Arc;
+
+/// After this time, a call starts no further entry, so that the worker can send its frames and heartbeats (rule G4).
+const ADVANCE_NS_MAX: u64 = 1_000_000;
+
+finalize!(Logs);
+
+/// [`Options`] for JavaScript.
+#[napi(object)]
+#[allow(
+    missing_docs,
+    reason = "`NativeLogOptions` in `src/raft/native-log.ts` describes the fields"
+)]
+pub struct LogOptions {
+    pub shard: u32,
+    pub replica: Option<u32>,
+    pub id: f64,
+    pub base_index: f64,
+    pub base_term: f64,
+    pub append_bytes_max: f64,
+    pub inflight_bytes_max: f64,
+    pub inflight_messages_max: f64,
+    pub uncommitted_bytes_max: f64,
+    pub heartbeat_ms: f64,
+    pub timeout_ms: f64,
+    pub is_stored: bool,
+    pub is_unsynced: bool,
+    pub is_guest: bool,
+    pub oldest_version: u32,
+    pub newest_version: u32,
+    pub seed: f64,
+}
+
+impl From<LogOptions> for Options {
+    fn from(options: LogOptions) -> Options {
+        Options {
+            shard: options.shard as u16,
+            id: options.id as u64,
+            base: Mark {
+                index: options.base_index as u64,
+                term: options.base_term as u64,
+            },
+            limits: Limits {
+                append_bytes: options.append_bytes_max as u64,
+                inflight_bytes: options.inflight_bytes_max as u64,
+                inflight_messages: options.inflight_messages_max as usize,
+                uncommitted_bytes: options.uncommitted_bytes_max as u64,
+            },
+            heartbeat_ms: options.heartbeat_ms,
+            timeout_ms: options.timeout_ms,
+            is_stored: options.is_stored,
+            is_unsynced: options.is_unsynced,
+            is_guest: options.is_guest,
+            versions: options.oldest_version as u16..=options.newest_version as u16,
+            seed: options.seed as u64,
+        }
+    }
+}
+
+/// See [`log::Logs`].
+#[napi(custom_finalize)]
+pub struct Logs {
+    shared: Shared,
+    mailbox: Arc<Mailbox>,
+    is_stepped: bool,
+}
+
+/// A terminated worker cannot call `close`, and the callers keep the mailbox with its socket.
+impl Drop for Logs {
+    fn drop(&mut self) {
+        self.mailbox.requests.set_wake(None);
+    }
+}
+
+/// Creates the logs of the store that has `replica` as its first shard.
+#[napi(catch_unwind)]
+pub fn logs_open(replica: Option<u32>, is_stepped: bool) -> Result<Logs, Refused> {
+    let first = replica.map(shard).transpose()?;
+    let mailbox = first.map(|shard| shard.mailbox.clone()).unwrap_or_default();
+    let (logs, views) = (log::Logs::new(mailbox.clone()), Default::default());
+    let shared = Shared(Rc::new(Some(State { logs, views }).into()));
+    Ok(Logs {
+        shared,
+        mailbox,
+        is_stepped,
+    })
+}
+
+#[napi]
+impl Logs {
+    /// Returns a descriptor that becomes readable when there are requests.
+    #[napi(catch_unwind)]
+    pub fn listen(&self) -> Result<i32, Refused> {
+        listen(&self.mailbox.requests)
+    }
+
+    /// See [`log::Logs::open`].
+    #[napi(catch_unwind)]
+    pub fn open(&self, options: LogOptions, fields: Float64Array) -> Result<ShardLog, Refused> {
+        let machine = ReplicaMachine {
+            replica: options.replica,
+            is_stepped: self.is_stepped,
+            next_room: None,
+        };
+        let (shard, followers) = (options.shard as u16, None);
+        self.shared.with(|state| {
+            state.logs.open(options.into(), machine);
+            state.views.insert(shard, View { fields, followers });
+            Ok(ShardLog::new(self.shared.clone(), shard))
+        })
+    }
+
+    /// See [`log::Logs::receive`]. Returns the position after the handled frames.
+    #[napi(catch_unwind)]
+    pub fn receive(&self, now: f64, peer: f64, bytes: &[u8], start: u32, end: u32) -> Result<u32, Refused> {
+        self.shared.with(|state| {
+            let bytes = &bytes[start as usize..end as usize];
+            Ok(start + state.logs.receive(now, peer as u64, bytes)? as u32)
+        })
+    }
+
+    /// See [`log::Logs::take_requests`].
+    #[napi(catch_unwind)]
+    pub fn take_requests(&self, now: f64) -> Result<(), Refused> {
+        self.shared.with(|state| {
+            state.logs.take_requests(now);
+            Ok(())
+        })
+    }
+
+    /// See [`log::Logs::advance`]. Real time must not influence a simulation, so a stepped log is never late.
+    #[napi(catch_unwind)]
+    pub fn advance(&self, now: f64, wall_ms: f64, is_wall_accepted: bool) -> Result<f64, Refused> {
+        let until_ns = boottime_ns() + ADVANCE_NS_MAX;
+        let is_late = || !self.is_stepped && boottime_ns() > until_ns;
+        let time = Time {
+            now,
+            wall_ms,
+            is_wall_accepted,
+        };
+        self.shared.with(|state| Ok(state.logs.advance(time, is_late)?))
+    }
+
+    /// Returns the peer of the next frames, or 0.
+    #[napi(catch_unwind)]
+    pub fn next_receiver(&self) -> Result<f64, Refused> {
+        self.shared
+            .with(|state| Ok(state.logs.outbox.next_receiver().unwrap_or(0) as f64))
+    }
+
+    /// Copies these frames to `into`, and returns their size. Returns a new Buffer if they do not fit.
+    #[napi(catch_unwind)]
+    pub fn take_frames<'env>(
+        &self,
+        env: &'env Env,
+        mut into: BufferSlice<'_>,
+    ) -> Result<Either<u32, BufferSlice<'env>>, Refused> {
+        let frames = self
+            .shared
+            .with(|state| Ok(state.logs.outbox.take().unwrap_or_default()))?;
+        let Some(start) = into.get_mut(..frames.len()) else {
+            return copied(env, &frames).map(Either::B);
+        };
+        start.copy_from_slice(&frames);
+        Ok(Either::A(frames.len() as u32))
+    }
+
+    /// Returns the next shard at which the host has to look, or -1.
+    #[napi(catch_unwind)]
+    pub fn next_report(&self) -> Result<i32, Refused> {
+        self.shared
+            .with(|state| Ok(state.logs.reports.pop_front().map_or(-1, i32::from)))
+    }
+
+    /// Returns the next shard that has left an entry to another thread, or -1.
+    #[napi(catch_unwind)]
+    pub fn next_executing(&self) -> Result<i32, Refused> {
+        self.shared
+            .with(|state| Ok(state.logs.executing.pop_front().map_or(-1, i32::from)))
+    }
+
+    /// Sets the peers whose connections take no entries or requests.
+    #[napi(catch_unwind)]
+    pub fn set_congested(&self, peers: Vec<f64>) -> Result<(), Refused> {
+        self.shared.with(|state| {
+            state.logs.outbox.congested = peers.into_iter().map(|id| id as u64).collect();
+            Ok(())
+        })
+    }
+
+    /// Frees all logs, and closes the socket of [`Logs::listen`].
+    #[napi(catch_unwind)]
+    pub fn close(&self) {
+        self.mailbox.requests.set_wake(None);
+        self.shared.0.take();
+    }
+}

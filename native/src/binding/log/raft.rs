@@ -1,0 +1,364 @@
+//! The commands that the Raft core gives to the log of one shard. `requests.rs` has those of the shard's host.
+
+use super::super::replica::FAULTED;
+use super::super::runtime::guard::{Refused, finalize};
+use super::copied;
+use super::state::{Shard, Shared, closed};
+use crate::lazy_free::drop_lazily;
+use crate::log::{
+    Conditions, Entries, Entry, EntryKind, Fault, Leader, Mark, MemberId, Progress, Supply, Voters,
+};
+use crate::replica::MalformedPayload;
+use napi::Env;
+use napi::bindgen_prelude::{BufferSlice, Float64Array};
+use napi_derive::napi;
+use std::collections::VecDeque;
+
+finalize!(ShardLog);
+
+/// See [`crate::log::ShardLog`].
+#[napi(custom_finalize)]
+pub struct ShardLog {
+    shared: Shared,
+    shard: u16,
+}
+
+/// A copy of an entry.
+#[napi(object, object_from_js = false)]
+pub struct LogEntry<'env> {
+    /// The position in the log.
+    pub index: f64,
+    /// The term of the leader that has created it.
+    pub term: f64,
+    /// The number of its [`EntryKind`].
+    pub kind: u32,
+    /// A payload or a configuration.
+    pub data: BufferSlice<'env>,
+}
+
+/// See [`crate::log::ConfigurationChange`].
+#[napi(object, object_from_js = false)]
+pub struct ConfigurationChange<'env> {
+    /// The index of the new entry, or of the first removed one.
+    pub index: f64,
+    /// Missing for a truncation.
+    pub data: Option<BufferSlice<'env>>,
+}
+
+impl<'env> LogEntry<'env> {
+    fn new(env: &Env, mark: Mark, kind: EntryKind, data: &[u8]) -> Result<LogEntry<'env>, Refused> {
+        Ok(LogEntry {
+            index: mark.index as f64,
+            term: mark.term as f64,
+            kind: kind as u32,
+            data: copied(env, data)?,
+        })
+    }
+}
+
+pub(super) fn malformed(MalformedPayload { offset, expected }: MalformedPayload) -> Refused {
+    Refused::new(
+        "PROTOCOL",
+        format!("a malformed frame: expected {expected} at offset {offset}"),
+    )
+}
+
+fn mark(index: f64, term: f64) -> Mark {
+    let (index, term) = (index as u64, term as u64);
+    Mark { index, term }
+}
+
+fn kind_of(code: u32) -> Result<EntryKind, Refused> {
+    EntryKind::from_code(code as u8)
+        .ok_or_else(|| Refused::new(FAULTED, format!("{code} is no kind of entry")))
+}
+
+pub(super) fn integers(numbers: Vec<f64>) -> Vec<u64> {
+    numbers.into_iter().map(|number| number as u64).collect()
+}
+
+impl ShardLog {
+    pub(super) fn new(shared: Shared, shard: u16) -> ShardLog {
+        ShardLog { shared, shard }
+    }
+
+    /// Runs a query.
+    pub(super) fn read<T>(&self, query: impl FnOnce(&Shard) -> T) -> Result<T, Refused> {
+        self.shared
+            .with(|state| state.logs.shard(self.shard).map(query).ok_or_else(closed))
+    }
+
+    /// Runs a command. The next `advance` does what follows from it.
+    pub(super) fn run<T>(&self, command: impl FnOnce(&mut Shard) -> T) -> Result<T, Refused> {
+        self.shared
+            .with(|state| state.logs.shard_mut(self.shard).map(command).ok_or_else(closed))
+    }
+
+    /// Runs a command that can fail.
+    pub(super) fn attempt<T>(
+        &self,
+        command: impl FnOnce(&mut Shard) -> Result<T, Fault>,
+    ) -> Result<T, Refused> {
+        Ok(self.run(command)??)
+    }
+
+    fn as_leader<T>(&self, command: impl FnOnce(&mut Leader, &Entries) -> T) -> Result<T, Refused> {
+        let result = self.run(|log| log.leader.as_mut().map(|leader| command(leader, &log.entries)))?;
+        result.ok_or_else(|| Refused::new(FAULTED, "only a leader has followers".to_string()))
+    }
+
+    /// Does nothing if the process is no follower, such as a replica that has disconnected.
+    fn for_follower(&self, id: f64, command: impl FnOnce(&mut Progress, &Entries)) -> Result<(), Refused> {
+        self.as_leader(|leader, entries| {
+            if let Some(progress) = leader.follower_mut(id as MemberId) {
+                command(progress, entries);
+            }
+        })
+    }
+
+    /// Frees the removed entries on another thread, because there can be millions.
+    fn shorten(
+        &self,
+        remove: impl FnOnce(&mut Entries) -> Result<VecDeque<Entry>, Fault>,
+    ) -> Result<(), Refused> {
+        self.attempt(|log| {
+            let before = log.entries.bytes_after(0);
+            let removed = remove(&mut log.entries)?;
+            drop_lazily(removed, (before - log.entries.bytes_after(0)) as usize);
+            Ok(())
+        })
+    }
+}
+
+#[napi]
+#[allow(
+    missing_docs,
+    reason = "`NativeLog` in `src/raft/native-log.ts` describes the methods"
+)]
+impl ShardLog {
+    #[napi(catch_unwind)]
+    pub fn set_conditions(&self, bits: u32) -> Result<(), Refused> {
+        self.run(|log| log.conditions = Conditions(bits))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn follow(&self, term: f64, leader: f64) -> Result<(), Refused> {
+        self.attempt(|log| log.follow(term as u64, leader as u64))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn lead(&self, barrier_until: f64) -> Result<(), Refused> {
+        self.run(|log| log.lead(barrier_until))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn recover(&self, term: f64, kind: u32, data: &[u8]) -> Result<(), Refused> {
+        let kind = kind_of(kind)?;
+        self.run(|log| log.entries.append_recovered(term as u64, kind, data))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn append(&self, now: f64, kind: u32, data: &[u8]) -> Result<f64, Refused> {
+        let kind = kind_of(kind)?;
+        self.run(|log| log.append(now, kind, data) as f64)
+    }
+
+    #[napi(catch_unwind)]
+    pub fn accepts(&self, bytes: u32) -> Result<bool, Refused> {
+        self.read(|log| log.accepts(bytes as usize))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn entry<'env>(&self, env: &'env Env, index: f64) -> Result<Option<LogEntry<'env>>, Refused> {
+        let copy =
+            |entry: &Entry| LogEntry::new(env, mark(index, entry.term as f64), entry.kind, &entry.data);
+        self.read(|log| log.entries.get(index as u64).map(copy).transpose())?
+    }
+
+    #[napi(catch_unwind)]
+    pub fn term_at(&self, index: f64) -> Result<Option<f64>, Refused> {
+        self.read(|log| log.entries.term(index as u64).map(|term| term as f64))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn bytes_after(&self, index: f64) -> Result<f64, Refused> {
+        self.read(|log| log.entries.bytes_after(index as u64) as f64)
+    }
+
+    #[napi(catch_unwind)]
+    pub fn lowest_index_within(&self, index: f64, bytes: f64) -> Result<f64, Refused> {
+        self.read(|log| log.entries.lowest_index_within(index as u64, bytes as u64) as f64)
+    }
+
+    #[napi(catch_unwind)]
+    pub fn take_configurations<'env>(
+        &self,
+        env: &'env Env,
+    ) -> Result<Vec<ConfigurationChange<'env>>, Refused> {
+        let changes = self.run(|log| std::mem::take(&mut log.entries.configuration_changes))?;
+        let copies = changes.into_iter().map(|change| {
+            let (index, data) = (
+                change.index as f64,
+                change.data.map(|data| copied(env, &data)).transpose()?,
+            );
+            Ok(ConfigurationChange { index, data })
+        });
+        copies.collect()
+    }
+
+    #[napi(catch_unwind)]
+    pub fn submit(&self, seq: f64) -> Result<f64, Refused> {
+        self.run(|log| log.entries.submit(seq as u64) as f64)
+    }
+
+    #[napi(catch_unwind)]
+    pub fn persisted(&self, now: f64, seq: f64) -> Result<(), Refused> {
+        self.attempt(|log| {
+            log.entries.persisted(seq as u64);
+            log.commit(now)
+        })
+    }
+
+    #[napi(catch_unwind)]
+    pub fn commit_all(&self) -> Result<(), Refused> {
+        self.attempt(|log| log.entries.commit_to(log.entries.last_index()))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn check_committed(&self, index: f64, term: f64) -> Result<(), Refused> {
+        Ok(self.read(|log| log.entries.check_committed(mark(index, term)))??)
+    }
+
+    #[napi(catch_unwind)]
+    pub fn compact(&self, index: f64) -> Result<(), Refused> {
+        self.shorten(|entries| entries.compact(index as u64))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn restore(&self, index: f64, term: f64) -> Result<(), Refused> {
+        self.shorten(|entries| entries.restore(mark(index, term)))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn inspect<'env>(&self, env: &'env Env, body: &[u8]) -> Result<Vec<LogEntry<'env>>, Refused> {
+        self.read(|log| {
+            let (_, message) = log.parse(body).map_err(malformed)?;
+            let entries = log.entries_for_host(&message);
+            entries
+                .map(|entry| LogEntry::new(env, entry.mark, entry.kind, entry.data))
+                .collect()
+        })?
+    }
+
+    #[napi(catch_unwind)]
+    pub fn receive(&self, now: f64, body: &[u8]) -> Result<(), Refused> {
+        self.attempt(|log| {
+            let (envelope, message) = log.parse(body).map_err(malformed)?;
+            log.receive_message(now, envelope, &message)
+        })
+    }
+
+    #[napi(catch_unwind)]
+    pub fn heartbeat(&self, now: f64, commit: f64, time: &[u8]) -> Result<(), Refused> {
+        self.attempt(|log| log.receive_heartbeat(now, commit as u64, time))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn forget_reported_commit(&self) -> Result<(), Refused> {
+        self.run(|log| log.heard.commit = 0)
+    }
+
+    #[napi(catch_unwind)]
+    pub fn set_version(&self, version: u32) -> Result<(), Refused> {
+        self.run(|log| log.proposing.version = version as u16)
+    }
+
+    #[napi(catch_unwind)]
+    pub fn set_members(
+        &self,
+        now: f64,
+        voters: Vec<f64>,
+        outgoing: Vec<f64>,
+        followers: Vec<f64>,
+        fields: Float64Array,
+    ) -> Result<(), Refused> {
+        self.shared.with(|state| {
+            state.views.get_mut(&self.shard).ok_or_else(closed)?.followers = Some(fields);
+            Ok(())
+        })?;
+        let (current, outgoing, followers) = (integers(voters), integers(outgoing), integers(followers));
+        self.as_leader(|leader, entries| {
+            leader.set_members(now, entries, Voters { current, outgoing }, &followers)
+        })
+    }
+
+    #[napi(catch_unwind)]
+    pub fn set_holders(&self, holders: Vec<f64>) -> Result<(), Refused> {
+        self.as_leader(|leader, _| leader.holders = integers(holders))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn quorum_index(&self) -> Result<f64, Refused> {
+        self.as_leader(|leader, entries| leader.quorum_index(entries) as f64)
+    }
+
+    #[napi(catch_unwind)]
+    pub fn tick(&self, now: f64, timeout_ms: f64) -> Result<(), Refused> {
+        self.attempt(|log| {
+            if let Some(leader) = &mut log.leader {
+                leader.check_timeouts(now, timeout_ms);
+            }
+            log.commit(now)
+        })
+    }
+
+    #[napi(catch_unwind)]
+    pub fn take_snapshots(&self) -> Result<Vec<f64>, Refused> {
+        self.as_leader(|leader, _| leader.snapshots.drain(..).map(|id| id as f64).collect())
+    }
+
+    #[napi(catch_unwind)]
+    pub fn set_supply(&self, id: f64, supply: u32) -> Result<(), Refused> {
+        let supplies = [Supply::Nothing, Supply::Entries, Supply::Snapshot];
+        self.for_follower(id, |progress, _| progress.supply = supplies[supply as usize])
+    }
+
+    #[napi(catch_unwind)]
+    pub fn awaits(&self, id: f64, index: f64) -> Result<(), Refused> {
+        self.for_follower(id, |progress, _| progress.awaits(index as u64))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn probe_end(&self, now: f64, id: f64) -> Result<(), Refused> {
+        self.for_follower(id, |progress, entries| {
+            progress.probe(entries.last_index() + 1, now)
+        })
+    }
+
+    #[napi(catch_unwind)]
+    pub fn set_connected(&self, now: f64, id: f64, is_connected: bool) -> Result<(), Refused> {
+        self.for_follower(id, |progress, _| match is_connected {
+            true => progress.connected(now),
+            false => progress.disconnected(now),
+        })
+    }
+
+    #[napi(catch_unwind)]
+    pub fn snapshot_sent(&self, now: f64, id: f64, index: f64, loading_until: f64) -> Result<(), Refused> {
+        self.for_follower(id, |progress, _| {
+            progress.snapshot_sent(now, index as u64, loading_until)
+        })
+    }
+
+    #[napi(catch_unwind)]
+    pub fn snapshot_failed(&self, id: f64, retry_at: f64) -> Result<(), Refused> {
+        self.for_follower(id, |progress, _| progress.snapshot_failed(retry_at))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn snapshot_replied(&self, now: f64, id: f64, index: f64) -> Result<(), Refused> {
+        self.for_follower(id, |progress, entries| {
+            progress.accepted(now, entries, index as u64)
+        })
+    }
+}

@@ -1,0 +1,195 @@
+//! The commands that the host of a shard gives to its log: about requests, the group clock and the state machine.
+
+use super::super::replica::GroupTime;
+use super::super::runtime::guard::Refused;
+use super::copied;
+use super::raft::{ShardLog, integers, malformed};
+use crate::log::frames::parse_proposal;
+use crate::log::{AbandonCode, Abandoned, GroupClock, Room, Time};
+use crate::replica::{Control, Outcome, PayloadHeader, PayloadWriter};
+use napi::Env;
+use napi::bindgen_prelude::BufferSlice;
+use napi_derive::napi;
+
+/// [`Abandoned`] for JavaScript.
+#[napi(object)]
+pub struct AbandonedRequests {
+    /// See [`Abandoned::caller`].
+    pub caller: u32,
+    /// See [`Abandoned::first_id`].
+    pub first_id: f64,
+    /// See [`Abandoned::count`].
+    pub count: f64,
+    /// The code of the error.
+    pub code: String,
+    /// See [`Abandoned::may_take_effect`].
+    pub may_take_effect: bool,
+}
+
+impl From<Abandoned> for AbandonedRequests {
+    fn from(requests: Abandoned) -> AbandonedRequests {
+        let code = match requests.code {
+            AbandonCode::NoQuorum => "NO_QUORUM",
+            AbandonCode::Timeout => "TIMEOUT",
+            AbandonCode::SessionExpired => "SESSION_EXPIRED",
+            AbandonCode::Withdrawn => "WITHDRAWN",
+        };
+        AbandonedRequests {
+            caller: requests.caller as u32,
+            first_id: requests.first_id as f64,
+            count: requests.count as f64,
+            code: code.into(),
+            may_take_effect: requests.may_take_effect,
+        }
+    }
+}
+
+#[napi]
+#[allow(
+    missing_docs,
+    reason = "`NativeShardLog` in `src/native/addon-log.ts` describes the methods"
+)]
+impl ShardLog {
+    #[napi(catch_unwind)]
+    pub fn recover_clock(&self, now: f64, stored: GroupTime, is_same_boot: bool) -> Result<(), Refused> {
+        self.run(|log| log.clock = GroupClock::recovered(now, stored.into(), is_same_boot))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn empty_payload<'env>(
+        &self,
+        env: &'env Env,
+        now: f64,
+        wall_ms: f64,
+        is_wall_accepted: bool,
+        is_comparison: bool,
+    ) -> Result<BufferSlice<'env>, Refused> {
+        let header = self.run(|log| {
+            log.header(Time {
+                now,
+                wall_ms,
+                is_wall_accepted,
+            })
+        })?;
+        copied(
+            env,
+            &PayloadWriter::new(PayloadHeader {
+                is_comparison,
+                ..header
+            })
+            .finish(),
+        )
+    }
+
+    #[napi(catch_unwind)]
+    pub fn proposal(&self, from: f64, body: &[u8]) -> Result<f64, Refused> {
+        let proposal = parse_proposal(body).map_err(malformed)?;
+        self.run(|log| log.receive_proposal(from as u64, &proposal))?;
+        Ok(proposal.session as f64)
+    }
+
+    #[napi(catch_unwind)]
+    pub fn refuse(&self, sender: f64) -> Result<(), Refused> {
+        self.run(|log| log.refuse(sender as u64))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn refused(&self, now: f64) -> Result<(), Refused> {
+        self.run(|log| log.own.refused(now))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn leader_changed(&self, now: f64) -> Result<(), Refused> {
+        self.run(|log| log.leader_changed(now))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn restart_session(&self) -> Result<(), Refused> {
+        self.run(|log| log.own.session.restart())
+    }
+
+    #[napi(catch_unwind)]
+    pub fn release_requests(&self) -> Result<(), Refused> {
+        self.run(|log| log.has_new_requests = false)
+    }
+
+    #[napi(catch_unwind)]
+    pub fn expire(&self, until: f64, has_quorum: bool) -> Result<(), Refused> {
+        let code = if has_quorum {
+            AbandonCode::Timeout
+        } else {
+            AbandonCode::NoQuorum
+        };
+        self.run(|log| log.own.session.expire(until, code))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn withdraw(&self, caller: u32, ids: Vec<f64>) -> Result<(), Refused> {
+        self.run(|log| log.own.session.withdraw(caller as usize, integers(ids)))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn take_abandoned(&self) -> Result<Vec<AbandonedRequests>, Refused> {
+        self.run(|log| log.own.session.abandoned.drain(..).map(Into::into).collect())
+    }
+
+    #[napi(catch_unwind)]
+    pub fn set_guest(&self, now: f64, is_guest: bool) -> Result<(), Refused> {
+        self.attempt(|log| log.set_guest(now, is_guest))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn guest_outcomes(&self, now: f64, session: f64, index: f64, outcomes: &[u8]) -> Result<(), Refused> {
+        let outcomes: Vec<_> = Outcome::all_in(outcomes)
+            .collect::<Result<_, _>>()
+            .map_err(malformed)?;
+        self.attempt(|log| log.own.received(now, session as u64, index as u64, &outcomes))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn snapshot_loaded(&self, now: f64, time: GroupTime) -> Result<(), Refused> {
+        self.attempt(|log| log.snapshot_loaded(now, time.into()))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn finish_entry(&self, now: f64, outcomes: Option<&[u8]>) -> Result<(), Refused> {
+        self.attempt(|log| log.finish_entry(now, outcomes.unwrap_or_default().into()))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn is_at_comparison(&self) -> Result<bool, Refused> {
+        self.read(|log| log.is_at_comparison())
+    }
+
+    #[napi(catch_unwind)]
+    pub fn resume(&self, now: f64) -> Result<(), Refused> {
+        self.attempt(|log| log.resume(now))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn set_write_rate(&self, bytes_per_ms: f64) -> Result<(), Refused> {
+        self.run(|log| log.proposing.rate = bytes_per_ms)
+    }
+
+    #[napi(catch_unwind)]
+    pub fn take_durations(&self) -> Result<Vec<f64>, Refused> {
+        self.run(|log| std::mem::take(&mut log.proposing.durations))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn evict_next(&self, key: String) -> Result<(), Refused> {
+        let request = Control::Evict {
+            databases: &[0],
+            keys: vec![key.as_bytes()],
+            only_expiring: false,
+        };
+        let (bytes, eviction) = (1 << 40, Some(request.to_run()));
+        self.run(|log| {
+            log.machine.next_room = Some(Room {
+                bytes,
+                eviction,
+                ..Room::default()
+            })
+        })
+    }
+}

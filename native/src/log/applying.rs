@@ -1,0 +1,123 @@
+//! Applies the committed entries of one shard in order, and passes their outcomes to the session.
+
+use super::{Condition, Entry, EntryKind, Fault, Machine, Ms, ShardLog, Term, invariant};
+use crate::replica::{PayloadHeader, SessionId};
+use std::borrow::Cow;
+
+#[derive(Debug, Default)]
+enum State {
+    /// The next entry starts as soon as it is committed.
+    #[default]
+    Idle,
+    /// Another thread executes the next entry, with outcomes for this session. Meanwhile the host continues with
+    /// heartbeats and votes (rule G4).
+    Executing(SessionId),
+    /// The host has to see the state after the last entry. These outcomes wait for it, because the events of a write
+    /// must be on their way before its reply (rule H9).
+    Paused(SessionId, Vec<u8>),
+}
+
+/// How far the state machine has come with the present entry.
+#[derive(Debug, Default)]
+pub struct Applying {
+    state: State,
+    /// The term of the last entry that the host has seen.
+    reported_term: Term,
+}
+
+impl Applying {
+    /// While an entry is being executed, returns the session of its outcomes, or 0 on a guest.
+    pub fn executing(&self) -> Option<SessionId> {
+        match self.state {
+            State::Executing(session) => Some(session),
+            _ => None,
+        }
+    }
+
+    /// Whether the next entry waits for [`ShardLog::resume`].
+    pub fn is_paused(&self) -> bool {
+        matches!(self.state, State::Paused(..))
+    }
+}
+
+impl<M: Machine> ShardLog<M> {
+    /// Whether a committed entry can start now. None does while a snapshot replaces the keys.
+    pub(super) fn can_apply(&self) -> bool {
+        self.entries.applied() < self.entries.commit()
+            && matches!(self.applying.state, State::Idle)
+            && !self.conditions.has(Condition::ApplyHeld)
+            && !self.conditions.has(Condition::Installing)
+    }
+
+    /// Applies entries until `is_late`. A peer that catches up can have seconds of committed entries. If it applied them
+    /// in one step, all shards would miss their heartbeats and votes (rule G4).
+    pub(super) fn apply(&mut self, now: Ms, is_late: &impl Fn() -> bool) -> Result<(), Fault> {
+        while self.can_apply() {
+            let (index, session) = (self.entries.applied() + 1, self.own.local_session().unwrap_or(0));
+            let payload = self.entries.get(index).and_then(Entry::payload);
+            let outcomes = self.machine.apply(index, payload, session)?;
+            self.applying.state = State::Executing(session);
+            if let Some(outcomes) = outcomes {
+                self.finish_entry(now, outcomes.into_bytes().into())?;
+            }
+            if self.can_apply() && is_late() {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// The state machine has finished the entry. Only now may the leader announce its commit (rule R6).
+    pub fn finish_entry(&mut self, now: Ms, outcomes: Cow<'_, [u8]>) -> Result<(), Fault> {
+        let State::Executing(session) = std::mem::take(&mut self.applying.state) else {
+            return invariant(false, "only an entry that was started is finished");
+        };
+        self.entries.count_applied();
+        self.proposing.applied(now);
+        self.has_report |= self.conditions.has(Condition::ReportsApplied);
+        let index = self.entries.applied();
+        if let Some(entry) = self.entries.get(index).filter(|entry| self.concerns_host(entry)) {
+            self.applying.reported_term = entry.term;
+            self.applying.state = State::Paused(session, outcomes.into_owned());
+            return Ok(());
+        }
+        self.own.applied(now, index, session, &outcomes)
+    }
+
+    /// The first entry of a term begins a lease and ends a failover. A comparison needs the digest at its index (rule D6).
+    fn concerns_host(&self, entry: &Entry) -> bool {
+        self.conditions.has(Condition::ReportsEntries)
+            || entry.term > self.applying.reported_term
+            || entry.kind != EntryKind::Normal
+            || is_comparison(entry)
+    }
+
+    /// Whether the peers compare digests at the last applied entry.
+    pub fn is_at_comparison(&self) -> bool {
+        self.entries
+            .get(self.entries.applied())
+            .is_some_and(is_comparison)
+    }
+
+    /// The host has seen the state after the last entry, so its outcomes can leave, and the next one can start.
+    pub fn resume(&mut self, now: Ms) -> Result<(), Fault> {
+        let State::Paused(session, outcomes) = std::mem::take(&mut self.applying.state) else {
+            return invariant(false, "only a paused log is resumed");
+        };
+        self.own.applied(now, self.entries.applied(), session, &outcomes)
+    }
+
+    /// Fails if an entry is in progress. Its outcomes would reach the session after those of later entries.
+    pub(super) fn require_rest(&self) -> Result<(), Fault> {
+        let is_idle = matches!(self.applying.state, State::Idle);
+        invariant(
+            is_idle,
+            "the source of the outcomes changes only between two entries",
+        )
+    }
+}
+
+fn is_comparison(entry: &Entry) -> bool {
+    entry.kind == EntryKind::Normal
+        && PayloadHeader::peek(&entry.data).is_some_and(|header| header.is_comparison)
+}

@@ -1,0 +1,198 @@
+//! The clock of a shard's log (rule D3). It never runs backwards, and it jumps only after an outage. The leader reads
+//! it for its entries and heartbeats, and the other peers follow these times.
+
+use super::Ms;
+use crate::replica::Clocks;
+
+/// The group clock approaches the wall clock by at most this part of the elapsed time.
+const SLEW: f64 = 0.005;
+/// Entries contain the difference between the two clocks in steps of this size. Expiry times are converted by this
+/// difference, so they read as they were set while it is constant. The clocks of two leaders often differ by some
+/// milliseconds.
+const STEP_MS: f64 = 1_000.0;
+/// The difference in entries changes when its error exceeds this value. It is more than half a step, so that the
+/// difference does not alternate.
+const TOLERANCE_MS: f64 = 600.0;
+
+/// The clocks of this machine, as the host has read them.
+#[derive(Clone, Copy, Debug)]
+pub struct Time {
+    /// The lease clock, which counts from the boot.
+    pub now: Ms,
+    /// Unix time in milliseconds.
+    pub wall_ms: f64,
+    /// Whether the wall clock is accepted (rule D3).
+    pub is_wall_accepted: bool,
+}
+
+/// [`Clocks`] with fractions, so that rounding errors do not add up.
+#[derive(Clone, Copy, Debug)]
+struct Exact {
+    group_ms: f64,
+    wall_ms: f64,
+    trusted_ms: f64,
+    added_ms: f64,
+    outage_pending: bool,
+}
+
+impl From<Clocks> for Exact {
+    fn from(clocks: Clocks) -> Exact {
+        Exact {
+            group_ms: clocks.group_ms as f64,
+            wall_ms: clocks.wall_ms as f64,
+            trusted_ms: clocks.trusted_ms as f64,
+            added_ms: clocks.added_ms as f64,
+            outage_pending: clocks.outage_pending,
+        }
+    }
+}
+
+/// The group clock of one peer.
+#[derive(Debug, Default)]
+pub struct GroupClock {
+    /// The newest known time.
+    known: Option<Exact>,
+    /// When `known` was current, on the lease clock.
+    known_at: Ms,
+    /// The difference between the wall clock and the group clock, as entries contain it.
+    offset_ms: f64,
+    /// The time in the newest log entry.
+    logged: Option<Clocks>,
+    /// Whether `known` is from an earlier run, and this process has neither led nor heard a leader since.
+    is_recovered: bool,
+    /// Whether the machine has not been rebooted since that run.
+    is_same_boot: bool,
+}
+
+impl GroupClock {
+    /// Continues from the newest time in storage. The length of the outage is not known yet, so [`GroupClock::read`]
+    /// adds it later, unless a leader is heard first.
+    pub fn recovered(now: Ms, stored: Clocks, is_same_boot: bool) -> GroupClock {
+        let known = Exact {
+            outage_pending: stored.trusted_ms > 0,
+            ..stored.into()
+        };
+        GroupClock {
+            known: Some(known),
+            known_at: now,
+            offset_ms: known.wall_ms - known.group_ms,
+            logged: Some(stored),
+            is_recovered: true,
+            is_same_boot,
+        }
+    }
+
+    /// Follows a log entry or snapshot.
+    pub fn observe_entry(&mut self, now: Ms, clocks: Clocks) {
+        self.logged = Some(clocks);
+        self.observe(now, clocks);
+    }
+
+    /// Follows the clocks of a leader. Messages can arrive late, so an older time is ignored. The exception is the
+    /// first time after a restart: that leader knows whether there was an outage, and the stored time does not.
+    pub fn observe(&mut self, now: Ms, clocks: Clocks) {
+        let heard = Exact::from(clocks);
+        let lead_ms = self.known.map(|known| known.group_ms - heard.group_ms);
+        if lead_ms.is_some_and(|ms| ms >= 0.0) && !self.is_recovered {
+            return;
+        }
+        // The stored time can be ahead of the leader's, for example from an entry that was never committed. The group
+        // clock must not fall, so it keeps this lead. The lead counts as added time, by which sessions do not age
+        // (rule X4).
+        let lead_ms = lead_ms.unwrap_or(0.0).max(0.0);
+        self.known = Some(Exact {
+            group_ms: heard.group_ms + lead_ms,
+            added_ms: heard.added_ms + lead_ms,
+            ..heard
+        });
+        self.offset_ms = heard.wall_ms - heard.group_ms;
+        self.known_at = now;
+        self.is_recovered = false;
+    }
+
+    /// Returns the present time, for a leader.
+    pub fn read(&mut self, time: Time) -> Clocks {
+        let exact = match self.known {
+            Some(before) => self.advanced(before, time),
+            None => Exact {
+                group_ms: time.wall_ms,
+                wall_ms: time.wall_ms,
+                trusted_ms: if time.is_wall_accepted { time.wall_ms } else { 0.0 },
+                added_ms: 0.0,
+                outage_pending: false,
+            },
+        };
+        self.known = Some(exact);
+        self.known_at = self.known_at.max(time.now);
+        self.is_recovered = false;
+        self.rounded(exact)
+    }
+
+    /// Whether the peers need an entry to learn of an added outage, or of a wall clock that was set.
+    pub fn differs_from_log(&self, present: Clocks) -> bool {
+        let facts = |clocks: Clocks| (clocks.added_ms, clocks.wall_ms.wrapping_sub(clocks.group_ms));
+        self.logged.is_some_and(|logged| facts(logged) != facts(present))
+    }
+
+    /// The group clock follows the lease clock, and only drifts slowly towards an accepted wall clock. If it followed
+    /// a wall clock that is set forward, keys would expire early.
+    fn advanced(&self, before: Exact, time: Time) -> Exact {
+        let elapsed_ms = (time.now - self.known_at).max(0.0);
+        let missing_ms = self.missing_ms(before, elapsed_ms, time);
+        let straight_ms = before.group_ms + elapsed_ms + missing_ms;
+        let slew_ms = if time.is_wall_accepted {
+            elapsed_ms * SLEW
+        } else {
+            0.0
+        };
+        let trusted_ms = if time.is_wall_accepted {
+            time.wall_ms
+        } else if before.trusted_ms == 0.0 {
+            0.0
+        } else {
+            before.trusted_ms + elapsed_ms + missing_ms
+        };
+        Exact {
+            group_ms: straight_ms + (time.wall_ms - straight_ms).clamp(-slew_ms, slew_ms),
+            wall_ms: time.wall_ms,
+            trusted_ms,
+            added_ms: before.added_ms + missing_ms,
+            outage_pending: before.outage_pending && !time.is_wall_accepted,
+        }
+    }
+
+    /// Returns the part of the last outage that the group clock does not count yet, as far as it is known.
+    ///
+    /// After a boot, the wall clock can be wrong by years, and a jump would expire keys for ever. So the outage is
+    /// added when the wall clock is accepted, by comparison with the last accepted one. Without a reboot, the wall
+    /// clock is the same that wrote the last entry, so its progress counts at once.
+    fn missing_ms(&self, before: Exact, elapsed_ms: f64, time: Time) -> f64 {
+        if before.outage_pending && time.is_wall_accepted {
+            return (time.wall_ms - before.trusted_ms - elapsed_ms).max(0.0);
+        }
+        if !self.is_recovered || !self.is_same_boot {
+            return 0.0;
+        }
+        // Without a reboot, the outage cannot be longer than the uptime. That limits the jump if the wall clock was
+        // set meanwhile.
+        (time.wall_ms - before.wall_ms - elapsed_ms)
+            .max(0.0)
+            .min(time.now)
+    }
+
+    /// Returns whole milliseconds, and the difference between the clocks in steps.
+    fn rounded(&mut self, exact: Exact) -> Clocks {
+        let offset_ms = exact.wall_ms - exact.group_ms;
+        if (offset_ms - self.offset_ms).abs() > TOLERANCE_MS {
+            self.offset_ms = (offset_ms / STEP_MS).round() * STEP_MS;
+        }
+        let group_ms = exact.group_ms.floor();
+        Clocks {
+            group_ms: group_ms as i64,
+            wall_ms: (group_ms + self.offset_ms) as i64,
+            trusted_ms: exact.trusted_ms as i64,
+            added_ms: exact.added_ms as i64,
+            outage_pending: exact.outage_pending,
+        }
+    }
+}

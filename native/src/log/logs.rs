@@ -1,0 +1,135 @@
+//! The logs of all shards of a process. They share the mailbox of the callers and one buffer for each peer, so the
+//! wake-ups and system calls of a turn do not grow with the number of shards.
+
+use super::frames::Frame;
+use super::outbox::Outbox;
+use super::{Fault, LONG_AGO, Machine, Mailbox, MemberId, Ms, NEVER, Options, ShardLog, Submission, Time};
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+/// The result of [`Logs::advance`] if there is more work as soon as the host has taken the frames and reports.
+pub const AT_ONCE: Ms = LONG_AGO;
+
+/// The logs of one process.
+pub struct Logs<M> {
+    /// By the number of the shard. The host opens them in any order.
+    shards: Vec<Option<ShardLog<M>>>,
+    /// When each shard needs its next step.
+    step_at: Vec<Ms>,
+    /// The shard with which the next call begins. It rotates, so that a busy shard cannot use all time and all room in
+    /// the outbox at the cost of the same others (rule G3).
+    first: usize,
+    mailbox: Arc<Mailbox>,
+    /// Keeps its memory between the calls.
+    submissions: VecDeque<Submission>,
+    /// The frames that the host has to send after each [`Logs::advance`].
+    pub outbox: Outbox,
+    /// The shards at which the host has to look after each [`Logs::advance`].
+    pub reports: VecDeque<u16>,
+    /// The shards that have left an entry to another thread. The host waits for its end.
+    pub executing: VecDeque<u16>,
+    /// The shards whose state may have changed, with one bit for each. The host clears it.
+    pub changed: u64,
+}
+
+impl<M: Machine> Logs<M> {
+    /// Creates the logs without any shard. All shards for which `mailbox` has requests must be open before the first
+    /// call of [`Logs::advance`].
+    pub fn new(mailbox: Arc<Mailbox>) -> Logs<M> {
+        Logs {
+            shards: Vec::new(),
+            step_at: Vec::new(),
+            first: 0,
+            mailbox,
+            submissions: VecDeque::new(),
+            outbox: Outbox::default(),
+            reports: VecDeque::new(),
+            executing: VecDeque::new(),
+            changed: 0,
+        }
+    }
+
+    /// Adds a shard with an empty log. Its number must be below 64 (rule G1).
+    pub fn open(&mut self, options: Options, machine: M) {
+        let shard = usize::from(options.shard);
+        assert!(shard < u64::BITS as usize, "there are at most 64 shards");
+        let count = self.shards.len().max(shard + 1);
+        self.shards.resize_with(count, || None);
+        self.step_at.resize(count, NEVER);
+        self.shards[shard] = Some(ShardLog::new(options, machine, self.mailbox.clone()));
+        self.changed |= 1 << shard;
+    }
+
+    /// Returns `None` if the shard is not open.
+    pub fn shard(&self, shard: u16) -> Option<&ShardLog<M>> {
+        self.shards.get(usize::from(shard))?.as_ref()
+    }
+
+    /// Returns a shard for a command. The next [`Logs::advance`] does what follows from it.
+    pub fn shard_mut(&mut self, shard: u16) -> Option<&mut ShardLog<M>> {
+        let log = self.shards.get_mut(usize::from(shard))?.as_mut()?;
+        self.step_at[usize::from(shard)] = AT_ONCE;
+        self.changed |= 1 << shard;
+        Some(log)
+    }
+
+    /// Handles the frames at the start of `bytes`, which `peer` has sent. Stops before the first one that is incomplete
+    /// or needs the host, and returns the number of bytes before it.
+    pub fn receive(&mut self, now: Ms, peer: MemberId, bytes: &[u8]) -> Result<usize, Fault> {
+        let mut rest = bytes;
+        while let Some((frame, after)) = Frame::split(rest)
+            && let Some(log) = self.shard_mut(frame.shard)
+            && log.receive_frame(now, peer, &frame)?
+        {
+            rest = after;
+        }
+        Ok(bytes.len() - rest.len())
+    }
+
+    /// Moves the requests of the callers from the mailbox into the sessions.
+    pub fn take_requests(&mut self, now: Ms) {
+        self.mailbox.requests.take(&mut self.submissions);
+        while let Some(submission) = self.submissions.pop_front() {
+            if let Some(log) = self.shard_mut(submission.shard) {
+                log.submit(now, submission);
+            }
+        }
+    }
+
+    /// Makes one step in each shard that has work, and wakes the callers that have replies. Stops early when `is_late`.
+    /// Returns when it has to be called again, unless another call comes first.
+    pub fn advance(&mut self, time: Time, is_late: impl Fn() -> bool) -> Result<Ms, Fault> {
+        self.take_requests(time.now);
+        let (count, mut has_stepped) = (self.shards.len(), false);
+        for shard in (self.first..count).chain(0..self.first) {
+            if self.step_at[shard] > time.now {
+                continue;
+            }
+            if !std::mem::replace(&mut has_stepped, true) {
+                self.first = (shard + 1) % count;
+            } else if is_late() {
+                (self.first, self.step_at[shard]) = (shard, AT_ONCE);
+                break;
+            }
+            self.step(shard, time, &is_late)?;
+        }
+        self.mailbox.replies.iter().for_each(|queue| queue.wake());
+        Ok(self.step_at.iter().copied().fold(NEVER, Ms::min))
+    }
+
+    fn step(&mut self, shard: usize, time: Time, is_late: &impl Fn() -> bool) -> Result<(), Fault> {
+        let Some(log) = &mut self.shards[shard] else {
+            return Ok(());
+        };
+        self.changed |= 1 << shard;
+        let was_executing = log.applying.executing().is_some();
+        self.step_at[shard] = log.step(time, &mut self.outbox, is_late)?;
+        if !was_executing && log.applying.executing().is_some() {
+            self.executing.push_back(shard as u16);
+        }
+        if log.take_report() {
+            self.reports.push_back(shard as u16);
+        }
+        Ok(())
+    }
+}

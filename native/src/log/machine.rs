@@ -1,0 +1,46 @@
+//! What the log needs of the state machine. The binding implements it, because long entries need a thread.
+
+use super::{Fault, Index};
+use crate::replica::{Outcomes, SessionId};
+use std::sync::Arc;
+
+/// What a leader has to write into its next entry to keep the memory limit (rule D4).
+#[derive(Clone, Debug, Default)]
+pub struct Room {
+    /// The bytes that requests may add: the free memory and the margin.
+    pub bytes: u64,
+    /// Whether all peers have to refuse the requests that need memory.
+    pub is_full: bool,
+    /// The session run that evicts keys, if that is necessary.
+    pub eviction: Option<Vec<u8>>,
+    /// Whether further keys must be evicted before any request.
+    pub needs_more: bool,
+}
+
+/// The state of one shard. Each error faults the store.
+pub trait Machine {
+    /// Whether a received payload is no entry of any release. The connection that has brought it is closed.
+    fn is_malformed(&self, payload: &[u8]) -> bool;
+
+    /// Applies the next entry, and returns the outcomes of the session `own`. Without a payload, only the index
+    /// advances. Returns `None` if the entry continues elsewhere; the host then calls
+    /// [`ShardLog::finish_entry`](super::ShardLog::finish_entry).
+    fn apply(
+        &mut self,
+        index: Index,
+        payload: Option<&Arc<[u8]>>,
+        own: SessionId,
+    ) -> Result<Option<Outcomes>, Fault>;
+
+    /// Refuses reads under the read lease of the keys that an entry can change, until it is applied (rule F3).
+    fn mark(&mut self, index: Index, payload: &[u8]) -> Result<(), Fault>;
+
+    /// Checks the memory limit. Returns `None` if there is none.
+    fn room(&mut self) -> Result<Option<Room>, Fault>;
+
+    /// Returns when the next key expires by the group clock.
+    fn next_expiry_ms(&self) -> Result<Option<i64>, Fault>;
+
+    /// Returns the outcomes from `first_seq` on that a snapshot contains instead of the entries after `seen`.
+    fn remembered(&self, session: SessionId, first_seq: u64, seen: Index) -> Result<Outcomes, Fault>;
+}

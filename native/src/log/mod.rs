@@ -1,0 +1,95 @@
+//! The replicated log: the part of Raft that each write passes through. `docs/consensus.md` has the rules.
+//!
+//! This is a library without threads, sockets or clock. Its *host* is the shard worker, in TypeScript. The host
+//! passes received bytes and the time, and takes the bytes to send. Each variable has one owner:
+//!
+//! | This module | The host |
+//! |---|---|
+//! | entries, `match`, `next`, flow control; the durable, commit and applied index | term, vote, role, elections |
+//! | the session of this process, proposals, marks, outcomes, the group clock | promises, leases, grants, heartbeats |
+//! | the frames `propose`, `append` and `appendReply` | members, snapshots, files, connections |
+//!
+//! Nothing runs between two calls, so a vote sees a log that stands still. Only [`Logs::advance`] starts entries and
+//! produces frames. All other calls just record something, so the host can publish the end of a lease before
+//! anything leaves that follows from the same event.
+//!
+//! Reading order: [`Logs`] has all shards of a process, and [`ShardLog`] one of them. `raft` replicates and commits
+//! entries, and `requests` brings the requests of callers into an entry, and their outcomes back.
+
+mod applying;
+mod conditions;
+pub mod frames;
+mod group_clock;
+mod logs;
+mod machine;
+mod outbox;
+mod proposing;
+mod raft;
+mod receiving;
+mod requests;
+mod shard;
+
+pub use conditions::{Condition, Conditions};
+pub use group_clock::{GroupClock, Time};
+pub use logs::{AT_ONCE, Logs};
+pub use machine::{Machine, Room};
+pub use raft::{ConfigurationChange, Entries, Entry, EntryKind, Leader, Mark, Progress, Supply, Voters};
+pub use requests::{AbandonCode, Abandoned, CALLERS, Mailbox, Queue, Submission};
+pub use shard::{Options, ShardLog};
+
+/// The index of a log entry. The first entry has index 1.
+pub type Index = u64;
+/// A Raft term.
+pub type Term = u64;
+/// The id of a process, below 2^48 (rule I2). 0 stands for none.
+pub type MemberId = u64;
+/// Milliseconds of the lease clock, with fractions.
+pub type Ms = f64;
+
+/// A time that never comes.
+const NEVER: Ms = Ms::INFINITY;
+/// A time before all others.
+const LONG_AGO: Ms = Ms::NEG_INFINITY;
+
+/// The limits of the queues of a leader. `Limits` in `src/raft/types.ts` has their defaults.
+#[derive(Clone, Copy, Debug)]
+pub struct Limits {
+    /// Bytes of entries in one `append`. A larger entry is sent alone.
+    pub append_bytes: u64,
+    /// Bytes of entries that one follower has not acknowledged (rule R3).
+    pub inflight_bytes: u64,
+    /// Messages with entries that one follower has not acknowledged (rule R3).
+    pub inflight_messages: usize,
+    /// Bytes of uncommitted entries, above which the leader appends no requests (rule R8).
+    pub uncommitted_bytes: u64,
+}
+
+/// Why the log cannot continue. The host faults the store, and must not advance the log again.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Fault {
+    /// The stable code of the error that the application sees.
+    pub code: &'static str,
+    /// The rule that is violated, or the error of the state machine.
+    pub message: String,
+}
+
+impl Fault {
+    /// This peer knows a committed entry that the leader lacks, because a majority has lost it (rule P4).
+    fn lost_commit(rule: &str) -> Fault {
+        Fault {
+            code: "LOST_STATE",
+            message: rule.into(),
+        }
+    }
+}
+
+/// Returns a fault with the text of `rule` unless it holds.
+fn invariant(holds: bool, rule: &str) -> Result<(), Fault> {
+    if holds {
+        return Ok(());
+    }
+    Err(Fault {
+        code: "FAULTED",
+        message: rule.into(),
+    })
+}

@@ -1,0 +1,205 @@
+//! How a leader makes entries: from the waiting session runs, its clocks, a seed and its memory limit.
+
+use super::requests::Proposals;
+use super::{Condition, EntryKind, Fault, Index, LONG_AGO, Machine, Ms, ShardLog, Time};
+use crate::random::Rng;
+use crate::replica::{Control, PayloadHeader, PayloadWriter};
+use crate::version;
+use std::collections::VecDeque;
+
+/// With this number of entries in progress, runs wait, and then share the next one.
+const ENTRIES_UNDER_WAY_MAX: u64 = 4;
+/// The size of an entry, unless a single run is larger.
+const ENTRY_BYTES_MAX: u64 = 256 * 1024;
+/// The time between two checks whether the group clock needs an entry (rule D3). It depends on the next expiry.
+const CLOCK_CHECK_MS_MIN: Ms = 20.0;
+const CLOCK_CHECK_MS_MAX: Ms = 400.0;
+/// The number of measured commits that wait for the host. Further ones are not recorded.
+const DURATIONS_MAX: usize = 65_536;
+
+/// What a leader needs for its next entry.
+#[derive(Debug)]
+pub struct Proposing {
+    pub(super) queue: Proposals,
+    /// The cluster version of the newest configuration (rule V1). The host sets it.
+    pub version: u16,
+    /// The bytes that the leader may append in a millisecond. The host lowers it while a follower lags.
+    pub rate: f64,
+    /// The time from the proposal of each entry to its commit, until the host takes them for the metrics.
+    pub durations: Vec<Ms>,
+    /// The entries of this term that are not committed, with the times of their proposals.
+    uncommitted: VecDeque<(Index, Ms)>,
+    random: Rng,
+    /// When `rate` allows the next entry.
+    write_at: Ms,
+    /// When the leader checks the group clock.
+    pub(super) clock_at: Ms,
+    /// The newest entry that was made here in this term, and the newest one of them that evicts keys.
+    proposed: Index,
+    evicting: Index,
+}
+
+impl Proposing {
+    pub(super) fn new(random: Rng) -> Proposing {
+        Proposing {
+            queue: Proposals::default(),
+            version: version::OLDEST,
+            rate: f64::INFINITY,
+            durations: Vec::new(),
+            uncommitted: VecDeque::new(),
+            random,
+            write_at: LONG_AGO,
+            clock_at: 0.0,
+            proposed: 0,
+            evicting: 0,
+        }
+    }
+
+    /// The entries of an earlier term may have been replaced, so nothing waits for them.
+    pub(super) fn begin_term(&mut self) {
+        (self.proposed, self.evicting) = (0, 0);
+        self.uncommitted.clear();
+    }
+
+    pub(super) fn committed(&mut self, now: Ms, commit: Index) {
+        while let Some((_, at)) = self.uncommitted.pop_front_if(|(index, _)| *index <= commit) {
+            if self.durations.len() < DURATIONS_MAX {
+                self.durations.push(now - at);
+            }
+        }
+    }
+
+    /// An applied entry may have set an earlier expiry than the one for which the leader waits.
+    pub(super) fn applied(&mut self, now: Ms) {
+        self.clock_at = self.clock_at.min(now + CLOCK_CHECK_MS_MIN);
+    }
+}
+
+impl<M: Machine> ShardLog<M> {
+    /// Appends an entry of the current term, and returns its index. It cannot commit within this call, so the host can
+    /// still set the voters of a configuration (rule C1).
+    pub fn append(&mut self, now: Ms, kind: EntryKind, data: &[u8]) -> Index {
+        if let Some(header) = PayloadHeader::peek(data).filter(|_| kind.is_payload(data)) {
+            self.clock.observe_entry(now, header.clocks);
+        }
+        self.entries.append(self.term, kind, data)
+    }
+
+    /// Whether this process leads, and may append an entry of this size now.
+    ///
+    /// A transfer waits until its target has the whole log, which might never happen if the log kept growing (rule E9).
+    /// With nothing uncommitted, any size is accepted. An entry above the limit could otherwise never be written (R8).
+    pub fn accepts(&self, bytes: usize) -> bool {
+        let uncommitted = self.entries.uncommitted_bytes();
+        let fits = uncommitted == 0 || uncommitted + bytes as u64 <= self.options.limits.uncommitted_bytes;
+        fits && self.leader.is_some() && !self.conditions.has(Condition::Transferring)
+    }
+
+    /// Returns the header of a payload with the present clocks.
+    pub fn header(&mut self, time: Time) -> PayloadHeader {
+        PayloadHeader {
+            version: self.proposing.version,
+            clocks: self.clock.read(time),
+            ..PayloadHeader::default()
+        }
+    }
+
+    /// On a leader, appends the waiting runs, or an empty entry if the group clock needs one.
+    pub(super) fn propose(&mut self, time: Time) -> Result<(), Fault> {
+        while self.may_propose_runs(time.now) {
+            self.propose_runs(time)?;
+        }
+        if self.leader.is_some() && time.now >= self.proposing.clock_at {
+            self.check_clock(time)?;
+        }
+        Ok(())
+    }
+
+    /// Requests wait for an entry with evictions. Until that is applied, the memory still looks full, so the leader
+    /// would plan evictions for the same excess again.
+    fn may_propose_runs(&self, now: Ms) -> bool {
+        let (proposing, applied) = (&self.proposing, self.entries.applied());
+        proposing
+            .queue
+            .next_bytes()
+            .is_some_and(|bytes| self.accepts(bytes))
+            && proposing.proposed < applied + ENTRIES_UNDER_WAY_MAX
+            && proposing.evicting <= applied
+            && now >= proposing.write_at
+            && !self.conditions.has(Condition::DiskFull)
+    }
+
+    /// Before the requests, the entry names the keys to evict. That is not sufficient, because a short script or a few
+    /// `COPY` can add gigabytes. So the entry also contains the bytes that its requests may add (rule D4).
+    fn propose_runs(&mut self, time: Time) -> Result<(), Fault> {
+        let (room, index) = (self.machine.room()?, self.entries.last_index() + 1);
+        let mut payload = PayloadWriter::new(PayloadHeader {
+            seed: self.proposing.random.next_u64(),
+            is_full: room.as_ref().is_some_and(|room| room.is_full),
+            ..self.header(time)
+        });
+        if let Some(room) = &room {
+            // Entries that are appended but not applied will add memory that `room` does not include yet. With the
+            // applied index, each peer can subtract their growth, and all refuse the same commands.
+            let (bytes, measured_at) = (room.bytes, self.entries.applied());
+            payload.add(&Control::Room { bytes, measured_at }.to_run());
+            if let Some(eviction) = &room.eviction {
+                payload.add(eviction);
+                self.proposing.evicting = index;
+            }
+        }
+        if !room.is_some_and(|room| room.needs_more) {
+            self.take_runs(index, &mut payload);
+        }
+        self.append_proposal(time.now, &payload.finish());
+        Ok(())
+    }
+
+    /// Moves at least one run into the entry at `index`, and then as many as fit.
+    fn take_runs(&mut self, index: Index, payload: &mut PayloadWriter) {
+        let mut bytes = 0;
+        while let Some((sender, run)) = self.proposing.queue.take() {
+            payload.add(&run);
+            bytes += run.len();
+            if let Some(progress) = self
+                .leader
+                .as_mut()
+                .and_then(|leader| leader.follower_mut(sender))
+            {
+                progress.awaits(index);
+            }
+            let with_next = bytes + self.proposing.queue.next_bytes().unwrap_or(0);
+            if with_next as u64 > ENTRY_BYTES_MAX || !self.accepts(with_next) {
+                break;
+            }
+        }
+    }
+
+    fn append_proposal(&mut self, now: Ms, payload: &[u8]) {
+        let index = self.append(now, EntryKind::Normal, payload);
+        let proposing = &mut self.proposing;
+        proposing.proposed = index;
+        proposing.uncommitted.push_back((index, now));
+        proposing.clock_at = now + CLOCK_CHECK_MS_MIN;
+        proposing.write_at = now + payload.len() as f64 / proposing.rate;
+    }
+
+    /// Appends an empty entry on an idle leader when a key is due or the clocks have changed. Keys expire by the time of
+    /// the newest applied entry, so without writes they would never expire (rule D3).
+    fn check_clock(&mut self, time: Time) -> Result<(), Fault> {
+        self.proposing.clock_at = time.now + CLOCK_CHECK_MS_MIN;
+        // Pending entries update the clock as well.
+        let is_idle = self.proposing.proposed <= self.entries.applied();
+        if !is_idle || !self.accepts(0) || self.conditions.has(Condition::DiskFull) {
+            return Ok(());
+        }
+        let (due_ms, header) = (self.machine.next_expiry_ms()?, self.header(time));
+        let left_ms = due_ms.map_or(Ms::INFINITY, |due_ms| due_ms as Ms - header.clocks.group_ms as Ms);
+        if left_ms <= 0.0 || self.clock.differs_from_log(header.clocks) {
+            self.append_proposal(time.now, &PayloadWriter::new(header).finish());
+        } else {
+            self.proposing.clock_at = time.now + left_ms.min(CLOCK_CHECK_MS_MAX);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,363 @@
+//! The log in memory, and how far it is durable, committed and applied.
+
+use crate::log::frames::ReceivedEntry;
+use crate::log::{Fault, Index, Term, invariant};
+use std::collections::VecDeque;
+use std::collections::vec_deque::Iter;
+use std::sync::Arc;
+
+/// Approximate memory of an entry besides its data.
+const ENTRY_BYTES: u64 = 64;
+
+/// The index and term of an entry. Two logs with the same mark are equal up to it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Mark {
+    /// The position in the log.
+    pub index: Index,
+    /// The term of the leader that has created the entry.
+    pub term: Term,
+}
+
+/// What the data of an entry contains. The numbers are those in messages and log files.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum EntryKind {
+    /// The first entry of a leader, with only its clocks.
+    Noop = 1,
+    /// An entry payload.
+    Normal = 2,
+    /// The members, which only the host reads.
+    Configuration = 3,
+}
+
+impl EntryKind {
+    /// Returns the kind with this number.
+    pub fn from_code(code: u8) -> Option<EntryKind> {
+        let kinds = [EntryKind::Noop, EntryKind::Normal, EntryKind::Configuration];
+        kinds.into_iter().find(|kind| *kind as u8 == code)
+    }
+
+    /// Whether `data` is for the state machine. Any other entry only advances the applied index.
+    pub fn is_payload(self, data: &[u8]) -> bool {
+        self != EntryKind::Configuration && !data.is_empty()
+    }
+}
+
+/// A log entry.
+#[derive(Debug)]
+pub struct Entry {
+    /// The term of the leader that has created the entry.
+    pub term: Term,
+    /// What `data` contains.
+    pub kind: EntryKind,
+    /// Shared with the thread that executes a long entry.
+    pub data: Arc<[u8]>,
+    /// The size of this entry and all before it, so that the size of any range is a subtraction.
+    end: u64,
+}
+
+impl Entry {
+    /// Returns the data if it is for the state machine.
+    pub fn payload(&self) -> Option<&Arc<[u8]>> {
+        self.kind.is_payload(&self.data).then_some(&self.data)
+    }
+}
+
+/// A change of the configurations in the log, which the host has to follow (rule C1).
+#[derive(Debug)]
+pub struct ConfigurationChange {
+    /// The index of the new entry, or of the first removed one.
+    pub index: Index,
+    /// The new configuration. `None` for a truncation.
+    pub data: Option<Arc<[u8]>>,
+}
+
+/// A write of the host that is not durable yet. A truncation lowers `last`.
+#[derive(Debug)]
+struct Write {
+    seq: u64,
+    last: Index,
+}
+
+/// The entries after the last compaction.
+///
+/// ```text
+/// base.index <= durable <= submitted <= last_index
+/// base.index <= applied <= commit    <= last_index
+/// ```
+#[derive(Debug)]
+pub struct Entries {
+    base: Mark,
+    /// The value of [`Entry::end`] at the base.
+    base_end: u64,
+    list: VecDeque<Entry>,
+    /// Whether the host writes the entries to a disk. Otherwise each one counts as durable at once.
+    is_stored: bool,
+    /// The highest index that the host was given to write.
+    submitted: Index,
+    durable: Index,
+    writes: VecDeque<Write>,
+    commit: Index,
+    applied: Index,
+    appended_bytes: u64,
+    /// The changes that the host has not taken yet, in order.
+    pub configuration_changes: Vec<ConfigurationChange>,
+}
+
+impl Entries {
+    /// Creates an empty log after a snapshot, of which the content is applied.
+    pub fn new(base: Mark, is_stored: bool) -> Entries {
+        Entries {
+            base,
+            base_end: 0,
+            list: VecDeque::new(),
+            is_stored,
+            submitted: base.index,
+            durable: base.index,
+            writes: VecDeque::new(),
+            commit: base.index,
+            applied: base.index,
+            appended_bytes: 0,
+            configuration_changes: Vec::new(),
+        }
+    }
+
+    /// The log starts after this entry. A snapshot covers all entries up to it.
+    pub fn base(&self) -> Mark {
+        self.base
+    }
+
+    /// The index of the last entry, or that of the base.
+    pub fn last_index(&self) -> Index {
+        self.base.index + self.list.len() as u64
+    }
+
+    /// The highest index on the disk (rule R7).
+    pub fn durable(&self) -> Index {
+        self.durable
+    }
+
+    /// The highest index that is known to be committed.
+    pub fn commit(&self) -> Index {
+        self.commit
+    }
+
+    /// The last entry that the state machine has finished. Only this index is announced to other peers (rule R6).
+    /// Otherwise a follower could resolve a write that the next leased read on the leader misses.
+    pub fn applied(&self) -> Index {
+        self.applied
+    }
+
+    /// The size of all entries that were ever appended, by which the host decides when to compact.
+    pub fn appended_bytes(&self) -> u64 {
+        self.appended_bytes
+    }
+
+    /// Returns `None` if `index` is compacted or after the end.
+    pub fn get(&self, index: Index) -> Option<&Entry> {
+        self.list.get(index.checked_sub(self.base.index + 1)? as usize)
+    }
+
+    /// Returns `None` if `index` is before the base or after the end.
+    pub fn term(&self, index: Index) -> Option<Term> {
+        if index == self.base.index {
+            return Some(self.base.term);
+        }
+        self.get(index).map(|entry| entry.term)
+    }
+
+    /// Returns the entries after `index` up to `last`. Both must be in the log or its base.
+    pub fn between(&self, index: Index, last: Index) -> Iter<'_, Entry> {
+        let position = |index| (index - self.base.index) as usize;
+        self.list.range(position(index)..position(last))
+    }
+
+    /// Adds an entry, and returns its index.
+    pub fn append(&mut self, term: Term, kind: EntryKind, data: &[u8]) -> Index {
+        let (index, bytes) = (self.last_index() + 1, ENTRY_BYTES + data.len() as u64);
+        let (end, data) = (self.end_of(index - 1) + bytes, Arc::<[u8]>::from(data));
+        if kind == EntryKind::Configuration {
+            let data = Some(data.clone());
+            self.configuration_changes
+                .push(ConfigurationChange { index, data });
+        }
+        self.list.push_back(Entry {
+            term,
+            kind,
+            data,
+            end,
+        });
+        self.appended_bytes += bytes;
+        if !self.is_stored {
+            self.count_as_durable(index);
+        }
+        index
+    }
+
+    /// Adds an entry that the host has read from its disk at the start.
+    pub fn append_recovered(&mut self, term: Term, kind: EntryKind, data: &[u8]) {
+        let index = self.append(term, kind, data);
+        self.count_as_durable(index);
+    }
+
+    fn count_as_durable(&mut self, index: Index) {
+        self.submitted = self.submitted.max(index);
+        self.durable = self.durable.max(index);
+    }
+
+    /// Adds an entry of the leader that follows a matching one (rule R1). Returns whether it is new. An equal entry is
+    /// kept, so a delayed or repeated message removes nothing. Only a conflict truncates the log.
+    pub fn merge(&mut self, ReceivedEntry { mark, kind, data }: ReceivedEntry<'_>) -> Result<bool, Fault> {
+        self.check_committed(mark)?;
+        if mark.index <= self.base.index || self.contains(mark) {
+            return Ok(false);
+        }
+        if mark.index <= self.last_index() {
+            invariant(
+                mark.index > self.commit,
+                "R1: a committed entry is never replaced",
+            )?;
+            self.truncate(mark.index);
+        }
+        invariant(
+            mark.index == self.last_index() + 1,
+            "R1: entries are appended in order",
+        )?;
+        self.append(mark.term, kind, data);
+        Ok(true)
+    }
+
+    /// Whether the log or its base has this entry.
+    pub fn contains(&self, mark: Mark) -> bool {
+        self.term(mark.index) == Some(mark.term)
+    }
+
+    /// Fails if an entry of the leader contradicts the committed part of this log (rule P4). This happens if a
+    /// majority has lost entries in a power failure, and this peer has already applied them. The terms of compacted
+    /// entries are unknown, but none of them can be higher than the term of the base.
+    pub fn check_committed(&self, mark: Mark) -> Result<(), Fault> {
+        let may_be_compacted = mark.index < self.base.index && mark.term <= self.base.term;
+        if mark.index > self.commit || may_be_compacted || self.contains(mark) {
+            return Ok(());
+        }
+        Err(Fault::lost_commit("R1: a committed entry is never replaced"))
+    }
+
+    fn truncate(&mut self, index: Index) {
+        let last = index - 1;
+        self.list.truncate((last - self.base.index) as usize);
+        self.configuration_changes
+            .push(ConfigurationChange { index, data: None });
+        self.forget_writes_after(last);
+    }
+
+    /// Suppose that entry 7 is being written when a new leader replaces it. The end of that write must not make index
+    /// 7 count as durable, because the disk has the old entry (rule R7).
+    fn forget_writes_after(&mut self, last: Index) {
+        self.submitted = self.submitted.min(last);
+        self.durable = self.durable.min(last);
+        for write in &mut self.writes {
+            write.last = write.last.min(last);
+        }
+    }
+
+    /// Returns the last entry at or before `other` with a term that is not higher, or else the base (rule R2). Terms
+    /// never fall within a log. So the skipped entries cannot match a log that contains `other`, and need no probes.
+    pub fn last_that_may_match(&self, other: Mark) -> Mark {
+        let not_higher = self.list.partition_point(|entry| entry.term <= other.term) as u64;
+        let index = other.index.min(self.base.index + not_higher);
+        self.term(index).map_or(self.base, |term| Mark { index, term })
+    }
+
+    /// Whether the host has entries to write.
+    pub fn has_unsubmitted(&self) -> bool {
+        self.submitted < self.last_index()
+    }
+
+    /// Records that the host's write with the number `seq` contains all new entries. Returns the index before them.
+    pub fn submit(&mut self, seq: u64) -> Index {
+        let last = self.last_index();
+        if self.has_unsubmitted() {
+            self.writes.push_back(Write { seq, last });
+        }
+        std::mem::replace(&mut self.submitted, last)
+    }
+
+    /// All writes up to `seq` are durable.
+    pub fn persisted(&mut self, seq: u64) {
+        while let Some(write) = self.writes.pop_front_if(|write| write.seq <= seq) {
+            self.durable = self.durable.max(write.last);
+        }
+    }
+
+    /// Raises the commit index. A lower `index` has no effect.
+    pub fn commit_to(&mut self, index: Index) -> Result<(), Fault> {
+        invariant(index <= self.last_index(), "commit stays within the log")?;
+        self.commit = self.commit.max(index);
+        Ok(())
+    }
+
+    /// The state machine has finished the entry after [`Entries::applied`].
+    pub fn count_applied(&mut self) {
+        self.applied += 1;
+    }
+
+    fn end_of(&self, index: Index) -> u64 {
+        let entry = self.get(index.min(self.last_index()));
+        entry.map_or(self.base_end, |entry| entry.end)
+    }
+
+    /// Returns the size of all entries after `index`.
+    pub fn bytes_after(&self, index: Index) -> u64 {
+        self.end_of(self.last_index()) - self.end_of(index)
+    }
+
+    /// Returns the size of the data in the entries after `index` up to `last`. Both must be in the log or its base.
+    pub fn data_bytes(&self, index: Index, last: Index) -> u64 {
+        self.end_of(last) - self.end_of(index) - (last - index) * ENTRY_BYTES
+    }
+
+    /// The size of the data that waits for a commit (rule R8).
+    pub fn uncommitted_bytes(&self) -> u64 {
+        self.data_bytes(self.commit, self.last_index())
+    }
+
+    /// Returns the lowest index after which the entries up to `index` hold at most `bytes`.
+    pub fn lowest_index_within(&self, index: Index, bytes: u64) -> Index {
+        let start = self.end_of(index).saturating_sub(bytes);
+        if start <= self.base_end {
+            return self.base.index;
+        }
+        self.base.index + 1 + self.list.partition_point(|entry| entry.end < start) as u64
+    }
+
+    /// Removes the entries up to `index`, which a snapshot covers. Returns them, because freeing many takes time.
+    pub fn compact(&mut self, index: Index) -> Result<VecDeque<Entry>, Fault> {
+        invariant(index <= self.applied, "compaction stops at the applied index")?;
+        let Some(&Entry { term, end, .. }) = self.get(index) else {
+            return Ok(VecDeque::new());
+        };
+        let kept = self.list.split_off((index - self.base.index) as usize);
+        (self.base, self.base_end) = (Mark { index, term }, end);
+        self.count_as_durable(index);
+        Ok(std::mem::replace(&mut self.list, kept))
+    }
+
+    /// Starts the log after an installed snapshot (rule S3). Later entries stay if the log contains the last entry of
+    /// the snapshot. Returns the removed entries.
+    pub fn restore(&mut self, mark: Mark) -> Result<VecDeque<Entry>, Fault> {
+        invariant(mark.index >= self.applied, "S3: the applied index never falls")?;
+        self.applied = mark.index;
+        if self.contains(mark) {
+            self.commit_to(mark.index)?;
+            return self.compact(mark.index);
+        }
+        invariant(
+            mark.index >= self.commit,
+            "S3: a committed entry is never dropped",
+        )?;
+        (self.base, self.commit) = (mark, mark.index);
+        self.forget_writes_after(mark.index);
+        self.count_as_durable(mark.index);
+        Ok(std::mem::take(&mut self.list))
+    }
+}

@@ -1,0 +1,88 @@
+//! What a follower does with the `append` messages of one term (rules R1, R2 and R7).
+
+use super::{Entries, Mark};
+use crate::log::frames::{Append, AppendReply, ReceivedEntry};
+use crate::log::{Fault, Index, MemberId};
+use std::collections::VecDeque;
+
+/// A leader keeps probing a follower whose disk hangs. Above this number of waiting replies, the newest is replaced.
+const WAITING_MAX: usize = 1024;
+
+/// The state of a follower in one term. A new term drops the waiting replies, because its leader may replace the
+/// entries that they acknowledge.
+#[derive(Debug, Default)]
+pub struct Follower {
+    /// The highest index that is known to match the leader's log.
+    pub matched: Index,
+    /// The receiver of the replies. It stays when the host forgets a silent leader.
+    pub leader: MemberId,
+    acknowledgements: VecDeque<AppendReply>,
+    refusals: VecDeque<AppendReply>,
+}
+
+impl Follower {
+    /// Appends `received` if the log contains the entry before them, and otherwise refuses with a hint. Returns the
+    /// entries that are new, or `None` after a refusal. `is_unsynced`: a power failure can remove committed entries.
+    pub fn accept<'a>(
+        &mut self,
+        entries: &mut Entries,
+        append: Append,
+        received: &'a [ReceivedEntry<'a>],
+        is_unsynced: bool,
+    ) -> Result<Option<&'a [ReceivedEntry<'a>]>, Fault> {
+        let (previous, sent_at) = (append.previous, append.sent_at);
+        entries.check_committed(previous)?;
+        if !matches(entries, previous) {
+            let (index, hint) = (previous.index, Some(entries.last_that_may_match(previous)));
+            push_bounded(&mut self.refusals, AppendReply { index, hint, sent_at });
+            return Ok(None);
+        }
+        let mut known = 0;
+        for entry in received {
+            known += usize::from(!entries.merge(*entry)?);
+        }
+        // A snapshot contains only committed entries, so the log normally matches the leader's up to its base. But
+        // without syncs, a majority can lose committed entries in a power failure. The snapshot may then contain
+        // entries that the leader lacks, so only the entries of this message count (rule P4).
+        let covered = if is_unsynced { 0 } else { entries.base().index };
+        let (index, hint) = (covered.max(previous.index + received.len() as u64), None);
+        self.matched = self.matched.max(index);
+        if !append.is_quiet {
+            push_bounded(&mut self.acknowledgements, AppendReply { index, hint, sent_at });
+        }
+        Ok(Some(&received[known..]))
+    }
+
+    /// Raises the commit index, but only over entries that are known to match the leader's log. The end of this log
+    /// can still contain entries of a deposed leader. If the reported index were taken as it is, this peer would
+    /// apply those entries.
+    pub fn follow_commit(&self, entries: &mut Entries, reported: Index) -> Result<(), Fault> {
+        entries.commit_to(reported.min(self.matched))
+    }
+
+    /// Returns the next reply that may leave. An acknowledgement waits until its entries are durable (rule R7), and one
+    /// of them stands for all that are.
+    pub fn next_reply(&mut self, durable: Index) -> Option<AppendReply> {
+        let mut merged: Option<AppendReply> = None;
+        self.acknowledgements.retain(|reply| {
+            if reply.index > durable {
+                return true;
+            }
+            let merged = merged.get_or_insert(*reply);
+            merged.index = merged.index.max(reply.index);
+            merged.sent_at = merged.sent_at.max(reply.sent_at);
+            false
+        });
+        merged.or_else(|| self.refusals.pop_front())
+    }
+}
+
+/// Entries that a snapshot covers are committed, so they match (rule R1).
+fn matches(entries: &Entries, previous: Mark) -> bool {
+    previous.index < entries.base().index || entries.contains(previous)
+}
+
+fn push_bounded(replies: &mut VecDeque<AppendReply>, reply: AppendReply) {
+    replies.truncate(WAITING_MAX - 1);
+    replies.push_back(reply);
+}

@@ -1,0 +1,293 @@
+//! One term as the leader: sends entries to the followers, and commits them (rules R3 to R6, R10, E7 and F2).
+
+use super::progress::State;
+use super::{Entries, Mark, Progress, Supply, Voters};
+use crate::log::frames::{Append, ENTRIES_MAX, Envelope};
+use crate::log::outbox::Outbox;
+use crate::log::{Fault, Index, LONG_AGO, MemberId, Ms, NEVER, Options, Term};
+
+/// How long a commit index waits for the next entry, if the previous commit was at most this long ago (rule R10).
+const COMMIT_DELAY_MS: Ms = 2.0;
+
+/// The newest commit index that the followers may know, when it was reached, and when it leaves without an entry.
+#[derive(Debug)]
+struct Announcement {
+    index: Index,
+    at: Ms,
+    send_at: Ms,
+}
+
+/// The state of a leader.
+#[derive(Debug)]
+pub struct Leader {
+    id: MemberId,
+    term: Term,
+    /// Nothing commits before this time, because an earlier leader may still serve reads (rule E7).
+    barrier_until: Ms,
+    voters: Voters,
+    followers: Vec<Progress>,
+    /// The processes that may hold a read lease. They need not be followers any more (rule F2).
+    pub holders: Vec<MemberId>,
+    /// The followers that need a snapshot, until the host takes them.
+    pub snapshots: Vec<MemberId>,
+    /// When the commit index last rose. The host resigns if that is too long ago (rule E10).
+    pub committed_at: Ms,
+    announcement: Announcement,
+    is_commit_delayed: bool,
+}
+
+impl Leader {
+    /// Begins a term. Nothing commits until the host has called [`Leader::set_members`].
+    pub fn new(id: MemberId, term: Term, barrier_until: Ms, entries: &Entries) -> Leader {
+        Leader {
+            id,
+            term,
+            barrier_until,
+            voters: Voters::default(),
+            followers: Vec::new(),
+            holders: Vec::new(),
+            snapshots: Vec::new(),
+            committed_at: LONG_AGO,
+            announcement: Announcement {
+                index: entries.applied(),
+                at: LONG_AGO,
+                send_at: LONG_AGO,
+            },
+            is_commit_delayed: false,
+        }
+    }
+
+    /// Sets the voters and the followers, in the order of `ids`. The first probe of a new one asks for the last entry.
+    pub fn set_members(&mut self, now: Ms, entries: &Entries, voters: Voters, ids: &[MemberId]) {
+        let mut before = std::mem::take(&mut self.followers);
+        let keep_or_add = |&id: &MemberId| match before.iter().position(|progress| progress.id == id) {
+            Some(position) => before.swap_remove(position),
+            None => Progress::new(id, entries.last_index() + 1, now),
+        };
+        self.followers = ids.iter().map(keep_or_add).collect();
+        self.voters = voters;
+    }
+
+    /// All voters but this one, and the connected processes without a vote (rule C9).
+    pub fn followers(&self) -> &[Progress] {
+        &self.followers
+    }
+
+    /// Returns `None` if the process is neither a voter nor connected.
+    pub fn follower_mut(&mut self, id: MemberId) -> Option<&mut Progress> {
+        self.followers.iter_mut().find(|progress| progress.id == id)
+    }
+
+    fn follower(&self, id: MemberId) -> Option<&Progress> {
+        self.followers.iter().find(|progress| progress.id == id)
+    }
+
+    /// Returns the index that a quorum has on disk. The leader's own log counts only as far as it is durable (rule R4).
+    pub fn quorum_index(&self, entries: &Entries) -> Index {
+        self.voters.quorum_index(|id| {
+            if id == self.id {
+                return entries.durable();
+            }
+            let counted = self.follower(id).filter(|progress| !progress.has_lost_state);
+            counted.map_or(0, |progress| progress.matched)
+        })
+    }
+
+    /// Raises the commit index to the highest one that a quorum (rule R5) and all holders of read leases (F2) have.
+    ///
+    /// An entry of an earlier term is not safe on a quorum. A peer with a later last term could still be elected and
+    /// replace it (thesis, 3.6.2). So it commits only together with an entry of the current term.
+    pub fn commit(&mut self, now: Ms, entries: &mut Entries) -> Result<(), Fault> {
+        if entries.commit() == entries.last_index() || now < self.barrier_until {
+            return Ok(());
+        }
+        let matched = |id: &MemberId| self.follower(*id).map_or(0, |progress| progress.matched);
+        let held = self.holders.iter().map(matched);
+        let index = held.fold(self.quorum_index(entries), Index::min);
+        if index <= entries.commit() || entries.term(index) != Some(self.term) {
+            return Ok(());
+        }
+        self.committed_at = now;
+        entries.commit_to(index)
+    }
+
+    /// Finds the followers that have not acknowledged anything for `timeout_ms` (rule R3).
+    pub fn check_timeouts(&mut self, now: Ms, timeout_ms: Ms) {
+        for progress in &mut self.followers {
+            progress.check_timeout(now, timeout_ms);
+        }
+    }
+
+    /// When a delayed commit index has to be sent.
+    pub fn wake_at(&self) -> Ms {
+        if self.is_commit_delayed {
+            self.announcement.send_at
+        } else {
+            NEVER
+        }
+    }
+
+    /// Sends entries, probes and the commit index to all followers that can receive them.
+    pub(in crate::log) fn send(
+        &mut self,
+        now: Ms,
+        entries: &Entries,
+        options: &Options,
+        outbox: &mut Outbox,
+    ) {
+        if entries.applied() > self.announcement.index {
+            // If commits follow each other closely, the next entry will probably leave soon and can carry the commit
+            // index. That saves a message for each write. A lone commit is reported at once (rule R10).
+            let is_series = now - self.announcement.at <= COMMIT_DELAY_MS;
+            self.announcement = Announcement {
+                index: entries.applied(),
+                at: now,
+                send_at: if is_series { now + COMMIT_DELAY_MS } else { now },
+            };
+        }
+        let mut sender = Sender {
+            now,
+            term: self.term,
+            entries,
+            options,
+            outbox,
+            snapshots: &mut self.snapshots,
+        };
+        self.is_commit_delayed = false;
+        for progress in self
+            .followers
+            .iter_mut()
+            .filter(|progress| !progress.has_lost_state)
+        {
+            match (progress.supply, progress.state) {
+                (Supply::Nothing, _) | (_, State::Snapshot) => {}
+                (Supply::Snapshot, _) if now < progress.probe_at => {}
+                (Supply::Snapshot, _) => sender.request_snapshot(progress),
+                (Supply::Entries, State::Probe) => sender.probe(progress),
+                (Supply::Entries, State::Replicate) => {
+                    sender.replicate(progress);
+                    self.is_commit_delayed |= sender.delays_commit(progress, self.announcement.send_at);
+                }
+            }
+        }
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Content {
+    Entries,
+    /// No entries. The follower replies whether it has the previous one.
+    Probe,
+    /// No entries, and no reply unless the follower refuses.
+    Commit,
+}
+
+/// What the leader needs to send to any follower.
+struct Sender<'a> {
+    now: Ms,
+    term: Term,
+    entries: &'a Entries,
+    options: &'a Options,
+    outbox: &'a mut Outbox,
+    snapshots: &'a mut Vec<MemberId>,
+}
+
+impl Sender<'_> {
+    /// If a snapshot was just sent, the follower may still be loading it, and ignores probes meanwhile. Another snapshot
+    /// would only make it start again, so the leader waits for its reply.
+    fn request_snapshot(&mut self, progress: &mut Progress) {
+        if self.now >= progress.loading_until && progress.state != State::Snapshot {
+            progress.enter(State::Snapshot);
+            self.snapshots.push(progress.id);
+        }
+    }
+
+    /// Sends a probe, at most once in two heartbeats. The first one contains entries, because the logs usually match
+    /// and this saves a round trip. Repetitions are empty, so that a slow follower does not get the same entries again
+    /// and again.
+    fn probe(&mut self, progress: &mut Progress) {
+        if self.now < progress.probe_at || !self.outbox.has_room(progress.id) {
+            return;
+        }
+        let content = if progress.was_probed {
+            Content::Probe
+        } else {
+            Content::Entries
+        };
+        if self.append(progress, content).is_some() {
+            progress.was_probed = true;
+            progress.probe_at = self.now + 2.0 * self.options.heartbeat_ms;
+        }
+    }
+
+    fn replicate(&mut self, progress: &mut Progress) {
+        if std::mem::take(&mut progress.is_overdue) {
+            self.append(progress, Content::Probe);
+        }
+        while progress.next <= self.entries.last_index()
+            && progress.has_room(&self.options.limits)
+            && self.outbox.has_room(progress.id)
+            && let Some(last) = self.append(progress, Content::Entries)
+        {
+            progress.sent(self.now, last, self.entries.data_bytes(progress.next - 1, last));
+        }
+    }
+
+    /// If no entry has carried the newest commit index, it leaves alone when a caller on the follower waits for it, or
+    /// at `send_at` (rule R10). Returns whether it still has to leave.
+    fn delays_commit(&mut self, progress: &mut Progress, send_at: Ms) -> bool {
+        if progress.sent_commit >= self.entries.applied() || !self.outbox.has_room(progress.id) {
+            return false;
+        }
+        let is_due = progress.awaited > progress.sent_commit || self.now >= send_at;
+        if is_due {
+            self.append(progress, Content::Commit);
+        }
+        !is_due
+    }
+
+    /// Sends one `append` from `progress.next` on, and returns its last index. Returns `None` if the entry before it is
+    /// compacted, so that the follower needs a snapshot.
+    fn append(&mut self, progress: &mut Progress, content: Content) -> Option<Index> {
+        let index = progress.next - 1;
+        let Some(term) = self.entries.term(index) else {
+            self.request_snapshot(progress);
+            return None;
+        };
+        let last = if content == Content::Entries {
+            self.last_that_fits(index)
+        } else {
+            index
+        };
+        let append = Append {
+            previous: Mark { index, term },
+            commit: self.entries.applied(),
+            sent_at: self.now,
+            is_quiet: content == Content::Commit,
+        };
+        let envelope = Envelope {
+            from: self.options.id,
+            to: progress.id,
+            term: self.term,
+        };
+        let out = self.outbox.to(progress.id);
+        append.write(
+            self.options.shard,
+            envelope,
+            self.entries.between(index, last),
+            out,
+        );
+        progress.sent_commit = append.commit;
+        Some(last)
+    }
+
+    /// Returns the last entry of a message that begins after `index`. The first entry fits with any size.
+    fn last_that_fits(&self, index: Index) -> Index {
+        let end = self.entries.last_index().min(index + ENTRIES_MAX);
+        let fits = |last: &Index| self.entries.data_bytes(index, *last) <= self.options.limits.append_bytes;
+        (index + 2..=end)
+            .take_while(fits)
+            .last()
+            .unwrap_or(end.min(index + 1))
+    }
+}

@@ -1,0 +1,233 @@
+//! What a leader knows about the log of one follower (rules R2, R3 and I4).
+
+use super::{Entries, Mark};
+use crate::log::frames::AppendReply;
+use crate::log::{Index, LONG_AGO, Limits, MemberId, Ms};
+use std::collections::VecDeque;
+
+/// How the leader sends its log to a follower. `STATES` in `src/raft/progress.ts` has the same order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum State {
+    /// The leader searches the last matching entry, and sends one message at a time.
+    Probe,
+    /// The leader sends entries without waiting for acknowledgements, up to the limits.
+    Replicate,
+    /// The log no longer contains the next entry, and the host sends a snapshot.
+    Snapshot,
+}
+
+/// What a follower may receive. The host decides that from its connections and heartbeats.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Supply {
+    /// The follower is not connected, is silent (rule E12), or does not want the log (rule H1).
+    Nothing,
+    /// Entries, or a snapshot if they are compacted.
+    Entries,
+    /// The follower has dropped its data, so only a snapshot can continue its log (rule H7).
+    Snapshot,
+}
+
+/// An `append` with entries that the follower has not acknowledged.
+#[derive(Debug)]
+struct Inflight {
+    last: Index,
+    bytes: u64,
+}
+
+/// One follower in one term. `matched` is always less than `next`, and never decreases.
+#[derive(Debug)]
+pub struct Progress {
+    /// The follower.
+    pub id: MemberId,
+    /// The highest index that is durable on the follower.
+    pub matched: Index,
+    /// How the leader sends its log.
+    pub state: State,
+    /// What the follower may receive.
+    pub supply: Supply,
+    /// The newest send time of an `append` to which the follower has replied. The host extends the lease by it (rule E8).
+    pub acked_at: Ms,
+    /// The number of these replies, by which the host sees that the follower is not silent (rule E12).
+    pub replies: u64,
+    /// Whether the follower has lost entries that it had acknowledged (rule I4). For the rest of this term it receives
+    /// no entries, and its replies count for no quorum.
+    pub has_lost_state: bool,
+    /// When `matched` last increased.
+    matched_at: Ms,
+    /// The index of the next entry to send.
+    pub(super) next: Index,
+    /// In the state `Probe`: when the next probe may be sent, and whether one was sent before.
+    pub(super) probe_at: Ms,
+    pub(super) was_probed: bool,
+    inflights: VecDeque<Inflight>,
+    inflight_bytes: u64,
+    /// When the oldest unacknowledged message was sent, or the last acknowledgement arrived if that was later.
+    waiting_since: Ms,
+    /// Whether the acknowledgements are overdue, so that the leader asks for the last entry sent.
+    pub(super) is_overdue: bool,
+    /// The highest commit index that was sent.
+    pub(super) sent_commit: Index,
+    /// The highest index for which a caller on the follower waits (rule R10).
+    pub(super) awaited: Index,
+    /// The follower may be loading a snapshot until this time, so no other one is sent.
+    pub(super) loading_until: Ms,
+}
+
+impl Progress {
+    pub(super) fn new(id: MemberId, next: Index, now: Ms) -> Progress {
+        Progress {
+            id,
+            matched: 0,
+            state: State::Probe,
+            supply: Supply::Nothing,
+            acked_at: LONG_AGO,
+            replies: 0,
+            has_lost_state: false,
+            matched_at: now,
+            next,
+            probe_at: LONG_AGO,
+            was_probed: false,
+            inflights: VecDeque::new(),
+            inflight_bytes: 0,
+            waiting_since: now,
+            is_overdue: false,
+            sent_commit: 0,
+            awaited: 0,
+            loading_until: LONG_AGO,
+        }
+    }
+
+    /// Messages are in flight only in the state `Replicate`, so each change of the state frees the whole window.
+    pub(super) fn enter(&mut self, state: State) {
+        self.state = state;
+        self.inflights.clear();
+        self.inflight_bytes = 0;
+        self.is_overdue = false;
+    }
+
+    /// Begins to search for the last matching entry, with a first probe for `next` at the time `at`. The search never
+    /// goes below `matched`, because the follower has acknowledged those entries.
+    pub fn probe(&mut self, next: Index, at: Ms) {
+        self.enter(State::Probe);
+        self.next = next.max(self.matched + 1);
+        self.probe_at = at;
+        self.was_probed = false;
+    }
+
+    /// Whether the window allows another message with entries.
+    pub(super) fn has_room(&self, limits: &Limits) -> bool {
+        self.inflights.len() < limits.inflight_messages && self.inflight_bytes < limits.inflight_bytes
+    }
+
+    /// Records a message with the entries up to `last`.
+    pub(super) fn sent(&mut self, now: Ms, last: Index, bytes: u64) {
+        if self.inflights.is_empty() {
+            self.waiting_since = now;
+        }
+        self.next = last + 1;
+        self.inflights.push_back(Inflight { last, bytes });
+        self.inflight_bytes += bytes;
+    }
+
+    /// After `timeout_ms` without an acknowledgement, the leader asks for the last entry sent. The follower replies when
+    /// that entry is durable. Entries are sent again only if it refuses, so a slow disk causes no repetitions (rule R3).
+    pub(super) fn check_timeout(&mut self, now: Ms, timeout_ms: Ms) {
+        if !self.inflights.is_empty() && now - self.waiting_since > timeout_ms {
+            self.waiting_since = now;
+            self.is_overdue = true;
+        }
+    }
+
+    /// A caller on the follower waits until `index` is committed, so the commit index is not delayed (rule R10).
+    pub fn awaits(&mut self, index: Index) {
+        self.awaited = self.awaited.max(index);
+    }
+
+    /// Handles a reply of the current term.
+    pub fn on_reply(&mut self, now: Ms, entries: &Entries, reply: AppendReply) {
+        self.replies += 1;
+        self.acked_at = self.acked_at.max(reply.sent_at);
+        match reply.hint {
+            None => self.accepted(now, entries, reply.index),
+            Some(hint) => self.refused(now, entries, reply, hint),
+        }
+    }
+
+    /// Records that the follower has all entries up to `index` on its disk. Replies can be repeated or reordered, so a
+    /// lower index changes neither `matched` nor `next`.
+    pub fn accepted(&mut self, now: Ms, entries: &Entries, index: Index) {
+        let index = index.min(entries.last_index());
+        while let Some(message) = self.inflights.pop_front_if(|message| message.last <= index) {
+            self.inflight_bytes -= message.bytes;
+        }
+        self.waiting_since = now;
+        if index > self.matched {
+            (self.matched, self.matched_at) = (index, now);
+            self.next = self.next.max(index + 1);
+        }
+        // A successful probe ends the search. In the state `Snapshot`, a delayed acknowledgement can show that the
+        // follower reaches the start of the log after all. Entries are then enough.
+        let reaches_log = self.state == State::Snapshot && self.matched >= entries.base().index;
+        if self.state == State::Probe || reaches_log {
+            self.enter(State::Replicate);
+            // The entries of an earlier probe may not have arrived.
+            self.next = self.matched + 1;
+            self.loading_until = LONG_AGO;
+        }
+    }
+
+    fn refused(&mut self, now: Ms, entries: &Entries, reply: AppendReply, hint: Mark) {
+        if reply.index <= self.matched {
+            // The follower refuses an index that it has acknowledged. Usually the refusal is just older than the
+            // acknowledgement, and is ignored. But if the refused message was sent after the acknowledgement arrived,
+            // the follower has lost data, for example to a restored disk. Commits may rest on `matched`, so it is not
+            // lowered: the follower stops counting instead (rule I4).
+            self.has_lost_state |= reply.sent_at > self.matched_at && hint.index < self.matched;
+            return;
+        }
+        // When one message is lost, the follower refuses all later ones in flight. The first refusal has already
+        // started a probe or a snapshot, and the others must not restart it.
+        if self.state == State::Snapshot || (self.state == State::Probe && self.next - 1 != reply.index) {
+            return;
+        }
+        self.loading_until = LONG_AGO;
+        // The hint skips the follower's entries that cannot match, and this search skips the leader's (rule R2). If
+        // the hint is before the start of this log, `next` points to a compacted entry, which causes a snapshot.
+        let next = if hint.index < entries.base().index {
+            hint.index + 1
+        } else {
+            reply.index.min(entries.last_that_may_match(hint).index + 1)
+        };
+        self.probe(next, now);
+    }
+
+    /// The snapshot at `index` was sent. Its reply may be lost, so the leader also probes the log after it.
+    pub fn snapshot_sent(&mut self, now: Ms, index: Index, loading_until: Ms) {
+        if self.state == State::Snapshot {
+            self.probe(index + 1, now);
+            self.loading_until = loading_until;
+        }
+    }
+
+    /// Returns to probing at `retry_at`. That probe requests the snapshot again if it is still needed.
+    pub fn snapshot_failed(&mut self, retry_at: Ms) {
+        if self.state == State::Snapshot {
+            self.probe(0, retry_at);
+        }
+    }
+
+    /// Messages in flight are lost, and the follower may have restarted before it connects again.
+    pub fn disconnected(&mut self, now: Ms) {
+        self.loading_until = LONG_AGO;
+        if self.state == State::Replicate {
+            self.probe(0, now);
+        }
+    }
+
+    /// A new connection gets its first probe at once.
+    pub fn connected(&mut self, now: Ms) {
+        if self.state == State::Probe {
+            self.probe(self.next, now);
+        }
+    }
+}

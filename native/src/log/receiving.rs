@@ -1,0 +1,172 @@
+//! The frames that a shard receives. Most of them are handled without the host. It sees a message first if it has to
+//! decide something: a term, a leader, the members, or the cluster version. Then it passes the same bytes back.
+
+use super::frames::{self, Append, Envelope, Frame, Message, Proposal, ReceivedEntry};
+use super::{Condition, EntryKind, Fault, Index, Machine, MemberId, Ms, ShardLog, invariant};
+use crate::replica::{MalformedPayload, PayloadHeader};
+
+/// The traces of the accepted `append` messages. The host reads them before each of its decisions.
+#[derive(Debug, Default)]
+pub struct Heard {
+    /// The number of messages, in all terms.
+    pub count: u64,
+    /// When the newest one was accepted. This process has promised its support from that time on (rule E4).
+    pub at: Ms,
+    /// The leader's clock in that message.
+    pub sent_at: Ms,
+    /// The highest commit index that a leader has reported, also in heartbeats. A log that ends before it lacks committed
+    /// entries, so it must not win an election (rule I4).
+    pub commit: Index,
+}
+
+impl<M: Machine> ShardLog<M> {
+    /// Handles a frame from the connection to `peer`. Returns false and changes nothing if the host has to see it,
+    /// which includes each malformed one.
+    pub(super) fn receive_frame(
+        &mut self,
+        now: Ms,
+        peer: MemberId,
+        frame: &Frame<'_>,
+    ) -> Result<bool, Fault> {
+        if frame.kind == frames::PROPOSE {
+            if !self.conditions.has(Condition::ReportsEntries)
+                && let Ok(proposal) = frames::parse_proposal(frame.body)
+            {
+                self.receive_proposal(peer, &proposal);
+                return Ok(true);
+            }
+        } else if let Ok((envelope, message)) = self.parse(frame.body)
+            && envelope.from == peer
+            && self.expects(envelope, &message)
+            && self.entries_for_host(&message).next().is_none()
+        {
+            return self.receive_message(now, envelope, &message).map(|()| true);
+        }
+        Ok(false)
+    }
+
+    /// Parses a message and the payloads of its entries. A malformed payload would fault the store when it is applied.
+    pub fn parse<'a>(&self, body: &'a [u8]) -> Result<(Envelope, Message<'a>), MalformedPayload> {
+        let (envelope, message) = frames::parse_message(body)?;
+        let is_malformed = |entry: &ReceivedEntry<'_>| {
+            entry.kind.is_payload(entry.data) && self.machine.is_malformed(entry.data)
+        };
+        if message.entries().iter().any(is_malformed) {
+            let (offset, expected) = (0, "entries with valid requests");
+            return Err(MalformedPayload { offset, expected });
+        }
+        Ok((envelope, message))
+    }
+
+    /// Returns the entries that the host has to check before they are stored: configurations, and those of a cluster
+    /// version that this release lacks (rule V3).
+    pub fn entries_for_host<'a, 'b>(
+        &self,
+        message: &'a Message<'b>,
+    ) -> impl Iterator<Item = &'a ReceivedEntry<'b>> {
+        message.entries().iter().filter(|entry| {
+            let is_unknown = |version| !self.options.versions.contains(&version);
+            entry.kind == EntryKind::Configuration
+                || PayloadHeader::version_of(entry.data).is_some_and(is_unknown)
+        })
+    }
+
+    /// Whether a message belongs to the term and the leader that the host has set.
+    fn expects(&self, envelope: Envelope, message: &Message<'_>) -> bool {
+        let fits_role = match message {
+            Message::Append(..) => {
+                self.leader.is_none() && self.leader_id != 0 && envelope.from == self.leader_id
+            }
+            Message::Reply(_) => self.leader.is_some(),
+        };
+        fits_role && envelope.term == self.term && envelope.to == self.options.id
+    }
+
+    /// Handles an `append` of the current leader, or on the leader a reply of the current term.
+    pub fn receive_message(
+        &mut self,
+        now: Ms,
+        envelope: Envelope,
+        message: &Message<'_>,
+    ) -> Result<(), Fault> {
+        invariant(
+            self.expects(envelope, message),
+            "a message counts only in its own term",
+        )?;
+        match message {
+            Message::Append(append, entries) => self.receive_append(now, *append, entries),
+            Message::Reply(reply) => {
+                if let Some(progress) = self
+                    .leader
+                    .as_mut()
+                    .and_then(|leader| leader.follower_mut(envelope.from))
+                {
+                    progress.on_reply(now, &self.entries, *reply);
+                }
+                self.has_report |= self.conditions.has(Condition::ReportsReplies);
+                self.commit(now)
+            }
+        }
+    }
+
+    fn receive_append(
+        &mut self,
+        now: Ms,
+        append: Append,
+        received: &[ReceivedEntry<'_>],
+    ) -> Result<(), Fault> {
+        self.heard.count += 1;
+        (self.heard.at, self.heard.sent_at) = (now, append.sent_at);
+        // While the host installs a snapshot, it has already been told whether to keep the log. New entries could
+        // invalidate that verdict, or be dropped after they were acknowledged. Without the data, they could not be
+        // applied (rule H7). So the message is ignored, and the leader probes again.
+        if self.conditions.has(Condition::Installing) || self.conditions.has(Condition::Dropped) {
+            return Ok(());
+        }
+        self.follower.leader = self.leader_id;
+        let is_unsynced = self.options.is_unsynced;
+        let Some(new) = self
+            .follower
+            .accept(&mut self.entries, append, received, is_unsynced)?
+        else {
+            return Ok(());
+        };
+        for entry in new.iter().filter(|entry| entry.kind.is_payload(entry.data)) {
+            // The acknowledgement leaves in the next step, and so after the marks (rule F3).
+            if self.conditions.has(Condition::Marking) {
+                self.machine.mark(entry.mark.index, entry.data)?;
+            }
+            if let Some(header) = PayloadHeader::peek(entry.data) {
+                self.clock.observe_entry(now, header.clocks);
+            }
+        }
+        self.follow_commit(append.commit)
+    }
+
+    /// Handles the commit index and the clocks in a heartbeat of the current leader.
+    pub fn receive_heartbeat(&mut self, now: Ms, commit: Index, time: &[u8]) -> Result<(), Fault> {
+        if let Some(header) = PayloadHeader::peek(time) {
+            self.clock.observe(now, header.clocks);
+        }
+        self.own.heard_commit(commit);
+        self.follow_commit(commit)
+    }
+
+    fn follow_commit(&mut self, commit: Index) -> Result<(), Fault> {
+        self.heard.commit = self.heard.commit.max(commit);
+        if self.conditions.has(Condition::Dropped) {
+            return Ok(());
+        }
+        self.follower.follow_commit(&mut self.entries, commit)
+    }
+
+    /// Queues the session runs of another process, or refuses all of them.
+    pub fn receive_proposal(&mut self, sender: MemberId, proposal: &Proposal<'_>) {
+        if self.leader.is_none() || !self.proposing.queue.accepts(sender) {
+            return self.refuse(sender);
+        }
+        for run in &proposal.runs {
+            self.proposing.queue.add(sender, run.to_vec());
+        }
+    }
+}

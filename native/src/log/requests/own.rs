@@ -1,0 +1,224 @@
+//! The writes of this process in one shard: when they are sent and repeated (rule X3), and where their replies go.
+
+use super::mailbox::Replies;
+use super::role::Role;
+use super::session::Session;
+use super::{Mailbox, Proposals, Submission};
+use crate::log::frames::{write_frame, write_sized};
+use crate::log::outbox::Outbox;
+use crate::log::{Fault, Index, LONG_AGO, Machine, MemberId, Ms};
+use crate::replica::{Outcome, SessionId};
+use std::sync::Arc;
+
+/// After this time without an outcome, a process asks the leader whether requests were lost. The time doubles with each
+/// inquiry, because each one is a log entry.
+const INQUIRY_MS: Ms = 1_000.0;
+/// The pause after the leader has refused requests. It doubles with each repetition, until a request has an outcome.
+const FIRST_PAUSE_MS: Ms = 20.0;
+const PAUSE_MS_MAX: Ms = 2_000.0;
+
+/// The way to the leader.
+pub enum Route<'a> {
+    /// This process leads, and has this id.
+    Local(MemberId, &'a mut Proposals),
+    /// This other process leads, and is connected.
+    Remote(MemberId, &'a mut Outbox),
+}
+
+impl Route<'_> {
+    fn has_room(&mut self) -> bool {
+        match self {
+            Route::Local(id, proposals) => proposals.accepts(*id),
+            Route::Remote(leader, outbox) => outbox.has_room(*leader),
+        }
+    }
+}
+
+/// The session of this process, with its timers.
+pub struct OwnRequests {
+    pub session: Session,
+    role: Role,
+    shard: u16,
+    mailbox: Arc<Mailbox>,
+    /// The highest commit index in a heartbeat.
+    heard_commit: Index,
+    /// Since when no request has had an outcome, and after how much of that time the next inquiry is due.
+    waiting_since: Ms,
+    inquiry_ms: Ms,
+    /// The length of the latest pause after a refusal, or 0, and its end.
+    pause_ms: Ms,
+    paused_until: Ms,
+}
+
+impl OwnRequests {
+    pub fn new(shard: u16, mailbox: Arc<Mailbox>, seed: u64, is_guest: bool) -> OwnRequests {
+        OwnRequests {
+            session: Session::new(seed),
+            role: if is_guest { Role::guest(0) } else { Role::Copy },
+            shard,
+            mailbox,
+            heard_commit: 0,
+            waiting_since: 0.0,
+            inquiry_ms: INQUIRY_MS,
+            pause_ms: 0.0,
+            paused_until: LONG_AGO,
+        }
+    }
+
+    /// Returns the session for which the state machine has to return outcomes. A guest has none.
+    pub fn local_session(&self) -> Option<SessionId> {
+        self.role.local_session(&self.session)
+    }
+
+    pub fn heard_commit(&mut self, commit: Index) {
+        self.heard_commit = self.heard_commit.max(commit);
+    }
+
+    pub fn add(&mut self, now: Ms, submission: Submission, timeout_ms: Ms) {
+        if self.session.pending() == 0 {
+            self.restart_inquiries(now);
+        }
+        self.session.add(submission, now + timeout_ms);
+    }
+
+    fn restart_inquiries(&mut self, now: Ms) {
+        (self.waiting_since, self.inquiry_ms) = (now, INQUIRY_MS);
+    }
+
+    /// The leader or the connection to it has changed, so all requests are sent again at once.
+    pub fn leader_changed(&mut self, now: Ms) {
+        self.role.leader_changed(now);
+        self.role.resend(&mut self.session);
+        (self.pause_ms, self.paused_until) = (0.0, LONG_AGO);
+        self.restart_inquiries(now);
+    }
+
+    /// The leader has refused a run, so all requests are sent again after a pause.
+    ///
+    /// A leader with a full queue refuses each run that is under way. Without the pause, each of these refusals would
+    /// send all requests once more. The copies would keep the queue full, and delay this peer's acknowledgements on the
+    /// same connection. Further refusals extend the pause, so that it ends only after all earlier copies have arrived.
+    pub fn refused(&mut self, now: Ms) {
+        if now >= self.paused_until {
+            self.pause_ms = (2.0 * self.pause_ms).clamp(FIRST_PAUSE_MS, PAUSE_MS_MAX);
+        }
+        self.paused_until = now + self.pause_ms;
+        self.role.resend(&mut self.session);
+    }
+
+    /// Sends the requests that the leader lacks, and the runs that are due to keep the session going.
+    pub fn send(&mut self, now: Ms, mut route: Route<'_>) {
+        self.session.renew(now);
+        self.role.before_sending(&mut self.session, self.heard_commit);
+        // A leader needs no inquiry, because its own requests cannot be lost.
+        let may_be_lost = matches!(route, Route::Remote(..)) && self.session.is_awaited();
+        if may_be_lost && now - self.waiting_since > self.inquiry_ms {
+            self.inquiry_ms = 2.0 * (now - self.waiting_since);
+            let inquiry = self.session.inquiry();
+            self.pass(&mut route, [inquiry]);
+        }
+        while now >= self.paused_until && self.session.has_unsent() && route.has_room() {
+            let (opening, run) = (self.session.opening(), self.session.take_run(now));
+            self.pass(&mut route, opening.into_iter().chain([run]));
+        }
+        if let Some(touch) = self.session.touch(now) {
+            self.pass(&mut route, [touch]);
+        }
+    }
+
+    fn pass(&self, route: &mut Route<'_>, runs: impl IntoIterator<Item = Vec<u8>>) {
+        let runs = runs.into_iter();
+        match route {
+            Route::Local(id, proposals) => runs.for_each(|run| proposals.add(*id, run)),
+            Route::Remote(leader, outbox) => {
+                write_frame(outbox.to(*leader), self.role.frame_kind(), self.shard, |out| {
+                    runs.for_each(|run| write_sized(&run, out));
+                });
+            }
+        }
+    }
+
+    /// Handles the outcomes that the state machine has returned for `session` with the entry at `index`.
+    pub fn applied(
+        &mut self,
+        now: Ms,
+        index: Index,
+        session: SessionId,
+        outcomes: &[u8],
+    ) -> Result<(), Fault> {
+        // The session may have ended while a long entry ran. Its requests are then already rejected, and the numbers in
+        // the outcomes would be taken for those of the new session.
+        if self.local_session() != Some(session) {
+            return Ok(());
+        }
+        self.session.seen_index = index;
+        self.settle(now, Outcome::all_in(outcomes).map_while(Result::ok))
+    }
+
+    /// This process has not seen the entries up to `index`, because a snapshot has replaced them or it was a guest. So
+    /// the outcomes of their requests come from the replies that the state machine remembers (rule X2).
+    pub fn skipped(&mut self, now: Ms, index: Index, machine: &impl Machine) -> Result<(), Fault> {
+        let Some(id) = self.local_session() else {
+            return Ok(());
+        };
+        self.session.outcomes_missed();
+        let remembered = match self.session.pending() {
+            0 => Default::default(),
+            _ => machine.remembered(id, self.session.pending_seq(), self.session.seen_index)?,
+        };
+        self.applied(now, index, id, &remembered.into_bytes())
+    }
+
+    /// Changes the role when this process gains or loses the shard. No entry may be executing.
+    pub fn set_guest(
+        &mut self,
+        now: Ms,
+        is_guest: bool,
+        applied: Index,
+        machine: &impl Machine,
+    ) -> Result<(), Fault> {
+        let Some(role) = self.role.changed(is_guest, applied) else {
+            return Ok(());
+        };
+        self.role = role;
+        if is_guest {
+            self.leader_changed(now);
+        }
+        self.skipped(now, applied, machine)
+    }
+
+    /// Handles the outcomes of `session` in the entry at `index`, which a leader has sent to a guest.
+    pub fn received(
+        &mut self,
+        now: Ms,
+        session: SessionId,
+        index: Index,
+        outcomes: &[Outcome<'_>],
+    ) -> Result<(), Fault> {
+        if session != self.session.id() {
+            return Ok(());
+        }
+        let count = self.role.accept(now, &mut self.session, index, outcomes);
+        self.settle(now, outcomes[..count].iter().copied())
+    }
+
+    fn settle<'a>(&mut self, now: Ms, outcomes: impl Iterator<Item = Outcome<'a>>) -> Result<(), Fault> {
+        let (id, pending) = (self.session.id(), self.session.pending());
+        let mut replies = Replies::new(&self.mailbox, self.shard);
+        for outcome in outcomes {
+            // An outcome can start a new session. The remaining sequence numbers belong to the previous one.
+            if self.session.id() != id {
+                break;
+            }
+            self.session.settle(outcome, &mut replies)?;
+        }
+        replies.deliver();
+        if self.session.pending() < pending {
+            self.restart_inquiries(now);
+            // The leader makes progress again, so a long pause would leave it idle.
+            self.pause_ms = self.pause_ms.min(FIRST_PAUSE_MS);
+            self.paused_until = self.paused_until.min(now + self.pause_ms);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,406 @@
+//! The requests of this process to one shard, until their outcomes are known. They are numbered and sent in order.
+//! Requests that may be lost with a connection are sent again, in the same order and with the same numbers (rules X1
+//! to X4). `replica::Sessions` is the other side.
+//!
+//! A process does not close its session, but lets it expire, as the peers must do for a process that crashes.
+
+use super::Submission;
+use super::mailbox::Replies;
+use crate::log::frames::write_sized;
+use crate::log::{Fault, Index, Ms, NEVER};
+use crate::random::Rng;
+use crate::replica::{Control, Cursor, Outcome, OutcomeKind, RunHeader, SessionId};
+use std::collections::VecDeque;
+
+/// The request that replaces a cancelled one, so that the numbers have no gap.
+const NO_OP: &[u8] = b"*1\r\n$4\r\nPING\r\n";
+/// The size of a session run. A single chunk may be larger.
+const RUN_BYTES_MAX: usize = 256 * 1024;
+/// The size of the requests that a leader receives before their outcomes are known. A single chunk may be larger.
+const WINDOW_BYTES_MAX: usize = 8 * 1024 * 1024;
+/// The number of abandoned chunks above which a new session starts without them.
+const ABANDONED_MAX: usize = 1024;
+/// How often an idle session reports that it is in use, so that it does not expire.
+const TOUCH_AFTER_MS: Ms = 120_000.0;
+/// After this time without a request, a session may expire soon.
+const RENEW_AFTER_MS: Ms = crate::replica::IDLE_MS as Ms / 2.0;
+
+/// Why a request gets no reply.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AbandonCode {
+    /// No leader is heard.
+    NoQuorum,
+    /// The request is overdue although there is a leader.
+    Timeout,
+    /// The session has ended, and the request may have been executed before.
+    SessionExpired,
+    /// The caller has cancelled the request before it was sent.
+    Withdrawn,
+}
+
+/// Consecutive requests of one caller that get no reply.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Abandoned {
+    /// The number of the calling thread.
+    pub caller: usize,
+    /// The id that the caller has given to the first request.
+    pub first_id: u64,
+    /// The number of requests.
+    pub count: u64,
+    /// The reason.
+    pub code: AbandonCode,
+    /// Whether the requests have left this process.
+    pub may_take_effect: bool,
+}
+
+#[derive(Debug)]
+struct Chunk {
+    submission: Submission,
+    /// The sequence number of the first request.
+    first_seq: u64,
+    deadline: Ms,
+    /// How often the chunk was sent. At most this number of log entries of the current session contain it.
+    copies: u32,
+}
+
+impl Chunk {
+    fn end_seq(&self) -> u64 {
+        self.first_seq + self.submission.count
+    }
+
+    fn bytes(&self) -> usize {
+        self.submission.requests.len()
+    }
+
+    /// Returns the caller's id of a request.
+    fn id_of(&self, seq: u64) -> u64 {
+        self.submission.first_id + (seq - self.first_seq)
+    }
+
+    /// Replaces the requests with the ids that `is_cancelled` selects. The chunk must never have been sent.
+    fn cancel(&mut self, mut is_cancelled: impl FnMut(u64) -> bool) {
+        let before = std::mem::take(&mut self.submission.requests);
+        let (mut cursor, mut id) = (
+            Cursor {
+                bytes: &before,
+                at: 0,
+            },
+            self.submission.first_id,
+        );
+        while let Ok(request) = cursor.sized("a request") {
+            let request = if is_cancelled(id) { NO_OP } else { request };
+            write_sized(request, &mut self.submission.requests);
+            id += 1;
+        }
+    }
+}
+
+/// The sending side of a session.
+#[derive(Debug)]
+pub struct Session {
+    /// The outcomes of all log entries up to this index were passed to [`Session::settle`]. If the session is still not
+    /// known to be open, these entries have executed none of its requests. The request that opens the session states
+    /// this index, so that the peers can refuse a late copy of it (rule X4).
+    pub seen_index: Index,
+    /// The requests that get no reply, until the host takes them.
+    pub abandoned: Vec<Abandoned>,
+    random: Rng,
+    id: SessionId,
+    /// Whether the session is known to be open. Before that, each run follows a request that opens it.
+    is_open: bool,
+    /// The lowest sequence number without an outcome.
+    pending_seq: u64,
+    /// Ascending and without gaps. Requests of the first chunk may already have outcomes.
+    chunks: VecDeque<Chunk>,
+    /// How many of the first chunks the current leader was sent, and their size.
+    sent_chunks: usize,
+    sent_bytes: usize,
+    /// How many of the first chunks are abandoned. They stay in the queue, so that the numbers have no gap.
+    abandoned_chunks: usize,
+    /// The sequence number of the last gap, for which all requests were sent again.
+    gap_seq: u64,
+    used_at: Ms,
+}
+
+/// Returns 48 random bits, which a JavaScript number represents exactly. 0 is the session of the group.
+fn new_id(random: &mut Rng) -> SessionId {
+    (random.next_u64() >> 16).max(1)
+}
+
+impl Session {
+    pub fn new(seed: u64) -> Session {
+        let mut random = Rng::new(seed);
+        Session {
+            seen_index: 0,
+            abandoned: Vec::new(),
+            id: new_id(&mut random),
+            random,
+            is_open: false,
+            pending_seq: 1,
+            chunks: VecDeque::new(),
+            sent_chunks: 0,
+            sent_bytes: 0,
+            abandoned_chunks: 0,
+            gap_seq: 0,
+            used_at: 0.0,
+        }
+    }
+
+    pub fn id(&self) -> SessionId {
+        self.id
+    }
+
+    /// The lowest sequence number without an outcome.
+    pub fn pending_seq(&self) -> u64 {
+        self.pending_seq
+    }
+
+    /// The number of requests without an outcome.
+    pub fn pending(&self) -> u64 {
+        self.end_seq() - self.pending_seq
+    }
+
+    fn end_seq(&self) -> u64 {
+        self.chunks.back().map_or(self.pending_seq, Chunk::end_seq)
+    }
+
+    /// When the next request is overdue.
+    pub fn deadline(&self) -> Ms {
+        let first = self.chunks.get(self.abandoned_chunks);
+        first.map_or(NEVER, |chunk| chunk.deadline)
+    }
+
+    /// Whether there are requests that the current leader was not sent and can receive now.
+    pub fn has_unsent(&self) -> bool {
+        let fits = |next: &Chunk| self.sent_bytes == 0 || self.sent_bytes + next.bytes() <= WINDOW_BYTES_MAX;
+        self.chunks.get(self.sent_chunks).is_some_and(fits)
+    }
+
+    /// Whether the current leader was sent requests that have no outcome yet.
+    pub fn is_awaited(&self) -> bool {
+        self.sent_chunks > 0
+    }
+
+    /// Whether no request of this session has left the process.
+    pub fn is_unused(&self) -> bool {
+        !self.is_open && !self.has_left(0)
+    }
+
+    fn has_left(&self, position: usize) -> bool {
+        self.chunks.get(position).is_some_and(|chunk| chunk.copies > 0)
+    }
+
+    /// Adds a request chunk. `deadline` must not be before that of the previous one.
+    pub fn add(&mut self, submission: Submission, deadline: Ms) {
+        self.chunks.push_back(Chunk {
+            submission,
+            first_seq: self.end_seq(),
+            deadline,
+            copies: 0,
+        });
+    }
+
+    /// The leader or the connection to it has changed, or requests were lost. All requests will be sent again.
+    pub fn resend(&mut self) {
+        (self.sent_chunks, self.sent_bytes, self.gap_seq) = (0, 0, 0);
+    }
+
+    /// Returns the run that has to precede each other one until the session is known to be open.
+    pub fn opening(&self) -> Option<Vec<u8>> {
+        let (id, unused_index) = (self.id, self.seen_index);
+        (!self.is_open).then(|| Control::Open { id, unused_index }.to_run())
+    }
+
+    /// Returns the next requests for the leader as a session run, and counts them as sent.
+    pub fn take_run(&mut self, now: Ms) -> Vec<u8> {
+        let (first, mut header, mut bytes) = (self.sent_chunks, self.next_header(), 0);
+        for chunk in self.chunks.range_mut(first..) {
+            if bytes > 0 && bytes + chunk.bytes() > RUN_BYTES_MAX {
+                break;
+            }
+            bytes += chunk.bytes();
+            header.count += chunk.submission.count as u32;
+            chunk.copies = chunk.copies.saturating_add(1);
+            self.sent_chunks += 1;
+        }
+        self.sent_bytes += bytes;
+        self.used_at = now;
+        let mut run = header.begin(bytes);
+        for chunk in self.chunks.range(first..self.sent_chunks) {
+            run.extend_from_slice(&chunk.submission.requests);
+        }
+        run
+    }
+
+    /// Returns the header of an empty run after all requests that the leader was sent.
+    fn next_header(&self) -> RunHeader {
+        let next = self.chunks.get(self.sent_chunks);
+        RunHeader {
+            session: self.id,
+            first_seq: next.map_or(self.end_seq(), |chunk| chunk.first_seq),
+            lowest_unacked: self.pending_seq,
+            count: 0,
+        }
+    }
+
+    /// Returns a run without requests. The leader appends it after all requests that it was sent. Its outcome is a gap
+    /// if the leader lacks any of them. So a slow leader does not receive them twice (rule X3).
+    pub fn inquiry(&mut self) -> Vec<u8> {
+        // The requests that were sent after the last gap can be lost as well.
+        self.gap_seq = 0;
+        self.next_header().begin(0)
+    }
+
+    /// Returns a run that keeps an idle session open, if one is due.
+    pub fn touch(&mut self, now: Ms) -> Option<Vec<u8>> {
+        if !self.is_open || !(TOUCH_AFTER_MS..RENEW_AFTER_MS).contains(&(now - self.used_at)) {
+            return None;
+        }
+        self.used_at = now;
+        Some(Control::Touch(self.id).to_run())
+    }
+
+    /// Called before requests are sent. The session can have expired while this process was suspended, and the next
+    /// requests would then risk `SESSION_EXPIRED`. So they get a new session, unless a sent request waits for its reply.
+    pub fn renew(&mut self, now: Ms) {
+        if self.is_open && !self.has_left(0) && now - self.used_at >= RENEW_AFTER_MS {
+            self.restart();
+        }
+    }
+
+    /// Called when this process may have missed outcomes of its requests: a snapshot has replaced their entries, or the
+    /// leader that should have sent them is gone (rule H3). Each sent request may then have been executed unseen.
+    pub fn outcomes_missed(&mut self) {
+        for chunk in self.chunks.iter_mut().filter(|chunk| chunk.copies > 0) {
+            chunk.copies = chunk.copies.saturating_add(1);
+        }
+    }
+
+    /// Handles the outcome of an applied request, and adds its reply to `replies` if a caller still waits for it.
+    pub fn settle(&mut self, outcome: Outcome<'_>, replies: &mut Replies<'_>) -> Result<(), Fault> {
+        match outcome.kind {
+            OutcomeKind::Forgotten => self.restart(),
+            OutcomeKind::Expired => self.on_expired(outcome.seq),
+            OutcomeKind::Gap => self.on_gap(outcome.seq)?,
+            OutcomeKind::Reply | OutcomeKind::Gone => self.on_reply(outcome, replies),
+        }
+        Ok(())
+    }
+
+    fn on_reply(&mut self, outcome: Outcome<'_>, replies: &mut Replies<'_>) {
+        self.is_open = true;
+        if !(self.pending_seq..self.end_seq()).contains(&outcome.seq) {
+            return;
+        }
+        self.forget_before(outcome.seq);
+        if let Some(chunk) = self.chunks.front().filter(|_| self.abandoned_chunks == 0) {
+            let seq = chunk.id_of(outcome.seq);
+            replies.add(chunk.submission.caller, Outcome { seq, ..outcome });
+        }
+        self.forget_before(outcome.seq + 1);
+    }
+
+    /// All requests after the missing one are gaps as well, so they are sent again only once.
+    fn on_gap(&mut self, seq: u64) -> Result<(), Fault> {
+        if seq < self.pending_seq {
+            return Err(Fault::lost_commit("P4: a snapshot contains all applied requests"));
+        }
+        self.is_open = true;
+        if seq != self.gap_seq {
+            self.resend();
+            self.gap_seq = seq;
+        }
+        Ok(())
+    }
+
+    /// The session does not exist, so this copy of the requests from `seq` on had no effect. If the session was never
+    /// seen open, the request that opens it was lost or too old, and no copy had an effect. Otherwise the session has
+    /// expired, and the outcome of requests with several copies is unknown.
+    fn on_expired(&mut self, seq: u64) {
+        if self.is_open {
+            self.restart_with(|chunk| chunk.copies <= 1 && chunk.first_seq >= seq);
+        } else {
+            self.resend();
+        }
+    }
+
+    fn forget_before(&mut self, seq: u64) {
+        self.pending_seq = seq;
+        while let Some(chunk) = self.chunks.pop_front_if(|chunk| chunk.end_seq() <= seq) {
+            if self.sent_chunks > 0 {
+                self.sent_chunks -= 1;
+                self.sent_bytes -= chunk.bytes();
+            }
+            self.abandoned_chunks = self.abandoned_chunks.saturating_sub(1);
+        }
+    }
+
+    /// Abandons the requests with a deadline up to `until`.
+    pub fn expire(&mut self, until: Ms, code: AbandonCode) {
+        self.abandon_while(code, |chunk| chunk.deadline <= until);
+        // Without a quorum, abandoned chunks must not accumulate. They can be dropped if no other chunk was sent.
+        if self.abandoned_chunks > ABANDONED_MAX && !self.has_left(self.abandoned_chunks) {
+            self.restart();
+        }
+    }
+
+    /// Requests that were never sent are replaced by requests without an effect. The others may still take effect.
+    fn abandon_while(&mut self, code: AbandonCode, is_due: impl Fn(&Chunk) -> bool) {
+        while let Some(chunk) = self
+            .chunks
+            .get_mut(self.abandoned_chunks)
+            .filter(|chunk| is_due(chunk))
+        {
+            let (seq, may_take_effect) = (chunk.first_seq.max(self.pending_seq), chunk.copies > 0);
+            if !may_take_effect {
+                chunk.cancel(|_| true);
+            }
+            self.abandoned_chunks += 1;
+            self.abandoned.push(Abandoned {
+                caller: chunk.submission.caller,
+                first_id: chunk.id_of(seq),
+                count: chunk.end_seq() - seq,
+                code,
+                may_take_effect,
+            });
+        }
+    }
+
+    /// Cancels those of the caller's requests `ids` that were never sent. The others continue.
+    pub fn withdraw(&mut self, caller: usize, mut ids: Vec<u64>) {
+        ids.sort_unstable();
+        let waiting = self.chunks.range_mut(self.abandoned_chunks..);
+        for chunk in waiting.filter(|chunk| chunk.copies == 0 && chunk.submission.caller == caller) {
+            let position_of = |seq| ids.partition_point(|id| *id < chunk.id_of(seq));
+            let ids = &ids[position_of(chunk.first_seq)..position_of(chunk.end_seq())];
+            if !ids.is_empty() {
+                chunk.cancel(|id| ids.binary_search(&id).is_ok());
+            }
+            self.abandoned.extend(ids.iter().map(|&first_id| Abandoned {
+                caller,
+                first_id,
+                count: 1,
+                code: AbandonCode::Withdrawn,
+                may_take_effect: false,
+            }));
+        }
+    }
+
+    /// Continues in a new session. The requests that were sent get no reply.
+    pub fn restart(&mut self) {
+        self.restart_with(|chunk| chunk.copies == 0);
+    }
+
+    /// Continues in a new session with the last chunks, which had no effect. The chunks before them get no reply.
+    fn restart_with(&mut self, had_no_effect: impl Fn(&Chunk) -> bool) {
+        self.abandon_while(AbandonCode::SessionExpired, |chunk| !had_no_effect(chunk));
+        self.chunks.drain(..std::mem::take(&mut self.abandoned_chunks));
+        let mut seq = 1;
+        for chunk in &mut self.chunks {
+            (chunk.first_seq, chunk.copies) = (seq, 0);
+            seq = chunk.end_seq();
+        }
+        (self.id, self.is_open, self.pending_seq) = (new_id(&mut self.random), false, 1);
+        self.resend();
+    }
+}

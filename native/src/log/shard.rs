@@ -1,0 +1,252 @@
+//! The log of one shard: its parts, the commands of the host, and the order of the work in one step.
+//! `receiving.rs`, `proposing.rs` and `applying.rs` have the three stages of an entry.
+
+use super::applying::Applying;
+use super::frames::{Envelope, PROPOSE_REPLY, write_frame};
+use super::outbox::Outbox;
+use super::proposing::Proposing;
+use super::raft::Follower;
+use super::receiving::Heard;
+use super::requests::{OwnRequests, Route};
+use super::{
+    AT_ONCE, Condition, Conditions, Entries, Fault, GroupClock, Leader, Limits, Machine, Mailbox, Mark,
+    MemberId, Ms, NEVER, Submission, Term, Time, invariant,
+};
+use crate::random::Rng;
+use crate::replica::Clocks;
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
+/// How soon work is tried again that waits for a connection, a pause or a limit. These can end without an event.
+const RETRY_MS: Ms = 10.0;
+
+/// What does not change while a shard is open.
+#[derive(Clone, Debug)]
+pub struct Options {
+    /// The number of the shard.
+    pub shard: u16,
+    /// The id of this process.
+    pub id: MemberId,
+    /// The newest snapshot. Its content is applied.
+    pub base: Mark,
+    /// The limits of the queues of a leader.
+    pub limits: Limits,
+    /// The time between two heartbeats, from which that between two probes follows.
+    pub heartbeat_ms: Ms,
+    /// How long a request may wait for its outcome.
+    pub timeout_ms: Ms,
+    /// Whether the host writes entries to a disk, and reports when they are durable.
+    pub is_stored: bool,
+    /// Whether a power failure can remove acknowledged entries (rule P1).
+    pub is_unsynced: bool,
+    /// Whether this process begins as a guest (rule H3).
+    pub is_guest: bool,
+    /// The cluster versions of this release. The host sees each entry of another one before it is stored (rule V3).
+    pub versions: RangeInclusive<u16>,
+    /// The source of session ids and of the seeds in entries.
+    pub seed: u64,
+}
+
+/// The replicated log of one shard on one peer.
+pub struct ShardLog<M> {
+    pub(super) options: Options,
+    /// The entries and their indexes.
+    pub entries: Entries,
+    /// The state to which committed entries are applied.
+    pub machine: M,
+    /// The clock in entries and heartbeats.
+    pub clock: GroupClock,
+    /// The facts and requests of the host.
+    pub conditions: Conditions,
+    /// Set while this process leads.
+    pub leader: Option<Leader>,
+    /// What this process has accepted from the leader of the current term.
+    pub follower: Follower,
+    /// What the host has to know of the `append` messages that it has not seen.
+    pub heard: Heard,
+    /// The writes of this process.
+    pub own: OwnRequests,
+    /// The requests of all processes, until this leader has appended them.
+    pub proposing: Proposing,
+    /// Whether an entry is in progress.
+    pub applying: Applying,
+    /// Whether new requests of this process wait until the host has seen them, and has cleared this field.
+    pub has_new_requests: bool,
+    /// The term and its leader, as the host has set them. This module never changes them.
+    pub(super) term: Term,
+    pub(super) leader_id: MemberId,
+    /// The processes that have to learn that their runs were dropped.
+    pub(super) refused: Vec<MemberId>,
+    /// Whether an event has happened for which the host has asked by a [`Condition`].
+    pub(super) has_report: bool,
+}
+
+impl<M: Machine> ShardLog<M> {
+    pub(super) fn new(options: Options, machine: M, mailbox: Arc<Mailbox>) -> ShardLog<M> {
+        let mut random = Rng::new(options.seed);
+        ShardLog {
+            entries: Entries::new(options.base, options.is_stored),
+            machine,
+            clock: GroupClock::default(),
+            conditions: Conditions::default(),
+            leader: None,
+            follower: Follower::default(),
+            heard: Heard::default(),
+            own: OwnRequests::new(options.shard, mailbox, random.next_u64(), options.is_guest),
+            proposing: Proposing::new(random),
+            applying: Applying::default(),
+            has_new_requests: false,
+            term: 0,
+            leader_id: 0,
+            refused: Vec::new(),
+            has_report: false,
+            options,
+        }
+    }
+
+    /// Makes this process a follower of `leader`, which is 0 if it is unknown.
+    pub fn follow(&mut self, term: Term, leader: MemberId) -> Result<(), Fault> {
+        invariant(term >= self.term, "the term never decreases")?;
+        if term > self.term {
+            self.follower = Follower::default();
+        }
+        (self.term, self.leader_id, self.leader) = (term, leader, None);
+        Ok(())
+    }
+
+    /// Makes this process the leader of the current term, which commits nothing before `barrier_until` (rule E7).
+    pub fn lead(&mut self, barrier_until: Ms) {
+        self.leader_id = self.options.id;
+        self.leader = Some(Leader::new(
+            self.options.id,
+            self.term,
+            barrier_until,
+            &self.entries,
+        ));
+        self.proposing.begin_term();
+    }
+
+    /// Called when the leader or the connection to it has changed. The queued runs are dropped, and their senders are
+    /// asked to send them again. This process repeats its own requests, too. The sessions skip those that were already
+    /// executed (rule X3).
+    pub fn leader_changed(&mut self, now: Ms) {
+        for sender in self.proposing.queue.clear() {
+            self.refuse(sender);
+        }
+        self.own.leader_changed(now);
+    }
+
+    /// Asks another process to send its requests again.
+    pub fn refuse(&mut self, sender: MemberId) {
+        if sender != self.options.id && !self.refused.contains(&sender) {
+            self.refused.push(sender);
+        }
+    }
+
+    /// On a leader, commits what a quorum has.
+    pub fn commit(&mut self, now: Ms) -> Result<(), Fault> {
+        if let Some(leader) = &mut self.leader {
+            leader.commit(now, &mut self.entries)?;
+            self.proposing.committed(now, self.entries.commit());
+        }
+        Ok(())
+    }
+
+    /// The state machine and the entries continue after a snapshot with these clocks.
+    pub fn snapshot_loaded(&mut self, now: Ms, clocks: Clocks) -> Result<(), Fault> {
+        self.require_rest()?;
+        self.clock.observe_entry(now, clocks);
+        self.own.skipped(now, self.entries.applied(), &self.machine)
+    }
+
+    /// Changes the source of the outcomes when this process gains or loses the shard (rule H3).
+    pub fn set_guest(&mut self, now: Ms, is_guest: bool) -> Result<(), Fault> {
+        self.require_rest()?;
+        self.own
+            .set_guest(now, is_guest, self.entries.applied(), &self.machine)
+    }
+
+    pub(super) fn submit(&mut self, now: Ms, submission: Submission) {
+        self.own.add(now, submission, self.options.timeout_ms);
+        self.has_new_requests |= self.conditions.has(Condition::ReportsRequests);
+    }
+
+    /// Does the work that follows from the calls since the last step. Returns when the next step is due.
+    pub(super) fn step(
+        &mut self,
+        time: Time,
+        outbox: &mut Outbox,
+        is_late: &impl Fn() -> bool,
+    ) -> Result<Ms, Fault> {
+        let now = time.now;
+        // The leader waits for the acknowledgement, so the host sends it before this follower applies anything.
+        if !self.send_replies(outbox) {
+            self.commit(now)?;
+            self.apply(now, is_late)?;
+        }
+        self.send_requests(now, outbox);
+        self.propose(time)?;
+        self.commit(now)?;
+        if let Some(leader) = &mut self.leader {
+            leader.send(now, &self.entries, &self.options, outbox);
+        }
+        Ok(self.next_step_at(now, outbox))
+    }
+
+    /// Returns whether an `appendReply` was among the replies.
+    fn send_replies(&mut self, outbox: &mut Outbox) -> bool {
+        let Options { shard, id: from, .. } = self.options;
+        for to in self.refused.drain(..) {
+            write_frame(outbox.to(to), PROPOSE_REPLY, shard, |_| {});
+        }
+        // Otherwise this peer could reply in a term, crash, and then accept an older leader (section 2.11).
+        if self.conditions.has(Condition::TermUnsynced) {
+            return false;
+        }
+        let (to, term, mut has_replied) = (self.follower.leader, self.term, false);
+        while let Some(reply) = self.follower.next_reply(self.entries.durable()) {
+            reply.write(shard, Envelope { from, to, term }, outbox.to(to));
+            has_replied = true;
+        }
+        has_replied
+    }
+
+    fn send_requests(&mut self, now: Ms, outbox: &mut Outbox) {
+        if self.has_new_requests {
+            return;
+        }
+        if self.leader.is_some() {
+            self.own
+                .send(now, Route::Local(self.options.id, &mut self.proposing.queue));
+        } else if self.leader_id != 0 && self.conditions.has(Condition::LeaderConnected) {
+            self.own.send(now, Route::Remote(self.leader_id, outbox));
+        }
+    }
+
+    fn next_step_at(&self, now: Ms, outbox: &mut Outbox) -> Ms {
+        let was_congested = std::mem::take(&mut outbox.was_congested);
+        if std::mem::take(&mut outbox.was_full) || self.can_apply() {
+            return AT_ONCE;
+        }
+        let has_unsent = self.leader_id != 0 && self.own.session.has_unsent();
+        let waits = was_congested || has_unsent || self.proposing.queue.next_bytes().is_some();
+        let retry_at = if waits { now + RETRY_MS } else { NEVER };
+        let as_leader = |leader: &Leader| leader.wake_at().min(self.proposing.clock_at);
+        let leader_at = self.leader.as_ref().map_or(NEVER, as_leader);
+        retry_at.min(leader_at).min(self.own.session.deadline())
+    }
+
+    /// Returns whether the host has to look at this shard.
+    pub(super) fn take_report(&mut self) -> bool {
+        std::mem::take(&mut self.has_report)
+            || self.has_new_requests
+            || self.applying.is_paused()
+            || self.entries.has_unsubmitted()
+            || !self.entries.configuration_changes.is_empty()
+            || !self.own.session.abandoned.is_empty()
+            || self
+                .leader
+                .as_ref()
+                .is_some_and(|leader| !leader.snapshots.is_empty())
+    }
+}

@@ -1,0 +1,47 @@
+/** The native log of a shard, as its host uses it. */
+import { protocolError } from '../../errors.js';
+import { isError } from '../../kinds.js';
+import { checkEntryVersions, type VersionRange } from '../../log/entry-version.js';
+import type { NativeShardLog } from '../../native/addon-log.js';
+import { decodeConfiguration, electorateOf } from '../../raft/configuration.js';
+import { entryOf, type Log } from '../../raft/log.js';
+import type { Append, AppendReply, Entry, Term } from '../../raft/types.js';
+
+/** The log that the Raft core also has, with the commands about requests, clocks and the state machine. */
+export type ReplicatedLog = Log<NativeShardLog>;
+
+/** Runs a native call that parses bytes of a peer. If they are malformed, the error closes only their connection. */
+export function parsing<T>(call: () => T): T {
+  try {
+    return call();
+  } catch (error) {
+    throw isError(error) && 'code' in error && error.code === 'PROTOCOL'
+      ? protocolError(error.message)
+      : error;
+  }
+}
+
+/**
+ * Checks a message that the log has left to the host, before the Raft core adopts its term. `term` is the current one.
+ *
+ * @throws HoldfastError `PROTOCOL` if it is malformed; `VERSION` if this release must not store one of its entries (rule V3).
+ */
+export function checkMessage(
+  log: ReplicatedLog,
+  message: Append | AppendReply,
+  term: Term,
+  versions: VersionRange,
+): void {
+  const entries = parsing(() => log.native.inspect(message.body)).map(entryOf);
+  for (const entry of entries) if (entry.kind === 'configuration') checkConfiguration(entry);
+  if (message.term >= term) checkEntryVersions(entries, versions, 'the log of the leader');
+}
+
+function checkConfiguration({ index, data }: Entry): void {
+  try {
+    if (electorateOf(decodeConfiguration(data)).every(Number.isSafeInteger)) return;
+  } catch {
+    // The data is no JSON, or lacks the lists of voters.
+  }
+  throw protocolError(`entry ${index} has a malformed configuration`);
+}

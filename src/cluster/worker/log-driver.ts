@@ -1,0 +1,155 @@
+/**
+ * Runs the native logs of all shards (`native/src/log/`). This is all the JavaScript that an ordinary write meets on the
+ * worker: bytes go in, the logs advance, and bytes come out. The host of a shard is called only when its log reports something.
+ */
+import type { ShardId } from '../../engine/router.js';
+import { limits } from '../../limits.js';
+import type { NativeLogs } from '../../native/addon-log.js';
+import type { MemberId, Milliseconds } from '../../raft/types.js';
+import type { Clock } from '../clock.js';
+import type { Network } from '../transport.js';
+import type { Alarm } from './alarm.js';
+
+/** How long one turn of the event loop advances the logs, so that a replay delays no heartbeat or vote (rule G4). */
+const TURN_MS = 10;
+/** The log adds about a megabyte for a peer in each step, so the connection never has to refuse one of its frames. */
+const CONGESTED_BYTES = limits.linkQueueBytesMax / 2;
+/** The frames for one peer, until the socket or a copy has them. */
+const FRAMES = Buffer.allocUnsafeSlow(64 * 1024);
+
+/** The part of a shard that the driver calls. */
+export interface DrivenShard {
+  /** The log has left an entry to another thread. */
+  awaitEntry(): void;
+  /** The log has something for the host, such as entries to write. */
+  flush(): void;
+}
+
+/** Dependencies of a {@link LogDriver}. */
+export interface LogDriverDeps {
+  readonly logs: NativeLogs;
+  readonly clock: Clock;
+  readonly network: Pick<Network, 'isUp' | 'hasCapacity' | 'sendFrames'>;
+  readonly alarm: Pick<Alarm, 'set' | 'changed'>;
+  readonly host: (shard: ShardId) => DrivenShard | undefined;
+  /** Faults the store. */
+  readonly fail: (error: unknown) => void;
+}
+
+/** Decides when the logs advance, and sends their frames. */
+export class LogDriver {
+  readonly logs: NativeLogs;
+  readonly #deps: LogDriverDeps;
+  /** False until all shards are open, and after the end. Requests wait in the mailbox meanwhile. */
+  #isRunning = false;
+  /** Whether the logs have had a call since they last advanced. */
+  #isDue = false;
+  #isAdvancing = false;
+  #isDeferred = false;
+  #congested: readonly MemberId[] = [];
+
+  constructor(deps: LogDriverDeps) {
+    this.logs = deps.logs;
+    this.#deps = deps;
+  }
+
+  start(): void {
+    this.#isRunning = true;
+    this.advanceSoon();
+  }
+
+  stop(): void {
+    this.#isRunning = false;
+  }
+
+  /** Offers received bytes to the logs. Returns the position of the first frame that they have left to the caller. */
+  receive(peer: MemberId, bytes: Uint8Array, start: number, end: number): number {
+    if (!this.#isRunning) return start;
+    try {
+      const position = this.logs.receive(this.#deps.clock.now(), peer, bytes, start, end);
+      if (position > start) this.wake();
+      return position;
+    } catch (error) {
+      this.#deps.fail(error);
+      return start;
+    }
+  }
+
+  /** Frames or requests have arrived. */
+  wake(): void {
+    this.#deps.alarm.changed();
+    this.advanceSoon();
+  }
+
+  /** Called before a message of a caller is handled, so that it does not overtake the caller's earlier requests. */
+  takeRequests(): void {
+    if (!this.#isRunning) return;
+    this.logs.takeRequests(this.#deps.clock.now());
+    this.advanceSoon();
+  }
+
+  /** Advances after the I/O of this turn, so that all its events share their entries and system calls. */
+  advanceSoon(): void {
+    this.#isDue = true;
+    if (this.#isDeferred || this.#isAdvancing) return;
+    this.#isDeferred = true;
+    this.#deps.clock.defer(this.#advanceIfDue);
+  }
+
+  readonly #advanceIfDue = (): void => {
+    this.#isDeferred = false;
+    if (this.#isDue) this.advance();
+  };
+
+  /** Advances until the logs have no work, or the turn is used up. */
+  advance(): void {
+    const { clock, fail } = this.#deps;
+    const startedAt = clock.now();
+    this.#isAdvancing = true;
+    try {
+      for (let now = startedAt; this.#isRunning && now < startedAt + TURN_MS; now = clock.now()) {
+        this.#step(now);
+        if (!this.#isDue) break;
+      }
+    } catch (error) {
+      fail(error);
+    }
+    this.#isAdvancing = false;
+    if (this.#isDue && this.#isRunning) this.advanceSoon();
+  }
+
+  #step(now: Milliseconds): void {
+    const { logs, clock, alarm, host } = this.#deps;
+    if (this.#congested.length > 0)
+      this.#setCongested(this.#congested.filter((peer) => this.#isCongested(peer)));
+    const wakeAt = logs.advance(now, clock.wall(), clock.isWallAccepted());
+    this.#isDue = wakeAt === Number.NEGATIVE_INFINITY;
+    if (!this.#isDue) alarm.set(wakeAt);
+    // The frames leave first, so that the followers write an entry while the leader does (rule R4).
+    for (let peer = logs.nextReceiver(); peer !== 0; peer = logs.nextReceiver()) this.#send(peer);
+    for (let shard = logs.nextExecuting(); shard >= 0; shard = logs.nextExecuting())
+      host(shard)?.awaitEntry();
+    for (let shard = logs.nextReport(); shard >= 0; shard = logs.nextReport()) host(shard)?.flush();
+  }
+
+  #send(peer: MemberId): void {
+    const { logs, network } = this.#deps;
+    const taken = logs.takeFrames(FRAMES);
+    const hasLeft =
+      typeof taken === 'number'
+        ? network.sendFrames(peer, FRAMES, taken)
+        : network.sendFrames(peer, taken, taken.length);
+    if (!hasLeft && !this.#congested.includes(peer) && this.#isCongested(peer))
+      this.#setCongested([...this.#congested, peer]);
+  }
+
+  #isCongested(peer: MemberId): boolean {
+    const { network } = this.#deps;
+    return network.isUp(peer) && !network.hasCapacity(peer, 'bulk', CONGESTED_BYTES);
+  }
+
+  #setCongested(peers: readonly MemberId[]): void {
+    if (peers.length !== this.#congested.length) this.logs.setCongested(peers);
+    this.#congested = peers;
+  }
+}

@@ -1,0 +1,140 @@
+/** The replicated log (`native/src/log/`), for the shard worker and for the threads that send requests. */
+import type { NativeLog } from '../raft/native-log.js';
+import type { NativeGroupTime } from './addon.js';
+
+/** What does not change while a shard is open. The limits are those of `Limits` in `src/raft/types.ts`. */
+export interface NativeLogOptions {
+  readonly shard: number;
+  /** The state machine. Without one, entries may contain any bytes, and the host finishes each of them. */
+  readonly replica?: number;
+  /** The id of this process. */
+  readonly id: number;
+  /** The newest snapshot. */
+  readonly baseIndex: number;
+  readonly baseTerm: number;
+  readonly appendBytesMax: number;
+  readonly inflightBytesMax: number;
+  readonly inflightMessagesMax: number;
+  readonly uncommittedBytesMax: number;
+  readonly heartbeatMs: number;
+  /** How long a request may wait for its outcome. */
+  readonly timeoutMs: number;
+  /** Whether the host writes entries to a disk. Otherwise each one counts as durable at once. */
+  readonly isStored: boolean;
+  /** P1: whether a power failure can remove acknowledged entries. */
+  readonly isUnsynced: boolean;
+  /** H3: whether this process begins as a guest. */
+  readonly isGuest: boolean;
+  /** The cluster versions of this release. */
+  readonly oldestVersion: number;
+  readonly newestVersion: number;
+  /** A random integer, from which session ids and the seeds in entries follow. */
+  readonly seed: number;
+}
+
+/** Consecutive requests of one calling thread that get no reply. */
+export interface NativeAbandoned {
+  readonly caller: number;
+  readonly firstId: number;
+  readonly count: number;
+  readonly code: 'NO_QUORUM' | 'TIMEOUT' | 'SESSION_EXPIRED' | 'WITHDRAWN';
+  readonly mayTakeEffect: boolean;
+}
+
+/** The log of one shard, with the commands of its host. Malformed bytes of a peer throw the code `PROTOCOL`. */
+export interface NativeShardLog extends NativeLog {
+  /** D3: continues the group clock from the newest time in storage. */
+  recoverClock(now: number, stored: NativeGroupTime, isSameBoot: boolean): void;
+  /** Reads the group clock of a leader, and returns a payload without requests. */
+  emptyPayload(now: number, wallMs: number, isWallAccepted: boolean, isComparison: boolean): Buffer;
+  /** Queues or refuses the session runs in the body of a frame. Returns their session, or 0. */
+  proposal(from: number, body: Uint8Array): number;
+  /** Asks another process to send its requests again. */
+  refuse(sender: number): void;
+  /** X3: the leader has refused requests of this process, so all are sent again after a pause. */
+  refused(now: number): void;
+  /** X3: the leader or the connection to it has changed. Repeats the requests, and refuses the queued ones of others. */
+  leaderChanged(now: number): void;
+  /** Continues in a new session. The requests that were sent are abandoned. */
+  restartSession(): void;
+  /** Lets the requests leave that have waited because of the condition `reportsRequests`. */
+  releaseRequests(): void;
+  /** Abandons the requests with a deadline up to `until`, with `TIMEOUT` or else `NO_QUORUM`. */
+  expire(until: number, hasQuorum: boolean): void;
+  /** Abandons those of the caller's requests that were never sent. */
+  withdraw(caller: number, ids: readonly number[]): void;
+  takeAbandoned(): NativeAbandoned[];
+  /** H3: changes the source of the outcomes, as soon as that is possible. Must be called between two entries. */
+  setGuest(now: number, isGuest: boolean): void;
+  /** H3: handles the outcomes of the entry at `index`, which a leader has sent. */
+  guestOutcomes(now: number, session: number, index: number, outcomes: Uint8Array): void;
+  /** X2: takes the outcomes of the requests in a loaded snapshot from its sessions, and follows its clocks. */
+  snapshotLoaded(now: number, time: NativeGroupTime): void;
+  /** The entry that was being executed is applied, with these outcomes. */
+  finishEntry(now: number, outcomes: Uint8Array | undefined): void;
+  /** D6: whether the last applied entry is a comparison. */
+  isAtComparison(): boolean;
+  /** The host has seen the last applied entry, so its outcomes leave, and the next one can start. */
+  resume(now: number): void;
+  setWriteRate(bytesPerMs: number): void;
+  /** Returns the milliseconds from the proposal to the commit of each entry since the last call. */
+  takeDurations(): number[];
+  /** For the simulator: the next entry with requests evicts this key. */
+  evictNext(key: string): void;
+}
+
+/** The logs of all shards. After each {@link advance}, the host takes all frames, executing shards and reports. */
+export interface NativeLogs {
+  /** Returns a descriptor that becomes readable when a caller has requests. Throws `IO`. */
+  listen(): number;
+  /** Adds a shard with an empty log. `fields` receives each `Field` after each call. */
+  open(options: NativeLogOptions, fields: Float64Array): NativeShardLog;
+  /**
+   * Handles the frames of `peer` from `start` on. Returns the position of the first one that is incomplete, malformed, of
+   * another kind, or that needs a decision of the host.
+   */
+  receive(now: number, peer: number, bytes: Uint8Array, start: number, end: number): number;
+  /** Moves the requests of the callers into the sessions, as {@link advance} does first. */
+  takeRequests(now: number): void;
+  /** Proposes, sends, commits and applies. Returns the time of the next call, which is minus infinity if work is left. */
+  advance(now: number, wallMs: number, isWallAccepted: boolean): number;
+  /** Returns the peer of the next {@link takeFrames}, or 0. */
+  nextReceiver(): number;
+  /** Copies all frames for that peer to `into`, and returns their size. Returns a new Buffer if they do not fit. */
+  takeFrames(into: Buffer): number | Buffer;
+  /** Returns the next shard that has left an entry to another thread, or -1. */
+  nextExecuting(): number;
+  /** Returns the next shard at which the host has to look, or -1. */
+  nextReport(): number;
+  /** Sends no entries or requests to these peers. */
+  setCongested(peers: readonly number[]): void;
+  /** Frees all logs. Further calls throw `CLOSED`. */
+  close(): void;
+}
+
+/** The end of a store's mailbox in a thread that sends requests. */
+export interface NativeLogCaller {
+  /** Returns a descriptor that becomes readable when there are replies. Throws `IO`. */
+  listen(): number;
+  /** Copies a request chunk into the mailbox. With `continues`, it is a part of a long request, and waits for the last. */
+  submit(
+    shard: number,
+    firstId: number,
+    count: number,
+    bytes: Uint8Array,
+    length: number,
+    continues: boolean,
+  ): void;
+  /** Wakes the shard worker, unless it has already taken the requests. */
+  wake(): void;
+  /** Copies blocks of replies to `into`, and returns their size. Returns a larger block itself. */
+  take(into: Buffer): number | Buffer | null;
+  close(): void;
+}
+
+/** The functions that open them. `replica` is the first shard of the store. */
+export interface NativeReplicatedLog {
+  /** With `isStepped`, the log leaves each entry to the host and reads no real time, as a simulation needs it. */
+  logsOpen(replica: number | undefined, isStepped: boolean): NativeLogs;
+  logCallerOpen(replica: number, caller: number): NativeLogCaller;
+}

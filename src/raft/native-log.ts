@@ -1,0 +1,154 @@
+/**
+ * What the Raft core needs of the replicated log in `native/src/log/`. That module owns the entries, the progress of the
+ * followers and the durable, commit and applied index. The core owns term, vote, role, members and leases, and commands it.
+ */
+import type { LogIndex, MemberId, Milliseconds, Term } from './types.js';
+
+/** The positions of the numbers that native code keeps current in a typed array. `fields_of` there has the same order. */
+export const Field = {
+  baseIndex: 0,
+  baseTerm: 1,
+  lastIndex: 2,
+  lastTerm: 3,
+  durable: 4,
+  commit: 5,
+  commitTerm: 6,
+  applied: 7,
+  appliedTerm: 8,
+  /** The size of all entries that were ever appended. */
+  appendedBytes: 9,
+  uncommittedBytes: 10,
+  /** 1 if {@link NativeLog.submit} has entries. */
+  hasUnsubmitted: 11,
+  /** The length of the next {@link NativeLog.takeConfigurations}. */
+  configurationChanges: 12,
+  /** On a follower: the highest index that is known to match the leader's log. */
+  matched: 13,
+  /** The number of accepted `append` messages, when the newest one arrived, and the leader's clock in it. */
+  appends: 14,
+  appendAt: 15,
+  appendSentAt: 16,
+  /** I4: the highest commit index that a leader has reported. This log may still be shorter. */
+  reportedCommit: 17,
+  /** On a leader: when the commit index last rose, and the length of the next {@link NativeLog.takeSnapshots}. */
+  committedAt: 18,
+  snapshots: 19,
+  /** The number of measured commits that the host has not taken. */
+  durations: 20,
+  /** While an entry is being executed, the session of its outcomes or 0. Otherwise -1. */
+  executing: 21,
+  /** 1 if the host has to see the last applied entry before the next one starts. */
+  isPaused: 22,
+  /** The requests of this process without an outcome, and when the first one is overdue. */
+  pending: 23,
+  deadline: 24,
+  /** The number of ranges of requests that the host has to reject. */
+  abandoned: 25,
+  /** 1 if new requests wait for the host, because of the condition `reportsRequests`. */
+  hasNewRequests: 26,
+} as const;
+export type Field = (typeof Field)[keyof typeof Field];
+
+/** The same for each follower of a leader. */
+export const FollowerField = { match: 0, state: 1, lostState: 2, ackedAt: 3, replies: 4 } as const;
+
+/** The bit of each fact or request of the host. `native/src/log/conditions.rs` describes them. */
+export const Condition = {
+  termUnsynced: 1 << 0,
+  transferring: 1 << 1,
+  installing: 1 << 2,
+  dropped: 1 << 3,
+  marking: 1 << 4,
+  diskFull: 1 << 5,
+  applyHeld: 1 << 6,
+  leaderConnected: 1 << 7,
+  reportsReplies: 1 << 8,
+  reportsApplied: 1 << 9,
+  reportsEntries: 1 << 10,
+  reportsRequests: 1 << 11,
+} as const;
+
+/** What a follower may receive: nothing (rules E12 and H1), entries, or only a snapshot (rule H7). */
+export const Supply = { nothing: 0, entries: 1, snapshot: 2 } as const;
+
+/** A copy of an entry, with the number of its kind. */
+export interface NativeEntry {
+  readonly index: LogIndex;
+  readonly term: Term;
+  readonly kind: number;
+  readonly data: Buffer;
+}
+
+/**
+ * The log of one shard. No method sends or applies anything: that happens when the host next advances the logs. A violated
+ * rule throws an error with the code `FAULTED`, or `LOST_STATE` for rule P4.
+ */
+export interface NativeLog {
+  setConditions(bits: number): void;
+  /** Accepts the `append` messages of `leader` in `term`, or none if it is 0. Ends a leadership. */
+  follow(term: Term, leader: MemberId): void;
+  /** Leads the current term. Nothing commits before `barrierUntil` (rule E7), or before {@link setMembers}. */
+  lead(barrierUntil: Milliseconds): void;
+  /** Adds an entry that was read from the disk at the start. */
+  recover(term: Term, kind: number, data: Uint8Array): void;
+  /** Adds an entry of the current term, and returns its index. It does not commit within this call. */
+  append(now: Milliseconds, kind: number, data: Uint8Array): LogIndex;
+  /** Whether this process leads, and may append requests of this size (rules R8 and E9). */
+  accepts(bytes: number): boolean;
+  entry(index: LogIndex): NativeEntry | null;
+  termAt(index: LogIndex): Term | null;
+  bytesAfter(index: LogIndex): number;
+  /** Returns the lowest index after which the entries up to `index` hold at most `bytes`. */
+  lowestIndexWithin(index: LogIndex, bytes: number): LogIndex;
+  /** C1: returns the appended configurations, and without `data` the truncations, since the last call. */
+  takeConfigurations(): { readonly index: LogIndex; readonly data?: Buffer }[];
+  /** Records that the write `seq` contains all entries that no earlier one has. Returns the index before them. */
+  submit(seq: number): LogIndex;
+  /** All writes up to `seq` are durable. */
+  persisted(now: Milliseconds, seq: number): void;
+  commitAll(): void;
+  /** P4: throws if this entry of the leader contradicts the committed part of the log. */
+  checkCommitted(index: LogIndex, term: Term): void;
+  compact(index: LogIndex): void;
+  /** S3: continues after an installed snapshot. Later entries stay if the log contains its last one. */
+  restore(index: LogIndex, term: Term): void;
+  /**
+   * Checks an `append` or `appendReply`, and changes nothing. Returns its configurations, and its entries of an unknown
+   * cluster version. Throws an error with the code `PROTOCOL` if it is malformed.
+   */
+  inspect(body: Uint8Array): NativeEntry[];
+  /** Handles an `append` of the current leader, or on the leader an `appendReply` of the current term. */
+  receive(now: Milliseconds, body: Uint8Array): void;
+  /** Follows the commit index and the clocks in a heartbeat of the current leader. */
+  heartbeat(now: Milliseconds, commit: LogIndex, time: Uint8Array): void;
+  forgetReportedCommit(): void;
+  /** V1: sets the cluster version of the next entries. */
+  setVersion(version: number): void;
+  /** Sets the voters and the followers of a leader. `fields` receives each {@link FollowerField} of each follower. */
+  setMembers(
+    now: Milliseconds,
+    voters: readonly MemberId[],
+    outgoing: readonly MemberId[],
+    followers: readonly MemberId[],
+    fields: Float64Array,
+  ): void;
+  /** F2: nothing commits until these processes have acknowledged it. */
+  setHolders(holders: readonly MemberId[]): void;
+  /** R5: returns the index that a quorum has on disk. */
+  quorumIndex(): LogIndex;
+  /** Commits what has waited for a time. R3: asks the followers that have acknowledged nothing for `timeoutMs`. */
+  tick(now: Milliseconds, timeoutMs: Milliseconds): void;
+  /** Returns the followers that have begun to need a snapshot. */
+  takeSnapshots(): MemberId[];
+  setSupply(id: MemberId, supply: number): void;
+  /** R10: a caller on the follower waits until `index` is committed. */
+  awaits(id: MemberId, index: LogIndex): void;
+  /** Returns to probing, at the end of the log. */
+  probeEnd(now: Milliseconds, id: MemberId): void;
+  setConnected(now: Milliseconds, id: MemberId, isConnected: boolean): void;
+  /** The snapshot at `index` was sent. No other one is requested before `loadingUntil`, unless the follower replies. */
+  snapshotSent(now: Milliseconds, id: MemberId, index: LogIndex, loadingUntil: Milliseconds): void;
+  snapshotFailed(id: MemberId, retryAt: Milliseconds): void;
+  /** The follower has all entries up to `index` on its disk. */
+  snapshotReplied(now: Milliseconds, id: MemberId, index: LogIndex): void;
+}

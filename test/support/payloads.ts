@@ -1,0 +1,122 @@
+/** Encodes session runs and entry payloads for tests, independently of the native code that does it in production. */
+import { RequestWriter, type SessionId } from '../../src/cluster/entry-payload.js';
+import type { GroupTime } from '../../src/cluster/shard/group-clock.js';
+import { viewOf } from '../../src/log/byte-cursor.js';
+import type { Argument } from '../../src/native/addon.js';
+import { beginFrame, endFrame, FrameKind } from '../../src/net/codec/frame.js';
+
+const REQUESTS = 1;
+const COMPARISON = 2;
+const FULL = 1;
+const OUTAGE_PENDING = 2;
+const PAYLOAD_HEADER_BYTES = 48;
+const KIND_OFFSET = 2;
+const FLAGS_OFFSET = 3;
+const RUN_HEADER_BYTES = 28;
+const LENGTH_BYTES = 4;
+
+const writeU64 = (view: DataView, value: number, at: number): void => {
+  if (value < 0) throw new RangeError(`${value} is no unsigned integer`);
+  view.setUint32(at, value, true);
+  view.setUint32(at + 4, value / 0x1_0000_0000, true);
+};
+
+/** The header of a session run. */
+export interface SessionRunHeader {
+  readonly session: SessionId;
+  readonly firstSeq: number;
+  /** All requests below this number are acknowledged. */
+  readonly lowestUnacked: number;
+  readonly count: number;
+}
+
+/** Encodes a session run from one or more request chunks. */
+export function encodeRun(header: SessionRunHeader, requests: readonly Uint8Array[]): Buffer {
+  const run = withHeader(RUN_HEADER_BYTES, requests, Buffer.allocUnsafe);
+  const view = viewOf(run);
+  writeU64(view, header.session, 0);
+  writeU64(view, header.firstSeq, 8);
+  writeU64(view, header.lowestUnacked, 16);
+  view.setUint32(24, header.count, true);
+  return run;
+}
+
+/**
+ * Returns space for a header, followed by `parts`. By default the buffer has its own memory. An entry stays
+ * in the log for a long time, and a slice of Node's pool would keep the whole pool alive.
+ */
+function withHeader(
+  headerBytes: number,
+  parts: readonly Uint8Array[],
+  allocate = Buffer.allocUnsafeSlow,
+): Buffer {
+  const buffer = allocate(parts.reduce((sum, part) => sum + part.byteLength, headerBytes));
+  let at = headerBytes;
+  for (const part of parts) {
+    buffer.set(part, at);
+    at += part.byteLength;
+  }
+  return buffer;
+}
+
+/** Encodes a run with one request of the leader, or one that manages a session. */
+export function encodeControl(...argv: readonly Argument[]): Buffer {
+  const writer = new RequestWriter();
+  writer.write(argv);
+  return encodeRun({ session: 0, firstSeq: 0, lowestUnacked: 0, count: 1 }, [writer.take()]);
+}
+
+/** Like {@link encodeControl}, for a request that is already encoded as RESP. */
+export function encodeControlResp(resp: Uint8Array): Buffer {
+  const writer = new RequestWriter();
+  writer.writeEncoded(resp);
+  return encodeRun({ session: 0, firstSeq: 0, lowestUnacked: 0, count: 1 }, [writer.take()]);
+}
+
+/** Encodes the frame that sends session runs to the leader. */
+export function encodeProposal(shard: number, runs: readonly Uint8Array[], isGuest = false): Buffer {
+  const bytes = runs.reduce((sum, run) => sum + LENGTH_BYTES + run.byteLength, 0);
+  const writer = beginFrame(isGuest ? FrameKind.guestPropose : FrameKind.propose, shard, bytes);
+  for (const run of runs) writer.u32(run.byteLength).bytes(run);
+  return endFrame(writer);
+}
+
+/**
+ * Encodes an entry payload: the cluster version with the rules for its execution, the leader's clocks, a seed and
+ * session runs. `full`: requests that need memory are refused.
+ */
+export function encodePayload(
+  version: number,
+  time: GroupTime,
+  seed: readonly [number, number],
+  runs: readonly Uint8Array[],
+  full = false,
+): Buffer {
+  const payload = withHeader(PAYLOAD_HEADER_BYTES, runs);
+  const view = viewOf(payload);
+  view.setUint16(0, version, true);
+  payload[KIND_OFFSET] = REQUESTS;
+  payload[FLAGS_OFFSET] = (full ? FULL : 0) | (time.outagePending ? OUTAGE_PENDING : 0);
+  writeU64(view, time.groupMs, 4);
+  writeU64(view, time.wallMs, 12);
+  writeU64(view, time.trustedMs, 20);
+  writeU64(view, time.addedMs, 28);
+  view.setUint32(36, seed[0], true);
+  view.setUint32(40, seed[1], true);
+  view.setUint32(44, runs.length, true);
+  return payload;
+}
+
+/** Encodes a payload that contains only the leader's clocks. Heartbeats use it, too. */
+export function encodeTime(version: number, time: GroupTime): Uint8Array {
+  // A copy, because a `Buffer` can share the memory of a pool, which would be copied to another thread as
+  // well.
+  return new Uint8Array(encodePayload(version, time, [0, 0], []));
+}
+
+/** Encodes a payload without requests. Peers that apply it compare digests. */
+export function encodeComparison(version: number, time: GroupTime): Uint8Array {
+  const payload = encodeTime(version, time);
+  payload[KIND_OFFSET] = COMPARISON;
+  return payload;
+}
