@@ -17,6 +17,7 @@
 //! entries, and `requests` brings the requests of callers into an entry, and their outcomes back.
 
 mod applying;
+pub mod breaks;
 mod conditions;
 pub mod frames;
 mod group_clock;

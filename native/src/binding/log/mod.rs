@@ -30,6 +30,13 @@ impl From<Refused> for Fault {
     }
 }
 
+/// Breaks the rule with this number, or none. See [`crate::log::breaks`].
+#[cfg(feature = "breaks")]
+#[napi_derive::napi(catch_unwind)]
+pub fn logs_break(rule: Option<u32>) {
+    crate::log::breaks::BROKEN.set(rule);
+}
+
 /// Lets `queue` wake the calling thread, and returns the descriptor that its event loop has to read.
 fn listen<T>(queue: &Queue<T>) -> Result<i32, Refused> {
     let (waker, end) = Waker::new().map_err(|error| {

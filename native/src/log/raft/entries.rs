@@ -1,5 +1,6 @@
 //! The log in memory, and how far it is durable, committed and applied.
 
+use crate::log::breaks::Break;
 use crate::log::frames::ReceivedEntry;
 use crate::log::{Fault, Index, Term, invariant};
 use std::collections::VecDeque;
@@ -208,7 +209,8 @@ impl Entries {
     /// kept, so a delayed or repeated message removes nothing. Only a conflict truncates the log.
     pub fn merge(&mut self, ReceivedEntry { mark, kind, data }: ReceivedEntry<'_>) -> Result<bool, Fault> {
         self.check_committed(mark)?;
-        if mark.index <= self.base.index || self.contains(mark) {
+        let is_broken = Break::TruncateWithoutCompare.is_on() && mark.index > self.commit;
+        if mark.index <= self.base.index || (self.contains(mark) && !is_broken) {
             return Ok(false);
         }
         if mark.index <= self.last_index() {

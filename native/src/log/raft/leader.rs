@@ -2,6 +2,7 @@
 
 use super::progress::State;
 use super::{Entries, Mark, Progress, Supply, Voters};
+use crate::log::breaks::Break;
 use crate::log::frames::{Append, ENTRIES_MAX, Envelope};
 use crate::log::outbox::Outbox;
 use crate::log::{Fault, Index, LONG_AGO, MemberId, Ms, NEVER, Options, Term};
@@ -104,7 +105,8 @@ impl Leader {
         let matched = |id: &MemberId| self.follower(*id).map_or(0, |progress| progress.matched);
         let held = self.holders.iter().map(matched);
         let index = held.fold(self.quorum_index(entries), Index::min);
-        if index <= entries.commit() || entries.term(index) != Some(self.term) {
+        let is_own = entries.term(index) == Some(self.term) || Break::CommitOldTerm.is_on();
+        if index <= entries.commit() || !is_own {
             return Ok(());
         }
         self.committed_at = now;

@@ -2,6 +2,7 @@
 //! the shard and a guest is in this file.
 
 use super::session::Session;
+use crate::log::breaks::Break;
 use crate::log::frames::{GUEST_PROPOSE, PROPOSE};
 use crate::log::{Index, Ms};
 use crate::replica::{Outcome, OutcomeKind, SessionId};
@@ -99,7 +100,7 @@ impl Role {
         for (position, outcome) in outcomes.iter().enumerate() {
             match outcome.kind {
                 OutcomeKind::Expired | OutcomeKind::Forgotten => {}
-                _ if outcome.seq > next => {
+                _ if outcome.seq > next && !Break::OutcomeAfterGap.is_on() => {
                     session.outcomes_missed();
                     return position;
                 }
