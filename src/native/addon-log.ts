@@ -94,10 +94,10 @@ export interface NativeLogs {
    * another kind, or that needs a decision of the host.
    */
   receive(now: number, peer: number, bytes: Uint8Array, start: number, end: number): number;
-  /** Moves the requests of the callers into the sessions, as {@link advance} does first. */
+  /** Moves the requests of the callers into the sessions, as {@link advance} does first unless it `leavesRequests`. */
   takeRequests(now: number): void;
   /** Proposes, sends, commits and applies. Returns the time of the next call, which is minus infinity if work is left. */
-  advance(now: number, wallMs: number, isWallAccepted: boolean): number;
+  advance(now: number, wallMs: number, isWallAccepted: boolean, leavesRequests?: boolean): number;
   /** Returns the peer of the next {@link takeFrames}, or 0. */
   nextReceiver(): number;
   /** Copies all frames for that peer to `into`, and returns their size. Returns a new Buffer if they do not fit. */
@@ -116,7 +116,10 @@ export interface NativeLogs {
 export interface NativeLogCaller {
   /** Returns a descriptor that becomes readable when there are replies. Throws `IO`. */
   listen(): number;
-  /** Copies a request chunk into the mailbox. With `continues`, it is a part of a long request, and waits for the last. */
+  /**
+   * Copies a request chunk into the mailbox. With `continues`, it is a part of a long request, and waits for the last.
+   * Throws if there is no memory for it.
+   */
   submit(
     shard: number,
     firstId: number,

@@ -7,6 +7,7 @@ import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
 import { HoldfastError } from '../errors.js';
 import { clearTimeout, setTimeout } from '../timers.js';
+import { withSharedReadBuffer } from './socket-io.js';
 import { peerNameProblem, type TlsMaterial, verificationProblem } from './tls.js';
 
 const PREFIX_BYTES = 3;
@@ -63,8 +64,29 @@ export class Acceptor {
     }).on('tlsClientError', (_error, socket) => socket.destroy());
   }
 
-  /** Takes a socket that has not read anything. */
+  /** Takes a socket of a server with `pauseOnConnect`. */
   accept(socket: Socket, admission: Admission): void {
+    if (this.#server === undefined) this.#acceptPlain(withSharedReadBuffer(socket), admission);
+    else this.#acceptEither(socket, admission);
+  }
+
+  /** Without certificates, no TLS socket will take over the handle, so it can use the faster way to read. */
+  #acceptPlain(socket: Socket, admission: Admission): void {
+    const { settle } = this.#add(socket, admission);
+    let prefix = Buffer.alloc(0);
+    const inspect = (piece: Buffer): void => {
+      prefix = Buffer.concat([prefix, piece]);
+      if (prefix.length < PREFIX_BYTES) return;
+      socket.off('data', inspect).off('end', drop);
+      settle(socket, startsTls(prefix) ? 'the connection uses TLS, but the port has none' : undefined);
+      socket.emit('data', prefix);
+    };
+    const drop = () => socket.destroy();
+    socket.allowHalfOpen = false;
+    socket.on('error', drop).on('end', drop).on('data', inspect);
+  }
+
+  #acceptEither(socket: Socket, admission: Admission): void {
     const { settle } = this.#add(socket, admission);
     const inspect = (): void => {
       const prefix: Buffer | null = socket.read(PREFIX_BYTES);
@@ -72,8 +94,7 @@ export class Acceptor {
       socket.off('readable', inspect).off('end', drop).unshift(prefix);
       if (!startsTls(prefix))
         settle(socket, this.#allowsPlain ? undefined : 'the port requires TLS, but the connection has none');
-      else if (this.#server === undefined) settle(socket, 'the connection uses TLS, but the port has none');
-      else this.#server.emit('connection', socket);
+      else this.#server?.emit('connection', socket);
     };
     const drop = () => socket.destroy();
     socket.on('error', drop).on('end', drop).on('readable', inspect);

@@ -2,7 +2,7 @@ import type { Socket } from 'node:net';
 import { type HoldfastError, isProtocolError, protocolError } from '../errors.js';
 import { clearTimeout, nextTick, performance, setTimeout } from '../timers.js';
 import { encodeFrame, type Frame, FrameDecoder, FrameKind, type FrameTaker, noShard } from './codec/frame.js';
-import { writeAtOnce, writeStart } from './socket-io.js';
+import { firstReaders, writeAtOnce, writeStart } from './socket-io.js';
 import { socketError } from './tls.js';
 
 /** Receives the frames and events of a connection. */
@@ -24,9 +24,6 @@ export interface Traffic {
   framesSent: number;
   framesReceived: number;
 }
-
-/** Allocates the memory for received bytes. Entries stay in the log as views of it, so it must not belong to a pool. */
-export const allocateReceived = (bytes: number): Buffer => Buffer.allocUnsafeSlow(bytes);
 
 const pingFrame = encodeFrame(FrameKind.ping, noShard, Buffer.alloc(0));
 
@@ -52,6 +49,7 @@ export class Connection {
     this.#socket = socket;
     this.#owner = owner;
     this.#decoder = new FrameDecoder(() => this.label, frameBytesMax);
+    firstReaders.set(socket, (bytes, length) => this.#receiveInPlace(bytes, length));
     socket.on('data', (chunk: Buffer) => this.#receive(chunk));
     // 'end' arrives as soon as the other process has died. 'close' would also wait for queued data.
     socket.on('end', () => this.#end(undefined));
@@ -168,6 +166,13 @@ export class Connection {
       });
       socket.destroySoon();
     });
+  }
+
+  #receiveInPlace(bytes: Buffer, length: number): number {
+    const taken = this.#decoder.isBetweenFrames ? this.#take(bytes, 0, length) : 0;
+    if (taken > 0) this.#receivedAt = performance.now();
+    this.traffic.bytesReceived += taken;
+    return taken;
   }
 
   #receive(chunk: Buffer): void {

@@ -3,7 +3,7 @@ import { backoffMs } from '../backoff.js';
 import { HoldfastError } from '../errors.js';
 import { clearTimeout, setTimeout } from '../timers.js';
 import { type Address, formatAddress } from './address.js';
-import { allocateReceived, type Connection } from './connection.js';
+import type { Connection } from './connection.js';
 import type { Hello } from './handshake.js';
 import { hostLookup } from './host-lookup.js';
 import { PathProbe } from './path-probe.js';
@@ -83,7 +83,7 @@ export class Dialer {
   #connect(role: PeerConnection, address: Address, triesTls: boolean): void {
     const { limits, secret } = this.#host;
     const tls = triesTls ? this.#host.tls() : undefined;
-    const options = { lookup: this.#lookup, onread: sharedReading(() => socket, allocateReceived) };
+    const options = { lookup: this.#lookup, onread: sharedReading(() => socket) };
     const socket: Socket = connectTo(address, tls, options).setKeepAlive(true, limits.linkPingMs);
     const label = `peer ${this.#name} at ${formatAddress(address)}`;
     const reached = () => ({ ...address, host: socket.remoteAddress ?? address.host });

@@ -177,6 +177,7 @@ export class Link {
 
   async #startServer(address: Address): Promise<void> {
     const server = createServer({
+      pauseOnConnect: true,
       noDelay: true,
       keepAlive: true,
       keepAliveInitialDelay: this.#limits.linkPingMs,
@@ -262,7 +263,8 @@ export class Link {
 
   /**
    * Sends the frames in the first `length` of `bytes` on the bulk connection, with one system call if it is free. The caller
-   * may reuse `bytes` afterwards. Returns whether the system has taken all of them.
+   * may reuse `bytes` afterwards. Returns whether the system has taken all of them. No frame is refused, so if some
+   * wait, the caller has to check {@link hasCapacity} before it sends more.
    */
   sendFrames(to: MemberId, bytes: Buffer, length: number): boolean {
     return this.#connected.get(to)?.sendFrames(bytes, length) ?? false;

@@ -166,7 +166,8 @@ export class PeerLink {
   sendFrames(bytes: Buffer, length: number): boolean {
     if (this.#waiting.bytes === 0 && this.#isBulkFree && length <= this.#host.limits.linkTurnBytes)
       return this.#bulk?.sendNow(bytes, length, this.#sendBulk) ?? false;
-    for (const frame of splitFrames(Buffer.from(bytes.subarray(0, length)))) this.send('bulk', frame);
+    for (const frame of splitFrames(Buffer.from(bytes.subarray(0, length)))) this.#waiting.add(frame);
+    this.#sendBulk();
     return false;
   }
 

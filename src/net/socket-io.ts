@@ -23,6 +23,12 @@ function handleOf(socket: WithHandle): WithHandle['_handle'] {
 /** All sockets of a thread read into this buffer. */
 const READ_BUFFER = Buffer.allocUnsafeSlow(64 * 1024);
 
+/**
+ * For a socket with {@link sharedReading}: a function that sees the bytes before they are copied, and must not keep them.
+ * It returns how many it has handled. Only the rest is emitted.
+ */
+export const firstReaders = new WeakMap<Socket, (bytes: Buffer, length: number) => number>();
+
 /** Returns the file descriptor of an open socket, or a negative number. */
 export function descriptorOf(socket: WithHandle): number {
   return handleOf(socket)?.fd ?? -1;
@@ -34,14 +40,16 @@ export function unwrittenBytesOf(socket: WithHandle): number {
 }
 
 /**
- * Returns the option `onread` for the socket that `socketOf` will return. The socket still emits `data`, with copies in
- * memory of `allocate`.
+ * Returns the option `onread` for the socket that `socketOf` will return. The socket still emits `data`, with copies.
  */
-export function sharedReading(socketOf: () => Socket, allocate: (bytes: number) => Buffer): OnReadOpts {
+export function sharedReading(socketOf: () => Socket): OnReadOpts {
   const callback = (length: number): boolean => {
-    const piece = allocate(length);
-    READ_BUFFER.copy(piece, 0, 0, length);
-    socketOf().emit('data', piece);
+    const socket = socketOf();
+    const start = firstReaders.get(socket)?.(READ_BUFFER, length) ?? 0;
+    if (start === length) return true;
+    const piece = Buffer.allocUnsafe(length - start);
+    READ_BUFFER.copy(piece, 0, start, length);
+    socket.emit('data', piece);
     return true;
   };
   return { buffer: READ_BUFFER, callback };
@@ -56,7 +64,7 @@ export function withSharedReadBuffer(accepted: Socket & WithHandle): Socket {
   if (!handle) return accepted.resume();
   accepted._handle = null;
   accepted.destroy();
-  const options = { handle, allowHalfOpen: true, onread: sharedReading(() => socket, Buffer.allocUnsafe) };
+  const options = { handle, allowHalfOpen: true, onread: sharedReading(() => socket) };
   const socket: Socket = new Socket(options as SocketConstructorOpts);
   return socket;
 }

@@ -113,6 +113,11 @@ export function electorateOf(configuration: Configuration): MemberId[] {
   return [...new Set([...votersOf(configuration), ...configuration.outgoing])];
 }
 
+/** Whether {@link electorateOf} contains `id`. */
+export function hasVote({ members, outgoing }: Configuration, id: MemberId): boolean {
+  return members.some((member) => member.id === id) || outgoing.includes(id);
+}
+
 /**
  * Returns the largest value that a quorum has reached. During a change, a quorum contains a majority of the
  * voters before and after it.

@@ -1,4 +1,4 @@
-import { type Configuration, electorateOf } from './configuration.js';
+import { type Configuration, electorateOf, hasVote } from './configuration.js';
 import { Contacts } from './contacts.js';
 import { Delay } from './delay.js';
 import { Holding } from './holding.js';
@@ -108,7 +108,7 @@ export class Core {
 
   /** Whether the vote of this process can count. Otherwise it is a replica (rule C9). */
   get votes(): boolean {
-    return electorateOf(this.configuration).includes(this.id);
+    return hasVote(this.configuration, this.id);
   }
 
   /**
@@ -121,7 +121,7 @@ export class Core {
   get mayBeNeeded(): boolean {
     const { configurations } = this.log;
     const { index } = configurations.newest;
-    return index > this.commit && electorateOf(configurations.at(index - 1)).includes(this.id);
+    return index > this.commit && hasVote(configurations.at(index - 1), this.id);
   }
 
   /** All processes that vote, except this one. */

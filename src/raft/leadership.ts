@@ -118,7 +118,7 @@ export class Leadership {
   /** After new acknowledgements: extends the lease and confirms read rounds. */
   extendLease(): void {
     this.lease.extend((id) => this.replication.ackedAt(id));
-    this.#reads.confirm(this.replication.quorumRound);
+    if (this.#reads.roundOpen) this.#reads.confirm(this.replication.quorumRound);
   }
 
   /** The time of the next tick. Timeouts of several heartbeats are checked with each heartbeat. */
@@ -248,9 +248,12 @@ export class Leadership {
     }
     this.replication.supply();
     log.set(Condition.transferring, this.#isTransferring);
-    // A valid lease can wait for the next heartbeat. Without one, or in a transfer, each acknowledgement may be the last
-    // one that is missing.
-    log.set(Condition.reportsReplies, this.#isTransferring || this.lease.until === 0);
+    // A lease that outlasts the next heartbeat can be extended then. Otherwise, and in a transfer, each acknowledgement
+    // may be the one that is missing.
+    log.set(
+      Condition.reportsReplies,
+      this.#isTransferring || this.lease.until <= Math.max(this.#heartbeatAt, this.#core.now),
+    );
   }
 
   /**
@@ -306,6 +309,8 @@ export class Leadership {
     if (message.type === 'leaseReturn') this.#grants.onReturn(message);
     else if (progress === undefined) return;
     else if (message.type === 'appendReply') this.#core.log.native.receive(this.#core.now, message.body);
+    // This leader has sent no such message, and its time would extend the lease beyond any promise (rule E8).
+    else if (message.sentAt > this.#core.now) return;
     else if (message.type === 'snapshotReply') replication.onSnapshotReply(progress, message);
     else {
       replication.onHeartbeatReply(progress, message);

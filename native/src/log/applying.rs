@@ -1,6 +1,7 @@
 //! Applies the committed entries of one shard in order, and passes their outcomes to the session.
 
 use super::{Condition, Entry, EntryKind, Fault, Machine, Ms, ShardLog, Term, invariant};
+use crate::heap;
 use crate::replica::{PayloadHeader, SessionId};
 use std::borrow::Cow;
 
@@ -78,7 +79,11 @@ impl<M: Machine> ShardLog<M> {
         let index = self.entries.applied();
         if let Some(entry) = self.entries.get(index).filter(|entry| self.concerns_host(entry)) {
             self.applying.reported_term = entry.term;
-            self.applying.state = State::Paused(session, outcomes.into_owned());
+            let outcomes = match outcomes {
+                Cow::Owned(bytes) => bytes,
+                Cow::Borrowed(bytes) => heap::copy(bytes),
+            };
+            self.applying.state = State::Paused(session, outcomes);
             return Ok(());
         }
         self.own.applied(now, index, session, &outcomes)

@@ -27,6 +27,8 @@ pub const GUEST_PROPOSE: u8 = 27;
 /// The largest number of entries in one `append`.
 pub const ENTRIES_MAX: u64 = 65_536;
 
+/// Far above any run of a correct process (rule X6). An entry near the limit of frames could never be sent.
+const RUN_BYTES_MAX: usize = 16 * 1024 * 1024;
 const VERSION: u8 = 1;
 const HEADER_BYTES: usize = 12;
 const MEMBER_ID_BYTES: usize = 6;
@@ -265,6 +267,10 @@ impl<'a> Fields<'a> {
             sent_at: self.time()?,
             is_quiet: self.flag()?,
         };
+        self.require(
+            append.previous.index > 0 || append.previous.term == 0,
+            "no term before the first entry",
+        )?;
         let count = self.0.u32("the number of entries")?;
         self.require(u64::from(count) <= ENTRIES_MAX, "fewer entries")?;
         let (mut entries, mut before) = (SmallVec::new(), append.previous);
@@ -324,6 +330,7 @@ pub fn parse_proposal(body: &[u8]) -> Result<Proposal<'_>, Malformed> {
     let (mut fields, mut proposal) = (Fields(Cursor { bytes: body, at: 0 }), Proposal::default());
     while fields.0.at < body.len() {
         let bytes = fields.0.sized("a session run")?;
+        fields.require(bytes.len() <= RUN_BYTES_MAX, "a shorter session run")?;
         let run = SessionRun::parse(bytes).ok_or(fields.0.error("a valid session run"))?;
         let is_for_session =
             |control: &Control<'_>| matches!(control, Control::Open { .. } | Control::Touch(_));

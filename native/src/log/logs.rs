@@ -34,7 +34,7 @@ pub struct Logs<M> {
 
 impl<M: Machine> Logs<M> {
     /// Creates the logs without any shard. All shards for which `mailbox` has requests must be open before the first
-    /// call of [`Logs::advance`].
+    /// call of [`Logs::take_requests`].
     pub fn new(mailbox: Arc<Mailbox>) -> Logs<M> {
         Logs {
             shards: Vec::new(),
@@ -99,7 +99,6 @@ impl<M: Machine> Logs<M> {
     /// Makes one step in each shard that has work, and wakes the callers that have replies. Stops early when `is_late`.
     /// Returns when it has to be called again, unless another call comes first.
     pub fn advance(&mut self, time: Time, is_late: impl Fn() -> bool) -> Result<Ms, Fault> {
-        self.take_requests(time.now);
         let (count, mut has_stepped) = (self.shards.len(), false);
         for shard in (self.first..count).chain(0..self.first) {
             if self.step_at[shard] > time.now {

@@ -44,6 +44,13 @@ impl Outbox {
         &mut self.buffers[position].1
     }
 
+    /// Lets the frames for `peer` leave before those for the others, because a caller there waits for them.
+    pub fn hurry(&mut self, peer: MemberId) {
+        if let Some(position) = self.buffers.iter().position(|(to, _)| *to == peer) {
+            self.buffers.swap(0, position);
+        }
+    }
+
     /// Returns the peer to which the result of the next [`Outbox::take`] belongs.
     pub fn next_receiver(&self) -> Option<MemberId> {
         self.buffers.first().map(|(to, _)| *to)

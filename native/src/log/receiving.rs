@@ -3,6 +3,7 @@
 
 use super::frames::{self, Append, Envelope, Frame, Message, Proposal, ReceivedEntry};
 use super::{Condition, EntryKind, Fault, Index, Machine, MemberId, Ms, ShardLog, invariant};
+use crate::heap;
 use crate::replica::{MalformedPayload, PayloadHeader};
 
 /// The traces of the accepted `append` messages. The host reads them before each of its decisions.
@@ -166,7 +167,7 @@ impl<M: Machine> ShardLog<M> {
             return self.refuse(sender);
         }
         for run in &proposal.runs {
-            self.proposing.queue.add(sender, run.to_vec());
+            self.proposing.queue.add(sender, heap::copy(run));
         }
     }
 }

@@ -7,6 +7,8 @@
 use super::{Cursor, MalformedPayload};
 use OutcomeKind::{Expired, Forgotten, Gap, Gone, Reply};
 
+const HEADER_BYTES: usize = 13;
+
 /// What has become of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OutcomeKind {
@@ -52,6 +54,7 @@ impl<'a> Outcome<'a> {
 
     /// Appends the encoded outcome to `out`.
     pub fn write(&self, out: &mut Vec<u8>) {
+        crate::heap::reserve(out, HEADER_BYTES + self.reply.len());
         out.push(self.kind as u8);
         out.extend(self.seq.to_le_bytes());
         out.extend((self.reply.len() as u32).to_le_bytes());

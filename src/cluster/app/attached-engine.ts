@@ -66,7 +66,10 @@ class AttachedPeer implements AttachedEngine {
       blockedClients: new BlockedClients(undefined, status.moves !== undefined),
       isSpread: status.moves !== undefined,
     });
-    this.#mailbox.listen((error) => this.#fault(error));
+    // Without replies the port is useless, so this thread ends with the error, which reaches the application.
+    this.#mailbox.listen((error) => {
+      throw error;
+    });
     port.on('message', (message: FromWorker) => this.#receive(message));
     port.on('close', () => this.#fault(new HoldfastError('FAULTED', 'a worker ended')));
   }

@@ -262,7 +262,8 @@ export class ShardClient {
       this.#writer.removeLast(bytes, count);
       return Promise.reject(error ?? tooLarge(sizeBytes));
     }
-    if (sizeBytes > PART_BYTES_MAX && !this.#onlyReads) this.#sendParts(bytes, count);
+    if (sizeBytes > PART_BYTES_MAX && !this.#onlyReads && !this.#sendParts(bytes, count))
+      return Promise.reject(noMemory());
     const id = ++this.#lastId;
     if (attempt !== undefined && !this.#onlyReads) attempt.withdraw = () => this.#cancel(id);
     this.#pendingBytes += sizeBytes;
@@ -314,22 +315,25 @@ export class ShardClient {
 
   /**
    * Sends the last request in parts, each of which is a request. So requests of other processes can run in
-   * between, and no thread handles all bytes at once. The last part has the id of the request.
+   * between, and no thread handles all bytes at once. The last part has the id of the request. Returns false if
+   * there is no memory for them.
    */
-  #sendParts(start: number, count: number): void {
+  #sendParts(start: number, count: number): boolean {
     const request = this.#writer.removeLast(start, count);
     this.#flush();
     const parts = new RequestWriter();
-    for (let offset = 0; offset < request.length; offset += PART_BYTES_MAX) {
+    let isSent = true;
+    for (let offset = 0; isSent && offset < request.length; offset += PART_BYTES_MAX) {
       parts.write([PART, offset, request.length, request.subarray(offset, offset + PART_BYTES_MAX)]);
       // Each part uses a request id. That of the last part is released after the loop, because `#enqueue`
       // assigns it.
       this.#lastId++;
-      this.#submit(parts, offset + PART_BYTES_MAX < request.length);
+      isSent = this.#submit(parts, offset + PART_BYTES_MAX < request.length);
     }
     this.#lastId--;
     // The writer still has the large buffer of the request, which `clear` releases.
     this.#writer.clear();
+    return isSent;
   }
 
   readonly #flush = (): void => {
@@ -343,10 +347,18 @@ export class ShardClient {
     this.#channel.post({ type: 'withdraw', shard: this.shard, caller, ids: this.#cancelled.splice(0) }, []);
   };
 
-  /** The chunk ends with the newest request. */
-  #submit(chunk: RequestWriter, continues: boolean): void {
-    this.#channel.submit(this.shard, this.#lastId - chunk.count + 1, chunk, continues);
-    chunk.clear();
+  /** The chunk ends with the newest request. Returns false, and rejects its requests, if there is no memory for it. */
+  #submit(chunk: RequestWriter, continues: boolean): boolean {
+    const firstId = this.#lastId - chunk.count + 1;
+    try {
+      this.#channel.submit(this.shard, firstId, chunk, continues);
+      return true;
+    } catch {
+      for (let id = firstId; id <= this.#lastId; id++) this.#remove(id)?.reject(noMemory());
+      return false;
+    } finally {
+      chunk.clear();
+    }
   }
 
   #postReads(): void {
@@ -390,6 +402,10 @@ function tooLarge(bytes: number): HoldfastError {
     'ERR',
     `ERR a request of ${bytes} bytes exceeds the limit of ${REQUEST_BYTES_MAX}`,
   );
+}
+
+function noMemory(): HoldfastError {
+  return new HoldfastError('OOM', 'OOM the system has no memory for this request; it was not sent');
 }
 
 function replyGone(): HoldfastError {

@@ -127,7 +127,7 @@ export class Peer {
 
   /** Starts the threads. Resolves when this peer has the data of all shards, and its vote if one is due to it. */
   async start(): Promise<void> {
-    this.#mailbox.listen((error) => this.#fault(error));
+    this.#mailbox.listen(({ code, message }) => this.#fault({ code, message }));
     if (this.#failure !== undefined || !this.#lockDirectory()) return this.#ready.promise;
     if (this.#options.dir !== undefined) {
       const onError = ({ code, message }: HoldfastError) => this.#fault({ code, message });

@@ -259,6 +259,8 @@ export class ShardHost {
 
   /** Applies no further entry until {@link releaseApply}. Resolves when none is being executed. */
   holdApply(): Promise<void> {
+    // The caller may wait for the disk next, which must then have all accepted entries (rule S3).
+    this.#deps.guard(() => this.flush());
     return this.#longEntries.hold();
   }
 

@@ -3,7 +3,6 @@
  * worker: bytes go in, the logs advance, and bytes come out. The host of a shard is called only when its log reports something.
  */
 import type { ShardId } from '../../engine/router.js';
-import { limits } from '../../limits.js';
 import type { NativeLogs } from '../../native/addon-log.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
@@ -12,8 +11,9 @@ import type { Alarm } from './alarm.js';
 
 /** How long one turn of the event loop advances the logs, so that a replay delays no heartbeat or vote (rule G4). */
 const TURN_MS = 10;
-/** The log adds about a megabyte for a peer in each step, so the connection never has to refuse one of its frames. */
-const CONGESTED_BYTES = limits.linkQueueBytesMax / 2;
+/** The frames of a lone write are shorter. More bytes at once show that a batch is worth waiting for, for `BUSY_MS`. */
+const BUSY_BYTES = 512;
+const BUSY_MS = 5;
 /** The frames for one peer, until the socket or a copy has them. */
 const FRAMES = Buffer.allocUnsafeSlow(64 * 1024);
 
@@ -40,8 +40,10 @@ export interface LogDriverDeps {
 export class LogDriver {
   readonly logs: NativeLogs;
   readonly #deps: LogDriverDeps;
-  /** False until all shards are open, and after the end. Requests wait in the mailbox meanwhile. */
-  #isRunning = false;
+  #isRunning = true;
+  /** Requests wait in the mailbox until all shards are open. Those that are open already replicate meanwhile. */
+  #isStarted = false;
+  #busyUntil = 0;
   /** Whether the logs have had a call since they last advanced. */
   #isDue = false;
   #isAdvancing = false;
@@ -54,7 +56,7 @@ export class LogDriver {
   }
 
   start(): void {
-    this.#isRunning = true;
+    this.#isStarted = true;
     this.advanceSoon();
   }
 
@@ -66,7 +68,9 @@ export class LogDriver {
   receive(peer: MemberId, bytes: Uint8Array, start: number, end: number): number {
     if (!this.#isRunning) return start;
     try {
-      const position = this.logs.receive(this.#deps.clock.now(), peer, bytes, start, end);
+      const now = this.#deps.clock.now();
+      const position = this.logs.receive(now, peer, bytes, start, end);
+      if (position - start > BUSY_BYTES) this.#busyUntil = now + BUSY_MS;
       if (position > start) this.wake();
       return position;
     } catch (error) {
@@ -75,15 +79,17 @@ export class LogDriver {
     }
   }
 
-  /** Frames or requests have arrived. */
+  /** Frames or requests have arrived. A lone write continues at once, and under load the events of a turn are gathered. */
   wake(): void {
-    this.#deps.alarm.changed();
-    this.advanceSoon();
+    const { alarm, clock } = this.#deps;
+    alarm.changed();
+    if (this.#isDeferred || clock.now() < this.#busyUntil) this.advanceSoon();
+    else this.advance();
   }
 
   /** Called before a message of a caller is handled, so that it does not overtake the caller's earlier requests. */
   takeRequests(): void {
-    if (!this.#isRunning) return;
+    if (!this.#isStarted) return;
     this.logs.takeRequests(this.#deps.clock.now());
     this.advanceSoon();
   }
@@ -106,10 +112,13 @@ export class LogDriver {
     const { clock, fail } = this.#deps;
     const startedAt = clock.now();
     this.#isAdvancing = true;
+    // Only the first step takes requests. Otherwise a busy caller could keep this loop from returning to the sockets.
+    let leavesRequests = !this.#isStarted;
     try {
       for (let now = startedAt; this.#isRunning && now < startedAt + TURN_MS; now = clock.now()) {
-        this.#step(now);
+        this.#step(now, leavesRequests);
         if (!this.#isDue) break;
+        leavesRequests = true;
       }
     } catch (error) {
       fail(error);
@@ -118,34 +127,33 @@ export class LogDriver {
     if (this.#isDue && this.#isRunning) this.advanceSoon();
   }
 
-  #step(now: Milliseconds): void {
+  #step(now: Milliseconds, leavesRequests: boolean): void {
     const { logs, clock, alarm, host } = this.#deps;
     if (this.#congested.length > 0)
       this.#setCongested(this.#congested.filter((peer) => this.#isCongested(peer)));
-    const wakeAt = logs.advance(now, clock.wall(), clock.isWallAccepted());
+    const wakeAt = logs.advance(now, clock.wall(), clock.isWallAccepted(), leavesRequests);
     this.#isDue = wakeAt === Number.NEGATIVE_INFINITY;
     if (!this.#isDue) alarm.set(wakeAt);
     // The frames leave first, so that the followers write an entry while the leader does (rule R4).
-    for (let peer = logs.nextReceiver(); peer !== 0; peer = logs.nextReceiver()) this.#send(peer);
+    for (let peer = logs.nextReceiver(); peer !== 0; peer = logs.nextReceiver()) this.#send(now, peer);
     for (let shard = logs.nextExecuting(); shard >= 0; shard = logs.nextExecuting())
       host(shard)?.awaitEntry();
     for (let shard = logs.nextReport(); shard >= 0; shard = logs.nextReport()) host(shard)?.flush();
   }
 
-  #send(peer: MemberId): void {
+  #send(now: Milliseconds, peer: MemberId): void {
     const { logs, network } = this.#deps;
     const taken = logs.takeFrames(FRAMES);
-    const hasLeft =
-      typeof taken === 'number'
-        ? network.sendFrames(peer, FRAMES, taken)
-        : network.sendFrames(peer, taken, taken.length);
+    const length = typeof taken === 'number' ? taken : taken.length;
+    if (length > BUSY_BYTES) this.#busyUntil = now + BUSY_MS;
+    const hasLeft = network.sendFrames(peer, typeof taken === 'number' ? FRAMES : taken, length);
     if (!hasLeft && !this.#congested.includes(peer) && this.#isCongested(peer))
       this.#setCongested([...this.#congested, peer]);
   }
 
   #isCongested(peer: MemberId): boolean {
     const { network } = this.#deps;
-    return network.isUp(peer) && !network.hasCapacity(peer, 'bulk', CONGESTED_BYTES);
+    return network.isUp(peer) && !network.hasCapacity(peer, 'bulk');
   }
 
   #setCongested(peers: readonly MemberId[]): void {

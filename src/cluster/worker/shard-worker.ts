@@ -415,7 +415,7 @@ export class ShardWorker {
       else this.alarm.set(wakeAt);
     }
     if (maintains) this.#observeMoves();
-    this.driver.advance();
+    this.driver.advanceSoon();
   }
 
   /**
@@ -487,7 +487,7 @@ function unknownShard(shard: ShardId): never {
 }
 
 /** Codes of native errors, which are not instances of `HoldfastError`. */
-const NATIVE_CODES: ReadonlySet<unknown> = new Set(['CLOSED', 'CORRUPT', 'FAULTED', 'VERSION']);
+const NATIVE_CODES: ReadonlySet<unknown> = new Set(['CLOSED', 'CORRUPT', 'FAULTED', 'OOM', 'VERSION']);
 
 /** Converts an error so that it can be sent to another thread. */
 export function failureOf(error: unknown): Failure {

@@ -171,6 +171,11 @@ export class FrameDecoder {
     this.#frameBytesMax = frameBytesMax;
   }
 
+  /** Whether the next byte begins a frame. */
+  get isBetweenFrames(): boolean {
+    return this.#pendingBytes === 0;
+  }
+
   /** Changes the size limit of frames, after the sender has proved its identity. */
   allow(frameBytesMax: number): void {
     this.#frameBytesMax = frameBytesMax;

@@ -1,8 +1,9 @@
 //! The end of the mailbox in a thread that sends requests.
 
 use super::super::replica::{encoded, shard};
-use super::super::runtime::guard::{Refused, finalize};
+use super::super::runtime::guard::{Refused, finalize, guarded};
 use super::listen;
+use crate::heap;
 use crate::log::{Mailbox, Submission};
 use napi::Env;
 use napi::bindgen_prelude::{BufferSlice, Either};
@@ -43,7 +44,8 @@ impl LogCaller {
         listen(&self.mailbox.replies[self.caller])
     }
 
-    /// Copies the request chunk in the first `length` of `bytes` into the mailbox.
+    /// Copies the request chunk in the first `length` of `bytes` into the mailbox. Without memory for it, the earlier
+    /// parts of the same request are dropped, too.
     #[napi(catch_unwind)]
     pub fn submit(
         &mut self,
@@ -53,17 +55,20 @@ impl LogCaller {
         bytes: &[u8],
         length: u32,
         continues: bool,
-    ) {
+    ) -> Result<(), Refused> {
+        let requests =
+            guarded(|| Ok(heap::copy(&bytes[..length as usize]))).inspect_err(|_| self.parts.clear())?;
         self.parts.push(Submission {
             shard: shard as u16,
             caller: self.caller,
             first_id: first_id as u64,
             count: count.into(),
-            requests: bytes[..length as usize].to_vec(),
+            requests,
         });
         if !continues {
             self.mailbox.requests.add(self.parts.drain(..));
         }
+        Ok(())
     }
 
     /// Wakes the shard worker, unless it has already taken the requests.

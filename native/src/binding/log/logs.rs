@@ -144,7 +144,13 @@ impl Logs {
 
     /// See [`log::Logs::advance`]. Real time must not influence a simulation, so a stepped log is never late.
     #[napi(catch_unwind)]
-    pub fn advance(&self, now: f64, wall_ms: f64, is_wall_accepted: bool) -> Result<f64, Refused> {
+    pub fn advance(
+        &self,
+        now: f64,
+        wall_ms: f64,
+        is_wall_accepted: bool,
+        leaves_requests: Option<bool>,
+    ) -> Result<f64, Refused> {
         let until_ns = boottime_ns() + ADVANCE_NS_MAX;
         let is_late = || !self.is_stepped && boottime_ns() > until_ns;
         let time = Time {
@@ -152,7 +158,12 @@ impl Logs {
             wall_ms,
             is_wall_accepted,
         };
-        self.shared.with(|state| Ok(state.logs.advance(time, is_late)?))
+        self.shared.with(|state| {
+            if leaves_requests != Some(true) {
+                state.logs.take_requests(now);
+            }
+            Ok(state.logs.advance(time, is_late)?)
+        })
     }
 
     /// Returns the peer of the next frames, or 0.

@@ -3,7 +3,8 @@
 use super::super::replica::{registered, shard, with_replica};
 use crate::keyspace::Pressure;
 use crate::log::{Fault, Index, Machine, Room};
-use crate::replica::{ApplyError, Control, EntryPayload, Outcomes, SessionId, mark_entry};
+use crate::replica::{Control, EntryPayload, Outcomes, PayloadHeader, SessionId, mark_entry};
+use crate::version;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,7 +23,9 @@ pub struct ReplicaMachine {
 
 impl Machine for ReplicaMachine {
     fn is_malformed(&self, payload: &[u8]) -> bool {
-        self.replica.is_some() && matches!(EntryPayload::parse(payload), Err(ApplyError::Malformed(_)))
+        // The host refuses an unknown version. Within a known one, no release writes anything unknown (rule V2).
+        let is_known = PayloadHeader::version_of(payload).is_none_or(version::is_supported);
+        self.replica.is_some() && is_known && EntryPayload::parse(payload).is_err()
     }
 
     fn apply(

@@ -1,5 +1,6 @@
 //! The log in memory, and how far it is durable, committed and applied.
 
+use crate::heap;
 use crate::log::breaks::Break;
 use crate::log::frames::ReceivedEntry;
 use crate::log::{Fault, Index, Term, invariant};
@@ -174,6 +175,11 @@ impl Entries {
 
     /// Adds an entry, and returns its index.
     pub fn append(&mut self, term: Term, kind: EntryKind, data: &[u8]) -> Index {
+        // The standard library would abort the host's process. Unwinding only faults the store.
+        heap::check();
+        if self.list.try_reserve(1).is_err() {
+            heap::unwind_out_of_memory();
+        }
         let (index, bytes) = (self.last_index() + 1, ENTRY_BYTES + data.len() as u64);
         let (end, data) = (self.end_of(index - 1) + bytes, Arc::<[u8]>::from(data));
         if kind == EntryKind::Configuration {

@@ -279,6 +279,9 @@ impl Sender<'_> {
             self.entries.between(index, last),
             out,
         );
+        if progress.awaited > progress.sent_commit {
+            self.outbox.hurry(progress.id);
+        }
         progress.sent_commit = append.commit;
         Some(last)
     }

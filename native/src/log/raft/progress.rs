@@ -145,6 +145,10 @@ impl Progress {
 
     /// Handles a reply of the current term.
     pub fn on_reply(&mut self, now: Ms, entries: &Entries, reply: AppendReply) {
+        // This leader has sent no such message, and its time would extend the lease beyond any promise (rule E8).
+        if reply.sent_at > now {
+            return;
+        }
         self.replies += 1;
         self.acked_at = self.acked_at.max(reply.sent_at);
         match reply.hint {

@@ -10,7 +10,7 @@ use crate::log::frames::write_sized;
 use crate::log::{Fault, Index, Ms, NEVER};
 use crate::random::Rng;
 use crate::replica::{Control, Cursor, Outcome, OutcomeKind, RunHeader, SessionId};
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 /// The request that replaces a cancelled one, so that the numbers have no gap.
 const NO_OP: &[u8] = b"*1\r\n$4\r\nPING\r\n";
@@ -61,6 +61,9 @@ struct Chunk {
     deadline: Ms,
     /// How often the chunk was sent. At most this number of log entries of the current session contain it.
     copies: u32,
+    /// The ids of the requests that the caller has withdrawn. The replies to their replacements must not reach it,
+    /// because they could overtake the news of the withdrawal.
+    withdrawn: BTreeSet<u64>,
 }
 
 impl Chunk {
@@ -197,6 +200,7 @@ impl Session {
             first_seq: self.end_seq(),
             deadline,
             copies: 0,
+            withdrawn: BTreeSet::new(),
         });
     }
 
@@ -295,7 +299,9 @@ impl Session {
         self.forget_before(outcome.seq);
         if let Some(chunk) = self.chunks.front().filter(|_| self.abandoned_chunks == 0) {
             let seq = chunk.id_of(outcome.seq);
-            replies.add(chunk.submission.caller, Outcome { seq, ..outcome });
+            if !chunk.withdrawn.contains(&seq) {
+                replies.add(chunk.submission.caller, Outcome { seq, ..outcome });
+            }
         }
         self.forget_before(outcome.seq + 1);
     }
@@ -375,6 +381,7 @@ impl Session {
             let ids = &ids[position_of(chunk.first_seq)..position_of(chunk.end_seq())];
             if !ids.is_empty() {
                 chunk.cancel(|id| ids.binary_search(&id).is_ok());
+                chunk.withdrawn.extend(ids);
             }
             self.abandoned.extend(ids.iter().map(|&first_id| Abandoned {
                 caller,
