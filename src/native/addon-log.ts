@@ -57,6 +57,8 @@ export interface NativeShardLog extends NativeLog {
   leaderChanged(now: number): void;
   /** Continues in a new session. The requests that were sent are abandoned. */
   restartSession(): void;
+  /** F8: sets the end of the read lease, or 0, and its bound if that has changed. */
+  setReadLease(until: number, bound: number | undefined): void;
   /** Lets the requests leave that have waited because of the condition `reportsRequests`. */
   releaseRequests(): void;
   /** Abandons the requests with a deadline up to `until`, with `TIMEOUT` or else `NO_QUORUM`. */
@@ -128,6 +130,8 @@ export interface NativeLogCaller {
     length: number,
     continues: boolean,
   ): void;
+  /** F8: requests the outcome `reply` when reads from before the time `at` may run, or else `gone`. */
+  waitAsHolder(shard: number, id: number, at: number): void;
   /** Wakes the shard worker, unless it has already taken the requests. */
   wake(): void;
   /** Copies blocks of replies to `into`, and returns their size. Returns a larger block itself. */

@@ -17,6 +17,10 @@ export class VirtualMailbox extends Mailbox {
     this.#process.after(0, 'io', () => this.#process.worker.driver.wake());
   }
 
+  override now(): number {
+    return this.#process.now;
+  }
+
   override defer(work: () => void): void {
     this.#process.clock.defer(work);
   }

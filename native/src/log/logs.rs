@@ -3,7 +3,10 @@
 
 use super::frames::Frame;
 use super::outbox::Outbox;
-use super::{Fault, LONG_AGO, Machine, Mailbox, MemberId, Ms, NEVER, Options, ShardLog, Submission, Time};
+use super::{
+    Call, Fault, LONG_AGO, Machine, Mailbox, MemberId, Ms, NEVER, Options, ReadWait, ShardLog, Submission,
+    Time,
+};
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -21,7 +24,7 @@ pub struct Logs<M> {
     first: usize,
     mailbox: Arc<Mailbox>,
     /// Keeps its memory between the calls.
-    submissions: VecDeque<Submission>,
+    calls: VecDeque<Call>,
     /// The frames that the host has to send after each [`Logs::advance`].
     pub outbox: Outbox,
     /// The shards at which the host has to look after each [`Logs::advance`].
@@ -41,7 +44,7 @@ impl<M: Machine> Logs<M> {
             step_at: Vec::new(),
             first: 0,
             mailbox,
-            submissions: VecDeque::new(),
+            calls: VecDeque::new(),
             outbox: Outbox::default(),
             reports: VecDeque::new(),
             executing: VecDeque::new(),
@@ -88,10 +91,11 @@ impl<M: Machine> Logs<M> {
 
     /// Moves the requests of the callers from the mailbox into the sessions.
     pub fn take_requests(&mut self, now: Ms) {
-        self.mailbox.requests.take(&mut self.submissions);
-        while let Some(submission) = self.submissions.pop_front() {
-            if let Some(log) = self.shard_mut(submission.shard) {
-                log.submit(now, submission);
+        self.mailbox.requests.take(&mut self.calls);
+        while let Some(call) = self.calls.pop_front() {
+            let (Call::Write(Submission { shard, .. }) | Call::Read(ReadWait { shard, .. })) = call;
+            if let Some(log) = self.shard_mut(shard) {
+                log.submit(now, call);
             }
         }
     }

@@ -35,7 +35,7 @@ pub use group_clock::{GroupClock, Time};
 pub use logs::{AT_ONCE, Logs};
 pub use machine::{Machine, Room};
 pub use raft::{ConfigurationChange, Entries, Entry, EntryKind, Leader, Mark, Progress, Supply, Voters};
-pub use requests::{AbandonCode, Abandoned, CALLERS, Mailbox, Queue, Submission};
+pub use requests::{AbandonCode, Abandoned, CALLERS, Call, Mailbox, Queue, ReadWait, Submission};
 pub use shard::{Options, ShardLog};
 
 /// The index of a log entry. The first entry has index 1.

@@ -161,9 +161,18 @@ impl<M: Machine> ShardLog<M> {
         self.follower.follow_commit(&mut self.entries, commit)
     }
 
-    /// Queues the session runs of another process, or refuses all of them.
+    /// Queues the session runs of another process, or refuses all of them. A proposal without runs says that a read
+    /// waits for the commit of the present entries (rule F8).
     pub fn receive_proposal(&mut self, sender: MemberId, proposal: &Proposal<'_>) {
-        if self.leader.is_none() || !self.proposing.queue.accepts(sender) {
+        if proposal.runs.is_empty() {
+            if let Some(progress) = self
+                .leader
+                .as_mut()
+                .and_then(|leader| leader.follower_mut(sender))
+            {
+                progress.awaits(self.entries.last_index());
+            }
+        } else if self.leader.is_none() || !self.proposing.queue.accepts(sender) {
             return self.refuse(sender);
         }
         for run in &proposal.runs {

@@ -9,8 +9,8 @@ use super::raft::Follower;
 use super::receiving::Heard;
 use super::requests::{OwnRequests, Route};
 use super::{
-    AT_ONCE, Condition, Conditions, Entries, Fault, GroupClock, Leader, Limits, Machine, Mailbox, Mark,
-    MemberId, Ms, NEVER, Submission, Term, Time, invariant,
+    AT_ONCE, Call, Condition, Conditions, Entries, Fault, GroupClock, Index, Leader, Limits, Machine,
+    Mailbox, Mark, MemberId, Ms, NEVER, Term, Time, invariant,
 };
 use crate::random::Rng;
 use crate::replica::Clocks;
@@ -166,9 +166,23 @@ impl<M: Machine> ShardLog<M> {
             .set_guest(now, is_guest, self.entries.applied(), &self.machine)
     }
 
-    pub(super) fn submit(&mut self, now: Ms, submission: Submission) {
-        self.own.add(now, submission, self.options.timeout_ms);
-        self.has_new_requests |= self.conditions.has(Condition::ReportsRequests);
+    pub(super) fn submit(&mut self, now: Ms, call: Call) {
+        match call {
+            Call::Read(read) => self.own.reads.add(now, read, &self.entries),
+            Call::Write(submission) => {
+                self.own.add(now, submission, self.options.timeout_ms);
+                self.has_new_requests |= self.conditions.has(Condition::ReportsRequests);
+            }
+        }
+    }
+
+    /// Publishes the read lease for the reads that wait (rule F8). If each entry waits for a sync, asking the leader is
+    /// faster than waiting for the last one.
+    pub fn set_read_lease(&mut self, until: Ms, bound: Option<Index>) {
+        if !self.options.is_stored || self.options.is_unsynced {
+            self.own.reads.lease_until = until;
+            self.own.reads.bound = bound.unwrap_or(self.own.reads.bound);
+        }
     }
 
     /// Does the work that follows from the calls since the last step. Returns when the next step is due.
@@ -184,6 +198,7 @@ impl<M: Machine> ShardLog<M> {
             self.commit(now)?;
             self.apply(now, is_late)?;
         }
+        self.own.end_reads(now, &self.entries);
         self.send_requests(now, outbox);
         self.propose(time)?;
         self.commit(now)?;
@@ -233,7 +248,10 @@ impl<M: Machine> ShardLog<M> {
         let retry_at = if waits { now + RETRY_MS } else { NEVER };
         let as_leader = |leader: &Leader| leader.wake_at().min(self.proposing.clock_at);
         let leader_at = self.leader.as_ref().map_or(NEVER, as_leader);
-        retry_at.min(leader_at).min(self.own.session.deadline())
+        retry_at
+            .min(leader_at)
+            .min(self.own.session.deadline())
+            .min(self.own.reads.deadline())
     }
 
     /// Returns whether the host has to look at this shard.

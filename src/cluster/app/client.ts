@@ -8,12 +8,14 @@ import type { ShardId } from '../../engine/router.js';
 import { copyError, HoldfastError } from '../../errors.js';
 import { limits } from '../../limits.js';
 import type { Argument, Encoded, ReplyValue } from '../../native/addon.js';
+import type { Milliseconds } from '../../raft/types.js';
 import { decodeReply } from '../../resp-codec/reply.js';
 import type { ShardReply } from '../callers.js';
 import { asBuffer, decodeOutcome, RequestWriter } from '../entry-payload.js';
 import type { Abandoned, CallerId, ToShard } from '../protocol.js';
 import { PendingBatch } from './pending-batch.js';
 import { PendingQueue } from './pending-queue.js';
+import { ReadBarriers } from './read-barriers.js';
 
 /** Maximum size of an encoded request. It must fit into a frame. */
 export const REQUEST_BYTES_MAX = 516 * 1024 * 1024;
@@ -69,13 +71,6 @@ class PendingRequest<T> implements Pending {
   }
 }
 
-/** A promise that several callers wait for. */
-interface Barrier {
-  readonly promise: Promise<void>;
-  resolve(): void;
-  reject(error: HoldfastError): void;
-}
-
 /** Sends a message to the worker of the shard. */
 export type Post = (message: ToShard, transfer: ArrayBuffer[]) => void;
 
@@ -85,6 +80,10 @@ export interface Channel {
   readonly post: Post;
   /** Copies a chunk of writes. `continues`: it is a part of a long request, and not the last one. */
   submit(shard: ShardId, firstId: number, chunk: RequestWriter, continues: boolean): void;
+  /** See `NativeLogCaller.waitAsHolder`. */
+  waitAsHolder(shard: ShardId, id: number, at: Milliseconds): void;
+  /** The lease clock. */
+  now(): Milliseconds;
   /** Runs `work` after the I/O of this turn of the event loop. */
   defer(work: () => void): void;
 }
@@ -105,10 +104,7 @@ export class ShardClient {
   #flushing = false;
   /** Ids of requests that their callers have cancelled. */
   #cancelled: number[] = [];
-  /** Read barriers that the worker handles, in order. */
-  #barriers: Barrier[] = [];
-  /** The barrier that is requested at the end of this turn. */
-  #nextBarrier: Barrier | undefined;
+  readonly #barriers: ReadBarriers;
   #refusal: HoldfastError | undefined;
 
   /** @param onlyReads - See {@link reads}. */
@@ -116,6 +112,12 @@ export class ShardClient {
     this.shard = shard;
     this.#channel = channel;
     this.#onlyReads = onlyReads;
+    this.#barriers = new ReadBarriers({
+      now: () => channel.now(),
+      defer: (work) => channel.defer(work),
+      waitAsHolder: (at, onEnd) => this.#waitAsHolder(at, onEnd),
+      askLeader: () => channel.post({ type: 'barrier', shard }, []),
+    });
   }
 
   /**
@@ -165,19 +167,10 @@ export class ShardClient {
     });
   }
 
-  /**
-   * Resolves when this process has applied every write acknowledged before the call. Calls in the same turn
-   * share a barrier. A call never joins one that was already sent, because that one could miss a write
-   * acknowledged in between.
-   */
+  /** Resolves when this process has applied every write acknowledged before the call. */
   barrier(): Promise<void> {
     if (this.#refusal !== undefined) return Promise.reject(copyError(this.#refusal));
-    if (this.#nextBarrier === undefined) {
-      this.#nextBarrier = newBarrier();
-      if (this.#barriers.length > 0) this.#channel.defer(this.#postBarrier);
-      else void RESOLVED.then(this.#postBarrier);
-    }
-    return this.#nextBarrier.promise;
+    return this.#barriers.add();
   }
 
   /** Handles a message of the shard's worker. */
@@ -188,15 +181,7 @@ export class ShardClient {
       (message.caller === undefined ? this.reads : this).abandoned(message.abandoned);
     else {
       const { count, failure } = message;
-      this.barriersDone(count, failure && new HoldfastError(failure.code, failure.message));
-    }
-  }
-
-  /** The first `count` barriers have ended, with an error if there is one. */
-  barriersDone(count: number, error: HoldfastError | undefined): void {
-    for (const barrier of this.#barriers.splice(0, count)) {
-      if (error === undefined) barrier.resolve();
-      else barrier.reject(error);
+      this.#barriers.ended(count, failure && new HoldfastError(failure.code, failure.message));
     }
   }
 
@@ -228,21 +213,19 @@ export class ShardClient {
     this.#reads?.close(error);
     // The worker is asked next to finish its pending requests, so it must have received them.
     this.#flush();
-    this.#postBarrier();
+    this.#barriers.send();
   }
 
   /** Rejects all pending and further requests. */
   refuse(error: HoldfastError): void {
     this.#refusal = error;
     this.#reads?.refuse(error);
+    this.#barriers.rejectAll(error);
     const pendingRequests = this.#pending.takeAll();
     this.#pendingBytes = 0;
     for (const pending of pendingRequests) {
       pending.reject(copyError(error, { mayTakeEffect: !this.#onlyReads }));
     }
-    this.barriersDone(this.#barriers.length, error);
-    this.#nextBarrier?.reject(error);
-    this.#nextBarrier = undefined;
   }
 
   #enqueue<T>(decode: Decode<T>, write: () => void, attempt?: Attempt): Promise<T> {
@@ -368,34 +351,22 @@ export class ShardClient {
     this.#channel.post({ type: 'reads', shard: this.shard, count, requests }, transfer);
   }
 
-  readonly #postBarrier = (): void => {
-    if (this.#nextBarrier === undefined) return;
-    this.#barriers.push(this.#nextBarrier);
-    this.#nextBarrier = undefined;
-    this.#channel.post({ type: 'barrier', shard: this.shard }, []);
-  };
+  /** The wait takes a request id, so the requests before it have to leave first. */
+  #waitAsHolder(at: Milliseconds, onEnd: (isPassed: boolean) => void): void {
+    this.#flush();
+    this.#pending.add(++this.#lastId, {
+      sizeBytes: 0,
+      settle: () => onEnd(true),
+      reject: () => onEnd(false),
+    });
+    this.#channel.waitAsHolder(this.shard, this.#lastId, at);
+  }
 }
 
 /** Decodes replies with strings. */
 export const decodeText: Decode<ReplyValue> = (replies, start) => decodeReply(replies, false, start);
 /** Decodes replies with Buffers instead of strings. */
 export const decodeBytes: Decode<ReplyValue> = (replies, start) => decodeReply(replies, true, start);
-
-function newBarrier(): Barrier {
-  const { promise, resolve, reject } = promiseWithResolvers();
-  promise.catch(() => {});
-  return { promise, resolve, reject };
-}
-
-function promiseWithResolvers() {
-  let resolve: () => void = () => {};
-  let reject: (error: HoldfastError) => void = () => {};
-  const promise = new Promise<void>((yes, no) => {
-    resolve = yes;
-    reject = no;
-  });
-  return { promise, resolve, reject };
-}
 
 function tooLarge(bytes: number): HoldfastError {
   return new HoldfastError(

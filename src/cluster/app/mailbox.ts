@@ -8,6 +8,7 @@ import { wordAt } from '../../log/byte-cursor.js';
 import { native } from '../../native/addon.js';
 import type { NativeLogCaller } from '../../native/addon-log.js';
 import { listenForWakeUps } from '../../native/wake-up-socket.js';
+import type { Milliseconds } from '../../raft/types.js';
 import { setImmediate } from '../../timers.js';
 import type { RequestWriter } from '../entry-payload.js';
 import type { CallerId } from '../protocol.js';
@@ -55,7 +56,20 @@ export class Mailbox implements Channel {
   submit(shard: ShardId, firstId: number, chunk: RequestWriter, continues: boolean): void {
     const { count } = chunk;
     this.#native.submit(shard, firstId, count, chunk.memory, chunk.bytes, continues);
-    if (this.#isWakeDeferred || continues) return;
+    if (!continues) this.#wakeFor(count);
+  }
+
+  waitAsHolder(shard: ShardId, id: number, at: Milliseconds): void {
+    this.#native.waitAsHolder(shard, id, at);
+    this.#wakeFor(1);
+  }
+
+  now(): Milliseconds {
+    return native.boottimeMs();
+  }
+
+  #wakeFor(count: number): void {
+    if (this.#isWakeDeferred) return;
     if (!this.#hasWokenSeveral && this.#pending <= count) this.wake();
     else {
       this.#isWakeDeferred = true;

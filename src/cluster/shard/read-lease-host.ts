@@ -49,6 +49,7 @@ export class ReadLeaseHost {
     this.#untilMs = until;
     if (boundIndex !== undefined) machine.restartMarks(boundIndex);
     replicated.set(Condition.marking, until > 0);
+    replicated.native.setReadLease(until, boundIndex);
     machine.publishReadLease(until);
   }
 }

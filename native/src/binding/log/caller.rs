@@ -4,7 +4,7 @@ use super::super::replica::{encoded, shard};
 use super::super::runtime::guard::{Refused, finalize, guarded};
 use super::listen;
 use crate::heap;
-use crate::log::{Mailbox, Submission};
+use crate::log::{Call, Mailbox, ReadWait, Submission};
 use napi::Env;
 use napi::bindgen_prelude::{BufferSlice, Either};
 use napi_derive::napi;
@@ -66,9 +66,21 @@ impl LogCaller {
             requests,
         });
         if !continues {
-            self.mailbox.requests.add(self.parts.drain(..));
+            self.mailbox.requests.add(self.parts.drain(..).map(Call::Write));
         }
         Ok(())
+    }
+
+    /// See [`ReadWait`].
+    #[napi(catch_unwind)]
+    pub fn wait_as_holder(&self, shard: u32, id: f64, at: f64) {
+        let (shard, caller, id) = (shard as u16, self.caller, id as u64);
+        self.mailbox.requests.add([Call::Read(ReadWait {
+            shard,
+            caller,
+            id,
+            at,
+        })]);
     }
 
     /// Wakes the shard worker, unless it has already taken the requests.

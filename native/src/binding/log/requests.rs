@@ -109,6 +109,11 @@ impl ShardLog {
     }
 
     #[napi(catch_unwind)]
+    pub fn set_read_lease(&self, until: f64, bound: Option<f64>) -> Result<(), Refused> {
+        self.run(|log| log.set_read_lease(until, bound.map(|index| index as u64)))
+    }
+
+    #[napi(catch_unwind)]
     pub fn release_requests(&self) -> Result<(), Refused> {
         self.run(|log| log.has_new_requests = false)
     }

@@ -5,6 +5,7 @@
 //! block of replies: shard u16, length u32, outcomes      with the request ids of the caller as their numbers
 //! ```
 
+use super::ReadWait;
 use crate::replica::Outcome;
 use parking_lot::Mutex;
 use std::collections::VecDeque;
@@ -29,6 +30,15 @@ pub struct Submission {
     pub count: u64,
     /// Each request as its length and its RESP.
     pub requests: Vec<u8>,
+}
+
+/// What a caller wants of the shard worker.
+#[derive(Debug)]
+pub enum Call {
+    /// Requests for the log.
+    Write(Submission),
+    /// The permission to read.
+    Read(ReadWait),
 }
 
 type Wake = Box<dyn Fn() + Send>;
@@ -92,7 +102,7 @@ impl<T> Queue<T> {
 #[derive(Default)]
 pub struct Mailbox {
     /// For the shard worker.
-    pub requests: Queue<Submission>,
+    pub requests: Queue<Call>,
     /// Blocks of replies for each caller.
     pub replies: [Queue<Vec<u8>>; CALLERS],
 }

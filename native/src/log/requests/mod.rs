@@ -9,8 +9,10 @@ mod own;
 mod proposals;
 mod role;
 mod session;
+mod waiting_reads;
 
-pub use mailbox::{CALLERS, Mailbox, Queue, Submission};
+pub use mailbox::{CALLERS, Call, Mailbox, Queue, Submission};
 pub use own::{OwnRequests, Route};
 pub use proposals::Proposals;
 pub use session::{AbandonCode, Abandoned};
+pub use waiting_reads::{ReadWait, WaitingReads};

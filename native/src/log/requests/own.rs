@@ -3,10 +3,10 @@
 use super::mailbox::Replies;
 use super::role::Role;
 use super::session::Session;
-use super::{Mailbox, Proposals, Submission};
+use super::{Mailbox, Proposals, Submission, WaitingReads};
 use crate::log::frames::{write_frame, write_sized};
 use crate::log::outbox::Outbox;
-use crate::log::{Fault, Index, LONG_AGO, Machine, MemberId, Ms};
+use crate::log::{Entries, Fault, Index, LONG_AGO, Machine, MemberId, Ms};
 use crate::replica::{Outcome, SessionId};
 use std::sync::Arc;
 
@@ -37,6 +37,9 @@ impl Route<'_> {
 /// The session of this process, with its timers.
 pub struct OwnRequests {
     pub session: Session,
+    pub reads: WaitingReads,
+    /// Whether the leader has to learn that a read waits for the commit index.
+    awaits_commit: bool,
     role: Role,
     shard: u16,
     mailbox: Arc<Mailbox>,
@@ -55,6 +58,8 @@ impl OwnRequests {
         OwnRequests {
             session: Session::new(seed),
             role: if is_guest { Role::guest(0) } else { Role::Copy },
+            reads: WaitingReads::default(),
+            awaits_commit: false,
             shard,
             mailbox,
             heard_commit: 0,
@@ -79,6 +84,10 @@ impl OwnRequests {
             self.restart_inquiries(now);
         }
         self.session.add(submission, now + timeout_ms);
+    }
+
+    pub fn end_reads(&mut self, now: Ms, entries: &Entries) {
+        self.awaits_commit |= self.reads.end(now, entries, &self.mailbox);
     }
 
     fn restart_inquiries(&mut self, now: Ms) {
@@ -120,6 +129,9 @@ impl OwnRequests {
         while now >= self.paused_until && self.session.has_unsent() && route.has_room() {
             let (opening, run) = (self.session.opening(), self.session.take_run(now));
             self.pass(&mut route, opening.into_iter().chain([run]));
+        }
+        if std::mem::take(&mut self.awaits_commit) {
+            self.pass(&mut route, []);
         }
         if let Some(touch) = self.session.touch(now) {
             self.pass(&mut route, [touch]);
