@@ -136,6 +136,7 @@ const RUST_LAYERS: readonly (readonly string[])[] = [
   ['rdb'],
   ['command'],
   ['replica'],
+  ['log'],
   ['binding'],
 ];
 const RUST_LAYER_OF = new Map(RUST_LAYERS.flatMap((modules, layer) => modules.map((name) => [name, layer])));

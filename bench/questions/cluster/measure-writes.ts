@@ -54,7 +54,9 @@ export function writeCosts(context: Context) {
   const add = table(context, {
     id: 'costs',
     title: 'What a request costs in all processes together',
-    note: 'The write calls are the system calls write and writev: for sockets, for files, and to wake another thread.',
+    note:
+      'The write calls are the system calls write and writev, for sockets and files. Linux does not count send, by which ' +
+      'holdfast wakes its worker and then the caller: two further calls for a lone write, or for a whole batch.',
     columns: [
       cost('CPU time per request', 'µs'),
       cost('write calls per request'),
