@@ -17,7 +17,7 @@
 
 import { crc32 } from 'node:zlib';
 import { protocolError } from '../errors.js';
-import { entryKindCode, entryKindOf } from '../raft/entry-kinds.js';
+import { entryKindCode, entryKindOf } from '../raft/native-log.js';
 import type { Entry, HardState, LogIndex, SnapshotMark, Term } from '../raft/types.js';
 import { ByteReader, ByteWriter } from './byte-cursor.js';
 

@@ -1,7 +1,6 @@
 import { type Configuration, ConfigurationHistory, decodeConfiguration } from './configuration.js';
-import { entryKindCode, entryKindOf } from './entry-kinds.js';
 import { invariant } from './invariant.js';
-import { Field, type NativeEntry, type NativeLog } from './native-log.js';
+import { entryKindCode, entryKindOf, Field, type NativeEntry, type NativeLog } from './native-log.js';
 import type { Entry, EntryKind, LogIndex, Milliseconds, SnapshotMark, Term } from './types.js';
 
 /** Approximate memory of an entry besides its data. */

@@ -2,7 +2,7 @@
  * What the Raft core needs of the replicated log in `native/src/log/`. That module owns the entries, the progress of the
  * followers and the durable, commit and applied index. The core owns term, vote, role, members and leases, and commands it.
  */
-import type { LogIndex, MemberId, Milliseconds, Term } from './types.js';
+import type { EntryKind, LogIndex, MemberId, Milliseconds, Term } from './types.js';
 
 /** The positions of the numbers that native code keeps current in a typed array. `fields_of` there has the same order. */
 export const Field = {
@@ -151,4 +151,18 @@ export interface NativeLog {
   snapshotFailed(id: MemberId, retryAt: Milliseconds): void;
   /** The follower has all entries up to `index` on its disk. */
   snapshotReplied(now: Milliseconds, id: MemberId, index: LogIndex): void;
+}
+
+/** The numbers of entry kinds, in log files and in native code. */
+const codes: { readonly [K in EntryKind]: number } = { noop: 1, normal: 2, configuration: 3 };
+const kinds = new Map((Object.entries(codes) as [EntryKind, number][]).map(([kind, code]) => [code, kind]));
+
+/** Returns the number of a kind. */
+export function entryKindCode(kind: EntryKind): number {
+  return codes[kind];
+}
+
+/** Returns the kind with this number, or `undefined` if there is none. */
+export function entryKindOf(code: number): EntryKind | undefined {
+  return kinds.get(code);
 }

@@ -2,8 +2,8 @@
 import { ByteReader, ByteWriter } from '../../src/log/byte-cursor.js';
 import { memberIdBytes, writeMemberId } from '../../src/net/codec/member-id.js';
 import { decodeMessage, encodeMessage } from '../../src/net/codec/message-codec.js';
-import { entryKindCode } from '../../src/raft/entry-kinds.js';
 import { entryOf } from '../../src/raft/log.js';
+import { entryKindCode } from '../../src/raft/native-log.js';
 import type {
   Append,
   AppendReply,

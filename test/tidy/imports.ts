@@ -126,7 +126,7 @@ export function crowdedFolders(files: readonly SourceFile[]): string[] {
  * The layers of `native/src`. A module uses only itself and lower layers. Tests and comments may name any module.
  */
 const RUST_LAYERS: readonly (readonly string[])[] = [
-  ['clock', 'disk', 'glob', 'priority', 'random', 'status', 'sync', 'version'],
+  ['clock', 'disk', 'glob', 'priority', 'random', 'status', 'sync', 'waker', 'version'],
   ['heap'],
   ['activity', 'lazy_free'],
   ['structure'],
