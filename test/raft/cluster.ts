@@ -1,5 +1,7 @@
+import { frameHeaderBytes, splitFrames } from '../../src/net/codec/frame.js';
 import type { Configuration } from '../../src/raft/configuration.js';
-import { COMMIT_DELAY_MS, TIMERS } from '../../src/raft/limits.js';
+import { TIMERS } from '../../src/raft/limits.js';
+import { Condition, Field } from '../../src/raft/native-log.js';
 import { Raft } from '../../src/raft/raft.js';
 import type {
   Entry,
@@ -7,18 +9,33 @@ import type {
   Limits,
   LogIndex,
   MemberId,
-  Message,
   Milliseconds,
   Persist,
   ReadState,
   SnapshotMark,
   Timers,
 } from '../../src/raft/types.js';
+import {
+  decodeFullMessage,
+  encodeFullMessage,
+  type FullMessage,
+  packMessage,
+  unpackMessage,
+} from '../support/log-messages.js';
+import { type SteppedLog, steppedLog } from './stepped-log.js';
+
+/** R10: how long the leader of a series of writes delays a commit index. */
+export const COMMIT_DELAY_MS = 2;
+/** Each applied entry takes one step of the log. No test has this many. */
+const STEPS_MAX = 50_000;
+const FRAMES = Buffer.alloc(64 * 1024);
 
 /** One peer under manual control: its disk and its state machine act when told to, or at once. */
-export interface Member {
+export interface Member extends SteppedLog {
   readonly id: MemberId;
-  raft: Raft;
+  readonly raft: Raft;
+  /** When the log has to advance again. */
+  advanceAt: Milliseconds;
   alive: boolean;
   /** On disk. */
   hardState: HardState;
@@ -26,8 +43,6 @@ export interface Member {
   entries: Entry[];
   /** Given out and not on disk yet. */
   writes: Persist[];
-  /** Given out and not applied yet. */
-  committed: Entry[];
   /** Contents of the batches that were applied, in order. */
   applied: string[];
   leaseUntil: Milliseconds;
@@ -41,7 +56,7 @@ export interface Member {
   autoApply: boolean;
 }
 
-export type Filter = (message: Message) => boolean;
+export type Filter = (message: FullMessage) => boolean;
 
 interface ClusterOptions {
   /** Voters of the first configuration. */
@@ -57,15 +72,18 @@ interface ClusterOptions {
   readonly unsynced?: boolean;
 }
 
-/** Cores without a network: frames wait until they are delivered or dropped, by hand. */
+/**
+ * Cores with their native logs, without a network: frames wait until they are delivered or dropped, by hand. As in production,
+ * a core is called only for its timers, for a frame that the log leaves to it, and when the log reports something.
+ */
 export class Cluster {
   readonly members: readonly Member[];
   readonly ids: readonly MemberId[];
   readonly founding: Configuration;
   now: Milliseconds = 10_000;
-  wire: Message[] = [];
+  wire: FullMessage[] = [];
   /** Told of every frame that leaves. */
-  onSend: (message: Message) => void = () => {};
+  onSend: (message: FullMessage) => void = () => {};
   readonly #options: ClusterOptions;
   readonly #text = new TextEncoder();
   #drawn = 0;
@@ -78,12 +96,12 @@ export class Cluster {
     const fresh = { hardState: { term: 0, vote: 0 }, snapshot: { index: 0, term: 0 }, entries: [] };
     this.members = this.ids.map((id) => ({
       id,
-      raft: this.#core(id, { ...fresh, restarted: false }),
+      ...this.#start(id, { ...fresh, restarted: false }),
+      advanceAt: this.now,
       alive: true,
       ...fresh,
       entries: [],
       writes: [],
-      committed: [],
       applied: [],
       leaseUntil: 0,
       readLeaseUntil: 0,
@@ -96,24 +114,40 @@ export class Cluster {
     if (replicas > 0) for (const id of this.ids) this.connect(id);
   }
 
-  #core(
+  #start(
     id: MemberId,
     disk: { hardState: HardState; snapshot: SnapshotMark; entries: readonly Entry[]; restarted: boolean },
     incomplete = false,
-  ): Raft {
-    const { timers, limits, draws = [0.5], leaseReads = false, unsynced = false } = this.#options;
-    return new Raft({
+  ): SteppedLog & { raft: Raft } {
+    const { limits, draws = [0.5], leaseReads = false, unsynced = false } = this.#options;
+    const timers = { ...TIMERS, ...this.#options.timers };
+    const { index: baseIndex, term: baseTerm } = disk.snapshot;
+    const { logs, log } = steppedLog(
+      {
+        ...limits,
+        id,
+        baseIndex,
+        baseTerm,
+        heartbeatMs: timers.heartbeatMs,
+        isUnsynced: unsynced || incomplete,
+      },
+      this.#configurationAt(id, baseIndex),
+      disk.entries,
+    );
+    const raft = new Raft({
       id,
-      configuration: this.#configurationAt(id, disk.snapshot.index),
-      timers: { ...TIMERS, ...timers },
+      log,
+      timers,
       limits: limits ?? {},
       random: () => draws[this.#drawn++ % draws.length] ?? 0.5,
       now: this.now,
       leaseReads,
       unsynced,
       incomplete,
-      ...disk,
+      hardState: disk.hardState,
+      restarted: disk.restarted,
     });
+    return { raft, logs, log };
   }
 
   /** The configuration at a snapshot, which is part of the snapshot. */
@@ -140,23 +174,49 @@ export class Cluster {
   }
 
   drain(member: Member): void {
+    this.#flush(member);
+    this.#advance(member);
+  }
+
+  /** Advances the log until it has no work, like `LogDriver`. */
+  #advance(member: Member): void {
+    const { logs, log } = member;
+    let steps = 0;
+    do {
+      if (++steps > STEPS_MAX) throw new Error(`the log of member ${member.id} never runs out of work`);
+      member.advanceAt = logs.advance(this.now, this.now, true);
+      while (logs.nextReceiver() !== 0) {
+        const taken = logs.takeFrames(FRAMES);
+        const bytes = typeof taken === 'number' ? Buffer.from(FRAMES.subarray(0, taken)) : taken;
+        for (const frame of splitFrames(bytes))
+          this.#send(decodeFullMessage(frame.subarray(frameHeaderBytes)));
+      }
+      logs.nextExecuting();
+      if (member.autoApply && log.get(Field.executing) >= 0) this.#finishEntry(member);
+      if (logs.nextReport() >= 0) this.#flush(member);
+    } while (member.advanceAt === Number.NEGATIVE_INFINITY);
+  }
+
+  /** Does what the core asks for, like `ShardHost.flush`. */
+  #flush(member: Member): void {
+    if (member.log.get(Field.isPaused) === 1) member.log.native.resume(this.now);
     for (;;) {
       const ready = member.raft.ready(this.now);
-      if (ready === undefined) return;
+      if (ready === undefined) break;
       if (ready.leaseUntil !== undefined) member.leaseUntil = ready.leaseUntil;
       member.readLeaseUntil = ready.readLease?.until ?? member.readLeaseUntil;
       if (ready.readLease?.boundIndex !== undefined) member.bounds.push(ready.readLease.boundIndex);
-      for (const message of ready.messages) this.#send(message);
+      for (const message of ready.messages) this.#send(unpackMessage(message));
       if (ready.persist !== undefined) member.writes.push(ready.persist);
-      member.committed.push(...ready.committed);
       member.reads.push(...ready.reads);
       member.snapshots.push(...ready.snapshots);
       if (member.autoSync) this.#sync(member);
-      if (member.autoApply) this.#apply(member);
     }
+    member.log.set(Condition.reportsApplied, member.raft.awaitsApplied);
+    member.advanceAt = Number.NEGATIVE_INFINITY;
   }
 
-  #send(message: Message): void {
+  #send(message: FullMessage): void {
     this.onSend(message);
     this.wire.push(message);
   }
@@ -174,32 +234,39 @@ export class Cluster {
       if (first !== undefined) {
         member.entries = member.entries.filter((entry) => entry.index < first.index).concat(write.entries);
       }
-      for (const message of write.messages) this.#send(message);
+      for (const message of write.messages) this.#send(unpackMessage(message));
       member.raft.persisted(this.now, write.seq);
     }
   }
 
+  /** Applies all committed entries. */
   apply(id: MemberId): void {
-    this.#apply(this.member(id));
-    this.drain(this.member(id));
-  }
-
-  #apply(member: Member): void {
-    const last = member.committed[member.committed.length - 1];
-    if (last === undefined) return;
-    for (const entry of member.committed.splice(0)) {
-      if (entry.kind === 'normal') member.applied.push(new TextDecoder().decode(entry.data));
+    const member = this.member(id);
+    while (member.log.get(Field.executing) >= 0) {
+      this.#finishEntry(member);
+      this.#advance(member);
     }
-    member.raft.applied(this.now, last.index);
   }
 
-  /** Lets time pass in steps of 5 ms, with a tick of every living core at each. */
+  #finishEntry(member: Member): void {
+    const { kind, data } = member.log.entry(member.log.applied + 1);
+    if (kind === 'normal') member.applied.push(new TextDecoder().decode(data));
+    member.log.native.finishEntry(this.now, undefined);
+    member.advanceAt = Number.NEGATIVE_INFINITY;
+  }
+
+  /** Lets time pass in steps of 5 ms. After each one, the timers of the living processes run if they are due. */
   pass(ms: Milliseconds, ticking: readonly MemberId[] = this.ids): void {
     const until = this.now + ms;
     while (this.now < until) {
       this.now = Math.min(until, this.now + 5);
-      for (const id of ticking) if (this.member(id).alive) this.do(id, (raft) => raft.tick(this.now));
+      for (const id of ticking) if (this.member(id).alive) this.#runTimers(this.member(id));
     }
+  }
+
+  #runTimers(member: Member): void {
+    if (this.now >= member.raft.wakeAt) this.do(member.id, (raft) => raft.tick(this.now));
+    else if (this.now >= member.advanceAt) this.#advance(member);
   }
 
   /** Time passes and frames travel without loss. */
@@ -211,8 +278,8 @@ export class Cluster {
   }
 
   /** Delivers what matches, and what that brings about, until nothing is left. */
-  deliver(filter: Filter = () => true): Message[] {
-    const delivered: Message[] = [];
+  deliver(filter: Filter = () => true): FullMessage[] {
+    const delivered: FullMessage[] = [];
     for (;;) {
       const at = this.wire.findIndex(filter);
       const [message] = at < 0 ? [] : this.wire.splice(at, 1);
@@ -230,11 +297,21 @@ export class Cluster {
   }
 
   /** A frame arrives, once more perhaps. */
-  give(message: Message): void {
-    if (this.member(message.to).alive) this.do(message.to, (raft) => raft.step(this.now, message));
+  give(message: FullMessage): void {
+    const { from, to } = message;
+    if (this.member(to).alive && !this.offer(from, to, encodeFullMessage(0, message)))
+      this.do(to, (raft) => raft.step(this.now, packMessage(message)));
   }
 
-  drop(filter: Filter = () => true): Message[] {
+  /** Offers a frame to the native log of `to`. Returns false if the log leaves it to the core. */
+  offer(from: MemberId, to: MemberId, frame: Buffer): boolean {
+    const member = this.member(to);
+    if (member.logs.receive(this.now, from, frame, 0, frame.length) === 0) return false;
+    this.#advance(member);
+    return true;
+  }
+
+  drop(filter: Filter = () => true): FullMessage[] {
     const dropped = this.wire.filter(filter);
     this.wire = this.wire.filter((message) => !filter(message));
     return dropped;
@@ -255,7 +332,6 @@ export class Cluster {
     const member = this.member(id);
     member.alive = false;
     member.writes = [];
-    member.committed = [];
     member.applied = [];
     member.leaseUntil = 0;
     member.readLeaseUntil = 0;
@@ -273,7 +349,7 @@ export class Cluster {
     const member = this.member(id);
     member.alive = true;
     const entries = member.entries.filter((entry) => entry.index > member.snapshot.index);
-    member.raft = this.#core(id, { ...member, entries, restarted: true }, incomplete);
+    Object.assign(member, this.#start(id, { ...member, entries, restarted: true }, incomplete));
     this.drain(member);
   }
 
@@ -353,7 +429,7 @@ export function to(id: MemberId): Filter {
   return (message) => message.to === id;
 }
 
-export function ofType(...types: readonly Message['type'][]): Filter {
+export function ofType(...types: readonly FullMessage['type'][]): Filter {
   return ({ type }) => types.includes(type);
 }
 

@@ -2,7 +2,8 @@
 import { describe, expect, it } from 'vitest';
 import { isCurrent } from '../../src/cluster/followers.js';
 import { DELAY, TIMERS } from '../../src/raft/limits.js';
-import type { MemberId, Message, PreVote } from '../../src/raft/types.js';
+import type { MemberId, PreVote } from '../../src/raft/types.js';
+import type { FullMessage } from '../support/log-messages.js';
 import { SeededRandom } from '../support/random.js';
 import { Cluster, configurationOf, type Filter, without } from './cluster.js';
 
@@ -13,7 +14,7 @@ class SlowCluster extends Cluster {
   oneWayMs = 0;
   /** Messages that do not match are lost. */
   passes: Filter = () => true;
-  readonly #sentAt = new WeakMap<Message, number>();
+  readonly #sentAt = new WeakMap<FullMessage, number>();
 
   constructor(draws?: readonly number[]) {
     const random = new SeededRandom(1);
@@ -29,7 +30,7 @@ class SlowCluster extends Cluster {
     }
   }
 
-  #hasArrived(message: Message): boolean {
+  #hasArrived(message: FullMessage): boolean {
     return this.now >= (this.#sentAt.get(message) ?? 0) + this.oneWayMs;
   }
 

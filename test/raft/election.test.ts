@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { TIMERS } from '../../src/raft/limits.js';
-import type { Message } from '../../src/raft/types.js';
+import type { FullMessage } from '../support/log-messages.js';
 import { between, Cluster, from, ofType, without } from './cluster.js';
 
 const VOTE = { type: 'vote', term: 1, lastIndex: 0, lastTerm: 0, transfer: false } as const;
@@ -13,7 +13,7 @@ const BEAT = {
   time: new Uint8Array(0),
 } as const;
 
-function grants(messages: readonly Message[]): number[] {
+function grants(messages: readonly FullMessage[]): number[] {
   return messages.flatMap((message) => (message.type === 'voteReply' && message.granted ? [message.to] : []));
 }
 

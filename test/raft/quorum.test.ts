@@ -1,11 +1,46 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { FollowerField } from '../../src/raft/native-log.js';
 import { majority, quorumValue } from '../../src/raft/quorum.js';
+import type { MemberId } from '../../src/raft/types.js';
+import { encodeFullMessage } from '../support/log-messages.js';
+import { steppedLog } from './stepped-log.js';
 
 /** The obvious way: the largest value that a majority of some subset agrees on. */
 function obvious(values: readonly number[]): number {
   const sorted = [...values].sort((a, b) => b - a);
   return sorted[Math.floor(values.length / 2)] ?? Number.NEGATIVE_INFINITY;
+}
+
+/** The quorum index of a native leader with the id 1, if each process has the entries up to `durable[id - 1]` on disk. */
+function nativeQuorum(
+  durable: readonly number[],
+  voters?: readonly MemberId[],
+  outgoing: readonly MemberId[] = [],
+): number {
+  const { logs, log } = steppedLog();
+  const ids = durable.map((_, at) => at + 1);
+  const fields = new Float64Array(ids.length * Object.keys(FollowerField).length);
+  log.native.follow(1, 0);
+  log.native.lead(0);
+  log.native.setMembers(0, voters ?? ids, outgoing, ids.slice(1), fields);
+  while (log.lastIndex < Math.max(...durable))
+    if (log.append(0, 'normal', new Uint8Array()) === durable[0]) log.native.submit(1);
+  log.native.persisted(0, 1);
+  const reply = {
+    type: 'appendReply',
+    to: 1,
+    term: 1,
+    ok: true,
+    hintIndex: 0,
+    hintTerm: 0,
+    sentAt: 0,
+  } as const;
+  for (const from of ids.slice(1)) {
+    const frame = encodeFullMessage(0, { ...reply, from, index: durable[from - 1] ?? 0 });
+    logs.receive(0, from, frame, 0, frame.length);
+  }
+  return log.native.quorumIndex();
 }
 
 describe('quorum (TR8)', () => {
@@ -20,6 +55,7 @@ describe('quorum (TR8)', () => {
     [[2, 2, 2, 0, 0, 0, 9], 2],
   ])('%j commits %i', (values, index) => {
     expect(quorumValue(values)).toBe(index);
+    expect(nativeQuorum(values)).toBe(index);
   });
 
   it('equals the result of a simple implementation', () => {
@@ -35,6 +71,23 @@ describe('quorum (TR8)', () => {
         expect(quorumValue(values)).toBe(obvious(values));
       }),
       { numRuns: 500 },
+    );
+  });
+
+  it('of the native log needs both majorities during a change, and counts no other process (C1, C9)', () => {
+    const ids = [1, 2, 3, 4, 5, 6, 7];
+    const indexes = fc.array(fc.nat(4), { minLength: ids.length, maxLength: ids.length });
+    fc.assert(
+      fc.property(
+        indexes,
+        fc.subarray(ids, { minLength: 1 }),
+        fc.subarray(ids),
+        (durable, voters, outgoing) => {
+          const sets = [voters, outgoing].filter((set) => set.length > 0);
+          const reached = sets.map((set) => obvious(set.map((id) => durable[id - 1] ?? 0)));
+          expect(nativeQuorum(durable, voters, outgoing)).toBe(Math.min(...reached));
+        },
+      ),
     );
   });
 

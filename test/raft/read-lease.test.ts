@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { GRANT_PAUSE_MS, TIMERS } from '../../src/raft/limits.js';
-import type { MemberId, Message } from '../../src/raft/types.js';
+import type { MemberId } from '../../src/raft/types.js';
+import type { FullMessage } from '../support/log-messages.js';
 import { between, Cluster, ofType, to, without } from './cluster.js';
 
 /** Peer 1 leads, and `holder` has just received a grant. */
@@ -16,7 +17,11 @@ const holds = (cluster: Cluster, id: MemberId) => cluster.now < cluster.member(i
 const commitOf = (cluster: Cluster, id = 1) => cluster.raft(id).status().commit;
 
 /** Lets time pass until `isDone`, while only the messages of `filter` arrive. Returns the time. */
-function runUntil(cluster: Cluster, filter: (message: Message) => boolean, isDone: () => boolean): number {
+function runUntil(
+  cluster: Cluster,
+  filter: (message: FullMessage) => boolean,
+  isDone: () => boolean,
+): number {
   const startedAt = cluster.now;
   for (cluster.deliver(filter); !isDone() && cluster.now < startedAt + 60_000; cluster.deliver(filter)) {
     cluster.drop();
@@ -27,7 +32,7 @@ function runUntil(cluster: Cluster, filter: (message: Message) => boolean, isDon
 }
 
 /** Sends the next heartbeat, and returns the grants that follow from it without delivering them. */
-function nextGrants(cluster: Cluster): Message[] {
+function nextGrants(cluster: Cluster): FullMessage[] {
   cluster.pass(TIMERS.heartbeatMs);
   cluster.deliver((message) => message.type !== 'leaseGrant');
   return cluster.drop(ofType('leaseGrant'));

@@ -1,7 +1,6 @@
 /** Power failures of peers that acknowledge entries before they are synced (rules P1 to P4). */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { LostCommitError } from '../../src/raft/invariant.js';
 import type { MemberId } from '../../src/raft/types.js';
 import { Cluster, ofType, without } from './cluster.js';
 
@@ -96,7 +95,7 @@ describe('after a power failure', () => {
         expect(new Set(applied(cluster)).size).toBe(1);
         return;
       }
-      expect(() => cluster.run(1_000)).toThrow(LostCommitError);
+      expect(() => cluster.run(1_000)).toThrow(expect.objectContaining({ code: 'LOST_STATE' }));
       expect(raft.followers().find((follower) => follower.id === 3)?.match).toBeLessThanOrEqual(SYNCED + 1);
     });
     fc.assert(property, { numRuns: 40 });

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { heirOf, votersStatus } from '../../src/cluster/followers.js';
-import { InvariantError } from '../../src/raft/invariant.js';
 import { LIMITS, TIMERS } from '../../src/raft/limits.js';
-import type { Append, Entry, Message } from '../../src/raft/types.js';
+import type { Entry } from '../../src/raft/types.js';
+import type { FullAppend, FullMessage } from '../support/log-messages.js';
 import { between, Cluster, from, ofType, to, without } from './cluster.js';
 
 function led(options: ConstructorParameters<typeof Cluster>[0] = {}): Cluster {
@@ -16,7 +16,7 @@ function entries(...terms: readonly number[]): Entry[] {
   return terms.map((term, at) => ({ index: at + 1, term, kind: 'normal', data: new Uint8Array(1) }));
 }
 
-function append(term: number, prev: Entry | undefined, tail: readonly Entry[]): Append {
+function append(term: number, prev: Entry | undefined, tail: readonly Entry[]): FullAppend {
   const prevIndex = prev?.index ?? 0;
   return {
     type: 'append',
@@ -32,7 +32,7 @@ function append(term: number, prev: Entry | undefined, tail: readonly Entry[]): 
   };
 }
 
-function acks(messages: readonly Message[]): (number | string)[] {
+function acks(messages: readonly FullMessage[]): (number | string)[] {
   return messages.flatMap((message) =>
     message.type === 'appendReply' ? [message.ok ? message.index : `refused ${message.index}`] : [],
   );
@@ -62,7 +62,9 @@ describe('appending', () => {
   it('does not replace what is committed: that is a broken invariant (R1)', () => {
     const cluster = new Cluster();
     cluster.give({ ...append(1, undefined, entries(1, 1)), commit: 2 });
-    expect(() => cluster.give(append(2, undefined, entries(2)))).toThrow(InvariantError);
+    expect(() => cluster.give(append(2, undefined, entries(2)))).toThrow(
+      expect.objectContaining({ code: 'FAULTED', message: expect.stringContaining('committed') }),
+    );
   });
 
   it('acknowledges only what is durable in the present log, however writes and truncations cross (R7)', () => {
@@ -233,7 +235,7 @@ describe('followers that lag', () => {
 
   it('take no entries while they load a snapshot: it decides where their log starts (S3)', () => {
     const cluster = new Cluster();
-    cluster.do(2, (raft) => raft.step(cluster.now, append(1, undefined, [])));
+    cluster.give(append(1, undefined, []));
     cluster.drop();
     cluster.do(2, (raft) => raft.installSnapshot(cluster.now, { index: 3, term: 1 }));
     cluster.give(append(1, undefined, entries(1, 1)));
@@ -270,7 +272,7 @@ describe('followers that lag', () => {
   it('are sent an entry again only if it was lost (R3)', () => {
     const cluster = led();
     const carried = (arrives: boolean) => {
-      const copies: Message[] = [];
+      const copies: FullMessage[] = [];
       cluster.onSend = (message) => {
         if (message.type === 'append' && message.entries.length > 0 && message.to === 2) copies.push(message);
       };
@@ -335,7 +337,7 @@ describe('pipelining', () => {
     const cluster = led();
     for (let write = 0; write < 10; write++) cluster.raft(1).propose(cluster.now, new Uint8Array(8));
     cluster.drain(cluster.member(1));
-    const frames = cluster.wire.filter(to(2)).filter(ofType('append')) as Append[];
+    const frames = cluster.wire.filter(to(2)).filter(ofType('append')) as FullAppend[];
     expect(frames.map((frame) => frame.entries.length)).toEqual([10]);
   });
 

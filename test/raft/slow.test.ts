@@ -1,7 +1,8 @@
 /** Slow disks and links delay the protocol, but cost no leader (E2, E10, G4). */
 import { describe, expect, it } from 'vitest';
 import { MIN_BYTES_PER_MS, TIMERS } from '../../src/raft/limits.js';
-import type { Append, MemberId } from '../../src/raft/types.js';
+import type { MemberId } from '../../src/raft/types.js';
+import type { FullAppend } from '../support/log-messages.js';
 import { SeededRandom } from '../support/random.js';
 import { between, Cluster, ofType } from './cluster.js';
 
@@ -78,7 +79,7 @@ describe('a cluster with slow disks', () => {
     cluster.elect(1);
     cluster.run(400);
     const disks = new SlowDisks(cluster, 2_000);
-    const copies: Append[] = [];
+    const copies: FullAppend[] = [];
     cluster.onSend = (message) => {
       if (message.type === 'append' && message.entries.length > 0) copies.push(message);
     };

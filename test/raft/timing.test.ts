@@ -1,7 +1,8 @@
 /** When a peer sends, when it stops sending, and when it knows that it is isolated. */
 import { describe, expect, it } from 'vitest';
-import { COMMIT_DELAY_MS, TIMERS } from '../../src/raft/limits.js';
-import { Cluster, type Filter, from, to, without } from './cluster.js';
+import { TIMERS } from '../../src/raft/limits.js';
+import { encodeControl, encodeProposal } from '../support/payloads.js';
+import { Cluster, COMMIT_DELAY_MS, type Filter, from, to, without } from './cluster.js';
 
 const { heartbeatMs, leaseMs, electionTimeoutMs } = TIMERS;
 
@@ -25,7 +26,8 @@ describe('the commit index (R10)', () => {
   const applied = ({ members }: Cluster) => members.map((member) => member.applied.length);
   /** Returns the number of messages. */
   const write = (cluster: Cluster, sender = 1) => {
-    cluster.do(1, (raft) => raft.propose(cluster.now, Uint8Array.of(1), [sender]));
+    if (sender === 1) cluster.propose(1, 'x');
+    else cluster.offer(sender, 1, encodeProposal(0, [encodeControl('HOLDFAST.SESSION', 'OPEN', 7, 0)]));
     return cluster.deliver().length;
   };
 
@@ -39,7 +41,7 @@ describe('the commit index (R10)', () => {
     const cluster = led();
     expect([write(cluster), write(cluster), write(cluster)]).toEqual([6, 4, 4]);
     expect(applied(cluster)).toEqual([3, 2, 2]);
-    expect(cluster.raft(1).wakeAt).toBe(cluster.now + COMMIT_DELAY_MS);
+    expect(cluster.member(1).advanceAt).toBe(cluster.now + COMMIT_DELAY_MS);
     cluster.settle();
     expect(applied(cluster)).toEqual([3, 3, 3]);
   });

@@ -1,4 +1,4 @@
-import type { Message } from '../../src/raft/types.js';
+import type { FullMessage } from '../support/log-messages.js';
 import { Cluster, type Filter } from './cluster.js';
 
 /**
@@ -128,7 +128,7 @@ function mark({ index, term }: { readonly index: number; readonly term: number }
 }
 
 /** Without times, since `status` already shows their effects. */
-function describe(message: Message): string {
+function describe(message: FullMessage): string {
   const head = `${message.from} -> ${message.to} ${message.type} term=${message.term}`;
   switch (message.type) {
     case 'preVote':

@@ -1,0 +1,51 @@
+import { native } from '../../dist/native/addon.js';
+import type { NativeLogOptions, NativeLogs, NativeShardLog } from '../../src/native/addon-log.js';
+import { decodeMessage } from '../../src/net/codec/message-codec.js';
+import type { Configuration } from '../../src/raft/configuration.js';
+import { LIMITS, TIMERS } from '../../src/raft/limits.js';
+import { Log } from '../../src/raft/log.js';
+import type { Entry } from '../../src/raft/types.js';
+import { type FullMessage, unpackMessage } from '../support/log-messages.js';
+
+const DEFAULTS: NativeLogOptions = {
+  ...LIMITS,
+  shard: 0,
+  id: 1,
+  baseIndex: 0,
+  baseTerm: 0,
+  heartbeatMs: TIMERS.heartbeatMs,
+  timeoutMs: 5_000,
+  isStored: true,
+  isUnsynced: false,
+  isGuest: false,
+  // The first two bytes of any text count as a cluster version. If it were unknown, the log would leave the frame to the core.
+  oldestVersion: 0,
+  newestVersion: 0xffff,
+  seed: 1,
+};
+
+/** The native logs of a process, and the log of its only shard. */
+export interface SteppedLog {
+  readonly logs: NativeLogs;
+  readonly log: Log<NativeShardLog>;
+}
+
+/** Opens a native log that reads no real time. It has no replica, so its entries may contain any bytes. */
+export function steppedLog(
+  options: Partial<NativeLogOptions> = {},
+  configuration: Configuration = { members: [], outgoing: [] },
+  entries: readonly Entry[] = [],
+): SteppedLog {
+  const logs = native.logsOpen(undefined, true);
+  return {
+    logs,
+    log: new Log((fields) => logs.open({ ...DEFAULTS, ...options }, fields), configuration, entries),
+  };
+}
+
+/** Decodes the body of a `message` frame. Native code first checks the fields that belong to it, as in production. */
+export function decodeChecked(body: Uint8Array): FullMessage {
+  const message = decodeMessage(body);
+  if ('body' in message) steppedLog().log.native.inspect(body);
+  return unpackMessage(message);
+}
