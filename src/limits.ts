@@ -68,8 +68,6 @@ export const limits = {
   shardsMax: 64,
   /** Members that keep each shard, with the option `copies`. */
   copiesMax: 7,
-  /** Log entries in an append. */
-  appendEntriesMax: 65_536,
   /** Size at which a segment file of the log is closed. */
   logSegmentBytes: 64 * MiB,
   /**

@@ -21,8 +21,6 @@ export interface ConnectionOwner {
 export interface Traffic {
   bytesSent: number;
   bytesReceived: number;
-  framesSent: number;
-  framesReceived: number;
 }
 
 const pingFrame = encodeFrame(FrameKind.ping, noShard, Buffer.alloc(0));
@@ -31,7 +29,7 @@ const pingFrame = encodeFrame(FrameKind.ping, noShard, Buffer.alloc(0));
 export class Connection {
   /** Describes the other side in errors. */
   label: string;
-  readonly traffic: Traffic = { bytesSent: 0, bytesReceived: 0, framesSent: 0, framesReceived: 0 };
+  readonly traffic: Traffic = { bytesSent: 0, bytesReceived: 0 };
   readonly #socket: Socket;
   readonly #decoder: FrameDecoder;
   #owner: ConnectionOwner;
@@ -86,7 +84,6 @@ export class Connection {
     this.#callbacks.push(done);
     this.#unsentBytes += frame.length;
     this.#queuedBytes += frame.length;
-    this.traffic.framesSent += 1;
     this.traffic.bytesSent += frame.length;
   }
 
@@ -195,7 +192,6 @@ export class Connection {
 
   readonly #deliver = (frame: Frame): void => {
     if (this.#closed) return;
-    this.traffic.framesReceived += 1;
     if (frame.kind !== FrameKind.ping) this.#owner.frame(frame);
   };
 

@@ -70,7 +70,7 @@ export class PeerLink {
   readonly #host: PeerLinkHost;
   readonly #dialer: Dialer;
   readonly #heartbeats = new HeartbeatCollector();
-  readonly #closedTraffic: Traffic = { bytesSent: 0, bytesReceived: 0, framesSent: 0, framesReceived: 0 };
+  readonly #closedTraffic: Traffic = { bytesSent: 0, bytesReceived: 0 };
   #control: Connection | undefined;
   #bulk: Connection | undefined;
   /** The identity of the process that is connected, or was connected last. */
@@ -388,9 +388,7 @@ function decides(own: Hello, other: Hello): boolean {
   return own.name === other.name ? own.incarnation < other.incarnation : own.name < other.name;
 }
 
-function add(sum: Traffic, { bytesSent, bytesReceived, framesSent, framesReceived }: Traffic): void {
+function add(sum: Traffic, { bytesSent, bytesReceived }: Traffic): void {
   sum.bytesSent += bytesSent;
   sum.bytesReceived += bytesReceived;
-  sum.framesSent += framesSent;
-  sum.framesReceived += framesReceived;
 }

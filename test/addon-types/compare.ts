@@ -41,7 +41,16 @@ interface Callable<Args extends unknown[], Result> {
 }
 
 /** Classes of which only Rust creates instances. They are compared as the results of functions. */
-type Returned = 'BacklogReader' | 'Forwarding' | 'Job' | 'RdbNewFile' | 'RdbSnapshot' | 'Subscriber';
+type Returned =
+  | 'BacklogReader'
+  | 'Forwarding'
+  | 'Job'
+  | 'LogCaller'
+  | 'Logs'
+  | 'RdbNewFile'
+  | 'RdbSnapshot'
+  | 'ShardLog'
+  | 'Subscriber';
 type Exported = Exclude<keyof typeof Generated, Returned>;
 
 /** The names of the exports that have no type in `src/native/`, or a different one. */

@@ -10,7 +10,7 @@ const program = fileURLToPath(new URL('./workers/no-memory.mjs', import.meta.url
 test.skipIf(process.platform !== 'linux')(
   'without memory, a command is refused and a replica is faulted',
   async () => {
-    const { stdout } = await promisify(execFile)(process.execPath, [program]);
+    const { stdout } = await promisify(execFile)(process.execPath, ['--import', 'tsx', program]);
     expect(JSON.parse(stdout)).toEqual({
       arguments: 'OOM',
       result: 'OOM',
@@ -24,7 +24,7 @@ test.skipIf(process.platform !== 'linux')(
 
 async function full(kind: string, env = process.env): Promise<unknown> {
   const filler = fileURLToPath(new URL('./workers/full-memory.mjs', import.meta.url));
-  const { stdout } = await promisify(execFile)(process.execPath, [filler, kind], { env });
+  const { stdout } = await promisify(execFile)(process.execPath, ['--import', 'tsx', filler, kind], { env });
   return JSON.parse(stdout);
 }
 

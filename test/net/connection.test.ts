@@ -41,6 +41,23 @@ test('frames arrive whole and in order when the system accepts only a part of th
   expect(done).toBe(frames.length);
 });
 
+test('`sendNow` copies the rest of a partial write, and later frames do not overtake it', async () => {
+  const { sender, other } = await connected();
+  const frames = [frameOf(1, 1), frameOf(2, 30 * MiB), frameOf(3, 1)];
+  const reused = Buffer.alloc(31 * MiB);
+  expect(frames.map((frame) => sender.sendNow(reused, frame.copy(reused), () => {}))).toEqual([
+    true,
+    false,
+    false,
+  ]);
+  expect(sender.queuedBytes).toBeLessThan(30 * MiB);
+  reused.fill(0);
+  const [received] = await Promise.all([other.toArray(), sender.closeWith(frameOf(99, 1), 30_000)]);
+  const expected = Buffer.concat([...frames, frameOf(99, 1)]);
+  expect(Buffer.concat(received).equals(expected)).toBe(true);
+  expect(sender.traffic.bytesSent).toBe(expected.length);
+});
+
 test('the senders of frames that are lost with the connection are informed', async () => {
   const { sender } = await connected();
   const done = vi.fn();

@@ -8,6 +8,9 @@ import {
   FrameKind,
   frameHeaderBytes,
 } from '../../src/net/codec/frame.js';
+import { Field } from '../../src/raft/native-log.js';
+import { steppedLog } from '../raft/stepped-log.js';
+import { encodeFullMessage } from '../support/log-messages.js';
 
 function decode(chunks: readonly Uint8Array[], frameBytesMax: number = limits.frameBytesMax): Frame[] {
   const frames: Frame[] = [];
@@ -37,6 +40,24 @@ describe('frames', () => {
         expect(decode(oneByOne(stream))).toEqual(expected);
       }),
     );
+  });
+
+  it('reach either the native log or the caller, once and in order, wherever the stream is split', () => {
+    const fields = { from: 2, to: 1, term: 1, prevIndex: 0, prevTerm: 0, commit: 0, sentAt: 0 };
+    const probe = encodeFullMessage(0, { type: 'append', ...fields, quiet: false, entries: [] });
+    const stream = Buffer.concat([probe, probe, sample, probe, sample, sample, probe]);
+    const halves = Array.from(stream, (_, at) => [stream.subarray(0, at), stream.subarray(at)]);
+    for (const chunks of [...halves, oneByOne(stream)]) {
+      const { logs, log } = steppedLog();
+      log.native.follow(1, 2);
+      const decoder = new FrameDecoder('peer b', limits.frameBytesMax);
+      const counts: number[] = [];
+      const countAppends = () => counts.push(log.get(Field.appends));
+      for (const chunk of chunks)
+        decoder.push(Buffer.from(chunk), countAppends, (...range) => logs.receive(0, 2, ...range));
+      countAppends();
+      expect(counts).toEqual([2, 3, 3, 4]);
+    }
   });
 
   it('are views of the chunk they lie in', () => {

@@ -51,7 +51,38 @@ describe('link', () => {
     }
     const statistics = cluster[0]?.link.statistics().get('b');
     expect(statistics).toMatchObject({ up: true, reconnects: 0, dropped: 0 });
-    expect(statistics?.framesSent).toBeGreaterThanOrEqual(100);
+    expect(statistics?.bytesSent).toBeGreaterThanOrEqual(100 * propose('0').length);
+  });
+
+  it('copies the frames of the log that wait for a busy connection, and keeps their order', async () => {
+    const [a, b] = (await makeCluster(2, { limits: { linkTurnBytes: 40 } })) as [Peer, Peer];
+    const reused = Buffer.alloc(100);
+    const send = (bodies: string) =>
+      a.link.sendFrames(2, reused, Buffer.concat([...bodies].map(propose)).copy(reused));
+    expect(send('ab')).toBe(true);
+    a.link.send(2, 'bulk', propose('c'));
+    // These follow a queued frame, exceed a turn, and follow frames that wait for their turn.
+    expect(['d', 'efghi', 'jk'].map(send)).toEqual([false, false, false]);
+    reused.fill(0);
+    await until(() => b.frames.length === 11);
+    expect(b.frames.map(({ frame }) => frame.body).join('')).toBe('abcdefghijk');
+  });
+
+  it('offers only the bytes of the bulk connection to `onBytes`', async () => {
+    const offered: [number, Buffer][] = [];
+    const [a, b] = (await makeCluster(2, {
+      onBytes: (from, bytes, start) => {
+        const frame = Buffer.from(bytes.subarray(start, start + propose('log').length));
+        if (!frame.equals(propose('log'))) return start;
+        offered.push([from, frame]);
+        return start + frame.length;
+      },
+    })) as [Peer, Peer];
+    a.link.send(2, 'control', propose('log'));
+    for (const body of ['before', 'log', 'after']) a.link.send(2, 'bulk', propose(body));
+    await until(() => b.frames.length + offered.length === 4);
+    expect(offered).toEqual([[1, propose('log')]]);
+    expect(b.frames.map(({ frame }) => String(frame.body)).toSorted()).toEqual(['after', 'before', 'log']);
   });
 
   it('carries a frame of several megabytes', async () => {

@@ -1,14 +1,11 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { isProtocolError } from '../../src/errors.js';
 import { type Frame, FrameDecoder, FrameKind, noShard } from '../../src/net/codec/frame.js';
 import {
   decodeHeartbeatReplies,
   decodeHeartbeats,
-  decodeMessage,
   encodeHeartbeatReplies,
   encodeHeartbeats,
-  encodeMessage,
 } from '../../src/net/codec/message-codec.js';
 import {
   decodeSnapshotAck,
@@ -18,7 +15,9 @@ import {
   encodeSnapshotChunk,
   encodeSnapshotOffer,
 } from '../../src/net/codec/snapshot-codec.js';
-import { heartbeat, heartbeatReply, message } from './messages.js';
+import { decodeChecked, steppedLog } from '../raft/stepped-log.js';
+import { encodeFullMessage } from '../support/log-messages.js';
+import { append, heartbeat, heartbeatReply, message } from './messages.js';
 
 function only(bytes: Buffer): Frame {
   const frames: Frame[] = [];
@@ -28,28 +27,44 @@ function only(bytes: Buffer): Frame {
 }
 
 const shard = fc.nat({ max: 63 });
+const refusal = (reason: RegExp) =>
+  expect.objectContaining({ code: 'PROTOCOL', message: expect.stringMatching(reason) });
 
 describe('messages', () => {
   it('come out as they went in', () => {
     fc.assert(
       fc.property(shard, message, (group, sent) => {
-        const frame = only(encodeMessage(group, sent));
+        const frame = only(encodeFullMessage(group, sent));
         expect(frame.kind).toBe(FrameKind.message);
         expect(frame.shard).toBe(group);
-        expect(decodeMessage(frame.body)).toEqual(sent);
+        expect(decodeChecked(frame.body)).toEqual(sent);
       }),
       { numRuns: 500 },
+    );
+  });
+
+  it('with entries reach the native log unchanged', () => {
+    fc.assert(
+      fc.property(append, (sent) => {
+        const { logs, log } = steppedLog({ id: sent.to, baseIndex: sent.prevIndex, baseTerm: sent.prevTerm });
+        const frame = encodeFullMessage(0, sent);
+        log.native.follow(sent.term, sent.from);
+        expect(logs.receive(0, sent.from, frame, 0, frame.length)).toBe(frame.length);
+        expect(log.takeUnsubmitted(1)).toEqual(sent.entries);
+      }),
     );
   });
 
   it('cut short at any byte, or with one too many, are refused', () => {
     fc.assert(
       fc.property(message, (sent) => {
-        const { body } = only(encodeMessage(0, sent));
+        const { body } = only(encodeFullMessage(0, sent));
         for (let length = 0; length < body.length; length += 1) {
-          expect(() => decodeMessage(body.subarray(0, length))).toThrow(/bytes too few/);
+          expect(() => decodeChecked(body.subarray(0, length))).toThrow(refusal(/bytes too few|expected/));
         }
-        expect(() => decodeMessage(Buffer.concat([body, Buffer.of(0)]))).toThrow(/too many/);
+        expect(() => decodeChecked(Buffer.concat([body, Buffer.of(0)]))).toThrow(
+          refusal(/too many|the end of the message/),
+        );
       }),
       { numRuns: 50 },
     );
@@ -58,11 +73,11 @@ describe('messages', () => {
   it('made of noise end in an error of the protocol and in nothing else', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300 }), fc.integer({ min: 1, max: 13 }), (noise, type) => {
-        for (const read of [decodeMessage, decodeHeartbeats, decodeHeartbeatReplies]) {
+        for (const read of [decodeChecked, decodeHeartbeats, decodeHeartbeatReplies]) {
           try {
             read(Buffer.concat([Buffer.of(type), noise]));
           } catch (error) {
-            expect(isProtocolError(error), String(error)).toBe(true);
+            expect(error).toMatchObject({ code: 'PROTOCOL' });
           }
         }
       }),
@@ -105,7 +120,7 @@ describe('messages', () => {
 
   it('with a gap between entries are refused', () => {
     const entry = { term: 1, kind: 'normal', data: Buffer.from('x') } as const;
-    const append = {
+    const empty = {
       type: 'append',
       quiet: false,
       from: 1,
@@ -117,15 +132,15 @@ describe('messages', () => {
       sentAt: 0,
     } as const;
     const { body } = only(
-      encodeMessage(0, { ...append, entries: [1, 3].map((index) => ({ index, ...entry })) }),
+      encodeFullMessage(0, { ...empty, entries: [1, 3].map((index) => ({ index, ...entry })) }),
     );
-    expect(() => decodeMessage(body)).toThrow(/entry 3 follows entry 1/);
+    expect(() => decodeChecked(body)).toThrow(refusal(/the next index/));
   });
 
   it('cannot carry what is not a number of the protocol', () => {
     const timeoutNow = { type: 'timeoutNow', from: 1, to: 2 } as const;
     for (const term of [-1, 0.5, Number.NaN, 2 ** 53]) {
-      expect(() => encodeMessage(0, { ...timeoutNow, term })).toThrow(RangeError);
+      expect(() => encodeFullMessage(0, { ...timeoutNow, term })).toThrow(RangeError);
     }
   });
 });

@@ -1,6 +1,7 @@
 /** Generators of protocol messages for property tests. */
 import fc from 'fast-check';
-import type { Entry, Heartbeat, HeartbeatReply, Message } from '../../src/raft/types.js';
+import type { Heartbeat, HeartbeatReply } from '../../src/raft/types.js';
+import type { FullAppend, FullMessage } from '../support/log-messages.js';
 
 const count = fc.maxSafeNat();
 const time = fc.double({ noNaN: true, noDefaultInfinity: true }).map((value) => value + 0);
@@ -8,17 +9,31 @@ const member = fc.integer({ min: 1, max: 2 ** 48 - 1 });
 const envelope = { from: member, to: member, term: count };
 const bytes = fc.uint8Array({ maxLength: 200 }).map((data) => Buffer.from(data));
 
-export const entries: fc.Arbitrary<Entry[]> = fc
-  .tuple(
-    fc.nat(),
-    fc.array(
-      fc.record({ term: count, kind: fc.constantFrom('noop' as const, 'normal' as const), data: bytes }),
-      {
-        maxLength: 8,
-      },
-    ),
-  )
-  .map(([first, list]) => list.map((entry, i) => ({ index: first + i, ...entry })));
+const entry = fc.record({
+  term: count,
+  kind: fc.constantFrom('noop' as const, 'normal' as const),
+  data: bytes,
+});
+
+/** The indexes have no gaps, and the terms never decrease from `prevTerm` through the entries to `term`. */
+export const append: fc.Arbitrary<FullAppend> = fc
+  .record({
+    type: fc.constant('append' as const),
+    quiet: fc.boolean(),
+    ...envelope,
+    prevIndex: fc.integer({ min: 1, max: 2 ** 52 }),
+    prevTerm: count,
+    commit: count,
+    sentAt: time,
+    entries: fc.array(entry, { maxLength: 8 }),
+  })
+  .map((drawn) => {
+    const terms = [drawn.prevTerm, drawn.term, ...drawn.entries.map(({ term }) => term)];
+    const entries = drawn.entries
+      .toSorted((a, b) => a.term - b.term)
+      .map((one, at) => ({ index: drawn.prevIndex + 1 + at, ...one }));
+    return { ...drawn, prevTerm: Math.min(...terms), term: Math.max(...terms), entries };
+  });
 
 export const heartbeat: fc.Arbitrary<Heartbeat> = fc.record({
   type: fc.constant('heartbeat' as const),
@@ -43,7 +58,7 @@ export const heartbeatReply: fc.Arbitrary<HeartbeatReply> = fc.record({
   isReplaying: fc.boolean(),
 });
 
-export const message: fc.Arbitrary<Message> = fc.oneof(
+export const message: fc.Arbitrary<FullMessage> = fc.oneof(
   heartbeat,
   heartbeatReply,
   fc.record({
@@ -67,16 +82,7 @@ export const message: fc.Arbitrary<Message> = fc.oneof(
     granted: fc.boolean(),
     promiseRemaining: time,
   }),
-  fc.record({
-    type: fc.constant('append' as const),
-    quiet: fc.boolean(),
-    ...envelope,
-    prevIndex: count,
-    prevTerm: count,
-    commit: count,
-    sentAt: time,
-    entries,
-  }),
+  append,
   fc.record({
     type: fc.constant('appendReply' as const),
     ...envelope,

@@ -2,9 +2,10 @@
 import { join } from 'node:path';
 import { Keyspace, type OpenOptions, open, type Store } from 'holdfast';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { encodeControl, encodePayload, encodeRun, RequestWriter } from '../../dist/cluster/entry-payload.js';
+import { RequestWriter } from '../../dist/cluster/entry-payload.js';
 import { native } from '../../dist/native/addon.js';
 import { TestCluster, temporaryDirectory } from '../support/cluster.js';
+import { encodeControl, encodePayload, encodeRun } from '../support/payloads.js';
 
 const MIB = 1024 * 1024;
 const LIMIT = 16 * MIB;

@@ -31,14 +31,14 @@ const NEXT_RELEASE: readonly Patch[] = [
   [
     'net/codec/message-codec.ts',
     'const typeCodes: { readonly [T in MessageType]: number } = {',
-    "layouts.nextAppend = { ...layouts.append, nextField: 'count' }; $& nextAppend: 200,",
+    "layouts.nextVote = { ...layouts.vote, nextField: 'count' }; $& nextVote: 200,",
   ],
-  ['net/codec/message-codec.ts', '{ type: layout.type }', "{ type: code === 200 ? 'append' : layout.type }"],
+  ['net/codec/message-codec.ts', '{ type: layout.type }', "{ type: code === 200 ? 'vote' : layout.type }"],
   [
     'cluster/transport.ts',
     'const connection = URGENT',
-    `if (message.type === 'append' && this.#network.connected.get(message.to)?.newest >= 2)
-       message = { ...message, type: 'nextAppend', nextField: 1 }; $&`,
+    `if (message.type === 'vote' && this.#network.connected.get(message.to)?.newest >= 2)
+       message = { ...message, type: 'nextVote', nextField: 1 }; $&`,
   ],
 ];
 

@@ -14,7 +14,9 @@ import * as snapshots from '../../dist/net/codec/snapshot-codec.js';
 import { Handshake } from '../../dist/net/handshake.js';
 import { helloOf } from '../net/hello.js';
 import { heartbeat, message } from '../net/messages.js';
+import { decodeChecked } from '../raft/stepped-log.js';
 import { temporaryDirectory } from '../support/cluster.js';
+import { encodeFullMessage } from '../support/log-messages.js';
 import { filesOf } from './files.js';
 
 const GOLDEN = join(import.meta.dirname, 'golden');
@@ -65,7 +67,7 @@ function recordFrames(): string {
   const sample = <T>(values: fc.Arbitrary<T>, numRuns: number) => fc.sample(values, { seed: 1, numRuns });
   return Buffer.concat([
     new Handshake({ secret: undefined, hello: helloOf(1), dial: 'control' }).start(),
-    ...sample(message, 80).map((one) => messages.encodeMessage(1, one)),
+    ...sample(message, 80).map((one) => encodeFullMessage(1, one)),
     messages.encodeHeartbeats(sample(heartbeat, 2).map((one, shard) => ({ shard, message: one }))),
     snapshots.encodeSnapshotOffer(1, { transfer: 2, from: 3, term: 6, mark, sizeBytes: 7, header: data }),
     snapshots.encodeSnapshotChunk(1, { transfer: 2, offset: 3, last: true, data }),
@@ -75,7 +77,7 @@ function recordFrames(): string {
 
 function decodeFrame(frame: Frame): unknown {
   const { kind, body } = frame;
-  if (kind === FrameKind.message) return messages.decodeMessage(body);
+  if (kind === FrameKind.message) return decodeChecked(body);
   if (kind === FrameKind.heartbeats) return messages.decodeHeartbeats(body);
   if (kind === FrameKind.snapshotOffer) return snapshots.decodeSnapshotOffer(body);
   if (kind === FrameKind.snapshotChunk) return snapshots.decodeSnapshotChunk(body);

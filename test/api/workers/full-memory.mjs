@@ -1,5 +1,7 @@
 /** Fills the memory that the process may have. Prints what became of each call, as JSON. The argument selects what is filled. */
 import { setImmediate } from 'node:timers/promises';
+import { RequestWriter } from '../../../src/cluster/entry-payload.js';
+import { encodeControl, encodePayload, encodeRun } from '../../support/payloads.js';
 import { limitMemory, outcome } from './limited-memory.mjs';
 
 const SLACK_KB = 900_000;
@@ -12,9 +14,6 @@ const value = 'v'.repeat(1000);
 limitMemory(SLACK_KB);
 const { Keyspace } = await import('holdfast');
 const { native } = await import('../../../dist/native/addon.js');
-const { encodePayload, encodeControl, encodeRun, RequestWriter } = await import(
-  '../../../dist/cluster/entry-payload.js'
-);
 
 const keyspace = new Keyspace();
 keyspace.set('k', 'v');

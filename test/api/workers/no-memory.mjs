@@ -1,4 +1,6 @@
 /** Runs commands that need more memory than the process may have. Prints what became of each, as JSON. */
+import { RequestWriter } from '../../../src/cluster/entry-payload.js';
+import { encodeControl, encodePayload, encodeRun } from '../../support/payloads.js';
 import { limitMemory, outcome } from './limited-memory.mjs';
 
 const SLACK_KB = 560_000;
@@ -11,9 +13,6 @@ const long = new Uint8Array(1e8);
 limitMemory(SLACK_KB);
 const { Keyspace } = await import('holdfast');
 const { native } = await import('../../../dist/native/addon.js');
-const { encodePayload, encodeControl, encodeRun, RequestWriter } = await import(
-  '../../../dist/cluster/entry-payload.js'
-);
 
 /** An entry of a log with one command. */
 const entryOf = (...words) => {
