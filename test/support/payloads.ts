@@ -6,7 +6,6 @@ import type { Argument } from '../../src/native/addon.js';
 import { beginFrame, endFrame, FrameKind } from '../../src/net/codec/frame.js';
 
 const REQUESTS = 1;
-const COMPARISON = 2;
 const FULL = 1;
 const OUTAGE_PENDING = 2;
 const PAYLOAD_HEADER_BYTES = 48;
@@ -22,7 +21,7 @@ const writeU64 = (view: DataView, value: number, at: number): void => {
 };
 
 /** The header of a session run. */
-export interface SessionRunHeader {
+interface SessionRunHeader {
   readonly session: SessionId;
   readonly firstSeq: number;
   /** All requests below this number are acknowledged. */
@@ -32,7 +31,7 @@ export interface SessionRunHeader {
 
 /** Encodes a session run from one or more request chunks. */
 export function encodeRun(header: SessionRunHeader, requests: readonly Uint8Array[]): Buffer {
-  const run = withHeader(RUN_HEADER_BYTES, requests, Buffer.allocUnsafe);
+  const run = Buffer.concat([Buffer.alloc(RUN_HEADER_BYTES), ...requests]);
   const view = viewOf(run);
   writeU64(view, header.session, 0);
   writeU64(view, header.firstSeq, 8);
@@ -41,35 +40,10 @@ export function encodeRun(header: SessionRunHeader, requests: readonly Uint8Arra
   return run;
 }
 
-/**
- * Returns space for a header, followed by `parts`. By default the buffer has its own memory. An entry stays
- * in the log for a long time, and a slice of Node's pool would keep the whole pool alive.
- */
-function withHeader(
-  headerBytes: number,
-  parts: readonly Uint8Array[],
-  allocate = Buffer.allocUnsafeSlow,
-): Buffer {
-  const buffer = allocate(parts.reduce((sum, part) => sum + part.byteLength, headerBytes));
-  let at = headerBytes;
-  for (const part of parts) {
-    buffer.set(part, at);
-    at += part.byteLength;
-  }
-  return buffer;
-}
-
 /** Encodes a run with one request of the leader, or one that manages a session. */
 export function encodeControl(...argv: readonly Argument[]): Buffer {
   const writer = new RequestWriter();
   writer.write(argv);
-  return encodeRun({ session: 0, firstSeq: 0, lowestUnacked: 0, count: 1 }, [writer.take()]);
-}
-
-/** Like {@link encodeControl}, for a request that is already encoded as RESP. */
-export function encodeControlResp(resp: Uint8Array): Buffer {
-  const writer = new RequestWriter();
-  writer.writeEncoded(resp);
   return encodeRun({ session: 0, firstSeq: 0, lowestUnacked: 0, count: 1 }, [writer.take()]);
 }
 
@@ -92,7 +66,7 @@ export function encodePayload(
   runs: readonly Uint8Array[],
   full = false,
 ): Buffer {
-  const payload = withHeader(PAYLOAD_HEADER_BYTES, runs);
+  const payload = Buffer.concat([Buffer.alloc(PAYLOAD_HEADER_BYTES), ...runs]);
   const view = viewOf(payload);
   view.setUint16(0, version, true);
   payload[KIND_OFFSET] = REQUESTS;
@@ -112,11 +86,4 @@ export function encodeTime(version: number, time: GroupTime): Uint8Array {
   // A copy, because a `Buffer` can share the memory of a pool, which would be copied to another thread as
   // well.
   return new Uint8Array(encodePayload(version, time, [0, 0], []));
-}
-
-/** Encodes a payload without requests. Peers that apply it compare digests. */
-export function encodeComparison(version: number, time: GroupTime): Uint8Array {
-  const payload = encodeTime(version, time);
-  payload[KIND_OFFSET] = COMPARISON;
-  return payload;
 }
