@@ -61,6 +61,15 @@ it('a truncation in the log brings the previous configuration back (C1)', () => 
   expect(cluster.raft(2).members).toEqual({ configuration: cluster.founding, committed: true });
 });
 
+it('the log rests while a follower writes a configuration', () => {
+  const cluster = led();
+  cluster.member(2).autoSync = false;
+  cluster.do(1, (raft) => raft.change(cluster.now, configurationOf([1, 2], [1, 2, 3])));
+  cluster.deliver(to(2));
+  expect(cluster.member(2).writes).toHaveLength(1);
+  expect(cluster.member(2).advanceAt).toBeGreaterThan(cluster.now);
+});
+
 it('appends without heartbeats keep a follower from campaigning (E1)', () => {
   const cluster = led();
   for (let passed = 0; passed < 4 * electionTimeoutMs; passed += heartbeatMs) {

@@ -63,7 +63,7 @@ describe('appending', () => {
     const cluster = new Cluster();
     cluster.give({ ...append(1, undefined, entries(1, 1)), commit: 2 });
     expect(() => cluster.give(append(2, undefined, entries(2)))).toThrow(
-      expect.objectContaining({ code: 'FAULTED', message: expect.stringContaining('committed') }),
+      expect.objectContaining({ code: 'LOST_STATE', message: expect.stringContaining('committed') }),
     );
   });
 
@@ -80,7 +80,8 @@ describe('appending', () => {
     cluster.give(append(2, grown[2], []));
     expect(second()).toEqual([0]);
     cluster.sync(2);
-    expect(second()).toEqual([0, 3, 3]);
+    // One acknowledgement stands for both waiting messages.
+    expect(second()).toEqual([0, 3]);
   });
 
   it('commits nothing that only matched the leader of an earlier term', () => {

@@ -1,4 +1,4 @@
-import { native } from '../../dist/native/addon.js';
+import { native } from '../../src/native/addon.js';
 import type { NativeLogOptions, NativeLogs, NativeShardLog } from '../../src/native/addon-log.js';
 import { decodeMessage } from '../../src/net/codec/message-codec.js';
 import type { Configuration } from '../../src/raft/configuration.js';
