@@ -1,78 +1,148 @@
-/** Two threads share a session: random requests, withdrawals, timeouts and repeated outcomes. */
+/** How the requests of the calling threads reach the log, and how each thread gets its own replies. */
 import { expect, test } from 'vitest';
 import { decodeText, ShardClient } from '../../src/cluster/app/client.js';
 import { type Caller, Callers, isShardReply } from '../../src/cluster/callers.js';
-import { decodeOutcomes } from '../../src/cluster/entry-payload.js';
-import type { ToShard } from '../../src/cluster/protocol.js';
+import { decodeOutcomes, RequestWriter, requestsOf } from '../../src/cluster/entry-payload.js';
+import { CallerId, type ToShard } from '../../src/cluster/protocol.js';
 import { Attempt } from '../../src/commands/executor.js';
+import { decodeRun, encodeOutcome, encodePayload } from '../support/payloads.js';
 import { SeededRandom } from '../support/random.js';
-
-/** The outcome of the request `id`, with its id as the reply. */
-function outcome(id: number): Buffer {
-  const reply = Buffer.from(`:${id}\r\n`);
-  const header = Buffer.alloc(13);
-  header.writeUInt32LE(id, 1);
-  header.writeUInt32LE(reply.length, 9);
-  return Buffer.concat([header, reply]);
-}
+import { TestPeer, TIMEOUT_MS, timeAt } from './test-peer.js';
 
 test.each([1, 2, 3])('each request receives its own outcome: seed %i', async (seed) => {
   const random = new SeededRandom(seed);
-  const callers = new Callers(0);
-  const abandon = (firstId: number, code: 'TIMEOUT' | 'WITHDRAWN') =>
-    callers.deliver({
-      type: 'abandoned',
-      shard: 0,
-      abandoned: [{ firstId, count: 1, code, mayTakeEffect: false }],
-    });
-  const clients = [0, 1].map(() => {
-    const caller: Caller = (message) => isShardReply(message) && client.receive(message);
-    const client: ShardClient = new ShardClient(0, (sent) => {
-      const [message] = callers.accept(caller, sent);
-      if (message?.type === 'withdraw') for (const id of message.ids) abandon(id, 'WITHDRAWN');
-    });
-    return client;
-  });
+  const peer = await TestPeer.follower();
   const replies: Promise<unknown>[] = [];
-  const expected: (number | string)[] = [];
+  const expected: string[] = [];
+  const deadlines: number[] = [];
   let settled = 0;
+  /** Requests can be withdrawn until they leave, so the leader is connected only here. It may append them twice. */
   const apply = (): void => {
-    const first = Math.max(1, settled - random.pick([-1, 0, 5]));
+    const before = peer.proposals().length;
+    for (const isConnected of [true, false]) {
+      peer.network.isConnected = isConnected;
+      peer.heartbeat();
+    }
+    const payload = encodePayload(1, timeAt(), [0, 0], peer.proposals().slice(before).flat());
+    peer.message(peer.appendOf(...random.pick([[payload], [payload, payload]])));
     settled = replies.length;
-    const outcomes = Array.from({ length: settled - first + 1 }, (_, i) => outcome(first + i));
-    const bytes = Buffer.concat(outcomes);
-    callers.deliver({ type: 'outcomes', shard: 0, base: 0, outcomes: bytes }, decodeOutcomes(bytes));
   };
+  apply();
   for (let id = 1; id <= 500; id++) {
     const attempt = new Attempt();
-    replies.push(
-      random
-        .pick(clients)
-        .request(['PING'], decodeText, attempt)
-        .catch(({ code }) => code),
-    );
+    const client = peer.client(random.pick(Object.values(CallerId)));
+    replies.push(client.request(['ECHO', id], decodeText, attempt).catch(({ code }) => code));
+    deadlines.push(++peer.clock.nowMs + TIMEOUT_MS);
     const step = random.pick(['wait', 'wait', 'wait', 'withdraw', 'expire', 'apply']);
     if (step === 'withdraw') attempt.withdraw();
-    expected.push(step === 'withdraw' ? 'WITHDRAWN' : id);
-    await new Promise(setImmediate);
+    expected.push(step === 'withdraw' ? 'WITHDRAWN' : String(id));
+    await peer.turn();
     if (step === 'apply') apply();
     if (step !== 'expire') continue;
     if (expected[settled] !== 'WITHDRAWN') expected[settled] = 'TIMEOUT';
-    abandon(++settled, 'TIMEOUT');
+    peer.log.native.expire(deadlines[settled++] ?? 0, true);
+    peer.host.flush();
   }
   apply();
+  expect(await Promise.all(replies)).toEqual(expected);
+  const sessions = peer
+    .proposals()
+    .flat()
+    .map((run) => decodeRun(run).session);
+  expect(new Set(sessions.filter((session) => session !== 0)).size).toBe(1);
+});
+
+test('each read at the leader receives its own outcome (H2)', async () => {
+  const random = new SeededRandom(1);
+  const callers = new Callers(0);
+  const clients = Object.values(CallerId).map((id) => {
+    const caller: Caller = (message) => isShardReply(message) && client.receive(message);
+    const post = (message: ToShard) => callers.accept(caller, message);
+    const client: ShardClient = new ShardClient(0, {
+      caller: id,
+      post,
+      submit: () => {},
+      waitAsHolder: () => {},
+      now: () => 0,
+      defer: (work) => work(),
+    });
+    return client.reads;
+  });
+  const replies: Promise<unknown>[] = [];
+  const expected: (number | string)[] = [];
+  for (let id = 1, settled = 0; id <= 500; id++) {
+    replies.push(
+      random
+        .pick(clients)
+        .request(['PING'], decodeText)
+        .catch(({ code }) => code),
+    );
+    expected.push(id);
+    await undefined;
+    const step = random.pick(['wait', 'wait', 'wait', 'expire', 'reply']);
+    if (id === 500 || step === 'reply') {
+      const first = Math.max(1, settled - random.pick([-1, 0, 5]));
+      const outcomes = Buffer.concat(
+        expected.slice(first - 1).map((_, at) => encodeOutcome('reply', first + at)),
+      );
+      callers.deliver({ type: 'outcomes', shard: 0, base: 0, outcomes }, decodeOutcomes(outcomes));
+      settled = id;
+    } else if (step === 'expire') {
+      expected[settled++] = 'TIMEOUT';
+      const abandoned = [{ firstId: settled, count: 1, code: 'TIMEOUT', mayTakeEffect: false } as const];
+      callers.deliver({ type: 'abandoned', shard: 0, abandoned });
+    }
+  }
   expect(await Promise.all(replies)).toEqual(expected);
 });
 
 test('no request of another caller comes between the parts of a long request', async () => {
-  const callers = new Callers(0);
-  const parts: ToShard[] = [];
-  void new ShardClient(0, (part) => parts.push(part)).request(['SET', 'k', 'x'.repeat(300_000)], decodeText);
-  const [application, port] = [() => {}, () => {}];
-  const short: ToShard = { type: 'requests', shard: 0, count: 1, requests: new Uint8Array() };
-  const accepted = parts.flatMap((part) => [
-    ...callers.accept(port, short),
-    ...callers.accept(application, part),
+  const peer = await TestPeer.follower();
+  const [application, port] = peer.mailboxes;
+  const submit = application.submit.bind(application);
+  const short = new RequestWriter();
+  short.write(['PING']);
+  let id = 0;
+  application.submit = (...part) => {
+    port.submit(0, ++id, short, false);
+    submit(...part);
+  };
+  await peer.submit(['APPEND', 'k', 'x'.repeat(300_000)]);
+  const runs = peer.proposals().flat();
+  const requests = runs.map(decodeRun).flatMap(({ session, names }) => (session === 0 ? [] : names));
+  expect(requests.map((words) => words.split(' ')[0])).toEqual([
+    ...Array(3).fill('PING'),
+    ...Array(3).fill('HOLDFAST.PART'),
   ]);
-  expect(accepted.map((message) => parts.indexOf(message))).toEqual([-1, -1, -1, 0, 1, 2]);
+  peer.message(peer.appendOf(encodePayload(1, timeAt(), [0, 0], runs)));
+  await peer.turn();
+  expect(peer.replies).toEqual([300_000]);
+});
+
+/** Returns the number of requests in each entry after the first one of the term. */
+const requestCounts = ({ log }: TestPeer): number[] =>
+  Array.from({ length: log.lastIndex - 1 }, (_, at) => requestsOf(log.entry(at + 2).data).length);
+
+test('a lone request wakes the worker at once, and those of further callbacks share a wake-up and an entry', async () => {
+  const peer = await TestPeer.leader();
+  for (let callback = 0; callback < 10; callback++) {
+    void peer.client().request(['INCR', 'n'], decodeText);
+    // Node.js runs the microtasks after each callback.
+    await undefined;
+    expect([peer.mailboxes[0].wakeUps, requestCounts(peer)]).toEqual([1, [1]]);
+  }
+  await peer.turn();
+  expect([peer.mailboxes[0].wakeUps, requestCounts(peer)]).toEqual([2, [1, 9]]);
+});
+
+test('the next requests of callers that were woken together share an entry, also if their turn never ends', async () => {
+  const peer = await TestPeer.leader({ voters: 1 });
+  const write = async (wrappers: number): Promise<unknown> =>
+    wrappers === 0 ? await peer.client().request(['INCR', 'n'], decodeText) : await write(wrappers - 1);
+  for (const wrappers of [0, 2, 5]) void write(wrappers).then(() => write(wrappers));
+  await peer.turn();
+  // A loop of reads from memory never lets the turn end, so the worker advances only for a frame or a timer.
+  for (let microtasks = 0; microtasks < 100; microtasks++) await undefined;
+  peer.worker.driver.advance();
+  expect(requestCounts(peer)).toEqual([3, 3]);
 });

@@ -2,14 +2,30 @@ import { randomBytes } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import { decodeText, ShardClient } from '../../src/cluster/app/client.js';
 import { RequestWriter } from '../../src/cluster/entry-payload.js';
-import type { ToShard } from '../../src/cluster/protocol.js';
+import { CallerId, type ToShard } from '../../src/cluster/protocol.js';
 import { Attempt } from '../../src/commands/executor.js';
 import { HoldfastError } from '../../src/errors.js';
 import { limits } from '../../src/limits.js';
+import { encodeOutcome } from '../support/payloads.js';
 
+/** `posted` has the messages and the request chunks of the client, in their order. */
 const open = () => {
-  const posted: ToShard[] = [];
-  return { client: new ShardClient(0, (message) => posted.push(message)), posted };
+  const posted: (ToShard | { type: 'requests'; shard: number; count: number; requests: Uint8Array })[] = [];
+  const client: ShardClient = new ShardClient(0, {
+    caller: CallerId.application,
+    post: (message) => posted.push(message),
+    submit: (shard, _, chunk) =>
+      posted.push({ type: 'requests', shard, count: chunk.count, requests: chunk.take() }),
+    defer: setImmediate,
+    now: () => 0,
+    // This process holds no read lease.
+    waitAsHolder: (_, id) => settle(client, [encodeOutcome('gone', id)]),
+  });
+  return { client, posted };
+};
+const settle = (client: ShardClient, outcomes: readonly Buffer[]): void => {
+  const bytes = Buffer.concat(outcomes);
+  client.outcomes(bytes, 0, bytes.length);
 };
 const turn = () => new Promise((resolve) => setImmediate(resolve));
 
@@ -44,21 +60,6 @@ describe('a client', () => {
     ]);
   });
 
-  it('sends the next requests of callers that were woken together in one chunk', async () => {
-    const { client, posted } = open();
-    const write = async (wrappers: number): Promise<unknown> =>
-      wrappers === 0 ? await client.request(['INCR', 'n'], decodeText) : await write(wrappers - 1);
-    for (const wrappers of [0, 2, 5]) void write(wrappers).then(() => write(wrappers));
-    await turn();
-    const outcomes = [1, 2, 3].map((seq) =>
-      Buffer.from([0, seq, 0, 0, 0, 0, 0, 0, 0, 4, 0, 0, 0, ...Buffer.from(':1\r\n')]),
-    );
-    client.outcomes(Buffer.concat(outcomes), 0);
-    // A loop of reads from memory never lets the turn end.
-    for (let microtasks = 0; microtasks < 100; microtasks++) await undefined;
-    expect(posted).toMatchObject([{ count: 3 }, { count: 3 }]);
-  });
-
   it('sends its last requests at once when it is closed', () => {
     const { client, posted } = open();
     void client.request(['INCR', 'n'], decodeText);
@@ -69,14 +70,7 @@ describe('a client', () => {
   it('keeps a reply that cannot be read from no other caller', async () => {
     const { client } = open();
     const calls = [client.request(['GET', 'k'], decodeText), client.request(['INCR', 'n'], decodeText)];
-    const replies = ['no reply\r\n', ':7\r\n'].map((reply, at) => {
-      const outcome = Buffer.alloc(13 + reply.length);
-      outcome.writeUInt32LE(at + 1, 1);
-      outcome.writeUInt32LE(reply.length, 9);
-      outcome.write(reply, 13);
-      return outcome;
-    });
-    client.outcomes(Buffer.concat(replies), 0);
+    settle(client, [encodeOutcome('reply', 1, 'no reply\r\n'), encodeOutcome('reply', 2, ':7\r\n')]);
     await expect(calls[0]).rejects.toThrow(RangeError);
     expect(await calls[1]).toBe(7);
   });
@@ -89,7 +83,7 @@ describe('a client', () => {
     for (const attempt of attempts) attempt.withdraw();
     await turn();
     expect(posted.map(({ type }) => type)).toEqual(['requests', 'withdraw']);
-    expect(posted[1]).toEqual({ type: 'withdraw', shard: 0, ids: [1, 2, 3] });
+    expect(posted[1]).toEqual({ type: 'withdraw', shard: 0, caller: CallerId.application, ids: [1, 2, 3] });
     client.abandoned([{ firstId: 1, count: 2, code: 'WITHDRAWN', mayTakeEffect: false }]);
     attempts[0]?.withdraw();
     await turn();
@@ -107,9 +101,9 @@ describe('a client', () => {
     await turn();
     const barrier = { type: 'barrier', shard: 0 };
     expect(posted).toEqual([barrier, barrier]);
-    client.barriersDone(1, new HoldfastError('TIMEOUT', 'late'));
+    client.receive({ type: 'barriers', shard: 0, count: 1, failure: { code: 'TIMEOUT', message: 'late' } });
     for (const read of reads) await expect(read).rejects.toMatchObject({ code: 'TIMEOUT' });
-    client.barriersDone(1, undefined);
+    client.receive({ type: 'barriers', shard: 0, count: 1, failure: undefined });
     await later;
   });
 
@@ -140,15 +134,11 @@ describe('a client', () => {
     whole.write(['SET', 'k', value]);
     expect(Buffer.concat(parts.map(({ bytes }) => bytes)).equals(whole.take().subarray(4))).toBe(true);
     expect(parts[1]?.offset).toBe(parts[0]?.bytes.length);
-    const outcome = (seq: number) => {
-      const bytes = Buffer.alloc(13 + 4);
-      bytes.writeUInt32LE(seq, 1);
-      bytes.writeUInt32LE(4, 9);
-      bytes.write(`:${seq % 10}\r\n`, 13);
-      return bytes;
-    };
-    client.outcomes(Buffer.concat(sent.map((_, at) => outcome(at + 1))), 0);
-    expect(await Promise.all(calls)).toEqual([1, (sent.length - 1) % 10, sent.length % 10]);
+    settle(
+      client,
+      sent.map((_, at) => encodeOutcome('reply', at + 1)),
+    );
+    expect(await Promise.all(calls)).toEqual([1, sent.length - 1, sent.length]);
   });
 
   it('is busy when too many bytes wait, until they are answered', async () => {

@@ -1,12 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import {
-  decodeOutcomes,
-  encodePayload,
-  encodeRun,
-  RequestWriter,
-  timeOf,
-} from '../../src/cluster/entry-payload.js';
+import { decodeOutcomes, RequestWriter, timeOf } from '../../src/cluster/entry-payload.js';
+import { encodePayload, encodeRun } from '../support/payloads.js';
 
 const resp = (argv: (string | Buffer)[]): string =>
   `*${argv.length}\r\n${argv.map((w) => `$${Buffer.byteLength(w)}\r\n${w.toString()}\r\n`).join('')}`;

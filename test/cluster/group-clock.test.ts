@@ -1,35 +1,42 @@
 import { describe, expect, it } from 'vitest';
-import { GroupClock } from '../../src/cluster/shard/group-clock.js';
-import { TestClock } from './test-clock.js';
+import { GroupClock, type GroupTime } from '../../src/cluster/shard/group-clock.js';
+import { encodeTime } from '../support/payloads.js';
+import { TestPeer, timeAt } from './test-peer.js';
 
 const START = 1_700_000_000_000;
 const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;
 
-/** A leader's clock on a host of its own. */
-const open = (wallMs = START) => {
-  const clock = new TestClock(HOUR, wallMs);
-  return { clock, group: new GroupClock(clock) };
+/** The native clock of a peer on a host of its own. */
+const open = async (wallMs = START) => {
+  const peer = await TestPeer.follower();
+  const { clock, log } = peer;
+  Object.assign(clock, { nowMs: HOUR, wallMs });
+  const group = Object.assign(new GroupClock(log.native, clock), {
+    observe: (time: GroupTime) => log.native.heartbeat(clock.now(), 0, encodeTime(1, time)),
+    observeEntry: (time: GroupTime) => peer.message(peer.appendOf(encodeTime(1, time))),
+  });
+  return { clock, group, log };
 };
 
 /** The clock of a process that finds in storage what `from` wrote last, after `outageMs`. */
-const restart = (from: GroupClock, outageMs: number, isSameBoot = false) => {
+const restart = async (from: GroupClock, outageMs: number, isSameBoot = false) => {
   const time = from.read();
-  const opened = open(time.wallMs + outageMs);
-  opened.group.recover(time, isSameBoot);
+  const opened = await open(time.wallMs + outageMs);
+  opened.log.native.recoverClock(opened.clock.now(), time, isSameBoot);
   return opened;
 };
 
 describe('a group clock in operation', () => {
-  it('starts with the wall clock and follows the lease clock', () => {
-    const { clock, group } = open();
+  it('starts with the wall clock and follows the lease clock', async () => {
+    const { clock, group } = await open();
     expect(group.read()).toMatchObject({ groupMs: START, wallMs: START, addedMs: 0 });
     clock.pass(250);
     expect(group.read()).toMatchObject({ groupMs: START + 250, wallMs: START + 250 });
   });
 
-  it('approaches a wall clock that was set by 0.5 % of the elapsed time, and never falls', () => {
-    const { clock, group } = open();
+  it('approaches a wall clock that was set by 0.5 % of the elapsed time, and never falls', async () => {
+    const { clock, group } = await open();
     group.read();
     clock.pass(10_000);
     clock.wallMs += HOUR;
@@ -40,8 +47,8 @@ describe('a group clock in operation', () => {
     expect(group.read().groupMs).toBe(START + 20_000);
   });
 
-  it('keeps the fractions of frequent reads', () => {
-    const { clock, group } = open();
+  it('keeps the fractions of frequent reads', async () => {
+    const { clock, group } = await open();
     for (let i = 0; i < 1_000; i++) {
       group.read();
       clock.pass(1.5);
@@ -49,8 +56,8 @@ describe('a group clock in operation', () => {
     expect(group.read().groupMs).toBe(START + 1_500);
   });
 
-  it('writes the difference of the clocks in steps, so that expiry times read as they were set', () => {
-    const { clock, group } = open();
+  it('writes the difference of the clocks in steps, so that expiry times read as they were set', async () => {
+    const { clock, group } = await open();
     const differences = [];
     for (const stepMs of [0, 15, 500, 200, -200, 3_000]) {
       clock.wallMs += stepMs;
@@ -60,8 +67,8 @@ describe('a group clock in operation', () => {
     expect(differences).toEqual([0, 0, 0, 1_000, 1_000, 4_000]);
   });
 
-  it('writes equal times again when the difference has gone', () => {
-    const { clock, group } = open();
+  it('writes equal times again when the difference has gone', async () => {
+    const { clock, group } = await open();
     group.read();
     clock.wallMs += 2_000;
     clock.pass(HOUR);
@@ -69,8 +76,8 @@ describe('a group clock in operation', () => {
     expect(wallMs).toBe(groupMs);
   });
 
-  it('does not follow a wall clock that is not accepted', () => {
-    const { clock, group } = open();
+  it('does not follow a wall clock that is not accepted', async () => {
+    const { clock, group } = await open();
     group.read();
     clock.isAccepted = false;
     clock.wallMs += HOUR;
@@ -80,9 +87,9 @@ describe('a group clock in operation', () => {
 });
 
 describe('a group clock at a failover (TD2)', () => {
-  it('continues from the newest entry or heartbeat, whatever the wall clock of the new leader', () => {
-    const first = open();
-    const second = open(START + HOUR);
+  it('continues from the newest entry or heartbeat, whatever the wall clock of the new leader', async () => {
+    const first = await open();
+    const second = await open(START + HOUR);
     second.group.observe(first.group.read());
     first.clock.pass(5_000);
     second.clock.pass(5_000);
@@ -93,9 +100,9 @@ describe('a group clock at a failover (TD2)', () => {
     expect(addedMs).toBe(0);
   });
 
-  it('keeps the difference of the clocks if the new leader has heard the old one late', () => {
-    const first = open();
-    const second = open();
+  it('keeps the difference of the clocks if the new leader has heard the old one late', async () => {
+    const first = await open();
+    const second = await open();
     const time = first.group.read();
     second.clock.pass(40);
     second.group.observe(time);
@@ -103,9 +110,9 @@ describe('a group clock at a failover (TD2)', () => {
     expect([groupMs, wallMs]).toEqual([START, START]);
   });
 
-  it('ignores an older entry that arrives after a heartbeat', () => {
-    const first = open();
-    const second = open();
+  it('ignores an older entry that arrives after a heartbeat', async () => {
+    const first = await open();
+    const second = await open();
     const entry = first.group.read();
     first.clock.pass(1_000);
     second.clock.pass(1_000);
@@ -115,46 +122,49 @@ describe('a group clock at a failover (TD2)', () => {
     expect(second.group.read().groupMs).toBe(START + 1_100);
   });
 
-  it('does not add time after a restart if there was a leader meanwhile', () => {
-    const first = open();
-    const second = restart(first.group, HOUR);
+  it('does not add time after a restart if there was a leader meanwhile', async () => {
+    const first = await open();
+    const second = await restart(first.group, HOUR);
     first.clock.pass(2 * MINUTE);
     second.group.observe(first.group.read());
     expect(second.group.read()).toMatchObject({ groupMs: START + 2 * MINUTE, addedMs: 0 });
   });
 
-  it('never runs backwards from its stored time, and sessions do not age by the difference (X4)', () => {
-    const leader = open();
-    const ahead = open(START + HOUR);
-    const { group } = restart(ahead.group, 0);
+  it('never runs backwards from its stored time, and sessions do not age by the difference (X4)', async () => {
+    const leader = await open();
+    const ahead = await open(START + HOUR);
+    const { group } = await restart(ahead.group, 0);
     group.observe(leader.group.read());
     expect(group.read()).toMatchObject({ groupMs: START + HOUR, addedMs: HOUR });
   });
 });
 
 describe('a group clock after an outage (TD8)', () => {
-  it('adds the time that the wall clock has advanced', () => {
-    const { group } = restart(open().group, 10 * HOUR);
+  it('adds the time that the wall clock has advanced', async () => {
+    const { group } = await restart((await open()).group, 10 * HOUR);
     expect(group.read()).toMatchObject({ groupMs: START + 10 * HOUR, addedMs: 10 * HOUR });
     expect(group.read().addedMs).toBe(10 * HOUR);
   });
 
-  it('adds no more than that if the clocks differed before', () => {
-    const { clock, group } = open();
+  it('adds no more than that if the clocks differed before', async () => {
+    const { clock, group } = await open();
     group.read();
     clock.wallMs += 24 * HOUR;
-    const { groupMs } = restart(group, MINUTE).group.read();
+    const { groupMs } = (await restart(group, MINUTE)).group.read();
     expect(groupMs).toBe(START + MINUTE);
   });
 
-  it('does not add anything if the wall clock was set back', () => {
-    expect(restart(open().group, -HOUR).group.read()).toMatchObject({ groupMs: START, addedMs: 0 });
+  it('does not add anything if the wall clock was set back', async () => {
+    expect((await restart((await open()).group, -HOUR)).group.read()).toMatchObject({
+      groupMs: START,
+      addedMs: 0,
+    });
   });
 });
 
 describe('a group clock after a boot with a wrong wall clock (TD9)', () => {
-  it('continues without the outage, and adds it when the wall clock is accepted', () => {
-    const { clock, group } = restart(open().group, -24 * HOUR);
+  it('continues without the outage, and adds it when the wall clock is accepted', async () => {
+    const { clock, group } = await restart((await open()).group, -24 * HOUR);
     clock.isAccepted = false;
     expect(group.read()).toMatchObject({ groupMs: START, addedMs: 0, outagePending: true });
     clock.pass(MINUTE);
@@ -167,51 +177,55 @@ describe('a group clock after a boot with a wrong wall clock (TD9)', () => {
     expect(group.read()).toMatchObject({ addedMs: 10 * HOUR });
   });
 
-  it('leaves the step to the next leader with an accepted wall clock', () => {
-    const first = restart(open().group, -24 * HOUR);
+  it('leaves the step to the next leader with an accepted wall clock', async () => {
+    const first = await restart((await open()).group, -24 * HOUR);
     first.clock.isAccepted = false;
-    const second = open(START + 10 * HOUR);
+    const second = await open(START + 10 * HOUR);
     second.group.observe(first.group.read());
     expect(second.group.read()).toMatchObject({ groupMs: START + 10 * HOUR, addedMs: 10 * HOUR });
   });
 
-  it('adds an outage at once if only the process was restarted', () => {
-    const { clock, group } = open();
+  it('adds an outage at once if only the process was restarted', async () => {
+    const { clock, group } = await open();
     clock.isAccepted = false;
-    const second = restart(group, 3_000, true);
+    const second = await restart(group, 3_000, true);
     second.clock.isAccepted = false;
     expect(second.group.read()).toMatchObject({ groupMs: START + 3_000, addedMs: 3_000 });
   });
 
-  it('does not take a correction of the wall clock for an outage of more than the uptime', () => {
-    const { clock, group } = open();
+  it('does not take a correction of the wall clock for an outage of more than the uptime', async () => {
+    const { clock, group } = await open();
     clock.isAccepted = false;
-    const second = restart(group, 10 * HOUR, true);
+    const second = await restart(group, 10 * HOUR, true);
     second.clock.isAccepted = false;
     expect(second.group.read().addedMs).toBe(HOUR);
   });
 
-  it('does not compare with a wall clock that was never accepted', () => {
-    const { clock, group } = open();
+  it('does not compare with a wall clock that was never accepted', async () => {
+    const { clock, group } = await open();
     clock.isAccepted = false;
-    expect(restart(group, 10 * HOUR).group.read()).toMatchObject({ groupMs: START, addedMs: 0 });
+    expect((await restart(group, 10 * HOUR)).group.read()).toMatchObject({ groupMs: START, addedMs: 0 });
   });
 });
 
 describe('an idle leader', () => {
-  it('appends an entry when a key is due, when the wall clock was set, and when an outage was added', () => {
-    const { clock, group } = restart(open().group, HOUR);
+  it('appends an entry when a key is due, when the wall clock was set, and when an outage was added', async () => {
+    const peer = await new TestPeer({ voters: 1 }).begin();
+    const { clock, log } = peer;
+    const entriesWithin = (ms: number): number => {
+      const before = log.lastIndex;
+      peer.tick(ms);
+      return log.lastIndex - before;
+    };
     clock.isAccepted = false;
-    group.observeEntry(group.read());
-    expect(group.needsEntry(undefined)).toBe(false);
-    expect(group.needsEntry(START + 10)).toBe(false);
-    clock.pass(10);
-    expect(group.needsEntry(START + 10)).toBe(true);
+    log.native.recoverClock(clock.now(), timeAt(clock.wallMs - HOUR), false);
+    peer.host.campaign();
+    expect(entriesWithin(500)).toBe(0);
+    await peer.submit(['SET', 'k', 'v', 'PX', 1_000]);
+    expect([990, 11, 500].map(entriesWithin)).toEqual([0, 1, 0]);
     clock.isAccepted = true;
-    expect(group.needsEntry(undefined)).toBe(true);
-    group.observeEntry(group.read());
-    expect(group.needsEntry(undefined)).toBe(false);
+    expect([500, 500].map(entriesWithin)).toEqual([1, 0]);
     clock.wallMs += 2_000;
-    expect(group.needsEntry(undefined)).toBe(true);
+    expect([500, 500].map(entriesWithin)).toEqual([1, 0]);
   });
 });

@@ -1,51 +1,76 @@
+/** How a leader makes entries from the session runs of other processes. */
 import { describe, expect, it } from 'vitest';
-import { Proposals } from '../../src/cluster/shard/proposals.js';
+import { RequestWriter, requestsOf } from '../../src/cluster/entry-payload.js';
+import { FrameKind } from '../../src/net/codec/frame.js';
+import { encodeProposal, encodeRun } from '../support/payloads.js';
+import { TestPeer } from './test-peer.js';
+
+/** The sizes of runs that fill the 32 MiB in the queue of a leader. */
+const FULL_QUEUE: number[] = Array(128).fill(256 * 1024);
+
+function runOf(bytes: number): Buffer {
+  const writer = new RequestWriter();
+  writer.write(['ECHO', Buffer.alloc(bytes)]);
+  return encodeRun({ session: 7, firstSeq: 1, lowestUnacked: 1, count: 1 }, [writer.take()]);
+}
+
+/** A leader with four entries in progress, so that further runs wait. */
+async function busyLeader() {
+  const peer = await TestPeer.leader();
+  /** Returns whether the leader accepts runs with arguments of these sizes. */
+  const propose = (from: number, ...sizes: number[]): boolean => {
+    peer.network.writes.length = 0;
+    peer.receive(from, encodeProposal(0, sizes.map(runOf)));
+    return peer.sent(FrameKind.proposeReply).length === 0;
+  };
+  /** Commits the log, and returns the sizes of the arguments in each entry that follows. */
+  const nextEntries = (): number[][] => {
+    const first = peer.log.lastIndex + 1;
+    peer.message(peer.acknowledgement());
+    return Array.from({ length: peer.log.lastIndex - first + 1 }, (_, at) =>
+      requestsOf(peer.log.entry(first + at).data).map((resp) => resp.lastIndexOf(0) - resp.indexOf(0) + 1),
+    );
+  };
+  for (let entry = 0; entry < 4; entry++) propose(2, 1);
+  return { peer, propose, nextEntries };
+}
 
 describe('proposals', () => {
-  const run = (bytes: number): Uint8Array => new Uint8Array(bytes);
-
-  it('are appended at once while few entries are in progress, and wait otherwise', () => {
-    const proposals = new Proposals();
-    proposals.add(1, [run(10), run(20)]);
-    proposals.add(2, [run(30)]);
-    expect(proposals.next(4)).toEqual([]);
-    expect(proposals.next(3)).toHaveLength(3);
-    proposals.taken(3);
-    expect(proposals.waiting).toBe(false);
+  it('are appended at once while few entries are in progress, and wait otherwise', async () => {
+    const { peer, propose, nextEntries } = await busyLeader();
+    propose(2, 10, 20);
+    propose(3, 30);
+    expect(peer.log.lastIndex - peer.log.applied).toBe(4);
+    expect(nextEntries()).toEqual([[10, 30, 20]]);
+    expect(nextEntries()).toEqual([]);
   });
 
-  it('share entries of a limited size, unless one run is larger', () => {
-    const proposals = new Proposals();
-    proposals.add(1, [run(1_000_000), run(200_000), run(100_000)]);
-    expect(proposals.next(0)).toHaveLength(1);
-    proposals.taken(1);
-    expect(proposals.next(0)).toHaveLength(1);
+  it('share entries of a limited size, unless one run is larger', async () => {
+    const { propose, nextEntries } = await busyLeader();
+    propose(2, 1_000_000, 200_000, 100_000);
+    expect(nextEntries()).toEqual([[1_000_000], [200_000], [100_000]]);
   });
 
-  it('of several processes take turns', () => {
-    const proposals = new Proposals();
-    proposals.add(1, [run(200_000), run(200_001), run(200_002)]);
-    proposals.add(2, [run(1), run(2)]);
-    const entries: number[][] = [];
-    while (proposals.waiting) {
-      const runs = proposals.next(0);
-      entries.push(runs.map(({ length }) => length));
-      proposals.taken(runs.length);
-    }
-    expect(entries).toEqual([[200_000, 1], [200_001, 2], [200_002]]);
+  it('of several processes take turns', async () => {
+    const { propose, nextEntries } = await busyLeader();
+    propose(2, 200_000, 200_001, 200_002);
+    propose(3, 1, 2);
+    expect(nextEntries()).toEqual([[200_000, 1], [200_001, 2], [200_002]]);
   });
 
-  it('are refused above the limit', () => {
-    const proposals = new Proposals();
-    expect(proposals.add(1, [run(33 * 1024 * 1024)])).toBe(true);
-    expect(proposals.add(1, [run(1)])).toBe(false);
-    expect([...proposals.drop()]).toEqual([1]);
-    expect(proposals.add(1, [run(1)])).toBe(true);
+  it('are refused above the limit', async () => {
+    const { peer, propose } = await busyLeader();
+    expect([propose(2, ...FULL_QUEUE), propose(2, 1)]).toEqual([true, false]);
+    peer.network.writes.length = 0;
+    peer.log.native.leaderChanged(peer.clock.now());
+    peer.tick(0);
+    expect(peer.network.writes).toMatchObject([{ to: 2, frames: [{ kind: FrameKind.proposeReply }] }]);
+    expect(propose(2, 1)).toBe(true);
   });
 });
 
-it('a full queue refuses only the senders that have runs in it', () => {
-  const proposals = new Proposals();
-  proposals.add(1, [new Uint8Array(33 * 1024 * 1024)]);
-  expect([1, 2, 2].map((from) => proposals.add(from, [new Uint8Array(1)]))).toEqual([false, true, false]);
+it('a full queue refuses only the senders that have runs in it', async () => {
+  const { propose } = await busyLeader();
+  propose(2, ...FULL_QUEUE);
+  expect([2, 3, 3].map((from) => propose(from, 1))).toEqual([false, true, false]);
 });

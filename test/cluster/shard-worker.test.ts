@@ -1,102 +1,163 @@
-/** A worker's shards on the way to being there: one peer alone, in memory, on the real clock. */
-import { expect, onTestFinished, test, vi } from 'vitest';
-import { decodeText, ShardClient } from '../../src/cluster/app/client.js';
+/** A worker's shards: their start, the frames that they send together, and those that they refuse. */
+import { describe, expect, test, vi } from 'vitest';
+import { decodeText } from '../../src/cluster/app/client.js';
 import { type Clock, processClock } from '../../src/cluster/clock.js';
-import { decodeOutcomes, decodeProposal } from '../../src/cluster/entry-payload.js';
-import { foundingOf } from '../../src/cluster/members/founding.js';
-import type { FromWorker, WorkerSetup } from '../../src/cluster/protocol.js';
+import { decodeOutcomes } from '../../src/cluster/entry-payload.js';
 import type { ShardHost } from '../../src/cluster/shard/shard-host.js';
-import type { Network } from '../../src/cluster/transport.js';
-import { type Platform, processPlatform } from '../../src/cluster/worker/platform.js';
-import { ShardWorker } from '../../src/cluster/worker/shard-worker.js';
-import { native } from '../../src/native/addon.js';
-import { FrameKind } from '../../src/net/codec/frame.js';
-import { checkOpenOptions, workerSettingsOf } from '../../src/options/open.js';
+import { encodePiece } from '../../src/cluster/spread/guest-frames.js';
+import { encodeFrame, FrameKind, frameHeaderBytes } from '../../src/net/codec/frame.js';
 import { InvariantError } from '../../src/raft/invariant.js';
 import { TIMERS } from '../../src/raft/limits.js';
+import type { Entry } from '../../src/raft/types.js';
+import { encodeFullMessage, type FullMessage } from '../support/log-messages.js';
+import {
+  encodeControl,
+  encodeOutcome,
+  encodePayload,
+  encodeProposal,
+  encodeRun,
+  encodeTime,
+} from '../support/payloads.js';
+import { TestPeer, timeAt } from './test-peer.js';
 
 const WAIT = { timeout: 10_000 };
 
-/** Creates a worker that stops at the end of the test. `begin` opens its shard. */
-function createWorker(platform: Platform = processPlatform, lockedAtMs = platform.clock.now()) {
-  const replica = native.replicaCreate();
-  const self = { name: 'a', address: '127.0.0.1:1' };
-  const setup: WorkerSetup = {
-    settings: workerSettingsOf(
-      checkOpenOptions({
-        name: self.name,
-        peers: { a: self.address },
-        rollbackWindowMs: 0,
-        snapshotLogBytes: 1e9,
-      }),
-    ),
-    runId: 'run',
-    lockedAtMs,
-    shards: [{ shard: 0, replica, disk: undefined }],
-    freshness: new Float64Array(1),
-    lostData: false,
-  };
-  const { timers, limits } = setup.settings;
-  const post = (message: FromWorker): void => {
-    if (message.type === 'outcomes') client.outcomes(message.outcomes, message.base);
-  };
-  const network: Network = {
-    connected: new Map(),
-    members: undefined,
-    setMembers: (members) => Object.assign(network, { members }),
-    isUp: () => false,
-    hasCapacity: () => false,
-    send: () => false,
-    sendHeartbeat: () => false,
-  };
-  const worker = new ShardWorker(setup, network, post, undefined, platform);
-  const client = new ShardClient(0, (message) => worker.application(message));
-  onTestFinished(async () => {
-    await worker.stop();
-    native.replicaClose(replica);
-  });
-  const founding = foundingOf([{ ...self, id: 1 }], { shards: 1, timers, version: 1, limits: { ...limits } });
-  const begin = (restarted = false) =>
-    worker.begin({
-      type: 'founded',
-      founding,
-      self: 1,
-      restarted,
-      isSameBoot: false,
-      incomplete: false,
-    });
-  return { worker, client, begin };
-}
-
 test('requests that arrive before the shards are open get their own replies', async () => {
-  const { client, begin } = createWorker();
-  const early = client.request(['SET', 'early', '1'], decodeText);
-  // Handed over at the end of this turn.
-  await Promise.resolve();
-  await begin();
-  const late = client.request(['RPUSH', 'list', 'a', 'b', 'c'], decodeText);
-  expect(await Promise.all([early, late])).toEqual(['OK', 3]);
+  const peer = new TestPeer({ voters: 1 });
+  await peer.submit(['SET', 'early', '1']);
+  await peer.begin(false);
+  await peer.submit(['RPUSH', 'list', 'a', 'b', 'c']);
+  expect(peer.replies).toEqual(['OK', 3]);
+});
+
+test.each([
+  ['leader', [2, 3]],
+  ['follower', [2]],
+] as const)('a %s sends the frames of 16 shards for a peer in one write', async (role, receivers) => {
+  const peer = await TestPeer[role]({ shards: 16 });
+  const { clients } = peer.mailboxes[0];
+  for (const client of clients) void client.request(['INCR', 'n'], decodeText);
+  await peer.turn();
+  const frames = expect.arrayContaining(clients.map(({ shard }) => expect.objectContaining({ shard })));
+  expect(peer.network.writes).toMatchObject(receivers.map((to) => ({ to, frames })));
+});
+
+test.each([
+  ['entries', 'leader'],
+  ['requests', 'follower'],
+] as const)('a congested connection holds %s back, and they leave afterwards', async (_, role) => {
+  const peer = await TestPeer[role]();
+  const { writes, congested } = peer.network;
+  const receivers = () =>
+    writes.filter(({ frames }) => frames.some(({ body }) => body.includes('held'))).map(({ to }) => to);
+  const others = role === 'leader' ? [3] : [];
+  congested.add(2);
+  await peer.submit(['SET', 'k', 'fills the connection']);
+  await peer.submit(['SET', 'k', 'held']);
+  const alarm = vi.spyOn(peer.worker.alarm, 'set');
+  peer.worker.driver.advance();
+  expect(receivers()).toEqual(others);
+  // No event reports that the connection has room again, so the log has to ask for a tick.
+  expect(alarm.mock.lastCall?.[0]).toBeLessThanOrEqual(peer.clock.now() + 10);
+  congested.clear();
+  peer.tick(10);
+  expect(receivers()).toEqual([...others, 2]);
 });
 
 test('a malformed snapshot offer before the shards are open is refused, instead of faulting the store later', () => {
-  const { worker } = createWorker();
+  const { worker } = new TestPeer();
   expect(() => worker.frame(2, FrameKind.snapshotOffer, 0, Buffer.of(255))).toThrow(
     expect.objectContaining({ code: 'PROTOCOL' }),
   );
 });
 
 test('an early frame for a shard that does not exist is refused at once', () => {
-  const { worker } = createWorker();
+  const { worker } = new TestPeer();
   expect(() => worker.frame(2, FrameKind.snapshotOffer, 1, Buffer.alloc(0))).toThrow('does not exist');
 });
 
-test.each([
-  ['a cut proposal', decodeProposal, Buffer.of(255)],
-  ['a session run without a header', decodeProposal, Buffer.alloc(4)],
-  ['an outcome without a header', decodeOutcomes, Buffer.of(0)],
-  ['an outcome without its reply', decodeOutcomes, Buffer.alloc(13, 1)],
-])('%s throws the error that closes a connection', (_, decode, body) => {
-  expect(() => decode(body)).toThrow(expect.objectContaining({ code: 'PROTOCOL' }));
+const RUN = { session: 7, firstSeq: 1, lowestUnacked: 1, count: 1 };
+const NO_RESP = encodeRun(RUN, [Buffer.from('\x04\0\0\0*9\r\n')]);
+const TOUCH = encodeControl('HOLDFAST.SESSION', 'TOUCH', 7);
+const bodyOf = (frame: Buffer) => frame.subarray(frameHeaderBytes);
+
+/** Returns the frame of a message, with `bytes` more or fewer at its end. Its checksum is valid. */
+function resized(message: FullMessage, bytes: number): Buffer {
+  const body = bodyOf(encodeFullMessage(0, message));
+  return encodeFrame(FrameKind.message, 0, Buffer.concat([body], body.length + bytes));
+}
+
+/** Returns an `append` with a valid entry, and a second one with these fields. */
+function appendWith(peer: TestPeer, term: number, fields: Partial<Entry>, bytes = 0): Buffer {
+  const append = peer.appendOf(encodeTime(1, timeAt()), encodeTime(1, timeAt()));
+  const entries = append.entries.map((entry, at) => (at === 0 ? entry : { ...entry, ...fields }));
+  return resized({ ...append, term, entries }, bytes);
+}
+
+function expectRefusal(peer: TestPeer, frame: Buffer): void {
+  const before = peer.host.raft.status();
+  expect(() => peer.receive(2, frame)).toThrow(
+    expect.objectContaining({ name: 'HoldfastError', code: 'PROTOCOL' }),
+  );
+  peer.tick(0);
+  expect(peer.host.raft.status()).toEqual(before);
+}
+
+describe('a malformed frame throws the error that closes a connection, and changes nothing', () => {
+  test.each<[string, Partial<Entry>, number?]>([
+    ['a missing byte', {}, -1],
+    ['a byte after its end', {}, 1],
+    ['a gap between its entries', { index: 9 }],
+    ['an entry of a later term', { term: 9 }],
+    ['a cut payload', { data: encodeTime(1, timeAt()).subarray(0, 20) }],
+    ['a malformed request', { data: encodePayload(1, timeAt(), [0, 0], [NO_RESP]) }],
+    ['a configuration that is no JSON', { kind: 'configuration', data: Buffer.from('{') }],
+    ['a configuration without members', { kind: 'configuration', data: Buffer.from('{}') }],
+  ])('an append with %s', async (_, fields, bytes = 0) => {
+    const peer = await TestPeer.follower();
+    for (const term of [1, 2]) expectRefusal(peer, appendWith(peer, term, fields, bytes));
+    peer.receive(2, appendWith(peer, 1, {}));
+    expect(peer.host.applied).toBe(2);
+  });
+
+  test.each([
+    ['a missing byte', {}, -1],
+    ['a byte after its end', {}, 1],
+    ['a time that is no number', { sentAt: Number.NaN }, 0],
+  ])('an appendReply with %s', async (_, fields, bytes) => {
+    const peer = await TestPeer.leader();
+    await peer.submit(['INCR', 'n']);
+    for (const term of [1, 2])
+      expectRefusal(peer, resized({ ...peer.acknowledgement(), ...fields, term }, bytes));
+    peer.message(peer.acknowledgement());
+    expect(peer.host.applied).toBe(2);
+  });
+
+  test.each([
+    ['a cut length', Buffer.of(255)],
+    ['a session run without a header', Buffer.alloc(4)],
+    ['a missing request', bodyOf(encodeProposal(0, [encodeRun(RUN, [])]))],
+    ['a malformed request', bodyOf(encodeProposal(0, [NO_RESP]))],
+    ['an eviction', bodyOf(encodeProposal(0, [encodeControl('HOLDFAST.EVICT', Buffer.of(0), 'k')]))],
+  ])('a proposal with %s', async (_, rest) => {
+    const valid = bodyOf(encodeProposal(0, [TOUCH]));
+    for (const kind of [FrameKind.propose, FrameKind.guestPropose]) {
+      const peer = await TestPeer.leader(kind === FrameKind.propose ? {} : { copies: 3 });
+      expectRefusal(peer, encodeFrame(kind, 0, Buffer.concat([valid, rest])));
+      peer.receive(2, encodeFrame(kind, 0, valid));
+      expect(peer.log.lastIndex).toBe(2);
+    }
+  });
+
+  test.each([
+    ['a header', Buffer.of(0)],
+    ['its reply', encodeOutcome('reply', 1).subarray(0, -1)],
+  ])('an outcome for a guest without %s', async (_, outcomes) => {
+    const peer = await TestPeer.follower({ copies: 3 });
+    expectRefusal(peer, encodePiece(0, { isRead: false, key: 7, index: 1, outcomes }, 0).frame);
+    // The outcomes of reads have their own decoder.
+    expect(() => decodeOutcomes(outcomes)).toThrow(expect.objectContaining({ code: 'PROTOCOL' }));
+  });
 });
 
 test.each([
@@ -105,20 +166,17 @@ test.each([
 ])(
   'a restarted voter counts its promise from the lock: after %i ms, it serves: %s (E5)',
   async (ms, leased) => {
-    const now = Math.floor(processClock.now());
-    const { worker, begin } = createWorker(
-      { ...processPlatform, clock: { ...processClock, now: () => now } },
-      now - ms,
-    );
-    await begin(true);
-    worker.host(0)?.campaign();
-    expect(worker.host(0)?.status()).toMatchObject({ role: 'leader', leased });
+    const peer = new TestPeer({ voters: 1, lockedAtMs: 1_000 });
+    peer.clock.nowMs = 1_000 + ms;
+    await peer.begin();
+    peer.host.campaign();
+    peer.run();
+    expect(peer.host.status()).toMatchObject({ role: 'leader', leased });
   },
 );
 
 test('a broken invariant during a request of an operator faults the store', async () => {
-  const { worker, begin } = createWorker();
-  await begin();
+  const { worker } = await TestPeer.leader({ voters: 1 });
   const fault = vi.spyOn(worker, 'fault');
   expect(() => worker.change({ action: 'recover' })).toThrow('only the survivor');
   expect(fault).not.toHaveBeenCalled();
@@ -139,8 +197,7 @@ test('a leader resigns after a suspension, but not after a stall between two clo
       return processClock.awake() + stalledMs;
     },
   };
-  const { worker, begin } = createWorker({ ...processPlatform, clock });
-  await begin();
+  const { worker } = await new TestPeer({ voters: 1, platform: { clock } }).begin(false);
   const status = () => worker.host(0)?.raft.status();
   await expect.poll(() => readings, WAIT).toBeGreaterThan(12);
   expect(status()).toMatchObject({ role: 'leader', term: 1 });

@@ -1,5 +1,5 @@
 /** Three peers, all in order: what a program sees of a cluster. */
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError, type Store } from 'holdfast';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { TestCluster } from '../support/cluster.js';
@@ -36,6 +36,28 @@ describe.each([1, 3])('three peers with %i shards', (shards) => {
       expect(store.local.get('own')).toBe(store.name);
     }
   });
+
+  test.each(['get', 'local.get'])(
+    'a loop over %s sees its own unawaited write, while others are under way',
+    async (read) => {
+      for (const store of cluster.stores) {
+        const key = `{loop}${read}:${store.name}`;
+        // Without a lease, a read waits for the worker, and so lets the turn end.
+        await expect.poll(() => Promise.race([store.get(key), setImmediate('waits')])).toBeNull();
+        const writes: Promise<unknown>[] = [store.incr('{loop}other')];
+        await undefined;
+        writes.push(store.set(key, 'v'));
+        // A write reaches the mailbox in a microtask. Neither loop lets the turn end after that.
+        await undefined;
+        const deadline = performance.now() + 5_000;
+        let value: string | null = null;
+        while (value === null && performance.now() < deadline)
+          value = read === 'get' ? await store.get(key) : store.local.get(key);
+        expect(value).toBe('v');
+        await Promise.all(writes);
+      }
+    },
+  );
 
   test('a call goes by its arguments as they were, on every peer', async () => {
     await cluster.store('a').set('{b}key', 'v');

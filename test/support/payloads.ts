@@ -1,9 +1,10 @@
 /** Encodes session runs and entry payloads for tests, independently of the native code that does it in production. */
 import { RequestWriter, type SessionId } from '../../src/cluster/entry-payload.js';
 import type { GroupTime } from '../../src/cluster/shard/group-clock.js';
-import { viewOf } from '../../src/log/byte-cursor.js';
+import { ByteReader, ByteWriter, viewOf } from '../../src/log/byte-cursor.js';
 import type { Argument } from '../../src/native/addon.js';
 import { beginFrame, endFrame, FrameKind } from '../../src/net/codec/frame.js';
+import { decodeReply } from '../../src/resp-codec/reply.js';
 
 const REQUESTS = 1;
 const FULL = 1;
@@ -86,4 +87,32 @@ export function encodeTime(version: number, time: GroupTime): Uint8Array {
   // A copy, because a `Buffer` can share the memory of a pool, which would be copied to another thread as
   // well.
   return new Uint8Array(encodePayload(version, time, [0, 0], []));
+}
+
+/** Returns the session runs in the body of a proposal. */
+export function decodeProposal(body: Uint8Array): Buffer[] {
+  const reader = new ByteReader(body);
+  const runs: Buffer[] = [];
+  while (reader.remaining > 0) runs.push(Buffer.from(reader.bytes(reader.u32())));
+  return runs;
+}
+
+/** Decodes a session run. Each of `names` has the words of a request, with spaces between them. */
+export function decodeRun(run: Uint8Array): Omit<SessionRunHeader, 'count'> & { names: string[] } {
+  const reader = new ByteReader(run);
+  const header = { session: reader.count(), firstSeq: reader.count(), lowestUnacked: reader.count() };
+  const words = () => decodeReply(Buffer.from(reader.bytes(reader.u32())), false, 0) as string[];
+  return { ...header, names: Array.from({ length: reader.u32() }, () => words().join(' ')) };
+}
+
+const OUTCOME_CODES = { reply: 0, gone: 1, gap: 2, expired: 3, forgotten: 4 };
+
+/** Encodes the outcome of a request. By default, a reply is the sequence number. */
+export function encodeOutcome(
+  kind: keyof typeof OUTCOME_CODES,
+  seq: number,
+  resp = kind === 'reply' ? `:${seq}\r\n` : '',
+): Buffer {
+  const writer = new ByteWriter(1 + 8 + LENGTH_BYTES + resp.length).u8(OUTCOME_CODES[kind]).count(seq);
+  return writer.u32(resp.length).bytes(Buffer.from(resp)).finish();
 }
