@@ -260,7 +260,6 @@ impl<M: Machine> ShardLog<M> {
             || self.has_new_requests
             || self.applying.is_paused()
             || self.entries.has_unsubmitted()
-            || !self.entries.configuration_changes.is_empty()
             || !self.own.session.abandoned.is_empty()
             || self
                 .leader
