@@ -1,6 +1,6 @@
 /** Both checkers reject what the callers of the simulator see when a rule of the protocol is broken on purpose. */
 import { afterEach, beforeAll, expect, test, vi } from 'vitest';
-import { BREAKS, type Break } from '../sim/breaks.js';
+import type { Break } from '../sim/breaks.js';
 import { ListHistory } from '../sim/checkers/lists.js';
 import { runSchedule } from '../sim/schedule.js';
 import { World } from '../sim/world.js';
@@ -16,6 +16,8 @@ const VISIBLE: readonly Break[] = [
 ];
 /** The simulator does not limit the concurrent calls of a key, so porcupine-rs cannot decide each key. */
 const KEY_LIMIT_MS = 300;
+/** Most scenarios have no callers of their own. */
+const CALLERS = { clients: 2, keys: 1, pendingMax: 1, thinkMs: 20 } as const;
 const OUTCOMES = { executed: 'ok', refused: 'refused', unknown: 'unknown' } as const;
 
 function addList(history: History, key: string, { pushes, reads }: ListHistory): void {
@@ -53,7 +55,7 @@ async function historyOf(seed: number, broken: Break, isInstalled: boolean): Pro
     finals.set(this, elements);
   });
   const close = vi.spyOn(World.prototype, 'close');
-  await runSchedule(seed, isInstalled ? { broken } : { flavour: BREAKS[broken].flavour });
+  await runSchedule(seed, { broken, isIntact: !isInstalled, swarm: CALLERS });
   const history = new History(0);
   for (const [key, list] of (close.mock.contexts.at(-1) as World).lists) {
     addList(history, key, list);
@@ -68,8 +70,7 @@ beforeAll(() => void buildPorcupine(), 600_000);
 afterEach(() => void vi.restoreAllMocks());
 
 test.each(VISIBLE)('both checkers reject a history of %s', { timeout: 120_000 }, async (broken) => {
-  const first = BREAKS[broken].seed ?? 1;
-  for (let seed = first; seed < first + 100; seed++) {
+  for (let seed = 1; seed <= 100; seed++) {
     const { violations, illegal } = await judge(await historyOf(seed, broken, true), KEY_LIMIT_MS);
     if (violations.length === 0 || illegal.length === 0) continue;
     const control = await judge(await historyOf(seed, broken, false), KEY_LIMIT_MS);

@@ -1,24 +1,29 @@
 import { describe, expect, it } from 'vitest';
-import { InvariantError } from '../../src/raft/invariant.js';
 import { BREAKS, type Break } from './breaks.js';
-import { Violation } from './checkers/violation.js';
+import { type Report, runSchedule } from './schedule.js';
 import { explain, search, UNTIMED } from './search.js';
 
 /** The intact protocol meets faults for this much longer than the broken one has lasted. */
 const MARGIN_MS = 300;
 
+/** Each defect needs only a few schedules, so no seed is stored that a change of the timing could make worthless. */
+const SCHEDULES_MAX = 100;
+
+/** Another consequence of the defect can end a schedule first. The search then continues. */
+async function findSymptom(broken: Break): Promise<Report> {
+  let other = 'nothing';
+  for (let seed = 1; seed <= SCHEDULES_MAX; seed++) {
+    const report = await runSchedule(seed, { broken });
+    if (report.failure === undefined) continue;
+    if (BREAKS[broken].symptom.test(report.failure.message)) return report;
+    other = `${report.failure.message} (seed ${seed})`;
+  }
+  throw new Error(`${SCHEDULES_MAX} schedules have found ${other}`);
+}
+
 describe('a protocol that is broken on purpose', UNTIMED, () => {
   it.each(Object.keys(BREAKS) as Break[])('is found: %s', async (broken) => {
-    // A stored seed finds its defect at once. After a change of the protocol, a later one may be the first.
-    const { seed = 1 } = BREAKS[broken];
-    const schedules = BREAKS[broken].seed === undefined ? 20 : 500;
-    const report = await search(seed, schedules, { broken });
-    if (report === undefined) throw new Error(`not found in ${schedules} schedules`);
-    // A defect that crashes in its own code proves nothing about the checkers.
-    expect(report.failure).toSatisfy(
-      (error) => error instanceof Violation || error instanceof InvariantError,
-    );
-    if (report.seed > seed + 3) console.log(`sim: store the seed ${report.seed} for ${broken}`);
+    const report = await findSymptom(broken);
     // Without the defect, the same schedule finds nothing. Its faults end early, but it makes all final checks.
     const intact = { broken, isIntact: true, faultsMsMax: report.simulatedMs + MARGIN_MS };
     expect(explain(await search(report.seed, 1, intact))).toBe('nothing');

@@ -1,6 +1,5 @@
 import { MemberChanges } from '../../src/cluster/members/member-changes.js';
 import { VersionChanges } from '../../src/cluster/members/version-changes.js';
-import { ShardHost } from '../../src/cluster/shard/shard-host.js';
 import { Replica } from '../../src/cluster/shard/state-machine.js';
 import { Alarm } from '../../src/cluster/worker/alarm.js';
 import { ShardWorker } from '../../src/cluster/worker/shard-worker.js';
@@ -11,68 +10,26 @@ import { ConfigurationHistory } from '../../src/raft/configuration.js';
 import { Delay } from '../../src/raft/delay.js';
 import { Lease } from '../../src/raft/lease.js';
 import { TIMERS } from '../../src/raft/limits.js';
+import { Output } from '../../src/raft/output.js';
 import { Progress } from '../../src/raft/progress.js';
 import { quorumValue } from '../../src/raft/quorum.js';
 import { Raft } from '../../src/raft/raft.js';
 import { type LeaseState, Rules } from '../../src/raft/rules.js';
-import type {
-  LogIndex,
-  Message,
-  Milliseconds,
-  Ready,
-  SnapshotMark,
-  Term,
-  Timers,
-} from '../../src/raft/types.js';
-import { encodeControl } from '../support/payloads.js';
-import { type Defect, replace, replaceGetter, rules } from './defect.js';
+import type { Milliseconds, SnapshotMark, Timers } from '../../src/raft/types.js';
+import { type Defect, receives, replace, replaceGetter, rules } from './defect.js';
 import { EVENT_DEFECTS } from './events/breaks.js';
+import { LOG_DEFECTS } from './log-breaks.js';
 import { READ_LEASE_DEFECTS } from './read-lease-breaks.js';
 import { REPLAY_DEFECTS } from './replay-breaks.js';
+import { SCENARIOS } from './scenarios.js';
 import { SPREAD_DEFECTS } from './spread-breaks.js';
 
-/** Changes what the Raft core asks of its host. */
-function afterReady(change: (ready: Ready, raft: Raft, now: Milliseconds) => Ready): () => () => void {
-  return () =>
-    replace(Raft.prototype, 'ready', (original) => {
-      return function (this: Raft, now) {
-        const ready = original.call(this, now);
-        return ready && change(ready, this, now);
-      };
-    });
-}
-
-/** Messages of this type are sent before the disk has what they depend on. */
-function sentEarly(type: Message['type']): () => () => void {
-  return afterReady((ready) => {
-    const { persist } = ready;
-    if (persist === undefined) return ready;
-    const early = persist.messages.filter((message) => message.type === type);
-    const messages = persist.messages.filter((message) => message.type !== type);
-    return { ...ready, messages: [...ready.messages, ...early], persist: { ...persist, messages } };
-  });
-}
-
-/** The leader assigns a new session to a repeated session run, so it is executed again. */
-function forgetfulLeader(): () => void {
-  const seen = new WeakMap<ShardHost, Set<string>>();
-  return replace(ShardHost.prototype, 'proposal', (original) => {
-    return function (this: ShardHost, from, runs) {
-      const known = seen.get(this) ?? new Set();
-      seen.set(this, known);
-      const changed = runs.flatMap((run) => {
-        const bytes = Buffer.from(run);
-        const key = bytes.toString('hex', 0, 16);
-        if (!known.has(key) || bytes.readUInt32LE(0) === 0) {
-          known.add(key);
-          return [run];
-        }
-        const session = known.size + 1;
-        bytes.writeBigUInt64LE(BigInt(session), 0);
-        bytes.writeBigUInt64LE(1n, 8);
-        return [encodeControl('HOLDFAST.SESSION', 'OPEN', session, 0), bytes];
-      });
-      original.call(this, from, changed);
+/** Replies to heartbeats are sent before the disk has their term. */
+function earlyHeartbeatReplies(): () => void {
+  return replace(Output.prototype, 'send', (original) => {
+    return function (this: Output, message) {
+      if (message.type === 'heartbeatReply') this.sendNow(message);
+      else original.call(this, message);
     };
   });
 }
@@ -82,133 +39,86 @@ const standard = new Rules();
 const defects = {
   'lease-from-newest-ack': {
     text: 'E8: the lease counts from the newest single ack instead of a majority',
-    seed: 19,
+    symptom: /lease exclusivity/,
     rules: rules({
       leaseBase: (sendTimes: readonly Milliseconds[]) =>
         sendTimes.length === 1 ? quorumValue(sendTimes) : Math.max(...sendTimes.slice(1)),
     }),
-    flavour: 'usurpers',
+    scenario: SCENARIOS.loyalMinority,
   },
   'lease-from-ack-arrival': {
     text: 'E8: the lease counts from the arrival of acks instead of the sending of frames',
-    seed: 651,
-    install: () =>
-      replace(Raft.prototype, 'step', (original) => {
-        return function (this: Raft, now, message) {
-          const isAck = message.type === 'heartbeatReply' || (message.type === 'appendReply' && message.ok);
-          original.call(this, now, isAck ? { ...message, sentAt: now } : message);
-        };
-      }),
-    flavour: 'lateUsurpers',
+    symptom: /lease exclusivity/,
+    install: receives((message, _, now) => {
+      const isAck = message.type === 'heartbeatReply' || (message.type === 'appendReply' && message.ok);
+      return isAck ? { ...message, sentAt: now } : message;
+    }),
+    scenario: SCENARIOS.lateReplies,
   },
   'lease-too-long': {
     text: 'E8: the lease lasts as long as the promise, without regard to clock rates',
-    seed: 92,
+    symptom: /lease exclusivity/,
     rules: rules({ leaseLength: (timers: Timers) => timers.leaseMs }),
-    flavour: 'usurpers',
+    scenario: SCENARIOS.slowLeader,
   },
   'no-commit-barrier': {
     text: 'E6: a new leader does not wait for what its voters promised',
-    seed: 5,
+    symptom: /lease exclusivity/,
     rules: rules({ barrierEnd: () => Number.NEGATIVE_INFINITY }),
+    scenario: SCENARIOS.loyalMinority,
   },
   'restart-forgets-promise': {
     text: 'E5: a restarted voter reports no promise',
-    seed: 213,
+    symptom: /lease exclusivity/,
     rules: rules({
       promiseRemaining: (until: Milliseconds, _forgotten: Milliseconds, now: Milliseconds) =>
         Math.max(0, until - now),
     }),
-    flavour: 'usurpers',
+    scenario: SCENARIOS.restartedVoters,
   },
   'vote-not-durable': {
     text: 'E2: a restarted voter has forgotten its vote',
-    seed: 44,
+    symptom: /one vote per term/,
     install: () =>
       replace(LogFile, 'open', (original) => (dir, options) => {
         const opened = original.call(LogFile, dir, options);
         return { ...opened, hardState: { ...opened.hardState, vote: 0 } };
       }),
-    flavour: 'duels',
+    scenario: SCENARIOS.twoCandidates,
   },
   'term-not-durable': {
     text: '2.11: replies leave in a term that is not on disk',
-    seed: 39,
-    install: sentEarly('heartbeatReply'),
+    symptom: /durable term/,
+    install: earlyHeartbeatReplies,
     flavour: 'duels',
-  },
-  'ack-before-fsync': {
-    text: 'R7: a follower acknowledges entries that are not on disk',
-    seed: 1,
-    install: sentEarly('appendReply'),
-  },
-  'self-ack-before-fsync': {
-    text: 'R4: a leader counts its own entries before they are on disk',
-    seed: 1,
-    install: afterReady((ready, raft, now) => {
-      const { persist } = ready;
-      if (persist?.hardState === undefined && persist !== undefined && raft.status().role === 'leader')
-        raft.persisted(now, persist.seq);
-      return ready;
-    }),
   },
   'read-before-noop': {
     text: 'E8: a lease serves reads before the no-op of its term is applied',
-    seed: 10,
+    symptom: /fresh leased read/,
     rules: rules({
       leaseServes: (view: LeaseState, now: Milliseconds) =>
         standard.leaseServes({ ...view, applied: view.noopIndex }, now),
     }),
-    flavour: 'handOvers',
+    scenario: SCENARIOS.laggingSuccessor,
   },
   'lease-after-transfer': {
     text: 'E9: the lease goes on after leadership was handed over',
-    seed: 11,
+    symptom: /lease exclusivity/,
     rules: rules({
       leaseServes: (view: LeaseState, now: Milliseconds) =>
         standard.leaseServes({ ...view, relinquished: false }, now),
     }),
-    flavour: 'handOvers',
+    scenario: SCENARIOS.deafPredecessor,
   },
   'transfer-before-barrier': {
     text: 'E9: leadership is handed over before the own barrier ends',
-    seed: 331,
+    symptom: /lease exclusivity/,
     rules: rules({ mayTransfer: () => true }),
-    flavour: 'usurpers',
-  },
-  'commit-without-match': {
-    text: 'R5: a follower takes the commit index of a heartbeat for entries that may be others',
-    seed: 44,
-    rules: rules({
-      knownCommit: (commit: LogIndex, _matched: LogIndex, last: LogIndex) => Math.min(commit, last),
-    }),
-  },
-  'commit-old-term': {
-    text: 'R5: entries of an earlier term commit by count',
-    seed: 6142,
-    rules: rules({
-      mayCommit: (_entry: Term, _term: Term, barrierUntil: Milliseconds, now: Milliseconds) =>
-        now >= barrierUntil,
-    }),
-    flavour: 'tugOfWar',
-  },
-  'announce-before-apply': {
-    text: 'R6: the leader announces a commit that it has not applied',
-    seed: 6,
-    install: afterReady((ready, raft, now) => {
-      const last = ready.committed.at(-1);
-      if (last !== undefined) raft.applied(now, last.index);
-      return ready;
-    }),
-  },
-  'no-session-dedup': {
-    text: 'X2: a request that comes twice is executed twice',
-    seed: 5,
-    install: forgetfulLeader,
+    scenario: SCENARIOS.earlyHandOver,
   },
   'snapshot-without-sessions': {
     text: 'X5: a snapshot does not contain the sessions',
-    seed: 5,
+    symptom: /equal states/,
     install: () =>
       replace(Replica.prototype, 'save', (original) => {
         const sessions = native.replicaSave(native.replicaCreate()).sessions;
@@ -216,21 +126,22 @@ const defects = {
           return { ...original.call(this), sessions };
         };
       }),
+    scenario: SCENARIOS.changeInSnapshot,
   },
   'snapshot-keeps-conflict': {
     text: 'S3: a snapshot is published without dropping the log that contradicts it',
-    seed: 1112,
+    symptom: /log on disk/,
     install: () =>
       replace(LogState.prototype, 'matchTerm', () => {
         return function (this: LogState, mark: SnapshotMark) {
           return mark.index <= this.lastIndex;
         };
       }),
-    flavour: 'stragglers',
+    scenario: SCENARIOS.snapshotWithinLog,
   },
   'install-refused-snapshot': {
     text: 'S3: a host loads a snapshot that is behind what it has applied',
-    seed: 281,
+    symptom: /S3: only an accepted snapshot/,
     install: () =>
       replace(Raft.prototype, 'installSnapshot', (original) => {
         return function (this: Raft, now, mark) {
@@ -238,64 +149,58 @@ const defects = {
           return verdict === 'refused' ? 'keepLog' : verdict;
         };
       }),
-    flavour: 'stragglers',
-  },
-  'truncate-without-compare': {
-    text: 'R1: an append truncates what it overlaps, equal or not',
-    seed: 15,
-    rules: rules({ sameEntry: () => false }),
+    scenario: SCENARIOS.needlessSnapshot,
   },
   'vote-without-log-check': {
     text: 'E2: votes are given to candidates with a shorter log',
-    seed: 25,
+    symptom: /leader completeness/,
     rules: rules({ upToDate: () => true }),
+    scenario: SCENARIOS.laggingCandidate,
   },
   'read-index-unconfirmed': {
     text: '2.10: any echo confirms a round of reads',
-    seed: 1,
-    install: () =>
-      replace(Raft.prototype, 'step', (original) => {
-        return function (this: Raft, now, message) {
-          const changed =
-            message.type === 'heartbeatReply' ? { ...message, readRound: Number.MAX_SAFE_INTEGER } : message;
-          original.call(this, now, changed);
-        };
-      }),
+    symptom: /fresh barrier read|linearizability/,
+    install: receives((message) =>
+      message.type === 'heartbeatReply' ? { ...message, readRound: 2 ** 32 - 1 } : message,
+    ),
     flavour: 'busyUsurpers',
   },
   'echo-unconfirmed': {
     text: '2.6.4: a leader without a lease tells its followers that their data is current',
-    seed: 1,
+    symptom: /fresh local read/,
     install: () =>
       replace(Progress.prototype, 'echo', () => {
         return function (this: Progress) {
           return this.repliedAt;
         };
       }),
-    flavour: 'busyUsurpers',
+    scenario: SCENARIOS.loyalMinority,
   },
   'ready-needs-lease': {
     text: '2.10: a peer becomes ready only while its leader has a lease',
-    seed: 1,
+    symptom: /progress/,
     install: () => replaceGetter(Lease.prototype, 'confirmedAt', () => Number.NEGATIVE_INFINITY),
     flavour: 'slowNetwork',
+    swarm: { roundTripMs: 140, peers: 3, shards: 1 },
   },
   'abort-without-lease': {
     text: 'C11: a change of the members is aborted as soon as the lease has ended',
-    seed: 1,
+    symptom: /progress/,
     install: () =>
       replaceGetter(Lease.prototype, 'overdueMs', (ms) => (ms > 0 ? Math.max(ms, TIMERS.stepDownMs) : ms)),
     flavour: 'slowNetwork',
+    swarm: { roundTripMs: 140, peers: 3, shards: 1 },
   },
   'timeouts-never-grow': {
     text: 'E13: timeouts keep their configured values, however late the messages are',
-    seed: 2,
+    symptom: /progress/,
     install: () => replace(Delay.prototype, 'observe', () => () => {}),
     flavour: 'slowNetwork',
+    swarm: { roundTripMs: 1_300, peers: 3, shards: 1 },
   },
   'timeouts-never-shrink': {
     text: 'E13: timeouts stay long when the network is fast again',
-    seed: 1,
+    symptom: /progress/,
     install: () => {
       const longest = new WeakMap<Delay, Milliseconds>();
       return replaceGetter(Delay.prototype, 'ms', (ms, delay) => {
@@ -304,10 +209,11 @@ const defects = {
       });
     },
     flavour: 'slowNetwork',
+    swarm: { roundTripMs: 140, peers: 3, shards: 1 },
   },
   'ready-too-early': {
     text: '2.10: a restarted peer serves local reads before it has caught up',
-    seed: 5,
+    symptom: /fresh local read/,
     install: () =>
       replace(Replica.prototype, 'hashBy', (original) => {
         return function (this: Replica, secret) {
@@ -315,57 +221,41 @@ const defects = {
           this.publishReady(true);
         };
       }),
-  },
-  'quorum-of-new-voters': {
-    text: 'C1: during a change of the members, a majority of the new voters is sufficient',
-    seed: 1,
-    rules: rules({
-      quorum: (configuration, reachedBy) => standard.quorum({ ...configuration, outgoing: [] }, reachedBy),
-    }),
-    flavour: 'replacements',
-  },
-  'shared-vote': {
-    text: 'C4: the old and the new process of a member share a vote, without a joint step',
-    seed: 1,
-    rules: rules({
-      quorum: ({ members, outgoing }, reachedBy) =>
-        quorumValue(members.map(({ id }, at) => Math.max(reachedBy(id), reachedBy(outgoing[at] ?? id)))),
-    }),
-    flavour: 'replacements',
+    scenario: SCENARIOS.lonelyRestart,
   },
   'truncation-keeps-members': {
     text: 'C1: the members stay changed when the entry of the change is truncated',
-    seed: 144,
+    symptom: /a change of the members does not end/,
     install: () => replace(ConfigurationHistory.prototype, 'truncate', () => () => {}),
-    flavour: 'memberChanges',
+    scenario: SCENARIOS.lostChange,
   },
   'overlapping-changes': {
     text: 'C2: a leader changes the members before the previous change is committed',
-    seed: 1002,
+    symptom: /durable on a quorum/,
     rules: rules({ mayChange: () => true }),
     install: () => replaceGetter(Raft.prototype, 'members', (members) => ({ ...members, committed: true })),
-    flavour: 'replacements',
+    scenario: SCENARIOS.onlyNewMajority,
   },
   'snapshot-without-members': {
     text: 'C1: a process that loads a snapshot keeps the members that it knew before',
-    seed: 428,
+    symptom: /a change of the members does not end/,
     install: () =>
       replace(Raft.prototype, 'snapshotInstalled', (original) => {
         return function (this: Raft, now, mark) {
           original.call(this, now, mark, this.members.configuration);
         };
       }),
-    flavour: 'memberChanges',
+    scenario: SCENARIOS.changeInSnapshot,
   },
   'rise-without-all-members': {
     text: 'V4: the cluster version rises while a member is not connected',
-    seed: 38,
+    symptom: /cluster version/,
     install: () => replace(VersionChanges.prototype, 'absentMembers', () => () => []),
-    flavour: 'deployments',
+    scenario: SCENARIOS.absentRelease,
   },
   'no-rollback-window': {
     text: 'V4: the cluster version rises as soon as all members support it',
-    seed: 1,
+    symptom: /rollback window/,
     install: () =>
       replace(VersionChanges.prototype, 'tick', () => {
         return function (this: VersionChanges) {
@@ -376,7 +266,7 @@ const defects = {
   },
   'close-keeps-vote': {
     text: 'C12: a process without a directory ends with its vote',
-    seed: 2,
+    symptom: /liveness/,
     install: () =>
       replace(MemberChanges.prototype, 'request', (original) => {
         return function (this: MemberChanges, request) {
@@ -387,7 +277,7 @@ const defects = {
   },
   'vote-for-closing-process': {
     text: 'C12: a process without a vote ends without a departure, so it can still receive a vote',
-    seed: 1,
+    symptom: /liveness/,
     install: () =>
       replace(ShardWorker.prototype, 'change', (original) => {
         return function (this: ShardWorker, request) {
@@ -399,7 +289,7 @@ const defects = {
   },
   'missed-wake-up': {
     text: '2.5: a sleeping thread ignores an earlier timer',
-    seed: 1,
+    symptom: /wake-up/,
     install: () =>
       replace(Alarm.prototype, 'set', (original) => {
         return function (this: Alarm, atMs) {
@@ -407,6 +297,7 @@ const defects = {
         };
       }),
   },
+  ...LOG_DEFECTS,
   ...READ_LEASE_DEFECTS,
   ...REPLAY_DEFECTS,
   ...SPREAD_DEFECTS,

@@ -1,23 +1,29 @@
+import type { ReplicatedLog } from '../../src/cluster/shard/replicated-log.js';
+import { Replica } from '../../src/cluster/shard/state-machine.js';
+import { encodeMessage } from '../../src/net/codec/message-codec.js';
+import { Log } from '../../src/raft/log.js';
+import type { Raft } from '../../src/raft/raft.js';
 import { Rules } from '../../src/raft/rules.js';
+import type { Milliseconds } from '../../src/raft/types.js';
+import { type FullMessage, packMessage, unpackMessage } from '../support/log-messages.js';
+import { Process } from './process.js';
+import type { Scenario } from './stage.js';
 import type { Flavour, Swarm } from './swarm.js';
 
 /** A defect that is built in on purpose. The simulator must find it. */
 export interface Defect {
   /** The rule, and what is done instead. */
   readonly text: string;
+  /** Matches the violation by which it has to be found. A defect that crashes in its own code proves nothing about the checkers. */
+  readonly symptom: RegExp;
   /** Decisions of the Raft core. */
   readonly rules?: Rules;
   /** Changes code for all peers. Returns a function that restores it. */
   readonly install?: () => () => void;
-  /**
-   * A schedule that finds it. `npm run sim -- --break` prints a new one after a change of the protocol. Missing if most
-   * schedules find it. Prefer that, because each change of the timing makes a stored seed worthless.
-   */
-  readonly seed?: number;
+  /** Takes the place of the random faults, if these find the defect too rarely. */
+  readonly scenario?: Scenario;
   /** The kind of schedule that finds it most often. */
   readonly flavour?: Flavour;
-  /** With `seed`: whether all schedules have the flavour, as with `--flavour`. Otherwise a fifth are of any kind. */
-  readonly isUnmixed?: boolean;
   /** Narrows the flavour down to the schedules that find it soon. */
   readonly swarm?: Partial<Swarm>;
 }
@@ -51,3 +57,44 @@ export function replaceGetter<T extends object, K extends keyof T>(
 
 /** Returns the rules of the Raft core with other versions of some decisions. */
 export const rules = (methods: Partial<Rules>): Rules => Object.assign(new Rules(), methods);
+
+/** Returns a function that undoes several replacements. */
+export function together(...restores: readonly (() => void)[]): () => void {
+  return () => {
+    for (const restore of restores) restore();
+  };
+}
+
+/** Changes each message as it arrives. `Raft.step` would miss the ones that the native log takes. */
+export function receives(change: (message: FullMessage, raft: Raft, now: Milliseconds) => FullMessage) {
+  return () =>
+    replace(Process.prototype, 'message', (original) => {
+      return function (this: Process, shard, message, frame) {
+        const raft = this.worker.host(shard)?.raft;
+        const changed = raft ? packMessage(change(unpackMessage(message), raft, this.now)) : message;
+        original.call(this, shard, changed, frame && encodeMessage(shard, changed));
+      };
+    });
+}
+
+/** Passes the log of each shard that opens to `change`, which can replace its methods and those of its native part. */
+export function eachLog(change: (log: ReplicatedLog) => void): () => () => void {
+  return () =>
+    replace(Replica.prototype, 'follow', (original) => {
+      return function (this: Replica, log) {
+        change(log);
+        original.call(this, log);
+      };
+    });
+}
+
+/** The native log never learns of this `Condition`. `onSet` is told instead. */
+export function withoutCondition(hidden: number, onSet = (_log: Log, _holds: boolean) => {}) {
+  return () =>
+    replace(Log.prototype, 'set', (original) => {
+      return function (this: Log, condition, holds) {
+        if (condition === hidden) onSet(this, holds);
+        else original.call(this, condition, holds);
+      };
+    });
+}

@@ -4,6 +4,7 @@
  * and the other checkers see to it that nothing is lost.
  */
 
+import { isDeepStrictEqual } from 'node:util';
 import { joined, type LifeCycleDeps, leave } from '../../src/cluster/app/life-cycle.js';
 import { KnownMembers } from '../../src/cluster/members/known-members.js';
 import type { MemberChange, MemberReply, MemberRequest } from '../../src/engine/member-requests.js';
@@ -86,7 +87,7 @@ export class LifeCycles {
     const asker = random.pick([...this.#states.keys()]);
     const before = spread.decided.placement;
     // A change can end without a move, if the member needs no shard or has none.
-    while (spread.decided.placement === before && !(await this.#ask(asker, request)).done)
+    while (isDeepStrictEqual(spread.decided.placement, before) && !(await this.#ask(asker, request)).done)
       await this.#sleep(10);
     return spread.sources.find((peer) => this.#states.has(peer));
   }

@@ -15,6 +15,17 @@ import type { World } from './world.js';
 /** The newest configuration in a log. */
 type Members = Raft['members'];
 
+type Terms = Pick<Raft, 'base' | 'termAt'>;
+
+/** The native log is freed with its process, but a leader may still count what that process has acknowledged. */
+function copyTerms(raft: Raft | undefined): Terms | undefined {
+  if (raft === undefined) return undefined;
+  const { base } = raft;
+  const length = raft.status().lastIndex - base.index + 1;
+  const terms = Array.from({ length }, (_, at) => raft.termAt(base.index + at));
+  return { base, termAt: (index) => terms[index - base.index] };
+}
+
 /** How fast the lease clock of a peer runs. */
 function drawRate({ random, swarm }: World, id: MemberId): number {
   const drawn = {
@@ -42,8 +53,8 @@ export class Peer {
   #runs = 0;
   /** By shard: the members in the log of the last process that has ended. */
   #membersAtEnd: readonly (Members | undefined)[] = [];
-  /** By shard: the Raft core of that process. */
-  #raftsAtEnd: readonly (Raft | undefined)[] = [];
+  /** By shard: the terms in that log, if it was only in memory. */
+  #termsAtEnd: readonly (Terms | undefined)[] = [];
 
   constructor(world: World, id: MemberId, name: string) {
     this.#world = world;
@@ -112,13 +123,13 @@ export class Peer {
   /** Whether an entry is as durable as this peer can make it. Without a directory, that is in its memory. */
   holds(shard: number, index: LogIndex, term: Term): boolean {
     if (this.hasDirectory) return this.disk.log(shard).holds(index, term);
-    const raft = this.host(shard)?.raft ?? this.#raftsAtEnd[shard];
+    const raft = this.host(shard)?.raft ?? this.#termsAtEnd[shard];
     return raft !== undefined && (index <= raft.base.index || raft.termAt(index) === term);
   }
 
   end(death: Death): void {
     if (!this.hasDirectory && this.process !== undefined)
-      this.#raftsAtEnd = this.process.replicas.map((_, shard) => this.host(shard)?.raft);
+      this.#termsAtEnd = this.process.replicas.map((_, shard) => copyTerms(this.host(shard)?.raft));
     this.#membersAtEnd = Array.from({ length: this.#world.swarm.shards }, (_, shard) => this.members(shard));
     this.process?.end();
     this.process = undefined;

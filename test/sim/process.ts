@@ -8,7 +8,7 @@ import { type NativeHandle, native } from '../../src/native/addon.js';
 import { splitFrames } from '../../src/net/codec/frame.js';
 import { checkOpenOptions, workerSettingsOf } from '../../src/options/open.js';
 import type { Configuration } from '../../src/raft/configuration.js';
-import type { MemberId } from '../../src/raft/types.js';
+import type { MemberId, Message } from '../../src/raft/types.js';
 import { check } from './checkers/violation.js';
 import { DiskThread } from './disk-thread.js';
 import { ProcessEvents } from './events/process-events.js';
@@ -150,6 +150,11 @@ export class Process {
   /** Offers a frame to the native log, as a connection does. Returns whether the log has handled it. */
   takes(from: MemberId, frame: Buffer): boolean {
     return this.worker.driver.receive(from, frame, 0, frame.length) > 0;
+  }
+
+  /** Handles a Raft message. Heartbeats have no `frame` of their own. */
+  message(shard: number, message: Message, frame: Buffer | undefined): void {
+    if (frame === undefined || !this.takes(message.from, frame)) this.worker.message(shard, message);
   }
 
   /** No shard sleeps beyond one of its timers. */

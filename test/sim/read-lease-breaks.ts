@@ -1,34 +1,47 @@
 /** Deliberate defects in the rules of read leases. `breaks.ts` has those of all other rules. */
 
 import { timeOf } from '../../src/cluster/entry-payload.js';
-import { Replica } from '../../src/cluster/shard/state-machine.js';
+import { native } from '../../src/native/addon.js';
 import { Grants } from '../../src/raft/grants.js';
 import { Promises } from '../../src/raft/lease.js';
-import { Raft } from '../../src/raft/raft.js';
+import type { Log } from '../../src/raft/log.js';
+import { Condition } from '../../src/raft/native-log.js';
 import { ReadLease } from '../../src/raft/read-lease.js';
-import type { Entry, Message } from '../../src/raft/types.js';
+import type { Entry } from '../../src/raft/types.js';
+import { unpackMessage } from '../support/log-messages.js';
 import { encodeTime } from '../support/payloads.js';
-import { type Defect, replace, replaceGetter, rules } from './defect.js';
+import {
+  type Defect,
+  eachLog,
+  receives,
+  replace,
+  replaceGetter,
+  rules,
+  together,
+  withoutCondition,
+} from './defect.js';
+import { Process } from './process.js';
+import { SCENARIOS } from './scenarios.js';
 
-/** Changes each message before the Raft core handles it. */
-function receives(change: (message: Message) => Message): () => () => void {
-  return () =>
-    replace(Raft.prototype, 'step', (original) => {
-      return function (this: Raft, now, message) {
-        original.call(this, now, change(message));
-      };
-    });
-}
-
-/** Holders mark the keys of another payload than the one that they apply. */
+/** Holders mark the keys of another payload than the one that they apply. This function does so in the place of the log. */
 function marksInstead(change: (payload: Buffer) => Uint8Array): () => () => void {
+  const marking = new WeakMap<Log, boolean>();
   return () =>
-    replace(Replica.prototype, 'mark', (original) => {
-      return function (this: Replica, entry: Entry) {
-        const data = entry.kind === 'configuration' ? entry.data : change(Buffer.from(entry.data));
-        original.call(this, { ...entry, data });
-      };
-    });
+    together(
+      withoutCondition(Condition.marking, (log, holds) => marking.set(log, holds))(),
+      replace(Process.prototype, 'message', (original) => {
+        return function (this: Process, shard, message, frame) {
+          const { id = 0, log } = this.replicas[shard] ?? {};
+          const isStored = ({ index, term }: Entry) => log?.term(index) === term;
+          const full = unpackMessage(message);
+          const missing = full.type === 'append' ? full.entries.filter((entry) => !isStored(entry)) : [];
+          original.call(this, shard, message, frame);
+          if (log === undefined || !marking.get(log)) return;
+          for (const { index, kind, data } of missing.filter(isStored))
+            if (kind !== 'configuration') native.replicaMark(id, index, change(Buffer.from(data)));
+        };
+      }),
+    );
 }
 
 /** Replaces a word of the payload by one of the same length. */
@@ -48,25 +61,25 @@ function withoutTime(payload: Buffer): Buffer {
 export const READ_LEASE_DEFECTS = {
   'read-lease-from-arrival': {
     text: 'F1: a read lease counts from the arrival of the grant',
-    seed: 2,
+    symptom: /length of a read lease/,
     rules: rules({ readLeaseEnd: (_repliedAt, durationMs, arrivedAt) => arrivedAt + durationMs }),
     flavour: 'holders',
   },
   'grant-too-long': {
     text: 'F1: a read lease lasts as long as the lease of the leader, without regard to clock rates',
-    seed: 2,
+    symptom: /length of a read lease/,
     rules: rules({ grantDuration: (restMs) => restMs }),
     flavour: 'holders',
   },
   'commit-without-holders': {
     text: 'F2: a quorum commits an entry that a holder has not acknowledged',
-    seed: 1,
-    install: () => replaceGetter(Grants.prototype, 'heldIndex', () => Number.POSITIVE_INFINITY),
+    symptom: /fresh read under a read lease/,
+    install: eachLog((log) => replace(log.native, 'setHolders', () => () => {})),
     flavour: 'holders',
   },
   'grant-ends-with-connection': {
     text: 'F2: the leader forgets a grant when the connection to its holder closes',
-    seed: 2,
+    symptom: /fresh read under a read lease/,
     install: () =>
       replace(Grants.prototype, 'peerDown', () => {
         return function (this: Grants, from) {
@@ -77,67 +90,67 @@ export const READ_LEASE_DEFECTS = {
   },
   'no-marks': {
     text: 'F3: a holder acknowledges entries without marking their keys',
-    seed: 1,
-    install: () => replace(Replica.prototype, 'mark', () => () => {}),
+    symptom: /fresh read under a read lease/,
+    install: withoutCondition(Condition.marking),
     flavour: 'holders',
   },
   'script-marks-declared-keys': {
     text: 'F3: a script marks only the keys in its arguments',
-    seed: 1,
+    symptom: /fresh read under a read lease/,
     install: marksInstead(rewritten('EVAL', 'SADD')),
     flavour: 'holders',
   },
   'script-marks-first-key': {
     text: 'F3: a script that writes only its keys marks just the first of them',
-    seed: 1,
+    symptom: /fresh read under a read lease/,
     install: marksInstead(rewritten('ARGV[1])\r\n$1\r\n2', 'ARGV[1])\r\n$1\r\n1')),
     flavour: 'holders',
   },
   'script-misses-prefix': {
     text: 'F3: a script does not mark each prefix that its user may access',
-    seed: 1,
+    symptom: /fresh read under a read lease/,
     install: marksInstead(rewritten('~c*', '~z*')),
     flavour: 'holders',
   },
   'eviction-marks-nothing': {
     text: 'F3: an eviction does not mark the keys that it removes',
-    seed: 1,
+    symptom: /fresh read under a read lease/,
     install: marksInstead(rewritten('\0\r\n$1\r\na\r\n', '\0\r\n$1\r\nz\r\n')),
     flavour: 'holders',
   },
   'time-marks-nothing': {
     text: 'F3: a holder reads keys and fields that the time of a received entry has ended',
-    seed: 1,
+    symptom: /fresh read under a read lease/,
     install: marksInstead(withoutTime),
     flavour: 'holders',
   },
   'ignore-grant-index': {
     text: 'F4: a holder reads before it has the entries that were committed without it',
-    seed: 1,
+    symptom: /fresh read under a read lease/,
     rules: rules({ readLeaseBound: (_grantIndex, lastIndex) => lastIndex }),
     flavour: 'returningHolders',
   },
   'ignore-unmarked-entries': {
     text: 'F4: a holder reads before it has applied the entries that it received without a lease',
-    seed: 1,
+    symptom: /fresh read under a read lease/,
     rules: rules({ readLeaseBound: (grantIndex) => grantIndex }),
     flavour: 'holders',
   },
   'vote-hides-grants': {
     text: 'F5: the vote of a former leader does not report the read leases that it has granted',
-    seed: 2,
+    symptom: /lease exclusivity/,
     install: () => replace(Promises.prototype, 'cover', () => () => {}),
-    flavour: 'bypassedHolders',
+    scenario: SCENARIOS.electionPastHolder,
   },
   'transfer-ignores-grants': {
     text: 'F6: leadership is handed over while followers hold read leases',
-    seed: 41,
+    symptom: /lease exclusivity/,
     install: () => replaceGetter(Grants.prototype, 'isEmpty', () => true),
-    flavour: 'bypassedHolders',
+    scenario: SCENARIOS.handOverPastHolder,
   },
   'return-keeps-lease': {
     text: 'F6: a holder continues to read, and to accept grants, after it has returned its lease',
-    seed: 2,
+    symptom: /fresh read under a read lease/,
     install: () =>
       replace(ReadLease.prototype, 'giveBack', (original) => {
         return function (this: ReadLease) {
@@ -150,9 +163,9 @@ export const READ_LEASE_DEFECTS = {
   },
   'return-cancels-later-grants': {
     text: 'F6: a delayed return also cancels the grants for later requests',
-    seed: 7,
+    symptom: /fresh read under a read lease/,
     install: receives((message) =>
-      message.type === 'leaseReturn' ? { ...message, returnedAt: Number.POSITIVE_INFINITY } : message,
+      message.type === 'leaseReturn' ? { ...message, returnedAt: Number.MAX_VALUE } : message,
     ),
     flavour: 'returningHolders',
   },

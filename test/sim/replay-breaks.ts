@@ -22,6 +22,7 @@ function withoutBacklogs<T>(work: () => T): T {
 export const REPLAY_DEFECTS = {
   'balance-ignores-replay': {
     text: 'G9: the balance transfers a shard to a follower that replays it',
+    symptom: /no wait for a replay/,
     install: () =>
       replace(Placement.prototype, 'moves', (original) => {
         return function (this: Placement, self, shards, nowMs) {
@@ -38,6 +39,7 @@ export const REPLAY_DEFECTS = {
   },
   'close-ignores-replay': {
     text: 'G9: a process that closes chooses its successor only by the length of the log',
+    symptom: /no wait for a replay/,
     install: () =>
       replace(ShardHost.prototype, 'transfer', (original) => {
         return function (this: ShardHost, to) {
@@ -49,6 +51,7 @@ export const REPLAY_DEFECTS = {
   },
   'removal-ignores-replay': {
     text: 'G9: a leader that is removed passes its shard to a follower that replays it',
+    symptom: /no wait for a replay/,
     install: () =>
       replace(MemberChanges.prototype, 'tick', (original) => {
         return function (this: MemberChanges) {

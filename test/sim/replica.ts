@@ -47,7 +47,7 @@ export class VirtualReplica extends Replica {
   /** Until when the lease serves reads, on the lease clock. */
   leaseUntil = 0;
   readLeaseUntil = 0;
-  #log: ReplicatedLog | undefined;
+  log: ReplicatedLog | undefined;
 
   constructor(id: number, options: ReplicaOptions) {
     super(id, WAIT_MS);
@@ -56,7 +56,7 @@ export class VirtualReplica extends Replica {
 
   override follow(log: ReplicatedLog): void {
     super.follow(log);
-    this.#log = log;
+    this.log = log;
   }
 
   override awaitEntry(onEnd: () => void): void {
@@ -65,7 +65,7 @@ export class VirtualReplica extends Replica {
 
   /** A stepped log leaves each entry to its host. It is executed at its end, so that the checkers see each state. */
   override finishEntry(now: number): void {
-    const log = this.#log as ReplicatedLog;
+    const log = this.log as ReplicatedLog;
     const entry = log.entry(log.applied + 1);
     const payload = entry.kind === 'configuration' ? null : withNativeVersion(entry).data;
     const outcomes = native.replicaApply(this.id, entry.index, payload, log.get(Field.executing), WAIT_MS);

@@ -7,6 +7,7 @@ import type { Peer } from './peer.js';
 import { TIMEOUT_MS } from './process.js';
 import { runReplay } from './replays.js';
 import { requireProgress } from './slow-network.js';
+import { Stage } from './stage.js';
 import { World, type WorldOptions } from './world.js';
 
 /** In a settled cluster, a subscription reaches the leaders within this time. */
@@ -40,7 +41,7 @@ export function runSchedule(seed: number, options: WorldOptions = {}): Promise<R
   const world = new World(seed, options);
   if (world.swarm.roundTripMs !== undefined)
     return reportOf(seed, world, async () => checkLists(world, await requireProgress(world)));
-  const { storage, replayDuring } = world.swarm;
+  const { storage, replayDuring, scenario } = world.swarm;
   if (replayDuring !== undefined)
     return reportOf(seed, world, async () => checkFaultless(world, await runReplay(world, replayDuring)));
   if (storage !== undefined) return reportOf(seed, world, () => runLifeCycles(world, storage));
@@ -48,7 +49,8 @@ export function runSchedule(seed: number, options: WorldOptions = {}): Promise<R
   return reportOf(seed, world, async () => {
     for (const peer of world.peers) world.start(peer);
     faults.start();
-    await (world.recoveries?.run() ?? world.run(world.swarm.faultsMs));
+    if (scenario !== undefined) await new Stage(world).play(scenario);
+    else await (world.recoveries?.run() ?? world.run(world.swarm.faultsMs));
     const healthy = heal(world, faults);
     await finishMoves(world, healthy);
     await settle(world, healthy);

@@ -9,38 +9,13 @@ import { checkLists, runSchedule } from './schedule.js';
 import { explain, search, UNTIMED } from './search.js';
 import { ROUND_TRIPS_MS } from './slow-network.js';
 import { VirtualSnapshotFiles } from './snapshot-files.js';
+import { FAULTLESS, LIGHT } from './stage.js';
 import { only, type Swarm } from './swarm.js';
 import { World } from './world.js';
 
-const light = { clients: 1, pendingMax: 1, thinkMs: 50, snapshotLogBytes: 1e9 } as const;
-
-const faultless = {
-  peers: 3,
-  shards: 1,
-  timers: TIMERS,
-  limits: {},
-  weights: only({}),
-  ...light,
-  faultEveryMs: 1e9,
-  buggify: 0,
-  apply: { slowChance: 0, slowMs: 0 },
-  network: {
-    loss: 0,
-    duplication: 0,
-    delayMs: 0.3,
-    bytesPerMs: 100_000,
-    reorder: false,
-    queueBytesMax: 1e7,
-    reconnectMs: 20,
-    noticeMs: 5,
-    resets: true,
-  },
-  disk: { syncMs: 1, bytesPerMs: 100_000 },
-} satisfies Partial<Swarm>;
-
 /** Returns three peers that have run for a second without faults. A scenario needs no particular seed. */
 async function started(swarm: Partial<Swarm>) {
-  const world = new World(1, { swarm: { ...faultless, ...swarm } });
+  const world = new World(1, { swarm: { ...FAULTLESS, ...swarm } });
   onTestFinished(() => world.close());
   for (const peer of world.peers) world.start(peer);
   await world.run(1_000);
@@ -83,7 +58,7 @@ describe('simulated clusters', UNTIMED, () => {
   });
 
   it('replace a member after its silent connection has closed', async () => {
-    const network = { ...faultless.network, resets: false, noticeMs: 1e9 };
+    const network = { ...FAULTLESS.network, resets: false, noticeMs: 1e9 };
     const { world, leader, follower, until } = await started({ network, clients: 0 });
     follower.end('kill');
     world.network.ended(follower.id);
@@ -183,7 +158,7 @@ describe('simulated clusters', UNTIMED, () => {
   });
 
   it('commit an aborted change with the previous voters alone (C11)', async () => {
-    const network = { ...faultless.network, noticeMs: 1e9 };
+    const network = { ...FAULTLESS.network, noticeMs: 1e9 };
     const { world, leader, follower, other, until } = await started({ network });
     const status = () => leader.process?.worker.status()[0];
     const { term, voters } = status() ?? expect.fail('no shard');
@@ -228,7 +203,7 @@ describe('a broken assumption', UNTIMED, () => {
       timers: TIMERS,
       clockSpread: 0.6,
       clocks: 'outlier',
-      ...light,
+      ...LIGHT,
       faultsMs: 1_000,
       faultEveryMs: 300,
       weights: only({ usurp: 1, heal: 1 }),
@@ -240,7 +215,7 @@ describe('a broken assumption', UNTIMED, () => {
 
 describe('the outage after a crash', UNTIMED, () => {
   async function outage(seed: number): Promise<number> {
-    const world = new World(seed, { swarm: faultless });
+    const world = new World(seed, { swarm: FAULTLESS });
     try {
       for (const peer of world.peers) world.start(peer);
       await world.run(3_000 + world.random.between(0, 100));

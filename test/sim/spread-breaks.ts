@@ -2,7 +2,6 @@
 import { MemberChanges } from '../../src/cluster/members/member-changes.js';
 import { Succession } from '../../src/cluster/members/succession.js';
 import { Barriers } from '../../src/cluster/shard/barriers.js';
-import { OwnRequests } from '../../src/cluster/shard/own-requests.js';
 import { ShardHost } from '../../src/cluster/shard/shard-host.js';
 import { partsOf } from '../../src/cluster/spread/budgets.js';
 import { LeaderReads } from '../../src/cluster/spread/leader-reads.js';
@@ -14,20 +13,11 @@ import { SpreadShard } from '../../src/cluster/spread/spread-shard.js';
 import { type Configuration, withoutVote } from '../../src/raft/configuration.js';
 import { Holding } from '../../src/raft/holding.js';
 import { Raft } from '../../src/raft/raft.js';
-import type { Message } from '../../src/raft/types.js';
-import { type Defect, replace, replaceGetter } from './defect.js';
+import { type Defect, receives, replace, replaceGetter, together } from './defect.js';
 import type { SpreadSwarm } from './spread.js';
+import { FAULTLESS } from './stage.js';
 import { only, type Swarm } from './swarm.js';
-
-/** Changes the messages that a Raft core receives. */
-function beforeStep(change: (message: Message, raft: Raft) => Message): () => () => void {
-  return () =>
-    replace(Raft.prototype, 'step', (original) => {
-      return function (this: Raft, now, message) {
-        original.call(this, now, change(message, this));
-      };
-    });
-}
+import { switchOn } from './switches.js';
 
 /** Reads count as confirmed when they arrive at a peer that takes itself for the leader. */
 function unconfirmedReads(): () => void {
@@ -57,21 +47,6 @@ function unorderedReads(): () => void {
   });
 }
 
-/** A guest takes each reply for the next one that it awaits. */
-function unorderedOutcomes(): () => void {
-  return replace(OwnRequests.prototype, 'received', (original) => {
-    return function (this: OwnRequests, id, index, outcomes) {
-      const first = outcomes.length > 0 ? Number(outcomes.readBigUInt64LE(1)) : 0;
-      const restore = replaceGetter(Session.prototype, 'firstPendingSeq', (seq) => {
-        restore();
-        return Math.max(seq, first);
-      });
-      original.call(this, id, index, outcomes);
-      restore();
-    };
-  });
-}
-
 /** Changes the configurations that the leader appends. */
 function beforeChange(change: (next: Configuration, host: ShardHost) => Configuration): () => () => void {
   return () =>
@@ -85,7 +60,7 @@ function beforeChange(change: (next: Configuration, host: ShardHost) => Configur
 /** Moves the fence into the step that only the survivor makes. */
 function fenceOfSurvivor(): () => void {
   const fences = new WeakMap<Raft, () => void>();
-  const restores = [
+  return together(
     replace(Raft.prototype, 'endGenerations', (original) => {
       return function (this: Raft, now, generation) {
         fences.set(this, () => original.call(this, now, generation));
@@ -97,10 +72,7 @@ function fenceOfSurvivor(): () => void {
         original.call(this);
       };
     }),
-  ];
-  return () => {
-    for (const restore of restores) restore();
-  };
+  );
 }
 
 /** Runs `work` as if all leaders had reported empty shards. */
@@ -142,35 +114,40 @@ function small(spread: Partial<SpreadSwarm> & Pick<SpreadSwarm, 'copies'>): Part
 export const SPREAD_DEFECTS = {
   'log-for-all': {
     text: 'H1: each process follows each log',
+    symptom: /liveness/,
     install: () => replaceGetter(Holding.prototype, 'needsLog', () => true),
     flavour: 'calmMoves',
     swarm: { ...small({ copies: 1 }), shards: 2, faultsMs: 300, weights: only({}) },
   },
   'drop-as-voter': {
     text: 'H1: a process drops a shard as soon as the table omits it, although it still votes',
+    symptom: /drop without a vote/,
     install: () => replaceGetter(Holding.prototype, 'mayVote', () => false),
     flavour: 'stalledMoves',
   },
   'guest-read-without-barrier': {
     text: 'H2: a leader executes the reads of guests without a lease or a read barrier',
+    symptom: /fresh leader read/,
     install: unconfirmedReads,
     flavour: 'busyUsurpers',
     swarm: { spread: { copies: 3, zones: 0, membersMax: 0 }, peers: 3, shards: 2 },
   },
   'guest-reads-out-of-order': {
     text: 'H2: the reply to a read counts although an earlier read is executed after it',
+    symptom: /order of reads/,
     // Three frames must overtake each other around a write, which happens in about one of ten of these short schedules.
-    seed: 8,
     install: unorderedReads,
     flavour: 'unrulyGuests',
   },
   'outcome-after-a-gap': {
     text: 'H3: a guest accepts an outcome although an earlier one is missing',
-    install: unorderedOutcomes,
+    symptom: /which does not end/,
+    install: switchOn('outcomeAfterGap'),
     flavour: 'unrulyGuests',
   },
   'table-without-zones': {
     text: 'H4: the placement table ignores the zones',
+    symptom: /liveness/,
     install: () =>
       replace(Moves.prototype, 'next', (original) => {
         return function (this: Moves, current, isAvailable) {
@@ -187,6 +164,7 @@ export const SPREAD_DEFECTS = {
   },
   'all-moves-at-once': {
     text: 'H5: the next move begins while a shard is being copied',
+    symptom: /one move at a time/,
     install: () =>
       replace(Moves.prototype, 'next', (original) => {
         return function (this: Moves, current, isAvailable) {
@@ -200,6 +178,7 @@ export const SPREAD_DEFECTS = {
   },
   'removal-before-moves': {
     text: 'H5: a member is removed while it still votes in other shards',
+    symptom: /removal after the moves/,
     install: () =>
       replace(Moves.prototype, 'next', (original) => {
         return function (this: Moves, current, isAvailable) {
@@ -214,6 +193,7 @@ export const SPREAD_DEFECTS = {
   },
   'source-leaves-first': {
     text: 'H6: the source of a move loses its vote before the target has the data',
+    symptom: /copies during a move/,
     install: beforeChange((next, host) => {
       const { members } = host.raft.members.configuration;
       const source = next.members.find(({ id }) => id !== 0 && id !== host.raft.status().id);
@@ -232,7 +212,8 @@ export const SPREAD_DEFECTS = {
   },
   'drop-forgets-log': {
     text: 'H7: a process that has dropped a shard judges candidates as if its log were empty',
-    install: beforeStep((message, { holding }) => {
+    symptom: /leader completeness/,
+    install: receives((message, { holding }) => {
       const isRequest = message.type === 'vote' || message.type === 'preVote';
       return isRequest && holding.isDropped
         ? { ...message, lastTerm: message.term, lastIndex: 1e9 }
@@ -242,7 +223,8 @@ export const SPREAD_DEFECTS = {
   },
   'entries-after-drop': {
     text: 'H7: a process continues its log after a drop, without a snapshot',
-    install: beforeStep((message, { holding }) => {
+    symptom: /exactly once|equal states|fresh \w+ read/,
+    install: receives((message, { holding }) => {
       if (holding.isWanted) holding.isDropped = false;
       return message;
     }),
@@ -257,14 +239,21 @@ export const SPREAD_DEFECTS = {
   },
   'close-asks-only-shard-0': {
     text: 'C12: the only copy of a shard ends before the leader knows its successor, because shard 0 can spare it',
-    seed: 135,
-    isUnmixed: true,
+    symptom: /copies after open/,
     install: () => replace(Succession.prototype, 'keepsMajorities', () => () => true),
     flavour: 'deployedMoves',
-    swarm: { spread: { copies: 1, zones: 0, membersMax: 0 }, peers: 4, shards: 5, thinkMs: 1_000 },
+    swarm: {
+      spread: { copies: 1, zones: 0, membersMax: 0 },
+      peers: 4,
+      shards: 5,
+      thinkMs: 1_000,
+      // The next leader must not be connected to the successor yet.
+      network: { ...FAULTLESS.network, reconnectMs: 300 },
+    },
   },
   'removal-ignores-memory': {
     text: 'H10: a member is removed although a shard will not fit into the others',
+    symptom: /memory after a removal/,
     install: () =>
       replace(MemberChanges.prototype, 'request', (original) => {
         return function (this: MemberChanges, request) {
@@ -276,6 +265,7 @@ export const SPREAD_DEFECTS = {
   },
   'move-ignores-memory': {
     text: 'H10: a member in a new zone receives all shards, although they do not fit',
+    symptom: /memory after a move/,
     install: () =>
       replace(Moves.prototype, 'next', (original) => {
         return function (this: Moves, current, isAvailable) {
@@ -293,6 +283,7 @@ export const SPREAD_DEFECTS = {
   },
   'fullest-member-first': {
     text: 'H10: a full member receives a shard before it has passed one on',
+    symptom: /order of the moves/,
     install: () =>
       replace(Moves.prototype, 'next', (original) => {
         return function (this: Moves, current, isAvailable) {
@@ -308,13 +299,13 @@ export const SPREAD_DEFECTS = {
   },
   'open-before-move': {
     text: 'C13: open() resolves while a shard that moves away still counts the vote of the previous process',
+    symptom: /copies after open/,
     install: () => replaceGetter(SpreadShard.prototype, 'awaitsMove', () => false),
     flavour: 'deployedMoves',
   },
   'open-during-joint-step': {
     text: 'C13: open() resolves while the joint step of such a move still needs the lost vote',
-    seed: 7,
-    isUnmixed: true,
+    symptom: /copies after open/,
     install: () =>
       replace(LeaderReports.prototype, 'get', (original) => {
         return function (this: LeaderReports, shard) {
@@ -325,15 +316,17 @@ export const SPREAD_DEFECTS = {
     flavour: 'deployedMoves',
     // On slow disks, the step lasts long enough for a report.
     swarm: {
-      disk: { syncMs: 60, bytesPerMs: 100_000 },
-      spread: { copies: 3, zones: 0, membersMax: 5, stallMs: 2_000 },
+      disk: { syncMs: 120, bytesPerMs: 100_000 },
+      spread: { copies: 3, zones: 0, membersMax: 5, stallMs: 3_500 },
       peers: 5,
-      thinkMs: 2_000,
-      faultsMs: 8_000,
+      shards: 3,
+      clients: 0,
+      faultsMs: 2_000,
     },
   },
   'no-fence': {
     text: 'H11: only the survivor ends the previous generation of a shard',
+    symptom: /fence/,
     install: fenceOfSurvivor,
     flavour: 'shardRecoveries',
   },

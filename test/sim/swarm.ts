@@ -7,6 +7,7 @@ import { type HandOver, replays } from './replays.js';
 import { slowNetwork } from './slow-network.js';
 import type { SpreadSwarm } from './spread.js';
 import { spreadFlavours } from './spread-swarm.js';
+import type { Scenario } from './stage.js';
 
 /** What one schedule is like. Drawn per seed, so that each kind of trouble meets each other kind undiluted. */
 export interface Swarm {
@@ -60,6 +61,8 @@ export interface Swarm {
   readonly roundTripMs?: number;
   /** If it is set, the only trouble is that one follower applies nothing during this event. See `replays.ts`. */
   readonly replayDuring?: HandOver;
+  /** If it is set, it causes all faults. See `scenarios.ts`. */
+  readonly scenario?: Scenario;
   /** Chance that a peer has no directory. Its process must not restart, so it can only be replaced. */
   readonly withoutDirectory?: number;
   /** If it is set, processes open and close instead of failing. See `life-cycles.ts`. */
@@ -465,16 +468,11 @@ export function isFlavour(name: string): name is Flavour {
 
 export const FLAVOUR_NAMES: readonly string[] = Object.keys(ALL_FLAVOURS);
 
-/**
- * Draws a schedule.
- *
- * @param hunting - The flavour of most schedules.
- * @param share - The share of schedules with this flavour.
- */
-export function drawSwarm(random: Random, hunting?: Flavour, share = 0.8): Swarm {
+/** Draws a schedule, of the flavour `wanted` if that is given. */
+export function drawSwarm(random: Random, wanted?: Flavour): Swarm {
   const drawn = drawOrdinary(random);
   const flavour = random.chance(0.2) ? random.pick(Object.keys(FLAVOURS) as Flavour[]) : undefined;
-  const chosen = hunting !== undefined && random.chance(share) ? hunting : flavour;
+  const chosen = wanted ?? flavour;
   return chosen === undefined ? drawn : { ...drawn, ...ALL_FLAVOURS[chosen](random) };
 }
 

@@ -17,6 +17,7 @@ import { ENTRY_BYTES } from '../../src/raft/log.js';
 import type { Raft } from '../../src/raft/raft.js';
 import { Rules } from '../../src/raft/rules.js';
 import type { Entry, MemberId, Message } from '../../src/raft/types.js';
+import { unpackMessage } from '../support/log-messages.js';
 import { BREAKS, type Break } from './breaks.js';
 import { Elections } from './checkers/elections.js';
 import { ListHistory } from './checkers/lists.js';
@@ -34,6 +35,7 @@ import { Releases } from './releases.js';
 import type { VirtualReplica } from './replica.js';
 import { Scheduler } from './scheduler.js';
 import { Spread } from './spread.js';
+import { swarmOf } from './stage.js';
 import { addHostFaults, drawSwarm, type Flavour, type Swarm, withReaders } from './swarm.js';
 
 /** Files in memory cost a tenth of the time. */
@@ -93,13 +95,14 @@ export class World {
   onRare: (peer: Peer) => void = () => {};
   /** Called when a leader hands its leadership over. */
   onHandOver: (peer: Peer) => void = () => {};
+  /** In a scenario: returns how long a Raft message waits before it leaves. With Infinity, it is lost. */
+  extraDelayMs: ((message: Message) => number) | undefined;
 
   constructor(seed: number, options: WorldOptions = {}) {
     const { broken, isIntact, flavour, trace, swarm, faultsMsMax = Number.POSITIVE_INFINITY } = options;
     this.random = new Random(seed);
     const defect = broken && BREAKS[broken];
-    const isMixed = flavour === undefined && defect?.seed !== undefined && !defect.isUnmixed;
-    const drawn = drawSwarm(this.random, flavour ?? defect?.flavour, isMixed ? undefined : 1);
+    const drawn = drawSwarm(this.random, flavour ?? defect?.flavour);
     // Deliberate defects are found sooner without them, and the tests choose exactly what happens.
     const isPlain = broken !== undefined || flavour !== undefined || swarm !== undefined;
     const varied = isPlain ? drawn : addHostFaults(drawn, new Random(~seed));
@@ -107,7 +110,7 @@ export class World {
     const whole = {
       failFast: !isPlain && seed % 4 === 0,
       ...(mayAddReaders ? withReaders(varied, new Random(seed ^ 0x5bd1e995)) : varied),
-      ...(flavour === undefined && defect?.swarm),
+      ...(flavour === undefined && (defect?.scenario ? swarmOf(defect.scenario) : defect?.swarm)),
       ...swarm,
     };
     this.swarm = { ...whole, faultsMs: Math.min(whole.faultsMs, faultsMsMax) };
@@ -338,13 +341,17 @@ export class World {
       this.checked(() => this.truths[shard]?.elections.sends(message, durable.hardState));
     if (message.type === 'timeoutNow') this.onHandOver(sender);
     this.#note(from * 64 + to + message.term * 4_096, message.type.length);
-    this.network.send(from, to, connection, frame?.length ?? 64, () => {
-      const { process } = this.peer(to);
-      process?.enter('io', () => {
-        this.trace(() => `${to}/${shard} <- ${JSON.stringify(message, brief)}`);
-        if (frame === undefined || !process.takes(from, frame)) process.worker.message(shard, message);
+    const send = () =>
+      this.network.send(from, to, connection, frame?.length ?? 64, () => {
+        const { process } = this.peer(to);
+        process?.enter('io', () => {
+          this.trace(() => `${to}/${shard} <- ${JSON.stringify(unpackMessage(message), brief)}`);
+          process.message(shard, message, frame);
+        });
       });
-    });
+    const delayMs = this.extraDelayMs?.(message) ?? 0;
+    if (delayMs === 0) send();
+    else if (Number.isFinite(delayMs)) this.scheduler.after(delayMs, send);
   }
 
   #note(...values: readonly number[]): void {
@@ -459,7 +466,6 @@ function isJoint({ outgoing }: Configuration): boolean {
 }
 
 function brief(name: string, value: unknown): unknown {
-  if (name === 'body') return undefined;
   return name === 'entries' && Array.isArray(value) ? value.length : value;
 }
 

@@ -32,16 +32,19 @@ function withoutIndex(tag: number, applies = (_worker: ShardWorker, _shard: numb
 export const EVENT_DEFECTS = {
   'subscription-from-arrival': {
     text: 'H9: an outlet begins at the present index of the leader instead of that of the subscription',
+    symptom: /no lost message/,
     install: withoutIndex(Tag.subscribe),
     flavour: 'events',
   },
   'new-outlet-skips': {
     text: 'H9: a new leader does not continue after the last index that the guest has received',
+    symptom: /no lost message/,
     install: withoutIndex(Tag.resume),
     flavour: 'unrulyEvents',
   },
   'new-holder-repeats': {
     text: 'H9: a process that gains a shard delivers again what it has received while it copied the shard',
+    symptom: /messages once and in order/,
     install: withoutIndex(Tag.end, (worker, shard) => worker.host(shard)?.raft.holding.needsLog === true),
     flavour: 'borrowedEvents',
   },

@@ -1,0 +1,187 @@
+/** Deliberate defects in the rules of the native log, and in what the Raft core and that log tell each other. */
+import { ShardHost } from '../../src/cluster/shard/shard-host.js';
+import { ByteReader, ByteWriter } from '../../src/log/byte-cursor.js';
+import { FrameKind } from '../../src/net/codec/frame.js';
+import { Core } from '../../src/raft/core.js';
+import { Promises } from '../../src/raft/lease.js';
+import { Log } from '../../src/raft/log.js';
+import { Condition, Field } from '../../src/raft/native-log.js';
+import { quorumValue } from '../../src/raft/quorum.js';
+import { Rules } from '../../src/raft/rules.js';
+import type { MemberId } from '../../src/raft/types.js';
+import { encodeControl } from '../support/payloads.js';
+import { type Defect, eachLog, replace, replaceGetter, rules, together, withoutCondition } from './defect.js';
+import { Process } from './process.js';
+import { SCENARIOS } from './scenarios.js';
+import { only } from './swarm.js';
+import { switchOn } from './switches.js';
+
+/** In this role, the log counts entries as durable when their write begins. */
+function durableAtOnce(role: 'leader' | 'follower'): () => () => void {
+  return eachLog(({ native }) => {
+    let present = 'follower';
+    replace(native, 'lead', (original) => (barrierUntil) => {
+      present = 'leader';
+      original.call(native, barrierUntil);
+    });
+    replace(native, 'follow', (original) => (term, leader) => {
+      present = 'follower';
+      original.call(native, term, leader);
+    });
+    replace(native, 'submit', (original) => (seq) => {
+      const before = original.call(native, seq);
+      if (present === role) native.persisted(0, seq);
+      return before;
+    });
+  });
+}
+
+type Ids = readonly MemberId[];
+
+/** During a change of the members, the log commits with a majority of the single set that `choose` returns. */
+function commitsWith(choose: (voters: Ids, outgoing: Ids) => Ids): () => () => void {
+  return eachLog(({ native }) =>
+    replace(native, 'setMembers', (original) => (now, voters, outgoing, followers, fields) => {
+      const chosen = outgoing.length > 0 ? choose(voters, outgoing) : voters;
+      original.call(native, now, chosen, [], followers, fields);
+    }),
+  );
+}
+
+/** The leader assigns a new session to a repeated session run, so it is executed again. */
+function forgetfulLeader(): () => void {
+  const known = new Set<string>();
+  let session = 0;
+  const renamed = (run: Buffer): Uint8Array[] => {
+    const key = run.toString('hex', 0, 16);
+    const isRepeated = known.has(key) && run.readUInt32LE(0) !== 0;
+    known.add(key);
+    if (!isRepeated) return [run];
+    const copy = Buffer.from(run);
+    copy.set(new ByteWriter(24).count(++session).count(1).count(1).finish());
+    return [run, encodeControl('HOLDFAST.SESSION', 'OPEN', session, 0), copy];
+  };
+  return together(
+    replace(Process.prototype, 'takes', (original) => {
+      return function (this: Process, from, frame) {
+        return frame.readUInt8(5) !== FrameKind.propose && original.call(this, from, frame);
+      };
+    }),
+    replace(ShardHost.prototype, 'proposal', (original) => {
+      return function (this: ShardHost, from, body) {
+        const runs: Uint8Array[] = [];
+        for (const reader = new ByteReader(body); reader.remaining > 0; )
+          runs.push(...renamed(reader.bytes(reader.u32())));
+        const sized = runs.map((run) => new ByteWriter(4 + run.length).u32(run.length).bytes(run).finish());
+        return original.call(this, from, Buffer.concat(sized));
+      };
+    }),
+  );
+}
+
+/** Skips the renewal of the promise that follows when the Raft core reads the time of the newest `append`. */
+function withoutPromiseOfAppends(): () => void {
+  let isAppend = false;
+  return together(
+    replace(Log.prototype, 'get', (original) => {
+      return function (this: Log, field) {
+        isAppend ||= field === Field.appendAt;
+        return original.call(this, field);
+      };
+    }),
+    replace(Promises.prototype, 'renew', (original) => {
+      return function (this: Promises, at) {
+        if (!isAppend) original.call(this, at);
+        isAppend = false;
+      };
+    }),
+  );
+}
+
+export const LOG_DEFECTS = {
+  'vote-ignores-appends': {
+    text: 'E4: a vote does not report the promise of the appends that only native code has seen',
+    symptom: /lease exclusivity/,
+    install: withoutPromiseOfAppends,
+    scenario: SCENARIOS.lostHeartbeats,
+  },
+  'ack-before-term': {
+    text: '2.11: the log replies to an append in a term that is not on disk',
+    symptom: /durable term/,
+    install: withoutCondition(Condition.termUnsynced),
+    flavour: 'tugOfWar',
+  },
+  'ack-before-fsync': {
+    text: 'R7: a follower acknowledges entries that are not on disk',
+    symptom: /durable on a quorum/,
+    install: durableAtOnce('follower'),
+  },
+  'self-ack-before-fsync': {
+    text: 'R4: a leader counts its own entries before they are on disk',
+    symptom: /durable on a quorum/,
+    install: durableAtOnce('leader'),
+  },
+  'commit-without-match': {
+    text: 'R5: a follower takes the commit index of a heartbeat for entries that may be others',
+    symptom: /state machine safety/,
+    install: eachLog((log) =>
+      replace(log.native, 'heartbeat', (original) => (now, commit, time) => {
+        original.call(log.native, now, commit, time);
+        if (commit >= log.lastIndex) log.native.commitAll();
+      }),
+    ),
+    scenario: SCENARIOS.heartbeatsFirst,
+  },
+  'commit-old-term': {
+    text: 'R5: entries of an earlier term commit by count',
+    symptom: /leader completeness/,
+    install: switchOn('commitOldTerm'),
+    scenario: SCENARIOS.replacedMajority,
+  },
+  'announce-before-apply': {
+    text: 'R6: the leader announces a commit that it has not applied',
+    symptom: /fresh \w+ read|linearizability/,
+    install: () => replaceGetter(Core.prototype, 'announced', (_, core) => core.commit),
+    flavour: 'busyUsurpers',
+    swarm: { peers: 3, faultEveryMs: 1e9, apply: { slowChance: 0.1, slowMs: 200 } },
+  },
+  'no-session-dedup': {
+    text: 'X2: a request that comes twice is executed twice',
+    symptom: /exactly once/,
+    install: forgetfulLeader,
+    flavour: 'returningHolders',
+  },
+  'truncate-without-compare': {
+    text: 'R1: an append truncates what it overlaps, equal or not',
+    symptom: /durable on a quorum/,
+    install: switchOn('truncateWithoutCompare'),
+    scenario: SCENARIOS.overtakenAppend,
+  },
+  'new-voters-late': {
+    text: 'C1: the leader tells the log of the new voters only after their entry is committed',
+    symptom: /durable on a quorum/,
+    install: commitsWith((_, outgoing) => outgoing),
+    scenario: SCENARIOS.onlyOldMajority,
+  },
+  'quorum-of-new-voters': {
+    text: 'C1: during a change of the members, a majority of the new voters is sufficient',
+    symptom: /durable on a quorum/,
+    rules: rules({
+      quorum: (configuration, reachedBy) => new Rules().quorum({ ...configuration, outgoing: [] }, reachedBy),
+    }),
+    install: commitsWith((voters) => voters),
+    scenario: SCENARIOS.onlyNewMajority,
+  },
+  'shared-vote': {
+    text: 'C4: the old and the new process of a member share a vote, without a joint step',
+    symptom: /durable on a quorum/,
+    rules: rules({
+      quorum: ({ members, outgoing }, reachedBy) =>
+        quorumValue(members.map(({ id }, at) => Math.max(reachedBy(id), reachedBy(outgoing[at] ?? id)))),
+    }),
+    // The old process has ended, so only the new one can use the shared vote for a commit.
+    install: commitsWith((voters) => voters),
+    flavour: 'replacements',
+    swarm: { weights: only({ replace: 1 }) },
+  },
+} as const satisfies Readonly<Record<string, Defect>>;

@@ -1,0 +1,283 @@
+/** The interleavings that some deliberate defects need, and that only one of hundreds of random schedules contains. */
+import { type FullMessage, unpackMessage } from '../support/log-messages.js';
+import type { Peer } from './peer.js';
+import type { Scenario, Stage } from './stage.js';
+
+function among(...peers: Peer[]): (message: FullMessage) => boolean {
+  return ({ from, to }) => [from, to].every((end) => peers.some(({ id }) => id === end));
+}
+
+function votesAmong(...peers: Peer[]): (message: FullMessage) => boolean {
+  return (message) => message.type.startsWith('vote') && among(...peers)(message);
+}
+
+/** Cuts the leader `a` off, and elects `b` just before the lease of `a` ends. */
+async function usurpLate(stage: Stage, a: Peer, b: Peer, c: Peer): Promise<void> {
+  stage.allow(among(b, c));
+  await stage.wait(60);
+  const { now = 0, replicas = [] } = a.process ?? {};
+  await stage.wait(Math.max(0, (replicas[0]?.leaseUntil ?? 0) - now - 20));
+  await stage.elect(b);
+  await stage.wait(300);
+}
+
+/** Callers that keep reading while their writes wait. */
+const BUSY = { clients: 1, keys: 1, pendingMax: 50, thinkMs: 20 } as const;
+
+const SHORT_LOG = { snapshotLogBytes: 3_000 } as const;
+
+/** Writes until the leader has compacted its present entries. */
+async function outrunLog(stage: Stage, leader: Peer): Promise<void> {
+  const { raft } = leader.host(0) ?? {};
+  const last = raft?.status().lastIndex ?? 0;
+  for (let i = 0; i < 100 && (raft?.base.index ?? 0) <= last; i++) await stage.write(leader, 1, 1_000);
+}
+
+export const SCENARIOS = {
+  /** The clock of the leader is slow, and those of its voters are fast. */
+  slowLeader: { swarm: { clocks: 'outlier', clockSpread: 0.095 }, play: usurpLate },
+  /** Only the replies to entries extend the lease. */
+  lostHeartbeats: {
+    async play(stage, a, b, c) {
+      stage.allow(({ type }) => type !== 'heartbeat');
+      await stage.write(a, 20);
+      await usurpLate(stage, a, b, c);
+    },
+  },
+  /** The last replies reach the leader when the promises in them have almost ended. */
+  lateReplies: {
+    async play(stage, a, b, c) {
+      stage.world.extraDelayMs = ({ to }) => (to === a.id ? 140 : 0);
+      await stage.wait(60);
+      stage.allow(among(b, c));
+      await stage.elect(b);
+      await stage.wait(300);
+    },
+  },
+  /** A deposed leader keeps one follower. */
+  loyalMinority: {
+    swarm: { ...BUSY, peers: 5 },
+    async play(stage, a, b, c, d, e) {
+      stage.allow((message) => among(a, b)(message) || among(c, d, e)(message));
+      // Any of the three can have the longest log.
+      for (const peer of [c, d, e]) if (stage.world.leader(0) === a) await stage.elect(peer);
+      await stage.wait(600);
+    },
+  },
+  /** The voters restart while the lease that they support still runs. */
+  restartedVoters: {
+    async play(stage, _, b, c) {
+      stage.allow(among(b, c));
+      await stage.restart(b, c);
+      await stage.elect(b);
+      await stage.wait(300);
+    },
+  },
+  /** A new leader hands over while the lease of the previous one still runs. */
+  earlyHandOver: {
+    async play(stage, _, b, c) {
+      stage.allow(among(b, c));
+      await stage.elect(b);
+      await stage.wait(10);
+      b.run(0, (host) => host.transfer(c.id));
+      await stage.wait(300);
+    },
+  },
+  /** The holder `c` learns nothing of a hand-over. */
+  handOverPastHolder: {
+    swarm: { readers: { thinkMs: 30, writeShare: 0.02 } },
+    async play(stage, a, b) {
+      stage.allow(among(a, b));
+      a.run(0, (host) => host.transfer(b.id));
+      await stage.wait(300);
+    },
+  },
+  /** A voter restarts between the requests of two candidates of one term. */
+  twoCandidates: {
+    async play(stage, a, b, c) {
+      stage.allow(votesAmong(a, b));
+      await stage.elect(b);
+      await stage.restart(a);
+      stage.allow(votesAmong(a, c));
+      await stage.elect(c);
+    },
+  },
+  /** Figure 3.7 of the thesis: an entry of an old term reaches a majority, and is then replaced. */
+  replacedMajority: {
+    swarm: { limits: { appendBytesMax: 64 } },
+    async play(stage, a, b, c) {
+      const oldTerm = a.host(0)?.raft.term;
+      const isNew = (message: FullMessage) =>
+        message.type === 'append' && message.entries.some(({ term }) => term !== oldTerm);
+      stage.allow(votesAmong(b, c));
+      await stage.write(a, 1);
+      await stage.elect(b);
+      stage.allow((message) => among(a, c)(message) && !isNew(message));
+      await stage.elect(a);
+      await stage.wait(300);
+      stage.allow(among(b, c));
+      await stage.elect(b);
+    },
+  },
+  /** A deposed leader with an entry of its own receives the heartbeats of the next one, but not its entries. */
+  heartbeatsFirst: {
+    async play(stage, a, b, c) {
+      stage.allow(among(b, c));
+      await stage.write(a, 1);
+      await stage.wait(50);
+      await stage.elect(b);
+      stage.allow(({ type, to }) => type !== 'append' || to !== a.id);
+      await stage.wait(400);
+    },
+  },
+  /** An `append` arrives after its repetition and a further entry, and before the leader has their acknowledgement. */
+  overtakenAppend: {
+    async play(stage, a, b) {
+      stage.world.extraDelayMs = ({ type }) => (type === 'append' ? 30 : 0);
+      await stage.write(a, 1);
+      stage.world.extraDelayMs = (message) => {
+        const full = unpackMessage(message);
+        return full.type === 'appendReply' && full.ok ? 50 : 0;
+      };
+      await stage.write(b, 1);
+      await stage.wait(300);
+    },
+  },
+  /** A deposed leader receives a snapshot that ends among its uncommitted entries, and restarts. */
+  snapshotWithinLog: {
+    swarm: SHORT_LOG,
+    async play(stage, a, b, c) {
+      const { now = 0, replicas = [], clock } = a.process ?? {};
+      const payload = replicas[0]?.log?.native.emptyPayload(now, clock?.wall() ?? 0, true, false) as Buffer;
+      stage.allow(among(b, c));
+      a.run(0, (host) => {
+        for (let i = 0; i < 100; i++) host.raft.propose(now, payload);
+        host.flush();
+      });
+      await stage.elect(b);
+      await outrunLog(stage, b);
+      stage.allow((message) => message.type !== 'append' || message.entries.length === 0);
+      await stage.wait(1_000);
+      await stage.restart(a);
+    },
+  },
+  /** A follower receives a snapshot of entries that it has committed, because its acknowledgements were lost. */
+  needlessSnapshot: {
+    swarm: SHORT_LOG,
+    async play(stage, a, b) {
+      const release = b.process?.holdBack();
+      stage.allow(({ type, from }) => type !== 'appendReply' || from !== b.id);
+      // The leader keeps no entries for a follower that it probes. The first probe of a connection still carries them.
+      for (let i = 0; i < 20 && (a.host(0)?.raft.base.index ?? 0) < 2; i++) {
+        stage.world.network.started(b.id, 0.1);
+        await stage.write(a, 1, 1_000);
+        await stage.wait(100);
+      }
+      await stage.wait(500);
+      release?.();
+      await stage.wait(100);
+    },
+  },
+  /** A member with the previous release is down while the others receive the next one. */
+  absentRelease: {
+    swarm: { rollbackWindowMs: 0 },
+    async play(stage, ...peers) {
+      const [absent, ...others] = peers.filter(({ newest }) => newest === 1);
+      if (absent === undefined) return;
+      absent.end('kill');
+      stage.world.network.ended(absent.id);
+      await stage.restart(...others);
+      await stage.wait(1_500);
+    },
+  },
+  /** `b` has promised nothing for a while, and is elected by the leader alone, while `c` holds a read lease. */
+  electionPastHolder: {
+    swarm: { readers: { thinkMs: 30, writeShare: 0 } },
+    async play(stage, a, b, c) {
+      stage.allow(among(a, c));
+      await stage.wait(250);
+      stage.allow(among(a, b));
+      await stage.elect(b);
+      await stage.wait(300);
+    },
+  },
+  /** A peer campaigns although it has missed a commit. */
+  laggingCandidate: {
+    async play(stage, a, b, c) {
+      stage.allow(among(a, b));
+      await stage.write(a, 2);
+      stage.allow(among(b, c));
+      // The voter forgets the commit index, by which it would refuse the candidate as well (rule I4).
+      await stage.restart(b);
+      await stage.elect(c);
+    },
+  },
+  /** The target of a hand-over has not applied the last writes. */
+  laggingSuccessor: {
+    swarm: BUSY,
+    async play(stage, a, b) {
+      const release = b.process?.holdBack();
+      await stage.wait(100);
+      a.run(0, (host) => host.transfer(b.id));
+      await stage.wait(200);
+      release?.();
+    },
+  },
+  /** The previous leader hears nothing of the term that its hand-over begins. */
+  deafPredecessor: {
+    async play(stage, a, b) {
+      const oldTerm = a.host(0)?.raft.term;
+      stage.allow(({ to, term }) => to !== a.id || term === oldTerm);
+      a.run(0, (host) => host.transfer(b.id));
+      await stage.wait(200);
+    },
+  },
+  /** A process restarts, and has callers before it hears a leader. */
+  lonelyRestart: {
+    swarm: BUSY,
+    async play(stage, a, b, c) {
+      stage.allow(among(a, b));
+      await stage.restart(c);
+      await stage.wait(500);
+    },
+  },
+  /** A change of the members is only in the log of a leader that is then deposed. */
+  lostChange: {
+    async play(stage, a, b, c) {
+      stage.allow(among(b, c));
+      stage.remove(a, c);
+      await stage.elect(b);
+    },
+  },
+  /** Two of four voters are a majority of the three that stay, but not of the previous ones. */
+  onlyNewMajority: {
+    swarm: { peers: 4 },
+    async play(stage, a, b, _, d) {
+      stage.allow(among(a, b));
+      stage.remove(a, d);
+      await stage.wait(200);
+    },
+  },
+  /** The leader and the leaving voter are a majority of the previous voters, but not of the two that stay. */
+  onlyOldMajority: {
+    async play(stage, a, _, c) {
+      stage.allow(among(a, c));
+      stage.remove(a, c);
+      await stage.wait(200);
+    },
+  },
+  /** The last peer learns of a change of the members and of a session only from a snapshot. */
+  changeInSnapshot: {
+    swarm: { ...SHORT_LOG, peers: 4 },
+    async play(stage, a, b, c, d) {
+      stage.allow(among(a, b, c));
+      await stage.restart(d);
+      stage.remove(a, c);
+      await stage.wait(200);
+      await outrunLog(stage, a);
+      stage.allow(() => true);
+      await stage.wait(500);
+      await stage.write(a, 20);
+    },
+  },
+} as const satisfies Readonly<Record<string, Scenario>>;
