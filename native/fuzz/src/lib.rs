@@ -1,6 +1,7 @@
 //! Code that the fuzz targets share.
 
 pub mod blob;
+pub mod log_frames;
 pub mod memory;
 pub mod rdb;
 pub mod rdb_tools;

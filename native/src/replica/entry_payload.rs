@@ -172,6 +172,13 @@ impl<'a> Cursor<'a> {
 }
 
 impl<'a> EntryPayload<'a> {
+    /// Whether no release writes this payload. Within a known version, none writes anything unknown (rule V2). An
+    /// unknown version is not malformed, but the host refuses it (rule V3).
+    pub fn is_malformed(bytes: &[u8]) -> bool {
+        PayloadHeader::version_of(bytes).is_none_or(version::is_supported)
+            && EntryPayload::parse(bytes).is_err()
+    }
+
     /// Parses the header and all requests.
     ///
     /// # Errors

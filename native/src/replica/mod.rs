@@ -391,7 +391,7 @@ impl Replica {
 
     /// The clock by which sessions expire: the group clock without the time added after outages (rule X4).
     fn session_ms(&self) -> i64 {
-        self.clocks.group_ms - self.clocks.added_ms
+        self.clocks.group_ms.saturating_sub(self.clocks.added_ms)
     }
 
     /// Executes the requests of one session run from `at` on, each at most once (rule X2). `outcomes` is set if

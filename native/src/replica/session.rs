@@ -115,14 +115,13 @@ impl Sessions {
 
     /// Deletes the sessions without requests for [`IDLE_MS`].
     pub fn expire(&mut self, now_ms: i64) {
-        if now_ms - self.swept_ms < SWEEP_MS {
+        if now_ms.saturating_sub(self.swept_ms) < SWEEP_MS {
             return;
         }
         self.swept_ms = now_ms;
-        for (id, session) in self
-            .table
-            .extract_if(.., |_, session| now_ms - session.touched_ms >= IDLE_MS)
-        {
+        for (id, session) in self.table.extract_if(.., |_, session| {
+            now_ms.saturating_sub(session.touched_ms) >= IDLE_MS
+        }) {
             let used = self.forgotten.entry(id % BUCKETS).or_default();
             *used = session.used_index.max(*used);
         }

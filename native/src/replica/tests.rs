@@ -467,6 +467,16 @@ fn invalid_entries_are_refused() {
     assert_eq!(log.replica.applied(), log.index);
 }
 
+#[test]
+fn an_entry_with_any_clocks_is_applied() {
+    let mut log = Log::new();
+    for added_ms in [i64::MAX, i64::MIN, i64::MAX] {
+        log.clocks.added_ms = added_ms;
+        log.open(7);
+    }
+    assert_eq!(log.replica.applied(), 3);
+}
+
 /// Rule V3.
 #[test]
 fn entries_with_unknown_content_are_refused() {

@@ -3,8 +3,7 @@
 use super::super::replica::{registered, shard, with_replica};
 use crate::keyspace::Pressure;
 use crate::log::{Fault, Index, Machine, Room};
-use crate::replica::{Control, EntryPayload, Outcomes, PayloadHeader, SessionId, mark_entry};
-use crate::version;
+use crate::replica::{Control, EntryPayload, Outcomes, SessionId, mark_entry};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -23,9 +22,7 @@ pub struct ReplicaMachine {
 
 impl Machine for ReplicaMachine {
     fn is_malformed(&self, payload: &[u8]) -> bool {
-        // The host refuses an unknown version. Within a known one, no release writes anything unknown (rule V2).
-        let is_known = PayloadHeader::version_of(payload).is_none_or(version::is_supported);
-        self.replica.is_some() && is_known && EntryPayload::parse(payload).is_err()
+        self.replica.is_some() && EntryPayload::is_malformed(payload)
     }
 
     fn apply(

@@ -1,0 +1,329 @@
+//! Passes any frames to the log of a leader, a follower or a guest, which applies its entries to a real replica.
+#![no_main]
+
+use arbitrary::{Arbitrary, Unstructured};
+use holdfast::keyspace::Keyspace;
+use holdfast::keyspace::registry::{self, Registered};
+use holdfast::log::frames::{self, Frame, Message};
+use holdfast::log::{
+    AT_ONCE, AbandonCode, Call, Condition, Conditions, EntryKind, Fault, Index, Limits, Logs, Machine,
+    Mailbox, Mark, Options, Room, ShardLog, Submission, Supply, Time, Voters,
+};
+use holdfast::replica::{EntryPayload, Outcome, Outcomes, Replica, SessionId, mark_entry};
+use holdfast::version;
+use holdfast_fuzz::log_frames::{Body, Number, SELF, Scene, WALL_MS, request, sized};
+use libfuzzer_sys::fuzz_target;
+use std::sync::Arc;
+
+/// The other voters. The first one leads unless the receiver does.
+const PEERS: [u64; 2] = [2, 3];
+const STEPS_MAX: usize = 40;
+
+struct State(Replica, Arc<Registered>);
+
+impl Machine for State {
+    fn is_malformed(&self, payload: &[u8]) -> bool {
+        EntryPayload::is_malformed(payload)
+    }
+
+    fn apply(
+        &mut self,
+        index: Index,
+        payload: Option<&Arc<[u8]>>,
+        own: SessionId,
+    ) -> Result<Option<Outcomes>, Fault> {
+        let mut outcomes = Outcomes::default();
+        let result = match payload {
+            Some(bytes) => EntryPayload::parse(bytes)
+                .and_then(|payload| self.0.apply(index, &payload, own, &mut outcomes)),
+            None => self.0.skip(index),
+        };
+        result.expect("a stored entry can be applied");
+        Ok(Some(outcomes))
+    }
+
+    fn mark(&mut self, index: Index, payload: &[u8]) -> Result<(), Fault> {
+        mark_entry(&self.1, index, payload);
+        Ok(())
+    }
+
+    fn room(&mut self) -> Result<Option<Room>, Fault> {
+        Ok(None)
+    }
+
+    fn next_expiry_ms(&self) -> Result<Option<i64>, Fault> {
+        Ok(self.1.keyspace.next_due())
+    }
+
+    fn remembered(&self, session: SessionId, first_seq: u64, seen: Index) -> Result<Outcomes, Fault> {
+        let mut outcomes = Outcomes::default();
+        self.0.remembered(session, first_seq, seen, &mut outcomes);
+        Ok(outcomes)
+    }
+}
+
+#[derive(Debug, Arbitrary)]
+enum Step {
+    /// A frame with a correct checksum. `damage` replaces a byte of the body, or cuts the body off there.
+    Frame {
+        is_from_other: bool,
+        through_host: bool,
+        index: Number,
+        damage: Option<(u16, Option<u8>)>,
+        body: Body,
+    },
+    Bytes(Vec<u8>),
+    Request(u8),
+    Wait(u8),
+    NextTerm {
+        leads: bool,
+    },
+    Persist,
+    Compact,
+}
+
+/// The part of the shard worker that the log needs.
+struct Host {
+    logs: Logs<State>,
+    mailbox: Arc<Mailbox>,
+    term: u64,
+    now: f64,
+}
+
+impl Host {
+    fn new(is_stored: bool, is_unsynced: bool, is_guest: bool) -> Host {
+        let (id, registered) = registry::register(Keyspace::with_log_clock(0));
+        registry::close(id);
+        let options = Options {
+            shard: 0,
+            id: SELF,
+            base: Mark::default(),
+            limits: Limits {
+                append_bytes: 300,
+                inflight_bytes: 600,
+                inflight_messages: 3,
+                uncommitted_bytes: 2_000,
+            },
+            heartbeat_ms: 50.0,
+            timeout_ms: 5_000.0,
+            is_stored,
+            is_unsynced,
+            is_guest,
+            versions: version::OLDEST..=version::NEWEST,
+            seed: 1,
+        };
+        let mailbox = Arc::<Mailbox>::default();
+        let mut host = Host {
+            logs: Logs::new(mailbox.clone()),
+            mailbox,
+            term: 2,
+            now: 0.0,
+        };
+        host.logs
+            .open(options, State(Replica::new(registered.clone()), registered));
+        for term in [1, 1, 2] {
+            host.log().entries.append_recovered(term, EntryKind::Noop, &[]);
+        }
+        host.log().conditions =
+            Conditions(1 << Condition::LeaderConnected as u32 | 1 << Condition::Marking as u32);
+        host
+    }
+
+    fn log(&mut self) -> &mut ShardLog<State> {
+        self.logs.shard_mut(0).expect("the shard is open")
+    }
+
+    fn next_term(&mut self, leads: bool) -> Result<(), Fault> {
+        self.term += 1;
+        let (now, term, log) = (self.now, self.term, self.log());
+        log.follow(term, PEERS[0])?;
+        log.leader_changed(now);
+        if leads {
+            log.lead(now);
+            let leader = log.leader.as_mut().expect("the log leads");
+            let (current, outgoing) = (vec![SELF, PEERS[0], PEERS[1]], Vec::new());
+            leader.set_members(now, &log.entries, Voters { current, outgoing }, &PEERS);
+            for id in PEERS {
+                leader.follower_mut(id).expect("a voter follows").supply = Supply::Entries;
+            }
+            log.append(now, EntryKind::Noop, &[]);
+        }
+        Ok(())
+    }
+
+    /// Describes all that a frame can change. The entries are left out, because each change of them adds bytes.
+    fn state(&mut self) -> String {
+        let log = self.log();
+        let entries = (
+            log.entries.appended_bytes(),
+            log.entries.last_index(),
+            log.entries.commit(),
+        );
+        let parts = (&log.leader, &log.follower, &log.heard, &log.clock, &log.proposing);
+        format!("{entries:?} {parts:?}")
+    }
+
+    /// Returns whether the log has taken anything.
+    fn offer(&mut self, from: u64, bytes: &[u8]) -> Result<bool, Fault> {
+        let before = self.state();
+        let is_taken = self.logs.receive(self.now, from, bytes)? > 0;
+        assert!(
+            is_taken || self.state() == before,
+            "a refused frame has an effect"
+        );
+        Ok(is_taken)
+    }
+
+    /// Tries each parser that the host calls for the frames that the log has left to it.
+    fn dispatch(&mut self, from: u64, index: Number, body: &[u8]) -> Result<(), Fault> {
+        let (now, term, log) = (self.now, self.term, self.log());
+        if let Ok((envelope, message)) = log.parse(body) {
+            let fits_role = match message {
+                Message::Append(..) => log.leader.is_none() && envelope.from == PEERS[0],
+                Message::Reply(_) => log.leader.is_some(),
+            };
+            let is_known = log
+                .entries_for_host(&message)
+                .all(|entry| entry.kind == EntryKind::Configuration);
+            if fits_role && is_known && envelope.term == term && envelope.to == SELF {
+                log.receive_message(now, envelope, &message)?;
+            }
+        } else if let Ok(proposal) = frames::parse_proposal(body) {
+            log.receive_proposal(from, &proposal);
+        } else if let Ok(outcomes) = Outcome::all_in(body).collect::<Result<Vec<_>, _>>() {
+            let session = log.own.session.id();
+            log.own
+                .received(now, session, index.near(now as u64), &outcomes)?;
+        }
+        Ok(())
+    }
+
+    fn encode(&mut self, from: u64, body: &Body, damage: Option<(u16, Option<u8>)>) -> Vec<u8> {
+        let (term, log) = (self.term, self.log());
+        let (entries, session, seq) = (&log.entries, log.own.session.id(), log.own.session.pending_seq());
+        let mut bytes = body.encode(&Scene {
+            from,
+            term,
+            entries,
+            session,
+            seq,
+        });
+        if let Some((at, byte)) = damage.filter(|_| !bytes.is_empty()) {
+            let at = usize::from(at) % bytes.len();
+            match byte {
+                Some(byte) => bytes[at] = byte,
+                None => bytes.truncate(at),
+            }
+        }
+        bytes
+    }
+
+    fn step(&mut self, step: Step) -> Result<(), Fault> {
+        self.now += 1.0;
+        let number = self.now as u64;
+        match step {
+            Step::Frame {
+                is_from_other,
+                through_host,
+                index,
+                damage,
+                body,
+            } => {
+                let from = PEERS[usize::from(is_from_other)];
+                let kind = match body {
+                    Body::Proposal(_) => frames::PROPOSE,
+                    _ => frames::MESSAGE,
+                };
+                let (body, mut frame) = (self.encode(from, &body, damage), Vec::new());
+                frames::write_frame(&mut frame, kind, 0, |out| out.extend(&body));
+                if through_host || !self.offer(from, &frame)? {
+                    self.dispatch(from, index, &body)?;
+                }
+            }
+            Step::Bytes(bytes) => _ = self.offer(PEERS[0], &bytes)?,
+            Step::Request(choice) => self.mailbox.requests.add([Call::Write(Submission {
+                shard: 0,
+                caller: 0,
+                first_id: 2 * number,
+                count: 2,
+                requests: sized(&request(choice)).repeat(2),
+            })]),
+            Step::Wait(root) => self.now += f64::from(root).powi(3) / 10.0,
+            Step::NextTerm { leads } => self.next_term(leads)?,
+            Step::Persist => {
+                self.log().entries.submit(number);
+                self.log().entries.persisted(number);
+            }
+            Step::Compact => {
+                let entries = &mut self.log().entries;
+                entries.compact(entries.applied())?;
+            }
+        }
+        self.advance()
+    }
+
+    /// Advances until the log is at rest. The fuzzer reports a timeout if that never happens.
+    fn advance(&mut self) -> Result<(), Fault> {
+        let now = self.now;
+        let time = Time {
+            now,
+            wall_ms: WALL_MS as f64 + now,
+            is_wall_accepted: true,
+        };
+        self.log().own.session.expire(now, AbandonCode::Timeout);
+        if let Some(leader) = &mut self.log().leader {
+            leader.check_timeouts(now, 300.0);
+        }
+        self.logs.take_requests(now);
+        loop {
+            let next = self.logs.advance(time, || false)?;
+            while let Some(bytes) = self.logs.outbox.take() {
+                self.check_sent(&bytes);
+            }
+            if self.log().applying.is_paused() {
+                self.log().resume(now)?;
+            } else if next != AT_ONCE {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Whatever the log has received, it sends no message for which a third peer would close the connection.
+    fn check_sent(&mut self, mut bytes: &[u8]) {
+        while let Some((frame, rest)) = Frame::split(bytes) {
+            if frame.kind == frames::MESSAGE {
+                self.log().parse(frame.body).expect("a sent message is valid");
+            }
+            bytes = rest;
+        }
+    }
+}
+
+/// Most steps are frames, and most of those are intact and from the leader. Otherwise hardly any entry would be applied.
+fn draw(input: &mut Unstructured) -> arbitrary::Result<Step> {
+    if input.arbitrary()? {
+        return input.arbitrary();
+    }
+    Ok(Step::Frame {
+        is_from_other: false,
+        through_host: false,
+        index: input.arbitrary()?,
+        damage: None,
+        body: input.arbitrary()?,
+    })
+}
+
+fuzz_target!(|bytes: &[u8]| {
+    let mut input = Unstructured::new(bytes);
+    let [leads, is_stored, is_unsynced, is_guest] = input.arbitrary().unwrap_or_default();
+    let mut host = Host::new(is_stored, is_unsynced, is_guest);
+    let drawn = std::iter::from_fn(|| draw(&mut input).ok().filter(|_| !input.is_empty()));
+    let mut steps = [Step::NextTerm { leads }]
+        .into_iter()
+        .chain(drawn)
+        .take(STEPS_MAX);
+    // A leader that contradicts a commit looks like one after a power failure of a majority (rule P4).
+    if let Err(fault) = steps.try_for_each(|step| host.step(step)) {
+        assert_eq!(fault.code, "LOST_STATE", "{}", fault.message);
+    }
+});
