@@ -119,3 +119,10 @@ fn the_worker_leaves_a_comparison_that_meets_a_lock() {
     log.index = 1;
     assert_eq!(log.replica.compared_digest(), log.compare().0);
 }
+
+#[test]
+fn a_comparison_at_the_largest_time_ends() {
+    let mut log = Log::filled("call('SET', 'k', 'v')");
+    log.clocks.group_ms = i64::MAX;
+    assert!(!log.compare_all().is_empty());
+}

@@ -16,7 +16,7 @@ impl Segment {
 
     /// Hides all fields that have expired at `now`. Removes keys without other fields.
     pub fn hide_due_fields(&mut self, now: i64, notifier: Notifier<'_>) {
-        while self.next_due_field <= now {
+        while self.has_due_fields(|| now) {
             self.update_first_due(now, notifier, |hash| hash.hide_due(now));
         }
     }
@@ -38,7 +38,7 @@ impl Segment {
     pub(super) fn remove_due_fields(&mut self, now: i64, limit: usize, notifier: Notifier<'_>) -> usize {
         let mut removed = 0;
         for _ in 0..limit {
-            if removed >= limit || self.next_due_field > now {
+            if removed >= limit || !self.has_due_fields(|| now) {
                 break;
             }
             removed += self.update_first_due(now, notifier, |hash| hash.remove_due(now, limit - removed));
