@@ -15,37 +15,35 @@ export const Field = {
   commitTerm: 6,
   applied: 7,
   appliedTerm: 8,
-  /** The size of all entries that were ever appended. */
-  appendedBytes: 9,
-  uncommittedBytes: 10,
+  uncommittedBytes: 9,
   /** 1 if {@link NativeLog.submit} has entries. */
-  hasUnsubmitted: 11,
+  hasUnsubmitted: 10,
   /** The length of the next {@link NativeLog.takeConfigurations}. */
-  configurationChanges: 12,
+  configurationChanges: 11,
   /** On a follower: the highest index that is known to match the leader's log. */
-  matched: 13,
+  matched: 12,
   /** The number of accepted `append` messages, when the newest one arrived, and the leader's clock in it. */
-  appends: 14,
-  appendAt: 15,
-  appendSentAt: 16,
+  appends: 13,
+  appendAt: 14,
+  appendSentAt: 15,
   /** I4: the highest commit index that a leader has reported. This log may still be shorter. */
-  reportedCommit: 17,
+  reportedCommit: 16,
   /** On a leader: when the commit index last rose, and the length of the next {@link NativeLog.takeSnapshots}. */
-  committedAt: 18,
-  snapshots: 19,
+  committedAt: 17,
+  snapshots: 18,
   /** The number of measured commits that the host has not taken. */
-  durations: 20,
+  durations: 19,
   /** While an entry is being executed, the session of its outcomes or 0. Otherwise -1. */
-  executing: 21,
+  executing: 20,
   /** 1 if the host has to see the last applied entry before the next one starts. */
-  isPaused: 22,
+  isPaused: 21,
   /** The requests of this process without an outcome, and when the first one is overdue. */
-  pending: 23,
-  deadline: 24,
+  pending: 22,
+  deadline: 23,
   /** The number of ranges of requests that the host has to reject. */
-  abandoned: 25,
+  abandoned: 24,
   /** 1 if new requests wait for the host, because of the condition `reportsRequests`. */
-  hasNewRequests: 26,
+  hasNewRequests: 25,
 } as const;
 export type Field = (typeof Field)[keyof typeof Field];
 

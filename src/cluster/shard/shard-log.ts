@@ -2,10 +2,12 @@
 import type { HoldfastError } from '../../errors.js';
 import type { LogRecord } from '../../log/log-records.js';
 import { LogWriter, type LogWriterOptions, type RecoveredShard } from '../../log/log-writer.js';
-import { ENTRY_BYTES } from '../../raft/log.js';
-import type { Entry, LogIndex, Persist, SnapshotMark } from '../../raft/types.js';
+import type { LogIndex, Persist, SnapshotMark } from '../../raft/types.js';
 
-/** The log of one shard. */
+/** Returns the size of the entries in memory after `index`. */
+export type BytesAfter = (index: LogIndex) => number;
+
+/** Where the log of one shard is stored. */
 export interface ShardLog {
   /** Called for each {@link append}, in order, when it is durable. Set by the host. */
   onDurable: (persist: Persist) => void;
@@ -34,16 +36,14 @@ export class MemoryLog implements ShardLog {
   onDurable: (persist: Persist) => void = () => {};
   readonly full: boolean = false;
   mark: SnapshotMark = { index: 0, term: 0 };
-  readonly #appendedBytes: () => number;
-  #compactedBytes = 0;
+  readonly #bytesAfter: BytesAfter;
 
-  /** @param appendedBytes - Returns the size of all entries that were ever appended. */
-  constructor(appendedBytes: () => number) {
-    this.#appendedBytes = appendedBytes;
+  constructor(bytesAfter: BytesAfter) {
+    this.#bytesAfter = bytesAfter;
   }
 
   get bytes(): number {
-    return this.#appendedBytes() - this.#compactedBytes;
+    return this.#bytesAfter(this.mark.index);
   }
 
   append(persist: Persist): void {
@@ -56,9 +56,7 @@ export class MemoryLog implements ShardLog {
     this.mark = mark;
   }
 
-  compact(): void {
-    this.#compactedBytes = this.#appendedBytes();
-  }
+  compact(): void {}
 
   async close(): Promise<void> {}
 }
@@ -70,28 +68,27 @@ interface Waiting {
   readonly failed: ((error: HoldfastError) => void) | undefined;
 }
 
-const bytesOf = (entries: readonly Entry[]): number =>
-  entries.reduce((sum, { data }) => sum + ENTRY_BYTES + data.length, 0);
-
 /** A log in a directory, written by the disk thread. */
 export class DiskLog implements ShardLog {
   onDurable: (persist: Persist) => void = () => {};
-  bytes = 0;
   mark: SnapshotMark;
   readonly #writer: LogWriter;
+  readonly #bytesAfter: BytesAfter;
   #seq = 0;
   #durableSeq = 0;
   #waiting: Waiting[] = [];
   #failure: HoldfastError | undefined;
 
-  private constructor(writer: LogWriter, mark: SnapshotMark) {
+  private constructor(writer: LogWriter, mark: SnapshotMark, bytesAfter: BytesAfter) {
     this.#writer = writer;
+    this.#bytesAfter = bytesAfter;
     this.mark = mark;
   }
 
   /** Opens the log and returns its content. */
   static async open(
     options: Omit<LogWriterOptions, 'onDurable' | 'onError'>,
+    bytesAfter: BytesAfter,
     onError: (error: HoldfastError) => void,
   ): Promise<{ log: DiskLog; recovered: RecoveredShard }> {
     let log: DiskLog | undefined;
@@ -101,9 +98,12 @@ export class DiskLog implements ShardLog {
       onError(error);
     };
     const { writer, recovered } = await LogWriter.open({ ...options, onDurable, onError: failed });
-    log = new DiskLog(writer, recovered.mark);
-    log.bytes = bytesOf(recovered.entries);
+    log = new DiskLog(writer, recovered.mark, bytesAfter);
     return { log, recovered };
+  }
+
+  get bytes(): number {
+    return this.#bytesAfter(this.mark.index);
   }
 
   get full(): boolean {
@@ -116,7 +116,6 @@ export class DiskLog implements ShardLog {
     // The term comes first, and both share a block. A log must never contain an entry of a higher term than
     // the stored one.
     if (hardState !== undefined) records.unshift({ type: 'hardState', hardState });
-    this.bytes += bytesOf(entries);
     if (records.length > 0) this.#writer.append(++this.#seq, records);
     this.#wait(() => this.onDurable(persist));
   }
@@ -136,7 +135,6 @@ export class DiskLog implements ShardLog {
   }
 
   compact(index: LogIndex): void {
-    this.bytes = 0;
     this.#writer.compact(index);
   }
 

@@ -334,8 +334,9 @@ export class Snapshots {
   /** Records `mark` in the log, and removes the entries that no follower needs. */
   async #compact(mark: SnapshotMark): Promise<void> {
     const { shard, log, budget } = this.#deps;
+    const { bytes } = log;
     await log.setMark(mark);
-    budget.compacted(shard, log.bytes);
+    budget.compacted(shard, bytes);
     this.#trim(mark);
     log.compact(mark.index);
     this.#isDropUnsaved = false;

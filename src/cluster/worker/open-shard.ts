@@ -6,7 +6,6 @@ import type { NativeLogOptions } from '../../native/addon-log.js';
 import { memberOf } from '../../raft/configuration.js';
 import { LIMITS } from '../../raft/limits.js';
 import { Log } from '../../raft/log.js';
-import { Field } from '../../raft/native-log.js';
 import { Raft } from '../../raft/raft.js';
 import type { Entry, HardState, MemberId, RaftOptions, SnapshotMark } from '../../raft/types.js';
 import { newestTime } from '../entry-payload.js';
@@ -17,7 +16,7 @@ import type { Failure, PostFromShard, WorkerSetup } from '../protocol.js';
 import { GroupClock } from '../shard/group-clock.js';
 import type { ReplicatedLog } from '../shard/replicated-log.js';
 import { ShardHost, type ShardHostDeps } from '../shard/shard-host.js';
-import { DiskLog, MemoryLog, type ShardLog } from '../shard/shard-log.js';
+import { type BytesAfter, DiskLog, MemoryLog, type ShardLog } from '../shard/shard-log.js';
 import type { Replica } from '../shard/state-machine.js';
 import type { LogBudget } from '../snapshot/log-budget.js';
 import type { SnapshotsDeps } from '../snapshot/snapshot-deps.js';
@@ -92,7 +91,7 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
   const { settings } = setup;
   const { clock } = platform;
   const dir = settings.dir === undefined ? undefined : shardDirectory(settings.dir, shard);
-  const recovered = await recover(deps, dir, () => replicated.get(Field.appendedBytes));
+  const recovered = await recover(deps, dir, (index) => replicated.native.bytesAfter(index));
   const { log, mark } = recovered;
   const timings = setup.timings?.[shard];
   const store = new SnapshotStore({ clusterId: founding.logId, shard }, dir, timedIo(platform, timings));
@@ -276,17 +275,15 @@ function newChanges(
   };
 }
 
-async function recover(
-  deps: ShardDeps,
-  dir: string | undefined,
-  appendedBytes: () => number,
-): Promise<Recovered> {
+async function recover(deps: ShardDeps, dir: string | undefined, bytesAfter: BytesAfter): Promise<Recovered> {
   const { disk, shard, founding, fault } = deps;
   if (dir === undefined || disk === undefined) {
     const nothing = { index: 0, term: 0 };
-    return { log: new MemoryLog(appendedBytes), hardState: { term: 0, vote: 0 }, mark: nothing, entries: [] };
+    return { log: new MemoryLog(bytesAfter), hardState: { term: 0, vote: 0 }, mark: nothing, entries: [] };
   }
   const options = { port: disk, dir, shard, clusterId: founding.logId, versions: deps.platform.versions };
-  const { log, recovered } = await DiskLog.open(options, ({ code, message }) => fault({ code, message }));
+  const { log, recovered } = await DiskLog.open(options, bytesAfter, ({ code, message }) =>
+    fault({ code, message }),
+  );
   return { log, ...recovered };
 }

@@ -75,7 +75,7 @@ fn fill(array: &mut Float64Array, values: impl IntoIterator<Item = f64>) {
 }
 
 /// `Field` in `src/raft/native-log.ts` has the same order.
-fn fields_of(log: &Shard) -> [f64; 27] {
+fn fields_of(log: &Shard) -> [f64; 26] {
     let (entries, session, leader) = (&log.entries, &log.own.session, log.leader.as_ref());
     let term = |index| entries.term(index).unwrap_or(0) as f64;
     let of_leader = |value: fn(&Leader) -> f64| leader.map_or(0.0, value);
@@ -89,7 +89,6 @@ fn fields_of(log: &Shard) -> [f64; 27] {
         term(entries.commit()),
         entries.applied() as f64,
         term(entries.applied()),
-        entries.appended_bytes() as f64,
         entries.uncommitted_bytes() as f64,
         entries.has_unsubmitted().into(),
         entries.configuration_changes.len() as f64,

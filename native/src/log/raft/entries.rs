@@ -100,7 +100,6 @@ pub struct Entries {
     writes: VecDeque<Write>,
     commit: Index,
     applied: Index,
-    appended_bytes: u64,
     /// The changes that the host has not taken yet, in order.
     pub configuration_changes: Vec<ConfigurationChange>,
 }
@@ -118,7 +117,6 @@ impl Entries {
             writes: VecDeque::new(),
             commit: base.index,
             applied: base.index,
-            appended_bytes: 0,
             configuration_changes: Vec::new(),
         }
     }
@@ -147,11 +145,6 @@ impl Entries {
     /// Otherwise a follower could resolve a write that the next leased read on the leader misses.
     pub fn applied(&self) -> Index {
         self.applied
-    }
-
-    /// The size of all entries that were ever appended, by which the host decides when to compact.
-    pub fn appended_bytes(&self) -> u64 {
-        self.appended_bytes
     }
 
     /// Returns `None` if `index` is compacted or after the end.
@@ -193,7 +186,6 @@ impl Entries {
             data,
             end,
         });
-        self.appended_bytes += bytes;
         if !self.is_stored {
             self.count_as_durable(index);
         }

@@ -1,0 +1,71 @@
+/** A holder of a read lease waits for its own entries instead of asking the leader (rule F8). The test plays the leader. */
+import { expect, test, vi } from 'vitest';
+import { encodePayload } from '../support/payloads.js';
+import { ENVELOPE, TestPeer, timeAt } from './test-peer.js';
+
+const LEASE_MS = 90;
+const PAYLOAD = encodePayload(1, timeAt(), [0, 0], []);
+
+/** A holder with one applied entry, and one whose commit it does not know. `grantIndex` is the leader's commit index. */
+async function holder(grantIndex = 1) {
+  const peer = await TestPeer.follower();
+  peer.message(peer.appendOf(PAYLOAD));
+  vi.spyOn(peer.machine, 'takeDemand').mockReturnValue(true);
+  peer.heartbeat();
+  const repliedAt = peer.clock.now();
+  peer.message({ type: 'leaseGrant', ...ENVELOPE, repliedAt, durationMs: LEASE_MS, index: grantIndex });
+  peer.message({ ...peer.appendOf(PAYLOAD), commit: 1 });
+  const passed: string[] = [];
+  const read = (name: string) => {
+    void peer
+      .client()
+      .barrier()
+      .then(() => passed.push(name));
+    return peer.turn();
+  };
+  const commit = (...payloads: Uint8Array[]) => {
+    peer.message(peer.appendOf(...payloads));
+    return peer.turn();
+  };
+  const asked = () => peer.messages().filter(({ type }) => type === 'readIndex').length;
+  return { peer, passed, read, commit, asked };
+}
+
+test('a read waits until the received entries are applied, and tells the leader that it waits', async () => {
+  const { peer, passed, read, commit, asked } = await holder();
+  await read('first');
+  expect([passed, peer.proposals()]).toEqual([[], [[]]]);
+  await commit();
+  expect([passed, asked()]).toEqual([['first'], 0]);
+});
+
+test('it also waits for the entries that were committed without this holder', async () => {
+  const { passed, read, commit } = await holder(3);
+  await read('first');
+  await commit();
+  expect(passed).toEqual([]);
+  await commit(PAYLOAD);
+  expect(passed).toEqual(['first']);
+});
+
+test.each([
+  ['has ended', (peer: TestPeer) => peer.clock.pass(LEASE_MS)],
+  ['was returned', (peer: TestPeer) => peer.message({ type: 'leaseRecall', ...ENVELOPE })],
+])('it asks the leader if the lease %s', async (_, end) => {
+  const { peer, passed, read, commit, asked } = await holder();
+  end(peer);
+  await read('first');
+  await commit();
+  expect([passed, asked()]).toEqual([[], 1]);
+});
+
+test('it asks the leader if the entries do not commit, and a later read does not overtake it', async () => {
+  const { peer, passed, read, commit, asked } = await holder();
+  await read('first');
+  peer.tick(6);
+  await read('second');
+  peer.tick(6);
+  expect([passed, asked()]).toEqual([[], 1]);
+  await commit();
+  expect(passed).toEqual(['first', 'second']);
+});
