@@ -3,9 +3,6 @@ import { invariant } from './invariant.js';
 import { entryKindCode, entryKindOf, Field, type NativeEntry, type NativeLog } from './native-log.js';
 import type { Entry, EntryKind, LogIndex, Milliseconds, SnapshotMark, Term } from './types.js';
 
-/** Approximate memory of an entry besides its data. */
-export const ENTRY_BYTES = 64;
-
 /**
  * The native log of a shard, with the configurations in it. Native code appends, commits and applies entries without
  * calling TypeScript. Each getter still returns the present state, because it reads an array that native code updates.

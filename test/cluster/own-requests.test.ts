@@ -1,5 +1,7 @@
 /** The first write of a process, when sessions expire while it is under way (rule X4). The test plays the leader. */
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
+import { decodeText } from '../../src/cluster/app/client.js';
+import { Attempt } from '../../src/commands/executor.js';
 import { native } from '../../src/native/addon.js';
 import { decodeRun, encodeControl, encodePayload, encodeRun } from '../support/payloads.js';
 import { TestPeer, timeAt } from './test-peer.js';
@@ -69,4 +71,46 @@ test('a lost write is repeated after a snapshot in which only other sessions hav
   peer.installSnapshot(2);
   apply(sent()[1]);
   expect([counter(), peer.abandoned()]).toEqual(['1', []]);
+});
+
+/** Sends a pop behind a pending write, so that it waits in the mailbox, and cancels it there. */
+async function cancelledPop(peer: TestPeer): Promise<() => unknown> {
+  const attempt = new Attempt();
+  let result: unknown;
+  peer
+    .client()
+    .request(['LPOP', 'list'], decodeText, attempt)
+    .then(
+      (reply) => {
+        result = reply;
+      },
+      ({ code }) => {
+        result = code;
+      },
+    );
+  attempt.withdraw();
+  await peer.turn();
+  return () => result;
+}
+
+test('a request that can be sent is not withdrawn because it still waits in the mailbox', async () => {
+  const { peer, sent, apply } = await followerWithWrite();
+  const result = await cancelledPop(peer);
+  apply(sent().flat());
+  await peer.turn();
+  expect(result()).toBeNull();
+});
+
+test('the reply to the replacement of a withdrawn request does not reach its caller', async () => {
+  const { peer, sent, apply } = await followerWithWrite();
+  peer.network.isConnected = false;
+  peer.host.flush();
+  // The news of the withdrawal uses the port, and the mailbox can overtake it.
+  using news = vi.spyOn(peer.client(), 'receive').mockReturnValue();
+  const result = await cancelledPop(peer);
+  peer.network.isConnected = true;
+  peer.tick(1);
+  apply(sent().flat());
+  await peer.turn();
+  expect([news.mock.calls.length, peer.host.hasPending, result()]).toEqual([1, false, undefined]);
 });

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { ENTRY_BYTES } from '../../src/raft/log.js';
+import { ENTRY_BYTES } from '../support/log-messages.js';
 import { configurationOf } from './cluster.js';
 import { steppedLog } from './stepped-log.js';
 

@@ -65,10 +65,17 @@ describe('with the option cluster', () => {
   let a: Store;
   let b: Store;
   let c: Store;
-  beforeAll(async () => {
+  async function start(): Promise<void> {
     cluster = await openPeers({ shards: 3, resp: { cluster: true } });
     [a, b, c] = [cluster.store('a'), cluster.store('b'), cluster.store('c')];
-  });
+  }
+  /** Tests with unevenly placed leaders need new peers, because rule G5 moves leaders to peers that are 10 s old. */
+  async function startAnew(): Promise<void> {
+    await cluster[Symbol.asyncDispose]();
+    await start();
+    await move('abc');
+  }
+  beforeAll(start);
   afterAll(() => cluster[Symbol.asyncDispose]());
   beforeEach(async () => {
     await a.flushall();
@@ -154,6 +161,7 @@ describe('with the option cluster', () => {
   }
 
   test('a client with an old list of masters misses no key', async () => {
+    await startAnew();
     await fill(a);
     await move('abb');
     const first = connect(a);
@@ -176,6 +184,7 @@ describe('with the option cluster', () => {
   });
 
   test('a former master returns all keys, also on a new connection', async () => {
+    await startAnew();
     await fill(a);
     await move('bbb');
     const node = connect(a);
@@ -184,6 +193,7 @@ describe('with the option cluster', () => {
   });
 
   test('a cursor keeps its shards on a new connection, after one of them has moved', async () => {
+    await startAnew();
     await fill(a);
     await move('abb');
     const own = await connect(b).keys('*');

@@ -169,4 +169,14 @@ export const READ_LEASE_DEFECTS = {
     ),
     flavour: 'returningHolders',
   },
+  'wait-without-lease': {
+    text: 'F8: a former holder waits for its own entries instead of asking the leader',
+    symptom: /fresh read after a barrier/,
+    install: eachLog((log) =>
+      replace(log.native, 'setReadLease', (original) => (until, bound) => {
+        if (until > 0) original.call(log.native, Number.MAX_VALUE, bound);
+      }),
+    ),
+    flavour: 'holders',
+  },
 } as const satisfies Readonly<Record<string, Defect>>;

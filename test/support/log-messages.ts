@@ -110,3 +110,6 @@ export function encodeFullMessage(shard: number, message: FullMessage): Buffer {
 export function decodeFullMessage(body: Uint8Array): FullMessage {
   return unpackMessage(decodeMessage(body));
 }
+
+/** The memory that the log counts for an entry besides its data. */
+export const ENTRY_BYTES = 64;

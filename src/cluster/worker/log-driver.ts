@@ -48,6 +48,8 @@ export class LogDriver {
   #isDue = false;
   #isAdvancing = false;
   #isDeferred = false;
+  /** See {@link afterRequests}. */
+  readonly #waiting: (() => void)[] = [];
   #congested: readonly MemberId[] = [];
 
   constructor(deps: LogDriverDeps) {
@@ -87,7 +89,13 @@ export class LogDriver {
     else this.advance();
   }
 
-  /** Called before a message of a caller is handled, so that it does not overtake the caller's earlier requests. */
+  /** Runs `work` when the requests in the mailbox have had their chance to leave. */
+  afterRequests(work: () => void): void {
+    this.#waiting.push(work);
+    this.takeRequests();
+  }
+
+  /** Moves the requests of the callers into their sessions, so that they count as pending. */
   takeRequests(): void {
     if (!this.#isStarted) return;
     this.logs.takeRequests(this.#deps.clock.now());
@@ -120,6 +128,7 @@ export class LogDriver {
         if (!this.#isDue) break;
         leavesRequests = true;
       }
+      if (!this.#isDue && this.#waiting.length > 0) for (const work of this.#waiting.splice(0)) work();
     } catch (error) {
       fail(error);
     }

@@ -174,10 +174,11 @@ export class ShardWorker {
     const { host, spread } = this.#shards.get(message.shard) ?? {};
     if (host === undefined) return;
     this.#guard(() => {
-      this.driver.takeRequests();
       if (message.type === 'borrow') spread?.borrow(message.change);
       else if (message.type === 'reads') spread?.read(message.count, message.requests);
-      else if (message.type === 'withdraw') host.withdraw(message.caller, message.ids);
+      // A blocking pop with a timeout of 1 ms must still find an element that is there, so it is sent if it can be.
+      else if (message.type === 'withdraw')
+        this.driver.afterRequests(() => host.withdraw(message.caller, message.ids));
       else if (message.type === 'barrier') host.barrier();
       else if (message.type === 'compact') this.#shards.get(message.shard)?.snapshots?.request();
       else this.#post({ type: 'transferred', id: message.id, begun: host.transfer(message.to) });
