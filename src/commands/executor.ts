@@ -96,9 +96,10 @@ export interface Executor extends RequestRunner {
  *
  * - `quickest`: from memory if a lease of this process allows it. Safe if the connection has no pending requests.
  * - `barrier`: from memory after a read barrier, and so after earlier reads that wait for a barrier.
+ * - `leader`: from memory after a reply of the leader, which shows that it lives. Not ordered with other reads.
  * - `log`: through the log, and so after earlier writes. Not for commands that can read all keys.
  */
-export type ReadStrategy = 'quickest' | 'barrier' | 'log';
+export type ReadStrategy = 'quickest' | 'barrier' | 'leader' | 'log';
 
 /** Requests for the log of one shard. They are not atomic. */
 export interface RequestBatch {

@@ -1,5 +1,6 @@
 /** A holder of a read lease waits for its own entries instead of asking the leader (rule F8). The test plays the leader. */
 import { expect, test, vi } from 'vitest';
+import { HoldfastError } from '../../src/errors.js';
 import { encodePayload } from '../support/payloads.js';
 import { ENVELOPE, TestPeer, timeAt } from './test-peer.js';
 
@@ -16,10 +17,10 @@ async function holder(grantIndex = 1) {
   peer.message({ type: 'leaseGrant', ...ENVELOPE, repliedAt, durationMs: LEASE_MS, index: grantIndex });
   peer.message({ ...peer.appendOf(PAYLOAD), commit: 1 });
   const passed: string[] = [];
-  const read = (name: string) => {
+  const read = (name: string, asksLeader = false) => {
     void peer
       .client()
-      .barrier()
+      .barrier(asksLeader)
       .then(() => passed.push(name));
     return peer.turn();
   };
@@ -68,4 +69,20 @@ test('it asks the leader if the entries do not commit, and a later read does not
   expect([passed, asked()]).toEqual([[], 1]);
   await commit();
   expect(passed).toEqual(['first', 'second']);
+});
+
+test('neither a read lease nor a later read replaces the proof that the leader lives', async () => {
+  const { passed, read, commit, asked } = await holder();
+  await read('proof', true);
+  await read('second');
+  await commit();
+  expect([passed, asked()]).toEqual([['second'], 1]);
+});
+
+test('a closing store asks the leader for a read that waits, before it returns its lease', async () => {
+  const { peer, read, asked } = await holder();
+  await read('first');
+  peer.client().close(new HoldfastError('CLOSED', 'closed'));
+  await peer.turn();
+  expect(asked()).toBe(1);
 });

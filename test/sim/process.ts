@@ -94,6 +94,7 @@ export class Process {
         clock: this.clock,
         io: this.#files,
         wakeUps: this.events?.wakeUps,
+        readsWaitForSyncs: true,
         versions: { oldest: 1, newest: peer.newest },
         raft: { rules: world.rules, limits: world.swarm.limits },
         logs: (replica) => native.logsOpen(replica, true),

@@ -171,7 +171,7 @@ export const READ_LEASE_DEFECTS = {
   },
   'wait-without-lease': {
     text: 'F8: a former holder waits for its own entries instead of asking the leader',
-    symptom: /fresh read after a barrier/,
+    symptom: /fresh barrier read|linearizability/,
     install: eachLog((log) =>
       replace(log.native, 'setReadLease', (original) => (until, bound) => {
         if (until > 0) original.call(log.native, Number.MAX_VALUE, bound);

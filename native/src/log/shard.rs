@@ -176,13 +176,10 @@ impl<M: Machine> ShardLog<M> {
         }
     }
 
-    /// Publishes the read lease for the reads that wait (rule F8). If each entry waits for a sync, asking the leader is
-    /// faster than waiting for the last one.
+    /// Publishes the read lease for the reads that wait (rule F8).
     pub fn set_read_lease(&mut self, until: Ms, bound: Option<Index>) {
-        if !self.options.is_stored || self.options.is_unsynced {
-            self.own.reads.lease_until = until;
-            self.own.reads.bound = bound.unwrap_or(self.own.reads.bound);
-        }
+        self.own.reads.lease_until = until;
+        self.own.reads.bound = bound.unwrap_or(self.own.reads.bound);
     }
 
     /// Does the work that follows from the calls since the last step. Returns when the next step is due.

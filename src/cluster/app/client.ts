@@ -167,10 +167,10 @@ export class ShardClient {
     });
   }
 
-  /** Resolves when this process has applied every write acknowledged before the call. */
-  barrier(): Promise<void> {
+  /** Resolves when this process has applied every write acknowledged before the call. `asksLeader`: even under a read lease. */
+  barrier(asksLeader = false): Promise<void> {
     if (this.#refusal !== undefined) return Promise.reject(copyError(this.#refusal));
-    return this.#barriers.add();
+    return asksLeader ? this.#barriers.addForLeader() : this.#barriers.add();
   }
 
   /** Handles a message of the shard's worker. */
@@ -213,7 +213,7 @@ export class ShardClient {
     this.#reads?.close(error);
     // The worker is asked next to finish its pending requests, so it must have received them.
     this.#flush();
-    this.#barriers.send();
+    this.#barriers.close();
   }
 
   /** Rejects all pending and further requests. */

@@ -81,7 +81,8 @@ function run<R>(deps: ExecutorDeps, operation: Operation<R>, strategy: ReadStrat
   const reply = strategy === 'quickest' ? operation.read(deps.linearizable, requests) : undefined;
   if (reply !== undefined) return reply;
   const [client] = deps.isSpread ? clientsOf(deps, route) : [];
-  return client === undefined ? readAfterBarrier(deps, operation) : operation.send(client.reads);
+  if (client !== undefined) return operation.send(client.reads);
+  return readAfterBarrier(deps, operation, strategy === 'leader');
 }
 
 /** Runs a read of all keys with spread data. The memory of this process suffices only if it has a lease for each shard. */
@@ -124,21 +125,27 @@ async function afterBarrier<R>(
   deps: ExecutorDeps,
   route: Route,
   read: (handle: NativeHandle<Bulk>) => R,
+  asksLeader = false,
 ): Promise<R> {
-  await Promise.all(clientsOf(deps, route).map((client) => client.barrier()));
+  await Promise.all(clientsOf(deps, route).map((client) => client.barrier(asksLeader)));
   return read(deps.afterBarrier);
 }
 
-function readAfterBarrier<R>(deps: ExecutorDeps, { requests, route, read }: Operation<R>): Promise<R> {
+function readAfterBarrier<R>(
+  deps: ExecutorDeps,
+  { requests, route, read }: Operation<R>,
+  asksLeader: boolean,
+): Promise<R> {
   // The read runs after the barrier. By then the caller may have changed its Buffers, so the arguments are
   // copied now.
   const copies = requests.map((request) => ({ ...request, argv: copyArgv(request.argv) }));
   const readMemory = withSameTouch(() => read(deps.afterBarrier, copies));
-  return afterBarrier(deps, route, () => {
+  const readOrThrow = (): R => {
     const reply = readMemory();
     if (reply === undefined) throw new HoldfastError('NOT_READY', 'this peer is not ready for reads');
     return reply;
-  });
+  };
+  return afterBarrier(deps, route, readOrThrow, asksLeader);
 }
 
 /**

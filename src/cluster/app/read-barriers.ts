@@ -42,13 +42,27 @@ export class ReadBarriers {
   add(): Promise<void> {
     if (this.#next !== undefined) return this.#next.promise;
     this.#next = newBarrier();
-    if (this.#asked.length > 0) this.#deps.defer(this.send);
-    else void Promise.resolve().then(this.send);
+    if (this.#sent.length > 0) this.#deps.defer(this.#send);
+    else void Promise.resolve().then(this.#send);
     return this.#next.promise;
   }
 
-  /** Sends the barrier that waits, if there is one. */
-  readonly send = (): void => {
+  /** Adds a barrier that only the leader can end, which proves that it lives. It is not ordered with the others. */
+  addForLeader(): Promise<void> {
+    const barrier = newBarrier();
+    this.#askLeader(barrier);
+    return barrier.promise;
+  }
+
+  /** Asks the leader for the newest barrier, which ends all others. After a refusal, the worker could have stopped. */
+  close(): void {
+    this.#refusedUntil = Number.POSITIVE_INFINITY;
+    this.#send();
+    const newest = this.#sent.at(-1);
+    if (newest !== undefined && !this.#asked.includes(newest)) this.#askLeader(newest);
+  }
+
+  readonly #send = (): void => {
     const barrier = this.#next;
     if (barrier === undefined) return;
     this.#next = undefined;
@@ -75,6 +89,7 @@ export class ReadBarriers {
    */
   #pass(barrier: Barrier): void {
     for (const passed of this.#sent.splice(0, this.#sent.indexOf(barrier) + 1)) passed.resolve();
+    barrier.resolve();
   }
 
   /** The first `count` requests to the leader have ended, with an error if there is one. */
@@ -88,7 +103,7 @@ export class ReadBarriers {
   }
 
   rejectAll(error: HoldfastError): void {
-    for (const barrier of [...this.#sent.splice(0), this.#next]) barrier?.reject(error);
+    for (const barrier of [...this.#sent.splice(0), ...this.#asked, this.#next]) barrier?.reject(error);
     this.#next = undefined;
   }
 }

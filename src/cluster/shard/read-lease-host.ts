@@ -5,18 +5,20 @@ import type { ShardHostDeps } from './shard-host.js';
 /** A lease is returned after this time without a read. Getting it back takes one heartbeat. */
 const IDLE_MS = 5_000;
 
+type Deps = Pick<ShardHostDeps, 'raft' | 'machine' | 'replicated' | 'readLeases' | 'readsWait'>;
+
 /**
  * Connects the read lease of the Raft core with the keyspace: decides when this process wants one (rule F7), has the log mark the
  * keys of received entries (rule F3), and publishes the lease for the threads that read.
  */
 export class ReadLeaseHost {
-  readonly #deps: Pick<ShardHostDeps, 'raft' | 'machine' | 'replicated'>;
+  readonly #deps: Deps;
   #isEnabled: boolean;
   #readAtMs = Number.NEGATIVE_INFINITY;
   /** The published end of the lease, or 0. */
   #untilMs: Milliseconds = 0;
 
-  constructor(deps: Pick<ShardHostDeps, 'raft' | 'machine' | 'replicated' | 'readLeases'>) {
+  constructor(deps: Deps) {
     this.#deps = deps;
     this.#isEnabled = deps.readLeases;
   }
@@ -45,11 +47,11 @@ export class ReadLeaseHost {
    * of a lease then follows its end, and each entry after the bound has marks.
    */
   publish({ until, boundIndex }: ReadLeaseChange): void {
-    const { machine, replicated } = this.#deps;
+    const { machine, replicated, readsWait } = this.#deps;
     this.#untilMs = until;
     if (boundIndex !== undefined) machine.restartMarks(boundIndex);
     replicated.set(Condition.marking, until > 0);
-    replicated.native.setReadLease(until, boundIndex);
+    if (readsWait) replicated.native.setReadLease(until, boundIndex);
     machine.publishReadLease(until);
   }
 }

@@ -67,6 +67,8 @@ export interface ShardHostDeps {
   readonly failFast: boolean;
   /** Whether this process requests read leases while it reads. */
   readonly readLeases: boolean;
+  /** Whether a read of a marked key waits for the received entries (rule F8). */
+  readonly readsWait: boolean;
   /** Called for followers that need a snapshot. */
   readonly sendSnapshot: (to: MemberId) => void;
   /** Runs a callback. An exception faults the store. */

@@ -14,6 +14,8 @@ const TURN_MS = 10;
 /** The frames of a lone write are shorter. More bytes at once show that a batch is worth waiting for, for `BUSY_MS`. */
 const BUSY_BYTES = 512;
 const BUSY_MS = 5;
+/** How long {@link LogDriver.afterRequests} waits for logs that stay busy, as in a replay. */
+const WAITING_MS_MAX = 50;
 /** The frames for one peer, until the socket or a copy has them. */
 const FRAMES = Buffer.allocUnsafeSlow(64 * 1024);
 
@@ -50,6 +52,7 @@ export class LogDriver {
   #isDeferred = false;
   /** See {@link afterRequests}. */
   readonly #waiting: (() => void)[] = [];
+  #waitingSince = 0;
   #congested: readonly MemberId[] = [];
 
   constructor(deps: LogDriverDeps) {
@@ -91,7 +94,7 @@ export class LogDriver {
 
   /** Runs `work` when the requests in the mailbox have had their chance to leave. */
   afterRequests(work: () => void): void {
-    this.#waiting.push(work);
+    if (this.#waiting.push(work) === 1) this.#waitingSince = this.#deps.clock.now();
     this.takeRequests();
   }
 
@@ -128,7 +131,8 @@ export class LogDriver {
         if (!this.#isDue) break;
         leavesRequests = true;
       }
-      if (!this.#isDue && this.#waiting.length > 0) for (const work of this.#waiting.splice(0)) work();
+      if (this.#waiting.length > 0 && (!this.#isDue || startedAt > this.#waitingSince + WAITING_MS_MAX))
+        for (const work of this.#waiting.splice(0)) work();
     } catch (error) {
       fail(error);
     }

@@ -237,6 +237,8 @@ function newHost(
     alarm,
     failFast: setup.settings.failFast,
     readLeases: setup.settings.readLeases,
+    readsWait:
+      !(parts.log instanceof DiskLog) || isUnsynced(deps) || deps.platform.readsWaitForSyncs === true,
     freshness: setup.freshness,
     timeoutMs: setup.settings.timeoutMs,
   });

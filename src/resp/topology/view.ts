@@ -200,7 +200,7 @@ export function confirmedInTime<T>(read: Promise<T>): Promise<T | undefined> {
 export function passesBarrier(
   { executor }: ServerContext,
   command: string,
-  strategy: ReadStrategy = 'barrier',
+  strategy: ReadStrategy = 'leader',
 ): boolean | Promise<boolean> {
   const isSuccess = (reply: unknown): boolean => !String(reply).startsWith('-');
   try {

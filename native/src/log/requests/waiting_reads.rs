@@ -41,10 +41,12 @@ pub struct WaitingReads {
 
 impl WaitingReads {
     pub fn add(&mut self, now: Ms, read: ReadWait, entries: &Entries) {
-        self.waiting.push_back(match read.at < self.lease_until {
-            true => (read, self.bound.max(entries.last_index()), now + WAIT_MS_MAX),
-            false => (read, Index::MAX, now),
-        });
+        if read.at < self.lease_until {
+            let index = self.bound.max(entries.last_index());
+            self.waiting.push_back((read, index, now + WAIT_MS_MAX));
+        } else {
+            self.waiting.push_front((read, Index::MAX, now));
+        }
     }
 
     /// When the next read is refused.
