@@ -239,6 +239,16 @@ describe('a session', () => {
     ]);
   });
 
+  it.each([
+    [2, ['HOLDFAST.SESSION TOUCH 100']],
+    [10, []],
+  ])('keeps an idle session open unless it may have expired: %i minutes', async (minutes, expected) => {
+    const session = await afterA();
+    session.takeRuns();
+    session.settle('reply', 4);
+    expect(session.takeRuns(minutes * 60_000).flatMap(({ names }) => names)).toEqual(expected);
+  });
+
   it('only opens again what was never seen open', async () => {
     const session = await newSession();
     await session.add('A');
@@ -265,7 +275,7 @@ describe('a session', () => {
     expect(sent()).toBe(1);
   });
 
-  it('sends only that again which found no room on the way', async () => {
+  it('keeps requests back while the connection has no room', async () => {
     const session = await newSession();
     session.peer.network.isConnected = true;
     session.peer.network.congested.add(2);

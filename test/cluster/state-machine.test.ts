@@ -5,7 +5,7 @@ import { type Argument, native } from '../../src/native/addon.js';
 import { wakeUpSocket } from '../../src/native/wake-up-socket.js';
 import { TestPeer } from './test-peer.js';
 
-const LONG_SCRIPT = ['EVAL', 'for i = 1, 3000000 do end return redis.call("INCR", "n")', 0];
+const LONG_SCRIPT = ['EVAL', 'for i = 1, 10000000 do end return redis.call("INCR", "n")', 0];
 
 afterEach(() => void vi.restoreAllMocks());
 
@@ -13,9 +13,11 @@ afterEach(() => void vi.restoreAllMocks());
 async function applyPending(requests: readonly (readonly Argument[])[]): Promise<unknown[]> {
   const { logs, machine } = processPlatform;
   const peer = await TestPeer.leader({ voters: 1, platform: { logs, machine } });
+  const register = vi.spyOn(wakeUpSocket, 'register');
   await peer.submit(...requests);
   await peer.host.holdApply();
   await peer.turn();
+  expect(register).toHaveBeenCalled();
   expect(peer.host.applied).toBe(2);
   return peer.replies;
 }

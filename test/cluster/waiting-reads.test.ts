@@ -79,10 +79,27 @@ test('neither a read lease nor a later read replaces the proof that the leader l
   expect([passed, asked()]).toEqual([['second'], 1]);
 });
 
-test('a closing store asks the leader for a read that waits, before it returns its lease', async () => {
-  const { peer, read, asked } = await holder();
+test('a closing store waits for a read that has begun', async () => {
+  const { peer, read } = await holder();
   await read('first');
   peer.client().close(new HoldfastError('CLOSED', 'closed'));
   await peer.turn();
+  expect(peer.host.hasPending).toBe(true);
+});
+
+test('a fault rejects a read that waits for the leader', async () => {
+  const { peer } = await holder();
+  const proof = peer.client().barrier(true);
+  peer.client().refuse(new HoldfastError('CLOSED', 'closed'));
+  await expect(proof).rejects.toMatchObject({ code: 'CLOSED' });
+});
+
+test('a read after the end of the lease asks the leader at once, although another one waits', async () => {
+  const { peer, read, asked } = await holder();
+  peer.clock.pass(LEASE_MS - 1);
+  await read('first');
+  expect(asked()).toBe(0);
+  peer.clock.pass(1);
+  await read('second');
   expect(asked()).toBe(1);
 });

@@ -77,7 +77,7 @@ describe('messages', () => {
           try {
             read(Buffer.concat([Buffer.of(type), noise]));
           } catch (error) {
-            expect(error).toMatchObject({ code: 'PROTOCOL' });
+            expect(error).toMatchObject({ name: 'HoldfastError', code: 'PROTOCOL' });
           }
         }
       }),

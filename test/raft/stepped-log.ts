@@ -1,3 +1,4 @@
+import { parsing } from '../../src/cluster/shard/replicated-log.js';
 import { native } from '../../src/native/addon.js';
 import type { NativeLogOptions, NativeLogs, NativeShardLog } from '../../src/native/addon-log.js';
 import { decodeMessage } from '../../src/net/codec/message-codec.js';
@@ -46,6 +47,6 @@ export function steppedLog(
 /** Decodes the body of a `message` frame. Native code first checks the fields that belong to it, as in production. */
 export function decodeChecked(body: Uint8Array): FullMessage {
   const message = decodeMessage(body);
-  if ('body' in message) steppedLog().log.native.inspect(body);
+  if ('body' in message) parsing(() => steppedLog().log.native.inspect(body));
   return unpackMessage(message);
 }

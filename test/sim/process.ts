@@ -94,7 +94,7 @@ export class Process {
         clock: this.clock,
         io: this.#files,
         wakeUps: this.events?.wakeUps,
-        readsWaitForSyncs: true,
+        readsWaitForSyncs: peer.id % 3 !== 0,
         versions: { oldest: 1, newest: peer.newest },
         raft: { rules: world.rules, limits: world.swarm.limits },
         logs: (replica) => native.logsOpen(replica, true),
@@ -330,7 +330,7 @@ export class Process {
         if (!network.isUp(id, to)) return false;
         for (const frame of splitFrames(Buffer.from(bytes.subarray(0, length))))
           this.#world.sendFrame(id, to, 'bulk', frame);
-        return false;
+        return hasCapacity(to, 'bulk');
       },
       sendHeartbeat: (shard, message) => {
         if (!network.isUp(id, message.to)) return false;

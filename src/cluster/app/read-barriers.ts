@@ -54,7 +54,7 @@ export class ReadBarriers {
     return barrier.promise;
   }
 
-  /** Asks the leader for the newest barrier, which ends all others. After a refusal, the worker could have stopped. */
+  /** Asks the leader for the newest barrier, which ends all others. A closing worker waits only for such requests. */
   close(): void {
     this.#refusedUntil = Number.POSITIVE_INFINITY;
     this.#send();

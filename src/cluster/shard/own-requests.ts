@@ -29,6 +29,13 @@ export class OwnRequests {
     return Math.min(this.#deps.replicated.get(Field.deadline), this.#barriers.deadlineMs);
   }
 
+  /** Whether a write has no outcome yet, or a read barrier waits for a connected leader. */
+  get hasPending(): boolean {
+    const { replicated, raft, transport } = this.#deps;
+    if (replicated.get(Field.pending) > 0) return true;
+    return Number.isFinite(this.#barriers.deadlineMs) && transport.isUp(raft.leader);
+  }
+
   /** Whether the leader has refused a read barrier, which the next {@link tick} sends again. */
   get needsRetry(): boolean {
     return this.#barriers.needsRequest && this.#deps.raft.leader !== 0;

@@ -329,7 +329,7 @@ export class ShardHost {
 
   /** Whether requests of this process have no outcome yet. */
   get hasPending(): boolean {
-    return this.#deps.replicated.get(Field.pending) > 0;
+    return this.#own.hasPending;
   }
 
   /** Stops this host. The application's thread rejects the pending calls. */

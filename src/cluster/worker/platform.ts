@@ -56,7 +56,7 @@ export interface Platform {
   readonly parallelism?: number;
   /** Decisions and limits of the Raft core. */
   readonly raft: { readonly rules: Rules; readonly limits: Partial<Limits> };
-  /** Lets reads wait for entries (rule F8) although each entry needs a sync. Asking the leader is then faster. Default: false. */
+  /** Enables rule F8 with `fsync: 'always'`, because the simulator syncs each entry. Default: false. */
   readonly readsWaitForSyncs?: boolean;
   /** Reports that native code has events or subscriptions to send. Without it, shards exchange no events (rule H9). */
   readonly wakeUps?: WakeUps | undefined;

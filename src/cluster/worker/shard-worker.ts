@@ -164,7 +164,7 @@ export class ShardWorker {
 
   /**
    * Handles a message of the application, or keeps it until the shards are open. It must not be dropped: both
-   * threads number the requests by counting, so all later replies would reach the wrong callers.
+   * threads number the reads by counting, so all later replies would reach the wrong callers.
    */
   application(message: ToShard): void {
     if (this.#earlyMessages !== undefined) {
