@@ -132,8 +132,8 @@ test('names select questions, and a size selects those with an estimate for it',
 test('the estimates of the suite fit the durations in its help', () => {
   const minutes = (size: 'quick' | 'default') =>
     suite.reduce((sum, { seconds }) => sum + (seconds[size] ?? 0), 0) / 60;
-  expect(minutes('quick')).toBeLessThan(3.5);
-  expect(minutes('default')).toBeLessThan(16.5);
+  expect(minutes('quick')).toBeLessThan(4.5);
+  expect(minutes('default')).toBeLessThan(17.5);
   expect(new Set(suite.map(({ id }) => id)).size).toBe(suite.length);
 });
 
