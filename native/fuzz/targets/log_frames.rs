@@ -151,11 +151,12 @@ impl Host {
         Ok(())
     }
 
-    /// Describes all that a frame can change. The entries are left out, because each change of them adds bytes.
+    /// Describes all that a frame can change. A replaced entry changes the last term.
     fn state(&mut self) -> String {
         let log = self.log();
         let entries = (
-            log.entries.appended_bytes(),
+            log.entries.bytes_after(0),
+            log.entries.term(log.entries.last_index()),
             log.entries.last_index(),
             log.entries.commit(),
         );
