@@ -1,4 +1,5 @@
 /** A worker of PM2 or `node:cluster`. It counts visits in the store of its machine, as a light client. */
+import cluster from 'node:cluster';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { open } from 'holdfast';
@@ -19,5 +20,7 @@ await once(server.listen(Number(process.env.PORT ?? 3000), '127.0.0.1'), 'listen
 await stopping;
 await once(server.close(), 'close');
 await store.close();
-// The channel to the parent process would keep this one alive.
+// The primary may have sent a connection before it learned that the server is closed. This waits until the primary has
+// taken it back for another worker. If this process ended at once, that client would never get a response.
+if (cluster.worker?.isConnected()) await once(cluster.worker.disconnect(), 'disconnect');
 process.exit();

@@ -1,6 +1,7 @@
 /** The program for `node:cluster`, with the commands of `docs/operations/deployment.md`. */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
 import { freePeers } from '../support/cluster.js';
 import { freePort } from '../support/ports.js';
@@ -39,6 +40,22 @@ test(
     expect(await second.ended).toBe(1);
   },
 );
+
+test('a worker that stops takes no connection with it, although the primary is slow', LONG, async () => {
+  await using guide = new Guide();
+  const port = await freePort();
+  const primary = guide.start(START, { PORT: String(port) });
+  const [stopping = expect.fail('there are two workers')] = await workersOf(primary, 2);
+  primary.child.kill('SIGSTOP');
+  // When the primary continues, it gives one of these to each worker, before it learns that one has closed its server.
+  const visits = Promise.all([visit(port), visit(port)]);
+  await sleep(100);
+  process.kill(stopping, 'SIGTERM');
+  await sleep(500);
+  primary.child.kill('SIGCONT');
+  expect((await visits).sort()).toEqual(['1\n', '2\n']);
+  await expect.poll(() => isAlive(stopping), WAIT).toBe(false);
+});
 
 test('three primaries form a cluster, and continue after SIGTERM for one', LONG, async () => {
   const peers = Object.entries(await freePeers(['a', 'b', 'c']));
