@@ -9,6 +9,12 @@ const FAST_SECONDS_MAX = 5;
 /** Kills the leader of real processes. `npm test` runs this file whatever it takes, because that is the main promise. */
 const FAILOVER = 'test/failover/kill.test.ts';
 
+/**
+ * These files run after all others. They saturate the processors by themselves, and expect that the default timers cause no
+ * election meanwhile. Beside other tests, a leader can wait for a processor so long that its followers rightly replace it.
+ */
+const ALONE = ['test/failover/long-value.test.ts'];
+
 const SLOW = filesSlowerThan(FAST_SECONDS_MAX).filter((path) => path !== FAILOVER);
 
 /** The deliberate breaks of the protocol test the checkers and not the store, so only `npm run test:long` runs them. */
@@ -45,9 +51,14 @@ export default defineConfig({
     projects: [
       {
         extends: true,
-        test: { name: 'fast', include: ['test/**/*.test.ts'], exclude: [...SLOW, ...OMITTED, LIBRARIES] },
+        test: {
+          name: 'fast',
+          include: ['test/**/*.test.ts'],
+          exclude: [...SLOW, ...ALONE, ...OMITTED, LIBRARIES],
+        },
       },
-      { extends: true, test: { name: 'slow', include: SLOW, exclude: OMITTED } },
+      { extends: true, test: { name: 'slow', include: SLOW, exclude: [...ALONE, ...OMITTED] } },
+      { extends: true, test: { name: 'alone', include: ALONE, maxWorkers: 1, sequence: { groupOrder: 1 } } },
     ],
   },
 });

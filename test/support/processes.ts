@@ -201,6 +201,13 @@ export class ProcessCluster implements AsyncDisposable {
     return peers.find((peer) => peer.name === name)?.resp?.address ?? '';
   }
 
+  /** Returns the status of the first shard, as the peer `name` sees it. */
+  async shard(name: string): Promise<StoreStatus['shards'][number]> {
+    const [first] = (await this.peer(name).ask<StoreStatus>('status')).shards;
+    if (first === undefined) throw new Error(`peer ${name} reports no shard`);
+    return first;
+  }
+
   /** Directory of a peer. */
   dir(name: string): string {
     return this.#hosts?.dir(name) ?? join(this.#dir.path, name);
