@@ -14,6 +14,8 @@ export const limits = {
   pendingCallsMax: 200_000,
   /** The same limit for the size of their requests. A single request may be larger. */
   pendingBytesMax: 256 * MiB,
+  /** The default of `snapshotLogBytes` while the data is small. */
+  snapshotLogBytes: 64 * MiB,
   /** The longest delay of Node's timers. A longer one fires at once. */
   timerMsMax: 2 ** 31 - 1,
   /** How long `close()` waits for pending calls, and on a peer also for new leaders. */

@@ -259,7 +259,7 @@ describe('the flags of serve', () => {
   test('have a help text with the default in the unit of the flag, and with flags instead of options', () => {
     const helpOf = (name: string) => FLAGS.find((flag) => flag.name === name)?.help();
     expect(helpOf('--backup-every')).toContain('(default: 3600');
-    expect(helpOf('--snapshot-log-bytes')).toContain('(default: 64mb)');
+    expect(helpOf('--resp-max-input')).toContain('(default: 1gb)');
     expect(helpOf('--fsync')).toContain('needs --dir; one of always, everysec (default: always)');
   });
 });

@@ -157,7 +157,10 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
    * local network.
    */
   timers?: Partial<Timers>;
-  /** Size of the logs of all shards together at which the longest one is replaced by a snapshot. Default: 64 MiB. */
+  /**
+   * Size of the logs of all shards together at which the longest one is replaced by a snapshot. Default: 64 MiB. With
+   * `dir`, the default grows to a quarter of the data, but at most to 64 MiB for each shard.
+   */
   snapshotLogBytes?: Size;
   /**
    * Time in milliseconds for which you can return to the previous release of holdfast, after all peers run a new

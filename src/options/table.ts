@@ -26,7 +26,6 @@ const REMOTE = ['connect', 'redis'] as const;
 /** Every result of `open()`. */
 const ALL_STORES = ['data', 'connect', 'redis'] as const;
 
-const MiB = 1024 * 1024;
 const HOUR_MS = 3_600_000;
 /** The maximum of sizes and durations that have no natural one. */
 const HUGE = 2 ** 40;
@@ -501,10 +500,11 @@ export const OPTIONS = {
   },
   snapshotLogBytes: {
     kind: kind.bytes(1024, HUGE),
-    default: 64 * MiB,
+    defaultText: '64 MiB, and more for large shards',
     stores: DATA,
     flag: '--snapshot-log-bytes',
     help: 'size of the logs of all shards together at which the longest one is replaced by a snapshot',
+    details: 'With `dir`, the default grows to a quarter of the data, but at most to 64 MiB for each shard',
   },
   timers: {
     kind: kind.group(TIMER_OPTIONS, 'timer'),

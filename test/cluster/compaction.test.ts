@@ -64,6 +64,16 @@ describe('the shards of a process (S5)', () => {
     expect(decide(budget, 0).kept).toBe(8);
   });
 
+  it('get a larger default budget as their data grows, but never another one than the configured', () => {
+    const budgetMiB = (configured: number | undefined, shards: number, shardMiB: number) => {
+      const budget = new LogBudget(configured, shards);
+      for (let shard = 0; shard < shards; shard++) budget.usageOf(shard).savedBytes = shardMiB * MiB;
+      return budget.bytesMax / MiB;
+    };
+    expect([0, 16, 128, 1024].map((size) => budgetMiB(undefined, 16, size))).toEqual([64, 64, 512, 1024]);
+    expect([budgetMiB(undefined, 1, 1024), budgetMiB(8 * MiB, 16, 1024)]).toEqual([64, 8]);
+  });
+
   it('take the snapshot that frees the most, and a second one only at twice the limit', () => {
     const budget = new LogBudget(100, 3);
     const due = (...sizes: number[]) => {

@@ -151,7 +151,7 @@ const setUp = (overrides: Overrides = {}) => {
         note('save');
         await saving.passed;
         note('saved');
-        return { mark, path: file };
+        return { mark, path: file, memoryBytes: 1_000 };
       },
       load: async () => {
         note('load');

@@ -132,7 +132,7 @@ export class Peer {
     if (this.#options.dir !== undefined) {
       const onError = ({ code, message }: HoldfastError) => this.#fault({ code, message });
       const onFull = (notice: DiskNotice) => this.#event({ event: 'disk', ...notice });
-      const { fsync, snapshotLogBytes, shards } = this.#options;
+      const { fsync, snapshotLogBytes = limits.snapshotLogBytes, shards } = this.#options;
       // Compaction removes only whole files. If they were much larger than a shard's part of `snapshotLogBytes`,
       // most snapshots would free no space.
       const partBytes = Math.ceil(snapshotLogBytes / shards);

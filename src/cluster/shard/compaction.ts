@@ -10,7 +10,7 @@ export type SentSnapshots = ReadonlyMap<MemberId, LogIndex>;
 
 /** What a shard needs to know of the others, because the limits of this file apply to all shards of a process together. */
 export interface Allowance {
-  /** The option `snapshotLogBytes`. */
+  /** The size of all logs at which a snapshot is due. */
   readonly logBytesMax: number;
   /** The share of this shard in the recent writes, from 0 to 1. */
   readonly share: number;

@@ -1,5 +1,6 @@
 /** Divides the memory for logs among the shards of a process, and chooses the shard that takes a snapshot (rule S5). */
 import type { ShardId } from '../../engine/router.js';
+import { limits } from '../../limits.js';
 import type { Allowance } from '../shard/compaction.js';
 
 /** What a shard has recorded about its log at its last tick. */
@@ -12,29 +13,49 @@ export interface LogUsage {
   lagBytes: number;
   /** 1 while the shard takes a snapshot, and otherwise 0. */
   saves: number;
+  /** The memory of the keys when the shard last wrote them to a file. 0 before that, and so always without `dir`. */
+  savedBytes: number;
 }
 
 /** How many snapshots may run before one that frees no memory has to wait. Each has its own threads and buffers. */
 const SAVES_MAX = 2;
+/** The size of the logs relative to the data, when the default budget grows. */
+const LOG_TO_DATA = 0.25;
 
 /** The budget for the logs of all shards of a process. */
 export class LogBudget {
   /** The option `snapshotLogBytes`. */
-  readonly bytesMax: number;
+  readonly #configuredBytes: number | undefined;
   readonly #usages: readonly LogUsage[];
   /** The share of each shard in the recent writes. The sum is 1. */
   #shares: readonly number[];
   #compactions = 0;
 
-  constructor(bytesMax: number, shardCount: number) {
-    this.bytesMax = bytesMax;
+  constructor(configuredBytes: number | undefined, shardCount: number) {
+    this.#configuredBytes = configuredBytes;
     this.#usages = Array.from({ length: shardCount }, () => ({
       bytes: 0,
       coverableBytes: 0,
       lagBytes: 0,
       saves: 0,
+      savedBytes: 0,
     }));
     this.#shares = this.#usages.map(() => 1 / shardCount);
+  }
+
+  /**
+   * The size of all logs at which a snapshot is due.
+   *
+   * The default grows with the data, because a snapshot writes all keys of its shard. With 2 GB in 16 shards and a fixed
+   * budget, every 8 MB of writes would cause a file of 125 MB. The part of each shard has a limit, because a restart
+   * replays its log.
+   */
+  get bytesMax(): number {
+    if (this.#configuredBytes !== undefined) return this.#configuredBytes;
+    let bytes = 0;
+    for (const { savedBytes } of this.#usages)
+      bytes += Math.min(limits.snapshotLogBytes, savedBytes * LOG_TO_DATA);
+    return Math.max(limits.snapshotLogBytes, bytes);
   }
 
   /** Returns the record that `shard` has to keep up to date. */

@@ -98,8 +98,8 @@ export class SnapshotStore {
     keyspace: number,
     describe: () => { mark: SnapshotMark; state: SnapshotState } | undefined,
     signal: AbortSignal,
-  ): Promise<{ mark: SnapshotMark; path: string }> {
-    let saved: { mark: SnapshotMark; draft: string } | undefined;
+  ): Promise<{ mark: SnapshotMark; path: string; memoryBytes: number }> {
+    let saved: { mark: SnapshotMark; draft: string; memoryBytes: number } | undefined;
     const take = () => {
       const described = describe();
       if (described === undefined) return undefined;
@@ -107,7 +107,7 @@ export class SnapshotStore {
       const draft = this.draftPath(mark);
       const snapshot = this.#take(keyspace, mark, state);
       if (snapshot === undefined) return undefined;
-      saved = { mark, draft };
+      saved = { mark, draft, memoryBytes: snapshot.memoryBytes };
       return { snapshot, path: draft };
     };
     try {
@@ -117,8 +117,8 @@ export class SnapshotStore {
       throw error;
     }
     if (saved === undefined) throw new TypeError('the snapshot was saved but never taken');
-    const { mark, draft } = saved;
-    return { mark, path: await this.publish(draft, mark) };
+    const { mark, draft, memoryBytes } = saved;
+    return { mark, path: await this.publish(draft, mark), memoryBytes };
   }
 
   /** Takes a snapshot that is encoded while it is read. Returns undefined while another snapshot exists. */

@@ -30,7 +30,7 @@ import { StreamQueue } from './stream-queue.js';
 
 /** After a snapshot failed, for example because the disk is full, the next one is tried after this time. */
 const RETRY_MS = 10_000;
-/** The largest part by which the random limit of the logs is below the configured one. */
+/** The largest part by which the random limit of the logs is below the budget. */
 const LIMIT_SPREAD = 0.25;
 /** How often to check the lag of followers. */
 const LIMIT_EVERY_MS = 100;
@@ -64,8 +64,8 @@ export class Snapshots {
   readonly #usage: LogUsage;
   /** The value of `LogBudget.compactions` when this log was last shortened. */
   #trimmedAt = 0;
-  /** Size of all logs above which this shard takes its next snapshot. */
-  #logBytesMax: number;
+  /** The fraction of the budget above which this shard takes its next snapshot. */
+  #dueFraction: number;
   #isRequested = false;
   /** Followers that need another snapshot while a transfer to them is in progress. */
   readonly #requestedAgain = new Set<MemberId>();
@@ -90,7 +90,7 @@ export class Snapshots {
       track: (work) => this.#track(work),
       taking: () => this.#taking,
     });
-    this.#logBytesMax = this.#randomLogBytesMax();
+    this.#dueFraction = this.#randomDueFraction();
   }
 
   /**
@@ -118,7 +118,7 @@ export class Snapshots {
     if (!isDue && !(this.#isDropUnsaved && host.raft.holding.isDropped)) return;
     this.#isRequested = false;
     this.#usage.coverableBytes = 0;
-    this.#logBytesMax = this.#randomLogBytesMax();
+    this.#dueFraction = this.#randomDueFraction();
     // A peer without a directory reads nothing after a restart, so its log is compacted without a snapshot.
     if (store.isDurable) this.#runReporting(this.#take().then(() => {}));
     else this.#runReporting(this.#compact({ index: machine.applied, term: machine.appliedTerm }));
@@ -182,17 +182,16 @@ export class Snapshots {
     // A restarted peer has a long log, but has applied little of it. If all entries counted, it would take a
     // snapshot near the start of its log, which frees almost nothing.
     this.#usage.coverableBytes = Math.max(0, log.bytes - host.raft.bytesAfter(machine.applied));
-    return budget.isDue(shard, this.#logBytesMax);
+    return budget.isDue(shard, budget.bytesMax * this.#dueFraction);
   }
 
   /**
-   * Returns a random limit of 75 to 100 % of the configured one. All peers have the same log. With equal
+   * Returns a random fraction of the budget, from 0.75 to 1. All peers have the same log. With equal
    * limits they would take their snapshots at the same time, and a majority would be slow or out of disk
    * space.
    */
-  #randomLogBytesMax(): number {
-    const { budget, clock } = this.#deps;
-    return budget.bytesMax * (1 - (LIMIT_SPREAD * clock.random32()) / 2 ** 32);
+  #randomDueFraction(): number {
+    return 1 - (LIMIT_SPREAD * this.#deps.clock.random32()) / 2 ** 32;
   }
 
   /** Lets one of the next ticks take a snapshot if any entry was applied since the last one. */
@@ -322,10 +321,11 @@ export class Snapshots {
     const describe = () => (pause.reached() ? describeApplied(this.#deps) : undefined);
     const saving = store.save(machine.id, describe, this.#closing.signal);
     this.#usage.saves = 1;
-    const { mark, path } = await saving.finally(() => {
+    const { mark, path, memoryBytes } = await saving.finally(() => {
       this.#usage.saves = 0;
       pause.end();
     });
+    this.#usage.savedBytes = memoryBytes;
     await this.#compact(mark);
     await store.keepOnly(mark);
     return path;
