@@ -36,6 +36,7 @@ import type {
 import { CallerId } from '../protocol.js';
 import { newTimings, type ShardTimings } from '../timings.js';
 import type { ShardClient } from './client.js';
+import { deferred } from './deferred.js';
 import { joined, type LifeCycleDeps, leave } from './life-cycle.js';
 import { Mailbox } from './mailbox.js';
 import { nameAmong } from './store-status.js';
@@ -87,7 +88,7 @@ export class Peer {
   readonly #changes = new Map<number, PendingQuery<MemberReply>>();
   #peers: readonly PeerInfo[] = [];
   readonly #transfers = new Map<number, PendingQuery<boolean>>();
-  readonly #ready: PendingQuery<void> & { readonly promise: Promise<void> };
+  readonly #ready = deferred();
   readonly #runId = newId();
   /** Set when this process belongs to a cluster. */
   #cluster: Founded | undefined;
@@ -111,7 +112,6 @@ export class Peer {
     this.timings = shards.map(newTimings);
     this.#leaders = shards.map(() => 0);
     this.#notReady = new Set(shards);
-    this.#ready = newQuery();
     const { memoryLimit, limits } = options;
     const [first, ...others] = shards;
     const replica = first === undefined ? [] : [native.replicaCreate(memoryLimit, undefined, limits)];
@@ -469,15 +469,4 @@ function resolveQuery<T>(queries: Map<number, PendingQuery<T>>, id: number, valu
 
 function errorOf({ code, message }: Failure): HoldfastError {
   return new HoldfastError(code, message);
-}
-
-function newQuery(): PendingQuery<void> & { readonly promise: Promise<void> } {
-  let resolve: () => void = () => {};
-  let reject: (error: HoldfastError) => void = () => {};
-  const promise = new Promise<void>((yes, no) => {
-    resolve = yes;
-    reject = no;
-  });
-  promise.catch(() => {});
-  return { promise, resolve: () => resolve(), reject: (error) => reject(error) };
 }

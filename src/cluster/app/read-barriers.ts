@@ -1,16 +1,10 @@
 /** The read barriers of one calling thread in one shard (section 2.10). */
 import type { HoldfastError } from '../../errors.js';
 import type { Milliseconds } from '../../raft/types.js';
+import { type Deferred, deferred } from './deferred.js';
 
 /** After the worker has refused to wait under a read lease, the next barriers ask the leader at once for this time. */
 const REFUSED_MS = 100;
-
-/** A promise that several callers wait for. */
-interface Barrier {
-  readonly promise: Promise<void>;
-  resolve(): void;
-  reject(error: HoldfastError): void;
-}
 
 /** The two ways to end a barrier. */
 export interface ReadBarriersDeps {
@@ -27,11 +21,11 @@ export interface ReadBarriersDeps {
 export class ReadBarriers {
   readonly #deps: ReadBarriersDeps;
   /** The barrier that has not been sent yet. */
-  #next: Barrier | undefined;
+  #next: Deferred | undefined;
   /** The barriers that were sent and have not ended, oldest first. */
-  #sent: Barrier[] = [];
+  #sent: Deferred[] = [];
   /** The barriers for which the leader was asked, in the order of these requests. */
-  readonly #asked: Barrier[] = [];
+  readonly #asked: Deferred[] = [];
   #refusedUntil = 0;
 
   constructor(deps: ReadBarriersDeps) {
@@ -41,7 +35,7 @@ export class ReadBarriers {
   /** A call never joins a barrier that was already sent, because that one could miss a write acknowledged in between. */
   add(): Promise<void> {
     if (this.#next !== undefined) return this.#next.promise;
-    this.#next = newBarrier();
+    this.#next = deferred();
     if (this.#sent.length > 0) this.#deps.defer(this.#send);
     else void Promise.resolve().then(this.#send);
     return this.#next.promise;
@@ -49,7 +43,7 @@ export class ReadBarriers {
 
   /** Adds a barrier that only the leader can end, which proves that it lives. It is not ordered with the others. */
   addForLeader(): Promise<void> {
-    const barrier = newBarrier();
+    const barrier = deferred();
     this.#askLeader(barrier);
     return barrier.promise;
   }
@@ -73,12 +67,12 @@ export class ReadBarriers {
       this.#deps.waitAsHolder(now, (isPassed) => (isPassed ? this.#pass(barrier) : this.#refused(barrier)));
   };
 
-  #refused(barrier: Barrier): void {
+  #refused(barrier: Deferred): void {
     this.#refusedUntil = this.#deps.now() + REFUSED_MS;
     if (this.#sent.includes(barrier)) this.#askLeader(barrier);
   }
 
-  #askLeader(barrier: Barrier): void {
+  #askLeader(barrier: Deferred): void {
     this.#asked.push(barrier);
     this.#deps.askLeader();
   }
@@ -87,7 +81,7 @@ export class ReadBarriers {
    * A barrier that has taken one way can end before an older one on the other way. It covers all writes that the older one
    * waits for, so that one ends first. Otherwise a later read of a Redis client could run before an earlier one.
    */
-  #pass(barrier: Barrier): void {
+  #pass(barrier: Deferred): void {
     for (const passed of this.#sent.splice(0, this.#sent.indexOf(barrier) + 1)) passed.resolve();
     barrier.resolve();
   }
@@ -106,15 +100,4 @@ export class ReadBarriers {
     for (const barrier of [...this.#sent.splice(0), ...this.#asked, this.#next]) barrier?.reject(error);
     this.#next = undefined;
   }
-}
-
-function newBarrier(): Barrier {
-  let resolve: () => void = () => {};
-  let reject: (error: HoldfastError) => void = () => {};
-  const promise = new Promise<void>((yes, no) => {
-    resolve = yes;
-    reject = no;
-  });
-  promise.catch(() => {});
-  return { promise, resolve, reject };
 }
