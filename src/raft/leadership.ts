@@ -35,7 +35,7 @@ export class Leadership {
   readonly #grants: Grants;
   /** Whether replies have arrived since the last {@link flush}. */
   #hasReplies = false;
-  /** When the commit index last changed, or when no entry was waiting for a commit. */
+  /** When the commit index last changed, or when no commit could be expected. */
   #commitMovedAt: Milliseconds;
   #heartbeatAt: Milliseconds = 0;
   #tickedAt: Milliseconds;
@@ -147,7 +147,8 @@ export class Leadership {
     this.#noteCommit();
     // The timeout for commits runs only while entries wait. It detects a leader that gets replies to its
     // heartbeats, but cannot get its entries onto the disks of a quorum (rule E10).
-    if (log.lastIndex === commit) this.#commitMovedAt = now;
+    if (log.lastIndex === commit || this.replication.isVoterCopying)
+      this.#commitMovedAt = Math.max(this.#commitMovedAt, now);
     const isOverdue = this.lease.overdueMs > delay.stepDownMs;
     if (this.#left || isOverdue || now - this.#commitMovedAt > this.#commitMs) return 'stepDown';
     const result = this.#tickTransfer();

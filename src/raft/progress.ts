@@ -32,6 +32,10 @@ export class Progress {
   isReplaying = false;
   /** Replies to heartbeats up to this time are outdated for these three fields. */
   reportedAt: Milliseconds = Number.NEGATIVE_INFINITY;
+  /** Until when the follower may be loading the snapshot that it was sent. */
+  loadingUntil: Milliseconds = Number.NEGATIVE_INFINITY;
+  /** Whether the last attempt to send a snapshot has failed. */
+  hasSnapshotFailed = false;
 
   constructor(id: MemberId) {
     this.id = id;
@@ -44,6 +48,12 @@ export class Progress {
 
   get state(): FollowerStatus['state'] {
     return STATES[this.fields[FollowerField.state] ?? 0] ?? 'probe';
+  }
+
+  /** Whether the follower receives or loads a snapshot, and is expected to acknowledge entries after that. */
+  isCopying(now: Milliseconds): boolean {
+    if (this.hasSnapshotFailed) return false;
+    return this.state === 'snapshot' || (this.state === 'probe' && now < this.loadingUntil);
   }
 
   /** I4: whether the follower has lost entries that it had acknowledged. */

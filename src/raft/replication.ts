@@ -88,6 +88,18 @@ export class Replication {
     );
   }
 
+  /**
+   * Whether a voter copies a snapshot, so that commits may have to wait for it (rule E10).
+   *
+   * Suppose that one of three peers is dead, and another one needs a snapshot. Nothing commits until that has arrived.
+   * A transfer ends with its term, so a leader that resigned for the lack of commits would be elected again, and begin
+   * the same transfer forever. A transfer without progress fails (rule S4), and then no longer counts here.
+   */
+  get isVoterCopying(): boolean {
+    const { connected, now } = this.#core;
+    return this.#voters.some((id) => connected.has(id) && this.#counted(id)?.isCopying(now));
+  }
+
   status(): FollowerStatus[] {
     const following = [...this.all].filter((progress) => this.#receivesLog(progress));
     return following.map((progress) => progress.status(this.#voters.includes(progress.id)));
@@ -149,17 +161,19 @@ export class Replication {
   /** The snapshot was sent. The follower gets twenty election timeouts to load it. */
   snapshotSent(id: MemberId, mark: SnapshotMark): void {
     const { log, now, delay } = this.#core;
-    log.native.snapshotSent(
-      now,
-      id,
-      mark.index,
-      now + 20 * delay.timeoutFor(this.progress(id)?.roundTripMs ?? 0),
-    );
+    const progress = this.progress(id);
+    if (progress === undefined) return;
+    progress.hasSnapshotFailed = false;
+    progress.loadingUntil = now + 20 * delay.timeoutFor(progress.roundTripMs);
+    log.native.snapshotSent(now, id, mark.index, progress.loadingUntil);
   }
 
   /** The snapshot is requested again after four heartbeats, if it is still needed. */
   snapshotFailed(id: MemberId): void {
     const { log, now, timers } = this.#core;
+    const progress = this.progress(id);
+    if (progress === undefined) return;
+    progress.hasSnapshotFailed = true;
     log.native.snapshotFailed(id, now + 4 * timers.heartbeatMs);
   }
 

@@ -2,22 +2,27 @@ import { expect, it } from 'vitest';
 import { processClock } from '../../src/cluster/clock.js';
 import { ApplyPause } from '../../src/cluster/snapshot/apply-pause.js';
 
-it('a snapshot waits for the parts of a long request, while they arrive', () => {
-  let nowMs = 1_000;
+/** Returns the second in which a snapshot begins, if the incomplete requests have the size `mebibytesAt` in each second. */
+function beginning(mebibytesAt: (second: number) => number): number {
+  let second = 0;
   const machine = { receivedBytes: 0 };
   const host = { applying: false, holdApply: async () => {}, releaseApply: () => {} };
-  const clock = { ...processClock, now: () => nowMs };
-  const begin = () => new ApplyPause({ host, machine, clock }, (work) => work());
-  expect(begin().reached()).toBe(true);
-  const pause = begin();
-  for (; machine.receivedBytes < 10; nowMs += 4_000) {
-    machine.receivedBytes++;
-    expect(pause.reached()).toBe(false);
+  const clock = { ...processClock, now: () => 1_000 * second };
+  const pause = new ApplyPause({ host, machine, clock }, (work) => work());
+  for (; ; second++) {
+    machine.receivedBytes = mebibytesAt(second) * 2 ** 20;
+    if (pause.reached()) return second;
   }
-  nowMs += 2_000;
-  expect(pause.reached()).toBe(true);
-  machine.receivedBytes = 11;
-  expect(pause.reached()).toBe(false);
-  machine.receivedBytes = 0;
-  expect(pause.reached()).toBe(true);
+}
+
+it('a snapshot waits for the parts of a long request, while they arrive', () => {
+  expect(beginning(() => 0.5)).toBe(0);
+  expect(beginning((second) => (second < 23 ? 10 + second : 0))).toBe(23);
+  expect(beginning((second) => 10 + second)).toBe(61);
+});
+
+it('a snapshot waits only briefly for the parts of a dead process, whatever the others write', () => {
+  expect(beginning(() => 40)).toBe(5);
+  expect(beginning((second) => 40 + 10 * (second % 3))).toBe(6);
+  expect(beginning((second) => 10 * Math.min(1 + second, 4))).toBe(10);
 });

@@ -142,3 +142,40 @@ describe('a leader', () => {
     expect(cluster.raft(1).status().role).toBe('follower');
   });
 });
+
+describe('a leader whose majority needs a snapshot (E10)', () => {
+  const LIMIT_MS = 8 * TIMERS.electionTimeoutMs;
+
+  /** Peer 2 is gone, and an entry waits while peer 3 has been receiving a snapshot for a long time. */
+  const copying = () => {
+    const cluster = new Cluster();
+    cluster.elect(1);
+    cluster.run(400);
+    cluster.disconnect(3);
+    cluster.propose(1, 'missed');
+    cluster.run(100);
+    const mark = cluster.compact(1);
+    cluster.connect(3);
+    cluster.disconnect(2);
+    cluster.propose(1, 'waiting');
+    cluster.run(4 * LIMIT_MS);
+    expect(cluster.raft(1).status()).toMatchObject({ role: 'leader', term: 1, commit: mark.index });
+    return { cluster, mark };
+  };
+
+  it('stays until the follower has received and loaded it', () => {
+    const { cluster, mark } = copying();
+    cluster.do(1, (raft) => raft.snapshotSent(cluster.now, 3, mark));
+    cluster.run(2 * LIMIT_MS);
+    cluster.install(3, mark);
+    cluster.run(LIMIT_MS);
+    expect(cluster.raft(1).status()).toMatchObject({ role: 'leader', term: 1, commit: mark.index + 1 });
+  });
+
+  it('resigns if the transfer fails, because another leader may succeed', () => {
+    const { cluster, mark } = copying();
+    cluster.do(1, (raft) => raft.snapshotFailed(cluster.now, 3, mark));
+    cluster.run(2 * LIMIT_MS);
+    expect(cluster.raft(1).status().term).toBeGreaterThan(1);
+  });
+});

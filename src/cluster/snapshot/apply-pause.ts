@@ -3,9 +3,12 @@ import type { Clock } from '../clock.js';
 import type { ShardHost } from '../shard/shard-host.js';
 import type { Replica } from '../shard/state-machine.js';
 
-/** How long a snapshot waits for long requests in total, and for their next part. */
+/** How long a snapshot waits for long requests in total. */
 const RECEIVE_MS_MAX = 60_000;
-const PART_MS_MAX = 5_000;
+/** Parts that stay for a whole period of this length count as abandoned. */
+const PERIOD_MS = 5_000;
+/** Parts of this size are copied faster than a wait for them would end. */
+const COPIED_BYTES_MAX = 1024 * 1024;
 
 /** What an {@link ApplyPause} needs of the shard. */
 export interface ApplyPauseOptions {
@@ -28,14 +31,18 @@ export class ApplyPause {
   readonly #guard: (work: () => void) => void;
   readonly #beganAtMs: Milliseconds;
   #holding = false;
-  /** Size of the incomplete requests, and when it last changed. */
+  /** Size of the incomplete requests of all processes. */
   #receivedBytes = 0;
-  #receivedAtMs: Milliseconds = 0;
+  /** The lowest such size in this period, and in the previous one. */
+  #lowestBytes = Number.POSITIVE_INFINITY;
+  #abandonedBytes = 0;
+  #periodEndsAtMs: Milliseconds;
 
   constructor(options: ApplyPauseOptions, guard: (work: () => void) => void) {
     this.#options = options;
     this.#guard = guard;
     this.#beganAtMs = options.clock.now();
+    this.#periodEndsAtMs = this.#beganAtMs + PERIOD_MS;
   }
 
   /**
@@ -51,7 +58,7 @@ export class ApplyPause {
       this.#noteReceived();
       return !this.#isReceiving;
     }
-    if (this.#holding || this.#isReceiving) return false;
+    if (this.#holding || (this.#isReceiving && clock.now() < this.#periodEndsAtMs)) return false;
     void host.holdApply();
     this.#holding = true;
     return false;
@@ -59,19 +66,24 @@ export class ApplyPause {
 
   #noteReceived(): void {
     const { machine, clock } = this.#options;
-    const { receivedBytes } = machine;
-    if (receivedBytes !== this.#receivedBytes) this.#receivedAtMs = clock.now();
-    this.#receivedBytes = receivedBytes;
+    this.#receivedBytes = machine.receivedBytes;
+    this.#lowestBytes = Math.min(this.#lowestBytes, this.#receivedBytes);
+    if (clock.now() < this.#periodEndsAtMs) return;
+    this.#abandonedBytes = this.#lowestBytes;
+    this.#lowestBytes = this.#receivedBytes;
+    this.#periodEndsAtMs = clock.now() + PERIOD_MS;
   }
 
   /**
-   * Whether parts of a long request are still expected. The wait is limited, because the sender can end
-   * before its last part, and long requests can follow each other without a break.
+   * Whether a later snapshot would probably contain fewer parts.
+   *
+   * A process that has died before its last part leaves the others in its session for minutes. Meanwhile the long
+   * requests of other processes come and go, so the sum keeps changing, but never falls below those parts. The total
+   * wait is limited too, because long requests can overlap without a break.
    */
   get #isReceiving(): boolean {
-    const now = this.#options.clock.now();
-    const isLate = now - this.#beganAtMs > RECEIVE_MS_MAX || now - this.#receivedAtMs > PART_MS_MAX;
-    return this.#receivedBytes > 0 && !isLate;
+    const isLate = this.#options.clock.now() - this.#beganAtMs > RECEIVE_MS_MAX;
+    return this.#receivedBytes > this.#abandonedBytes + COPIED_BYTES_MAX && !isLate;
   }
 
   /** Allows the next entry to start. */
