@@ -145,8 +145,8 @@ export class Leadership {
     this.#abortChange();
     log.native.tick(now, delay.electionTimeoutMs);
     this.#noteCommit();
-    // The timeout for commits runs only while entries wait. It detects a leader that gets replies to its
-    // heartbeats, but cannot get its entries onto the disks of a quorum (rule E10).
+    // The timeout for commits runs only while entries wait and no voter copies a snapshot. It detects a leader that
+    // gets replies to its heartbeats, but cannot get its entries onto the disks of a quorum (rule E10).
     if (log.lastIndex === commit || this.replication.isVoterCopying)
       this.#commitMovedAt = Math.max(this.#commitMovedAt, now);
     const isOverdue = this.lease.overdueMs > delay.stepDownMs;

@@ -144,8 +144,8 @@ export interface NativeLog {
   /** Returns to probing, at the end of the log. */
   probeEnd(now: Milliseconds, id: MemberId): void;
   setConnected(now: Milliseconds, id: MemberId, isConnected: boolean): void;
-  /** The snapshot at `index` was sent. No other one is requested before `loadingUntil`, unless the follower replies. */
-  snapshotSent(now: Milliseconds, id: MemberId, index: LogIndex, loadingUntil: Milliseconds): void;
+  /** The snapshot at `index` was sent. No other one is requested before `replyingUntil`, unless the follower replies. */
+  snapshotSent(now: Milliseconds, id: MemberId, index: LogIndex, replyingUntil: Milliseconds): void;
   snapshotFailed(id: MemberId, retryAt: Milliseconds): void;
   /** The follower has all entries up to `index` on its disk. */
   snapshotReplied(now: Milliseconds, id: MemberId, index: LogIndex): void;

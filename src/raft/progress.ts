@@ -2,6 +2,8 @@ import { FollowerField, Supply } from './native-log.js';
 import type { FollowerStatus, LogIndex, MemberId, Milliseconds } from './types.js';
 
 const STATES = ['probe', 'replicate', 'snapshot'] as const;
+/** A closed connection or the end of an earlier term's transfer is a failure too, and says nothing about the next one. */
+const FAILED_SNAPSHOTS_MAX = 2;
 
 /**
  * What a leader knows about one follower: from its heartbeat replies, and in `fields` from the native log, which handles the
@@ -32,10 +34,8 @@ export class Progress {
   isReplaying = false;
   /** Replies to heartbeats up to this time are outdated for these three fields. */
   reportedAt: Milliseconds = Number.NEGATIVE_INFINITY;
-  /** Until when the follower may be loading the snapshot that it was sent. */
-  loadingUntil: Milliseconds = Number.NEGATIVE_INFINITY;
-  /** Whether the last attempt to send a snapshot has failed. */
-  hasSnapshotFailed = false;
+  /** The number of snapshot transfers that have failed in a row. */
+  failedSnapshots = 0;
 
   constructor(id: MemberId) {
     this.id = id;
@@ -51,9 +51,8 @@ export class Progress {
   }
 
   /** Whether the follower receives or loads a snapshot, and is expected to acknowledge entries after that. */
-  isCopying(now: Milliseconds): boolean {
-    if (this.hasSnapshotFailed) return false;
-    return this.state === 'snapshot' || (this.state === 'probe' && now < this.loadingUntil);
+  get isCopying(): boolean {
+    return this.state === 'snapshot' && this.failedSnapshots <= FAILED_SNAPSHOTS_MAX;
   }
 
   /** I4: whether the follower has lost entries that it had acknowledged. */

@@ -273,7 +273,7 @@ export class Raft {
     return { type: 'snapshotChunk', from: id, to, term, mark, sentAt: this.#core.now };
   }
 
-  /** The whole snapshot was sent to `peer`. */
+  /** The whole snapshot was sent to `peer`, which has loaded it. */
   snapshotSent(now: Milliseconds, peer: MemberId, mark: SnapshotMark): void {
     this.#advance(now);
     this.#leadership?.replication.snapshotSent(peer, mark);

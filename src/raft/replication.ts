@@ -93,11 +93,11 @@ export class Replication {
    *
    * Suppose that one of three peers is dead, and another one needs a snapshot. Nothing commits until that has arrived.
    * A transfer ends with its term, so a leader that resigned for the lack of commits would be elected again, and begin
-   * the same transfer forever. A transfer without progress fails (rule S4), and then no longer counts here.
+   * the same transfer forever. A voter whose transfers keep failing does not count, because another leader may succeed.
    */
   get isVoterCopying(): boolean {
-    const { connected, now } = this.#core;
-    return this.#voters.some((id) => connected.has(id) && this.#counted(id)?.isCopying(now));
+    const { connected } = this.#core;
+    return this.#voters.some((id) => connected.has(id) && this.#counted(id)?.isCopying);
   }
 
   status(): FollowerStatus[] {
@@ -158,14 +158,13 @@ export class Replication {
     log.native.snapshotReplied(now, progress.id, message.index);
   }
 
-  /** The snapshot was sent. The follower gets twenty election timeouts to load it. */
+  /** The follower has loaded the snapshot. Its `snapshotReply` gets an election timeout to arrive. */
   snapshotSent(id: MemberId, mark: SnapshotMark): void {
     const { log, now, delay } = this.#core;
     const progress = this.progress(id);
     if (progress === undefined) return;
-    progress.hasSnapshotFailed = false;
-    progress.loadingUntil = now + 20 * delay.timeoutFor(progress.roundTripMs);
-    log.native.snapshotSent(now, id, mark.index, progress.loadingUntil);
+    progress.failedSnapshots = 0;
+    log.native.snapshotSent(now, id, mark.index, now + delay.timeoutFor(progress.roundTripMs));
   }
 
   /** The snapshot is requested again after four heartbeats, if it is still needed. */
@@ -173,7 +172,7 @@ export class Replication {
     const { log, now, timers } = this.#core;
     const progress = this.progress(id);
     if (progress === undefined) return;
-    progress.hasSnapshotFailed = true;
+    progress.failedSnapshots += 1;
     log.native.snapshotFailed(id, now + 4 * timers.heartbeatMs);
   }
 

@@ -64,7 +64,7 @@ describe('the shards of a process (S5)', () => {
     expect(decide(budget, 0).kept).toBe(8);
   });
 
-  it('get a larger default budget as their data grows, but never another one than the configured', () => {
+  it('get a larger default budget as their data grows, but keep a configured budget', () => {
     const budgetMiB = (configured: number | undefined, shards: number, shardMiB: number) => {
       const budget = new LogBudget(configured, shards);
       for (let shard = 0; shard < shards; shard++) budget.usageOf(shard).savedBytes = shardMiB * MiB;

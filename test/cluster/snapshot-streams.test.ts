@@ -13,6 +13,7 @@ import { Snapshots } from '../../dist/cluster/snapshot/snapshots.js';
 import { systemIo } from '../../dist/cluster/worker/platform.js';
 import { native } from '../../dist/native/addon.js';
 import { FrameKind } from '../../dist/net/codec/frame.js';
+import { decodeSnapshotChunk } from '../../dist/net/codec/snapshot-codec.js';
 import type { Departure } from '../../dist/raft/configuration.js';
 import type { Holding } from '../../dist/raft/holding.js';
 import { takeSnapshot } from '../../dist/rdb/index.js';
@@ -55,6 +56,7 @@ class Peer {
   sent: [number, number][] = [];
   /** Number of bytes that have arrived, and the number from which frames are held back. */
   receivedBytes = 0;
+  wasSentLastChunk = false;
   stopsAtBytes = Number.POSITIVE_INFINITY;
   /** Frames that were held back. */
   readonly held: (() => void)[] = [];
@@ -79,9 +81,10 @@ class Peer {
   }
 
   #receive(from: number, frame: Buffer): void {
+    const body = frame.subarray(HEADER_BYTES);
+    const kind = frame.readUInt8(5) as FrameKind;
+    if (kind === FrameKind.snapshotChunk) this.wasSentLastChunk = decodeSnapshotChunk(body).last;
     const deliver = () => {
-      const body = frame.subarray(HEADER_BYTES);
-      const kind = frame.readUInt8(5) as FrameKind;
       if (kind === FrameKind.snapshotChunk) this.damage(body);
       this.receivedBytes += body.length;
       this.snapshots.frame(from, kind, body);
@@ -243,9 +246,7 @@ test('a damaged byte changes no key, and the next transfer succeeds', async () =
 test('a complete snapshot changes no key if the log has overtaken it', async () => {
   const leader = leaderWithData(1);
   const follower = await stalled(leader, 2, 1);
-  await expect.poll(() => leader.events).toEqual(['sent 2']);
-  // The frames are on their way for one turn of the event loop.
-  await new Promise(setImmediate);
+  await expect.poll(() => follower.wasSentLastChunk).toBe(true);
   follower.applied = 10;
   follower.resume();
   await expect.poll(() => follower.events).toEqual(['refused']);

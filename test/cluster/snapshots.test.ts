@@ -412,8 +412,12 @@ describe('snapshots', () => {
     expect(changedNs()).toBe(changed);
   });
 
-  it('that are wanted again while a transfer is not over are wanted again when it is', async () => {
+  it.each([
+    ['done', 'sent'],
+    ['refused', 'failed'],
+  ] as const)('have no result until the follower has ended the load: %s', async (last, result) => {
     const { snapshots, events, frames } = setUp({ leads: true });
+    const count = (kind: number) => frames.filter((frame) => frame.kind === kind).length;
     snapshots.send(2);
     await until(() => frames.length > 0);
     const { transfer, sizeBytes } = decodeSnapshotOffer(frames[0]?.body ?? Buffer.alloc(0));
@@ -422,26 +426,24 @@ describe('snapshots', () => {
       snapshots.frame(2, FrameKind.snapshotAck, bodyOf(encodeSnapshotAck(0, answer)));
     };
     ack(0, 'going');
-    await until(() => events.includes('sent'));
+    await until(() => count(FrameKind.snapshotChunk) > 0);
+    ack(sizeBytes, 'going');
     snapshots.send(2);
-    ack(sizeBytes, 'done');
-    await until(() => events.includes('failed'));
-    expect(events).toEqual(['sent', 'failed']);
+    await aWhile();
+    expect([events, count(FrameKind.snapshotOffer)]).toEqual([[], 1]);
+    ack(sizeBytes, last);
+    await expect.poll(() => events).toEqual([result]);
+    snapshots.send(2);
+    await until(() => count(FrameKind.snapshotOffer) === 2);
   });
 
-  it('are sent again at once, even if the follower never confirms the previous one', async () => {
-    const { snapshots, events, frames } = setUp({ leads: true });
-    snapshots.send(2);
-    await until(() => frames.length > 0);
-    const { transfer } = decodeSnapshotOffer(frames[0]?.body ?? Buffer.alloc(0));
-    const going = { transfer, offset: 0, creditBytes: 1_000_000, state: 'going', reason: '' } as const;
-    snapshots.frame(2, FrameKind.snapshotAck, bodyOf(encodeSnapshotAck(0, going)));
-    await until(() => events.includes('sent'));
-    await aWhile();
-    snapshots.send(2);
-    await until(() => events.includes('failed'));
-    snapshots.send(2);
-    await until(() => frames.filter(({ kind }) => kind === FrameKind.snapshotOffer).length === 2);
+  it('are acknowledged every five seconds during a long load', async () => {
+    const { snapshots, events, state, offer, chunk, acks } = setUp();
+    offer(1, 9, 3);
+    chunk(1, 0, 'abc', true);
+    await until(() => events.includes('load'));
+    for (; state.nowMs <= 60_000; state.nowMs += 1_000) snapshots.tick();
+    expect(acks().slice(1)).toMatchObject(Array(12).fill({ state: 'going', offset: 3 }));
   });
 
   it('reports a full disk, goes on, and tries again after a while', async () => {

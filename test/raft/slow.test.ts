@@ -163,19 +163,21 @@ describe('a leader whose majority needs a snapshot (E10)', () => {
     return { cluster, mark };
   };
 
-  it('stays until the follower has received and loaded it', () => {
+  it('stays until the follower has received and loaded it, also in a second attempt', () => {
     const { cluster, mark } = copying();
-    cluster.do(1, (raft) => raft.snapshotSent(cluster.now, 3, mark));
+    cluster.do(1, (raft) => raft.snapshotFailed(cluster.now, 3, mark));
     cluster.run(2 * LIMIT_MS);
     cluster.install(3, mark);
     cluster.run(LIMIT_MS);
     expect(cluster.raft(1).status()).toMatchObject({ role: 'leader', term: 1, commit: mark.index + 1 });
   });
 
-  it('resigns if the transfer fails, because another leader may succeed', () => {
+  it('resigns if the transfers keep failing, because another leader may succeed', () => {
     const { cluster, mark } = copying();
-    cluster.do(1, (raft) => raft.snapshotFailed(cluster.now, 3, mark));
-    cluster.run(2 * LIMIT_MS);
+    for (let attempt = 0; attempt < 3; attempt++) {
+      cluster.do(1, (raft) => raft.snapshotFailed(cluster.now, 3, mark));
+      cluster.run(2 * LIMIT_MS);
+    }
     expect(cluster.raft(1).status().term).toBeGreaterThan(1);
   });
 });

@@ -1,4 +1,4 @@
-//! What the worker of a shard publishes for reads under a read lease (rules F3, F4 and F7). None of these functions
+//! What the shard worker publishes for reads under a read lease (rules F3, F4 and F7). None of these functions
 //! needs the lock of the replica, so they also work while a long entry is executed.
 
 use super::replica::{NS_PER_MS, registered};

@@ -30,7 +30,7 @@ pub enum Flag {
     /// Redis reports `write`, although the command has no keys. `FUNCTION LOAD` is an example.
     Write,
 
-    /// The write takes microseconds for each argument, whatever the size of the value. So the worker of a shard
+    /// The write takes microseconds for each argument, whatever the size of the value. So the shard worker
     /// applies it without a change to the apply thread. [`Flag::Fast`] promises less: `GETDEL` has it, but its
     /// reply can have 512 MiB. If in doubt, omit this flag: a plain command on small values is inline without it.
     Inline,

@@ -98,7 +98,7 @@ pub struct Position {
 /// The thread that applies an entry.
 #[derive(Clone, Copy)]
 enum Thread {
-    /// The worker of the shard. It starts only short requests, and none after this time of the lease clock.
+    /// The shard worker. It starts only short requests, and none after this time of the lease clock.
     Worker { until_ns: u64 },
     /// A thread that may take any time.
     Apply,

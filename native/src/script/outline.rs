@@ -1,5 +1,5 @@
 //! Finds all commands that a script can call, without running it. A follower needs them to mark only the keys of
-//! the script (rule F3), and the worker of a shard to run a short script itself (rule G4).
+//! the script (rule F3), and the shard worker to run a short script itself (rule G4).
 //!
 //! The analysis follows all paths through the bytecode, with a [`Kind`] instead of a value in each register. In
 //! `local key = KEYS[1] redis.call('SET', key, 1 + 1)`, it finds a call of `SET` with an item of `KEYS` and another

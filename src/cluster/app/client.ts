@@ -1,6 +1,6 @@
 /**
  * One shard, as seen by the application's thread. Collects the requests of one turn of the event loop, sends
- * them to the worker of the shard, and settles their promises.
+ * them to the shard worker, and settles their promises.
  */
 
 import type { Attempt, RequestBatch } from '../../commands/executor.js';
@@ -71,7 +71,7 @@ class PendingRequest<T> implements Pending {
   }
 }
 
-/** Sends a message to the worker of the shard. */
+/** Sends a message to the shard worker. */
 export type Post = (message: ToShard, transfer: ArrayBuffer[]) => void;
 
 /** The ways from this thread to the shard worker. */

@@ -7,7 +7,7 @@ import type { Replica } from '../shard/state-machine.js';
 const RECEIVE_MS_MAX = 60_000;
 /** Parts that stay for a whole period of this length count as abandoned. */
 const PERIOD_MS = 5_000;
-/** Parts of this size are copied faster than a wait for them would end. */
+/** Up to this total size, copying the parts is cheaper than waiting. */
 const COPIED_BYTES_MAX = 1024 * 1024;
 
 /** What an {@link ApplyPause} needs of the shard. */
@@ -33,8 +33,9 @@ export class ApplyPause {
   #holding = false;
   /** Size of the incomplete requests of all processes. */
   #receivedBytes = 0;
-  /** The lowest such size in this period, and in the previous one. */
+  /** The lowest such size in this period. */
   #lowestBytes = Number.POSITIVE_INFINITY;
+  /** The lowest such size in the previous period. No wait is expected to get below it. */
   #abandonedBytes = 0;
   #periodEndsAtMs: Milliseconds;
 
@@ -58,6 +59,7 @@ export class ApplyPause {
       this.#noteReceived();
       return !this.#isReceiving;
     }
+    // The size of the parts can be read only between entries, so each period ends with a pause.
     if (this.#holding || (this.#isReceiving && clock.now() < this.#periodEndsAtMs)) return false;
     void host.holdApply();
     this.#holding = true;
@@ -77,7 +79,7 @@ export class ApplyPause {
   /**
    * Whether a later snapshot would probably contain fewer parts.
    *
-   * A process that has died before its last part leaves the others in its session for minutes. Meanwhile the long
+   * A process that has died before its last part leaves its earlier parts in its session for minutes. Meanwhile the long
    * requests of other processes come and go, so the sum keeps changing, but never falls below those parts. The total
    * wait is limited too, because long requests can overlap without a break.
    */

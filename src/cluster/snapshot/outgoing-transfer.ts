@@ -4,6 +4,8 @@ import type { Clock } from '../clock.js';
 
 /** After this time without a reply, a transfer has failed. */
 export const ACK_TIMEOUT_MS = 30_000;
+/** How often the leader sends an empty chunk while it encodes, and the follower a reply while it loads. */
+export const KEEP_ALIVE_MS = 5_000;
 
 /** The transfer of a snapshot to a follower. */
 export class OutgoingTransfer {
@@ -13,7 +15,6 @@ export class OutgoingTransfer {
   #ack: SnapshotAck | undefined;
   #wake: (() => void) | undefined;
   #closed = false;
-  #sent = false;
   /** The size of the snapshot, when it is known. */
   totalBytes: number | undefined;
 
@@ -53,17 +54,11 @@ export class OutgoingTransfer {
     return this.#ack?.offset ?? 0;
   }
 
-  /** Whether all bytes are sent, and only the last acknowledgement is missing. */
-  get isSent(): boolean {
-    return this.#sent;
-  }
-
   /**
    * Called when all bytes are sent. Returns true when the snapshot is durable on the follower, or false if
    * the transfer ends before.
    */
   async waitUntilDurable(): Promise<boolean> {
-    this.#sent = true;
     return (await this.#waitUntil((ack) => ack.state === 'done')) && this.#ack?.state === 'done';
   }
 

@@ -21,7 +21,7 @@ import { isCurrent } from '../followers.js';
 import type { Copying, TransferAttempts } from '../protocol.js';
 import { ApplyPause } from './apply-pause.js';
 import type { LogUsage } from './log-budget.js';
-import { ACK_TIMEOUT_MS, OutgoingTransfer } from './outgoing-transfer.js';
+import { ACK_TIMEOUT_MS, KEEP_ALIVE_MS, OutgoingTransfer } from './outgoing-transfer.js';
 import { describeApplied, isEnding, type SnapshotsDeps } from './snapshot-deps.js';
 import { SnapshotReceiver } from './snapshot-receiver.js';
 import { openFileSource, type SnapshotSource } from './snapshot-source.js';
@@ -36,8 +36,6 @@ const LIMIT_SPREAD = 0.25;
 const LIMIT_EVERY_MS = 100;
 /** How long to wait when the connection is full. */
 const FULL_WAIT_MS = 5;
-/** How often an empty chunk is sent while the next one is not ready. Far below {@link ACK_TIMEOUT_MS}. */
-const KEEP_ALIVE_MS = 5_000;
 /** The number with which a leader refuses a snapshot that it has not offered. Transfers count from 1. */
 const NO_TRANSFER = 0;
 
@@ -67,8 +65,6 @@ export class Snapshots {
   /** The fraction of the budget above which this shard takes its next snapshot. */
   #dueFraction: number;
   #isRequested = false;
-  /** Followers that need another snapshot while a transfer to them is in progress. */
-  readonly #requestedAgain = new Set<MemberId>();
   /** With spread data: why the last transfer to a follower has failed, while that follower still needs a snapshot. */
   readonly #refusals = new Map<MemberId, string>();
   #transfers = 0;
@@ -207,7 +203,8 @@ export class Snapshots {
 
   /** Sends a snapshot to a follower. */
   send(to: MemberId): void {
-    if (this.#closed) return;
+    // The end of an open transfer also answers this request. The Raft core then probes, and decides again.
+    if (this.#closed || this.#outgoing.has(to)) return;
     // A snapshot has just failed, probably on a full disk. Followers must not trigger another attempt before
     // the pause ends.
     if (this.#deps.clock.now() < this.#retryAtMs && !isEnding(this.#deps)) {
@@ -215,24 +212,10 @@ export class Snapshots {
       this.#guard(() => this.#failed(to));
       return;
     }
-    const before = this.#outgoing.get(to);
-    if (before !== undefined) {
-      // A transfer to this follower is still open. When it ends, the new request is reported as failed, so
-      // that the Raft core probes and decides again.
-      this.#requestedAgain.add(to);
-      // The Raft core requests another one only after it has waited long enough for the last acknowledgement.
-      if (before.isSent) before.end();
-      return;
-    }
     this.#sent.delete(to);
     const outgoing = new OutgoingTransfer(++this.#transfers, to, this.#deps.clock);
     this.#outgoing.set(to, outgoing);
-    this.#runReporting(
-      this.#send(outgoing).finally(() => {
-        this.#outgoing.delete(to);
-        if (this.#requestedAgain.delete(to)) this.#guard(() => this.#failed(to));
-      }),
-    );
+    this.#runReporting(this.#send(outgoing));
   }
 
   /** H1: a follower that has borrowed the shard receives no offer, and would otherwise wait for one without an end. */
@@ -352,20 +335,24 @@ export class Snapshots {
     host.compact(mark, budget.allowanceOf(shard), this.#sent);
   }
 
+  /**
+   * Reports to the Raft core only when the follower has loaded the snapshot. Before that, the follower would refuse a
+   * probe. The transfer would then count as failed, and the log after the snapshot would no longer be kept.
+   */
   async #send(outgoing: OutgoingTransfer): Promise<void> {
     const { host, clock } = this.#deps;
     let sent: SnapshotMark | undefined;
     try {
       const source = await this.#open(outgoing);
-      if (source !== undefined && (await this.#stream(outgoing, source).finally(source.close)))
-        sent = source.mark;
+      const isSent = source !== undefined && (await this.#stream(outgoing, source).finally(source.close));
+      if (isSent && (await outgoing.waitUntilDurable())) sent = source.mark;
     } finally {
+      this.#outgoing.delete(outgoing.to);
       this.#guard(() => {
         if (sent !== undefined) host.raft.snapshotSent(clock.now(), outgoing.to, sent);
         else this.#failed(outgoing.to);
       });
     }
-    if (sent !== undefined) await outgoing.waitUntilDurable();
   }
 
   async #open(outgoing: OutgoingTransfer): Promise<SnapshotSource | undefined> {

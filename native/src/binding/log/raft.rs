@@ -344,9 +344,9 @@ impl ShardLog {
     }
 
     #[napi(catch_unwind)]
-    pub fn snapshot_sent(&self, now: f64, id: f64, index: f64, loading_until: f64) -> Result<(), Refused> {
+    pub fn snapshot_sent(&self, now: f64, id: f64, index: f64, replying_until: f64) -> Result<(), Refused> {
         self.for_follower(id, |progress, _| {
-            progress.snapshot_sent(now, index as u64, loading_until)
+            progress.snapshot_sent(now, index as u64, replying_until)
         })
     }
 

@@ -265,7 +265,7 @@ impl PreimageQueue {
         self.has_capacity.notify_all();
         // Writers need this lock while they hold their segments.
         drop(queues);
-        // The caller may be the worker of a shard, which must send heartbeats. After a FLUSHALL, the queue
+        // The caller may be the shard worker, which must send heartbeats. After a FLUSHALL, the queue
         // has all data of the keyspace. A frozen collection may be the last owner of a value of unknown size.
         let live_bytes = dropped.live.len() * BACKGROUND_BYTES_MIN;
         let bytes = bytes + live_bytes + dropped.segment_bytes();

@@ -195,10 +195,10 @@ struct Sender<'a> {
 }
 
 impl Sender<'_> {
-    /// If a snapshot was just sent, the follower may still be loading it, and ignores probes meanwhile. Another snapshot
-    /// would only make it start again, so the leader waits for its reply.
+    /// The host can learn that the follower has loaded a snapshot before the `snapshotReply` arrives. The follower seems
+    /// to lack its data until then, so the leader waits for that reply instead of sending another snapshot.
     fn request_snapshot(&mut self, progress: &mut Progress) {
-        if self.now >= progress.loading_until && progress.state != State::Snapshot {
+        if self.now >= progress.replying_until && progress.state != State::Snapshot {
             progress.enter(State::Snapshot);
             self.snapshots.push(progress.id);
         }

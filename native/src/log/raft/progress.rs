@@ -69,8 +69,8 @@ pub struct Progress {
     pub(super) sent_commit: Index,
     /// The highest index for which a caller on the follower waits (rule R10).
     pub(super) awaited: Index,
-    /// The follower may be loading a snapshot until this time, so no other one is sent.
-    pub(super) loading_until: Ms,
+    /// The reply to a snapshot may be under way until this time, so no other one is sent.
+    pub(super) replying_until: Ms,
 }
 
 impl Progress {
@@ -93,7 +93,7 @@ impl Progress {
             is_overdue: false,
             sent_commit: 0,
             awaited: 0,
-            loading_until: LONG_AGO,
+            replying_until: LONG_AGO,
         }
     }
 
@@ -176,7 +176,7 @@ impl Progress {
             self.enter(State::Replicate);
             // The entries of an earlier probe may not have arrived.
             self.next = self.matched + 1;
-            self.loading_until = LONG_AGO;
+            self.replying_until = LONG_AGO;
         }
     }
 
@@ -194,7 +194,7 @@ impl Progress {
         if self.state == State::Snapshot || (self.state == State::Probe && self.next - 1 != reply.index) {
             return;
         }
-        self.loading_until = LONG_AGO;
+        self.replying_until = LONG_AGO;
         // The hint skips the follower's entries that cannot match, and this search skips the leader's (rule R2). If
         // the hint is before the start of this log, `next` points to a compacted entry, which causes a snapshot.
         let next = if hint.index < entries.base().index {
@@ -206,10 +206,10 @@ impl Progress {
     }
 
     /// The snapshot at `index` was sent. Its reply may be lost, so the leader also probes the log after it.
-    pub fn snapshot_sent(&mut self, now: Ms, index: Index, loading_until: Ms) {
+    pub fn snapshot_sent(&mut self, now: Ms, index: Index, replying_until: Ms) {
         if self.state == State::Snapshot {
             self.probe(index + 1, now);
-            self.loading_until = loading_until;
+            self.replying_until = replying_until;
         }
     }
 
@@ -222,7 +222,7 @@ impl Progress {
 
     /// Messages in flight are lost, and the follower may have restarted before it connects again.
     pub fn disconnected(&mut self, now: Ms) {
-        self.loading_until = LONG_AGO;
+        self.replying_until = LONG_AGO;
         if self.state == State::Replicate {
             self.probe(0, now);
         }

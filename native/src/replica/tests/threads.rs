@@ -31,7 +31,7 @@ impl Log {
         log
     }
 
-    /// Applies an entry as the worker of a shard does. Returns where the worker has stopped, and the outcomes.
+    /// Applies an entry as the shard worker does. Returns where the worker has stopped, and the outcomes.
     fn split(&mut self, data: &[u8], until_ns: u64) -> (Option<Position>, String) {
         let (payload, mut outcomes) = (parsed(data), Outcomes::default());
         self.index += 1;

@@ -1,4 +1,4 @@
-//! The side of the guest: requests for the outlet, and the events that it returns. The worker of the shard calls these
+//! The side of the guest: requests for the outlet, and the events that it returns. The shard worker calls these
 //! functions.
 
 use super::item::{Item, Malformed};

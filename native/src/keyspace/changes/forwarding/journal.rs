@@ -134,7 +134,7 @@ impl Records {
 pub(in crate::keyspace) struct Place {
     pub shard: usize,
     pub shards: usize,
-    /// Wakes the worker of the shard when it has something to send.
+    /// Wakes the shard worker when it has something to send.
     pub worker: Arc<Inbox>,
     /// The leader has applied the log up to this index, so each later write has a higher one. 0 before the first news.
     pub known: AtomicU64,

@@ -1,4 +1,4 @@
-//! Selects the events for one guest. It runs on the worker of the shard, and so never waits for the lock of a key.
+//! Selects the events for one guest. It runs on the shard worker, and so never waits for the lock of a key.
 
 use super::item::{Item, Malformed};
 use super::journal::{BYTES_MIN, Records};
