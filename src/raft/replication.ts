@@ -92,7 +92,7 @@ export class Replication {
    * Whether a voter copies a snapshot, so that commits may have to wait for it (rule E10).
    *
    * Suppose that one of three peers is dead, and another one needs a snapshot. Nothing commits until that has arrived.
-   * A transfer ends with its term, so a leader that resigned for the lack of commits would be elected again, and begin
+   * No chunk leaves after the term, so a leader that resigned for the lack of commits would be elected again, and begin
    * the same transfer forever. A voter whose transfers keep failing does not count, because another leader may succeed.
    */
   get isVoterCopying(): boolean {
@@ -150,6 +150,7 @@ export class Replication {
   onSnapshotReply(progress: Progress, message: SnapshotReply): void {
     const { log, now } = this.#core;
     progress.acknowledged(message.sentAt);
+    progress.failedSnapshots = 0;
     if (progress.lacksData) {
       // Heartbeats use the other connection, so a reply from before the load can still arrive. It would cause another snapshot.
       progress.lacksData = false;
@@ -161,10 +162,7 @@ export class Replication {
   /** The follower has loaded the snapshot. Its `snapshotReply` gets an election timeout to arrive. */
   snapshotSent(id: MemberId, mark: SnapshotMark): void {
     const { log, now, delay } = this.#core;
-    const progress = this.progress(id);
-    if (progress === undefined) return;
-    progress.failedSnapshots = 0;
-    log.native.snapshotSent(now, id, mark.index, now + delay.timeoutFor(progress.roundTripMs));
+    log.native.snapshotSent(now, id, mark.index, now + delay.timeoutFor(this.progress(id)?.roundTripMs ?? 0));
   }
 
   /** The snapshot is requested again after four heartbeats, if it is still needed. */

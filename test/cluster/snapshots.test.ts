@@ -7,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { processClock } from '../../src/cluster/clock.js';
 import { LogBudget } from '../../src/cluster/snapshot/log-budget.js';
+import { OutgoingTransfer } from '../../src/cluster/snapshot/outgoing-transfer.js';
 import type { SnapshotsDeps } from '../../src/cluster/snapshot/snapshot-deps.js';
 import { SnapshotStore } from '../../src/cluster/snapshot/snapshot-store.js';
 import { Snapshots } from '../../src/cluster/snapshot/snapshots.js';
@@ -437,13 +438,18 @@ describe('snapshots', () => {
     await until(() => count(FrameKind.snapshotOffer) === 2);
   });
 
-  it('are acknowledged every five seconds during a long load', async () => {
-    const { snapshots, events, state, offer, chunk, acks } = setUp();
-    offer(1, 9, 3);
-    chunk(1, 0, 'abc', true);
-    await until(() => events.includes('load'));
-    for (; state.nowMs <= 60_000; state.nowMs += 1_000) snapshots.tick();
-    expect(acks().slice(1)).toMatchObject(Array(12).fill({ state: 'going', offset: 3 }));
+  it('have a time limit for their load, which grows with their size', async () => {
+    const delaysMs: number[] = [];
+    const after = (ms: number, work: () => void) => {
+      delaysMs.push(ms);
+      return processClock.after(0, work);
+    };
+    for (const offset of [0, 4_096_000_000]) {
+      const outgoing = new OutgoingTransfer(1, 2, { ...processClock, after });
+      outgoing.onAck({ transfer: 1, offset, creditBytes: 0, state: 'going', reason: '' });
+      expect(await outgoing.waitUntilDurable()).toBe(false);
+    }
+    expect(delaysMs).toEqual([30_000, 1_030_000]);
   });
 
   it('reports a full disk, goes on, and tries again after a while', async () => {

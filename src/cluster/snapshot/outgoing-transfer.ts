@@ -4,8 +4,8 @@ import type { Clock } from '../clock.js';
 
 /** After this time without a reply, a transfer has failed. */
 export const ACK_TIMEOUT_MS = 30_000;
-/** How often the leader sends an empty chunk while it encodes, and the follower a reply while it loads. */
-export const KEEP_ALIVE_MS = 5_000;
+/** The lowest rate at which a follower is expected to sync and load a snapshot, about 4 MB/s. */
+const LOAD_BYTES_PER_MS = 4096;
 
 /** The transfer of a snapshot to a follower. */
 export class OutgoingTransfer {
@@ -56,17 +56,19 @@ export class OutgoingTransfer {
 
   /**
    * Called when all bytes are sent. Returns true when the snapshot is durable on the follower, or false if
-   * the transfer ends before.
+   * the transfer ends before. The follower is silent while it loads, so the time limit grows with the size. Without
+   * a limit, a follower whose disk hangs would slow down the writes of the others forever.
    */
   async waitUntilDurable(): Promise<boolean> {
-    return (await this.#waitUntil((ack) => ack.state === 'done')) && this.#ack?.state === 'done';
+    const timeoutMs = ACK_TIMEOUT_MS + this.sentBytes / LOAD_BYTES_PER_MS;
+    return this.#waitUntil((ack) => ack.state === 'done', timeoutMs);
   }
 
-  async #waitUntil(reached: (ack: SnapshotAck) => boolean): Promise<boolean> {
+  async #waitUntil(reached: (ack: SnapshotAck) => boolean, timeoutMs = ACK_TIMEOUT_MS): Promise<boolean> {
     while (!this.#closed) {
       if (this.#ack !== undefined && reached(this.#ack)) return true;
       const acknowledged = await new Promise<boolean>((resolve) => {
-        const cancel = this.#clock.after(ACK_TIMEOUT_MS, () => resolve(false));
+        const cancel = this.#clock.after(timeoutMs, () => resolve(false));
         this.#wake = () => {
           cancel();
           resolve(true);

@@ -14,7 +14,7 @@ import {
 import type { MemberId, SnapshotMark } from '../../raft/types.js';
 import type { TransferAttempts } from '../protocol.js';
 import { createDraft, type Draft } from './draft.js';
-import { ACK_TIMEOUT_MS, KEEP_ALIVE_MS } from './outgoing-transfer.js';
+import { ACK_TIMEOUT_MS } from './outgoing-transfer.js';
 import type { SnapshotsDeps } from './snapshot-deps.js';
 import { CHUNK_BYTES } from './snapshot-source.js';
 import type { SnapshotState } from './snapshot-store.js';
@@ -36,8 +36,8 @@ interface IncomingTransfer {
   isComplete: boolean;
   /** Writes the received bytes in order. */
   work: Promise<void>;
-  /** When the newest chunk arrived, or this peer last reported that it is still loading. */
-  activeAtMs: number;
+  /** When the last chunk arrived. */
+  heardAtMs: number;
   /** The Raft core has accepted the snapshot, so it is loaded even if the leader disconnects. */
   installing: boolean;
   ended: boolean;
@@ -84,18 +84,7 @@ export class SnapshotReceiver {
   /** Ends a stale transfer, and sends the replies that have waited for their connection. */
   tick(): void {
     this.#endStaleTransfer();
-    this.#keepAlive();
     for (const [to, frame] of this.#unsentReplies) this.#reply(to, frame);
-  }
-
-  /** A large snapshot takes longer to sync and load than the leader waits for a reply, so the last reply is repeated. */
-  #keepAlive(): void {
-    const incoming = this.#incoming;
-    if (!incoming?.isComplete) return;
-    const now = this.#deps.clock.now();
-    if (now - incoming.activeAtMs < KEEP_ALIVE_MS) return;
-    incoming.activeAtMs = now;
-    this.#acknowledge(incoming, 'going');
   }
 
   /** The connections to a peer are closed, so its transfer ends. */
@@ -145,7 +134,7 @@ export class SnapshotReceiver {
       ring: Buffer.allocUnsafeSlow(CREDIT_BYTES),
       isComplete: false,
       work: Promise.resolve(),
-      activeAtMs: clock.now(),
+      heardAtMs: clock.now(),
       installing: false,
       ended: false,
     };
@@ -178,7 +167,7 @@ export class SnapshotReceiver {
   #endStaleTransfer(): void {
     const incoming = this.#incoming;
     if (incoming === undefined || incoming.isComplete) return;
-    const silent = this.#deps.clock.now() - incoming.activeAtMs > ACK_TIMEOUT_MS;
+    const silent = this.#deps.clock.now() - incoming.heardAtMs > ACK_TIMEOUT_MS;
     const isDeposed = incoming.offer.term < this.#deps.host.raft.status().term;
     if (!silent && !isDeposed && this.#isNeeded(incoming.offer.mark)) return;
     this.#reject(incoming, 'the transfer is stale');
@@ -206,7 +195,7 @@ export class SnapshotReceiver {
     incoming.received += data.length;
     const end = incoming.received;
     incoming.isComplete ||= last;
-    incoming.activeAtMs = this.#deps.clock.now();
+    incoming.heardAtMs = this.#deps.clock.now();
     incoming.work = incoming.work.then(async () => {
       while (!incoming.ended && incoming.written < end) await this.#write(incoming);
       if (incoming.ended) return;

@@ -21,7 +21,7 @@ import { isCurrent } from '../followers.js';
 import type { Copying, TransferAttempts } from '../protocol.js';
 import { ApplyPause } from './apply-pause.js';
 import type { LogUsage } from './log-budget.js';
-import { ACK_TIMEOUT_MS, KEEP_ALIVE_MS, OutgoingTransfer } from './outgoing-transfer.js';
+import { ACK_TIMEOUT_MS, OutgoingTransfer } from './outgoing-transfer.js';
 import { describeApplied, isEnding, type SnapshotsDeps } from './snapshot-deps.js';
 import { SnapshotReceiver } from './snapshot-receiver.js';
 import { openFileSource, type SnapshotSource } from './snapshot-source.js';
@@ -36,6 +36,8 @@ const LIMIT_SPREAD = 0.25;
 const LIMIT_EVERY_MS = 100;
 /** How long to wait when the connection is full. */
 const FULL_WAIT_MS = 5;
+/** How often an empty chunk is sent while the next one is not ready. Far below {@link ACK_TIMEOUT_MS}. */
+const KEEP_ALIVE_MS = 5_000;
 /** The number with which a leader refuses a snapshot that it has not offered. Transfers count from 1. */
 const NO_TRANSFER = 0;
 
@@ -336,7 +338,7 @@ export class Snapshots {
   }
 
   /**
-   * Reports to the Raft core only when the follower has loaded the snapshot. Before that, the follower would refuse a
+   * Reports success only when the follower has loaded the snapshot. While it syncs the file, the follower would refuse a
    * probe. The transfer would then count as failed, and the log after the snapshot would no longer be kept.
    */
   async #send(outgoing: OutgoingTransfer): Promise<void> {
