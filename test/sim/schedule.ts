@@ -1,4 +1,5 @@
 import { decodeText } from '../../src/cluster/app/client.js';
+import { codeOf } from '../../src/kinds.js';
 import type { MemberId } from '../../src/raft/types.js';
 import { check } from './checkers/violation.js';
 import { Faults } from './faults.js';
@@ -244,6 +245,17 @@ async function runUntil(world: World, until: number, reached: () => boolean): Pr
     await world.run(Math.min(until, world.scheduler.now + 50));
 }
 
+/** Returns the elements of a list, the error of the read, or undefined if it does not end. */
+async function readList(world: World, peer: Peer | undefined, shard: number, key: string): Promise<unknown> {
+  let result: unknown;
+  const settled = (outcome: unknown) => {
+    result = outcome;
+  };
+  void peer?.process?.clients[shard]?.request(['LRANGE', key, '0', '-1'], decodeText).then(settled, settled);
+  await runUntil(world, world.scheduler.now + 10_000, () => result !== undefined);
+  return result;
+}
+
 /** Reads all lists through the log and compares them with what the clients saw. */
 export async function checkLists(world: World, healthy: readonly Peer[]): Promise<void> {
   const [reader] = healthy;
@@ -253,13 +265,11 @@ export async function checkLists(world: World, healthy: readonly Peer[]): Promis
     // A short schedule can be settled before the connections are back. Until then, `failFast` rightly rejects the read.
     const isConnected = () => peer?.host(Number(shard))?.role.isIsolated === false;
     await runUntil(world, world.scheduler.now + TIMEOUT_MS, isConnected);
-    const client = peer?.process?.clients[Number(shard)];
-    let elements: unknown;
-    const settled = (outcome: unknown) => {
-      elements = outcome;
-    };
-    void client?.request(['LRANGE', key, '0', '-1'], decodeText).then(settled, settled);
-    await runUntil(world, world.scheduler.now + 10_000, () => elements !== undefined);
+    const read = () => readList(world, peer, Number(shard), key);
+    let elements = await read();
+    // The session can have expired in a suspension. If the leader then changes during the read, it rightly fails (rule X4).
+    const { suspend, suspendAll } = world.swarm.weights;
+    if (suspend + suspendAll > 0 && codeOf(elements) === 'SESSION_EXPIRED') elements = await read();
     check(Array.isArray(elements), 'liveness', () => `${name} cannot be read: ${elements}`);
     list.check(elements.map(String));
   }
