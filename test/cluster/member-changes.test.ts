@@ -80,6 +80,17 @@ describe('a departure (C12)', () => {
     expect([leave(2), leave(3)]).toEqual([waits, waits]);
   });
 
+  it('of a voter that the majority can spare waits for its own successor, also before the leader knows it', () => {
+    const { changes, run, connected } = lead(new Cluster(), [2, 3]);
+    const leave = () =>
+      changes.request({ action: 'leave', id: 2, runId: 'run', isDurable: true, connected: [1, 3, 4] });
+    leave();
+    run();
+    expect(leave()).toMatchObject({ reason: 'the leader is not connected to all processes yet' });
+    connected.set(4, { ...(connected.get(2) ?? expect.fail('not connected')), id: 4 });
+    expect(leave()).toMatchObject({ reason: 'the new process of p2 still copies the data' });
+  });
+
   it('of a needed voter waits until the leader knows each process that could be its successor', () => {
     const { changes, run } = lead(new Cluster({ peers: 2 }), [2]);
     const leave = (connected: MemberId[]) =>
@@ -99,12 +110,13 @@ describe('a departure (C12)', () => {
     [['p1', 'p2', 'p3'], true],
     [['p3'], true],
   ])('with spread data needs no successor only if each row can spare it: %j', (row, isSpared) => {
-    const cluster = new Cluster();
-    const { changes, run } = lead(cluster, [2, 3]);
+    const cluster = new Cluster({ peers: 5 });
+    const { changes, run, connected } = lead(cluster, [2, 3, 4]);
+    connected.set(6, { ...(connected.get(2) ?? expect.fail('not connected')), id: 6, name: 'p5' });
     const { configuration } = cluster.raft(1).members;
     cluster.do(1, (raft) => raft.change(cluster.now, { ...configuration, placement: [[], row] }));
     const leave = () =>
-      changes.request({ action: 'leave', id: 2, runId: 'run', isDurable: true, connected: [1, 4] });
+      changes.request({ action: 'leave', id: 2, runId: 'run', isDurable: true, connected: [] });
     run();
     leave();
     run();

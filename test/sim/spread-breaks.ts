@@ -1,6 +1,5 @@
 /** Deliberate defects in the rules for spread data. */
 import { MemberChanges } from '../../src/cluster/members/member-changes.js';
-import { Succession } from '../../src/cluster/members/succession.js';
 import { Barriers } from '../../src/cluster/shard/barriers.js';
 import { ShardHost } from '../../src/cluster/shard/shard-host.js';
 import { partsOf } from '../../src/cluster/spread/budgets.js';
@@ -237,10 +236,15 @@ export const SPREAD_DEFECTS = {
       weights: only({ borrow: 1 }),
     },
   },
-  'close-asks-only-shard-0': {
-    text: 'C12: the only copy of a shard ends before the leader knows its successor, because shard 0 can spare it',
+  'close-before-successor': {
+    text: 'C12: the only copy of a shard ends before the leader knows its successor',
     symptom: /copies after open/,
-    install: () => replace(Succession.prototype, 'keepsMajorities', () => () => true),
+    install: () =>
+      replace(MemberChanges.prototype, 'request', (original) => {
+        return function (this: MemberChanges, request) {
+          return original.call(this, request.action === 'leave' ? { ...request, connected: [] } : request);
+        };
+      }),
     flavour: 'deployedMoves',
     swarm: {
       spread: { copies: 1, zones: 0, membersMax: 0 },

@@ -243,16 +243,17 @@ export class MemberChanges {
     if (!votersOf(configuration).includes(id)) return DONE;
     if (!isDeepStrictEqual(this.#nextMembers(configuration), members))
       return waiting('the other voters have not taken over yet');
-    // No change is due, so the process keeps its vote: on its disk, or as the last copy. If the others have
-    // no majority without it, no vote can be replaced after its end. So it waits for the new processes that
-    // still copy the data.
-    if (isDurable && succession.keepsMajorities(id)) return DONE;
     // A new process is open as soon as the leader has given it the data. If that leader closes next, the following
     // one may not be connected to the new process yet. It would find no successor, and let the needed vote go.
     if (!connected.every((other) => succession.isRunning(other)))
       return waiting('the leader is not connected to all processes yet');
+    // No change is due, so the process keeps its vote: on its disk, or as the last copy. If the others have
+    // no majority without it, no vote can be replaced after its end. So it waits for all new processes that
+    // still copy the data. It always waits for its own successor, because a deployment stops the next voter
+    // right afterwards, and that one may not know yet that a vote is vacant.
+    const isDispensable = isDurable && succession.keepsMajorities(id);
     const [successor] = members
-      .filter((member) => succession.isVacant(member))
+      .filter((member) => (isDispensable ? member.id === id : succession.isVacant(member)))
       .flatMap((member) => succession.successorsOf(member));
     return successor === undefined
       ? DONE
