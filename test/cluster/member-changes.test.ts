@@ -109,7 +109,7 @@ describe('a departure (C12)', () => {
     [['p2', 'p3'], false],
     [['p1', 'p2', 'p3'], true],
     [['p3'], true],
-  ])('with spread data needs no successor only if each row can spare it: %j', (row, isSpared) => {
+  ])('with spread data waits for the successors of others unless each row can spare it: %j', (row, isSpared) => {
     const cluster = new Cluster({ peers: 5 });
     const { changes, run, connected } = lead(cluster, [2, 3, 4]);
     connected.set(6, { ...(connected.get(2) ?? expect.fail('not connected')), id: 6, name: 'p5' });

@@ -349,7 +349,7 @@ export class PeerEngine implements Engine, Cluster {
     const effect =
       this.dir === undefined
         ? 'Its copy of the data ends with it. Keep the other peers running, and check them with `holdfast status`'
-        : 'Keep its directory until `holdfast status` shows a leader, because the others may need its vote';
+        : 'Keep its directory until `holdfast status` shows a leader and the vote of any successor, because the others may need its vote';
     const message = `peer ${self.name} closes without passing on its vote: ${reason}. ${effect}`;
     // A failed open() reports its own error.
     if (this.#isOpen && logger === undefined && this.#events.listenerCount('unsafeClose') === 0)

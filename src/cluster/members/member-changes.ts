@@ -244,7 +244,7 @@ export class MemberChanges {
     if (!isDeepStrictEqual(this.#nextMembers(configuration), members))
       return waiting('the other voters have not taken over yet');
     // A new process is open as soon as the leader has given it the data. If that leader closes next, the following
-    // one may not be connected to the new process yet. It would find no successor, and let the needed vote go.
+    // one may not be connected to the new process yet. It would find no successor, and let the vote go.
     if (!connected.every((other) => succession.isRunning(other)))
       return waiting('the leader is not connected to all processes yet');
     // No change is due, so the process keeps its vote: on its disk, or as the last copy. If the others have
