@@ -109,19 +109,22 @@ describe('a departure (C12)', () => {
     [['p2', 'p3'], false],
     [['p1', 'p2', 'p3'], true],
     [['p3'], true],
-  ])('with spread data waits for the successors of others unless each row can spare it: %j', (row, isSpared) => {
-    const cluster = new Cluster({ peers: 5 });
-    const { changes, run, connected } = lead(cluster, [2, 3, 4]);
-    connected.set(6, { ...(connected.get(2) ?? expect.fail('not connected')), id: 6, name: 'p5' });
-    const { configuration } = cluster.raft(1).members;
-    cluster.do(1, (raft) => raft.change(cluster.now, { ...configuration, placement: [[], row] }));
-    const leave = () =>
-      changes.request({ action: 'leave', id: 2, runId: 'run', isDurable: true, connected: [] });
-    run();
-    leave();
-    run();
-    expect(leave().done).toBe(isSpared);
-  });
+  ])(
+    'with spread data waits for the successors of others unless each row can spare it: %j',
+    (row, isSpared) => {
+      const cluster = new Cluster({ peers: 5 });
+      const { changes, run, connected } = lead(cluster, [2, 3, 4]);
+      connected.set(6, { ...(connected.get(2) ?? expect.fail('not connected')), id: 6, name: 'p5' });
+      const { configuration } = cluster.raft(1).members;
+      cluster.do(1, (raft) => raft.change(cluster.now, { ...configuration, placement: [[], row] }));
+      const leave = () =>
+        changes.request({ action: 'leave', id: 2, runId: 'run', isDurable: true, connected: [] });
+      run();
+      leave();
+      run();
+      expect(leave().done).toBe(isSpared);
+    },
+  );
 
   it('is followed by a shard that the successor still copies, but an older decision is not', () => {
     const cluster = new Cluster({ peers: 2 });
