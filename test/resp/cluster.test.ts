@@ -8,6 +8,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from 'vit
 import { firstSlotOf, shardOfSlot } from '../../dist/engine/router.js';
 import { type TestCluster, temporaryDirectory } from '../support/cluster.js';
 import { nodesOf, outputOf, PATIENT, shapeOf } from '../support/discovery.js';
+import { freePort } from '../support/ports.js';
 import { ProcessCluster } from '../support/processes.js';
 import { redisVersion, startRedis } from '../support/redis.js';
 import { ask, infoOf } from './ask.js';
@@ -314,7 +315,8 @@ test('ioredis follows the shards after SIGKILL, and the last peer reports CLUSTE
 
 test.runIf(redisVersion()?.startsWith('7.0.'))('the replies have the shapes of Redis Cluster', async () => {
   using dir = temporaryDirectory();
-  await using server = await startRedis(['--dir', dir.path, '--cluster-enabled', 'yes']);
+  const bus = ['--cluster-port', String(await freePort())];
+  await using server = await startRedis(['--dir', dir.path, '--cluster-enabled', 'yes', ...bus]);
   await using store = await open({ resp: { port: 0, cluster: true } });
   const [theirs, ours] = [ending(new Redis(server.port)), connect(store)];
   await ask(theirs, 'CLUSTER ADDSLOTSRANGE 0 16383');

@@ -1,7 +1,8 @@
 /** A real Redis Cluster of masters for a test: on free ports of the loopback, its files in a folder of its own. */
 import { spawnSync } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { freeAddress, temporaryDirectory } from './cluster.js';
+import { temporaryDirectory } from './cluster.js';
+import { freePort } from './ports.js';
 import { type Redis, startRedis } from './redis.js';
 
 /** Running masters. */
@@ -19,9 +20,10 @@ export async function startRedisCluster(masters = 3, flags: readonly string[] = 
   };
   try {
     for (let i = 0; i < masters; i++) {
-      const port = Number((await freeAddress()).split(':')[1]);
+      // The default port of the cluster bus is 10,000 higher, where another test or an outgoing connection may have it.
+      const bus = ['--cluster-port', String(await freePort())];
       const own = ['--cluster-enabled', 'yes', '--cluster-config-file', `nodes-${i}.conf`];
-      servers.push(await startRedis(['--dir', directory.path, ...own, ...flags], port));
+      servers.push(await startRedis(['--dir', directory.path, ...own, ...bus, ...flags]));
     }
     const ports = servers.map(({ port }) => port);
     create(ports);
