@@ -182,6 +182,7 @@ export type { Argument, Bytes, MaxMemoryPolicy, ReplyMap, ReplyValue } from './n
 export type { CollectionLimits } from './native/collection-limits.js';
 export type { Clock } from './native/keyspace-clock.js';
 export type { Duration, Size } from './option-checks.js';
+export type { ListPeers, PeersOption } from './options/discovery.js';
 export { optionsFromEnv } from './options/environment.js';
 export type { ClockOptions, MemoryOptions, NotificationOptions } from './options/keyspace.js';
 export type { OpenOptions, StoreListeners } from './options/open.js';

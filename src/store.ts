@@ -32,7 +32,7 @@ import { type Bytes, native } from './native/addon.js';
 import { trackConnect } from './native/keyspace-clock.js';
 import type { TlsSource } from './net/tls-files.js';
 import { unknownName } from './option-checks.js';
-import { type CheckedOptions, checkOpenOptions, type OpenOptions } from './options/open.js';
+import { type CheckedOptions, checkOpenOptions, type OpenOptions, withKeptName } from './options/open.js';
 import type { Discovery } from './options/resp.js';
 import type { AclSetup } from './resp/acl/setup.js';
 import type { StoreServices } from './resp/client.js';
@@ -570,10 +570,10 @@ const closed = () => new HoldfastError('CLOSED', 'the store is closed');
  * });
  */
 export async function open(options: OpenOptions = {}): Promise<Store> {
-  return Health.whileOpening(options, () => {
+  return Health.whileOpening(options, async () => {
     if (options?.connect !== undefined || options?.redis !== undefined) return openRemote(options);
     const checked = checkOpenOptions(options);
-    return openChecked(checked, { timeoutMs: checked.openTimeoutMs });
+    return openChecked(await withKeptName(checked), { timeoutMs: checked.openTimeoutMs });
   });
 }
 

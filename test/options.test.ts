@@ -207,7 +207,7 @@ describe('the flags of serve', () => {
 
   /** A text that the syntax with this placeholder accepts. The others accept a number. */
   const SAMPLES: Readonly<Record<string, string>> = {
-    'name=host:port,...': 'a=h:1,b=h:2',
+    '[name=]host:port,...': 'a=h:1,b=h:2',
     'name=n,...': 'hash-max-listpack-entries=2',
     'host:port': 'h:1',
     'yes|no': 'yes',

@@ -62,7 +62,7 @@ export class DirectoryLock {
  * The working directory and one with content get none, because it would hide the files of the project. The store works
  * without the file, so errors are ignored.
  */
-function hideFromGit(dir: string): void {
+export function hideFromGit(dir: string): void {
   try {
     const isNew = readdirSync(dir).every((name) => name === fileName);
     if (isNew && resolve(dir) !== process.cwd()) replaceFile(join(dir, '.gitignore'), '*\n');

@@ -398,6 +398,11 @@ export function readFounding(dir: string): FoundingRecord | undefined {
   return readRecord(join(dir, fileName))?.founding ?? undefined;
 }
 
+/** Returns the name of the peer in a data directory, or undefined if it has no identity. Changes no file. */
+export function readName(dir: string): string | undefined {
+  return readRecord(join(dir, fileName))?.name;
+}
+
 /** Returns the founding record of an identity, or undefined if there is none that can be read. */
 function readableFounding(path: string): FoundingRecord | undefined {
   try {

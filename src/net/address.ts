@@ -74,6 +74,11 @@ export function isAnyAddress(host: string): boolean {
   return /^[0.:]+$/.test(host);
 }
 
+/** Whether a process can connect to the address. Port 0 and `0.0.0.0` are only valid for listening. */
+export function isDialable({ host, port }: Address): boolean {
+  return port !== 0 && !isAnyAddress(host);
+}
+
 /** Whether the address of a light client is the path of a Unix domain socket, and not `host:port`. */
 export function isSocketPath(address: string): boolean {
   return address.includes('/');

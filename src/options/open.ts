@@ -14,6 +14,15 @@ import type { TlsSource } from '../net/tls-files.js';
 import { type Duration, object, type Size, unknownNames } from '../option-checks.js';
 import type { Timers } from '../raft/types.js';
 import {
+  checkDiscovery,
+  hasNames,
+  type ListPeers,
+  makeUpName,
+  type PeerSource,
+  type PeersOption,
+  peerSourceOf,
+} from './discovery.js';
+import {
   type ClockOptions,
   type MemoryOptions,
   memoryLimitOf,
@@ -49,15 +58,40 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
   redis?: string | readonly string[] | undefined;
   /**
    * Name of this peer, a key of `peers`. A process that starts with the name of a lost member takes its place.
-   * Default: `'main'`, and for a replica a random name.
+   * Default: `'main'`, and for a replica a random name. If `peers` has no names, the default is the host name with a
+   * random part, which `dir` keeps for later starts.
    */
   name?: string | undefined;
   /**
    * Peers from name to `host:port`, including this one. All of them are needed to found the cluster, and must
    * then have the same list. Later starts use it only to find the cluster, which knows its members: see
    * {@link Store.members}. Also as the text of `--peers`: `'a=host:port,b=host:port'`. Default: this process alone.
+   *
+   * In these forms, the peers have no names, and all processes can have the same options. Each address must lead to one
+   * process, never to a load balancer.
+   * - `'orders.internal:7600'`: the A and AAAA records of a DNS name, which is resolved again every few seconds.
+   * - `'_holdfast._tcp.orders.internal'`: the targets of its SRV records.
+   * - A function that returns the addresses, and is called as often: see {@link ListPeers}.
+   * - `['10.0.0.1:7600', '10.0.0.2:7600', '10.0.0.3:7600']`, also as one text with commas: a list that never changes.
    */
-  peers?: Readonly<Record<string, string>> | string;
+  peers?: PeersOption | undefined;
+  /**
+   * If `peers` has no names: the number of processes that vote, 1 to 9. The first start waits for as many, and further
+   * processes have the data without a vote. The same on every peer. Default: 3.
+   */
+  voters?: number | undefined;
+  /**
+   * Time in milliseconds by which an answer for `peers` can be out of date, including all DNS caches. The first start and
+   * an automatic recovery wait this long for processes that are not listed yet. If it is too short, two clusters can form.
+   * The same on every peer. Default: 60,000, or 0 for a list that never changes.
+   */
+  listLagMs?: Duration | undefined;
+  /**
+   * What a cluster without `dir` does after a majority of its voters has died. `'automatic'`: it continues as soon as all
+   * processes in `peers` answer, and can lose the last writes of the dead. `'manual'`: it waits for `holdfast recover`. Set
+   * that if the list drops processes that are unreachable or not ready. The same on every peer. Default: `'automatic'`.
+   */
+  recovery?: 'automatic' | 'manual' | undefined;
   /**
    * Takes the peers from a StatefulSet of Kubernetes, instead of `peers`. The default of `name` is then the host name.
    * Members listen on all IPv4 addresses, and further pods of the StatefulSet are replicas. Default: none.
@@ -91,10 +125,14 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
   insecure?: boolean | undefined;
   /**
    * Time in milliseconds after which a spare takes the vote of a member that is away. A spare is a running process
-   * with `role: 'member'` that is not a member. The same on every peer. Default: never.
+   * with `role: 'member'` that is not a member. The same on every peer. Default: never, or 30,000 if `peers` has
+   * no names.
    */
   replaceAfterMs?: Duration | undefined;
-  /** Address to listen on, if it differs from the one in `peers`. */
+  /**
+   * Address to listen on, if it differs from the one in `peers`. If `peers` has no names, a member listens on all addresses
+   * by default: at the port in `peers`, or at 7600 with an SRV name or a function.
+   */
   listen?: string | undefined;
   /**
    * Number of shards, 1 to 64. Each has its own log and leader. Fixed at the first start of the cluster.
@@ -196,11 +234,20 @@ type Values = Checked<typeof OPTIONS, 'data'>;
 
 /** The options of a store in this process with all defaults, and with what follows from several of them together. */
 export interface CheckedOptions extends Omit<Values, 'name' | 'peers' | 'statefulSet' | 'tls' | 'resp'> {
+  /** This process. Its address is empty if it is alone, discovered, or a replica that `peers` lacks. */
   readonly self: LinkPeer;
   /** Whether the name of `self` is a default, because the option `name` is not set. */
   readonly isUnnamed: boolean;
-  /** The peers that found the cluster, or through which this process finds it. Ordered by name. */
+  /** The peers that found the cluster, or through which this process finds it. Ordered by name. With discovery, only `self`. */
   readonly peers: readonly LinkPeer[];
+  /** Whether the option `peers` has no names, so that the processes are discovered at the addresses of `peerSource`. */
+  readonly isDiscovered: boolean;
+  readonly peerSource: PeerSource | undefined;
+  /** The option `peers`, if it is a function. */
+  readonly listPeers: ListPeers | undefined;
+  /** The wanted number of votes. Undefined unless `isDiscovered`. */
+  readonly voters: number | undefined;
+  readonly listLagMs: number;
   /** Whether the store has a log. */
   readonly replicated: boolean;
   readonly readLeases: boolean;
@@ -221,7 +268,7 @@ export type WorkerSettings = ReturnType<typeof workerSettingsOf>;
  * to the application's thread, and secrets. `secret` and the certificates are fields of `WorkerSetup`.
  */
 export function workerSettingsOf(options: CheckedOptions) {
-  const { signal, on, logger, health, tls, secret, resp, clock, ...settings } = options;
+  const { signal, on, logger, health, tls, secret, resp, clock, listPeers, ...settings } = options;
   return settings;
 }
 
@@ -233,11 +280,15 @@ export function checkOpenOptions(given: OpenOptions): CheckedOptions {
   checkNames(given);
   const options = expandStatefulSet(given);
   const values = checkValues(OPTIONS, options, 'data');
-  const peers = Object.entries(values.peers ?? {})
+  const peers = Object.entries(hasNames(values.peers) ? values.peers : {})
     .map(([name, address]) => ({ name, address }))
     .sort((a, b) => (a.name < b.name ? -1 : 1));
-  const self = checkSelf(values, peers);
-  const listen = values.listen ?? (self.address === '' ? undefined : self.address);
+  const peerSource = peerSourceOf(values.peers);
+  const discovered = peerSource && checkDiscovery(peerSource, values);
+  if (discovered === undefined && values.voters !== undefined)
+    throw new TypeError('voters needs peers without names, such as a DNS name; each peer with a name votes');
+  const self = discovered ? { name: values.name ?? makeUpName(), address: '' } : checkSelf(values, peers);
+  const listen = discovered?.listen ?? values.listen ?? (self.address === '' ? undefined : self.address);
   const replicated = values.peers !== undefined || values.dir !== undefined;
   checkCopies(values, replicated);
   if (isSet(options.fsync) && values.dir === undefined) throw new TypeError('fsync needs dir');
@@ -249,6 +300,11 @@ export function checkOpenOptions(given: OpenOptions): CheckedOptions {
   checkTimers(values.timers);
   return {
     ...values,
+    listLagMs: values.listLagMs ?? 0,
+    ...discovered,
+    isDiscovered: discovered !== undefined,
+    peerSource,
+    listPeers: typeof values.peers === 'function' ? values.peers : undefined,
     self,
     readLeases: values.readLeases ?? values.role === 'member',
     isUnnamed: values.name === undefined,
@@ -261,6 +317,15 @@ export function checkOpenOptions(given: OpenOptions): CheckedOptions {
     resp:
       values.resp && checkResp(values.resp, options.resp ?? {}, { self, peers, insecure: values.insecure }),
   };
+}
+
+/** Replaces a made-up name with the one that `dir` keeps. Throws `IO` if the directory cannot be used. */
+export async function withKeptName(options: CheckedOptions): Promise<CheckedOptions> {
+  const { isDiscovered, isUnnamed, dir } = options;
+  if (!isDiscovered || !isUnnamed || dir === undefined) return options;
+  const { keptName } = await import('../log/kept-name.js');
+  const self = { ...options.self, name: keptName(dir, options.self.name) };
+  return { ...options, self, peers: [self] };
 }
 
 /** Refuses unknown names, and the options of other kinds of store. */

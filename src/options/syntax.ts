@@ -127,6 +127,21 @@ export const peerList: Syntax<Readonly<Record<string, string>>> = {
   },
 };
 
+/** Whether the text is the name of SRV records, such as `_holdfast._tcp.orders.internal`. */
+export function isSrvName(text: string): boolean {
+  return /^_[\w-]+\._tcp(\.[\w-]+)+\.?$/i.test(text);
+}
+
+/** The option `peers`: {@link peerList}, the name of SRV records, or one or more `host:port` without names. */
+export const peers: Syntax<Readonly<Record<string, string>> | readonly string[]> = {
+  placeholder: '[name=]host:port,...',
+  parse(text) {
+    if (text.includes('=')) return peerList.parse(text);
+    if (isSrvName(text.trim())) return [text.trim()];
+    return text.split(',').map((part) => hostAndPort.parse(part.trim()));
+  },
+};
+
 /** Whether the whole text is a hash tag, such as `{config}`. */
 export function isHashTag(text: string): boolean {
   return /^\{[^}]+\}$/.test(text);

@@ -9,10 +9,10 @@ import type { BackupOptions } from '../backups/schedule.js';
 import { limits } from '../limits.js';
 import { checkLimits } from '../native/collection-limits.js';
 import { TIMERS } from '../raft/limits.js';
+import { DISCOVERY_DEFAULTS, DISCOVERY_OPTIONS, STATEFUL_SET_OPTIONS } from './member-rows.js';
 import type { OpenOptions } from './open.js';
 import type { RespOptions } from './resp.js';
 import type { RowsOf, StoreKind } from './rows.js';
-import type { StatefulSetOptions } from './stateful-set.js';
 import { duration } from './syntax.js';
 import { TIMER_OPTIONS } from './timer-rows.js';
 import type { ClientTlsOptions, PeerTlsOptions, RespTlsOptions } from './tls.js';
@@ -204,34 +204,6 @@ export const RESP_OPTIONS = {
   },
 } satisfies RowsOf<RespOptions>;
 
-const STATEFUL_SET_OPTIONS = {
-  name: {
-    kind: kind.dnsName,
-    required: true,
-    flag: '--stateful-set-name',
-    help: 'name of a StatefulSet of Kubernetes, the pods of which are the peers; instead of `peers`',
-  },
-  service: {
-    kind: kind.dnsName,
-    required: true,
-    flag: '--stateful-set-service',
-    help: 'DNS name of the headless Service of the StatefulSet, such as `shop-peers.default.svc`',
-  },
-  members: {
-    kind: kind.integer(1, 99),
-    default: 3,
-    flag: '--stateful-set-members',
-    help: 'number of pods that create the cluster and vote; pods with higher ordinals are replicas',
-  },
-  port: {
-    kind: kind.port(1),
-    default: 7600,
-    defaultText: '7600',
-    flag: '--stateful-set-port',
-    help: 'port on which each member of the StatefulSet listens for the other peers',
-  },
-} satisfies RowsOf<StatefulSetOptions>;
-
 const BACKUP_OPTIONS = {
   dir: {
     kind: kind.path('dir'),
@@ -267,16 +239,17 @@ export const OPTIONS = {
     flag: '--name',
     help: 'name of this peer, one of those in `peers`',
     details:
-      "A process with the name of a lost member [takes its place](../operations/members.md). By default, a replica has a random name, and a store with `connect` or `redis` is `'client'`",
+      "A process with the name of a lost member [takes its place](../operations/members.md). By default, a replica has a random name, as has each process if `peers` has no names, and a store with `connect` or `redis` is `'client'`",
   },
   peers: {
-    kind: kind.peerAddresses,
+    kind: kind.peers,
     defaultText: 'this process alone',
     stores: DATA,
     flag: '--peers',
-    help: 'names and addresses of the peers that create the cluster, including this one',
-    details: 'Later starts use them only to find the cluster',
+    help: 'names and addresses of the peers that create the cluster, including this one; or a DNS name with the addresses of all processes',
+    details: 'A function returns these addresses, and is called again every few seconds',
   },
+  ...DISCOVERY_OPTIONS,
   statefulSet: {
     kind: kind.group(STATEFUL_SET_OPTIONS),
     defaultText: 'none',
@@ -302,7 +275,7 @@ export const OPTIONS = {
   },
   listen: {
     kind: kind.address,
-    defaultText: 'its address in `peers`',
+    defaultText: 'its address in `peers`, or all addresses if `peers` has no names',
     stores: DATA,
     flag: '--listen',
     help: 'address on which this process listens for other peers, if NAT or a container changes it',
@@ -484,7 +457,7 @@ export const OPTIONS = {
   },
   replaceAfterMs: {
     kind: kind.milliseconds(1_000, HUGE),
-    defaultText: 'never',
+    defaultText: `never, or ${DISCOVERY_DEFAULTS.replaceAfterMs / 1000} s if \`peers\` has no names`,
     stores: DATA,
     flag: '--replace-after-ms',
     help: 'milliseconds that a member may be away before a spare process takes its vote',

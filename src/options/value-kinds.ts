@@ -8,10 +8,11 @@ import { isUrl, messageOf } from '../kinds.js';
 import { limits } from '../limits.js';
 import { type CollectionLimits, checkLimits } from '../native/collection-limits.js';
 import type { Clock } from '../native/keyspace-clock.js';
-import { formatAddress, isAnyAddress, isSocketPath, parseAddress } from '../net/address.js';
+import { formatAddress, isAnyAddress, isDialable, isSocketPath, parseAddress } from '../net/address.js';
 import * as checks from '../option-checks.js';
+import type { ListPeers, PeersOption } from './discovery.js';
 import type { StoreListeners } from './open.js';
-import { type Checked, checkGroup, type Kind, type Rows } from './rows.js';
+import { type Checked, checkGroup, type Kind, type Rows, type StoreKind } from './rows.js';
 import * as syntax from './syntax.js';
 
 /** The longest delay of Node's timers. A longer one fires at once. */
@@ -198,26 +199,43 @@ function fromText(value: unknown, name: string, { parse }: syntax.Syntax<unknown
   }
 }
 
-/** Names with different addresses. */
-export const peerAddresses: Kind<Readonly<Record<string, string>>> = {
-  description: 'name to `host:port`, or the text of the flag',
-  syntax: syntax.peerList,
+/** Names with different addresses, or one of the forms without names. The checked value of a text is what it lists. */
+export const peers: Kind<PeersOption> = {
+  description: 'name to `host:port`, DNS name with port, SRV name, list of `host:port`, or function',
+  syntax: syntax.peers,
   check(value, name, store) {
-    const given = Object.entries(
-      checks.record(fromText(value, name, syntax.peerList), name, 'name to address'),
-    );
-    if (given.length === 0) throw new TypeError(`${name} must not be empty`);
-    const byAddress = new Map<string, string>();
-    for (const [peer, where] of given) {
-      const checked = address.check(where, `${name}.${peer}`, store);
-      const twin = byAddress.get(checked);
-      if (twin !== undefined)
-        throw new TypeError(`${name} ${twin} and ${peer} have the same address, ${checked}`);
-      byAddress.set(checked, peer);
-    }
-    return Object.fromEntries(Array.from(byAddress, ([where, peer]) => [peer, where]));
+    if (typeof value === 'function') return value as ListPeers;
+    const given = fromText(value, name, syntax.peers);
+    return Array.isArray(given) ? namelessPeers(given, name, store) : namedPeers(given, name, store);
   },
 };
+
+function namedPeers(value: unknown, name: string, store: StoreKind): Readonly<Record<string, string>> {
+  const given = Object.entries(checks.record(value, name, 'name to address'));
+  if (given.length === 0) throw new TypeError(`${name} must not be empty`);
+  const byAddress = new Map<string, string>();
+  for (const [peer, where] of given) {
+    const checked = address.check(where, `${name}.${peer}`, store);
+    const twin = byAddress.get(checked);
+    if (twin !== undefined)
+      throw new TypeError(`${name} ${twin} and ${peer} have the same address, ${checked}`);
+    byAddress.set(checked, peer);
+  }
+  return Object.fromEntries(Array.from(byAddress, ([where, peer]) => [peer, where]));
+}
+
+function namelessPeers(given: readonly unknown[], name: string, store: StoreKind): readonly string[] {
+  const [first] = given;
+  if (given.length === 0) throw new TypeError(`${name} must not be empty`);
+  if (given.length === 1 && typeof first === 'string' && syntax.isSrvName(first)) return [first];
+  const addresses = given.map((one) => address.check(one, name, store));
+  const unreachable = addresses.find((one) => !isDialable(parseAddress(one)));
+  if (unreachable !== undefined)
+    throw new TypeError(
+      `${name}: no process can connect to ${unreachable}; such an address belongs in listen`,
+    );
+  return [...new Set(addresses)];
+}
 
 /** One value or an array of them. The checked value is an array that is not empty. */
 function oneOrMore(description: string, check: (value: unknown, name: string) => string): Kind<string[]> {

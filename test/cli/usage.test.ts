@@ -65,7 +65,7 @@ describe('wrong usage', () => {
     ['a number out of bounds', ['demo', '--shards', '65'], 'It must be an integer from 1 to 64.'],
     ['seconds out of bounds', ['demo', '--seconds', '0'], 'It must be a number from 1 to 600.'],
     ['an end of the live demo', ['demo', '--console', '--seconds', '5'], 'cannot be used with'],
-    ['a peer without address', ['serve', '--name', 'a', '--peers', 'a'], '"a" is not name=host:port.'],
+    ['a peer without address', ['serve', '--name', 'a', '--peers', 'a=x:1,b'], '"b" is not name=host:port.'],
     ['an address without port', ['serve', '--name', 'a', '--peers', 'a=localhost'], 'the port is missing'],
     ['two peers with one name', ['serve', '--name', 'a', '--peers', 'a=h:1,a=h:2'], 'Two peers are named a.'],
     [

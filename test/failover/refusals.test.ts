@@ -22,7 +22,7 @@ describe('options', () => {
     ],
     ['an address without a port', { name: 'a', peers: { a: 'localhost' } }, /port is missing/],
     ['an address that is none', { name: 'a', peers: { a: 'h:70000' } }, /port is not/],
-    ['peers that are a list', { name: 'a', peers: ['h:1'] }, /peers must be an object/],
+    ['peers that are a number', { name: 'a', peers: 7600 }, /peers must be an object/],
     ['no peers at all', { name: 'a', peers: {} }, /peers must not be empty/],
     ['a fraction of a shard', { dir: 'd', shards: 1.5 }, /shards must be an integer/],
     ['too many shards', { dir: 'd', shards: 65 }, /shards must be an integer from 1 to 64/],

@@ -1,7 +1,8 @@
 import { formatAddress } from '../../net/address.js';
+import { hasNames } from '../../options/discovery.js';
 import { checkSpelling, optionsWithSecrets, withoutUnusedParts } from '../../options/environment.js';
 import type { Flag } from '../../options/flags.js';
-import type { OpenOptions } from '../../options/open.js';
+import { checkOpenOptions, type OpenOptions, withKeptName } from '../../options/open.js';
 import { expandStatefulSet } from '../../options/stateful-set.js';
 import { DEFAULT_NAME, OPTIONS } from '../../options/table.js';
 import { incompletePeerTls } from '../credentials.js';
@@ -21,17 +22,19 @@ export async function serveCommand(
   await asUsage(() => checkSpelling(process.env));
   const given = await asFileUse(() => optionsWithSecrets(values, process.env));
   // The log and the notifications contain the name, which can come from the host name.
-  const options = await asUsage(() => expandStatefulSet(withoutUnusedParts(given)));
-  checkFlags(options);
+  const expanded = await asUsage(() => expandStatefulSet(withoutUnusedParts(given)));
+  checkFlags(expanded);
+  const options = await withMadeUpName(expanded);
   const { name = DEFAULT_NAME, shards = OPTIONS.shards.default } = options;
   // The flags are parsed, so they have none of the other forms that an application can pass.
-  const { peers, dir } = options as { peers?: Record<string, string>; dir?: string };
+  const { dir } = options as { dir?: string };
+  const address = hasNames(options.peers) ? options.peers[name] : undefined;
   const monitoring = new Monitoring(name, monitoringOptions);
   const { log } = monitoring;
   await runStore({
     async open(ending) {
       const http = await monitoring.listen();
-      log('opening', { name, address: peers?.[name], dir, shards, http, pid: process.pid });
+      log('opening', { name, address, dir, shards, http, pid: process.pid });
       await monitoring.openConsole(dir);
       return monitoring.open({ ...options, ...ending });
     },
@@ -44,10 +47,17 @@ export async function serveCommand(
   return 0;
 }
 
+/** Gives a discovered process the name that `open()` would make up, because the log needs it earlier. */
+async function withMadeUpName(options: OpenOptions): Promise<OpenOptions> {
+  if (options.name !== undefined || options.peers === undefined || hasNames(options.peers)) return options;
+  const { self } = await withKeptName(await asUsage(() => checkOpenOptions(options)));
+  return { ...options, name: self.name };
+}
+
 /** Refuses flags that lack another one. `open()` would refuse most of them too, but with the names of its options. */
 function checkFlags({ name, role, peers, listen, secret, tls, resp, backup }: OpenOptions): void {
   const isPeer = peers !== undefined || listen !== undefined;
-  if (peers !== undefined && name === undefined && role !== 'replica')
+  if (hasNames(peers) && name === undefined && role !== 'replica')
     throw new UsageError('--peers needs --name');
   if (!isPeer && resp === undefined)
     throw new UsageError('no client could reach the store: add --resp-port, --resp-path or --peers');

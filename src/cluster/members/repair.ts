@@ -28,13 +28,14 @@ export class OrphanedError extends Error {}
 
 /** Returns the attempt that follows a failed one, or undefined if `open()` rejects with `error`. */
 export function nextAttempt(
-  { self, peers }: CheckedOptions,
+  { self, peers, isDiscovered }: CheckedOptions,
   failed: Attempt,
   error: unknown,
 ): Attempt | undefined {
   if (error instanceof OrphanedError) return failed;
   // A repair needs other peers to copy from, and is tried only once in each call of `open()`.
-  const isLost = LOST_CODES.has(codeOf(error)) && peers.some(({ name }) => name !== self.name);
+  const hasOthers = isDiscovered || peers.some(({ name }) => name !== self.name);
+  const isLost = LOST_CODES.has(codeOf(error)) && hasOthers;
   if (!isLost || failed.lost !== undefined) return undefined;
   return { ...failed, lost: error as HoldfastError };
 }

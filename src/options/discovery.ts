@@ -1,0 +1,110 @@
+/** Peers without names: the forms of the option `peers` that have none, and the options that follow from them. */
+import { randomBytes } from 'node:crypto';
+import { isIP } from 'node:net';
+import { hostname, networkInterfaces } from 'node:os';
+import { formatAddress, parseAddress } from '../net/address.js';
+import type { PeerRole } from '../net/handshake.js';
+import { DISCOVERY_DEFAULTS } from './member-rows.js';
+import { isSrvName } from './syntax.js';
+
+/**
+ * Returns the address of each running process as `host:port`, including this one and those that are not ready yet. It
+ * must throw if it cannot tell, and never return a part of the list. `signal` is aborted when the answer is no longer
+ * needed, because it has taken too long or the store closes.
+ */
+export type ListPeers = (signal: AbortSignal) => readonly string[] | Promise<readonly string[]>;
+
+/** The values of the option `peers`. */
+export type PeersOption = Readonly<Record<string, string>> | string | readonly string[] | ListPeers;
+
+/** Where a process reads the addresses of peers without names. It can be copied to a worker. */
+export type PeerSource =
+  /** The A and AAAA records of `host`. */
+  | { readonly kind: 'host'; readonly host: string; readonly port: number }
+  /** The SRV records of `name`. */
+  | { readonly kind: 'srv'; readonly name: string }
+  /** A list that never changes. Each address leads to one process. */
+  | { readonly kind: 'addresses'; readonly addresses: readonly string[] }
+  /** A {@link ListPeers} on the application's thread. */
+  | { readonly kind: 'function' };
+
+/** The options that discovery depends on, each checked by itself. */
+interface Values {
+  readonly role: PeerRole;
+  readonly listen: string | undefined;
+  readonly copies: number | undefined;
+  readonly voters: number | undefined;
+  readonly listLagMs: number | undefined;
+  readonly replaceAfterMs: number | undefined;
+}
+
+/** The longest part of a host name in a made-up name, which appears in tables and in the names of backups. */
+const HOST_LENGTH_MAX = 40;
+
+/** Whether the checked value of `peers` has a name for each address. */
+export function hasNames(peers: PeersOption | undefined): peers is Readonly<Record<string, string>> {
+  return typeof peers === 'object' && !Array.isArray(peers);
+}
+
+/** Returns the source that the checked value of `peers` describes, or undefined if it has names or is not set. */
+export function peerSourceOf(peers: PeersOption | undefined): PeerSource | undefined {
+  if (peers === undefined || hasNames(peers)) return undefined;
+  if (typeof peers === 'function') return { kind: 'function' };
+  const addresses = [peers].flat();
+  const [first = ''] = addresses;
+  if (isSrvName(first)) return { kind: 'srv', name: first };
+  const { host, port } = parseAddress(first);
+  return addresses.length > 1 || isIP(host) !== 0
+    ? { kind: 'addresses', addresses }
+    : { kind: 'host', host, port };
+}
+
+/** Returns the options that have another default with discovery. Throws a `TypeError` for those that contradict it. */
+export function checkDiscovery(source: PeerSource, values: Values) {
+  const { role, copies, voters = DISCOVERY_DEFAULTS.voters } = values;
+  if (copies !== undefined)
+    throw new TypeError(
+      'copies needs peers with names, or statefulSet, because shards are placed on the names of members',
+    );
+  const isConstant = source.kind === 'addresses';
+  if (isConstant && role === 'member' && source.addresses.length < voters) {
+    const reason = `the first start waits for ${voters} voters, but peers lists only ${source.addresses.length}`;
+    throw new TypeError(`${reason}; list the address of each process, or lower voters`);
+  }
+  return {
+    voters,
+    listLagMs: values.listLagMs ?? (isConstant ? 0 : DISCOVERY_DEFAULTS.listLagMs),
+    replaceAfterMs: values.replaceAfterMs ?? DISCOVERY_DEFAULTS.replaceAfterMs,
+    listen: listenOf(source, values),
+  };
+}
+
+/** A process does not know its own address before it has found itself in the list, so it listens on all. */
+function listenOf(source: PeerSource, { listen, role }: Values): string | undefined {
+  if (listen !== undefined || role === 'replica') return listen;
+  return formatAddress({ host: hasIPv6() ? '::' : '0.0.0.0', port: portOf(source) });
+}
+
+function portOf(source: PeerSource): number {
+  if (source.kind === 'host') return source.port;
+  if (source.kind !== 'addresses') return DISCOVERY_DEFAULTS.port;
+  const [port, ...others] = new Set(source.addresses.map((address) => parseAddress(address).port));
+  if (port !== undefined && others.length === 0) return port;
+  throw new TypeError('the addresses in peers have different ports; set listen to the one of this process');
+}
+
+/** A socket on `::` also accepts IPv4, but cannot be opened on a host without IPv6. */
+function hasIPv6(): boolean {
+  try {
+    return Object.values(networkInterfaces()).some((all) => all?.some(({ family }) => family === 'IPv6'));
+  } catch {
+    // Some sandboxes do not let a process list the interfaces.
+    return false;
+  }
+}
+
+/** Returns a name such as `orders-7d9f-x2k4-3fa9c1d2`. Its random part tells apart the processes of one host. */
+export function makeUpName(): string {
+  const host = /^[\w-]+/.exec(hostname())?.[0].slice(0, HOST_LENGTH_MAX) ?? 'peer';
+  return `${host}-${randomBytes(4).toString('hex')}`;
+}
