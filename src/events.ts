@@ -123,6 +123,16 @@ export interface StoreEvents {
    * `logger`, the process gets a warning with the code `HOLDFAST_UNSAFE_CLOSE`.
    */
   unsafeClose: [{ readonly message: string }];
+  /**
+   * A shard of a cluster without `dir` had lost the majority of its voters, and continues with the newest log among the
+   * processes in `peers`. Writes that only the dead processes had acknowledged are lost. `message` says so.
+   */
+  rollCall: [{ readonly shard: number; readonly leader: string; readonly message: string }];
+  /**
+   * `open()` has resolved, but this process cannot get a vote because of the option `peers`. `message` has the reason and
+   * the remedy. Without a listener and without `logger`, the process gets a warning with the code `HOLDFAST_UNLISTED`.
+   */
+  unlisted: [{ readonly message: string }];
   /** A peer is connected or disconnected. */
   peer: [{ readonly name: string; readonly up: boolean }];
   /**
@@ -212,6 +222,8 @@ export const EVENTS = [
   'waiting',
   'voters',
   'unsafeClose',
+  'rollCall',
+  'unlisted',
   'peer',
   'refused',
   'disk',

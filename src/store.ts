@@ -591,10 +591,9 @@ async function openChecked(checked: CheckedOptions, attempt: Attempt): Promise<S
     if (checked.backup !== undefined) await store.scheduleBackups(checked.backup);
   } catch (error) {
     await store.close();
-    const next = nextAttempt(checked, attempt, error);
+    const next = nextAttempt(checked, attempt, error, native.boottimeMs() - beganMs);
     if (next === undefined) throw error;
-    const timeoutMs = Math.max(1, attempt.timeoutMs - (native.boottimeMs() - beganMs));
-    return openChecked(checked, { ...next, timeoutMs });
+    return openChecked(checked, next);
   }
   return store;
 }

@@ -94,6 +94,8 @@ export interface HostStatus extends RaftStatus, Electorate {
   readonly hasReadLease: boolean;
   readonly ready: boolean;
   readonly standing: Standing;
+  /** For a spare: why the list of peers keeps it from getting a vote, if it does (rule C8). */
+  readonly unlisted?: string;
   /** The revision of the committed members (rule C7), or 0 while they change. A follower also learns it from reports. */
   readonly revision: number;
   /** Whether this peer is connected to the leader, or to a quorum of the voters. A slow peer still counts. */
@@ -209,6 +211,15 @@ export interface PeerInfo {
   readonly resp?: RespPort;
 }
 
+/** Why a process waits for the list of peers or for the processes in it. */
+export interface ListWait {
+  /** What it waits for, and what the user can do. */
+  readonly reason: string;
+  readonly step: string;
+  /** Set if the wait ends by itself at this time of the lease clock. It then does not count against `openTimeoutMs`. */
+  readonly untilMs?: number;
+}
+
 /** An event that the store reports to the application. */
 export type HostEvent =
   | {
@@ -234,6 +245,9 @@ export type HostEvent =
   | ({ readonly event: 'disk' } & DiskNotice)
   | { readonly event: 'slowEntry'; readonly shard: ShardId; readonly index: number }
   | { readonly event: 'repair'; readonly path: string }
+  | { readonly event: 'rollCall'; readonly shard: ShardId; readonly leader: MemberId }
+  /** What a process without a leader or a vote expects of the listed processes. Undefined when that wait is over. */
+  | { readonly event: 'listWait'; readonly wait: ListWait | undefined }
   | ({ readonly event: 'snapshotFailed'; readonly shard: ShardId } & Failure)
   | {
       readonly event: 'refused';

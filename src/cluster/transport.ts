@@ -8,6 +8,7 @@ import type { PeerConnection } from '../net/peer-link.js';
 import type { Configuration } from '../raft/configuration.js';
 import type { Heartbeat, HeartbeatReply, MemberId, Message } from '../raft/types.js';
 import { type DigestReport, encodeDigestReport } from './comparison.js';
+import type { Listing } from './members/listing.js';
 
 /** A connected process. */
 export interface ConnectedPeer {
@@ -18,6 +19,8 @@ export interface ConnectedPeer {
   /** Where it can be reached. Empty if it accepts no connections. */
   readonly address: string;
   readonly zone?: string;
+  /** What it has reported about its list of peers. Missing until its first report. */
+  readonly listing?: Listing | undefined;
   /** Whether it may have a vote. */
   readonly role: PeerRole;
   /** Whether it syncs each entry before it acknowledges the entry. */
@@ -32,6 +35,10 @@ export interface ConnectedPeer {
 /** The connections to other peers. Messages can be lost. */
 export interface Network {
   readonly connected: ReadonlyMap<MemberId, ConnectedPeer>;
+  /** What this process reports about its list of peers. Without it, the list restricts no vote. */
+  readonly listing?: Listing | undefined;
+  /** Whether this process still waits to appear in its list, and so cannot get a vote yet (rule C13). */
+  readonly awaitsListing?: boolean;
   /** The committed members of shard 0, which the other shards follow (rule C7). Undefined if unknown. */
   readonly members: Configuration | undefined;
   /** Publishes the members that shard 0 has committed, for the connections and for the other shards. */

@@ -52,6 +52,8 @@ export interface FoundingRecord {
   readonly version: number;
   /** Unix time in milliseconds. Of two clusters that claim the same member, the older one continues (rule C16). */
   readonly foundedAtMs?: number;
+  /** Whether the voters have directories. Either all of them have one, or none. Default: true. */
+  readonly isDurable?: boolean;
   /** The id of the cluster that a recovery has replaced by this one. */
   readonly recoveredFrom?: string;
 }

@@ -39,6 +39,8 @@ export interface Hello {
   readonly copies?: number | undefined;
   readonly zone?: string | undefined;
   readonly role: PeerRole;
+  /** Set if the process has `dir`. */
+  readonly isDurable?: boolean | undefined;
   /** Set if the process has `dir` and `fsync: 'always'`. Only such a process counts for `WAITAOF`. */
   readonly syncsFirst?: boolean | undefined;
   /** Whether this process may have lost the data of a cluster. It never founds a new one. */
@@ -63,6 +65,8 @@ export interface ClusterFacts {
   readonly isVoter: boolean;
   /** A digest of the name and the address of each member that has voted. The hello precedes the proof, so it lists no addresses. */
   readonly members: readonly string[];
+  /** The ids of the other clusters with a process that the option `peers` has returned for longer than `listLagMs`. */
+  readonly rivals?: readonly string[];
 }
 
 /** `member`: may have a vote. `replica`: never has a vote. */
@@ -259,6 +263,7 @@ function readHello(value: unknown): Hello {
     ...(fields.copies !== undefined && { copies: integer(fields, 'copies') }),
     ...(fields.zone !== undefined && { zone: text(fields, 'zone', NAME_LENGTH_MAX) }),
     role: peerRole(fields),
+    ...(fields.isDurable === true && { isDurable: true }),
     ...(fields.syncsFirst === true && { syncsFirst: true }),
     lostData: fields.lostData === true,
     peersDigest: text(fields, 'peersDigest', DIGEST_LENGTH_MAX),
@@ -268,16 +273,20 @@ function readHello(value: unknown): Hello {
 }
 
 function readClusterFacts(fields: Record<string, unknown>): ClusterFacts {
-  const { members } = fields;
-  if (!Array.isArray(members) || members.some((member) => typeof member !== 'string'))
-    throw protocolError('a hello with invalid members');
   return {
     foundedAtMs: integer(fields, 'foundedAtMs'),
     recoveredFrom: id(fields, 'recoveredFrom'),
     isServing: fields.isServing === true,
     isVoter: fields.isVoter === true,
-    members,
+    members: texts(fields, 'members'),
+    ...(fields.rivals !== undefined && { rivals: texts(fields, 'rivals') }),
   };
+}
+
+function texts(fields: Record<string, unknown>, name: string): string[] {
+  const value = fields[name];
+  if (Array.isArray(value) && value.every((item) => typeof item === 'string')) return value;
+  throw protocolError(`a hello with invalid ${name}`);
 }
 
 /** Reads an object of numbers. The size limit of the frame also limits their count. */

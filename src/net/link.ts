@@ -246,6 +246,14 @@ export class Link {
     this.#connected.get(id)?.disconnect(encodeRefusal(error), error);
   }
 
+  /** Ends all connections, handshakes and attempts, except the connections to these processes. No unread frame of them arrives. */
+  keepOnly(ids: readonly MemberId[], error: HoldfastError): void {
+    const kept = ids.map((id) => this.#connected.get(id));
+    for (const connection of this.#handshakes) connection.destroy();
+    for (const peer of [...this.#peers.keys()])
+      if (!kept.includes(peer)) peer.disconnect(encodeRefusal(error), error);
+  }
+
   /**
    * Queues a frame for a peer.
    *

@@ -72,7 +72,7 @@ export interface Configuration {
   readonly outgoing: readonly MemberId[];
   /** An entry without it keeps the version of the previous configuration. */
   readonly version?: ClusterVersion;
-  /** C7: counts the changes of `members` and `departures` that shard 0 has decided. Missing before the first one. */
+  /** C7: counts the changes of `members` and `departures` that shard 0 has decided. Missing before the first one. A roll call raises it to its term. */
   readonly revision?: number;
   /** The processes that close, and some that have closed recently. */
   readonly departures?: readonly Departure[];

@@ -1,5 +1,4 @@
 import type { Core } from './core.js';
-import { generationOf } from './generation.js';
 import type { Promises } from './lease.js';
 import { CAMPAIGN_DELAY_MS, LATE_MS } from './limits.js';
 import type { Recovery } from './recovery.js';
@@ -82,8 +81,7 @@ export class Election {
   get electable(): boolean {
     const { votes, mayBeNeeded, installing, log, holding, term } = this.#core;
     if ((!votes && !mayBeNeeded) || holding.isDropped) return false;
-    // H11: the voters in this log were given up. If they returned, they could elect a second leader in the new terms.
-    if (generationOf(log.last.term) < generationOf(term)) return false;
+    if (this.#core.rules.isFenced(log.last, term)) return false;
     return installing === undefined && this.#recovery.mayCampaign && this.#isComplete(log.last);
   }
 

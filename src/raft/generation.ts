@@ -35,3 +35,19 @@ export function generationOf(term: Term): number {
 export function startOf(generation: number): SnapshotMark {
   return { index: generation * SPAN, term: generation * SPAN };
 }
+
+/**
+ * The terms between two roll calls (rule L3). Each attempt uses a generation, so they are shorter than those above, and their
+ * indexes do not jump. `SPAN` is a multiple, so a recovery of a shard also begins such a generation.
+ */
+const ROLL_CALL_SPAN = 1_000_000_000;
+
+/** Returns the generation of a term, as roll calls count them. It is 0 in a shard that has never lost its majority. */
+export function rollCallGenerationOf(term: Term): number {
+  return Math.floor(term / ROLL_CALL_SPAN);
+}
+
+/** Returns the first term of the generation that follows the one of `term`. */
+export function nextRollCallTerm(term: Term): Term {
+  return (rollCallGenerationOf(term) + 1) * ROLL_CALL_SPAN;
+}

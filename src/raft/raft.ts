@@ -3,7 +3,6 @@ import { encodeConfiguration, versionOf } from './configuration.js';
 import { Core } from './core.js';
 import { Election, type VoteResult } from './election.js';
 import { Follower } from './follower.js';
-import { startOf } from './generation.js';
 import type { Holding } from './holding.js';
 import { invariant } from './invariant.js';
 import { type FollowerReply, Leadership } from './leadership.js';
@@ -21,6 +20,7 @@ import type {
   MemberId,
   Message,
   Milliseconds,
+  Position,
   ProposalRefusal,
   RaftOptions,
   RaftStatus,
@@ -155,6 +155,8 @@ export class Raft {
     const core = this.#core;
     if (core.installing !== undefined || core.holding.isDropped) return false;
     this.#becomeFollower(core.term + 1, 0);
+    // No voter reports its promise here, so the commits wait for the longest one that is possible (rule L5).
+    this.#promises.renew(core.now);
     core.log.append(core.now, 'configuration', encodeConfiguration(configuration));
     // The previous leader may have reported commits that never reached this log. Rule I4 would keep this peer
     // from campaigning without them, but a recovery accepts their loss.
@@ -163,11 +165,18 @@ export class Raft {
     return true;
   }
 
-  /** H11: takes part in no generation before this one any more. */
-  endGenerations(now: Milliseconds, generation: number): void {
+  /** L1: the term and the end of the log. Undefined while this peer has a leader or loads a snapshot. */
+  get position(): Position | undefined {
+    const { leader, installing, term, log } = this.#core;
+    return leader === 0 && installing === undefined ? { term, last: log.last } : undefined;
+  }
+
+  /** L4, H11: takes part in no generation before that of `term` any more, and expects none of its missing commits. */
+  endGenerations(now: Milliseconds, term: Term): void {
     this.#advance(now);
-    const { term } = startOf(generation);
-    if (term > this.#core.term) this.#becomeFollower(term, 0);
+    if (term <= this.#core.term) return;
+    this.#becomeFollower(term, 0);
+    this.#core.log.native.forgetReportedCommit();
   }
 
   /** H11: commits the whole log of the survivor. Its last entries may have been acknowledged without its knowledge. */

@@ -1,6 +1,7 @@
 import { type Configuration, quorumOf } from './configuration.js';
+import { rollCallGenerationOf } from './generation.js';
 import { quorumValue } from './quorum.js';
-import type { LogIndex, MemberId, Milliseconds, SnapshotMark, Timers } from './types.js';
+import type { LogIndex, MemberId, Milliseconds, SnapshotMark, Term, Timers } from './types.js';
 
 /** The state that decides whether a lease serves reads. */
 export interface LeaseState {
@@ -19,6 +20,14 @@ export class Rules {
   upToDate(candidate: SnapshotMark, own: SnapshotMark): boolean {
     if (candidate.term !== own.term) return candidate.term > own.term;
     return candidate.index >= own.index;
+  }
+
+  /**
+   * L4, H11: whether a process must not campaign, because its log is of an earlier generation than its term. The voters in
+   * that log were given up. If a majority of them were alive after all, they could elect a second leader in the new terms.
+   */
+  isFenced(last: SnapshotMark, term: Term): boolean {
+    return rollCallGenerationOf(last.term) < rollCallGenerationOf(term);
   }
 
   /** E5: how long an earlier leader may still have a lease that this voter supports. */

@@ -44,6 +44,12 @@ export interface SnapshotMark {
   readonly term: Term;
 }
 
+/** What a process states of one shard in a roll call: its term, and the last entry of its log. */
+export interface Position {
+  readonly term: Term;
+  readonly last: SnapshotMark;
+}
+
 interface Envelope {
   readonly from: MemberId;
   readonly to: MemberId;

@@ -9,6 +9,8 @@ import type { MemberId } from '../../src/raft/types.js';
 
 const PEERS = ['a', 'b', 'c'].map((name, i) => ({ name, address: `127.0.0.1:${7600 + i}` }));
 const hex = (digit: string): string => digit.repeat(32);
+const MEMBERS = PEERS.map((one, i) => ({ ...one, id: memberIdOf(hex(String(i + 1))) }));
+const IDS = MEMBERS.map(({ id }) => id);
 
 interface Peer {
   membership: Membership;
@@ -24,6 +26,8 @@ interface PeerOptions {
   readonly role?: PeerRole;
   readonly lostData?: boolean;
   readonly isServing?: () => boolean;
+  /** Whether its list has had each other process for longer than the lag. */
+  readonly listsOthers?: boolean;
 }
 
 const peer = (name: string, incarnation: string, options: PeerOptions = {}): Peer => {
@@ -35,11 +39,13 @@ const peer = (name: string, incarnation: string, options: PeerOptions = {}): Pee
   const failures: string[] = [];
   const limits = { listMaxListpackSize: -2 };
   const membership: Membership = new Membership({
-    self,
+    self: () => self,
     role,
     lostData,
     isServing,
-    peers: PEERS,
+    isDurable: false,
+    running: () => MEMBERS,
+    isLongListed: () => options.listsOthers ?? false,
     incarnation,
     runId: hex('9'),
     shards: 1,
@@ -71,58 +77,39 @@ const foundedRecord = (): FoundingRecord => {
   const [a, b, c] = [peer('a', hex('1')), peer('b', hex('2')), peer('c', hex('3'))];
   a.membership.up(hello(b));
   a.membership.up(hello(c));
+  a.membership.found(IDS);
   return a.founded[0] ?? expect.fail('not founded');
 };
 
 describe('founding a cluster', () => {
-  it('waits until all peers are connected', () => {
+  it('gives each founder a vote, and sends it the record', () => {
     const [a, b, c] = [peer('a', hex('1')), peer('b', hex('2')), peer('c', hex('3'))];
-    a.membership.up(hello(b));
-    expect(a.founded).toEqual([]);
-    a.membership.up(hello(c));
-    expect(a.founded).toHaveLength(1);
-    expect(a.sent.map(([to]) => to)).toEqual([hex('2'), hex('3')].map(memberIdOf));
-    const members = PEERS.map((one, i) => ({ ...one, id: memberIdOf(hex(String(i + 1))) }));
-    expect(a.founded[0]?.members).toEqual(members);
+    for (const other of [b, c]) a.membership.up(hello(other));
+    a.membership.found(IDS);
+    expect(a.sent.map(([to]) => to)).toEqual(IDS.slice(1));
+    expect(a.founded.map(({ members }) => members)).toEqual([MEMBERS]);
+    expect(a.membership.mayFound).toBe(false);
   });
 
-  it('is done by the peer with the first name only', () => {
-    const [a, b, c] = [peer('a', hex('1')), peer('b', hex('2')), peer('c', hex('3'))];
-    b.membership.up(hello(a));
-    b.membership.up(hello(c));
-    expect(b.founded).toEqual([]);
-  });
-
-  it('does not happen while one of the peers belongs to a cluster (TC2)', () => {
+  it('does not happen while a voter of a cluster is connected (TC2)', () => {
     const founding = foundedRecord();
-    const [a, b, c] = [peer('a', hex('f')), peer('b', hex('2'), { founding }), peer('c', hex('e'))];
-    a.membership.up(hello(c));
+    const [a, b] = [peer('a', hex('f')), peer('b', hex('2'), { founding })];
+    expect(a.membership.mayFound).toBe(true);
     a.membership.up(hello(b));
-    expect(a.founded).toEqual([]);
+    expect(a.membership.mayFound).toBe(false);
     b.membership.up(hello(a));
     expect(b.sent).toEqual([[memberIdOf(hex('f')), founding]]);
   });
 
-  it('needs members: a replica does not count', () => {
-    const [a, b] = [peer('a', hex('1')), peer('b', hex('2'))];
-    a.membership.up(hello(b));
-    a.membership.up(hello(peer('c', hex('3'), { role: 'replica' })));
-    expect(a.founded).toEqual([]);
-  });
-
-  it.each(['a', 'b', 'c'])('needs members with their data: %s has lost it', (lost) => {
-    const [a, ...others] = PEERS.map(({ name }, i) =>
-      peer(name, hex(String(i + 1)), { lostData: name === lost }),
-    );
-    for (const other of others) a?.membership.up(hello(other));
-    expect(a?.founded).toEqual([]);
+  it('needs members that have not lost their data', () => {
+    expect(peer('a', hex('1'), { lostData: true }).membership.mayFound).toBe(false);
   });
 
   it('is not prevented by a replica of an earlier cluster (C15)', () => {
-    const [a, b, c] = [peer('a', hex('d')), peer('b', hex('e')), peer('c', hex('f'))];
-    const replica = peer('x', hex('4'), { role: 'replica', founding: foundedRecord() });
-    for (const other of [replica, b, c]) a.membership.up(hello(other));
-    expect(a.founded).toHaveLength(1);
+    const a = peer('a', hex('1'));
+    a.membership.up(hello(peer('x', hex('4'), { role: 'replica', founding: foundedRecord() })));
+    expect(a.membership.mayFound).toBe(true);
+    a.membership.found(IDS);
     expect(a.membership.helloOf(memberIdOf(hex('4')))).toBeUndefined();
   });
 
@@ -213,6 +200,34 @@ describe('of two clusters that meet (C16)', () => {
     expect(meet({ founding: { ...older, members } }, { founding: younger })).toEqual([['FOREIGN'], []]);
   });
 
+  it('none stops for a single member that has the name and an earlier address of a member of the other', () => {
+    const members = older.members.map((member) =>
+      member.name === 'a' ? member : { ...member, address: `${member.name}:1` },
+    );
+    for (const isServing of [() => true, () => false])
+      expect(meet({ founding: { ...younger, members }, isServing }, { founding: older })).toEqual([[], []]);
+  });
+
+  it.each([
+    [true, true, ['FOREIGN']],
+    [true, false, []],
+    [false, true, []],
+  ])(
+    'with discovery, the younger one stops if each lists the other: %s, %s',
+    (ofYounger, ofOlder, failures) => {
+      const members = older.members.map((member) => ({ ...member, name: `other-${member.name}` }));
+      const a = peer('a', hex('1'), { founding: { ...younger, members }, listsOthers: ofYounger });
+      const b = peer('b', hex('2'), { founding: older, listsOthers: ofOlder });
+      const refusals = [1, 2].flatMap(() => [
+        a.membership.checkPeer(hello(b)),
+        b.membership.checkPeer(hello(a)),
+      ]);
+      expect([a.failures, b.failures]).toEqual([failures, []]);
+      const areReported = refusals.slice(2).map((refusal) => refusal?.message.includes('younger cluster'));
+      expect(areReported).toEqual([failures.length > 0, failures.length > 0]);
+    },
+  );
+
   it('one of two recoveries stops', () => {
     const [first, second] = [1, 2].map(() => recoveredFounding(older, older.members));
     expect(meet({ founding: first }, { founding: second }).flat()).toEqual(['LOST_STATE']);
@@ -232,6 +247,7 @@ describe('a process is refused with', () => {
   it.each([
     ['another number of shards', { shards: 3 }],
     ['other limits', { limits: { listMaxListpackSize: -1 } }],
+    ['a directory, if the other voters have none', { isDurable: true }],
     ['another cluster', { clusterId: hex('d') }],
     ['another cluster with a later version', { clusterId: hex('d'), clusterVersion: 9 }],
   ])('%s', (_, change) => {

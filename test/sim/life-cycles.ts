@@ -7,6 +7,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { joined, type LifeCycleDeps, leave } from '../../src/cluster/app/life-cycle.js';
 import { KnownMembers } from '../../src/cluster/members/known-members.js';
+import { FixedList } from '../../src/cluster/members/peer-list.js';
 import type { MemberChange, MemberReply, MemberRequest } from '../../src/engine/member-requests.js';
 import { HoldfastError } from '../../src/errors.js';
 import { check } from './checkers/violation.js';
@@ -206,7 +207,7 @@ export class LifeCycles {
   #depsOf(peer: Peer, process: Process): LifeCycleDeps {
     const { network, worker, clock } = process;
     const self = { id: peer.id, name: peer.name, address: '' };
-    const known = new KnownMembers(self, [], this.#world.founding.members);
+    const known = new KnownMembers(self, new FixedList([], self, clock), this.#world.founding.members);
     return {
       clock,
       status: async () => worker.status(),

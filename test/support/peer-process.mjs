@@ -24,6 +24,7 @@ const disconnects = [];
 const failovers = [];
 const diskEvents = [];
 const unsafeCloses = [];
+const rollCalls = [];
 const hoarded = [];
 
 const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
@@ -43,6 +44,7 @@ const answers = {
     const on = { failover: (event) => failovers.push(event), disk: (event) => diskEvents.push(event) };
     on.peer = ({ name, up }) => up || disconnects.push(name);
     on.unsafeClose = ({ message }) => unsafeCloses.push(message);
+    on.rollCall = (event) => rollCalls.push(event);
     openedFromMs = nowMs();
     store = await open({ ...options, on });
   },
@@ -75,6 +77,7 @@ const answers = {
   disconnects: () => disconnects,
   diskEvents: () => diskEvents,
   unsafeCloses: () => unsafeCloses,
+  rollCalls: () => rollCalls,
   // Takes all descriptors but `spared`, as an application with too many sockets does.
   hoardDescriptors(spared = 0) {
     try {

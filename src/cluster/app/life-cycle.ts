@@ -19,6 +19,8 @@ export interface LifeCycleDeps {
   status(): Promise<readonly HostStatus[]>;
   /** Returns the members and the running processes, including this one. */
   peers(): readonly PeerInfo[];
+  /** Whether the peers have no names, so that any spare can take the vote of this process. Default: false. */
+  readonly isDiscovered?: boolean;
   /** Sends a request to the leader of shard 0. */
   ask(request: LeaveRequest): Promise<MemberReply>;
 }
@@ -65,7 +67,9 @@ export async function leave(
   for (; ; await pause(deps)) {
     const shards = (await deps.status()).filter((shard) => concerns(shard, self));
     const peers = deps.peers();
-    if (shards.length === 0 || peers.length === 1 || keepsVote(self, shards, peers)) return undefined;
+    const isWaitedFor = hasSuccessor(peers, deps.isDiscovered ?? false);
+    if (shards.length === 0 || peers.length === 1 || (keepsVote(self, shards) && !isWaitedFor))
+      return undefined;
     const revision = reply.done ? (reply.revision ?? 0) : Number.POSITIVE_INFINITY;
     const waiting = shards.filter((shard) => {
       return shard.revision < revision || (shard.awaitsVoter && shard.voters.includes(self.id));
@@ -121,16 +125,21 @@ function askUntil(
 }
 
 /**
- * Whether the process has its vote on disk, and no new process waits for a vote. It then has nothing to pass on, and does not
+ * Whether the process has its vote on disk. Unless a new process waits for a vote, it then has nothing to pass on, and does not
  * need a leader to know this. So all peers with directories can stop at once, without waiting for elections.
  */
-function keepsVote(self: Departure, shards: readonly HostStatus[], peers: readonly PeerInfo[]): boolean {
+function keepsVote(self: Departure, shards: readonly HostStatus[]): boolean {
   const isSettled = shards.every(({ standing, revision, voters }) => {
     if (standing === 'guest' && !voters.includes(self.id)) return true;
     return (standing === 'voter' || standing === 'guest') && revision === shards[0]?.revision;
   });
-  const names = peers.map(({ name }) => name);
-  return self.isDurable && isSettled && new Set(names).size === names.length;
+  return self.isDurable && isSettled;
+}
+
+/** Whether a running process waits for the vote of another one: one of the same name, or with discovery any spare. */
+function hasSuccessor(peers: readonly PeerInfo[], isDiscovered: boolean): boolean {
+  if (isDiscovered && peers.some(({ isMember, isReplica }) => !isMember && !isReplica)) return true;
+  return new Set(peers.map(({ name }) => name)).size < peers.length;
 }
 
 function pause({ clock }: LifeCycleDeps): Promise<void> {

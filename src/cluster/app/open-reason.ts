@@ -3,7 +3,7 @@ import type { MoveStatus } from '../../engine/cluster-status.js';
 import type { HoldfastError } from '../../errors.js';
 import { majority } from '../../raft/quorum.js';
 import type { MemberId } from '../../raft/types.js';
-import type { PeerInfo } from '../protocol.js';
+import type { ListWait, PeerInfo } from '../protocol.js';
 
 /** A shard that a process must hold before it is open. */
 export interface AwaitedShard {
@@ -35,6 +35,8 @@ export interface Opening {
   /** The option `copies`. */
   readonly copies?: number | undefined;
   readonly hasDirectory: boolean;
+  /** What it expects of the listed processes, with the time that is left of a wait which ends by itself. */
+  readonly listWait?: (Omit<ListWait, 'untilMs'> & { readonly leftMs: number | undefined }) | undefined;
   /** The last refusal of a connection, in either direction. */
   readonly refusal: { readonly name: string | undefined; readonly message: string } | undefined;
   /** Why the data in its directory cannot be used. */
@@ -63,7 +65,7 @@ export function reasonOfWaiting(opening: Opening): string {
     lost && `the data of this peer cannot be used (${lost.code}: ${lost.message})`,
     isRefused ? `a connection was refused (${refusal?.message})` : undefined,
     reason,
-    `members: ${states.join('; ')}`,
+    states.length === 0 ? undefined : `members: ${states.join('; ')}`,
     isRefused || refusal === undefined ? undefined : `last refused connection: ${refusal.message}`,
     step,
   ].filter((sentence) => sentence !== undefined);
@@ -73,7 +75,11 @@ export function reasonOfWaiting(opening: Opening): string {
 }
 
 function diagnose(opening: Opening): [reason: string, step: string] {
-  const { peers, hasLeaders, hasData, awaited = [] } = opening;
+  const { peers, hasLeaders, hasData, awaited = [], listWait } = opening;
+  if (listWait !== undefined) {
+    const { reason, step, leftMs } = listWait;
+    return [leftMs === undefined ? reason : `${reason} (at most ${Math.ceil(leftMs / 1_000)} s left)`, step];
+  }
   const voters = peers.filter(({ hasVote }) => hasVote);
   if (voters.length === 0) return diagnoseFounding(opening);
   const needed = majority(voters.length);

@@ -23,9 +23,9 @@ import type { PeerStatus, RespPort, StoreEvents } from '../../events.js';
 import { type HandleMode, type NativeHandle, native } from '../../native/addon.js';
 import type { PeerCredentials } from '../../net/tls.js';
 import type { CheckedOptions } from '../../options/open.js';
-import { clearInterval, clearTimeout, queueMicrotask, setInterval, setTimeout } from '../../timers.js';
+import { clearInterval, queueMicrotask, setInterval } from '../../timers.js';
 import { type Attempt, nextAttempt, OrphanedError } from '../members/repair.js';
-import type { HostEvent, PeerInfo } from '../protocol.js';
+import type { HostEvent, ListWait, PeerInfo } from '../protocol.js';
 import { spreadOf } from './borrow.js';
 import { decodeText } from './client.js';
 import {
@@ -36,6 +36,7 @@ import {
 } from './executor.js';
 import { PeerMetrics } from './metrics.js';
 import { type AwaitedShard, missingMembers, reasonOfWaiting } from './open-reason.js';
+import { OpenTimer } from './open-timer.js';
 import { Peer } from './peer.js';
 import { QuorumWatch } from './quorum-watch.js';
 import { peerStatusOf, storeStatusOf } from './store-status.js';
@@ -74,6 +75,9 @@ export class PeerEngine implements Engine, Cluster {
   readonly #attempt: Attempt;
   #refusal: StoreEvents['refused'][0] | undefined;
   #isOpen = false;
+  /** Set while `open()` waits. */
+  #timer: OpenTimer | undefined;
+  #listWait: ListWait | undefined;
   /** With spread data: the shards for which `open()` has waited at the last look. */
   #awaited: readonly AwaitedShard[] = [];
 
@@ -163,7 +167,9 @@ export class PeerEngine implements Engine, Cluster {
     const failed = new Promise<never>((_, reject) => {
       fail = reject;
     });
-    const timer = setTimeout(() => fail(this.#notJoined()), this.#attempt.timeoutMs);
+    const timer = new OpenTimer(this.#attempt.timeoutMs, () => fail(this.#notJoined()));
+    timer.setRunning(true);
+    this.#timer = timer;
     const reporter = setInterval(() => {
       this.#deliver('waiting', { missing: this.#missing, reason: this.reasonOfWaiting() });
     }, WAITING_EVERY_MS);
@@ -171,16 +177,17 @@ export class PeerEngine implements Engine, Cluster {
     // attempt.
     let wasOrphaned = false;
     const watcher = setInterval(() => {
-      if (wasOrphaned && this.#isOrphaned) fail(new OrphanedError());
+      if (wasOrphaned && this.#isOrphaned) fail(new OrphanedError(timer.leftMs));
       wasOrphaned = this.#isOrphaned;
     }, ORPHANED_MS);
     const surveyor = this.spread && setInterval(() => void this.#noteAwaited(), AWAITED_EVERY_MS);
     const aborted = () => fail(signal?.reason);
     signal?.addEventListener('abort', aborted);
     try {
-      await Promise.race([this.#peer.start(), failed]);
+      await Promise.race([this.#peer.start().then(() => this.#warnIfUnlisted()), failed]);
     } finally {
-      clearTimeout(timer);
+      timer.setRunning(false);
+      this.#timer = undefined;
       for (const interval of [reporter, watcher, surveyor]) clearInterval(interval);
       // The signal may live much longer than this call, and its listener would keep the store in memory.
       signal?.removeEventListener('abort', aborted);
@@ -323,7 +330,9 @@ export class PeerEngine implements Engine, Cluster {
     // Until a worker has reported, nothing is known about the directory or the other peers.
     if (this.#peer.peers.length === 0 && this.#attempt.lost === undefined)
       return 'this peer has not finished its own start. If its machine is slow, raise openTimeoutMs';
+    const wait = this.#listWait;
     return reasonOfWaiting({
+      listWait: wait && { ...wait, leftMs: wait.untilMs && Math.max(0, wait.untilMs - native.boottimeMs()) },
       name: this.#options.self.name,
       id: this.#peer.id,
       peers: this.#known,
@@ -343,18 +352,39 @@ export class PeerEngine implements Engine, Cluster {
     return new HoldfastError(hasLeaders ? 'TIMEOUT' : 'NO_QUORUM', text);
   }
 
-  /** An application without a listener or a logger gets a warning of the process, because `close()` never rejects. */
+  /** C8: a process that cannot get a vote opens like any other, but the deployment that follows would leave no voter. */
+  async #warnIfUnlisted(): Promise<void> {
+    const { self, role, isDiscovered, listen } = this.#options;
+    if (role !== 'member' || listen === undefined) return;
+    const [{ unlisted } = { unlisted: undefined }] = await this.#peer.status();
+    if (unlisted === undefined) return;
+    const remedy = isDiscovered
+      ? "Check that peers lists each process even before it is ready. If it should have no vote, set role: 'replica'"
+      : "Give all processes the same peers. If addresses change, set peers to a DNS name or a function, or set recovery: 'manual' on all processes";
+    this.#warn(
+      'unlisted',
+      'HOLDFAST_UNLISTED',
+      `peer ${self.name} has the data, but cannot get a vote: ${unlisted}. ${remedy}`,
+    );
+  }
+
+  /** An application without a listener or a logger gets a warning of the process, because no call rejects for these events. */
+  #warn(event: 'unsafeClose' | 'unlisted', code: string, message: string): void {
+    if (this.#options.logger === undefined && this.#events.listenerCount(event) === 0)
+      process.emitWarning(message, { code });
+    this.#deliver(event, { message });
+  }
+
   #warnOfUnsafeClose(reason: string): void {
-    const { self, logger } = this.#options;
+    const { self } = this.#options;
     const effect =
       this.dir === undefined
         ? 'Its copy of the data ends with it. Keep the other peers running, and check them with `holdfast status`'
         : 'Keep its directory until `holdfast status` shows a leader and the vote of any successor, because the others may need its vote';
     const message = `peer ${self.name} closes without passing on its vote: ${reason}. ${effect}`;
     // A failed open() reports its own error.
-    if (this.#isOpen && logger === undefined && this.#events.listenerCount('unsafeClose') === 0)
-      process.emitWarning(message, { code: 'HOLDFAST_UNSAFE_CLOSE' });
-    this.#deliver('unsafeClose', { message });
+    if (this.#isOpen) this.#warn('unsafeClose', 'HOLDFAST_UNSAFE_CLOSE', message);
+    else this.#deliver('unsafeClose', { message });
   }
 
   #emit(event: HostEvent): void {
@@ -371,38 +401,31 @@ export class PeerEngine implements Engine, Cluster {
       case 'failover':
         this.#deliver('failover', { ...withoutTag(event), leader: this.#peer.nameOf(event.leader) ?? '' });
         break;
-      case 'role':
-        this.#deliver('role', withoutTag(event));
+      case 'listWait':
+        this.#listWait = event.wait;
+        this.#timer?.setRunning(event.wait?.untilMs === undefined);
         break;
-      case 'snapshotFailed':
-        this.#deliver('snapshotFailed', withoutTag(event));
-        break;
-      case 'slowEntry':
-        this.#deliver('slowEntry', withoutTag(event));
-        break;
-      case 'peer':
-        this.#deliver('peer', withoutTag(event));
-        break;
-      case 'disk':
-        this.#deliver('disk', withoutTag(event));
+      case 'rollCall':
+        this.#reportRollCall(event.shard, this.#peer.nameOf(event.leader) ?? 'another process');
         break;
       case 'repair':
         if (lost !== undefined)
           this.#deliver('repair', { path: event.path, code: lost.code, message: lost.message });
         break;
-      case 'voters':
-        this.#deliver('voters', withoutTag(event));
-        break;
-      case 'tooFewMembers':
-        this.#deliver('tooFewMembers', withoutTag(event));
-        break;
-      case 'move':
-        this.#deliver('move', withoutTag(event));
-        break;
       case 'refused':
         this.#refusal = { ...event, message: `${event.code}: ${event.message}` };
         this.#deliver('refused', withoutTag(event));
+        break;
+      default:
+        // The compiler cannot see that the name and the details belong to the same member of the union.
+        this.#deliver(event.event, withoutTag(event) as never);
     }
+  }
+
+  #reportRollCall(shard: number, leader: string): void {
+    const text = `shard ${shard} had lost the majority of its voters, and continues with the data of ${leader}`;
+    const message = `${text}. The last writes of the processes that have died can be lost`;
+    this.#deliver('rollCall', { shard, leader, message });
   }
 
   /**

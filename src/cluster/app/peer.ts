@@ -158,6 +158,7 @@ export class Peer {
   get #lifeCycle(): LifeCycleDeps {
     return {
       clock: processClock,
+      isDiscovered: this.#options.isDiscovered,
       status: () => this.status(),
       peers: () => this.#peers,
       ask: (request) => this.changeMembers(request),

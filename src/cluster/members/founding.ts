@@ -17,7 +17,7 @@ export function newId(): string {
 /** Creates the founding record of a new cluster. */
 export function foundingOf(
   members: readonly Member[],
-  settings: Pick<FoundingRecord, 'shards' | 'timers' | 'limits' | 'version'>,
+  settings: Pick<FoundingRecord, 'shards' | 'timers' | 'limits' | 'version' | 'isDurable'>,
   copies?: number,
 ): FoundingRecord {
   const clusterId = newId();
@@ -101,7 +101,8 @@ function readMember(value: unknown): Member {
   return { ...later, id: number(id), name, address };
 }
 
-function isAddress(address: string): boolean {
+/** Whether a text from another peer is `host:port`, or empty. */
+export function isAddress(address: string): boolean {
   try {
     if (address !== '') parseAddress(address);
     return true;

@@ -4,11 +4,11 @@
  * processes report. Those reports matter because each deployment can change all addresses: the leader may be at an address
  * that only the running members know.
  */
-import type { LinkPeer } from '../../net/link.js';
 import type { LinkTarget } from '../../net/link-targets.js';
 import { type Configuration, type Member, revisionOf } from '../../raft/configuration.js';
 import type { MemberId } from '../../raft/types.js';
 import type { PeerInfo } from '../protocol.js';
+import type { PeerList } from './peer-list.js';
 
 /** A running process, and whether it belongs to no cluster yet. */
 export type KnownProcess = Member & Pick<PeerInfo, 'isEmpty' | 'isReplica'>;
@@ -16,7 +16,7 @@ export type KnownProcess = Member & Pick<PeerInfo, 'isEmpty' | 'isReplica'>;
 /** The sources of the members, from the options to the log. */
 export class KnownMembers {
   readonly #self: Member;
-  readonly #peers: readonly LinkPeer[];
+  readonly #list: Pick<PeerList, 'fixed' | 'targets'>;
   /** From the directory or the founding record. */
   #stored: readonly Member[] | undefined;
   #heard: { readonly from: MemberId; readonly configuration: Configuration } | undefined;
@@ -26,9 +26,9 @@ export class KnownMembers {
   expected: Configuration | undefined;
 
   /** @param stored - The members at the end of the last run. Empty if there was none. */
-  constructor(self: Member, peers: readonly LinkPeer[], stored: readonly Member[]) {
+  constructor(self: Member, list: Pick<PeerList, 'fixed' | 'targets'>, stored: readonly Member[]) {
     this.#self = self;
-    this.#peers = peers;
+    this.#list = list;
     this.#stored = stored.length > 0 ? stored : undefined;
   }
 
@@ -75,11 +75,15 @@ export class KnownMembers {
 
   /**
    * Returns the processes to connect to. The option `peers` counts until the committed members are known from
-   * the log. A deployment may have changed all addresses since the members were stored.
+   * the log, because a deployment may have changed all addresses since the members were stored.
+   *
+   * @param needsList - Whether it also counts afterwards, because any listed process can get a vote or hold a roll call.
    */
-  targets(): LinkTarget[] {
+  targets(needsList: boolean): LinkTarget[] {
+    const listed = this.committed && !needsList ? [] : this.#list.targets();
     const members = [this.newest, this.expected].flatMap((configuration) => configuration?.members ?? []);
-    const all: LinkTarget[] = [...(this.committed ? [] : this.#peers), ...members];
+    // A discovered member is where the list has found it, and not where it was when it got its vote.
+    const all = [...listed, ...members.filter((member) => listed.every(({ id }) => id !== member.id))];
     const byAddress = new Map(all.map((target) => [`${target.name} ${target.address}`, target]));
     return [...byAddress.values()].filter((target) => !this.#isSelf(target));
   }
@@ -99,7 +103,7 @@ export class KnownMembers {
    * last connection to a name failed.
    */
   describe(processes: readonly KnownProcess[], errorOf: (name: string) => string | undefined): PeerInfo[] {
-    const founders = this.#peers.map(({ name, address }) => {
+    const founders = (this.#list.fixed ?? []).map(({ name, address }) => {
       return { name, address, id: processes.find((process) => process.name === name)?.id ?? 0 };
     });
     const members: readonly Member[] = this.members ?? founders;

@@ -19,6 +19,7 @@ import {
   type Configuration,
   type Departure,
   type Member,
+  memberOf,
   quorumOf,
   revisionOf,
   votersOf,
@@ -26,7 +27,7 @@ import {
   withoutVote,
 } from '../../raft/configuration.js';
 import { majority } from '../../raft/quorum.js';
-import type { MemberId } from '../../raft/types.js';
+import type { MemberId, Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 import { isCurrent, readiestOf } from '../followers.js';
 import type { HostStatus, Standing } from '../protocol.js';
@@ -37,9 +38,12 @@ import { rowOf } from '../spread/placement-table.js';
 import { withRecoveries } from '../spread/recovery-plan.js';
 import { awaitsVoter, nextOfRow } from '../spread/row-members.js';
 import type { Network } from '../transport.js';
+import { withOnlyVoter } from './founding.js';
 import { type RunningProcess, Succession } from './succession.js';
 
 const DONE: MemberReply = { done: true };
+/** C8: after this number of election timeouts without a connection, a voter without a directory is taken for dead. */
+const DEAD_AFTER_TIMEOUTS = 4;
 
 /** Dependencies of {@link MemberChanges}. */
 export interface MemberChangesDeps {
@@ -52,6 +56,10 @@ export interface MemberChangesDeps {
   readonly clock: Clock;
   /** Rule C8: how long a member may be away before a spare replaces it. Undefined: for ever. */
   readonly replaceAfterMs?: number | undefined;
+  /** With discovery, the option `voters`. */
+  readonly voters?: number | undefined;
+  /** Whether the voters have no directories, so that one which has ended never returns. Default: false. */
+  readonly isVolatile?: boolean;
   /** Set in shard 0 of a cluster with spread data. */
   readonly moves?: Moves | undefined;
   /** With spread data: returns why the shards would not fit into the memory of these members, or undefined. */
@@ -118,18 +126,47 @@ export class MemberChanges {
     this.tick();
   }
 
+  /**
+   * L5: continues as the only voter, after all listed processes have voted for this one.
+   *
+   * The lost entries of shard 0 can contain decisions that other shards have followed. Those shards would ignore each new
+   * decision until it has a higher revision (rule C7). The term of a roll call is above all revisions before it.
+   */
+  winRollCall(): void {
+    const { shard, host } = this.#deps;
+    const { configuration } = host.raft.members;
+    const members = withOnlyVoter(configuration.members, memberOf(this.#self));
+    host.recover({
+      ...configuration,
+      members,
+      outgoing: [],
+      ...(shard === 0 && { revision: host.raft.term }),
+    });
+  }
+
+  /** This process, with the address that it may have found only after its start. */
+  get #self(): RunningProcess {
+    const { self, network } = this.#deps;
+    const { listing } = network;
+    return listing === undefined ? self : { ...self, address: listing.address, listing };
+  }
+
   /** Returns what `open()` and `close()` wait for. */
-  status(): Pick<HostStatus, 'standing' | 'revision' | 'hasMajority' | 'awaitsVoter'> {
+  status(): Pick<HostStatus, 'standing' | 'unlisted' | 'revision' | 'hasMajority' | 'awaitsVoter'> {
     const { host, self, network, shard } = this.#deps;
     const { commit, leader } = host.raft.status();
     const committed = host.raft.configurationAt(commit);
     const isConnected = (id: MemberId) => Number(id === self.id || network.isUp(id));
     const isRunning = (id: MemberId) => isConnected(id) === 1;
+    const standing = this.#standingIn(committed);
+    const unlisted =
+      standing === 'spare' && this.#succession(committed).whyUnlisted(({ id }) => id === self.id);
     return {
+      ...(unlisted && { unlisted }),
       ...(host.raft.holding.isSpread && {
         awaitsVoter: awaitsVoter(committed, network.members, shard, isRunning),
       }),
-      standing: this.#standingIn(committed),
+      standing,
       revision: committed.outgoing.length === 0 ? revisionOf(committed) : 0,
       hasMajority: network.isUp(leader) || quorumOf(host.raft.members.configuration, isConnected) === 1,
     };
@@ -150,8 +187,7 @@ export class MemberChanges {
       return outgoing.length === 0 || outgoing.includes(self.id) ? 'voter' : 'joining';
     // A single store that was opened under a new name is a voter, but its member has the old name for a moment.
     if (votersOf(committed).includes(self.id)) return 'joining';
-    if (member === undefined || self.role === 'replica') return 'spare';
-    return this.#succession(committed).isVacant(member) ? 'joining' : 'spare';
+    return network.awaitsListing || this.#succession(committed).isVoteDue ? 'joining' : 'spare';
   }
 
   /**
@@ -255,14 +291,19 @@ export class MemberChanges {
     const [successor] = members
       .filter((member) => (isDispensable ? member.id === id : succession.isVacant(member)))
       .flatMap((member) => succession.successorsOf(member));
-    return successor === undefined
-      ? DONE
-      : waiting(`the new process of ${successor.name} still copies the data`);
+    if (successor !== undefined) return waiting(`the new process of ${successor.name} still copies the data`);
+    // The last copy takes the only vote with it, although other processes have the data. Its application must learn that.
+    const unlisted = isDurable ? undefined : succession.whyUnlisted(() => true);
+    return unlisted === undefined ? DONE : waiting(unlisted);
   }
 
   #request(configuration: Configuration, request: MemberChange): MemberReply {
     const { members } = configuration;
     const member = members.find(({ name }) => name === request.name);
+    if (this.#deps.voters !== undefined && request.action !== 'replace')
+      throw refused(
+        'the peers have no names, so the leader chooses the members. Change the option voters instead',
+      );
     if (request.action !== 'remove')
       this.#refuseReplica(request.action === 'replace' ? request.by : request.name);
     const requested = this.#requested(members, request);
@@ -312,13 +353,13 @@ export class MemberChanges {
       const { isLeaving: _, ...staying } = member;
       this.#start(configuration, configuration.members.with(configuration.members.indexOf(member), staying));
     } else if (member.id !== 0 && (process === undefined || process.id === member.id)) return DONE;
-    return waiting(process === undefined ? notStarted(name) : `${name} copies the data`);
+    return waiting(process === undefined ? this.#whyMissing(name) : `${name} copies the data`);
   }
 
   #promote(configuration: Configuration, name: string, member: Member | undefined): MemberReply {
     if (member !== undefined) return this.#add(configuration, { action: 'add', name }, member);
     const process = this.#processOf(name);
-    if (process === undefined) return waiting(notStarted(name));
+    if (process === undefined) return waiting(this.#whyMissing(name));
     if (!isCurrent(this.#deps.host.raft, process.id)) return waiting(`${name} copies the data`);
     const target = [...configuration.members, process];
     return this.#start(configuration, target) ?? waiting(`${this.#absent(target)} must be connected first`);
@@ -346,29 +387,53 @@ export class MemberChanges {
     if (heir !== undefined && member.isLeaving) return this.#retire(configuration, member);
     if (heir !== undefined) throw refused(`${by} is a member already`);
     const process = this.#processOf(by);
-    if (process === undefined) return waiting(notStarted(by));
+    if (process === undefined) return waiting(this.#whyMissing(by));
     if (!isCurrent(this.#deps.host.raft, process.id)) return waiting(`${by} copies the data`);
     if (this.#deps.moves !== undefined) return this.#retire(configuration, member, [process]);
     const target = members.map((other) => (other === member ? process : other));
     return this.#start(configuration, target) ?? waiting(`${this.#absent(target)} must be connected first`);
   }
 
+  /** Returns why no process of this name can get a vote. */
+  #whyMissing(name: string): string {
+    const unlisted = this.#succession().whyUnlisted((process) => process.name === name);
+    return unlisted ?? `${name} is not connected. Start it with the addresses of the members`;
+  }
+
   #succession(configuration = this.#deps.host.raft.members.configuration): Succession {
-    const { self, network, host } = this.#deps;
-    return new Succession(configuration, self, network.connected.values(), (id) => isCurrent(host.raft, id));
+    const { network, host, clock, voters } = this.#deps;
+    const now = clock.now();
+    return new Succession(configuration, {
+      self: this.#self,
+      connected: network.connected.values(),
+      voters,
+      passesToSpares: voters !== undefined || this.#givesUpTheDead,
+      hasData: (id) => isCurrent(host.raft, id),
+      isOverdue: ({ name }) => now - (this.#awaySinceMs.get(name) ?? now) >= this.#patienceMs,
+    });
+  }
+
+  /** C8: whether the vote of a process that has ended goes to any spare at once. `recovery: 'manual'` keeps it for its name. */
+  get #givesUpTheDead(): boolean {
+    const { isVolatile = false, voters, network } = this.#deps;
+    return isVolatile && (voters !== undefined || network.listing?.isTrusted === true);
+  }
+
+  /** C8: how long a member may be away before it is given up. */
+  get #patienceMs(): Milliseconds {
+    const { host, replaceAfterMs = Number.POSITIVE_INFINITY } = this.#deps;
+    return this.#givesUpTheDead ? DEAD_AFTER_TIMEOUTS * host.raft.electionTimeoutMs : replaceAfterMs;
   }
 
   /** Returns the members that shard 0 should have now. */
   #nextMembers(configuration: Configuration): readonly Member[] {
-    const { self, peers, clock, replaceAfterMs = Number.POSITIVE_INFINITY } = this.#deps;
+    const { self, peers } = this.#deps;
     const [first, second] = configuration.members;
     // A store that has never had an address is opened with peers. Its user expects a cluster of all of them. Later, the
     // option must not add members, because it would undo a removal.
     if (second === undefined && first?.address === '' && self.address !== '')
       return peers.map(({ name, address }) => ({ name, address, id: name === self.name ? self.id : 0 }));
-    const now = clock.now();
-    const isOverdue = ({ name }: Member) => now - (this.#awaySinceMs.get(name) ?? now) >= replaceAfterMs;
-    return this.#succession(configuration).next(isOverdue);
+    return this.#succession(configuration).next();
   }
 
   /**
@@ -470,6 +535,4 @@ function isRecorded(change: MemberChange, members: readonly Member[]): boolean {
 }
 
 const waiting = (reason: string): MemberReply => ({ done: false, reason });
-const notStarted = (name: string): string =>
-  `${name} is not connected. Start it with the addresses of the members`;
 const refused = (message: string): HoldfastError => new HoldfastError('ERR', message);

@@ -1,10 +1,9 @@
 /**
  * Decides which processes belong to the cluster, founds it, and admits new processes (rules I1 to I3, C4).
  *
- * A cluster is founded once, by the peer with the first name. It waits until it is connected to all others
- * and none of them belongs to a cluster. It then creates the founding record, with a cluster id and the id of
- * each member. A process without a record that meets a working cluster receives the record of this cluster. It
- * follows the logs without a vote, until it receives one from the leaders (`member-changes.ts`).
+ * A cluster is founded once, by the winner of a roll call among processes that belong to no cluster. It creates the
+ * founding record, with a cluster id and the first voters. A process without a record that meets a working cluster receives
+ * the record of this cluster. It follows the logs without a vote, until it receives one from the leaders (`member-changes.ts`).
  *
  * A process that may have lost its data founds no cluster, and keeps its files until it receives the record (rule C10).
  */
@@ -14,21 +13,28 @@ import { type VersionRange, versionError } from '../../log/entry-version.js';
 import { copiesText, differingLimit, type FoundingLimits, type FoundingRecord } from '../../log/identity.js';
 import { type ClusterFacts, type Hello, type PeerRole, zeroId } from '../../net/handshake.js';
 import type { LinkPeer, Refusal } from '../../net/link.js';
-import { isNew, type Member, memberIdOf, memberOf } from '../../raft/configuration.js';
+import { isNew, type Member, memberIdOf } from '../../raft/configuration.js';
 import { majority } from '../../raft/quorum.js';
 import type { MemberId } from '../../raft/types.js';
-import { leftBehindError, memberDigest, reasonToYield } from './rival-clusters.js';
+import type { RollCallFounding } from '../roll-call/roll-call.js';
+import { filledUp } from './diversity.js';
+import { leftBehindError, listEachOther, memberDigest, reasonToYield } from './rival-clusters.js';
 
 const SAME_OPTION = 'Start each process with the value that the cluster had at its first start';
+const SAME_STORAGE =
+  "Either all processes that may vote have dir, or none. Only one with role: 'replica' can differ";
 
 /** Dependencies of a {@link Membership}. */
 export interface MembershipDeps {
-  readonly self: LinkPeer;
+  /** Returns this process. With discovery, it learns its address only after its start. */
+  readonly self: () => LinkPeer;
   readonly role: PeerRole;
   /** Whether this process may have lost the data of a cluster. */
   readonly lostData: boolean;
-  /** The peers that found the cluster, from the options. */
-  readonly peers: readonly LinkPeer[];
+  /** With discovery, the option `voters`. Otherwise all founders vote. */
+  readonly voters?: number | undefined;
+  /** Whether this process has a directory. */
+  readonly isDurable: boolean;
   readonly incarnation: string;
   readonly runId: string;
   readonly shards: number;
@@ -41,6 +47,10 @@ export interface MembershipDeps {
   readonly limits: FoundingLimits;
   /** Returns the newest known members of the cluster. */
   readonly members: () => readonly Member[];
+  /** Returns this process and the connected ones, as they would appear in a configuration. */
+  readonly running: () => readonly Member[];
+  /** With discovery: whether the list has had a process for longer than `listLagMs`. */
+  readonly isLongListed: (id: MemberId) => boolean;
   /** The founding record in the data directory. */
   readonly founding: FoundingRecord | undefined;
   /** The cluster versions of this release. */
@@ -61,7 +71,7 @@ export interface MembershipDeps {
 }
 
 /** The cluster of one process. */
-export class Membership {
+export class Membership implements RollCallFounding {
   readonly #deps: MembershipDeps;
   /** The connected processes, each with the cluster id that it has stated last. */
   readonly #connected = new Map<MemberId, Hello>();
@@ -69,7 +79,9 @@ export class Membership {
   readonly #admitted = new Set<MemberId>();
   /** The names of members that belonged to another cluster when they were last reached. */
   readonly #foreignMembers = new Set<string>();
-  #mayFound = false;
+  /** C16: the cluster id of each process that was refused for its cluster, and is still listed. */
+  readonly #rivals = new Map<MemberId, string>();
+  #hasListened = false;
   #founding: FoundingRecord | undefined;
   #version = 0;
 
@@ -81,6 +93,19 @@ export class Membership {
   /** The founding record, or undefined before this process belongs to a cluster. */
   get founding(): FoundingRecord | undefined {
     return this.#founding;
+  }
+
+  get hasRecord(): boolean {
+    return this.#founding !== undefined;
+  }
+
+  /**
+   * A connected voter prevents a founding even if it is not listed, because a new cluster would hide its data. Any other
+   * process of a cluster must not prevent it (rule C15). If its cluster works, it has sent the record when it connected.
+   */
+  get mayFound(): boolean {
+    if (this.hasRecord || !this.#hasListened || this.#deps.lostData) return false;
+    return [...this.#connected.values()].every(({ cluster }) => !cluster?.isVoter);
   }
 
   /** The id of the cluster, or {@link zeroId}. */
@@ -96,9 +121,9 @@ export class Membership {
   /** Returns the identity of this process for a handshake. */
   hello(): Hello {
     const { self, role, lostData, incarnation, runId, shards, peersDigest, limits } = this.#deps;
-    const { copies, zone, syncsFirst } = this.#deps;
+    const { copies, zone, syncsFirst, isDurable } = this.#deps;
     const { clusterId } = this;
-    const process = { ...self, role, lostData, incarnation, runId };
+    const process = { ...self(), role, lostData, incarnation, runId };
     const clusterVersion = Math.max(this.#version, this.#founding?.version ?? 0);
     return {
       clusterId,
@@ -108,6 +133,7 @@ export class Membership {
       shards,
       ...(copies !== undefined && { copies }),
       ...(zone !== undefined && { zone }),
+      ...(isDurable && { isDurable }),
       ...(syncsFirst && { syncsFirst }),
       peersDigest,
       limits,
@@ -119,7 +145,9 @@ export class Membership {
     const { incarnation, isServing } = this.#deps;
     const members = this.#deps.members();
     const isVoter = members.some(({ id }) => id === memberIdOf(incarnation));
+    for (const id of this.#rivals.keys()) if (!this.#deps.isLongListed(id)) this.#rivals.delete(id);
     return {
+      ...(this.#rivals.size > 0 && { rivals: [...new Set(this.#rivals.values())] }),
       foundedAtMs,
       recoveredFrom,
       isServing: isServing(),
@@ -156,6 +184,16 @@ export class Membership {
     }
     if (hello.role === 'replica' && this.#deps.members().some(({ name }) => name === hello.name))
       return foreign(hello, `is a replica with the name of a member; ${replicaAdvice(hello.name)}`);
+    // A roll call would take a stopped voter with a directory for dead, and it could return with a majority.
+    if (
+      hello.role === 'member' &&
+      this.#deps.role === 'member' &&
+      (hello.isDurable ?? false) !== this.#deps.isDurable
+    )
+      return foreign(
+        hello,
+        `has ${hello.isDurable ? 'dir' : 'no dir'}, unlike ${this.#deps.self().name}. ${SAME_STORAGE}`,
+      );
     const isFounding = hello.clusterId === zeroId && this.#founding === undefined;
     const bothFound = isFounding && canFound(hello) && canFound(this.#deps);
     if (bothFound && this.#hasEmptyNamesake(hello))
@@ -170,19 +208,20 @@ export class Membership {
   }
 
   /**
-   * Whether this process, or another empty one, already has the name in `hello`. Two empty processes with the
-   * first name could each found a cluster, and each could win some of the others.
+   * Whether this process, or another empty one, already has the name in `hello`. A founding record has one
+   * process for each name.
    */
   #hasEmptyNamesake({ name, incarnation }: Hello): boolean {
     const empty = [...this.#connected.values()].filter(({ clusterId }) => clusterId === zeroId);
     return (
-      name === this.#deps.self.name ||
+      name === this.#deps.self().name ||
       empty.some((other) => other.name === name && other.incarnation !== incarnation)
     );
   }
 
   /** C16: refuses a process of another cluster, and ends this process if that cluster has taken the place of its own. */
   #meetRival(rival: Hello): Refusal {
+    this.#rivals.set(memberIdOf(rival.incarnation), rival.clusterId);
     const own = this.hello();
     const reason = reasonToYield(own, rival) ?? this.#leftBehind(own, rival);
     if (reason !== undefined) this.#deps.fail(reason);
@@ -190,7 +229,10 @@ export class Membership {
     // `FOREIGN`, this process would dial it only seconds later. By then the new process could have founded
     // yet another cluster. The code `IO` makes this process dial again soon.
     const code = reasonToYield(rival, own) === undefined ? 'FOREIGN' : 'IO';
-    return { ...foreign(rival, 'belongs to another cluster'), code, isMutual: true };
+    const isSecond = listEachOther(own, rival)
+      ? ' with the same peers. The younger cluster refuses all calls'
+      : '';
+    return { ...foreign(rival, `belongs to another cluster${isSecond}`), code, isMutual: true };
   }
 
   /**
@@ -218,7 +260,7 @@ export class Membership {
       fail(error);
       return {
         code: 'VERSION',
-        message: `the release of peer ${this.#deps.self.name} lacks cluster version ${hello.clusterVersion}`,
+        message: `the release of peer ${this.#deps.self().name} lacks cluster version ${hello.clusterVersion}`,
       };
     }
     const { oldest, newest } = hello.versions;
@@ -234,7 +276,6 @@ export class Membership {
     this.#connected.set(id, hello);
     if (this.sharesCluster(id)) this.#foreignMembers.delete(hello.name);
     this.#disconnectForeign();
-    this.#foundCluster();
     this.admit();
   }
 
@@ -253,35 +294,34 @@ export class Membership {
    * without a majority could neither vote there nor found a new one. It would also pass the record on.
    */
   admit(): void {
+    const founders = this.#founding?.members.map(({ id }) => id) ?? [];
+    this.#admit((id) => founders.includes(id) || this.#deps.isServing());
+  }
+
+  /** L3: a roll call is about to give the cluster a leader again, and needs the votes of these processes. */
+  admitListed(ids: readonly MemberId[]): void {
+    this.#admit((id) => ids.includes(id));
+  }
+
+  #admit(isAdmitted: (id: MemberId) => boolean): void {
     const founding = this.#founding;
     if (founding === undefined) return;
     for (const [id, hello] of this.#connected) {
-      if (hello.clusterId !== zeroId || this.#admitted.has(id)) continue;
-      if (founding.members.every((founder) => founder.id !== id) && !this.#deps.isServing()) continue;
+      if (hello.clusterId !== zeroId || this.#admitted.has(id) || !isAdmitted(id)) continue;
       this.#admitted.add(id);
       this.#deps.send(id, founding);
     }
   }
 
-  /** A process is no longer connected. It may have prevented a founding. */
+  /** A process is no longer connected. */
   down(peer: MemberId): void {
     this.#connected.delete(peer);
     this.#admitted.delete(peer);
-    this.#foundCluster();
   }
 
-  /** An existing cluster has had the time to reach this process, so it may found one from now on. */
+  /** An existing cluster has had the time to reach this process, so it takes part in a founding from now on. */
   start(): void {
-    this.#mayFound = true;
-    this.#foundCluster();
-  }
-
-  /**
-   * Prevents a founding while this process closes. Its connections end one by one. If the voter that has
-   * prevented a founding went first, {@link down} would found a cluster with the remaining processes.
-   */
-  stop(): void {
-    this.#mayFound = false;
+    this.#hasListened = true;
   }
 
   /** Handles a founding record from another process. */
@@ -318,30 +358,16 @@ export class Membership {
     }
   }
 
-  /**
-   * Founds a cluster if this process has the first name, and all `peers` are connected and empty. A majority
-   * is not enough: two peers that have restarted empty would then replace the data of a third one by nothing
-   * (section 2.19).
-   */
-  #foundCluster(): void {
-    const { self, peers, found } = this.#deps;
-    const [first] = peers.map(({ name }) => name).sort();
-    if (this.#founding !== undefined || !this.#mayFound || !canFound(this.#deps) || self.name !== first)
-      return;
-    const connected = [...this.#connected.values()];
-    // A voter has data that a new cluster would hide, even if its own has no majority. Any other process of a cluster
-    // must not prevent a founding (rule C15). If its cluster works, it has sent the record when it connected.
-    if (connected.some(({ cluster }) => cluster?.isVoter)) return;
-    const empty = connected.filter(({ clusterId }) => clusterId === zeroId);
-    const members = peers.flatMap(({ name, address }) => {
-      const hello = empty.find((other) => other.name === name && canFound(other));
-      const its = name === self.name ? this.#deps : hello;
-      return its === undefined
-        ? []
-        : memberOf({ name, address, id: memberIdOf(its.incarnation), zone: its.zone });
-    });
-    const version = Math.min(...[this.#deps, ...empty].map(({ versions }) => versions.newest));
-    if (members.length === peers.length) this.#setFounding(found(members, version));
+  /** Founds a cluster, after this process has won a roll call of `founders`. Does nothing if one of them has just ended. */
+  found(founders: readonly MemberId[]): void {
+    const running = this.#deps.running().filter(({ id }) => founders.includes(id));
+    if (running.length < founders.length) return;
+    const { voters = running.length, found } = this.#deps;
+    const members = filledUp([], running, voters).toSorted((one, other) => (one.name < other.name ? -1 : 1));
+    const hellos = founders.flatMap((id) => this.#connected.get(id) ?? []);
+    this.#setFounding(
+      found(members, Math.min(...[this.#deps, ...hellos].map(({ versions }) => versions.newest))),
+    );
   }
 
   /**

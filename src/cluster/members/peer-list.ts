@@ -29,6 +29,8 @@ export interface PeerList {
   targets(): readonly LinkTarget[];
   /** Returns the process that has proved the secret at a discovered address, which can be this one. */
   processAt(address: string): FoundProcess | undefined;
+  /** Returns why the last attempt to reach a discovered address has failed. */
+  errorAt(address: string): string | undefined;
 }
 
 /** A process that was reached at an address of the list. */
@@ -60,6 +62,10 @@ export class FixedList implements PeerList {
   }
 
   processAt(): undefined {
+    return undefined;
+  }
+
+  errorAt(): undefined {
     return undefined;
   }
 }

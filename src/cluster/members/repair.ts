@@ -24,18 +24,27 @@ export interface Attempt {
 }
 
 /** Ends an attempt if its cluster has ended before this process had its data. It never reaches the application. */
-export class OrphanedError extends Error {}
+export class OrphanedError extends Error {
+  /** The part of `openTimeoutMs` that is left. The waits for the list of peers have not counted. */
+  readonly leftMs: number;
 
-/** Returns the attempt that follows a failed one, or undefined if `open()` rejects with `error`. */
+  constructor(leftMs: number) {
+    super();
+    this.leftMs = leftMs;
+  }
+}
+
+/** Returns the attempt that follows one that has failed after `tookMs`, or undefined if `open()` rejects with `error`. */
 export function nextAttempt(
   { self, peers, isDiscovered }: CheckedOptions,
   failed: Attempt,
   error: unknown,
+  tookMs = 0,
 ): Attempt | undefined {
-  if (error instanceof OrphanedError) return failed;
+  if (error instanceof OrphanedError) return { ...failed, timeoutMs: error.leftMs };
   // A repair needs other peers to copy from, and is tried only once in each call of `open()`.
   const hasOthers = isDiscovered || peers.some(({ name }) => name !== self.name);
   const isLost = LOST_CODES.has(codeOf(error)) && hasOthers;
   if (!isLost || failed.lost !== undefined) return undefined;
-  return { ...failed, lost: error as HoldfastError };
+  return { timeoutMs: Math.max(1, failed.timeoutMs - tookMs), lost: error as HoldfastError };
 }

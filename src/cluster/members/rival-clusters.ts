@@ -6,7 +6,7 @@
 
 import { digestOf } from '../../digest.js';
 import { HoldfastError } from '../../errors.js';
-import { type Hello, zeroId } from '../../net/handshake.js';
+import { type ClusterFacts, type Hello, zeroId } from '../../net/handshake.js';
 import type { LinkPeer } from '../../net/link.js';
 
 /** Returns what a hello contains for each member of its cluster. */
@@ -28,18 +28,34 @@ export function reasonToYield(process: Hello, rival: Hello): HoldfastError | und
     );
   }
   if (isTwin || own.recoveredFrom === rival.clusterId) return undefined;
-  // Only a cluster in which this name and address have voted has a claim to the process. Another one may just dial an
-  // address that has been reused. If the own cluster has a claim to members of the other one, too, the older one continues.
-  const self = memberDigest(process);
-  if (!other.members.includes(self)) return undefined;
-  const isMutual = own.members.some((member) => member !== self && other.members.includes(member));
-  if (isMutual && other.foundedAtMs >= own.foundedAtMs) return undefined;
+  const isYounger =
+    (own.foundedAtMs - other.foundedAtMs || process.clusterId.localeCompare(rival.clusterId)) > 0;
+  const hasLost = isInPlaceOf(own, other) && (isYounger || !isInPlaceOf(other, own));
+  if (!hasLost && !(isYounger && listEachOther(process, rival))) return undefined;
   return new HoldfastError(
     'FOREIGN',
-    `${process.name} runs a second cluster: it is a member of another one, which still works on ${rival.name}. ` +
-      'Writes to the second cluster are not in that one. To join it, list all members in peers, and start ' +
+    `${process.name} runs a second cluster, while the first one still works on ${rival.name}. ` +
+      'Writes to the second cluster are not in the first. To join it, see to it that peers has all members, and start ' +
       `${process.name} again without data (with an empty directory, if it has one)`,
   );
+}
+
+/**
+ * Whether each member of `cluster` has voted in `other`, with its name and address. It was then founded by members of
+ * `other` that had lost their data. A single equal member proves nothing: two clusters from one template have the same
+ * names, and a platform can give the address of a process of one cluster to a process of the other.
+ */
+function isInPlaceOf(cluster: ClusterFacts, other: ClusterFacts): boolean {
+  return cluster.members.length > 0 && cluster.members.every((member) => other.members.includes(member));
+}
+
+/**
+ * Whether the lists of two discovered processes have each had the cluster of the other one for longer than `listLagMs`. A
+ * reused address is gone from a list by then, so both clusters serve the same application.
+ */
+export function listEachOther(process: Hello, rival: Hello): boolean {
+  const lists = ({ cluster }: Hello, { clusterId }: Hello) => cluster?.rivals?.includes(clusterId) === true;
+  return lists(process, rival) && lists(rival, process);
 }
 
 /** Returns the error of a process without a vote, after its members have started a new cluster without it. */

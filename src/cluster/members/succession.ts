@@ -1,6 +1,9 @@
 /**
- * Decides which process votes for each member (rules C4, C8 and C12). The leader of shard 0 asks this before each
- * change. The results depend only on the configuration and on the processes that are connected now.
+ * Decides which processes vote (rules C4, C8 and C12). The leader of shard 0 asks this before each change. The result
+ * depends only on the configuration and on the processes that are connected now.
+ *
+ * A vote that its process cannot use any more goes to a process of the same name, or else to a spare. With named peers, the
+ * operator decides how many members there are. With discovery, the members are simply the `voters` processes that vote.
  */
 import {
   type Configuration,
@@ -15,31 +18,42 @@ import { majority } from '../../raft/quorum.js';
 import type { MemberId } from '../../raft/types.js';
 import { membersOfRow } from '../spread/placement-table.js';
 import type { ConnectedPeer } from '../transport.js';
+import { diversityOf, filledUp, mostDiverse } from './diversity.js';
+import { whyUnlisted } from './listing.js';
 
 /** Departures that stay in the configuration although their processes are not connected. */
 const DEPARTURES_KEPT = 16;
 
 /** A running process, without the details of its connection. */
-export type RunningProcess = Pick<ConnectedPeer, 'id' | 'name' | 'address' | 'role' | 'runId' | 'zone'>;
+export type RunningProcess = Pick<
+  ConnectedPeer,
+  'id' | 'name' | 'address' | 'role' | 'runId' | 'zone' | 'listing'
+>;
+
+/** What one process sees at one moment, besides the configuration. */
+export interface Situation {
+  readonly self: RunningProcess;
+  readonly connected: Iterable<RunningProcess>;
+  /** With discovery, the option `voters`. Undefined for named peers. */
+  readonly voters: number | undefined;
+  /** Whether a process that closes passes its vote to a spare. Otherwise only a process of its name can take it. */
+  readonly passesToSpares: boolean;
+  /** Whether a process has almost the whole log. Only a leader knows it. */
+  readonly hasData: (id: MemberId) => boolean;
+  /** Whether no process with the name of a member has been connected for so long that it is given up. */
+  readonly isOverdue: (member: Member) => boolean;
+}
 
 /** The members of a configuration and the running processes, as one process sees them at one moment. */
 export class Succession {
   readonly #configuration: Configuration;
-  readonly #self: RunningProcess;
+  readonly #situation: Situation;
   readonly #processes: readonly RunningProcess[];
-  readonly #hasData: (id: MemberId) => boolean;
 
-  /** @param hasData - Whether a process has almost the whole log. Only a leader knows it. */
-  constructor(
-    configuration: Configuration,
-    self: RunningProcess,
-    connected: Iterable<RunningProcess>,
-    hasData: (id: MemberId) => boolean,
-  ) {
+  constructor(configuration: Configuration, situation: Situation) {
     this.#configuration = configuration;
-    this.#self = self;
-    this.#processes = [self, ...connected];
-    this.#hasData = hasData;
+    this.#situation = situation;
+    this.#processes = [situation.self, ...situation.connected];
   }
 
   isRunning(id: MemberId): boolean {
@@ -79,7 +93,7 @@ export class Succession {
     const voter = this.#configuration.members.find((member) => member.name === name);
     return (
       candidates.find(({ id }) => id === voter?.id) ??
-      candidates.find(({ id }) => this.#hasData(id)) ??
+      candidates.find(({ id }) => this.#situation.hasData(id)) ??
       candidates[0]
     );
   }
@@ -87,6 +101,22 @@ export class Succession {
   /** Whether the vote of a member waits for a successor, because its process is gone or closes. */
   isVacant({ id }: Member): boolean {
     return !this.isRunning(id) || this.departureOf(id) !== undefined;
+  }
+
+  /** C8: returns why the list of peers keeps a process that `matches` from voting, or undefined if there is none. */
+  whyUnlisted(matches: (process: RunningProcess) => boolean): string | undefined {
+    const reasons = this.#willing().map((process) => matches(process) && this.#whyUnlisted(process));
+    return reasons.find((reason) => typeof reason === 'string');
+  }
+
+  /** C13: whether this process will get a vote as soon as the leader finds it current. */
+  get isVoteDue(): boolean {
+    const { self, voters = 0 } = this.#situation;
+    const { members } = this.#configuration;
+    if (self.role === 'replica' || this.#whyUnlisted(self) !== undefined) return false;
+    const own = members.find(({ name }) => name === self.name);
+    if (own !== undefined) return this.isVacant(own);
+    return votersOf({ members }).filter((id) => !this.#passesOn(id)).length < voters;
   }
 
   /**
@@ -102,47 +132,68 @@ export class Succession {
     });
   }
 
-  /** Returns the processes that can take the vote of a member as soon as they have the data. */
+  /** Returns the processes that can take the vote of a member as soon as they have the data, those of its name first. */
   successorsOf(member: Member): Member[] {
-    return this.#candidates().filter((process) => {
-      return process.name === member.name && process.id !== member.id;
-    });
+    const namesakes = this.#candidates().filter(({ name, id }) => name === member.name && id !== member.id);
+    const isGivenUp =
+      !isNew(member) && !member.isLeaving && (this.#passesOn(member.id) || this.#situation.isOverdue(member));
+    return isGivenUp ? [...namesakes, ...this.#spares()] : namesakes;
   }
 
-  /**
-   * Returns the members after all steps that are possible now. `isOverdue` returns whether a spare should replace a
-   * member.
-   */
-  next(isOverdue: (member: Member) => boolean): readonly Member[] {
-    const filled = this.#configuration.members.map(
-      (member): Member => ({
-        ...this.#voterOf(member),
-        ...(member.isLeaving && { isLeaving: true }),
-      }),
-    );
-    return this.#withoutDeparted(this.#withSpare(filled, isOverdue));
+  /** Returns the members after all steps that are possible now. */
+  next(): readonly Member[] {
+    const { voters } = this.#situation;
+    const { members } = this.#configuration;
+    const filled = members.reduce((before, _, at) => this.#withVoterAt(before, at), members);
+    const staying = this.#withoutDeparted(filled);
+    return voters === undefined ? staying : this.#withVoterCount(staying, voters);
   }
 
-  /** The processes that may get a vote. */
+  /** The processes that would take a vote. */
+  #willing(): RunningProcess[] {
+    return this.#processes.filter(({ id, role }) => role !== 'replica' && this.departureOf(id) === undefined);
+  }
+
+  /** The processes that have a vote or may get one. */
   #candidates(): Member[] {
-    return this.#processes
-      .filter(({ id, role }) => role !== 'replica' && this.departureOf(id) === undefined)
+    return this.#willing()
+      .filter((process) => this.#whyUnlisted(process) === undefined)
       .map(memberOf);
   }
 
-  /** C4: returns the process that should vote for a member, with its present name and address. */
-  #voterOf(member: Member): Member {
-    if (!this.isVacant(member)) return this.#candidates().find(({ id }) => id === member.id) ?? member;
-    return this.successorsOf(member).find(({ id }) => this.#hasData(id)) ?? member;
+  /** The candidates with a name that no member has. */
+  #spares(): Member[] {
+    const { members } = this.#configuration;
+    return this.#candidates().filter(({ name }) => members.every((member) => member.name !== name));
   }
 
-  /** C8: returns the members, where a spare takes the place of one that is overdue. */
-  #withSpare(members: readonly Member[], isOverdue: (member: Member) => boolean): readonly Member[] {
-    const spare = this.#candidates().find(({ id, name }) => {
-      return members.every((member) => member.name !== name) && this.#hasData(id);
-    });
-    const at = members.findIndex((member) => !isNew(member) && !member.isLeaving && isOverdue(member));
-    return spare === undefined || at < 0 ? members : members.with(at, spare);
+  /** A voter keeps its vote whatever the list answers later, so that a failing name server changes no working cluster. */
+  #whyUnlisted(process: RunningProcess): string | undefined {
+    const ids = votersOf(this.#configuration);
+    if (ids.includes(process.id)) return undefined;
+    return whyUnlisted(
+      process,
+      this.#processes.filter(({ id }) => ids.includes(id)),
+    );
+  }
+
+  /** C12: whether a process closes and offers its vote to any spare. */
+  #passesOn(id: MemberId): boolean {
+    return this.#situation.passesToSpares && this.departureOf(id) !== undefined;
+  }
+
+  /** C4: returns the members with the process that should vote at position `at`, under its present name and address. */
+  #withVoterAt(members: readonly Member[], at: number): readonly Member[] {
+    const member = members[at] as Member;
+    const withVoter = (voter: Member) =>
+      members.with(at, { ...voter, ...(member.isLeaving && { isLeaving: true }) });
+    if (!this.isVacant(member))
+      return withVoter(this.#candidates().find(({ id }) => id === member.id) ?? member);
+    const ready = this.successorsOf(member).filter(({ id }) => this.#situation.hasData(id));
+    const namesake = ready.find(({ name }) => name === member.name);
+    if (namesake !== undefined) return withVoter(namesake);
+    const unused = ready.filter(({ name }) => members.every((other) => other.name !== name));
+    return mostDiverse(unused.map(withVoter)) ?? members;
   }
 
   /**
@@ -154,7 +205,7 @@ export class Succession {
   #withoutDeparted(members: readonly Member[]): readonly Member[] {
     const leaves = (id: MemberId) => this.departureOf(id)?.isDurable === false;
     const hasHeir = votersOf({ members }).some((id) => this.isRunning(id) && !leaves(id));
-    const leaving = members.filter(({ id }) => leaves(id) && (hasHeir || id !== this.#self.id));
+    const leaving = members.filter(({ id }) => leaves(id) && (hasHeir || id !== this.#situation.self.id));
     if (leaving.length === 0) return members;
     const staying = members.filter((member) => member.id !== 0 && !leaving.includes(member));
     const absent = staying.filter(({ id }) => !this.isRunning(id));
@@ -162,5 +213,27 @@ export class Succession {
     // one loses its vote in the same change. It gets the vote back when it returns.
     if (staying.length - absent.length < majority(staying.length)) leaving.push(...absent);
     return members.map((member) => (leaving.includes(member) ? withoutVote(member) : member));
+  }
+
+  /**
+   * C8: returns members of a discovered cluster that are closer to `count` votes in different zones and on different hosts.
+   * No process will return with the name of a member that has lost its vote or is overdue, so that member goes.
+   */
+  #withVoterCount(all: readonly Member[], count: number): readonly Member[] {
+    const { self, hasData, isOverdue } = this.#situation;
+    const members = all.filter((member) => member.id !== 0 && !(this.isVacant(member) && isOverdue(member)));
+    const spares = this.#spares().filter(({ id }) => hasData(id));
+    if (members.length < count) return filledUp(members, spares, count);
+    // Among equal choices the first one is taken, so the leader comes last.
+    const order = members.toSorted((one, other) => Number(one.id === self.id) - Number(other.id === self.id));
+    const vacant = order.filter((member) => this.isVacant(member));
+    const fewer = (vacant.length > 0 ? vacant : order).map((gone) =>
+      members.filter((member) => member !== gone),
+    );
+    if (members.length > count) return mostDiverse(fewer) ?? members;
+    // Each exchange must increase the diversity, or the votes would move for ever.
+    const exchanged =
+      vacant.length > 0 ? undefined : mostDiverse(fewer.map((rest) => filledUp(rest, spares, count)));
+    return exchanged?.length === count && diversityOf(exchanged) > diversityOf(members) ? exchanged : members;
   }
 }

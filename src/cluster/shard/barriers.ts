@@ -72,6 +72,11 @@ export class Barriers {
     this.#requested = undefined;
   }
 
+  /** Called after a roll call. The entries up to the index of the last reply may be lost, so the barriers ask again. */
+  forgetIndex(): void {
+    this.#index = undefined;
+  }
+
   /** Removes the barriers that end because the log is applied up to `applied`. Returns their number. */
   takePassed(applied: number): number {
     return this.#index === undefined || applied < this.#index ? 0 : this.#remove(this.#covered);

@@ -1,6 +1,6 @@
-import { generationOf } from '../../raft/generation.js';
+import { generationOf, rollCallGenerationOf } from '../../raft/generation.js';
 import { Condition, Field } from '../../raft/native-log.js';
-import type { Milliseconds, ReadState } from '../../raft/types.js';
+import type { Milliseconds, ReadState, Term } from '../../raft/types.js';
 import { Barriers } from './barriers.js';
 import type { ShardRole } from './role.js';
 import type { ShardHostDeps } from './shard-host.js';
@@ -16,8 +16,8 @@ export class OwnRequests {
   readonly #deps: ShardHostDeps;
   readonly #barriers: Barriers;
   #requestedAtMs = 0;
-  /** H11: the generation in which the session has sent its requests. */
-  #generation = 0;
+  /** The term in which the calls were last sent. */
+  #term: Term = 0;
 
   constructor(deps: ShardHostDeps) {
     this.#deps = deps;
@@ -60,10 +60,10 @@ export class OwnRequests {
   /** The leader or the connection to it has changed, so all calls are sent again (rule X3). */
   resend(): void {
     const { clock, raft, replicated } = this.#deps;
-    const generation = generationOf(raft.term);
     // H11: the survivor may lack requests that already have their replies. It would wait for their numbers for ever.
-    if (generation > this.#generation) replicated.native.restartSession();
-    this.#generation = generation;
+    if (generationOf(raft.term) > generationOf(this.#term)) replicated.native.restartSession();
+    if (rollCallGenerationOf(raft.term) > rollCallGenerationOf(this.#term)) this.#barriers.forgetIndex();
+    this.#term = raft.term;
     replicated.native.leaderChanged(clock.now());
     this.#barriers.reset();
     this.#requestBarrier();

@@ -14,6 +14,7 @@ import type {
   RaftStatus,
   Ready,
   SnapshotMark,
+  Term,
 } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 import type { DigestReport } from '../comparison.js';
@@ -235,6 +236,12 @@ export class ShardHost {
     const isDone = this.raft.recover(this.#clock.now(), configuration);
     this.flush();
     return isDone;
+  }
+
+  /** Enters the term of a roll call. See {@link Raft.endGenerations}. */
+  endGenerations(term: Term): void {
+    this.raft.endGenerations(this.#clock.now(), term);
+    this.flush();
   }
 
   /** Whether this peer is the leader. */

@@ -37,7 +37,7 @@ export class SurvivorShard {
     if (recovery === undefined) return false;
     // All processes do this, not only the survivor. Otherwise the lost voters could return while the survivor is down, and
     // serve the shard for days. At its next start, the survivor would replace all of these writes by its old copy.
-    raft.endGenerations(clock.now(), recovery.generation);
+    raft.endGenerations(clock.now(), startOf(recovery.generation).term);
     host.flush();
     const { term, lastIndex } = raft.status();
     const start = startOf(recovery.generation);

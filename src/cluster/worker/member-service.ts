@@ -15,6 +15,7 @@ import { hasQuorum, majority } from '../../raft/quorum.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
 import { clearTimeout, setTimeout } from '../../timers.js';
 import { readMembers } from '../members/founding.js';
+import { type Listing, readListing } from '../members/listing.js';
 import type { HostStatus, PeerInfo, ShardReport } from '../protocol.js';
 import { membersOfRow, rowOf } from '../spread/placement-table.js';
 import type { Network } from '../transport.js';
@@ -271,6 +272,8 @@ export interface Report {
   readonly isStopping?: boolean;
   /** The newest members that it knows. Only in the first report of a connection, and after a change. */
   readonly members?: Configuration | undefined;
+  /** Its address and its list of peers. It is sent together with `members`. */
+  readonly listing?: Listing | undefined;
 }
 
 /** Returns what the leader of a shard reports. */
@@ -299,5 +302,10 @@ export function shardReportOf(status: HostStatus): ShardReport {
 export function decodeReport(body: Buffer): Report {
   const report = decodeJson(body) as Report;
   const members = report.members && { ...report.members, members: readMembers(report.members.members) };
-  return { ...report, members, resp: readRespPort(report.resp) };
+  return {
+    ...report,
+    members,
+    listing: report.listing && readListing(report.listing),
+    resp: readRespPort(report.resp),
+  };
 }

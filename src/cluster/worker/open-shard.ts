@@ -181,7 +181,8 @@ function newLog(
     heartbeatMs: founding.timers.heartbeatMs,
     timeoutMs: deps.setup.settings.timeoutMs,
     isStored: log instanceof DiskLog,
-    isUnsynced: isUnsynced(deps),
+    // After a roll call, too, a leader can lack entries that this process has applied (rule L6).
+    isUnsynced: isUnsynced(deps) || founding.isDurable === false,
     isGuest: isSpread(deps),
     oldestVersion: versions.oldest,
     newestVersion: versions.newest,
@@ -269,6 +270,8 @@ function newChanges(
       ...shared,
       moves,
       replaceAfterMs,
+      voters: settings.voters,
+      isVolatile: settings.dir === undefined,
       peers: settings.peers,
       memoryConflict: (current, members) =>
         moves && memoryConflict(current, members, machine.memory(), deps.reports),

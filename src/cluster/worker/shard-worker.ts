@@ -28,6 +28,7 @@ import type {
   ToShard,
   WorkerSetup,
 } from '../protocol.js';
+import type { RollCallShard } from '../roll-call/roll-call.js';
 import type { ShardHost } from '../shard/shard-host.js';
 import { LogBudget } from '../snapshot/log-budget.js';
 import { LeaderReports } from '../spread/leader-reports.js';
@@ -276,6 +277,21 @@ export class ShardWorker {
     this.#guard(() => {
       for (const { members } of this.#shards.values()) members.recover(configuration);
     });
+  }
+
+  /** Returns a shard as a roll call sees it, or undefined until all shards are open. */
+  rollCallShard(shard: ShardId): RollCallShard | undefined {
+    const opened = this.#earlyMessages === undefined ? this.#shards.get(shard) : undefined;
+    if (opened === undefined) return undefined;
+    const { host, members } = opened;
+    const { position, leader, electionTimeoutMs } = host.raft;
+    return {
+      position: this.#stopping || this.#faulted ? undefined : position,
+      leader,
+      electionTimeoutMs,
+      vote: (term) => this.#guard(() => host.endGenerations(term)),
+      win: () => this.#guard(() => members.winRollCall()),
+    };
   }
 
   /** Returns the state of all shards. */

@@ -1,7 +1,7 @@
 /** The connections of the shard worker to the other peers, and the reports that the processes exchange on them. */
 import type { LeaderlessRequest, MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import type { ShardId } from '../../engine/router.js';
-import { type HoldfastError, protocolError } from '../../errors.js';
+import { HoldfastError, protocolError } from '../../errors.js';
 import type { RespPort } from '../../events.js';
 import { limits } from '../../limits.js';
 import type { FoundingRecord } from '../../log/identity.js';
@@ -11,16 +11,23 @@ import { decodeJson, encodeJson } from '../../net/codec/json-body.js';
 import { decodeHeartbeatReplies, decodeHeartbeats, decodeMessage } from '../../net/codec/message-codec.js';
 import { zeroId } from '../../net/handshake.js';
 import { Link } from '../../net/link.js';
+import type { LinkTarget } from '../../net/link-targets.js';
 import type { PeerConnection } from '../../net/peer-link.js';
 import type { TlsMaterial } from '../../net/tls.js';
 import { type Configuration, type Member, memberOf, versionOf } from '../../raft/configuration.js';
 import type { Heartbeat, HeartbeatReply, MemberId, Message } from '../../raft/types.js';
 import { clearInterval, clearTimeout, setInterval, setTimeout } from '../../timers.js';
+import { processClock } from '../clock.js';
 import { readFounding } from '../members/founding.js';
 import { KnownMembers } from '../members/known-members.js';
+import type { Listing } from '../members/listing.js';
 import type { Membership } from '../members/membership.js';
-import type { HostStatus, PeerInfo, ShardReport, WorkerSetup } from '../protocol.js';
+import { FixedList } from '../members/peer-list.js';
+import type { HostEvent, HostStatus, PeerInfo, ShardReport, WorkerSetup } from '../protocol.js';
+import { decodeRollCall, type RollCallMessage } from '../roll-call/messages.js';
+import type { RollCallShard } from '../roll-call/roll-call.js';
 import type { ConnectedPeer, Network } from '../transport.js';
+import { ListedPeers } from './listed-peers.js';
 import { decodeReport, MemberService, type Report, shardReportOf } from './member-service.js';
 import { type Move, Placement } from './placement.js';
 import { RespPorts } from './resp-ports.js';
@@ -50,8 +57,9 @@ export interface SocketsOwner {
   reported(shards: readonly ShardReport[]): void;
   /** Transfers the leadership of a shard. */
   transfer(move: Move): void;
-  /** With spread data: another process has begun or ceased to reach more members than this one. */
-  cutOff(isCutOff: boolean): void;
+  /** Returns a shard for a roll call, or undefined until the shards are open. */
+  rollCallShard(shard: ShardId): RollCallShard | undefined;
+  emit(event: HostEvent): void;
   /** The founding record could not be stored. */
   failed(error: unknown): void;
 }
@@ -70,7 +78,8 @@ export class Sockets implements Network {
   readonly #placement = new Placement();
   readonly #respPorts = new RespPorts();
   readonly #subscribers: SubscriberCounts;
-  readonly #self: Member;
+  #self: Member;
+  readonly listed: ListedPeers;
   readonly known: KnownMembers;
   readonly service: MemberService;
   #announced = '';
@@ -90,7 +99,20 @@ export class Sockets implements Network {
     owner: SocketsOwner,
   ) {
     this.#self = memberOf(self);
-    this.known = new KnownMembers(this.#self, setup.settings.peers, members);
+    const list = new FixedList(setup.settings.peers, setup.settings.self, processClock);
+    this.known = new KnownMembers(this.#self, list, members);
+    this.listed = new ListedPeers({
+      self: self.id,
+      settings: setup.settings,
+      list,
+      network: this,
+      founding: membership,
+      shard: (shard) => owner.rollCallShard(shard),
+      keepOnly: (ids) =>
+        this.#link?.keepOnly(ids, new HoldfastError('IO', 'a roll call has ended its connections')),
+      guard: (work) => this.#guardFounding(work),
+      emit: (event) => owner.emit(event),
+    });
     this.#isReplica = setup.settings.role === 'replica';
     this.#membership = membership;
     this.service = new MemberService({
@@ -110,7 +132,7 @@ export class Sockets implements Network {
       this,
     );
     const isAlone =
-      setup.settings.listen === undefined && this.known.targets().every(({ address }) => address === '');
+      setup.settings.listen === undefined && this.#targets().every(({ address }) => address === '');
     this.#link = isAlone ? undefined : this.#newLink(setup);
   }
 
@@ -122,19 +144,55 @@ export class Sockets implements Network {
       this.#transferShards();
       this.#membership.admit();
       this.#subscribers.send();
+      this.listed.reportWait();
     }, PLACEMENT_EVERY_MS);
+    this.#guardFounding(() => this.listed.rollCall.start());
   }
 
   /** Allows this process to found a cluster after `delayMs`. */
   foundAfter(delayMs: number): void {
-    this.#foundingTimer = setTimeout(() => this.#guardFounding(() => this.#membership.start()), delayMs);
+    this.#foundingTimer = setTimeout(() => {
+      this.#membership.start();
+      this.#tickRollCall();
+    }, delayMs);
+  }
+
+  #tickRollCall(): void {
+    this.#guardFounding(() => this.listed.rollCall.tick());
+  }
+
+  get listing(): Listing {
+    return this.listed.listing;
+  }
+
+  get awaitsListing(): boolean {
+    return this.listed.listedByMs !== undefined;
+  }
+
+  /** This process and the connected ones, as they would appear in a configuration. */
+  get running(): Member[] {
+    return [this.#self, ...this.connected.values()].map(memberOf);
+  }
+
+  #targets(): LinkTarget[] {
+    return this.known.targets(this.listed.needsList);
+  }
+
+  /** The list has other addresses, or other processes were found at them. One of them can be this process. */
+  listChanged(): void {
+    const { ownAddress: address } = this.listed.list;
+    if (address !== this.#self.address) {
+      this.#self = { ...this.#self, address };
+      this.membersChanged();
+    } else this.#link?.setPeers(this.#targets());
+    this.#tickRollCall();
   }
 
   /** Closes all connections. */
   async close(): Promise<void> {
     clearInterval(this.#placementTimer);
     clearTimeout(this.#foundingTimer);
-    this.#membership.stop();
+    this.listed.rollCall.stop();
     this.#subscribers.close();
     await this.#link?.close();
   }
@@ -170,7 +228,7 @@ export class Sockets implements Network {
   expectMembers(members: Configuration): void {
     if (members === this.known.expected) return;
     this.known.expected = members;
-    this.#link?.setPeers(this.known.targets());
+    this.#link?.setPeers(this.#targets());
   }
 
   /** This process continues as the only voter of a new cluster. The caller informs the shards. */
@@ -183,7 +241,7 @@ export class Sockets implements Network {
 
   /** Connects to the known members, and reports them. The others accept messages of a new member only after this report. */
   membersChanged(): void {
-    this.#link?.setPeers(this.known.targets());
+    this.#link?.setPeers(this.#targets());
     this.#reportNews();
     this.announce();
   }
@@ -276,7 +334,7 @@ export class Sockets implements Network {
       shards: led,
       isStopping,
       resp: this.#respPorts.of(this.#self.id),
-      members: this.#reportedState === undefined ? this.known.newest : undefined,
+      ...(this.#reportedState === undefined && { members: this.known.newest, listing: this.listing }),
     } satisfies Report);
     this.#reportedState = state;
     for (const peer of this.connected.keys())
@@ -294,7 +352,7 @@ export class Sockets implements Network {
     if (!this.known.members?.every(({ id }) => id === this.#self.id || this.isUp(id))) this.announce();
     if (this.#leaving) return;
     const isCutOff = [...this.#votersOf.values()].some((count) => count > (this.#voters ?? count));
-    if (isCutOff !== this.#isCutOff) this.#owner.cutOff(isCutOff);
+    if (isCutOff !== this.#isCutOff) this.#owner.emit({ event: 'cutOff', isCutOff });
     this.#isCutOff = isCutOff;
     for (const move of this.#placement.moves(this.#self.id, statuses, native.boottimeMs()))
       this.#owner.transfer(move);
@@ -314,7 +372,7 @@ export class Sockets implements Network {
 
   #newLink(setup: WorkerSetup): Link {
     return new Link({
-      peers: this.known.targets(),
+      peers: this.#targets(),
       listen: setup.settings.listen,
       tls: setup.tls,
       ...(setup.secret === undefined ? {} : { secret: setup.secret }),
@@ -341,6 +399,7 @@ export class Sockets implements Network {
         });
         this.#guardFounding(() => this.#membership.up({ name, address, role, ...hello }));
         this.announce();
+        this.#tickRollCall();
       },
       onDown: (peer) => this.#disconnect(peer),
       onRefused: (name, error) => this.#owner.refused(name, error),
@@ -370,7 +429,7 @@ export class Sockets implements Network {
     this.known.down(id);
     this.service.down(id);
     this.#owner.down(peer);
-    this.#guardFounding(() => this.#membership.down(id));
+    this.#membership.down(id);
     this.announce();
   }
 
@@ -386,6 +445,7 @@ export class Sockets implements Network {
     if (frame.kind === FrameKind.report) this.#reported(from, decodeReport(frame.body));
     else if (frame.kind === FrameKind.subscribers) this.#subscribers.received(from, frame.body);
     else if (frame.kind === FrameKind.founding) this.#founding(from, readFounding(decodeJson(frame.body)));
+    else if (frame.kind === FrameKind.rollCall) this.#rollCall(from, decodeRollCall(frame.body));
     else if (this.#membership.sharesCluster(from)) this.#receiveWithinCluster(from, frame);
   }
 
@@ -420,12 +480,13 @@ export class Sockets implements Network {
   }
 
   #reported(from: MemberId, report: Report): void {
-    const { clusterId, reach, shards, resp, isStopping, members } = report;
+    const { clusterId, reach, shards, resp, isStopping, members, listing } = report;
     const membership = this.#membership;
     const before = membership.helloOf(from)?.clusterId;
     membership.stated(from, clusterId);
     const sender = this.connected.get(from);
     if (sender === undefined) return;
+    if (listing !== undefined) this.connected.set(from, { ...sender, address: listing.address, listing });
     const hasNewPort = this.#respPorts.set(sender, resp);
     this.#placement.reported(from, reach);
     if (report.voters !== undefined) this.#votersOf.set(from, report.voters);
@@ -436,15 +497,19 @@ export class Sockets implements Network {
     const isRelevant = membership.sharesCluster(from) || (!membership.founding && (isVoter || isServing));
     if (members !== undefined && isRelevant) {
       this.known.heard(from, members);
-      this.#link?.setPeers(this.known.targets());
+      this.#link?.setPeers(this.#targets());
     }
-    if (hasNewPort || members !== undefined || before !== clusterId) this.announce();
+    if (hasNewPort || listing !== undefined || before !== clusterId) this.announce();
     // A process can ignore the members in a report until it belongs to the cluster, so the next report repeats them.
     if (before !== clusterId) this.#reportedState = undefined;
     if (!membership.sharesCluster(from)) return;
     this.service.reported(shards);
     this.#owner.reported(shards);
     membership.admit();
+  }
+
+  #rollCall(from: MemberId, message: RollCallMessage): void {
+    this.#guardFounding(() => this.listed.rollCall.receive(from, message));
   }
 
   #founding(from: MemberId, founding: FoundingRecord): void {

@@ -129,6 +129,9 @@ function start(): { worker: ShardWorker; network: Sockets } {
   const id = memberIdOf(incarnation);
   const membership = new Membership({
     ...describeProcess(),
+    self: () => ({ ...self, address: network.listing.address }),
+    running: () => network.running,
+    isLongListed: (peer) => network.listed.isLongListed(peer),
     limits,
     incarnation,
     founding: identity?.founding,
@@ -137,7 +140,8 @@ function start(): { worker: ShardWorker; network: Sockets } {
     // The fault closes the connections. It is deferred, so that the other process still receives the reason
     // for its refusal.
     fail: (error) => queueMicrotask(() => worker.fault(failureOf(error))),
-    found: (members, version) => foundingOf(members, { shards, timers, limits, version }, copies),
+    found: (members, version) =>
+      foundingOf(members, { shards, timers, limits, version, isDurable: dir !== undefined }, copies),
     store: (founding) => {
       storeFounding(founding, incarnation);
       network.known.founded(founding.members);
@@ -180,25 +184,27 @@ function start(): { worker: ShardWorker; network: Sockets } {
 
 /** Returns what this process states about its options and its release in a handshake. */
 function describeProcess() {
-  const { self, role, peers, shards, copies, zone } = settings;
+  const { role, peers, shards, copies, zone, voters, dir } = settings;
   const { runId } = setup;
   return {
-    self,
     role,
-    peers,
+    voters,
+    isDurable: dir !== undefined,
     shards,
     copies,
     zone,
     syncsFirst: syncsFirst(settings),
     runId,
-    peersDigest: digestOf(peers),
+    peersDigest: digestOf(settings.isDiscovered ? { voters } : peers),
     versions: native.clusterVersions,
   };
 }
 
 function foundingDelayMs(): number {
   if (settings.listen === undefined) return 0;
-  return settings.peers.length === 1 ? FOUND_AFTER_MS.alone : FOUND_AFTER_MS.withPeers;
+  return settings.peers.length === 1 && !settings.isDiscovered
+    ? FOUND_AFTER_MS.alone
+    : FOUND_AFTER_MS.withPeers;
 }
 
 /** Passes the events of the sockets on. None arrives before `worker` is set. */
@@ -217,7 +223,8 @@ function socketsOwner(recover: SocketsOwner['recover']): SocketsOwner {
     status: () => worker.status(),
     reported: (shards) => worker.reported(shards),
     transfer: (move) => worker.transfer(move),
-    cutOff: (isCutOff) => post({ type: 'event', event: { event: 'cutOff', isCutOff } }),
+    rollCallShard: (shard) => worker.rollCallShard(shard),
+    emit: (event) => post({ type: 'event', event }),
     failed: (error) => worker.fault(failureOf(error)),
   };
 }

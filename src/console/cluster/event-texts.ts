@@ -27,6 +27,8 @@ const TEXTS: { readonly [E in keyof StoreEvents]: (detail: StoreEvents[E][0]) =>
   waiting: ({ reason }) => `open() waits: ${reason}`,
   voters: ({ voters, members }) => `${voters.length} of ${members.length} members vote: ${voters.join(', ')}`,
   unsafeClose: ({ message }) => message,
+  rollCall: ({ message }) => message,
+  unlisted: ({ message }) => message,
   peer: ({ name, up }) => `${name} is ${up ? 'connected' : 'disconnected'}`,
   refused: ({ name = 'a peer', message }) => `The connection with ${name} was refused: ${message}`,
   disk: ({ full, lacks = 'space' }) =>

@@ -65,6 +65,8 @@ export const FrameKind = {
   events: 31,
   /** The end of a stream of these two kinds. */
   eventsEnd: 32,
+  /** A question, an answer or a vote of a roll call. */
+  rollCall: 33,
 } as const;
 export type FrameKind = (typeof FrameKind)[keyof typeof FrameKind];
 

@@ -1,0 +1,27 @@
+/** Chooses voters so that the loss of one zone or one host costs as few votes as possible (rule C8). */
+import { splitAddress } from '../../net/address.js';
+import type { Member } from '../../raft/configuration.js';
+
+/** Returns a number that grows with the different zones of the members, and for equal zones with their different hosts. */
+export function diversityOf(members: readonly Member[]): number {
+  const zones = new Set(members.flatMap(({ zone }) => zone ?? []));
+  const hosts = new Set(members.flatMap(({ address }) => (address === '' ? [] : splitAddress(address).host)));
+  return zones.size * (members.length + 1) + hosts.size;
+}
+
+/** Returns the most diverse of `choices`, and of equal ones the first. */
+export function mostDiverse(choices: readonly (readonly Member[])[]): readonly Member[] | undefined {
+  return choices.toSorted((one, other) => diversityOf(other) - diversityOf(one))[0];
+}
+
+/** Returns `members` with as many of `spares` as are needed to reach `count`. */
+export function filledUp(
+  members: readonly Member[],
+  spares: readonly Member[],
+  count: number,
+): readonly Member[] {
+  if (members.length >= count) return members;
+  const unused = spares.filter(({ name }) => members.every((member) => member.name !== name));
+  const next = mostDiverse(unused.map((spare) => [...members, spare]));
+  return next === undefined ? members : filledUp(next, spares, count);
+}

@@ -1,0 +1,82 @@
+/**
+ * Decides whether a process may have a vote, as far as the list of peers is concerned (rule C8).
+ *
+ * A roll call takes each process outside the list for dead. Suppose that d and e had votes, although the lists of a, b and c
+ * lack them. When a, b and c start again while d and e pause, they found a second cluster. So where the list is trusted,
+ * only a listed process gets a vote.
+ */
+import { protocolError } from '../../errors.js';
+import type { Milliseconds } from '../../raft/types.js';
+import { isAddress } from './founding.js';
+import type { PeerList } from './peer-list.js';
+
+/** The time that a process gets to reach itself at a listed address, beyond the lag of the list. */
+const OWN_ADDRESS_MS = 5_000;
+
+/** The options that determine what a process expects of its list. */
+export interface ListOptions {
+  readonly recovery: 'automatic' | 'manual';
+  readonly dir?: string | undefined;
+  readonly listLagMs: Milliseconds;
+}
+
+/** What a process reports about its list of peers. */
+export interface Listing {
+  /** Where others reach the process. With discovery, it is empty until the process has found itself in the list. */
+  readonly address: string;
+  /** Whether the process relies on its list to have all voters. */
+  readonly isTrusted: boolean;
+  /** The addresses of a fixed list. Missing for a DNS name or a function. */
+  readonly addresses?: readonly string[] | undefined;
+}
+
+/** A process, with its listing if it has reported one. */
+export interface ListedProcess {
+  readonly name: string;
+  readonly listing?: Listing | undefined;
+}
+
+/** Returns the listing of this process. A fixed list of a cluster with directories only helps to find the members. */
+export function listingOf({ fixed, ownAddress }: PeerList, { recovery, dir }: ListOptions): Listing {
+  const isTrusted = recovery === 'automatic' && (dir === undefined || fixed === undefined);
+  return { address: ownAddress, isTrusted, addresses: fixed?.map(({ address }) => address) };
+}
+
+/**
+ * Returns until when `open()` waits for this process to appear in its list, or undefined if it does not wait. A platform
+ * stops the old processes as soon as the new ones are open. If those could not get a vote yet, the last old one would end
+ * with the only vote.
+ */
+export function listedByMs(listing: Listing, { listLagMs }: ListOptions, startedAtMs: Milliseconds) {
+  const waits = listing.isTrusted && listing.addresses === undefined && listing.address === '';
+  return waits ? startedAtMs + listLagMs + OWN_ADDRESS_MS : undefined;
+}
+
+/** Checks the listing of another process. Throws `PROTOCOL` if it is malformed. */
+export function readListing({ address, isTrusted, addresses }: Listing): Listing {
+  const isList = addresses === undefined || Array.isArray(addresses);
+  if (!isList || typeof address !== 'string' || !isAddress(address))
+    throw protocolError('an invalid listing');
+  return { address, isTrusted: isTrusted === true, addresses };
+}
+
+/** Returns why `process` cannot vote beside `voters`, or undefined if it can. */
+export function whyUnlisted(process: ListedProcess, voters: readonly ListedProcess[]): string | undefined {
+  for (const voter of voters) {
+    if (!lists(voter, process)) return notListed(voter, process);
+    // A process with a shorter fixed list could later hold a roll call without this voter.
+    if (process.listing?.addresses !== undefined && !lists(process, voter)) return notListed(process, voter);
+  }
+  return undefined;
+}
+
+function lists({ listing }: ListedProcess, other: ListedProcess): boolean {
+  if (!listing?.isTrusted) return true;
+  const { address = '' } = other.listing ?? {};
+  return listing.addresses?.includes(address) ?? address !== '';
+}
+
+function notListed(lister: ListedProcess, { name, listing }: ListedProcess): string {
+  if (!listing?.address) return `${name} has not found its own address in peers`;
+  return `the option peers of ${lister.name} lacks ${listing.address}, the address of ${name}`;
+}

@@ -1,0 +1,89 @@
+/** The messages of a roll call. They are rare, so they are JSON in frames of one kind. */
+import { protocolError } from '../../errors.js';
+import { FrameKind } from '../../net/codec/frame.js';
+import { decodeJson, encodeJson } from '../../net/codec/json-body.js';
+import type { MemberId, Position, Term } from '../../raft/types.js';
+
+/** What a roll call elects: the leader of the shard with this number, or the founder of a cluster. */
+export type Subject = number | 'founding';
+
+/** What a process states about itself in a roll call (rule L1). */
+export interface Answer {
+  /** Whether the process belongs to a cluster. */
+  readonly hasRecord: boolean;
+  /** Whether its shards are open, so that it can vote in them. Until then, its logs are empty. */
+  readonly isOpen: boolean;
+  /** False for a replica. It must vote like any listed process, but its log does not count. */
+  readonly mayLead: boolean;
+  /** Its term in roll calls for a founding. `null` if it takes part in none, for example because it has a record. */
+  readonly founding: Position | null;
+  /** For each shard, its term and the end of its log. `null` if it takes no part, for example because it has a leader. */
+  readonly shards: readonly (Position | null)[];
+  /** The addresses in its option `peers`, if they are fixed. The round needs their answers, too. */
+  readonly addresses: readonly string[];
+}
+
+/** Asks for the vote of a process that has answered with `position` (rule L3). `roll` has the processes of the round. */
+export interface Call {
+  readonly type: 'call';
+  readonly subject: Subject;
+  readonly term: Term;
+  readonly position: Position;
+  readonly roll: readonly MemberId[];
+}
+
+/** Any message of a roll call. `round` counts the rounds of the process that asks. */
+export type RollCallMessage =
+  | { readonly type: 'ask'; readonly round: number }
+  | { readonly type: 'answer'; readonly round: number; readonly answer: Answer }
+  | Call
+  | { readonly type: 'vote'; readonly subject: Subject; readonly term: Term };
+
+/** Returns the frame of a message. */
+export function encodeRollCall(message: RollCallMessage): Buffer {
+  return encodeJson(FrameKind.rollCall, message);
+}
+
+/** Decodes the body of a frame. Throws `PROTOCOL` if it is malformed. */
+export function decodeRollCall(body: Uint8Array): RollCallMessage {
+  const message = decodeJson(body) as RollCallMessage | null;
+  if (message === null || !isValid(message)) throw protocolError('a malformed message of a roll call');
+  return message;
+}
+
+function isValid(message: RollCallMessage): boolean {
+  switch (message.type) {
+    case 'ask':
+      return isCount(message.round);
+    case 'answer':
+      return isCount(message.round) && isAnswer(message.answer);
+    case 'call':
+      return isBallot(message) && isPosition(message.position) && isListOf(message.roll, isCount);
+    case 'vote':
+      return isBallot(message);
+    default:
+      return false;
+  }
+}
+
+function isAnswer(answer: Answer | undefined): boolean {
+  const isOptionalPosition = (position: Position | null) => position === null || isPosition(position);
+  return (
+    [answer?.hasRecord, answer?.isOpen, answer?.mayLead].every((flag) => typeof flag === 'boolean') &&
+    answer !== undefined &&
+    isOptionalPosition(answer.founding) &&
+    isListOf(answer.shards, isOptionalPosition) &&
+    isListOf(answer.addresses, (address) => typeof address === 'string')
+  );
+}
+
+const isBallot = ({ subject, term }: Pick<Call, 'subject' | 'term'>): boolean =>
+  (subject === 'founding' || isCount(subject)) && isCount(term);
+
+const isPosition = (position: Position | undefined): boolean =>
+  [position?.term, position?.last?.index, position?.last?.term].every(isCount);
+
+const isListOf = <T>(list: readonly T[], isItem: (item: T) => boolean): boolean =>
+  Array.isArray(list) && list.every(isItem);
+
+const isCount = (value: unknown): boolean => Number.isSafeInteger(value) && (value as number) >= 0;

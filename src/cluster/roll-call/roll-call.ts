@@ -1,0 +1,326 @@
+/**
+ * The roll call: an election that needs the vote of every listed process (rules L1 to L6).
+ *
+ * A voter without a directory never returns, so the living processes may continue without it. But no process can tell a
+ * dead voter from one that is cut off. The platform can: it removes a dead process from the list, or starts another one at
+ * its address. So when every address of the list answers and none has a leader, no other part of the cluster exists.
+ *
+ *     ask all  ->  the same answers for listLagMs  ->  the best log calls for votes  ->  all vote  ->  it leads alone
+ *
+ * A founding is the same election among processes that have no log. One round of questions serves all shards, but each shard
+ * has its own candidate and its own votes.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import type { ShardId } from '../../engine/router.js';
+import type { MemberId, Milliseconds, Position, Term } from '../../raft/types.js';
+import type { Clock } from '../clock.js';
+import type { PeerList } from '../members/peer-list.js';
+import type { Network } from '../transport.js';
+import { type Answer, type Call, encodeRollCall, type RollCallMessage, type Subject } from './messages.js';
+import { type Positions, positionsIn, type Roll, Round } from './round.js';
+import { RollCallRules } from './rules.js';
+
+/** How often a process looks at its shards: while one of them has no leader, and otherwise. */
+const TICK_MS = { active: 100, idle: 500 } as const;
+/** After this time without an answer, the question is repeated. */
+const ASK_AGAIN_MS = 500;
+/** L2: the number of election timeouts that ordinary elections get, before a roll call interrupts them. */
+const ELECTION_TIMEOUTS = 10;
+
+const NO_LOG: Position = { term: 0, last: { index: 0, term: 0 } };
+
+/** What a roll call needs of an open shard. */
+export interface RollCallShard {
+  /** Its term and the end of its log. Undefined while it has a leader or loads a snapshot. */
+  readonly position: Position | undefined;
+  /** The leader that it knows, or 0. */
+  readonly leader: MemberId;
+  readonly electionTimeoutMs: Milliseconds;
+  /** Enters `term`. The vote needs no record: a second candidate would name a position that this process has left. */
+  vote(term: Term): void;
+  /** Continues as the only voter. */
+  win(): void;
+}
+
+/** What a roll call needs of the founding. `Membership` implements it. */
+export interface RollCallFounding {
+  /** Whether this process belongs to a cluster. */
+  readonly hasRecord: boolean;
+  /** Whether this process takes part in a founding now. */
+  readonly mayFound: boolean;
+  /** Founds a cluster with these processes, which include this one and may all vote. */
+  found(founders: readonly MemberId[]): void;
+  /** Sends the founding record to these processes, although the cluster does not work. */
+  admitListed(ids: readonly MemberId[]): void;
+}
+
+/** Dependencies of a {@link RollCall}. */
+export interface RollCallDeps {
+  readonly self: MemberId;
+  /** False for a process with `role: 'replica'`. */
+  readonly mayLead: boolean;
+  /** Whether this process takes part in roll calls of shards. Each process takes part in a founding. */
+  readonly heals: boolean;
+  readonly shardCount: number;
+  /** The option `voters`. Undefined for a fixed list, of which each process must be a founder. */
+  readonly voters: number | undefined;
+  readonly listLagMs: Milliseconds;
+  readonly list: PeerList;
+  readonly clock: Pick<Clock, 'now' | 'after'>;
+  readonly network: Pick<Network, 'connected' | 'send'>;
+  readonly founding: RollCallFounding;
+  /** Returns a shard, or undefined until all shards are open. */
+  readonly shard: (shard: ShardId) => RollCallShard | undefined;
+  /** L4: closes all connections and attempts but those to these processes, and drops their unread messages. */
+  readonly keepOnly: (ids: readonly MemberId[]) => void;
+  /** A shard in which this process has voted has a leader again. */
+  readonly onContinued: (shard: ShardId, leader: MemberId) => void;
+  /** Runs the work of a timer. An exception faults the store. */
+  readonly guard: (work: () => void) => void;
+  readonly rules?: RollCallRules | undefined;
+}
+
+/** Why a roll call has not been held yet. */
+export type RollCallWait = { readonly isFounding: boolean } & (
+  | { readonly for: 'list' | 'ownAddress' }
+  | { readonly for: 'answers'; readonly addresses: readonly string[] }
+  | { readonly for: 'founders'; readonly count: number }
+  /** All have answered, and only the time is missing. `untilMs` is a time of the lease clock. */
+  | { readonly for: 'lag'; readonly untilMs: Milliseconds }
+);
+
+/** The roll calls of one process: those that it holds, and those in which it answers and votes. */
+export class RollCall {
+  readonly #deps: RollCallDeps;
+  readonly #rules: RollCallRules;
+  #round: Round | undefined;
+  #rounds = 0;
+  /** For each subject, the newest positions of a complete round, and when the first round with them had ended. */
+  readonly #steady = new Map<Subject, { readonly positions: Positions; readonly sinceMs: Milliseconds }>();
+  /** The calls of this process that wait for votes. */
+  readonly #calls = new Map<Subject, Pick<Call, 'term' | 'roll'> & { readonly votes: Set<MemberId> }>();
+  /** The shards in which this process has voted, until they have a leader. */
+  readonly #voted = new Set<ShardId>();
+  #foundingTerm: Term = 0;
+  #wait: RollCallWait | undefined;
+  #cancelTimer: (() => void) | undefined;
+  #isRunning = false;
+
+  constructor(deps: RollCallDeps) {
+    this.#deps = deps;
+    this.#rules = deps.rules ?? new RollCallRules();
+  }
+
+  /** What the next roll call waits for. Undefined if none is needed or possible. */
+  get wait(): RollCallWait | undefined {
+    return this.#wait;
+  }
+
+  start(): void {
+    this.#isRunning = true;
+    this.tick();
+  }
+
+  stop(): void {
+    this.#isRunning = false;
+    this.#cancelTimer?.();
+  }
+
+  /** Makes the next step. Its own timer calls it, and the owner does after a change of the connections or the list. */
+  tick(): void {
+    if (!this.#isRunning) return;
+    const { clock, guard, heals, founding } = this.#deps;
+    this.#noteLeaders();
+    const { founding: unfounded, shards } = this.#answer();
+    const isNeeded = unfounded !== null || shards.some((position) => position !== null);
+    if (isNeeded) this.#ask();
+    else this.#rest();
+    this.#cancelTimer?.();
+    if (!this.#isRunning || (founding.hasRecord && !heals)) return;
+    this.#cancelTimer = clock.after(isNeeded ? TICK_MS.active : TICK_MS.idle, () => guard(() => this.tick()));
+  }
+
+  /** Handles a message of a connected process. */
+  receive(from: MemberId, message: RollCallMessage): void {
+    if (!this.#isRunning) return;
+    if (message.type === 'ask') this.#send(from, { ...message, type: 'answer', answer: this.#answer() });
+    else if (message.type === 'call') this.#vote(from, message);
+    else if (message.type === 'vote') this.#count(from, message);
+    else if (message.round === this.#round?.number && this.#round.askedAtMs.has(from)) {
+      this.#round.answers.set(from, message.answer);
+      this.#ask();
+    }
+  }
+
+  #send(to: MemberId, message: RollCallMessage): void {
+    this.#deps.network.send(to, 'control', encodeRollCall(message));
+  }
+
+  #answer(): Answer {
+    const { founding, mayLead, shardCount, shard, list } = this.#deps;
+    return {
+      hasRecord: founding.hasRecord,
+      isOpen: shard(0) !== undefined,
+      mayLead,
+      founding: this.#positionIn('founding') ?? null,
+      shards: Array.from({ length: shardCount }, (_, id) => this.#positionIn(id) ?? null),
+      addresses: list.fixed?.map(({ address }) => address) ?? [],
+    };
+  }
+
+  /** A process that has a leader takes no part, so a roll call never interrupts a shard that works. */
+  #positionIn(subject: Subject): Position | undefined {
+    const { founding, heals, shard } = this.#deps;
+    if (subject === 'founding')
+      return founding.mayFound ? { ...NO_LOG, term: this.#foundingTerm } : undefined;
+    return heals ? (shard(subject) ?? { position: NO_LOG }).position : undefined;
+  }
+
+  #noteLeaders(): void {
+    for (const shard of this.#voted) {
+      const leader = this.#deps.shard(shard)?.leader ?? 0;
+      if (leader !== 0 && this.#voted.delete(shard)) this.#deps.onContinued(shard, leader);
+    }
+  }
+
+  #rest(): void {
+    this.#round = undefined;
+    this.#wait = undefined;
+    this.#steady.clear();
+  }
+
+  /** L1: asks the listed processes that have not answered yet, and decides when all have. */
+  #ask(): void {
+    const { answer } = this.#deps.list;
+    if (answer === undefined) {
+      this.#waitFor({ for: 'list' });
+      return;
+    }
+    // A round with the address of a dead process would never end, so it lasts only as long as its list.
+    if (this.#round === undefined || !isDeepStrictEqual(this.#round.list.addresses, answer.addresses))
+      this.#round = new Round(++this.#rounds, answer, (address) => this.#processesAt(address));
+    const round = this.#round;
+    this.#sendQuestions(round);
+    const roll = round.roll();
+    if (roll === undefined) this.#waitFor({ for: 'answers', addresses: round.missing });
+    else if (!roll.has(this.#deps.self)) this.#waitFor({ for: 'ownAddress' });
+    if (roll !== undefined) this.#round = undefined;
+    if (roll?.has(this.#deps.self)) this.#decide(roll, round.list.askedAtMs);
+  }
+
+  #sendQuestions(round: Round): void {
+    const { self, clock, network } = this.#deps;
+    const now = clock.now();
+    // The list in the answer of a process that has ended must not keep the round open.
+    for (const id of round.answers.keys()) if (!network.connected.has(id)) round.answers.delete(id);
+    for (const id of round.processes) {
+      if (id === self) round.answers.set(id, this.#answer());
+      const isDue = now - (round.askedAtMs.get(id) ?? Number.NEGATIVE_INFINITY) >= ASK_AGAIN_MS;
+      if (round.answers.has(id) || !isDue) continue;
+      round.askedAtMs.set(id, now);
+      this.#send(id, { type: 'ask', round: round.number });
+    }
+  }
+
+  #processesAt(address: string): MemberId[] {
+    const { self, list, network } = this.#deps;
+    const found = list.processAt(address)?.id;
+    const others = [...network.connected.values()].filter((peer) => {
+      return peer.id === found || (peer.address === address && address !== '');
+    });
+    return [...(found === self || address === list.ownAddress ? [self] : []), ...others.map(({ id }) => id)];
+  }
+
+  #waitFor(wait: Readonly<{ for: 'list' | 'ownAddress' } | { for: 'answers'; addresses: string[] }>): void {
+    const answers = [...(this.#round?.answers.values() ?? [])];
+    const isFounding = !this.#deps.founding.hasRecord && answers.every(({ hasRecord }) => !hasRecord);
+    this.#wait = isFounding || this.#deps.heals ? { ...wait, isFounding } : undefined;
+  }
+
+  /** L2: holds each roll call that a complete round allows. `askedAtMs`: when the list of this round was asked. */
+  #decide(roll: Roll, askedAtMs: Milliseconds): void {
+    const { voters, shardCount } = this.#deps;
+    const isFounding = [...roll.values()].every(({ hasRecord }) => !hasRecord);
+    const count = [...roll.values()].filter(({ mayLead }) => mayLead).length;
+    const isEnough = !isFounding || count >= (voters ?? roll.size);
+    this.#wait = isEnough ? undefined : { isFounding, for: 'founders', count };
+    const subjects: Subject[] = isFounding ? ['founding'] : [...Array(shardCount).keys()];
+    for (const subject of subjects) {
+      const positions = isEnough ? positionsIn(roll, subject) : undefined;
+      if (positions === undefined) this.#steady.delete(subject);
+      else if (this.#hasWaited(subject, positions, askedAtMs)) this.#call(subject, roll, positions);
+    }
+  }
+
+  /** L2: whether earlier rounds have had the same positions for long enough. */
+  #hasWaited(subject: Subject, positions: Positions, askedAtMs: Milliseconds): boolean {
+    const { listLagMs, clock, shard, list } = this.#deps;
+    const isFounding = subject === 'founding';
+    const before = this.#steady.get(subject);
+    const isSteady = before !== undefined && isDeepStrictEqual(before.positions, positions);
+    const sinceMs = isSteady ? before.sinceMs : clock.now();
+    this.#steady.set(subject, { positions, sinceMs });
+    const electionsMs = isFounding ? 0 : ELECTION_TIMEOUTS * (shard(subject)?.electionTimeoutMs ?? 0);
+    const untilMs = sinceMs + Math.max(listLagMs, electionsMs);
+    // A process that is alone in a fixed list has nobody to ask twice, and each first start of a single store comes this way.
+    if (isFounding && list.fixed?.length === 1) return true;
+    if (isSteady && clock.now() >= untilMs && this.#rules.coversLag(askedAtMs, sinceMs, listLagMs))
+      return true;
+    this.#wait =
+      list.problem === undefined ? { isFounding, for: 'lag', untilMs } : { isFounding, for: 'list' };
+    return false;
+  }
+
+  /** L3: asks for the votes, if this process is the candidate. */
+  #call(subject: Subject, roll: Roll, positions: Positions): void {
+    const { self, founding } = this.#deps;
+    const ids = [...roll.keys()];
+    if (subject !== 'founding' && ids.some((id) => !roll.get(id)?.isOpen)) {
+      // A process that has replaced a dead one has no founding record, and votes only when it has opened its shards.
+      founding.admitListed(ids);
+      return;
+    }
+    const eligible = new Map([...positions].filter(([id]) => roll.get(id)?.mayLead));
+    const own = positions.get(self);
+    if (own === undefined || this.#rules.candidateOf(eligible) !== self) return;
+    const call = { type: 'call', subject, term: this.#rules.termAfter(positions), roll: ids } as const;
+    if (!this.#enter({ ...call, position: own })) return;
+    this.#calls.set(subject, { ...call, votes: new Set() });
+    for (const [id, position] of positions) if (id !== self) this.#send(id, { ...call, position });
+    this.#count(self, call);
+  }
+
+  #vote(candidate: MemberId, call: Call): void {
+    if (this.#enter(call)) this.#send(candidate, { type: 'vote', subject: call.subject, term: call.term });
+  }
+
+  /**
+   * L3 and L4: enters the term of a call. Returns false if this process refuses.
+   *
+   * A process outside the round is dead, but its last messages can still be under way. One of them can have a term or a
+   * founding record that no living process knows, and would undo the roll call. So those connections are closed.
+   */
+  #enter({ subject, term, position, roll }: Call): boolean {
+    const shard = subject === 'founding' ? undefined : this.#deps.shard(subject);
+    if (subject !== 'founding' && shard === undefined) return false;
+    const present = this.#positionIn(subject);
+    if (term <= (present?.term ?? term) || !this.#rules.mayVote(position, present)) return false;
+    if (subject === 'founding') this.#foundingTerm = term;
+    else this.#voted.add(subject);
+    shard?.vote(term);
+    this.#deps.keepOnly(roll);
+    return true;
+  }
+
+  /** L5: counts a vote. The call is void if this process has entered a later term or has found a leader meanwhile. */
+  #count(from: MemberId, { subject, term }: Pick<Call, 'subject' | 'term'>): void {
+    const { self, mayLead, network, founding, shard } = this.#deps;
+    const call = this.#calls.get(subject);
+    if (call?.term !== term || this.#positionIn(subject)?.term !== term) return;
+    if (!this.#rules.hasWon(call.roll, call.votes.add(from))) return;
+    this.#calls.delete(subject);
+    const mayVote = (id: MemberId) => (id === self ? mayLead : network.connected.get(id)?.role === 'member');
+    if (subject === 'founding') founding.found(call.roll.filter(mayVote));
+    else shard(subject)?.win();
+  }
+}

@@ -1,0 +1,51 @@
+/** Explains to users what a roll call waits for. */
+import type { PeerList } from '../members/peer-list.js';
+import type { ListWait } from '../protocol.js';
+import type { RollCallWait } from './roll-call.js';
+
+/** The most addresses that a text names. */
+const NAMED_MAX = 10;
+
+/** Returns the reason and the next step. `voters` is the option of this name. */
+export function describeWait(wait: RollCallWait, list: PeerList, voters: number | undefined): ListWait {
+  const goal = wait.isFounding
+    ? 'no cluster was found, and a new one needs the answer of each process in peers'
+    : 'the cluster has no leader, and continues when each process in peers has answered';
+  switch (wait.for) {
+    case 'list':
+      return {
+        reason: `the addresses of the peers are unknown: ${list.problem ?? 'peers has not answered yet'}`,
+        step: 'check the option peers',
+      };
+    case 'ownAddress':
+      return {
+        reason: 'no leader was found, and no address in peers leads to this process',
+        step: 'if this lasts, check that peers lists this process even before it is ready, and the port in listen',
+      };
+    case 'answers':
+      return {
+        reason: `${goal}, but no answer comes from ${namesOf(wait.addresses, list)}`,
+        step: 'start a process at each of these addresses, or remove the address from peers',
+      };
+    case 'founders':
+      return {
+        reason: `the first start needs ${voters ?? 'all listed'} processes that may vote, and peers has ${wait.count}`,
+        step: voters === undefined ? 'check the roles of the peers' : 'start more processes, or lower voters',
+      };
+    case 'lag':
+      return {
+        reason: `${goal}. All have answered, but the list may still lack one that has just started`,
+        step: 'this wait ends by itself. If peers is never out of date for that long, lower listLagMs',
+        untilMs: wait.untilMs,
+      };
+  }
+}
+
+function namesOf(addresses: readonly string[], list: PeerList): string {
+  const named = addresses.slice(0, NAMED_MAX).map((address) => {
+    const detail = list.fixed?.find((peer) => peer.address === address)?.name ?? list.errorAt(address);
+    return detail === undefined ? address : `${address} (${detail})`;
+  });
+  const more = addresses.length - named.length;
+  return more > 0 ? `${named.join(', ')} and ${more} more` : named.join(', ');
+}
