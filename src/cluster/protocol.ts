@@ -24,7 +24,9 @@ export type CallerId = number;
 /** Consecutive requests that get no reply. */
 export interface Abandoned extends Omit<NativeAbandoned, 'caller'> {
   /** With spread data: names the shard and its members, because calls to other shards can still succeed. */
-  readonly where?: string;
+  readonly where?: string | undefined;
+  /** For `NO_QUORUM`: what brings the majority back. */
+  readonly remedy?: string | undefined;
 }
 
 /** From a calling thread to the shard worker, about one shard. Writes use the mailbox instead (`app/mailbox.ts`). */

@@ -94,7 +94,10 @@ describe('closing and opening one peer after the other', () => {
   });
 
   test('lets a spare replace a member that has left', async () => {
-    const { peers, again, founders } = await found(['a', 'b', 'c'], { replaceAfterMs: 1_000 });
+    const { peers, again, founders } = await found(['a', 'b', 'c'], {
+      replaceAfterMs: 1_000,
+      recovery: 'manual',
+    });
     const spare = await again('d', { peers: { ...peers, d: await freeAddress() } });
     await founders[2].close();
     await expect.poll(() => votersOf(spare), SOON).toEqual(['a', 'b', 'd']);
@@ -106,7 +109,7 @@ describe('opening the new process before the old one closes', () => {
     ['three members without a directory', ['a', 'b', 'c'], false],
     ['two members with directories', ['a', 'b'], true],
   ])('moves a cluster of %s to new addresses', async (_, names, durable) => {
-    const { peers, again, founders } = await found(names, { shards: 2 }, durable);
+    const { peers, again, founders } = await found(names, { shards: 2, recovery: 'manual' }, durable);
     for (const old of founders) {
       // The new process does not know the address of the old one, which leads.
       await Promise.allSettled(stores.map((store) => store.transfer(0, old.name)));
@@ -121,7 +124,7 @@ describe('opening the new process before the old one closes', () => {
   });
 
   test('shows both processes of a name in holdfast status', async () => {
-    const { peers, again } = await found(['a']);
+    const { peers, again } = await found(['a'], { recovery: 'manual' });
     const address = await freeAddress();
     // A process finds its namesake through another member.
     await again('b', { peers: { ...peers, b: await freeAddress() } });
@@ -132,7 +135,7 @@ describe('opening the new process before the old one closes', () => {
   });
 
   test('moves all members at once, although the new processes know only the old ones', async () => {
-    const { peers, again, founders } = await found(['a', 'b', 'c']);
+    const { peers, again, founders } = await found(['a', 'b', 'c'], { recovery: 'manual' });
     const moved = async ({ name }: Store) =>
       again(name, { peers: { ...peers, [name]: await freeAddress() } });
     const next = await Promise.all(founders.map(moved));
@@ -163,9 +166,9 @@ describe('a single store', () => {
     await alone.close();
     const peers = await freePeers(['a', 'b', 'c']);
     const [a, b] = await Promise.all([
-      start({ name: 'a', peers }),
+      start({ name: 'a', peers, dir: newDirectory() }),
       start({ name: 'b', peers, dir }),
-      start({ name: 'c', peers }),
+      start({ name: 'c', peers, dir: newDirectory() }),
     ]);
     await expect.poll(() => votersOf(a), SOON).toEqual(['a', 'b', 'c']);
     await b.close();
@@ -177,10 +180,13 @@ describe('a single store', () => {
   /** Returns a cluster of three that began with a, after a has closed. */
   async function grown() {
     const peers = await freePeers(['a', 'b', 'c']);
-    const alone = { name: 'a', peers: { a: peers.a as string } };
+    const alone = { name: 'a', peers: { a: peers.a as string }, recovery: 'manual' } as const;
     const a = await start(alone);
     await a.set('k', 'kept');
-    const [b] = await Promise.all([start({ name: 'b', peers }), start({ name: 'c', peers })]);
+    const [b] = await Promise.all([
+      start({ ...alone, name: 'b', peers }),
+      start({ ...alone, name: 'c', peers }),
+    ]);
     for (const name of ['b', 'c']) await a.members.add(name);
     await a.close();
     return { alone, b };

@@ -37,7 +37,15 @@ const LAYER_OF = new Map(LAYERS.flatMap((areas, layer) => areas.map((area) => [a
  * implement commands call each other, and so are not listed.
  */
 const INNER_LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
-  cluster: [[''], ['shard', 'snapshot'], ['events'], ['spread'], ['members'], ['app', 'worker']],
+  cluster: [
+    [''],
+    ['shard', 'snapshot'],
+    ['events'],
+    ['spread'],
+    ['members'],
+    ['roll-call'],
+    ['app', 'worker'],
+  ],
   net: [['codec'], ['']],
 };
 

@@ -199,9 +199,10 @@ export class ShardClient {
 
   /** Rejects requests that get no reply. */
   abandoned(list: readonly Abandoned[]): void {
-    for (const { firstId, count, code, mayTakeEffect, where } of list) {
+    for (const range of list) {
+      const { firstId, count, code, mayTakeEffect } = range;
       for (let id = firstId; id < firstId + count; id++) {
-        const error = new HoldfastError(code, abandonText(code, mayTakeEffect, where), { mayTakeEffect });
+        const error = new HoldfastError(code, abandonText(range), { mayTakeEffect });
         this.#remove(id)?.reject(error);
       }
     }
@@ -385,12 +386,13 @@ function replyGone(): HoldfastError {
   return new HoldfastError('TIMEOUT', text, { mayTakeEffect: true });
 }
 
-function abandonText(code: Abandoned['code'], mayTakeEffect: boolean, where?: string): string {
+function abandonText({ code, mayTakeEffect, where, remedy }: Abandoned): string {
   const reason = {
     NO_QUORUM: 'no majority of the peers can be reached',
     TIMEOUT: 'the call took longer than timeoutMs',
     SESSION_EXPIRED: 'the session may have expired while this process was disconnected',
     WITHDRAWN: 'the caller cancelled the request',
   }[code];
-  return `${where === undefined ? '' : `${where}: `}${reason}; the request ${mayTakeEffect ? 'may still take effect' : 'takes no effect'}`;
+  const text = `${where === undefined ? '' : `${where}: `}${reason}; the request ${mayTakeEffect ? 'may still take effect' : 'takes no effect'}`;
+  return code === 'NO_QUORUM' && remedy !== undefined ? `${text}. ${remedy}` : text;
 }

@@ -39,6 +39,7 @@ import { withRecoveries } from '../spread/recovery-plan.js';
 import { awaitsVoter, nextOfRow } from '../spread/row-members.js';
 import type { Network } from '../transport.js';
 import { withOnlyVoter } from './founding.js';
+import { remedyOf } from './remedy.js';
 import { type RunningProcess, Succession } from './succession.js';
 
 const DONE: MemberReply = { done: true };
@@ -142,6 +143,12 @@ export class MemberChanges {
       outgoing: [],
       ...(shard === 0 && { revision: host.raft.term }),
     });
+  }
+
+  /** Returns what brings the majority of this shard back, or undefined if it is connected. */
+  remedy(): string | undefined {
+    const { host, self, network, isVolatile } = this.#deps;
+    return remedyOf(host.raft.members.configuration, self.id, network, !isVolatile);
   }
 
   /** This process, with the address that it may have found only after its start. */

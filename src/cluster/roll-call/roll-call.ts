@@ -1,5 +1,5 @@
 /**
- * The roll call: an election that needs the vote of every listed process (rules L1 to L6).
+ * The roll call: an election that needs the vote of every listed process (rules L1 to L7).
  *
  * A voter without a directory never returns, so the living processes may continue without it. But no process can tell a
  * dead voter from one that is cut off. The platform can: it removes a dead process from the list, or starts another one at

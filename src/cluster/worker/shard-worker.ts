@@ -411,13 +411,24 @@ export class ShardWorker {
     this.#onFault(failure);
   }
 
-  /** With spread data, the error of a call names its shard and the members, because the other shards may still work. */
+  /**
+   * Completes the error of a call. With spread data, it names its shard and the members, because the other shards may still
+   * work. Otherwise it names the way back to a majority.
+   */
   #located(message: FromWorker): FromWorker {
-    if (message.type !== 'abandoned') return message;
-    const where = this.#shards.get(message.shard)?.spread?.describe();
-    return where === undefined
-      ? message
-      : { ...message, abandoned: message.abandoned.map((one) => ({ ...one, where })) };
+    const isFailedRead = message.type === 'barriers' && message.failure?.code === 'NO_QUORUM';
+    if (message.type !== 'abandoned' && !isFailedRead) return message;
+    const { spread, members } = this.#shards.get(message.shard) ?? {};
+    const remedy = spread === undefined ? members?.remedy() : undefined;
+    if (message.type === 'abandoned')
+      return {
+        ...message,
+        abandoned: message.abandoned.map((one) => ({ ...one, where: spread?.describe(), remedy })),
+      };
+    const { failure } = message;
+    return failure && remedy
+      ? { ...message, failure: { ...failure, message: `${failure.message}. ${remedy}` } }
+      : message;
   }
 
   #tick(maintains: boolean): void {

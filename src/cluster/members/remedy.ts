@@ -1,0 +1,27 @@
+/** Tells the caller of a call that has failed with `NO_QUORUM` how the cluster comes back. */
+import { type Configuration, quorumOf } from '../../raft/configuration.js';
+import type { MemberId } from '../../raft/types.js';
+import type { Network } from '../transport.js';
+
+/**
+ * Returns the next step, or undefined if a majority of the voters is connected.
+ *
+ * @param hasDirectories - Whether the voters have directories. Without them, a trusted list allows a roll call.
+ */
+export function remedyOf(
+  configuration: Configuration,
+  self: MemberId,
+  network: Pick<Network, 'isUp' | 'listing'>,
+  hasDirectories: boolean,
+): string | undefined {
+  const isRunning = (id: MemberId) => id === self || network.isUp(id);
+  if (quorumOf(configuration, (id) => Number(isRunning(id))) === 1) return undefined;
+  const absent = configuration.members.filter(({ id }) => id !== 0 && !isRunning(id)).map(({ name }) => name);
+  const state = `Voters without a connection: ${absent.join(', ') || 'those before the last change'}`;
+  if (!hasDirectories && network.listing?.isTrusted)
+    return `${state}. If they have died, the cluster continues when each address in peers answers`;
+  const recover = 'run `holdfast recover --peer` with the address of a process that has the data';
+  return hasDirectories
+    ? `${state}. Start them with their previous directories, or if those are lost, ${recover}`
+    : `${state}. If they have died, ${recover}`;
+}

@@ -1,0 +1,132 @@
+/** Who gets a vote beside a fixed list, and which cluster continues when two meet (rules C8, C12 and C16). */
+import { join } from 'node:path';
+import { type OpenOptions, open, type Store } from 'holdfast';
+import { afterEach, expect, test, vi } from 'vitest';
+import { freeAddress, freePeers, temporaryDirectory } from '../support/cluster.js';
+import { ProcessCluster } from '../support/processes.js';
+
+vi.setConfig({ testTimeout: 90_000 });
+const SOON = { timeout: 30_000 };
+const NAMES = ['a', 'b', 'c'];
+
+const stores: Store[] = [];
+const warnings: string[] = [];
+
+afterEach(async () => {
+  await Promise.all(stores.splice(0).map((store) => store.close()));
+  warnings.length = 0;
+});
+
+async function start(options: OpenOptions): Promise<Store> {
+  const warn = ({ message }: { message: string }) => void warnings.push(message);
+  const on = { unlisted: warn, unsafeClose: warn, ...options.on };
+  const store = await open({ closeTimeoutMs: 1_500, ...options, on });
+  stores.push(store);
+  return store;
+}
+
+const startAll = (names: readonly string[], options: (name: string) => OpenOptions) =>
+  Promise.all(names.map((name) => start({ name, ...options(name) }))) as Promise<[Store, Store, Store]>;
+
+const votersOf = async (store: Store) =>
+  (await store.members.list()).filter(({ hasVote }) => hasVote).map(({ name }) => name);
+
+test('a process gets no vote until the lists of all voters have it', async () => {
+  const peers = await freePeers(NAMES);
+  const founders = await startAll(NAMES, () => ({ peers, timeoutMs: 2_000 }));
+  const longer = { ...peers, d: await freeAddress() };
+  const d = await start({ name: 'd', peers: longer });
+  const reason = new RegExp(`the option peers of . lacks ${longer.d}, the address of d`);
+  expect(warnings).toEqual([expect.stringMatching(reason)]);
+  expect(warnings[0]).toMatch(/DNS name or a function.*recovery: 'manual'/);
+  await expect(founders[0].members.add('d')).rejects.toThrow(reason);
+
+  for (const old of founders) {
+    expect(await votersOf(d)).not.toContain('d');
+    await old.close();
+    await start({ name: old.name, peers: longer });
+  }
+  await expect.poll(() => votersOf(d), SOON).toContain('d');
+});
+
+test('a process with a list that lacks a voter gets no vote', async () => {
+  const peers = await freePeers(NAMES);
+  const [a, , c] = await startAll(NAMES, () => ({ peers }));
+  await c.close();
+  const { b: _, ...shorter } = peers;
+  await start({ name: 'c', peers: shorter });
+  expect(warnings).toEqual([expect.stringContaining(`the option peers of c lacks ${peers.b}`)]);
+  expect(await votersOf(a)).toEqual(['a', 'b']);
+});
+
+test('the last of the old processes reports that only unlisted ones stay behind', async () => {
+  const peers = await freePeers(NAMES);
+  const old = await startAll(NAMES, () => ({ peers }));
+  const added = await freePeers(['d', 'e', 'f']);
+  await startAll(Object.keys(added), () => ({ peers: { ...peers, ...added } }));
+  warnings.length = 0;
+  await Promise.all(old.map((store) => store.close()));
+  expect(warnings).toEqual([
+    expect.stringMatching(/closes without passing on its vote: the option peers of/),
+  ]);
+});
+
+test('a listed spare takes the vote of a member without a directory that closes', async () => {
+  const peers = await freePeers([...NAMES, 'd']);
+  const [a, b] = await startAll(Object.keys(peers), () => ({ peers }));
+  await a.members.remove('d');
+  await b.close();
+  await expect.poll(() => votersOf(a), SOON).toEqual(['a', 'd', 'c']);
+});
+
+test('a member with a directory is refused by voters without one', async () => {
+  using directory = temporaryDirectory();
+  const peers = await freePeers(NAMES);
+  const [, , c] = await startAll(NAMES, () => ({ peers }));
+  await c.close();
+  await expect(start({ name: 'c', peers, dir: directory.path, openTimeoutMs: 2_000 })).rejects.toThrow(
+    'Either all processes that may vote have dir, or none',
+  );
+});
+
+test('successors of members that were all killed name both ways out, and one of them can be recovered', async () => {
+  await using cluster = await ProcessCluster.open();
+  using directory = temporaryDirectory();
+  await cluster.peer('a').ask('call', 'SET', 'k', 'kept');
+  const old = Object.fromEntries(NAMES.map((name) => [name, cluster.address(name)]));
+  const moved = await freePeers(NAMES);
+  const [a] = await startAll(NAMES, (name) => ({
+    peers: { ...old, [name]: moved[name] as string },
+    dir: join(directory.path, name),
+    timeoutMs: 1_500,
+  }));
+  await Promise.all(NAMES.map((name) => cluster.peer(name).kill()));
+  const ways =
+    /Start them with their previous directories, or if those are lost, run `holdfast recover --peer`/;
+  await Promise.all([expect(a.incr('n')).rejects.toThrow(ways), expect(a.get('k')).rejects.toThrow(ways)]);
+  await a.members.recover();
+  expect(await a.get('k')).toBe('kept');
+});
+
+test('a member that restarts at an address which a member of another cluster has had keeps working', async () => {
+  using directory = temporaryDirectory();
+  const [first, second] = [await freePeers(NAMES), await freePeers(NAMES)];
+  const refusals: string[] = [];
+  const on: OpenOptions['on'] = { refused: ({ message }) => refusals.push(message) };
+  const [, , left] = await startAll(NAMES, (name) => ({
+    peers: first,
+    dir: join(directory.path, `1${name}`),
+  }));
+  const [other, , moving] = await startAll(NAMES, (name) => ({
+    peers: second,
+    dir: join(directory.path, `2${name}`),
+  }));
+  await other.set('k', 'second');
+  await Promise.all([left.close(), moving.close()]);
+
+  const peers = { ...second, c: first.c as string };
+  const moved = await start({ name: 'c', peers, dir: join(directory.path, '2c'), on });
+  await expect.poll(() => refusals.join(), SOON).toContain('belongs to another cluster');
+  await moved.incr('n');
+  expect(await moved.get('k')).toBe('second');
+});
