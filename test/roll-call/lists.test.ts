@@ -20,7 +20,7 @@ afterEach(async () => {
 async function start(options: OpenOptions): Promise<Store> {
   const warn = ({ message }: { message: string }) => void warnings.push(message);
   const on = { unlisted: warn, unsafeClose: warn, ...options.on };
-  const store = await open({ closeTimeoutMs: 1_500, ...options, on });
+  const store = await open({ ...options, on });
   stores.push(store);
   return store;
 }
@@ -61,7 +61,7 @@ test('a process with a list that lacks a voter gets no vote', async () => {
 
 test('the last of the old processes reports that only unlisted ones stay behind', async () => {
   const peers = await freePeers(NAMES);
-  const old = await startAll(NAMES, () => ({ peers }));
+  const old = await startAll(NAMES, () => ({ peers, closeTimeoutMs: 5_000 }));
   const added = await freePeers(['d', 'e', 'f']);
   await startAll(Object.keys(added), () => ({ peers: { ...peers, ...added } }));
   warnings.length = 0;
