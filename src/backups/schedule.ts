@@ -6,11 +6,13 @@ import { rm, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { HoldfastError } from '../errors.js';
 import { messageOf } from '../kinds.js';
+import { isMadeUp } from '../log/made-up-name.js';
 import { native } from '../native/addon.js';
 import type { Duration } from '../option-checks.js';
 import { mkdirPrivate } from '../private-files.js';
 import { clearTimeout, setTimeout } from '../timers.js';
 import {
+  type BackupFile,
   type BadBackup,
   backupPath,
   type GoodBackup,
@@ -25,7 +27,10 @@ export interface BackupOptions {
   dir: string | URL;
   /** Interval, 1,000 to 2^31 - 1 milliseconds. Default: an hour. */
   everyMs?: Duration;
-  /** Number of backups of this peer to keep, 1 to 10,000. Older ones are deleted. Default: 24. */
+  /**
+   * Number of backups of this peer to keep, 1 to 10,000. Older ones are deleted. If `peers` has no names, as many are kept
+   * for all former processes together. Default: 24.
+   */
   keep?: number;
 }
 
@@ -33,6 +38,8 @@ export interface BackupOptions {
 export interface CheckedBackupOptions extends Required<BackupOptions> {
   dir: string;
   everyMs: number;
+  /** Whether processes make up their names, so that no later one continues the backups of one that has ended. */
+  isDiscovered?: boolean;
 }
 
 /** The store to back up. */
@@ -141,13 +148,15 @@ export class BackupSchedule {
 
   async #removeOldest(nowMs: number): Promise<void> {
     const { dir, keep } = this.#options;
-    const own = (await listBackups(dir)).filter(
-      ({ name, path }) => name === this.#store.name && !this.#damaged.has(path),
-    );
+    const all = (await listBackups(dir)).filter(({ path }) => !this.#damaged.has(path));
+    const own = all.filter(({ name }) => name === this.#store.name);
     // Backups with a later time were made before the clock was set back, so they are older than the new one.
     const past = own.filter(({ savedAtMs }) => savedAtMs <= nowMs);
     const future = own.filter(({ savedAtMs }) => savedAtMs > nowMs);
-    for (const { path } of [...past, ...future].slice(keep)) {
+    for (const { path } of [
+      ...[...past, ...future].slice(keep),
+      ...this.#leftBehind(all, nowMs).slice(keep),
+    ]) {
       // Skip the file in future if it cannot be deleted.
       this.#damaged.add(path);
       await this.#guarded(path, async () => {
@@ -155,6 +164,19 @@ export class BackupSchedule {
         this.#damaged.delete(path);
       });
     }
+  }
+
+  /**
+   * Returns the backups that no running process would keep, the newest first. Each deployment brings new names, so without
+   * a limit they would fill the directory. They are limited by number and not by age, because after a long outage they
+   * are the only ones with the data.
+   */
+  #leftBehind(all: readonly BackupFile[], nowMs: number): BackupFile[] {
+    const { isDiscovered, everyMs, keep } = this.#options;
+    if (!isDiscovered) return [];
+    const recent = all.filter(({ savedAtMs }) => savedAtMs > nowMs - keep * everyMs);
+    const running = new Set([this.#store.name, ...recent.map(({ name }) => name)]);
+    return all.filter(({ name }) => isMadeUp(name) && !running.has(name));
   }
 
   async #guarded(path: string | undefined, work: () => Promise<void>): Promise<void> {

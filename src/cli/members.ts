@@ -16,6 +16,7 @@ import { connectTyped, type StatusClient } from '../net/status-client.js';
 import type { PeerCredentials } from '../net/tls.js';
 import { type CredentialFlags, readCredentials } from './credentials.js';
 import { Interrupted, onInterrupt } from './interrupt.js';
+import { requireOneProcess } from './one-process.js';
 import { printLine, warn } from './output.js';
 import { printable } from './printable.js';
 import { tableOf } from './table.js';
@@ -109,6 +110,7 @@ function membersTable(peers: readonly PeerInfo[]): string {
 
 /** `holdfast recover --peer`: makes a running peer the only voter of a new cluster. Resolves to the exit code. */
 export async function recoverPeerCommand(options: MembersOptions & RecoverOptions): Promise<number> {
+  for (const address of options.peer) await requireOneProcess(address, 'recover');
   const client = await connectAny(options, await readCredentials(options));
   try {
     const { name } = (await client.status()) as { name: string };

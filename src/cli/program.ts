@@ -197,7 +197,7 @@ function recover(finish: Finish): Command {
       'create a new cluster from one surviving peer or from a backup, after a majority of the members is lost; with --peer, also recover single shards',
     )
     .argument('[dir]', 'data directory of the surviving peer, which must be stopped')
-    .option('--name <name>', 'name of the peer that owns <dir>')
+    .option('--name <name>', 'name of the peer that owns <dir> (default: the name that <dir> has stored)')
     .addOption(
       new Option(
         '--peer <host:port>',
@@ -276,14 +276,14 @@ async function runRecover(
     const { recoverPeerCommand } = await import('./members.js');
     return recoverPeerCommand({ ...options, peer: [peer] });
   }
-  if (dir === undefined || name === undefined)
-    command.error('error: name a stopped peer by <dir> and --name, or a running one by --peer');
+  if (dir === undefined) command.error('error: name a stopped peer by <dir>, or a running one by --peer');
   if (backup === undefined && (peers ?? shards ?? copies ?? limits) !== undefined)
     command.error('error: --peers, --shards, --copies and --limits need --backup');
   if (options.emptyShards !== undefined) command.error('error: --empty-shards needs --peer');
   if ([backup, options.before, options.list].filter((given) => given !== undefined).length > 1)
     command.error('error: use only one of --backup, --before and --list');
-  if (backup !== undefined && peers?.[name] === undefined)
+  if (backup !== undefined && name === undefined) command.error('error: --backup needs --name');
+  if (backup !== undefined && peers?.[name ?? ''] === undefined)
     command.error(`error: --backup needs --peers with the address of ${name}`);
   const { recoverCommand } = await import('./recover.js');
   return recoverCommand(dir, options);

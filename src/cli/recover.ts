@@ -6,7 +6,7 @@ import { type RecoverOptions, recoverCluster, refuseMajority } from '../cluster/
 import { HoldfastError } from '../errors.js';
 import { DirectoryLock } from '../log/directory-lock.js';
 import { syncDirectory } from '../log/durable-file.js';
-import { RECOVERY_STAGING, storeFiles } from '../log/identity.js';
+import { RECOVERY_STAGING, readName, storeFiles } from '../log/identity.js';
 import type { CollectionLimits } from '../native/collection-limits.js';
 import { mkdirPrivateSync } from '../private-files.js';
 import { open } from '../store.js';
@@ -16,7 +16,7 @@ import { tableOf } from './table.js';
 
 /** Options of `holdfast recover`. */
 export interface RecoverCommandOptions extends CredentialFlags {
-  name: string;
+  name?: string;
   timeoutMs: number;
   backup?: string;
   before?: ReadonlyMap<number, number>;
@@ -29,11 +29,13 @@ export interface RecoverCommandOptions extends CredentialFlags {
 
 /** Recovers the directory, and prints what may be lost. Resolves to the exit code. */
 export async function recoverCommand(dir: string, options: RecoverCommandOptions): Promise<number> {
-  const { name, timeoutMs, backup, before, list } = options;
+  const { timeoutMs, backup, before, list } = options;
   if (list !== undefined) {
     printLine(entryTable(lastEntries(dir, list)));
     return 0;
   }
+  const name = options.name ?? readName(dir);
+  if (name === undefined) throw noStore(dir);
   const peer = { dir, name, timeoutMs, before, ...(await readCredentials(options)) };
   printLine(backup === undefined ? await ofSurvivor(peer) : await ofBackup(peer, backup, options));
   printLine(`Start ${name} now: it is the only voter.`);
@@ -41,9 +43,12 @@ export async function recoverCommand(dir: string, options: RecoverCommandOptions
   return 0;
 }
 
+function noStore(dir: string): HoldfastError {
+  return new HoldfastError('ERR', `${dir} contains no store: check the path, or use --backup`);
+}
+
 async function ofSurvivor(peer: RecoverOptions): Promise<string> {
-  if (storeFiles(peer.dir).length === 0)
-    throw new HoldfastError('ERR', `${peer.dir} contains no store: check the path, or use --backup`);
+  if (storeFiles(peer.dir).length === 0) throw noStore(peer.dir);
   const shards = await recoverCluster(peer);
   const dropped = shards.flatMap((shard) => shard.dropped);
   if (peer.before !== undefined) printLine(`These entries were dropped:\n${entryTable(dropped)}`);

@@ -7,6 +7,7 @@ import { type Answer, type ClusterPicture, parseAnswer, pictureOf } from '../mon
 import { connectClient, connectTyped } from '../net/status-client.js';
 import type { PeerCredentials } from '../net/tls.js';
 import { type CredentialFlags, readCredentials } from './credentials.js';
+import { requireOneProcess } from './one-process.js';
 import { printLine } from './output.js';
 import { printable } from './printable.js';
 import { tableOf } from './table.js';
@@ -160,6 +161,7 @@ export async function statusCommand(options: StatusOptions): Promise<number> {
   const credentials = await readCredentials(options);
   if (options.waitSafe !== undefined) {
     const request = { action: 'stop', name: options.peer[0] ?? '' } as const;
+    await requireOneProcess(request.name, '--wait-safe');
     await untilDone(request, () => mayStop(options, credentials), options.waitSafe * 1_000);
   }
   if (options.watch !== undefined) {

@@ -338,6 +338,8 @@ export interface WorkerSetup {
   readonly timings?: readonly ShardTimings[];
   /** The port to the worker for Redis clients, if there is one. */
   readonly respPort?: MessagePort | undefined;
+  /** The port through which the worker calls the option `peers`, if that is a function. */
+  readonly listPort?: MessagePort | undefined;
   readonly secret?: string | undefined;
   readonly tls?: TlsMaterial | undefined;
   /** Whether the files in the directory lack data. They are replaced when the cluster works without them. */

@@ -1,3 +1,4 @@
+import type { LookupFunction } from 'node:net';
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import { clearInterval, clearTimeout, setInterval, setTimeout } from '../timers.js';
@@ -23,7 +24,7 @@ export interface StatusClient {
 }
 
 /**
- * Connects to a peer in order to request its status. The signal only cancels connecting.
+ * Connects to a peer in order to request its status. The signal only cancels connecting. `lookup` replaces `dns.lookup`.
  *
  * @throws TypeError if `address` is invalid. Rejects with `IO` if the peer is unreachable, and with `FOREIGN`
  * if the secrets differ.
@@ -33,8 +34,9 @@ export function connectClient(
   credentials: PeerCredentials = {},
   timeoutMs: number = limits.linkHandshakeMs,
   signal?: AbortSignal,
+  lookup?: LookupFunction,
 ): Promise<StatusClient> {
-  return connect(address, credentials, timeoutMs, signal, (error) => error);
+  return connect(address, credentials, timeoutMs, { signal, lookup }, (error) => error);
 }
 
 /** Like {@link connectClient}, for an address that a user has typed. It can be a port of another protocol, so errors ask about that. */
@@ -43,20 +45,20 @@ export function connectTyped(
   credentials: PeerCredentials,
   timeoutMs: number,
 ): Promise<StatusClient> {
-  return connect(address, credentials, timeoutMs, undefined, withPortHint);
+  return connect(address, credentials, timeoutMs, {}, withPortHint);
 }
 
 async function connect(
   address: string,
   { secret, tls }: PeerCredentials,
   timeoutMs: number,
-  signal: AbortSignal | undefined,
+  { signal, lookup }: { signal?: AbortSignal | undefined; lookup?: LookupFunction | undefined },
   explain: typeof withPortHint,
 ): Promise<StatusClient> {
   const { host, port } = parseAddress(address);
   const label = formatAddress({ host, port });
   return new Promise((resolve, reject) => {
-    performHandshake(connectTo({ host, port }, tls), {
+    performHandshake(connectTo({ host, port }, tls, { lookup }), {
       secret,
       hello: clientHello('status client'),
       dial: 'client',

@@ -1,7 +1,6 @@
 /** Peers without names: the forms of the option `peers` that have none, and the options that follow from them. */
-import { randomBytes } from 'node:crypto';
 import { isIP } from 'node:net';
-import { hostname, networkInterfaces } from 'node:os';
+import { networkInterfaces } from 'node:os';
 import { formatAddress, parseAddress } from '../net/address.js';
 import type { PeerRole } from '../net/handshake.js';
 import { DISCOVERY_DEFAULTS } from './member-rows.js';
@@ -37,9 +36,6 @@ interface Values {
   readonly listLagMs: number | undefined;
   readonly replaceAfterMs: number | undefined;
 }
-
-/** The longest part of a host name in a made-up name, which appears in tables and in the names of backups. */
-const HOST_LENGTH_MAX = 40;
 
 /** Whether the checked value of `peers` has a name for each address. */
 export function hasNames(peers: PeersOption | undefined): peers is Readonly<Record<string, string>> {
@@ -101,10 +97,4 @@ function hasIPv6(): boolean {
     // Some sandboxes do not let a process list the interfaces.
     return false;
   }
-}
-
-/** Returns a name such as `orders-7d9f-x2k4-3fa9c1d2`. Its random part tells apart the processes of one host. */
-export function makeUpName(): string {
-  const host = /^[\w-]+/.exec(hostname())?.[0].slice(0, HOST_LENGTH_MAX) ?? 'peer';
-  return `${host}-${randomBytes(4).toString('hex')}`;
 }

@@ -1,10 +1,11 @@
 /** The options of `open`: their interface, and the rules between them. `table.ts` has a row for each. */
 
 import { randomBytes } from 'node:crypto';
-import type { BackupOptions } from '../backups/schedule.js';
+import type { BackupOptions, CheckedBackupOptions } from '../backups/schedule.js';
 import type { Logger, StoreEvents } from '../events.js';
 import type { Health } from '../health.js';
 import type { FsyncMode } from '../log/disk-protocol.js';
+import { makeUpName } from '../log/made-up-name.js';
 import type { NativeMemoryLimit } from '../native/addon.js';
 import type { CollectionLimits } from '../native/collection-limits.js';
 import { isLoopback, parseAddress } from '../net/address.js';
@@ -17,7 +18,6 @@ import {
   checkDiscovery,
   hasNames,
   type ListPeers,
-  makeUpName,
   type PeerSource,
   type PeersOption,
   peerSourceOf,
@@ -233,7 +233,8 @@ export type StoreListeners = { [E in keyof StoreEvents]?: (...args: StoreEvents[
 type Values = Checked<typeof OPTIONS, 'data'>;
 
 /** The options of a store in this process with all defaults, and with what follows from several of them together. */
-export interface CheckedOptions extends Omit<Values, 'name' | 'peers' | 'statefulSet' | 'tls' | 'resp'> {
+export interface CheckedOptions
+  extends Omit<Values, 'name' | 'peers' | 'statefulSet' | 'tls' | 'resp' | 'backup'> {
   /** This process. Its address is empty if it is alone, discovered, or a replica that `peers` lacks. */
   readonly self: LinkPeer;
   /** Whether the name of `self` is a default, because the option `name` is not set. */
@@ -257,6 +258,7 @@ export interface CheckedOptions extends Omit<Values, 'name' | 'peers' | 'statefu
   /** The timers that the application has set. They must equal those of the cluster, while the defaults need not. */
   readonly givenTimers: Partial<Timers>;
   readonly memoryLimit: NativeMemoryLimit | undefined;
+  readonly backup: CheckedBackupOptions | undefined;
   readonly resp: CheckedRespOptions | undefined;
 }
 
@@ -298,11 +300,13 @@ export function checkOpenOptions(given: OpenOptions): CheckedOptions {
     throw new TypeError(`clock cannot be combined with dir or peers: ${reason}`);
   }
   checkTimers(values.timers);
+  const isDiscovered = discovered !== undefined;
+  const surroundings = { self, peers, isDiscovered, listen, insecure: values.insecure };
   return {
     ...values,
     listLagMs: values.listLagMs ?? 0,
     ...discovered,
-    isDiscovered: discovered !== undefined,
+    isDiscovered,
     peerSource,
     listPeers: typeof values.peers === 'function' ? values.peers : undefined,
     self,
@@ -312,10 +316,10 @@ export function checkOpenOptions(given: OpenOptions): CheckedOptions {
     replicated,
     listen,
     tls: checkSecurity(values, replicated ? listen : undefined),
+    backup: values.backup && { ...values.backup, isDiscovered },
     givenTimers: Object.fromEntries(Object.entries(options.timers ?? {}).filter(([, ms]) => isSet(ms))),
     memoryLimit: memoryLimitOf(options, values),
-    resp:
-      values.resp && checkResp(values.resp, options.resp ?? {}, { self, peers, insecure: values.insecure }),
+    resp: values.resp && checkResp(values.resp, options.resp ?? {}, surroundings),
   };
 }
 

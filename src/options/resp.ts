@@ -79,7 +79,10 @@ export interface CheckedRespOptions<Tls = TlsSource> extends Omit<RespValues, 't
 
 /** How Sentinel and cluster clients find the port. */
 export interface Discovery {
-  /** The announced host. Empty for a store without peers that listens on all addresses. */
+  /**
+   * The announced host. For a port on all addresses, it is empty if the store has no peers. For a discovered process it then
+   * remains `0.0.0.0` or `::`, which stands for the host of the address at which that process is found.
+   */
   readonly host: string;
   /** The announced port, if it differs from the open one. */
   readonly port: number | undefined;
@@ -93,8 +96,10 @@ export interface Discovery {
 /** What the option `resp` depends on outside of itself. */
 interface Surroundings {
   readonly self: LinkPeer;
-  /** Empty for a process alone. */
+  /** Empty for a process alone, and with discovery. */
   readonly peers: readonly LinkPeer[];
+  readonly isDiscovered: boolean;
+  readonly listen: string | undefined;
   readonly insecure: boolean;
 }
 
@@ -116,7 +121,8 @@ export function checkResp(resp: RespValues, given: RespOptions, store: Surroundi
 
 function discoveryOf(resp: RespValues, store: Surroundings): Discovery {
   const host = resp.announceHost ?? reachableHostOf(resp.host, store);
-  const isOneMachine = store.peers.every(({ address }) => isLoopback(parseAddress(address).host));
+  const addresses = store.isDiscovered ? [store.listen] : store.peers.map(({ address }) => address);
+  const isOneMachine = addresses.every((one) => one !== undefined && isLoopback(parseAddress(one).host));
   return {
     host,
     port: resp.announcePort,
@@ -128,9 +134,10 @@ function discoveryOf(resp: RespValues, store: Surroundings): Discovery {
 }
 
 /** No client can connect to `0.0.0.0`. So a port that listens there is announced with the host that the peers use. */
-function reachableHostOf(host: string, { self, peers }: Surroundings): string {
+function reachableHostOf(host: string, { self, peers, isDiscovered, listen }: Surroundings): string {
   if (!isAnyAddress(host)) return host;
   if (self.address !== '') return parseAddress(self.address).host;
+  if (isDiscovered) return listen === undefined ? hostname() : host;
   return peers.length === 0 ? '' : hostname();
 }
 

@@ -13,7 +13,8 @@ import {
 } from 'holdfast';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { listBackups } from '../../dist/backups/files.js';
-import { BackupSchedule } from '../../dist/backups/schedule.js';
+import { BackupSchedule, type CheckedBackupOptions } from '../../dist/backups/schedule.js';
+import { checkOpenOptions } from '../../dist/options/open.js';
 import { Temporary } from '../rdb/temporary.js';
 import { TestCluster } from '../support/cluster.js';
 
@@ -92,6 +93,34 @@ describe('backups at intervals', () => {
     await sleep(200);
     await second.store.close();
     expect(second.made).toEqual([]);
+  });
+
+  it.each([true, false])('of ended processes are limited if names are made up: %s', async (isDiscovered) => {
+    const ago = (hours: number) => new Date(Date.now() - hours * 3_600_000).toJSON().replaceAll(/[-:.]/g, '');
+    const kept = [
+      await writeBackup('running-0000000a', ago(1), 1),
+      await writeBackup('ended-0000000b', ago(3), 1),
+      await writeBackup('ended-0000000c', ago(4), 1),
+      await writeBackup('running-0000000a', ago(5), 1),
+      await writeBackup('named', ago(6), 1),
+    ];
+    const oldest = await writeBackup('ended-0000000b', ago(7), 1);
+    const options = checkOpenOptions({
+      ...(isDiscovered && { peers: 'orders.internal:7600', secret: 's' }),
+      backup: { dir, keep: 2 },
+    });
+    using keyspace = new Keyspace();
+    const schedule = new BackupSchedule(options.backup as CheckedBackupOptions, {
+      name: options.self.name,
+      save: (path) => keyspace.save(path),
+      made() {},
+      failed() {},
+    });
+    schedule.start();
+    await until(() => schedule.latest !== undefined);
+    await schedule.stop();
+    expect(kept.filter((path) => !existsSync(path))).toEqual([]);
+    expect(existsSync(oldest)).toBe(!isDiscovered);
   });
 
   it('are kept though older ones are from the future', { timeout: WITHIN_MS }, async () => {

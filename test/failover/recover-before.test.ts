@@ -36,7 +36,7 @@ test('a store opens again without the entry during which its process is killed',
   expect(existsSync(draft)).toBe(true);
   expect(readFileSync(join(dir.path, 'identity'))).toEqual(identity);
   const index = entryWith(stdout, 'SETRANGE').slice('0:'.length);
-  const recovered = await run(['recover', dir.path, '--name', 'a', '--before', index]);
+  const recovered = await run(['recover', dir.path, '--before', index]);
   expect(recovered).toMatchObject({ exitCode: 0, stdout: expect.stringContaining('SETRANGE') });
 
   await using store = await open({ name: 'a', dir: dir.path });

@@ -21,6 +21,7 @@ const PROBES = [
   'setpriv --version',
   'ip -V',
   'nft --version',
+  'PATH=$PATH:/usr/sbin dnsmasq --version',
   'bun --version',
   'deno --version',
 ];

@@ -43,7 +43,7 @@ const INNER_LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ['events'],
     ['spread'],
     ['members'],
-    ['roll-call'],
+    ['roll-call', 'discovery'],
     ['app', 'worker'],
   ],
   net: [['codec'], ['']],

@@ -226,7 +226,9 @@ export class PeerEngine implements Engine, Cluster {
   }
 
   get address(): string {
-    return this.#options.self.address;
+    // A discovered process has no address in its options.
+    const { id, peers } = this.#peer;
+    return this.#options.self.address || (peers.find((peer) => peer.up && peer.id === id)?.address ?? '');
   }
 
   credentials(): PeerCredentials {

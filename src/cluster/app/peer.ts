@@ -22,6 +22,7 @@ import type { MemberId } from '../../raft/types.js';
 import { removeLeftBackups } from '../../temporary-files.js';
 import { clearTimeout, setTimeout } from '../../timers.js';
 import { processClock } from '../clock.js';
+import { serveListPeers } from '../discovery/function-reader.js';
 import { newId } from '../members/founding.js';
 import type {
   Failure,
@@ -301,8 +302,9 @@ export class Peer {
       tls: this.#options.tls?.current,
       lostData: this.#deps.lostData,
       respPort: this.#openRespPort(),
+      listPort: this.#options.listPeers && serveListPeers(this.#options.listPeers),
     };
-    const ports = [setup.respPort, ...shards.map(({ disk }) => disk)];
+    const ports = [setup.respPort, setup.listPort, ...shards.map(({ disk }) => disk)];
     const transferList: Transferable[] = ports.filter((port) => port !== undefined);
     const worker = startThread(new URL('../worker/worker.js', import.meta.url), {
       name: `holdfast-${this.#options.self.name}-shards`,

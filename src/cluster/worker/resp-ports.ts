@@ -1,6 +1,6 @@
 /** The ports for Redis clients that the processes have reported. They are not in the log, because a restart can change them. */
 import type { RespPort } from '../../events.js';
-import { parseAddress } from '../../net/address.js';
+import { formatAddress, isAnyAddress, parseAddress } from '../../net/address.js';
 import type { MemberId } from '../../raft/types.js';
 import type { PeerInfo } from '../protocol.js';
 
@@ -15,6 +15,17 @@ export function readRespPort(value: unknown): RespPort | undefined {
   } catch {
     return undefined;
   }
+}
+
+/**
+ * A discovered process can open its port before it knows its own address, so it reports a port on all addresses as such.
+ * Returns that port at the host of the process, or undefined while the host is unknown.
+ */
+function reachablePort(resp: RespPort, { address }: PeerInfo): RespPort | undefined {
+  const { host, port } = parseAddress(resp.address);
+  if (!isAnyAddress(host)) return resp;
+  if (address === '') return undefined;
+  return { ...resp, address: formatAddress({ host: parseAddress(address).host, port }) };
 }
 
 /** The ports for Redis clients of this process and of the others, as far as they have reported them. */
@@ -47,7 +58,8 @@ export class RespPorts {
     for (const name of this.#last.keys())
       if (peers.every((peer) => peer.name !== name)) this.#last.delete(name);
     return peers.map((peer) => {
-      const resp = peer.up ? this.#open.get(peer.id) : this.#last.get(peer.name);
+      const reported = peer.up ? this.#open.get(peer.id) : this.#last.get(peer.name);
+      const resp = reported && reachablePort(reported, peer);
       return resp === undefined ? peer : { ...peer, resp };
     });
   }

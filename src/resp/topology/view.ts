@@ -6,7 +6,7 @@ import { requestOf } from '../../commands/client-api.js';
 import type { LeaderReads, ReadStrategy } from '../../commands/executor.js';
 import type { StoreStatus } from '../../engine/engine.js';
 import type { PeerStatus } from '../../events.js';
-import { type Address, parseAddress, splitAddress } from '../../net/address.js';
+import { type Address, isAnyAddress, parseAddress, splitAddress } from '../../net/address.js';
 import { majority } from '../../raft/quorum.js';
 import { clearTimeout, setTimeout } from '../../timers.js';
 import type { Client, ServerContext } from '../client.js';
@@ -62,7 +62,7 @@ export function topologyOf(server: ServerContext, status: StoreStatus, client?: 
   const known = onePerName(status.peers);
   const own = known.find(({ name }) => name === status.name);
   const ownPeer = own ?? { name: status.name, address: '', isMember: true, hasVote: true, up: true };
-  const self = { ...nodeOf(ownPeer, server, status), ...ownAddress(server, client) };
+  const self = { ...nodeOf(ownPeer, server, status), ...ownAddress(server, ownPeer, client) };
   const others = known.filter((peer) => peer !== own);
   const peers = [self, ...others.map((peer) => nodeOf(peer, server, status))];
   peers.sort((a, b) => (a.name < b.name ? -1 : 1));
@@ -144,11 +144,16 @@ function nodeOf(peer: PeerStatus, { discovery }: ServerContext, status: StoreSta
 }
 
 /** Without an announced host, `client` is sent to the address that it has used. */
-function ownAddress({ discovery, counters }: ServerContext, client: Client | undefined): Address | undefined {
+function ownAddress(
+  { discovery, counters }: ServerContext,
+  { resp }: PeerStatus,
+  client: Client | undefined,
+): Address | undefined {
   if (discovery === undefined || counters.get('port') === 0) return undefined;
   const used = client === undefined ? '' : splitAddress(client.localAddress).host;
+  const announced = isAnyAddress(discovery.host) ? resp && parseAddress(resp.address).host : discovery.host;
   return {
-    host: discovery.host || (isIP(used) === 0 ? '127.0.0.1' : used),
+    host: announced || (isIP(used) === 0 ? '127.0.0.1' : used),
     port: discovery.port ?? counters.get('port'),
   };
 }

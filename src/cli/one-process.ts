@@ -1,0 +1,21 @@
+/** Keeps a command that concerns one process from choosing a random one. */
+import { lookup } from 'node:dns/promises';
+import { formatAddress, parseAddress } from '../net/address.js';
+import { UsageError } from './failure.js';
+
+/**
+ * Throws a `UsageError` if `address` has a DNS name with several IP addresses of one family, as the option `peers` can.
+ * `command` is what needs a single process. A name that does not resolve passes, and fails when the command connects.
+ */
+export async function requireOneProcess(address: string, command: string): Promise<void> {
+  const { host, port } = parseAddress(address);
+  const found = await lookup(host, { all: true }).catch(() => []);
+  for (const family of [4, 6]) {
+    const ips = new Set(found.filter((one) => one.family === family).map((one) => one.address));
+    if (ips.size < 2) continue;
+    const choices = Array.from(ips, (ip) => formatAddress({ host: ip, port })).sort();
+    throw new UsageError(
+      `${command} concerns one process, but ${host} has several; set --peer to one of ${choices.join(', ')}`,
+    );
+  }
+}

@@ -1,0 +1,37 @@
+/** What the sources of addresses have in common. */
+import { formatAddress, isDialable, parseAddress } from '../../net/address.js';
+import { linkPeersMax } from '../../net/limits.js';
+
+/** Each process that can connect may be listed with an IPv4 and an IPv6 address. */
+export const ADDRESSES_MAX = 2 * linkPeersMax;
+
+/** A source of the addresses of all processes. */
+export interface AddressReader {
+  /** Names the source in a sentence, such as `the DNS name orders.internal`. */
+  readonly label: string;
+  /**
+   * Resolves to the complete list as it is after this call has begun, or rejects with the reason. It also rejects as soon as
+   * `signal` is aborted. Only one call runs at a time.
+   */
+  read(signal: AbortSignal): Promise<readonly string[]>;
+  close?(): void;
+}
+
+/**
+ * Returns the addresses of an answer in order, without duplicates. Throws if any part of it is invalid, because a roll call
+ * would overlook the process behind an entry that was skipped.
+ */
+export function checkAddresses(answer: unknown): string[] {
+  if (!Array.isArray(answer)) throw new TypeError('the answer is not an array of host:port');
+  if (answer.length === 0) throw new RangeError('the answer has no address');
+  if (answer.length > ADDRESSES_MAX)
+    throw new RangeError(
+      `the answer has ${answer.length} addresses, but at most ${ADDRESSES_MAX} are allowed`,
+    );
+  const addresses = Array.from(answer, (text) => {
+    const address = parseAddress(text);
+    if (isDialable(address)) return formatAddress(address);
+    throw new TypeError(`no process can connect to ${text}`);
+  });
+  return [...new Set(addresses)].sort();
+}

@@ -1,0 +1,259 @@
+/**
+ * The list of peers without names. It reads the addresses again and again, and finds out who runs at each of them by a
+ * probe: a handshake as a status client, in which both sides prove the secret. The `Link` then connects to these processes
+ * by their names, as it does to those of a fixed list.
+ */
+import { isIPv6 } from 'node:net';
+import type { HoldfastError } from '../../errors.js';
+import { messageOf } from '../../kinds.js';
+import { limits } from '../../limits.js';
+import { parseAddress } from '../../net/address.js';
+import type { Hello } from '../../net/handshake.js';
+import { hostLookup } from '../../net/host-lookup.js';
+import type { LinkTarget } from '../../net/link-targets.js';
+import { connectClient } from '../../net/status-client.js';
+import type { PeerCredentials } from '../../net/tls.js';
+import { memberIdOf } from '../../raft/configuration.js';
+import type { MemberId, Milliseconds } from '../../raft/types.js';
+import { clearInterval, clearTimeout, setInterval, setTimeout } from '../../timers.js';
+import { processClock } from '../clock.js';
+import type { FoundProcess, ListAnswer, PeerList } from '../members/peer-list.js';
+import { type AddressReader, checkAddresses } from './addresses.js';
+
+/** What a {@link DiscoveredList} needs from its process. */
+export interface DiscoveryDeps {
+  /** The id of this start of the process, by which it recognizes itself at an address. */
+  readonly runId: string;
+  /** Called for each probe, because certificates can change. */
+  credentials(): PeerCredentials;
+  /** Whether the `Link` is connected to a process. */
+  isUp(id: MemberId): boolean;
+  /** Whether this process waits for the list, so that it is read and probed more often. */
+  isUrgent(): boolean;
+  /** The list has been read, with or without success, or a probe has had a new result. */
+  onChange(): void;
+  /** A probe was refused, as for a wrong secret. Called again for each attempt. */
+  onRefused(error: HoldfastError): void;
+}
+
+/** How often a {@link DiscoveredList} acts, in milliseconds. */
+export interface Pace {
+  /** From one question to the next. */
+  readonly askMs: Milliseconds;
+  readonly urgentAskMs: Milliseconds;
+  /** How long a question may take. */
+  readonly answerMs: Milliseconds;
+  /** From one probe of an address to the next. Unless the list is urgent, it doubles each time, up to `askMs`. */
+  readonly probeMs: Milliseconds;
+}
+
+const PACE: Pace = { askMs: 5_000, urgentAskMs: 1_000, answerMs: 10_000, probeMs: 250 };
+/** Probes that run at once. A long list must not take the descriptors of the application. */
+const PROBES_MAX = 32;
+/** The errors of a process that is away or overloaded. Any other one means that it refuses this process. */
+const PASSING_CODES: ReadonlySet<string> = new Set(['IO', 'BUSY', 'CLOSING']);
+
+/** An address of the newest answer, and what its probes have found. */
+class Listed {
+  readonly address: string;
+  /** For an address with a host name: keeps slow lookups from piling up. */
+  readonly lookup = hostLookup();
+  process: (FoundProcess & Pick<Hello, 'name' | 'runId'>) | undefined;
+  error: HoldfastError | undefined;
+  /** Set while a probe runs. */
+  probe: AbortController | undefined;
+  /** When the last probe has ended. */
+  probedAtMs = Number.NEGATIVE_INFINITY;
+  /** The probes since the process at this address was last connected. */
+  attempts = 0;
+
+  constructor(address: string) {
+    this.address = address;
+  }
+
+  get isIPv6(): boolean {
+    return isIPv6(parseAddress(this.address).host);
+  }
+
+  get isRefused(): boolean {
+    return this.error !== undefined && !PASSING_CODES.has(this.error.code);
+  }
+}
+
+/** The processes at the addresses that a DNS name, a function or a list without names gives. */
+export class DiscoveredList implements PeerList {
+  readonly fixed = undefined;
+  answer: ListAnswer | undefined;
+  problem: string | undefined;
+  ownAddress = '';
+  readonly #reader: AddressReader;
+  readonly #deps: DiscoveryDeps;
+  readonly #pace: Pace;
+  #listed = new Map<string, Listed>();
+  /** Set while a question runs. */
+  #question: AbortController | undefined;
+  #askedAtMs = Number.NEGATIVE_INFINITY;
+  /** The running question and probes, for which {@link close} waits. */
+  #asking: Promise<void> | undefined;
+  readonly #probes = new Set<Promise<void>>();
+  #ticker: NodeJS.Timeout | undefined;
+  #isClosed = false;
+
+  constructor(reader: AddressReader, deps: DiscoveryDeps, pace: Pace = PACE) {
+    this.#reader = reader;
+    this.#deps = deps;
+    this.#pace = pace;
+  }
+
+  /** Begins to read the list. The `Link` should listen already, so that the first probe finds this process. */
+  start(): void {
+    if (this.#isClosed || this.#ticker !== undefined) return;
+    this.#ticker = setInterval(() => this.#tick(), this.#pace.probeMs);
+    this.#tick();
+  }
+
+  /** Ends the question and the probes. No callback is called afterwards. Idempotent. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    clearInterval(this.#ticker);
+    this.#question?.abort();
+    for (const listed of this.#listed.values()) listed.probe?.abort();
+    await Promise.all([this.#asking, ...this.#probes]);
+    this.#reader.close?.();
+  }
+
+  targets(): readonly LinkTarget[] {
+    const targets = new Map<MemberId, LinkTarget>();
+    for (const { address, process } of this.#listed.values()) {
+      if (process === undefined || process.runId === this.#deps.runId || targets.has(process.id)) continue;
+      targets.set(process.id, { name: process.name, address, id: process.id });
+    }
+    return [...targets.values()];
+  }
+
+  processAt(address: string): FoundProcess | undefined {
+    return this.#listed.get(address)?.process;
+  }
+
+  errorAt(address: string): string | undefined {
+    return this.#listed.get(address)?.error?.message;
+  }
+
+  #tick(): void {
+    const everyMs = this.#deps.isUrgent() ? this.#pace.urgentAskMs : this.#pace.askMs;
+    if (this.#question === undefined && processClock.now() - this.#askedAtMs >= everyMs)
+      this.#asking = this.#ask();
+    this.#startProbes();
+  }
+
+  async #ask(): Promise<void> {
+    const { answerMs } = this.#pace;
+    const question = new AbortController();
+    const askedAtMs = processClock.now();
+    this.#question = question;
+    this.#askedAtMs = askedAtMs;
+    const timer = setTimeout(() => question.abort(), answerMs);
+    try {
+      this.#accept({ addresses: checkAddresses(await this.#reader.read(question.signal)), askedAtMs });
+    } catch (error) {
+      const reason = question.signal.aborted ? `no answer within ${answerMs} ms` : messageOf(error);
+      this.problem = `${this.#reader.label} gives no list of peers: ${reason}`;
+    }
+    clearTimeout(timer);
+    this.#question = undefined;
+    this.#changed();
+    this.#startProbes();
+  }
+
+  #accept(answer: ListAnswer): void {
+    const before = this.#listed;
+    this.#listed = new Map(answer.addresses.map((one) => [one, before.get(one) ?? new Listed(one)]));
+    for (const { address, probe } of before.values()) if (!this.#listed.has(address)) probe?.abort();
+    this.answer = answer;
+    this.problem = undefined;
+    this.#findOwnAddress();
+  }
+
+  /** Probes the addresses without a connected process. Those that have waited longest come first. */
+  #startProbes(): void {
+    if (this.#isClosed) return;
+    const nowMs = processClock.now();
+    const isUrgent = this.#deps.isUrgent();
+    const due: Listed[] = [];
+    for (const listed of this.#listed.values()) {
+      const { process, probe, probedAtMs } = listed;
+      if (process && (process.runId === this.#deps.runId || this.#deps.isUp(process.id))) listed.attempts = 0;
+      else if (probe === undefined && nowMs - probedAtMs >= this.#delayOf(listed, isUrgent)) due.push(listed);
+    }
+    due.sort((a, b) => Math.sign(a.probedAtMs - b.probedAtMs) || 0);
+    for (const listed of due.slice(0, PROBES_MAX - this.#probes.size)) {
+      const probing: Promise<void> = this.#probe(listed).then(() => {
+        this.#probes.delete(probing);
+        this.#startProbes();
+      });
+      this.#probes.add(probing);
+    }
+  }
+
+  #delayOf({ isRefused, attempts }: Listed, isUrgent: boolean): Milliseconds {
+    const { probeMs, askMs } = this.#pace;
+    const delayMs = isUrgent ? probeMs : Math.min(askMs, probeMs * 2 ** attempts);
+    // Both sides log each refusal.
+    return isRefused ? Math.max(delayMs, limits.linkRefusedRetryMs) : delayMs;
+  }
+
+  async #probe(listed: Listed): Promise<void> {
+    const { address, lookup, process: before, error: errorBefore } = listed;
+    listed.probe = new AbortController();
+    const { signal } = listed.probe;
+    try {
+      const client = await connectClient(address, this.#deps.credentials(), undefined, signal, lookup);
+      await client.close();
+      if (!signal.aborted) this.#found(listed, client.hello);
+    } catch (error) {
+      // The previous process may have moved away, and connect from elsewhere. It must then not pass for the unknown
+      // process that has this address now.
+      listed.process = undefined;
+      listed.error = error as HoldfastError;
+    }
+    listed.probe = undefined;
+    listed.probedAtMs = processClock.now();
+    listed.attempts += 1;
+    if (signal.aborted) return;
+    const { process, error } = listed;
+    if (error !== undefined && listed.isRefused) this.#deps.onRefused(error);
+    if (this.#findOwnAddress() || process !== before || error?.message !== errorBefore?.message)
+      this.#changed();
+  }
+
+  #found(listed: Listed, { name, incarnation, runId }: Hello): void {
+    const id = memberIdOf(incarnation);
+    listed.error = undefined;
+    if (listed.process?.runId === runId) return;
+    // A process with `dir` keeps its id when it restarts at another address. Its old address would look connected, and
+    // the next process there would never be found.
+    for (const other of this.#listed.values()) {
+      if (other.process?.id === id && ![runId, this.#deps.runId].includes(other.process.runId))
+        other.process = undefined;
+    }
+    listed.process = { id, name, runId, sinceMs: processClock.now() };
+  }
+
+  /**
+   * Returns whether the own address has become known. Of two, that of IPv4 is preferred, because Redis clients are sent to
+   * the same host, and `resp.host` is often `0.0.0.0`. So the choice waits for the first probe of each such address.
+   */
+  #findOwnAddress(): boolean {
+    if (this.ownAddress !== '') return false;
+    const all = [...this.#listed.values()];
+    const own = all.filter(({ process }) => process?.runId === this.#deps.runId);
+    const mayFindIPv4 = all.some((listed) => !listed.isIPv6 && !Number.isFinite(listed.probedAtMs));
+    const chosen = own.find((listed) => !listed.isIPv6) ?? (mayFindIPv4 ? undefined : own[0]);
+    this.ownAddress = chosen?.address ?? '';
+    return chosen !== undefined;
+  }
+
+  #changed(): void {
+    if (!this.#isClosed) this.#deps.onChange();
+  }
+}

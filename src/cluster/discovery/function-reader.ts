@@ -1,0 +1,81 @@
+/**
+ * Reads the addresses of all processes from a function of the application. The function cannot be copied to the shard worker,
+ * so the worker asks the application's thread through a port of its own. Each `ask` gets exactly one reply.
+ */
+import { once } from 'node:events';
+import { MessageChannel, type MessagePort } from 'node:worker_threads';
+import { withoutCredentials } from '../../errors.js';
+import { messageOf } from '../../kinds.js';
+import type { ListPeers } from '../../options/discovery.js';
+import { type AddressReader, checkAddresses } from './addresses.js';
+
+type Question = 'ask' | 'cancel';
+type Reply = { readonly addresses: readonly string[] } | { readonly problem: string };
+
+/** The error of an HTTP client can contain a whole page, and the problem is repeated in logs. */
+const PROBLEM_LENGTH_MAX = 300;
+
+/**
+ * Runs on the application's thread. Returns the port for {@link functionReader}. When that port is closed or its thread
+ * ends, a running call of `listPeers` is aborted, and nothing remains.
+ */
+export function serveListPeers(listPeers: ListPeers): MessagePort {
+  const { port1: port, port2 } = new MessageChannel();
+  let running: AbortController | undefined;
+  const finish = (reply: Reply): void => {
+    running = undefined;
+    port.postMessage(reply);
+  };
+  const cancel = (): void => {
+    running?.abort();
+    if (running !== undefined) finish({ problem: 'the call was aborted' });
+  };
+  const ask = async (): Promise<void> => {
+    const call = new AbortController();
+    running = call;
+    const reply = await replyOf(listPeers, call.signal);
+    if (running === call) finish(reply);
+  };
+  port.on('message', (question: Question) => (question === 'ask' ? void ask() : cancel()));
+  port.on('close', cancel).unref();
+  return port2;
+}
+
+/** Never rejects. The answer is checked on this thread, because an invalid one may be huge, or impossible to copy. */
+async function replyOf(listPeers: ListPeers, signal: AbortSignal): Promise<Reply> {
+  try {
+    return { addresses: checkAddresses(await listPeers(signal)) };
+  } catch (error) {
+    try {
+      return { problem: withoutCredentials(messageOf(error)).slice(0, PROBLEM_LENGTH_MAX) };
+    } catch {
+      return { problem: 'it has thrown a value without a text' };
+    }
+  }
+}
+
+/** Runs on the shard worker. `port` is the result of {@link serveListPeers}. */
+export function functionReader(port: MessagePort): AddressReader {
+  let isReplyDue = false;
+  const send = (question: Question) => port.postMessage(question);
+  port.on('message', () => {
+    isReplyDue = false;
+  });
+  return {
+    label: 'the function in peers',
+    async read(signal) {
+      // The reply to a cancelled question is too old for this one. Waiting for it also keeps questions from piling up
+      // while the application's thread is blocked.
+      if (isReplyDue) await once(port, 'message', { signal });
+      isReplyDue = true;
+      send('ask');
+      const [reply]: Reply[] = await once(port, 'message', { signal }).catch((error) => {
+        send('cancel');
+        throw error;
+      });
+      if (reply !== undefined && 'addresses' in reply) return reply.addresses;
+      throw new Error(reply?.problem);
+    },
+    close: () => port.close(),
+  };
+}

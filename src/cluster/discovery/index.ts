@@ -1,0 +1,26 @@
+/** Creates the list of peers on the shard worker. */
+import type { PeerSource } from '../../options/discovery.js';
+import { processClock } from '../clock.js';
+import { FixedList, type PeerList } from '../members/peer-list.js';
+import type { WorkerSetup } from '../protocol.js';
+import type { AddressReader } from './addresses.js';
+import { DiscoveredList, type DiscoveryDeps } from './discovered-list.js';
+import { dnsReader } from './dns-reader.js';
+import { functionReader } from './function-reader.js';
+
+/** Returns the list that the option `peers` describes. Call `start` when the `Link` listens. */
+export function peerListOf(
+  { settings, listPort }: Pick<WorkerSetup, 'settings' | 'listPort'>,
+  deps: DiscoveryDeps,
+): PeerList & { start(): void; close(): Promise<void> } {
+  const { peerSource, peers, self } = settings;
+  if (peerSource !== undefined) return new DiscoveredList(readerOf(peerSource, listPort), deps);
+  return Object.assign(new FixedList(peers, self, processClock), { start() {}, async close() {} });
+}
+
+function readerOf(source: PeerSource, listPort: WorkerSetup['listPort']): AddressReader {
+  if (source.kind === 'addresses') return { label: 'the option peers', read: async () => source.addresses };
+  if (source.kind !== 'function') return dnsReader(source);
+  if (listPort === undefined) throw new TypeError('a function in peers needs listPort');
+  return functionReader(listPort);
+}

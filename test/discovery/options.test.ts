@@ -1,0 +1,122 @@
+/** The options of peers without names, and the names that they make up. */
+import { execFile } from 'node:child_process';
+import { existsSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { describe, expect, test } from 'vitest';
+import { RespPorts } from '../../src/cluster/worker/resp-ports.js';
+import { Identity } from '../../src/log/identity.js';
+import { optionsFromEnv } from '../../src/options/environment.js';
+import {
+  checkOpenOptions,
+  type OpenOptions,
+  withKeptName,
+  workerSettingsOf,
+} from '../../src/options/open.js';
+import { temporaryDirectory } from '../support/cluster.js';
+import { ROOT } from '../support/markdown.js';
+
+const peers = 'orders.internal:7700';
+const check = (options: OpenOptions) => checkOpenOptions({ peers, secret: 's', ...options });
+const onAll = (port: number) => expect.stringMatching(new RegExp(`^(\\[::\\]|0\\.0\\.0\\.0):${port}$`));
+
+describe('peers without names', () => {
+  const list = ['10.0.0.1:7601', 'b.internal:7601', '[fd00::3]:7601'];
+  test.each([
+    [peers, { kind: 'host', host: 'orders.internal', port: 7700 }, 7700, 60_000],
+    ['_holdfast._tcp.orders.internal', { kind: 'srv' }, 7600, 60_000],
+    [() => list, { kind: 'function' }, 7600, 60_000],
+    [list, { kind: 'addresses', addresses: list }, 7601, 0],
+    [list.join(', '), { kind: 'addresses', addresses: list }, 7601, 0],
+  ])('can be %s', (given, peerSource, port, listLagMs) => {
+    const settings = structuredClone(workerSettingsOf(check({ peers: given })));
+    expect(settings).toMatchObject({ peerSource, listLagMs, listen: onAll(port), isDiscovered: true });
+    expect(settings).toMatchObject({ voters: 3, replaceAfterMs: 30_000, readLeases: true });
+    expect(settings.peers).toEqual([{ name: settings.self.name, address: '' }]);
+  });
+
+  test('can be set by variables', () => {
+    const env = { PEERS: '_holdfast._tcp.orders', VOTERS: '5', LIST_LAG_MS: '10s', RECOVERY: 'manual' };
+    const named = Object.entries(env).map(([name, text]) => [`HOLDFAST_${name}`, text]);
+    expect(check(optionsFromEnv({}, Object.fromEntries(named)))).toMatchObject({
+      peerSource: { kind: 'srv', name: env.PEERS },
+      voters: 5,
+      listLagMs: 10_000,
+      recovery: 'manual',
+    });
+  });
+
+  test('leave the defaults of peers with names as they are', () => {
+    const named = check({ name: 'a', peers: 'a=127.0.0.1:1' });
+    expect(named).toMatchObject({
+      isDiscovered: false,
+      voters: undefined,
+      listLagMs: 0,
+      replaceAfterMs: undefined,
+    });
+  });
+
+  test('let a replica listen only where it is told to', () => {
+    expect(check({ role: 'replica' }).listen).toBeUndefined();
+    expect(check({ role: 'replica', listen: '127.0.0.1:1' }).listen).toBe('127.0.0.1:1');
+  });
+
+  test.each<[OpenOptions, string]>([
+    [{ secret: undefined }, 'could act as a peer'],
+    [{ copies: 3, shards: 4, dir: 'data' }, 'shards are placed on the names'],
+    [{ name: 'a', peers: 'a=h:1', voters: 3 }, 'voters needs peers without names'],
+    [{ peers: 'orders.internal' }, 'the port is missing'],
+    [{ peers: [] }, 'must not be empty'],
+    [{ peers: '0.0.0.0:7600' }, 'belongs in listen'],
+    [{ peers: '10.0.0.1:7600' }, 'waits for 3 voters, but peers lists only 1'],
+    [{ peers: 'h:1,h:2,h:3' }, 'set listen'],
+    [{ peers: 'a=h:1,h:2' }, 'is not name=host:port'],
+  ])('refuse %j', (options, reason) => {
+    expect(() => check(options)).toThrow(reason);
+  });
+
+  test('send Redis clients to the address at which a process is found, and nowhere before that', () => {
+    const { host = '', isShared } =
+      check({ resp: { port: 1, host: '0.0.0.0', password: 'p' } }).resp?.discovery ?? {};
+    expect(isShared).toBe(true);
+    const ports = new RespPorts();
+    const peer = { id: 1, name: 'a', isMember: true, hasVote: true, up: true, error: undefined };
+    ports.set(peer, { address: `${host}:6379`, isTls: false });
+    const portAt = (address: string) => ports.addTo([{ ...peer, address }])[0]?.resp?.address;
+    expect([portAt(''), portAt('10.0.0.7:7600')]).toEqual([undefined, '10.0.0.7:6379']);
+    expect(check({ resp: { port: 1 } }).resp?.discovery.isShared).toBe(false);
+    expect(check({ resp: { port: 1 }, listen: '127.0.0.1:2' }).resp?.discovery.isShared).toBe(true);
+  });
+});
+
+describe('a made-up name', () => {
+  const nameOf = async (options: OpenOptions) => (await withKeptName(check(options))).self.name;
+
+  test('is new at each start, unless a directory keeps it', async () => {
+    using parent = temporaryDirectory();
+    const dir = join(parent.path, 'data');
+    expect(await nameOf({})).not.toBe(await nameOf({}));
+    expect(await nameOf({ dir })).toBe(await nameOf({ dir }));
+    expect(await nameOf({ dir, name: 'given' })).toBe('given');
+    expect(existsSync(join(dir, '.gitignore'))).toBe(true);
+  });
+
+  test('yields to the name in the identity, and survives damage to both files', async () => {
+    using dir = temporaryDirectory();
+    Identity.open(dir.path, { name: 'a' }).close(true);
+    expect(await nameOf({ dir: dir.path })).toBe('a');
+    for (const file of ['identity', 'name']) writeFileSync(join(dir.path, file), Buffer.alloc(20));
+    expect(await nameOf({ dir: dir.path })).toBe(await nameOf({ dir: dir.path }));
+  });
+
+  test('is the same for processes that open empty directories at once', async () => {
+    using parent = temporaryDirectory();
+    const script = `
+      const { keptName } = await import('${ROOT}dist/log/kept-name.js');
+      while (Date.now() < ${Date.now() + 1_000});
+      for (let i = 0; i < 100; i++) console.log(keptName('${parent.path}/' + i, 'p' + process.pid));`;
+    const run = () => promisify(execFile)(process.execPath, ['--input-type=module', '-e', script]);
+    const [first, ...others] = (await Promise.all([run(), run(), run()])).map(({ stdout }) => stdout);
+    expect(others).toEqual([first, first]);
+  });
+});
