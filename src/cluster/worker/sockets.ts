@@ -17,12 +17,11 @@ import type { TlsMaterial } from '../../net/tls.js';
 import { type Configuration, type Member, memberOf, versionOf } from '../../raft/configuration.js';
 import type { Heartbeat, HeartbeatReply, MemberId, Message } from '../../raft/types.js';
 import { clearInterval, clearTimeout, setInterval, setTimeout } from '../../timers.js';
-import { processClock } from '../clock.js';
+import { peerListOf } from '../discovery/index.js';
 import { readFounding } from '../members/founding.js';
 import { KnownMembers } from '../members/known-members.js';
 import type { Listing } from '../members/listing.js';
 import type { Membership } from '../members/membership.js';
-import { FixedList } from '../members/peer-list.js';
 import type { HostEvent, HostStatus, PeerInfo, ShardReport, WorkerSetup } from '../protocol.js';
 import { decodeRollCall, type RollCallMessage } from '../roll-call/messages.js';
 import type { RollCallShard } from '../roll-call/roll-call.js';
@@ -80,6 +79,8 @@ export class Sockets implements Network {
   readonly #subscribers: SubscriberCounts;
   #self: Member;
   readonly listed: ListedPeers;
+  readonly #list: ReturnType<typeof peerListOf>;
+  #tls: TlsMaterial | undefined;
   readonly known: KnownMembers;
   readonly service: MemberService;
   #announced = '';
@@ -99,7 +100,16 @@ export class Sockets implements Network {
     owner: SocketsOwner,
   ) {
     this.#self = memberOf(self);
-    const list = new FixedList(setup.settings.peers, setup.settings.self, processClock);
+    this.#tls = setup.tls;
+    const list = peerListOf(setup, {
+      runId: setup.runId,
+      credentials: () => ({ secret: setup.secret, tls: this.#tls }),
+      isUp: (id) => this.isUp(id),
+      isUrgent: () => this.listed.isUrgent,
+      onChange: () => this.listChanged(),
+      onRefused: (error) => owner.refused(undefined, error),
+    });
+    this.#list = list;
     this.known = new KnownMembers(this.#self, list, members);
     this.listed = new ListedPeers({
       self: self.id,
@@ -132,13 +142,16 @@ export class Sockets implements Network {
       this,
     );
     const isAlone =
-      setup.settings.listen === undefined && this.#targets().every(({ address }) => address === '');
+      !setup.settings.isDiscovered &&
+      setup.settings.listen === undefined &&
+      this.#targets().every(({ address }) => address === '');
     this.#link = isAlone ? undefined : this.#newLink(setup);
   }
 
   /** Listens and connects to the peers. Rejects with `IO` if the process cannot listen on its address. */
   async start(): Promise<void> {
     await this.#link?.start();
+    this.#list.start();
     this.announce();
     this.#placementTimer = setInterval(() => {
       this.#transferShards();
@@ -194,10 +207,11 @@ export class Sockets implements Network {
     clearTimeout(this.#foundingTimer);
     this.listed.rollCall.stop();
     this.#subscribers.close();
-    await this.#link?.close();
+    await Promise.all([this.#list.close(), this.#link?.close()]);
   }
 
   setTls(tls: TlsMaterial): void {
+    this.#tls = tls;
     this.#link?.setTls(tls);
   }
 
