@@ -54,3 +54,13 @@ export const processClock: Clock = {
     return () => clearTimeout(timer);
   },
 };
+
+/** Runs `work` every `ms`. Returns a function that ends this, which `work` may also call. */
+export function repeat(clock: Pick<Clock, 'after'>, ms: Milliseconds, work: () => void): () => void {
+  const run = (): void => {
+    cancel = clock.after(ms, run);
+    work();
+  };
+  let cancel = clock.after(ms, run);
+  return () => cancel();
+}

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { processClock } from '../../src/cluster/clock.js';
 import { votersStatus } from '../../src/cluster/followers.js';
 import type { PeerInfo, ShardReport } from '../../src/cluster/protocol.js';
 import { MemberService, type MemberServiceDeps } from '../../src/cluster/worker/member-service.js';
@@ -35,7 +36,7 @@ function serviceOf(up: readonly string[], deps: Partial<MemberServiceDeps> = {})
     recover: () => ({ done: true }),
     peers: () => peers,
     areOthersStopping: () => false,
-    now: () => 0,
+    clock: { ...processClock, now: () => 0 },
     ...deps,
   });
   service.reported([REPORT]);

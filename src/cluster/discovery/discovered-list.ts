@@ -15,8 +15,7 @@ import { connectClient } from '../../net/status-client.js';
 import type { PeerCredentials } from '../../net/tls.js';
 import { memberIdOf } from '../../raft/configuration.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
-import { clearInterval, clearTimeout, setInterval, setTimeout } from '../../timers.js';
-import { processClock } from '../clock.js';
+import { type Clock, processClock, repeat } from '../clock.js';
 import type { FoundProcess, ListAnswer, PeerList } from '../members/peer-list.js';
 import { type AddressReader, checkAddresses } from './addresses.js';
 
@@ -34,6 +33,9 @@ export interface DiscoveryDeps {
   onChange(): void;
   /** A probe was refused, as for a wrong secret. Called again for each attempt. */
   onRefused(error: HoldfastError): void;
+  /** The simulator replaces the clock, and the handshake that asks who runs at an address. */
+  readonly clock?: Pick<Clock, 'now' | 'after'>;
+  readonly probe?: (address: string) => Promise<Hello>;
 }
 
 /** How often a {@link DiscoveredList} acts, in milliseconds. */
@@ -89,6 +91,7 @@ export class DiscoveredList implements PeerList {
   readonly #reader: AddressReader;
   readonly #deps: DiscoveryDeps;
   readonly #pace: Pace;
+  readonly #clock: Pick<Clock, 'now' | 'after'>;
   #listed = new Map<string, Listed>();
   /** Set while a question runs. */
   #question: AbortController | undefined;
@@ -96,26 +99,27 @@ export class DiscoveredList implements PeerList {
   /** The running question and probes, for which {@link close} waits. */
   #asking: Promise<void> | undefined;
   readonly #probes = new Set<Promise<void>>();
-  #ticker: NodeJS.Timeout | undefined;
+  #stopTicks: (() => void) | undefined;
   #isClosed = false;
 
   constructor(reader: AddressReader, deps: DiscoveryDeps, pace: Pace = PACE) {
     this.#reader = reader;
     this.#deps = deps;
     this.#pace = pace;
+    this.#clock = deps.clock ?? processClock;
   }
 
   /** Begins to read the list. The `Link` should listen already, so that the first probe finds this process. */
   start(): void {
-    if (this.#isClosed || this.#ticker !== undefined) return;
-    this.#ticker = setInterval(() => this.#tick(), this.#pace.probeMs);
+    if (this.#isClosed || this.#stopTicks !== undefined) return;
+    this.#stopTicks = repeat(this.#clock, this.#pace.probeMs, () => this.#tick());
     this.#tick();
   }
 
   /** Ends the question and the probes. No callback is called afterwards. Idempotent. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    clearInterval(this.#ticker);
+    this.#stopTicks?.();
     this.#question?.abort();
     for (const listed of this.#listed.values()) listed.probe?.abort();
     await Promise.all([this.#asking, ...this.#probes]);
@@ -141,7 +145,7 @@ export class DiscoveredList implements PeerList {
 
   #tick(): void {
     const everyMs = this.#deps.isUrgent() ? this.#pace.urgentAskMs : this.#pace.askMs;
-    if (this.#question === undefined && processClock.now() - this.#askedAtMs >= everyMs)
+    if (this.#question === undefined && this.#clock.now() - this.#askedAtMs >= everyMs)
       this.#asking = this.#ask();
     this.#startProbes();
   }
@@ -149,17 +153,17 @@ export class DiscoveredList implements PeerList {
   async #ask(): Promise<void> {
     const { answerMs } = this.#pace;
     const question = new AbortController();
-    const askedAtMs = processClock.now();
+    const askedAtMs = this.#clock.now();
     this.#question = question;
     this.#askedAtMs = askedAtMs;
-    const timer = setTimeout(() => question.abort(), answerMs);
+    const cancel = this.#clock.after(answerMs, () => question.abort());
     try {
       this.#accept({ addresses: checkAddresses(await this.#reader.read(question.signal)), askedAtMs });
     } catch (error) {
       const reason = question.signal.aborted ? `no answer within ${answerMs} ms` : messageOf(error);
       this.problem = `${this.#reader.label} gives no list of peers: ${reason}`;
     }
-    clearTimeout(timer);
+    cancel();
     this.#question = undefined;
     this.#changed();
     this.#startProbes();
@@ -177,7 +181,7 @@ export class DiscoveredList implements PeerList {
   /** Probes the addresses without a connected process. Those that have waited longest come first. */
   #startProbes(): void {
     if (this.#isClosed) return;
-    const nowMs = processClock.now();
+    const nowMs = this.#clock.now();
     const isUrgent = this.#deps.isUrgent();
     const due: Listed[] = [];
     for (const listed of this.#listed.values()) {
@@ -203,13 +207,12 @@ export class DiscoveredList implements PeerList {
   }
 
   async #probe(listed: Listed): Promise<void> {
-    const { address, lookup, process: before, error: errorBefore } = listed;
+    const { address, process: before, error: errorBefore } = listed;
     listed.probe = new AbortController();
     const { signal } = listed.probe;
     try {
-      const client = await connectClient(address, this.#deps.credentials(), undefined, signal, lookup);
-      await client.close();
-      if (!signal.aborted) this.#found(listed, client.hello);
+      const hello = await (this.#deps.probe?.(address) ?? this.#handshake(listed, signal));
+      if (!signal.aborted) this.#found(listed, hello);
     } catch (error) {
       // The previous process may have moved away, and connect from elsewhere. It must then not pass for the unknown
       // process that has this address now.
@@ -217,13 +220,19 @@ export class DiscoveredList implements PeerList {
       listed.error = error as HoldfastError;
     }
     listed.probe = undefined;
-    listed.probedAtMs = processClock.now();
+    listed.probedAtMs = this.#clock.now();
     listed.attempts += 1;
     if (signal.aborted) return;
     const { process, error } = listed;
     if (error !== undefined && listed.isRefused) this.#deps.onRefused(error);
     if (this.#findOwnAddress() || process !== before || error?.message !== errorBefore?.message)
       this.#changed();
+  }
+
+  async #handshake({ address, lookup }: Listed, signal: AbortSignal): Promise<Hello> {
+    const client = await connectClient(address, this.#deps.credentials(), undefined, signal, lookup);
+    await client.close();
+    return client.hello;
   }
 
   #found(listed: Listed, { name, incarnation, runId }: Hello): void {
@@ -236,7 +245,7 @@ export class DiscoveredList implements PeerList {
       if (other.process?.id === id && ![runId, this.#deps.runId].includes(other.process.runId))
         other.process = undefined;
     }
-    listed.process = { id, name, runId, sinceMs: processClock.now() };
+    listed.process = { id, name, runId, sinceMs: this.#clock.now() };
   }
 
   /**

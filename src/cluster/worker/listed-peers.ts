@@ -1,7 +1,6 @@
 /** Connects the list of peers and the roll calls of a process to its sockets and its application. */
 import { isDeepStrictEqual } from 'node:util';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
-import { processClock } from '../clock.js';
 import { type Listing, listedByMs, listingOf } from '../members/listing.js';
 import type { PeerList } from '../members/peer-list.js';
 import type { HostEvent, ListWait, WorkerSetup } from '../protocol.js';
@@ -10,7 +9,10 @@ import { describeWait } from '../roll-call/wait-text.js';
 
 /** Dependencies of {@link ListedPeers}. */
 export interface ListedPeersDeps
-  extends Pick<RollCallDeps, 'self' | 'list' | 'network' | 'founding' | 'shard' | 'keepOnly' | 'guard'> {
+  extends Pick<
+    RollCallDeps,
+    'self' | 'list' | 'clock' | 'network' | 'founding' | 'shard' | 'keepOnly' | 'guard'
+  > {
   readonly settings: WorkerSetup['settings'];
   readonly emit: (event: HostEvent) => void;
 }
@@ -20,12 +22,13 @@ export class ListedPeers {
   readonly rollCall: RollCall;
   readonly list: PeerList;
   readonly #deps: ListedPeersDeps;
-  readonly #startedAtMs = processClock.now();
+  readonly #startedAtMs: Milliseconds;
   #reportedWait: ListWait | undefined;
 
   constructor(deps: ListedPeersDeps) {
     const { role, recovery, dir, shards, voters, listLagMs } = deps.settings;
     this.#deps = deps;
+    this.#startedAtMs = deps.clock.now();
     this.list = deps.list;
     this.rollCall = new RollCall({
       ...deps,
@@ -35,7 +38,6 @@ export class ListedPeers {
       shardCount: shards,
       voters,
       listLagMs,
-      clock: processClock,
       onContinued: (shard, leader) => deps.emit({ event: 'rollCall', shard, leader }),
     });
   }
@@ -53,7 +55,7 @@ export class ListedPeers {
   get listedByMs(): Milliseconds | undefined {
     const { settings } = this.#deps;
     const untilMs = settings.role === 'member' ? listedByMs(this.listing, settings, this.#startedAtMs) : 0;
-    return processClock.now() < (untilMs ?? 0) ? untilMs : undefined;
+    return this.#deps.clock.now() < (untilMs ?? 0) ? untilMs : undefined;
   }
 
   /** Whether this process waits for news of the list, which should therefore be read more often. */

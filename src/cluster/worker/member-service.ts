@@ -13,7 +13,7 @@ import { type Configuration, revisionOf, votersOf } from '../../raft/configurati
 import { generationOf } from '../../raft/generation.js';
 import { hasQuorum, majority } from '../../raft/quorum.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
-import { clearTimeout, setTimeout } from '../../timers.js';
+import type { Clock } from '../clock.js';
 import { readMembers } from '../members/founding.js';
 import { type Listing, readListing } from '../members/listing.js';
 import type { HostStatus, PeerInfo, ShardReport } from '../protocol.js';
@@ -43,7 +43,7 @@ export interface MemberServiceDeps {
   readonly peers: () => readonly PeerInfo[];
   /** Whether each connected process has reported {@link MemberService.isStopping}. */
   readonly areOthersStopping: () => boolean;
-  readonly now: () => Milliseconds;
+  readonly clock: Pick<Clock, 'now' | 'after'>;
 }
 
 /** Passes requests about the members to the leader of shard 0, and collects the reports of all leaders. */
@@ -87,11 +87,11 @@ export class MemberService {
     const id = ++this.#lastId;
     const frame = encodeJson(FrameKind.memberRequest, { id, request });
     if (to === 0 || !network.send(to, 'control', frame)) return noLeader;
-    this.#askedAtMs = this.#deps.now();
+    this.#askedAtMs = this.#deps.clock.now();
     const reply = await new Promise<unknown>((resolve) => {
-      const timer = setTimeout(() => resolve(noLeader), this.#replyMs);
+      const cancel = this.#deps.clock.after(this.#replyMs, () => resolve(noLeader));
       const end = (received: unknown): void => {
-        clearTimeout(timer);
+        cancel();
         resolve(received);
       };
       this.#pending.set(id, { to, end });
@@ -120,7 +120,7 @@ export class MemberService {
     const pending = this.#pending.get(id);
     // A reply without a waiting request came after the time limit. With the same limit, each repetition would
     // time out as well, so the limit doubles (rule E13).
-    const tookMs = pending === undefined ? this.#replyMs : this.#deps.now() - this.#askedAtMs;
+    const tookMs = pending === undefined ? this.#replyMs : this.#deps.clock.now() - this.#askedAtMs;
     this.#replyMs = Math.min(Math.max(2 * tookMs, REPLY_MS.min), REPLY_MS.max);
     pending?.end(reply);
   }
@@ -140,7 +140,7 @@ export class MemberService {
    * higher one.
    */
   reported(shards: readonly ShardReport[]): void {
-    const atMs = this.#deps.now();
+    const atMs = this.#deps.clock.now();
     for (const report of shards) {
       if ((this.#reports.get(report.shard)?.term ?? 0) <= report.term)
         this.#reports.set(report.shard, { ...report, atMs });
@@ -158,7 +158,9 @@ export class MemberService {
   }
 
   #hasLeader(shard: ShardId): boolean {
-    return this.#deps.now() - (this.#reports.get(shard)?.atMs ?? Number.NEGATIVE_INFINITY) <= REPORT_MS_MAX;
+    return (
+      this.#deps.clock.now() - (this.#reports.get(shard)?.atMs ?? Number.NEGATIVE_INFINITY) <= REPORT_MS_MAX
+    );
   }
 
   /** Whether one of these members has a copy of a shard, or is due one. Otherwise it does not depend on that shard's leader. */

@@ -5,19 +5,16 @@ import { HoldfastError, protocolError } from '../../errors.js';
 import type { RespPort } from '../../events.js';
 import { limits } from '../../limits.js';
 import type { FoundingRecord } from '../../log/identity.js';
-import { native } from '../../native/addon.js';
 import { type Frame, FrameKind } from '../../net/codec/frame.js';
 import { decodeJson, encodeJson } from '../../net/codec/json-body.js';
 import { decodeHeartbeatReplies, decodeHeartbeats, decodeMessage } from '../../net/codec/message-codec.js';
 import { zeroId } from '../../net/handshake.js';
-import { Link } from '../../net/link.js';
 import type { LinkTarget } from '../../net/link-targets.js';
 import type { PeerConnection } from '../../net/peer-link.js';
 import type { TlsMaterial } from '../../net/tls.js';
 import { type Configuration, type Member, memberOf, versionOf } from '../../raft/configuration.js';
 import type { Heartbeat, HeartbeatReply, MemberId, Message } from '../../raft/types.js';
-import { clearInterval, clearTimeout, setInterval, setTimeout } from '../../timers.js';
-import { peerListOf } from '../discovery/index.js';
+import { repeat } from '../clock.js';
 import { readFounding } from '../members/founding.js';
 import { KnownMembers } from '../members/known-members.js';
 import type { Listing } from '../members/listing.js';
@@ -30,7 +27,7 @@ import { ListedPeers } from './listed-peers.js';
 import { decodeReport, MemberService, type Report, shardReportOf } from './member-service.js';
 import { type Move, Placement } from './placement.js';
 import { RespPorts } from './resp-ports.js';
-import { SubscriberCounts } from './subscriber-counts.js';
+import { type PeerLinks, processSockets, type SocketsPlatform } from './sockets-platform.js';
 
 /** Handles the messages and events of the connections. */
 export interface SocketsOwner {
@@ -70,16 +67,17 @@ const PLACEMENT_EVERY_MS = 500;
 export class Sockets implements Network {
   readonly #membership: Membership;
   readonly #owner: SocketsOwner;
-  readonly #link: Link | undefined;
+  readonly #link: PeerLinks | undefined;
+  readonly #platform: SocketsPlatform;
   readonly connected = new Map<MemberId, ConnectedPeer>();
   /** The connected processes that have reported `isStopping`. */
   readonly #stopping = new Set<MemberId>();
   readonly #placement = new Placement();
   readonly #respPorts = new RespPorts();
-  readonly #subscribers: SubscriberCounts;
+  readonly #subscribers: ReturnType<SocketsPlatform['subscribers']>;
   #self: Member;
   readonly listed: ListedPeers;
-  readonly #list: ReturnType<typeof peerListOf>;
+  readonly #list: ReturnType<SocketsPlatform['list']>;
   #tls: TlsMaterial | undefined;
   readonly known: KnownMembers;
   readonly service: MemberService;
@@ -91,17 +89,19 @@ export class Sockets implements Network {
   /** What all connected processes have received. */
   #reportedState: string | undefined;
   readonly #isReplica: boolean;
-  #placementTimer: NodeJS.Timeout | undefined;
-  #foundingTimer: NodeJS.Timeout | undefined;
+  #cancelPlacement: (() => void) | undefined;
+  #cancelFounding: (() => void) | undefined;
 
   constructor(
     setup: WorkerSetup,
     { self, membership, members }: { self: Member; membership: Membership; members: readonly Member[] },
     owner: SocketsOwner,
+    platform: SocketsPlatform = processSockets,
   ) {
+    this.#platform = platform;
     this.#self = memberOf(self);
     this.#tls = setup.tls;
-    const list = peerListOf(setup, {
+    const list = platform.list(setup, {
       runId: setup.runId,
       credentials: () => ({ secret: setup.secret, tls: this.#tls }),
       isUp: (id) => this.isUp(id),
@@ -115,6 +115,7 @@ export class Sockets implements Network {
       self: self.id,
       settings: setup.settings,
       list,
+      clock: platform.clock,
       network: this,
       founding: membership,
       shard: (shard) => owner.rollCallShard(shard),
@@ -134,10 +135,10 @@ export class Sockets implements Network {
       recover: (request) => owner.recover(request),
       peers: () => this.#infos(),
       areOthersStopping: () => [...this.connected.keys()].every((peer) => this.#stopping.has(peer)),
-      now: () => native.boottimeMs(),
+      clock: platform.clock,
     });
     this.#owner = owner;
-    this.#subscribers = new SubscriberCounts(
+    this.#subscribers = platform.subscribers(
       setup.shards.map(({ replica }) => replica),
       this,
     );
@@ -153,21 +154,21 @@ export class Sockets implements Network {
     await this.#link?.start();
     this.#list.start();
     this.announce();
-    this.#placementTimer = setInterval(() => {
+    this.#cancelPlacement = repeat(this.#platform.clock, PLACEMENT_EVERY_MS, () => {
       this.#transferShards();
       this.#membership.admit();
       this.#subscribers.send();
       this.listed.reportWait();
-    }, PLACEMENT_EVERY_MS);
+    });
     this.#guardFounding(() => this.listed.rollCall.start());
   }
 
   /** Allows this process to found a cluster after `delayMs`. */
   foundAfter(delayMs: number): void {
-    this.#foundingTimer = setTimeout(() => {
+    this.#cancelFounding = this.#platform.clock.after(delayMs, () => {
       this.#membership.start();
       this.#tickRollCall();
-    }, delayMs);
+    });
   }
 
   #tickRollCall(): void {
@@ -203,8 +204,8 @@ export class Sockets implements Network {
 
   /** Closes all connections. */
   async close(): Promise<void> {
-    clearInterval(this.#placementTimer);
-    clearTimeout(this.#foundingTimer);
+    this.#cancelPlacement?.();
+    this.#cancelFounding?.();
     this.listed.rollCall.stop();
     this.#subscribers.close();
     await Promise.all([this.#list.close(), this.#link?.close()]);
@@ -368,7 +369,7 @@ export class Sockets implements Network {
     const isCutOff = [...this.#votersOf.values()].some((count) => count > (this.#voters ?? count));
     if (isCutOff !== this.#isCutOff) this.#owner.emit({ event: 'cutOff', isCutOff });
     this.#isCutOff = isCutOff;
-    for (const move of this.#placement.moves(this.#self.id, statuses, native.boottimeMs()))
+    for (const move of this.#placement.moves(this.#self.id, statuses, this.#platform.clock.now()))
       this.#owner.transfer(move);
   }
 
@@ -384,8 +385,8 @@ export class Sockets implements Network {
     this.#link?.disconnect(id, error);
   }
 
-  #newLink(setup: WorkerSetup): Link {
-    return new Link({
+  #newLink(setup: WorkerSetup): PeerLinks {
+    return this.#platform.link({
       peers: this.#targets(),
       listen: setup.settings.listen,
       tls: setup.tls,
@@ -423,7 +424,7 @@ export class Sockets implements Network {
 
   #connect(peer: ConnectedPeer): void {
     this.connected.set(peer.id, peer);
-    if (peer.role !== 'replica') this.#placement.up(peer.id, native.boottimeMs());
+    if (peer.role !== 'replica') this.#placement.up(peer.id, this.#platform.clock.now());
     this.announce();
     this.#owner.up(peer);
     this.#subscribers.up(peer);

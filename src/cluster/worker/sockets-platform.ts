@@ -1,0 +1,39 @@
+/** The parts of `Sockets` that need the operating system. The simulator replaces them, and runs all the rest. */
+import { Link, type LinkOptions } from '../../net/link.js';
+import { type Clock, processClock } from '../clock.js';
+import { peerListOf } from '../discovery/index.js';
+import type { Network } from '../transport.js';
+import { SubscriberCounts } from './subscriber-counts.js';
+
+/** The connections of one process, as `Sockets` uses them. */
+export type PeerLinks = Pick<
+  Link,
+  | 'start'
+  | 'close'
+  | 'setPeers'
+  | 'setTls'
+  | 'disconnect'
+  | 'keepOnly'
+  | 'send'
+  | 'sendFrames'
+  | 'sendHeartbeat'
+  | 'hasCapacity'
+  | 'queuedBytes'
+  | 'statistics'
+>;
+
+/** The clock of `Sockets`, and the functions that create its connections, its list of peers and its counts of subscribers. */
+export interface SocketsPlatform {
+  readonly clock: Pick<Clock, 'now' | 'after'>;
+  readonly list: typeof peerListOf;
+  link(options: LinkOptions): PeerLinks;
+  subscribers(keyspaces: readonly number[], network: Network): Pick<SubscriberCounts, keyof SubscriberCounts>;
+}
+
+/** The real clock, sockets and DNS of this process. */
+export const processSockets: SocketsPlatform = {
+  clock: processClock,
+  list: peerListOf,
+  link: (options) => new Link(options),
+  subscribers: (keyspaces, network) => new SubscriberCounts(keyspaces, network),
+};
