@@ -9,11 +9,25 @@ import { failureOf } from '../call-error.js';
 import { requestOf } from '../client-api.js';
 import type { RequestRunner } from '../executor.js';
 import { checkNames, checkSignal } from '../options.js';
-import { Transaction } from './transaction.js';
 
 const WAIT_MS = 10_000;
 /** Number of counters for tokens. Names share them, so that a released lock leaves no key of its own. */
 const COUNTERS = 256;
+
+/**
+ * Takes the lock `KEYS[1]` for the owner `ARGV[1]` and for `ARGV[2]` milliseconds. Returns the token, or 0 if the lock is held.
+ *
+ * The counter `KEYS[2]` makes each token higher than the previous one, whatever the clocks do. But a store can lose its last
+ * writes, and the counter would then repeat their tokens. So a token is also at least the time in microseconds. That has
+ * to be the time of the store: a request can wait through the whole outage, so the time of its caller can be older than
+ * a lost token. Only a missing counter starts at the caller's time `ARGV[3]`, because a test can stop the clock of the store.
+ */
+const TAKE = `
+if not redis.call('SET', KEYS[1], ARGV[1], 'NX', 'PX', ARGV[2]) then return 0 end
+local time = redis.call('TIME')
+local token = math.max((redis.call('GET', KEYS[2]) or ARGV[3]) + 1, time[1] * 1000000 + time[2])
+redis.call('SET', KEYS[2], string.format('%.0f', token))
+return token`;
 
 /** Options of `lock`. */
 export interface LockOptions {
@@ -56,7 +70,8 @@ export class Lock implements AsyncDisposable {
 
   /**
    * The fencing token: a safe integer above those of all earlier holders. A holder can pause beyond its time
-   * limit. So the protected resource should refuse tokens below the highest that it has seen.
+   * limit. So the protected resource should refuse tokens below the highest that it has seen. Tokens also
+   * grow after the store has lost its last writes, unless its clock was set back meanwhile.
    */
   get token(): number {
     return this.#token;
@@ -107,18 +122,10 @@ export class Lock implements AsyncDisposable {
   }
 
   async #take(): Promise<boolean> {
-    const multi = new Transaction<string, 'promised', []>(
-      (requests) => this.#runner.transaction(requests),
-      false,
-    );
-    // A counter starts at the time in microseconds, so that tokens also grow after it was flushed or evicted.
-    const [, token, isTaken] = await multi
-      .setnx(this.#counter, Math.floor(native.wallMs()) * 1000)
-      .incr(this.#counter)
-      .set(this.#key, this.#owner, { nx: true, px: this.#ttlMs })
-      .exec();
-    this.#token = token;
-    return isTaken;
+    const startUs = Math.floor(native.wallMs()) * 1000;
+    const request = requestOf(['EVAL', TAKE, 2, this.#key, this.#counter, this.#owner, this.#ttlMs, startUs]);
+    this.#token = Number(await this.#runner.execute(request).catch(failureOf(request)));
+    return this.#token > 0;
   }
 
   #call(command: string, ...args: Argument[]): Promise<ReplyValue> {
