@@ -40,6 +40,12 @@ export function lostEntryError(shard: number, index: LogIndex): HoldfastError {
   return new HoldfastError('LOST_STATE', message);
 }
 
+/** The message of a peer that has applied an entry which the leader lacks (rule P4). */
+export const LOST_COMMIT =
+  'this peer has applied writes that the cluster has lost. The cause can be a crash of most voters without dir, ' +
+  "or a power failure with fsync: 'everysec'. " +
+  'When it is opened again, it copies the data from the others';
+
 /** The comparisons of a leader that are in progress. */
 export class Comparisons {
   readonly #open = new Map<LogIndex, Map<MemberId, string>>();

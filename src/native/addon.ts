@@ -223,6 +223,8 @@ export interface NativeReplicaState {
   /** The clocks of the last applied entry. */
   readonly time: NativeGroupTime;
   readonly sessions: Buffer;
+  /** The first entry of each of the newest 1,024 terms, in ascending order (rule P5). */
+  readonly terms: readonly { readonly index: number; readonly term: number }[];
 }
 
 /** What `statistics` reports. */

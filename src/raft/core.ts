@@ -129,6 +129,18 @@ export class Core {
     return electorateOf(this.configuration).filter((id) => id !== this.id);
   }
 
+  /**
+   * Called with an index that the leader has reported after it has committed an entry of its own term. The entry at such an
+   * index has the current term. Throws `LOST_STATE` if this peer has committed another one there (rule P4).
+   *
+   * Suppose that a replica has applied the entries up to 100, and that a majority loses those after 90. The next leader
+   * commits entry 91. Its heartbeats, grants and replies to read barriers use the control connection, so they can arrive
+   * before the `append` that shows the conflict. Because 100 is above 91, the replica would take its memory for current.
+   */
+  checkLeaderIndex(index: LogIndex): void {
+    if (index > 0 && index <= this.commit) this.log.native.checkCommitted(index, this.term);
+  }
+
   /** Returns a random time, uniform in [from, to). */
   between(from: Milliseconds, to: Milliseconds): Milliseconds {
     return from + this.random() * (to - from);

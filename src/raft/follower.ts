@@ -56,6 +56,8 @@ export class Follower {
   onHeartbeat(message: Heartbeat): void {
     this.#leaderSentAt = Math.max(this.#leaderSentAt, message.sentAt);
     const { output, id, term, now, holding, installing, log } = this.#core;
+    // Without these two signs, the leader may not have committed its no-op entry yet.
+    if (message.leased || message.echoAt > 0) this.#core.checkLeaderIndex(message.commit);
     log.native.heartbeat(now, message.commit, message.time);
     if (holding.isSpread && holding.needsLog) holding.noteUse();
     if (message.echoAt > 0 && message.echoAt <= now) {
@@ -87,6 +89,7 @@ export class Follower {
   }
 
   onLeaseGrant(message: LeaseGrant): void {
+    this.#core.checkLeaderIndex(message.index);
     this.readLease.onGrant(message, this.#core.log.get(Field.matched));
   }
 
@@ -141,9 +144,10 @@ export class Follower {
       core.log.native.checkCommitted(mark.index, mark.term);
       // The snapshot is not newer than this peer's commit index, so loading it could take the state back. The
       // refusal still reports how far the log matches, so that the leader continues with entries. Only
-      // durable entries are acknowledged (rule R7). Without syncs, the leader may have lost entries after
-      // `mark`, so those do not count (rule P4).
-      this.#replySnapshot(false, Math.min(core.unsynced ? mark.index : core.commit, core.log.durable));
+      // durable entries are acknowledged (rule R7). The entries after `mark` count only if this peer has
+      // committed one of the current term. Otherwise a majority may have lost them (rule P4).
+      const isCompared = core.log.get(Field.commitTerm) === core.term;
+      this.#replySnapshot(false, Math.min(isCompared ? core.commit : mark.index, core.log.durable));
       return 'refused';
     }
     core.installing = mark;

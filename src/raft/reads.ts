@@ -66,7 +66,9 @@ export class Reads {
    * that the index was the commit index at some time after the request.
    */
   onReadIndexReply(message: ReadIndexReply): void {
-    if (this.#forwarded.delete(message.id)) this.#reply(this.#core.id, message.id, message.index);
+    if (!this.#forwarded.delete(message.id)) return;
+    if (message.term === this.#core.term) this.#core.checkLeaderIndex(message.index);
+    this.#reply(this.#core.id, message.id, message.index);
   }
 
   /**

@@ -64,7 +64,7 @@ async function write(dir: string): Promise<{ crashed: Files; closed: Files }> {
   const configuration = { members: founding.members, outgoing: [] };
   const describe = () => ({
     mark,
-    state: { version: 1, time, configuration, sessions: Buffer.from('sessions') },
+    state: { version: 1, time, terms: [], configuration, sessions: Buffer.from('sessions') },
   });
   await new SnapshotStore({ clusterId, shard: 0 }, shard, systemIo).save(
     keyspace.id,

@@ -18,18 +18,23 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(dir, { recursive: true, force: true }));
 
-test('a snapshot contains keys, clocks and long sessions', async () => {
+test('a snapshot contains keys, clocks, terms and long sessions', async () => {
   const store = new SnapshotStore({ clusterId: 'c', shard: 0 }, dir, systemIo);
   const sessions = randomFillSync(Buffer.alloc(20_000_001));
   using saved = new Keyspace();
   using loaded = new Keyspace();
   saved.set('k', 'v');
   const configuration = { members: [{ id: 3, name: 'c', address: 'c:1' }], outgoing: [1, 2] };
-  const describe = () => ({ mark, state: { version: 1, time, configuration, sessions } });
+  const terms = [
+    { index: 1, term: 1 },
+    { index: 5, term: 2 ** 40 },
+  ];
+  const describe = () => ({ mark, state: { version: 1, time, terms, configuration, sessions } });
   await store.save(saved.id, describe, new AbortController().signal);
   const state = await store.loadAt(mark, loaded.id);
   expect(loaded.get('k')).toBe('v');
   expect([state.time, state.configuration]).toEqual([time, configuration]);
+  expect(state.terms).toEqual(terms);
   expect(state.sessions.equals(sessions)).toBe(true);
 });
 

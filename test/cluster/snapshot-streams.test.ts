@@ -138,7 +138,7 @@ class Peer {
       appliedTerm: 1,
       receivedBytes: 0,
       drop: () => {},
-      save: () => ({ version: 1, time, sessions: Buffer.alloc(0) }),
+      save: () => ({ version: 1, time, terms: [], sessions: Buffer.alloc(0) }),
       restore: ({ index }: { index: number }) => void Object.assign(this, { applied: index }),
     };
     const send = (to: number, frame: Uint8Array) => {

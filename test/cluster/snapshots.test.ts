@@ -126,7 +126,7 @@ const setUp = (overrides: Overrides = {}) => {
       appliedTerm: 1,
       receivedBytes: 0,
       drop: () => {},
-      save: () => ({ version: 1, time, sessions: Buffer.alloc(0) }),
+      save: () => ({ version: 1, time, terms: [], sessions: Buffer.alloc(0) }),
       restore: () => {},
     },
     log: {
@@ -157,7 +157,7 @@ const setUp = (overrides: Overrides = {}) => {
       load: async () => {
         note('load');
         await loading.passed;
-        return { version: 1, time, configuration, sessions: Buffer.alloc(0) };
+        return { version: 1, time, terms: [], configuration, sessions: Buffer.alloc(0) };
       },
       publish: async (draft) => draft,
       keepOnly: async () => {},

@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { MemberId } from '../../src/raft/types.js';
-import { Cluster, ofType, without } from './cluster.js';
+import { Cluster, type Filter, ofType, without } from './cluster.js';
 
 const DRAWS = [0.1, 0.8, 0.4, 0.95, 0.25, 0.6, 0.05];
 const RECOVERED_MS = 12_000;
@@ -99,5 +99,58 @@ describe('after a power failure', () => {
       expect(raft.followers().find((follower) => follower.id === 3)?.match).toBeLessThanOrEqual(SYNCED + 1);
     });
     fc.assert(property, { numRuns: 40 });
+  });
+});
+
+describe('a peer that has applied lost entries, and has received no entry of the next leader (P4)', () => {
+  const LOST_STATE = expect.objectContaining({ code: 'LOST_STATE' });
+
+  /** Peer 3 has applied more entries than the next leader has. It knows that leader from a heartbeat without a lease. */
+  function diverged() {
+    const cluster = written();
+    for (let i = 0; i < 3; i++) cluster.propose(1, 'lost');
+    cluster.settle();
+    for (const id of [1, 2]) cluster.losePower(id, SYNCED);
+    cluster.member(3).alive = false;
+    cluster.run(RECOVERED_MS);
+    cluster.member(3).alive = true;
+    cluster.pass(50, [1, 2]);
+    const heartbeat = cluster.drop(({ to }) => to === 3).find(({ type }) => type === 'heartbeat');
+    if (heartbeat?.type !== 'heartbeat') return expect.fail('no heartbeat');
+    cluster.give({ ...heartbeat, leased: false, echoAt: 0 });
+    return { cluster, heartbeat };
+  }
+
+  it('does not count as fresh or ready after a heartbeat', () => {
+    for (const proof of [{ leased: true }, { leased: false, echoAt: 1 }]) {
+      const { cluster, heartbeat } = diverged();
+      expect(() => cluster.give({ ...heartbeat, ...proof })).toThrow(LOST_STATE);
+    }
+  });
+
+  it('passes no read barrier', () => {
+    const { cluster } = diverged();
+    cluster.do(3, (raft) => raft.readIndex(cluster.now, 7));
+    const isDelivered: Filter = ({ to, type }) => to !== 3 || type === 'readIndexReply';
+    expect(() => cluster.deliver(isDelivered)).toThrow(LOST_STATE);
+    expect(cluster.member(3).reads).toEqual([]);
+  });
+
+  it('accepts no read lease', () => {
+    const { cluster, heartbeat } = diverged();
+    const { from, to, term, commit: index } = heartbeat;
+    cluster.do(3, (raft) => raft.wantReadLease(cluster.now, true));
+    cluster.give({ ...heartbeat, leased: false, echoAt: 0 });
+    const grant = {
+      type: 'leaseGrant',
+      from,
+      to,
+      term,
+      index,
+      repliedAt: cluster.now,
+      durationMs: 50,
+    } as const;
+    expect(() => cluster.give(grant)).toThrow(LOST_STATE);
+    expect(cluster.member(3).readLeaseUntil).toBe(0);
   });
 });

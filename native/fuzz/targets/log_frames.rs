@@ -26,6 +26,10 @@ impl Machine for State {
         EntryPayload::is_malformed(payload)
     }
 
+    fn begin_term(&mut self, _: Mark) -> Result<(), Fault> {
+        Ok(())
+    }
+
     fn apply(
         &mut self,
         index: Index,

@@ -7,6 +7,7 @@ use super::memory_limit::{MemoryLimitOptions, limited};
 use super::runtime::env::{is_main_thread, thread_state};
 use super::runtime::guard::{Refused, caught, guarded, panicked};
 use crate::clock::boottime_ns;
+use crate::keyspace::changes::history::{TermStart, Terms};
 use crate::keyspace::registry::{self, Registered};
 use crate::keyspace::{KeyHasher, Keyspace};
 use crate::log::Mailbox;
@@ -347,6 +348,17 @@ pub struct ReplicaState {
     pub time: GroupTime,
     /// The sessions.
     pub sessions: Buffer,
+    /// See [`Terms`].
+    pub terms: Vec<FirstEntry>,
+}
+
+/// See [`TermStart`].
+#[napi(object)]
+pub struct FirstEntry {
+    /// The index of the first entry of the term.
+    pub index: f64,
+    /// The term.
+    pub term: f64,
 }
 
 /// Returns the bytes of long requests of which parts are missing.
@@ -355,19 +367,30 @@ pub fn replica_received_bytes(id: u32) -> Result<f64, Refused> {
     with_replica(id, |replica| replica.received_bytes() as f64)
 }
 
-/// Returns the cluster version, the clocks and the sessions.
+/// Returns the cluster version, the clocks, the sessions and the terms.
 #[napi(catch_unwind)]
 pub fn replica_save(id: u32) -> Result<ReplicaState, Refused> {
+    let terms = registered(id)?.keyspace.listeners().history.terms();
+    let first_entry = |start: &TermStart| FirstEntry {
+        index: start.index as f64,
+        term: start.term as f64,
+    };
     with_replica(id, |replica| ReplicaState {
         version: replica.version().into(),
         time: replica.clocks().into(),
         sessions: replica.save_sessions().into(),
+        terms: terms.starts().iter().map(first_entry).collect(),
     })
 }
 
 /// Continues from a snapshot. Its keys must have been loaded.
 #[napi(catch_unwind)]
 pub fn replica_restore(id: u32, index: f64, state: ReplicaState) -> Result<(), Refused> {
+    let terms = Terms::new(state.terms.iter().map(|first| TermStart {
+        index: first.index as u64,
+        term: first.term as u64,
+    }));
+    registered(id)?.keyspace.listeners().history.restore_terms(terms);
     let restored = with_replica(id, |replica| {
         replica.restore(
             index as u64,

@@ -1,6 +1,6 @@
 //! Applies the committed entries of one shard in order, and passes their outcomes to the session.
 
-use super::{Condition, Entry, EntryKind, Fault, Machine, Ms, ShardLog, Term, invariant};
+use super::{Condition, Entry, EntryKind, Fault, Machine, Mark, Ms, ShardLog, Term, invariant};
 use crate::heap;
 use crate::replica::{PayloadHeader, SessionId};
 use std::borrow::Cow;
@@ -55,6 +55,13 @@ impl<M: Machine> ShardLog<M> {
     pub(super) fn apply(&mut self, now: Ms, is_late: &impl Fn() -> bool) -> Result<(), Fault> {
         while self.can_apply() {
             let (index, session) = (self.entries.applied() + 1, self.own.local_session().unwrap_or(0));
+            if let Some(term) = self
+                .entries
+                .term(index)
+                .filter(|term| *term > self.applying.reported_term)
+            {
+                self.machine.begin_term(Mark { index, term })?;
+            }
             let payload = self.entries.get(index).and_then(Entry::payload);
             let outcomes = self.machine.apply(index, payload, session)?;
             self.applying.state = State::Executing(session);

@@ -1,6 +1,6 @@
 //! What the log needs of the state machine. The binding implements it, because long entries need a thread.
 
-use super::{Fault, Index};
+use super::{Fault, Index, Mark};
 use crate::replica::{Outcomes, SessionId};
 use std::sync::Arc;
 
@@ -21,6 +21,9 @@ pub struct Room {
 pub trait Machine {
     /// Whether a received payload is no entry of any release. The connection that has brought it is closed.
     fn is_malformed(&self, payload: &[u8]) -> bool;
+
+    /// Called before the entry `first` is applied, if it is the first one of its term or the first since the start.
+    fn begin_term(&mut self, first: Mark) -> Result<(), Fault>;
 
     /// Applies the next entry, and returns the outcomes of the session `own`. Without a payload, only the index
     /// advances. Returns `None` if the entry continues elsewhere; the host then calls

@@ -10,11 +10,6 @@ import type { CheckedOptions } from '../../options/open.js';
 /** Errors of a peer that may have lost acknowledged data. */
 const LOST_CODES: ReadonlySet<unknown> = new Set(['CORRUPT', 'LOST_STATE']);
 
-/** The message of a peer that has applied an entry which the leader lacks (rule P4). */
-export const LOST_COMMIT =
-  "this peer has writes that a majority has lost, as after a power failure with fsync: 'everysec'. " +
-  'When it is opened again, it copies the data from the others';
-
 /** One start of a peer within a call of `open()`. */
 export interface Attempt {
   /** The part of `openTimeoutMs` that earlier attempts have left. */

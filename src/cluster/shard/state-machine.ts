@@ -149,14 +149,17 @@ export class Replica {
     return this.#native.replicaReceivedBytes(this.id);
   }
 
-  /** Returns the cluster version, clocks and sessions at {@link applied}. */
+  /** Returns the cluster version, clocks, sessions and terms at {@link applied}. */
   save(): MachineState {
     return this.#native.replicaSave(this.id);
   }
 
   /** Continues after a snapshot. The keyspace must already contain its keys. */
   restore(mark: SnapshotMark, state: MachineState): void {
-    this.#native.replicaRestore(this.id, mark.index, state);
+    // The snapshot that begins a generation has a term in which no entry was applied (rule H11).
+    const isListed = state.terms.at(-1)?.term === mark.term;
+    const terms = isListed ? state.terms : [...state.terms, mark];
+    this.#native.replicaRestore(this.id, mark.index, { ...state, terms });
   }
 
   /** Frees the recorded changes of the entries up to `index`. */

@@ -11,7 +11,9 @@ import {
   type SnapshotChunk,
   type SnapshotOffer,
 } from '../../net/codec/snapshot-codec.js';
+import { generationOf } from '../../raft/generation.js';
 import type { MemberId, SnapshotMark } from '../../raft/types.js';
+import { LOST_COMMIT } from '../comparison.js';
 import type { TransferAttempts } from '../protocol.js';
 import { createDraft, type Draft } from './draft.js';
 import { ACK_TIMEOUT_MS } from './outgoing-transfer.js';
@@ -270,6 +272,10 @@ export class SnapshotReceiver {
         fault({ code: 'FAULTED', message: `a wrong snapshot was loaded: ${messageOf(error)}` });
       throw error;
     }
+    if (this.#hasAppliedLostEntry(mark, state)) {
+      fault({ code: 'LOST_STATE', message: LOST_COMMIT });
+      throw new Error(LOST_COMMIT);
+    }
     try {
       await draft.publish(async () => {
         await new Promise<void>((resolve) => clock.after(SHORTAGE_RETRY_MS, resolve));
@@ -284,6 +290,22 @@ export class SnapshotReceiver {
       fault({ code: 'FAULTED', message: `a snapshot was loaded but could not be kept: ${String(error)}` });
       throw error;
     }
+  }
+
+  /**
+   * Whether the log behind the snapshot at `mark` lacks the last entry that this peer has applied (rule P4).
+   *
+   * Suppose that a replica has applied entries which a majority then loses, and that it returns after the next leader has
+   * compacted its log. No `append` can show the conflict any more. The snapshot would silently undo writes that the
+   * application has read or made, and the session of the replica would be ahead of the one in the snapshot. Only the
+   * recovery of a shard may replace the state in this way, because it also begins new sessions (rule H11).
+   */
+  #hasAppliedLostEntry(mark: SnapshotMark, { terms }: SnapshotState): boolean {
+    const { applied, appliedTerm } = this.#deps.machine;
+    if (this.#deps.host.raft.holding.isDropped || generationOf(mark.term) > generationOf(appliedTerm))
+      return false;
+    const start = terms.findLast(({ index }) => index <= applied);
+    return start !== undefined && start.term !== appliedTerm;
   }
 
   /** Ends a transfer and informs the sender. */

@@ -41,6 +41,7 @@ const FIELDS: ReadonlySet<string> = new Set([
   'holdfast-shard',
   'holdfast-index',
   'holdfast-term',
+  'holdfast-terms',
   'holdfast-clock',
   MEMBERS_FIELD,
   DROPPED_FIELD,
@@ -141,6 +142,7 @@ export class SnapshotStore {
       ['holdfast-shard', String(shard)],
       ['holdfast-index', String(mark.index)],
       ['holdfast-term', String(mark.term)],
+      ['holdfast-terms', JSON.stringify(state.terms)],
       ['holdfast-clock', JSON.stringify(state.time)],
       [MEMBERS_FIELD, JSON.stringify(state.configuration)],
       ...(state.isDropped ? [[DROPPED_FIELD, '1'] as [string, string]] : []),
@@ -206,6 +208,7 @@ export class SnapshotStore {
     return {
       version,
       time,
+      terms: JSON.parse(fields.get('holdfast-terms') ?? '[]'),
       configuration,
       sessions: Buffer.concat(sessions),
       ...(fields.has(DROPPED_FIELD) && { isDropped: true }),

@@ -13,10 +13,9 @@ import { decodeSnapshotOffer } from '../../net/codec/snapshot-codec.js';
 import { type Configuration, electorateOf, revisionOf, votersOf } from '../../raft/configuration.js';
 import { InvariantError } from '../../raft/invariant.js';
 import type { MemberId, Message } from '../../raft/types.js';
-import { decodeDigestReport } from '../comparison.js';
+import { decodeDigestReport, LOST_COMMIT } from '../comparison.js';
 import { heirOf } from '../followers.js';
 import { firstConfiguration } from '../members/founding.js';
-import { LOST_COMMIT } from '../members/repair.js';
 import type {
   Copying,
   Failure,

@@ -2,7 +2,8 @@
 
 use super::super::replica::{registered, shard, with_replica};
 use crate::keyspace::Pressure;
-use crate::log::{Fault, Index, Machine, Room};
+use crate::keyspace::changes::history::TermStart;
+use crate::log::{Fault, Index, Machine, Mark, Room};
 use crate::replica::{Control, EntryPayload, Outcomes, SessionId, mark_entry};
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,6 +24,14 @@ pub struct ReplicaMachine {
 impl Machine for ReplicaMachine {
     fn is_malformed(&self, payload: &[u8]) -> bool {
         self.replica.is_some() && EntryPayload::is_malformed(payload)
+    }
+
+    fn begin_term(&mut self, Mark { index, term }: Mark) -> Result<(), Fault> {
+        if let Some(id) = self.replica {
+            let start = TermStart { index, term };
+            registered(id)?.keyspace.listeners().history.begin_term(start);
+        }
+        Ok(())
     }
 
     fn apply(

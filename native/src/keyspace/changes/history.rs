@@ -1,8 +1,10 @@
 //! The names of recently changed keys, in the order of their changes, for `store.changes`.
 
 mod reader;
+mod terms;
 
 pub use reader::{Change, Page, ReadError, read, read_for_guest};
+pub use terms::{TermStart, Terms};
 
 use crate::keyspace::changes::broker::Inbox;
 use crate::keyspace::changes::forwarding::Journal;
@@ -66,6 +68,7 @@ struct Records {
     entry: Stamp,
     /// All keys that were due at this index are recorded.
     swept: u64,
+    terms: Terms,
     /// The readers that wait for the next change.
     waiting: Vec<Arc<Inbox>>,
 }
@@ -177,6 +180,23 @@ impl History {
         records.wake();
     }
 
+    /// The next entry is the first one of its term. Waiting readers may have positions that this term has replaced.
+    pub fn begin_term(&self, start: TermStart) {
+        let mut records = self.records.lock();
+        records.terms.add(start);
+        records.wake();
+    }
+
+    /// The terms of the applied entries, for a snapshot.
+    pub fn terms(&self) -> Terms {
+        self.records.lock().terms.clone()
+    }
+
+    /// Takes the terms of a snapshot. [`History::restart`] has to follow.
+    pub fn restore_terms(&self, terms: Terms) {
+        self.records.lock().terms = terms;
+    }
+
     /// Further changes belong to this log entry. Must be called before the entry advances the clock.
     pub fn begin_entry(&self, index: u64, time_ms: i64) {
         self.journal.begin_entry(index);
@@ -237,6 +257,7 @@ impl History {
             stamp,
             entry: stamp,
             swept: index,
+            terms: records.terms.clone(),
             ..Records::default()
         };
         drop(records);

@@ -22,7 +22,7 @@ pub struct Follower {
 
 impl Follower {
     /// Appends `received` if the log contains the entry before them, and otherwise refuses with a hint. Returns the
-    /// entries that are new, or `None` after a refusal. `is_unsynced`: a power failure can remove committed entries.
+    /// entries that are new, or `None` after a refusal. `is_unsynced`: a majority can lose committed entries.
     pub fn accept<'a>(
         &mut self,
         entries: &mut Entries,
@@ -42,7 +42,7 @@ impl Follower {
             known += usize::from(!entries.merge(*entry)?);
         }
         // A snapshot contains only committed entries, so the log normally matches the leader's up to its base. But
-        // without syncs, a majority can lose committed entries in a power failure. The snapshot may then contain
+        // without syncs or without directories, a majority can lose committed entries. The snapshot may then contain
         // entries that the leader lacks, so only the entries of this message count (rule P4).
         let covered = if is_unsynced { 0 } else { entries.base().index };
         let (index, hint) = (covered.max(previous.index + received.len() as u64), None);

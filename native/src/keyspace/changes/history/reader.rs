@@ -1,6 +1,6 @@
 //! Reads the histories of all shards. The position is the whole state of a reader.
 
-use super::{Cause, Chunk, ENTRY, HEADER_BYTES, SWEEP, Stamp};
+use super::{Cause, Chunk, ENTRY, HEADER_BYTES, SWEEP, Stamp, Terms};
 use crate::glob;
 use crate::keyspace::Keyspace;
 use crate::keyspace::changes::broker::Inbox;
@@ -72,6 +72,8 @@ struct Cursor {
     stamp: Stamp,
     /// The reader has all keys that were due at this index.
     swept: u64,
+    /// The term of the entry at [`Cursor::newest_index`], or 0 if it is unknown.
+    term: u64,
 }
 
 fn store_of(shard: &Keyspace) -> u64 {
@@ -96,7 +98,26 @@ impl Cursor {
             next: records.next,
             stamp: records.stamp,
             swept: records.swept,
+            term: records.terms.at(records.stamp.index.max(records.swept)),
         }
+    }
+
+    /// The newest entry on which the position depends. If that entry was lost, the reader may have seen writes that no
+    /// longer exist, and would skip those that have taken their indexes.
+    fn newest_index(&self) -> u64 {
+        self.stamp.index.max(self.swept)
+    }
+
+    /// Must be called before `stamp` or `swept` advances to the entry at `index`.
+    fn note_term(&mut self, index: u64, terms: &Terms) {
+        if index > self.newest_index() {
+            self.term = terms.at(index);
+        }
+    }
+
+    fn sweep_to(&mut self, index: u64, terms: &Terms) {
+        self.note_term(index, terms);
+        self.swept = self.swept.max(index);
     }
 
     /// Returns the position after the entry at `index`, for a process that has no history of the shard.
@@ -111,6 +132,7 @@ impl Cursor {
                 time_ms: u64::MAX,
             },
             swept: index,
+            term: 0,
         }
     }
 
@@ -121,7 +143,8 @@ impl Cursor {
 
     fn parse(text: &str) -> Option<Cursor> {
         let numbers = text.split('.').map(|digits| u64::from_str_radix(digits, 16).ok());
-        let [store, history, next, index, ordinal, time_ms, swept] = numbers.collect::<Option<Vec<_>>>()?[..]
+        let [store, history, next, index, ordinal, time_ms, swept, term] =
+            numbers.collect::<Option<Vec<_>>>()?[..]
         else {
             return None;
         };
@@ -135,6 +158,7 @@ impl Cursor {
                 time_ms,
             },
             swept,
+            term,
         })
     }
 
@@ -145,28 +169,33 @@ impl Cursor {
             next,
             stamp,
             swept,
+            term,
         } = self;
         let Stamp {
             index,
             ordinal,
             time_ms,
         } = stamp;
-        format!("{store:x}.{history:x}.{next:x}.{index:x}.{ordinal:x}.{time_ms:x}.{swept:x}")
+        format!("{store:x}.{history:x}.{next:x}.{index:x}.{ordinal:x}.{time_ms:x}.{swept:x}.{term:x}")
     }
 
-    /// Returns a copy of the chunk with the next record, so that writers do not wait for the reader. Returns
-    /// `None` at the end of the history: the next change wakes `reader`.
+    /// Returns a copy of the chunk with the next record and of the terms, so that writers do not wait for the reader.
+    /// Returns `None` at the end of the history: the next change wakes `reader`.
     fn next_chunk(
         &mut self,
         shard: &Keyspace,
         reader: Option<&Arc<Inbox>>,
-    ) -> Result<Option<Chunk>, ReadError> {
+    ) -> Result<Option<(Chunk, Terms)>, ReadError> {
         if self.store != store_of(shard) {
             return Err(ReadError::Foreign);
         }
         let history = &shard.listeners.history;
         history.has_readers.store(true, Ordering::Relaxed);
         let mut records = history.records.lock();
+        let applied = history.applied().max(records.entry.index);
+        if records.terms.excludes(self.newest_index(), self.term, applied) {
+            return Err(ReadError::Foreign);
+        }
         let chunks = &records.chunks;
         let start_of = |at| {
             chunks
@@ -183,7 +212,9 @@ impl Cursor {
         }
         if self.next < records.next {
             let after = chunks.partition_point(|chunk| chunk.first <= self.next);
-            return Ok(chunks.get(after - 1).cloned());
+            return Ok(chunks
+                .get(after - 1)
+                .map(|chunk| (chunk.clone(), records.terms.clone())));
         }
         if let Some(reader) = reader {
             records.wait(reader);
@@ -195,6 +226,7 @@ impl Cursor {
     fn scan(
         &mut self,
         chunk: &Chunk,
+        terms: &Terms,
         mut visit: impl FnMut(&Cursor, Option<&[u8]>) -> bool,
     ) -> Result<(), ReadError> {
         let (mut rest, mut stamp, mut next) = (&chunk.records[..], chunk.stamp, chunk.first);
@@ -216,9 +248,10 @@ impl Cursor {
                 continue;
             }
             self.next = next;
+            self.note_term(stamp.index, terms);
             let is_later = self.reach(stamp)?;
             if tag == SWEEP {
-                self.swept = self.swept.max(number(0));
+                self.sweep_to(number(0), terms);
             }
             // Without a log, all indexes are 0.
             let is_unswept = stamp.index > self.swept || stamp.index == 0;
@@ -247,9 +280,9 @@ impl Cursor {
         let mut changes_left = PAGE_CHANGES_MAX.div_ceil(shards);
         let mut chunks_left = PAGE_CHUNKS_MAX.div_ceil(shards);
         let mut matcher = glob::Matcher::new(pattern);
-        while let Some(chunk) = self.next_chunk(shard, reader)? {
+        while let Some((chunk, terms)) = self.next_chunk(shard, reader)? {
             let mut is_too_slow = false;
-            self.scan(&chunk, |cursor, key| {
+            self.scan(&chunk, &terms, |cursor, key| {
                 let is_match = key.map_or(Some(true), |key| matcher.matches(key));
                 is_too_slow = is_match.is_none();
                 if is_match == Some(true) {
@@ -268,7 +301,7 @@ impl Cursor {
             }
         }
         if is_swept {
-            self.swept = self.swept.max(applied);
+            self.sweep_to(applied, &history.terms());
         }
         Ok(())
     }
