@@ -1,6 +1,7 @@
 import { type Configuration, electorateOf, hasVote } from './configuration.js';
 import { Contacts } from './contacts.js';
 import { Delay } from './delay.js';
+import { rollCallGenerationOf } from './generation.js';
 import { Holding } from './holding.js';
 import { invariant } from './invariant.js';
 import { LIMITS } from './limits.js';
@@ -127,6 +128,20 @@ export class Core {
   /** All processes that vote, except this one. */
   get peers(): MemberId[] {
     return electorateOf(this.configuration).filter((id) => id !== this.id);
+  }
+
+  /**
+   * Adopts a higher term, without a vote in it.
+   *
+   * A new generation may lack commits that this peer has only heard of. If the peer still expected them, it would refuse
+   * every candidate until the log has grown to that index again (rule I4). This also applies to a replica that took no
+   * part in the roll call, because it can get a vote later.
+   */
+  enterTerm(term: Term): void {
+    if (rollCallGenerationOf(term) > rollCallGenerationOf(this.term)) this.log.native.forgetReportedCommit();
+    this.term = term;
+    this.vote = 0;
+    this.output.setHardState({ term, vote: 0 });
   }
 
   /**

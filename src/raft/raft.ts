@@ -174,9 +174,7 @@ export class Raft {
   /** L4, H11: takes part in no generation before that of `term` any more, and expects none of its missing commits. */
   endGenerations(now: Milliseconds, term: Term): void {
     this.#advance(now);
-    if (term <= this.#core.term) return;
-    this.#becomeFollower(term, 0);
-    this.#core.log.native.forgetReportedCommit();
+    if (term > this.#core.term) this.#becomeFollower(term, 0);
   }
 
   /** H11: commits the whole log of the survivor. Its last entries may have been acknowledged without its knowledge. */
@@ -555,9 +553,7 @@ export class Raft {
     if (this.#leadership !== undefined) this.#election.postpone();
     this.#leadership = undefined;
     if (term > core.term) {
-      core.term = term;
-      core.vote = 0;
-      core.output.setHardState({ term, vote: 0 });
+      core.enterTerm(term);
       this.#follower.reset();
     }
     core.role = 'follower';

@@ -82,6 +82,17 @@ describe('a host', () => {
     expect(barriers(peer.posted)).toEqual([{ type: 'barriers', shard: 0, count: 1, failure: undefined }]);
   });
 
+  it('asks the next leader again if a read waits for an entry that may be lost', async () => {
+    const peer = await TestPeer.follower();
+    peer.host.barrier();
+    peer.message({ type: 'readIndexReply', ...ENVELOPE, id: questions(peer)[0]?.id ?? 0, index: 10 });
+    peer.message({ ...peer.appendOf(), term: 2, entries: [] });
+    peer.tick(20);
+    const id = questions(peer).at(-1)?.id ?? 0;
+    peer.message({ type: 'readIndexReply', ...ENVELOPE, term: 2, id, index: 0 });
+    expect(barriers(peer.posted)).toEqual([{ type: 'barriers', shard: 0, count: 1, failure: undefined }]);
+  });
+
   it('rejects each read after its own time, also if an earlier read waits', async () => {
     const peer = await TestPeer.follower();
     const { host, posted } = peer;

@@ -1,6 +1,7 @@
 /** Power failures of peers that acknowledge entries before they are synced (rules P1 to P4). */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { nextRollCallTerm } from '../../src/raft/generation.js';
 import type { MemberId } from '../../src/raft/types.js';
 import { Cluster, type Filter, ofType, without } from './cluster.js';
 
@@ -100,6 +101,21 @@ describe('after a power failure', () => {
     });
     fc.assert(property, { numRuns: 40 });
   });
+});
+
+it('a peer that missed a roll call votes without the lost commit that it has heard of (I4)', () => {
+  const cluster = new Cluster();
+  cluster.elect(1);
+  cluster.propose(1, 'lost');
+  cluster.settle(without(3));
+  cluster.pass(50);
+  cluster.deliver(ofType('heartbeat'));
+  cluster.drop();
+  const isGranted = (term: number) => {
+    cluster.give({ type: 'vote', from: 2, to: 3, term, lastIndex: 1, lastTerm: 1, transfer: false });
+    return cluster.drop().some((reply) => reply.type === 'voteReply' && reply.granted);
+  };
+  expect([isGranted(2), isGranted(nextRollCallTerm(2) + 1)]).toEqual([false, true]);
 });
 
 describe('a peer that has applied lost entries, and has received no entry of the next leader (P4)', () => {

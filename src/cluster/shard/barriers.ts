@@ -72,9 +72,12 @@ export class Barriers {
     this.#requested = undefined;
   }
 
-  /** Called after a roll call. The entries up to the index of the last reply may be lost, so the barriers ask again. */
-  forgetIndex(): void {
-    this.#index = undefined;
+  /**
+   * Called in a new term, with the commit index of this process. If the last reply has named a later entry, a roll call, a
+   * recovery or a power failure may have lost it. An idle log would never reach that index again, so the barriers ask anew.
+   */
+  forgetIndexAfter(commit: number): void {
+    if (this.#index !== undefined && this.#index > commit) this.#index = undefined;
   }
 
   /** Removes the barriers that end because the log is applied up to `applied`. Returns their number. */

@@ -1,4 +1,4 @@
-import { generationOf, rollCallGenerationOf } from '../../raft/generation.js';
+import { generationOf } from '../../raft/generation.js';
 import { Condition, Field } from '../../raft/native-log.js';
 import type { Milliseconds, ReadState, Term } from '../../raft/types.js';
 import { Barriers } from './barriers.js';
@@ -62,7 +62,7 @@ export class OwnRequests {
     const { clock, raft, replicated } = this.#deps;
     // H11: the survivor may lack requests that already have their replies. It would wait for their numbers for ever.
     if (generationOf(raft.term) > generationOf(this.#term)) replicated.native.restartSession();
-    if (rollCallGenerationOf(raft.term) > rollCallGenerationOf(this.#term)) this.#barriers.forgetIndex();
+    if (raft.term > this.#term) this.#barriers.forgetIndexAfter(replicated.get(Field.commit));
     this.#term = raft.term;
     replicated.native.leaderChanged(clock.now());
     this.#barriers.reset();
