@@ -150,6 +150,12 @@ export interface StoreEvents {
    * the old files to `path`, and copies the data from the others. `code` and `message` contain the reason.
    */
   repair: [{ readonly path: string; readonly code: string; readonly message: string }];
+  /**
+   * Several processes have the directory open. `hasLock: false`: another one has its lock, or this one is faulted and gives
+   * the lock up. `hasLock: true`: this process has taken over, so it now has the vote, the port for Redis clients and the
+   * scheduled backups. A process that finds the directory unused emits nothing.
+   */
+  directory: [{ readonly hasLock: boolean }];
   /** The files of a TLS option have changed, and new connections use them. */
   certificate: [CertificateStatus];
   /** The files of a TLS option cannot be used, or its certificate has expired. The previous content stays in use. */
@@ -228,6 +234,7 @@ export const EVENTS = [
   'refused',
   'disk',
   'repair',
+  'directory',
   'certificate',
   'certificateFailed',
   'follow',

@@ -181,6 +181,7 @@ export { formatPrometheus } from './monitoring/prometheus.js';
 export type { Argument, Bytes, MaxMemoryPolicy, ReplyMap, ReplyValue } from './native/addon.js';
 export type { CollectionLimits } from './native/collection-limits.js';
 export type { Clock } from './native/keyspace-clock.js';
+export { open } from './open/open.js';
 export type { Duration, Size } from './option-checks.js';
 export type { ListPeers, PeersOption } from './options/discovery.js';
 export { optionsFromEnv } from './options/environment.js';
@@ -195,5 +196,5 @@ export type { KeyFilter, LoadOptions, LoadResult, SaveOptions, SaveResult } from
 export type { RespAddress } from './resp/server/endpoint.js';
 export type { SyncedCopies, WaitaofOptions } from './server-commands.js';
 export { openShared } from './shared-store.js';
-export { open, Store, type UpgradeOptions } from './store.js';
+export { Store, type UpgradeOptions } from './store.js';
 export type { FollowOptions, TakeOverOptions, Upstream } from './upstream/index.js';

@@ -2,10 +2,11 @@
 import type { EventEmitter } from 'node:events';
 import { isDeepStrictEqual } from 'node:util';
 import { isUrl } from './kinds.js';
+import { open } from './open/open.js';
 import { object, text } from './option-checks.js';
 import type { OpenOptions, StoreListeners } from './options/open.js';
 import { OPTIONS } from './options/table.js';
-import { open, type Store } from './store.js';
+import type { Store } from './store.js';
 import { testGlobal } from './test-global.js';
 
 /** Each evaluation of a module creates these options anew, and the store works as well with those of the first. */

@@ -1,11 +1,10 @@
-/** The public `Store` and `open`. `commands/` contains the commands, `cluster/` runs them. */
+/** The public `Store`. `commands/` contains the commands, `cluster/` runs them. */
 
 import type { EventEmitter } from 'node:events';
 import { resolve } from 'node:path';
 import type { Duplex } from 'node:stream';
 import type { GoodBackup } from './backups/files.js';
 import type { BackupSchedule, CheckedBackupOptions } from './backups/schedule.js';
-import { type Attempt, nextAttempt } from './cluster/members/repair.js';
 import { AsyncCommands } from './commands/api/async.js';
 import { METER } from './commands/api/meter.js';
 import { printAsSummary } from './commands/api/summary.js';
@@ -16,7 +15,6 @@ import type { Flag } from './commands/variants.js';
 import type { Engine, StoreReads, StoreStatus } from './engine/engine.js';
 import type { StoreLoadOptions, StoreLoadResult } from './engine/load.js';
 import { Members, untilDone } from './engine/members.js';
-import { memoryEngine } from './engine/memory-engine.js';
 import { EngineParts } from './engine/parts.js';
 import { Saves, type StoreSaveOptions, type StoreSaveResult } from './engine/saves.js';
 import { HoldfastError } from './errors.js';
@@ -24,15 +22,15 @@ import { type CertificateStatus, EVENTS, type StoreEvents } from './events.js';
 import type { ChangeFeed, Feed, Message } from './feeds/feed.js';
 import { type ChangesOptions, type FeedBulk, type FeedOptions, Feeds } from './feeds/feeds.js';
 import { Health } from './health.js';
-import { isMisuse } from './kinds.js';
-import { StoreEmitter } from './monitoring/emitter.js';
+import { isMisuse, messageOf } from './kinds.js';
+import type { StoreEmitter } from './monitoring/emitter.js';
 import { healthSourceOf } from './monitoring/health-source.js';
 import { dataMetrics, type StoreMetrics } from './monitoring/metrics.js';
 import { type Bytes, native } from './native/addon.js';
 import { trackConnect } from './native/keyspace-clock.js';
 import type { TlsSource } from './net/tls-files.js';
 import { unknownName } from './option-checks.js';
-import { type CheckedOptions, checkOpenOptions, type OpenOptions, withKeptName } from './options/open.js';
+import type { CheckedOptions } from './options/open.js';
 import type { Discovery } from './options/resp.js';
 import type { AclSetup } from './resp/acl/setup.js';
 import type { StoreServices } from './resp/client.js';
@@ -410,18 +408,33 @@ export class Store extends ServerCommands implements AsyncDisposable {
     }
   }
 
-  /** @internal Prepares for Redis clients, and opens the addresses if there are any. */
-  async listen(config: StoreConfig, acl?: AclSetup): Promise<void> {
-    const addresses = config.resp;
+  /**
+   * @internal Prepares for Redis clients, opens their addresses, and starts the scheduled backups. Of the processes that share
+   * a directory, only the one with the lock has the addresses and the backups (rule W3).
+   */
+  async listen(config: StoreConfig & Pick<CheckedOptions, 'backup'>, acl?: AclSetup): Promise<void> {
+    const { resp, backup } = config;
     this.#acl = acl;
     this.#config = config;
-    this.#discovery = addresses?.discovery;
-    if (addresses === undefined) return;
+    this.#discovery = resp?.discovery;
     const onFault = (fault: HoldfastError): void => {
       void this.close();
       this.#events.emit('fault', fault);
     };
-    await this.#withEndpoint((endpoint) => endpoint.listen(addresses, onFault));
+    const start = async (isTakenOver: boolean): Promise<void> => {
+      if (resp !== undefined)
+        await this.#withEndpoint((endpoint) => endpoint.listen(resp, onFault, isTakenOver));
+      if (backup !== undefined) await this.#scheduleBackups(backup);
+    };
+    const onTakeOverFailed = (error: unknown): void => {
+      if (this.isClosed || this.#fault !== undefined) return;
+      onFault(error instanceof HoldfastError ? error : new HoldfastError('FAULTED', messageOf(error)));
+    };
+    this.#events.prependListener('directory', ({ hasLock }) => {
+      if (hasLock) start(true).catch(onTakeOverFailed);
+      else void this.#resp?.close();
+    });
+    if (this.#engine.cluster?.hasLock !== false) await start(false);
   }
 
   /** @internal Opens a connection for a Redis client of this thread. */
@@ -486,9 +499,9 @@ export class Store extends ServerCommands implements AsyncDisposable {
     }
   }
 
-  /** @internal Starts scheduled backups. */
-  async scheduleBackups(options: CheckedBackupOptions): Promise<void> {
+  async #scheduleBackups(options: CheckedBackupOptions): Promise<void> {
     const { BackupSchedule } = await import('./backups/schedule.js');
+    if (this.isClosed || this.#fault !== undefined) return;
     const tell = <E extends 'backup' | 'backupFailed'>(event: E, news: StoreEvents[E][0]): void =>
       // An exception in a listener must not affect the next backup.
       queueMicrotask(() => (this.#events as EventEmitter).emit(event, news));
@@ -508,92 +521,4 @@ export class Store extends ServerCommands implements AsyncDisposable {
   }
 }
 
-/** Loads the code for clusters only where it is needed. */
-async function peerEngine(
-  options: CheckedOptions,
-  events: EventEmitter<StoreEvents>,
-  attempt: Attempt,
-): Promise<Engine> {
-  const { PeerEngine } = await import('./cluster/app/peer-engine.js');
-  return new PeerEngine(options, events, attempt);
-}
-
-/** Opens a store without a copy of the data, for the options `connect` and `redis`. */
-async function openRemote(options: OpenOptions): Promise<Store> {
-  const { checkConnectOptions, LightEngine } = await import('./light-client/engine.js');
-  const checked = checkConnectOptions(options);
-  checked.signal?.throwIfAborted();
-  const events = new StoreEmitter(checked.name, checked);
-  const engine =
-    options.redis === undefined
-      ? new LightEngine(checked, events)
-      : new (await import('./redis-engine/engine.js')).RedisEngine(checked);
-  const store = new Store(checked.name, engine, events, checked.timeoutMs, checked.health);
-  try {
-    await store.watchCertificates(checked.tls);
-    checked.signal?.throwIfAborted();
-    await engine.start();
-  } catch (error) {
-    await store.close();
-    throw error;
-  }
-  return store;
-}
-
 const closed = () => new HoldfastError('CLOSED', 'the store is closed');
-
-/**
- * Opens a store.
- *
- * Without `peers` and `dir`, it is the memory of this process. With `dir`, its data survives a restart. With
- * `peers`, this process is a peer of a cluster. The first start of a cluster needs all peers, later starts
- * need a majority. The promise resolves when this peer has the data and its vote, so a deployment may then stop the
- * next peer. If another process with its name still runs, it resolves with the data, and the vote follows when that
- * process closes.
- *
- * If the directory of a peer is damaged or lacks acknowledged data, the peer copies the data from the others. See
- * the event `repair`.
- *
- * With `connect`, this process is a light client: it uses the data of a peer through a connection. The promise resolves when
- * the connection is open. With `redis`, the same methods run on Redis, Valkey or a Redis Cluster.
- *
- * @throws TypeError or RangeError for an unknown option or an invalid value.
- * @throws HoldfastError `NO_QUORUM` after `openTimeoutMs`, or `TIMEOUT` if the cluster works but this peer is too slow; `IO` if the address or directory cannot be used;
- * `FOREIGN` if the directory belongs to another cluster; `CORRUPT` if a file in it is damaged and there are no
- * other peers; `TLS` if a certificate or key cannot be used.
- * @example
- * const store = await open({
- *   name: 'a',
- *   peers: { a: '10.0.0.1:7600', b: '10.0.0.2:7600', c: '10.0.0.3:7600' },
- *   secret: process.env.HOLDFAST_SECRET,
- *   dir: 'data',
- * });
- */
-export async function open(options: OpenOptions = {}): Promise<Store> {
-  return Health.whileOpening(options, async () => {
-    if (options?.connect !== undefined || options?.redis !== undefined) return openRemote(options);
-    const checked = checkOpenOptions(options);
-    return openChecked(await withKeptName(checked), { timeoutMs: checked.openTimeoutMs });
-  });
-}
-
-async function openChecked(checked: CheckedOptions, attempt: Attempt): Promise<Store> {
-  const acl = checked.resp && (await (await import('./resp/acl/setup.js')).setupOf(checked.resp.access));
-  checked.signal?.throwIfAborted();
-  const events = new StoreEmitter(checked.self.name, checked);
-  const engine = checked.replicated ? await peerEngine(checked, events, attempt) : memoryEngine(checked);
-  const store = new Store(checked.self.name, engine, events, checked.timeoutMs, checked.health);
-  const beganMs = native.boottimeMs();
-  try {
-    await store.watchCertificates(checked.tls, checked.resp?.tls);
-    await engine.start();
-    await store.listen(checked, acl);
-    if (checked.backup !== undefined) await store.scheduleBackups(checked.backup);
-  } catch (error) {
-    await store.close();
-    const next = nextAttempt(checked, attempt, error, native.boottimeMs() - beganMs);
-    if (next === undefined) throw error;
-    return openChecked(checked, next);
-  }
-  return store;
-}

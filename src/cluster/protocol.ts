@@ -7,7 +7,7 @@ import type { MoveProgress } from '../engine/moves.js';
 import type { ShardId } from '../engine/router.js';
 import type { RespPort, StoreEvents } from '../events.js';
 import type { DiskNotice } from '../log/disk-protocol.js';
-import type { FoundingRecord } from '../log/identity.js';
+import type { FoundingRecord, StoredIdentity } from '../log/identity.js';
 import type { NativeAbandoned } from '../native/addon-log.js';
 import type { ShardMemory } from '../native/addon-spread.js';
 import type { TlsMaterial } from '../net/tls.js';
@@ -61,6 +61,8 @@ export type ToWorker =
   | { readonly type: 'tls'; readonly tls: TlsMaterial }
   /** The port for Redis clients is open, or about to close. */
   | { readonly type: 'resp'; readonly resp: RespPort | undefined }
+  /** This process has got the lock of its directory, and continues as the member with this setup (rule W3). */
+  | { readonly type: 'takeOver'; readonly setup: WorkerSetup }
   | { readonly type: 'drain' }
   /** This peer has caught up in all shards. */
   | { readonly type: 'caughtUp' }
@@ -246,6 +248,7 @@ export type HostEvent =
   | ({ readonly event: 'move' } & StoreEvents['move'][0])
   | ({ readonly event: 'disk' } & DiskNotice)
   | { readonly event: 'slowEntry'; readonly shard: ShardId; readonly index: number }
+  | ({ readonly event: 'directory' } & StoreEvents['directory'][0])
   | { readonly event: 'repair'; readonly path: string }
   | { readonly event: 'rollCall'; readonly shard: ShardId; readonly leader: MemberId }
   /** What a process without a leader or a vote expects of the listed processes. Undefined when that wait is over. */
@@ -344,4 +347,6 @@ export interface WorkerSetup {
   readonly tls?: TlsMaterial | undefined;
   /** Whether the files in the directory lack data. They are replaced when the cluster works without them. */
   readonly lostData: boolean;
+  /** Set while another process has the lock of the directory. `settings` are then those of a replica (rule W1). */
+  readonly joined?: { readonly dir: string; readonly identity: StoredIdentity } | undefined;
 }

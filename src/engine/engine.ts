@@ -207,6 +207,8 @@ export interface LocalData {
 export interface Cluster {
   /** The data directory, or `undefined` if the log is only in memory. */
   readonly dir: string | undefined;
+  /** False while another process has the lock of `dir`. That process has the addresses and makes the backups. */
+  readonly hasLock: boolean;
   /** Set if each shard is kept on only some of the members. */
   readonly spread?: Spread | undefined;
   /** Whether this peer is connected to a working majority. With spread data, see the event `quorum`. */

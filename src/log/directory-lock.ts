@@ -23,10 +23,23 @@ const THREAD_NOTE = `thread ${threadId}\n`;
 export class DirectoryLock {
   /** The open lock file. The disk thread checks regularly that it is still in the directory. */
   readonly file: OpenFile;
-  #held = true;
+  readonly #dir: string;
+  #state: 'open' | 'held' | 'released' = 'open';
 
-  private constructor(file: OpenFile) {
+  private constructor(dir: string, file: OpenFile) {
+    this.#dir = dir;
     this.file = file;
+  }
+
+  /**
+   * Opens the lock file of `dir` without locking it, and creates `dir` if it does not exist.
+   *
+   * @throws HoldfastError `IO`
+   */
+  static open(dir: string): DirectoryLock {
+    makeDirectory(dir);
+    const path = join(dir, fileName);
+    return new DirectoryLock(dir, { path, fd: openLockFile(path) });
   }
 
   /**
@@ -36,23 +49,55 @@ export class DirectoryLock {
    * locks.
    */
   static acquire(dir: string): DirectoryLock {
-    makeDirectory(dir);
-    const path = join(dir, fileName);
-    const fd = openLockFile(path);
-    const errno = native.lockFile(fd);
-    if (errno !== 0) {
-      closeSync(fd);
-      throw errno === -constants.errno.EWOULDBLOCK ? inUse(dir, path) : noLocks(path, errno);
+    const lock = DirectoryLock.open(dir);
+    try {
+      if (lock.tryAcquire()) return lock;
+      throw new HoldfastError('IO', `${dir} is in use by ${lock.otherProcess()}; close that store first`);
+    } catch (error) {
+      lock.release();
+      throw error;
     }
-    noteHolder(fd);
-    hideFromGit(dir);
-    return new DirectoryLock({ path, fd });
+  }
+
+  get isHeld(): boolean {
+    return this.#state === 'held';
+  }
+
+  /**
+   * Locks the directory without waiting. Returns false if another store has the lock.
+   *
+   * @throws HoldfastError `IO` if the file system does not support locks.
+   */
+  tryAcquire(): boolean {
+    if (this.#state !== 'open') return this.isHeld;
+    const { fd, path } = this.file;
+    const errno = native.lockFile(fd);
+    if (errno === -constants.errno.EWOULDBLOCK) return false;
+    if (errno !== 0) throw noLocks(path, errno);
+    this.#state = 'held';
+    writeNote(fd, ownNote() + THREAD_NOTE);
+    hideFromGit(this.#dir);
+    return true;
+  }
+
+  /**
+   * Describes the process that has the lock, after {@link tryAcquire} has failed.
+   *
+   * @throws HoldfastError `IO` if that is this process.
+   */
+  otherProcess(): string {
+    const note = readNote(this.file.path);
+    if (note.startsWith(ownNote())) throw openedTwice(this.#dir, note.endsWith(THREAD_NOTE));
+    return note.split('\n')[0] || 'another process';
   }
 
   /** Releases the lock by closing its file. Further calls do nothing. */
   release(): void {
-    if (!this.#held) return;
-    this.#held = false;
+    if (this.#state === 'released') return;
+    // The next process writes its note a moment after it has the lock. If this process opened the directory again in that
+    // moment, it would find its own name.
+    if (this.isHeld) writeNote(this.file.fd, '');
+    this.#state = 'released';
     closeSync(this.file.fd);
   }
 }
@@ -81,15 +126,18 @@ function openLockFile(path: string): number {
  * Writes the name of this process to the lock file, for the error message of other stores. The lock works
  * without it, so errors are ignored.
  */
-function noteHolder(fd: number): void {
+function writeNote(fd: number, note: string): void {
   try {
     ftruncateSync(fd);
-    writeSync(fd, ownNote() + THREAD_NOTE);
+    writeSync(fd, note);
   } catch {}
 }
 
-/** Two containers can have the same pid and host name. So on Linux, a second line contains the namespace of the pid. */
-function ownNote(): string {
+/**
+ * Returns the name of this process. Two containers can have the same pid and host name. So on Linux, a second line contains
+ * the namespace of the pid.
+ */
+export function ownNote(): string {
   const holder = `process ${process.pid} on ${hostname()}\n`;
   try {
     return `${holder}${readlinkSync('/proc/self/ns/pid')}\n`;
@@ -98,16 +146,20 @@ function ownNote(): string {
   }
 }
 
-function inUse(dir: string, path: string): HoldfastError {
-  const note = readFileSync(path, 'utf8');
-  if (note.startsWith(ownNote())) {
-    const advice = note.endsWith(THREAD_NOTE)
-      ? "this process; close that store first, or, if a development server loads the module again, use openShared('app', options) instead of open()"
-      : 'another thread of this process; close that store first, or open it with resp: { path } and use open({ connect: path }) in other threads';
-    return new HoldfastError('IO', `${dir} is in use by ${advice}`);
+function readNote(path: string): string {
+  try {
+    return readFileSync(path, 'utf8');
+  } catch (error) {
+    throw fileError('read', path, error);
   }
-  const holder = note.split('\n')[0] || 'another process';
-  return new HoldfastError('IO', `${dir} is in use by ${holder}; close that store first`);
+}
+
+/** Returns the error for a second store of this process in `dir`. */
+export function openedTwice(dir: string, isSameThread = true): HoldfastError {
+  const advice = isSameThread
+    ? "this process; close that store first, or, if a development server loads the module again, use openShared('app', options) instead of open()"
+    : 'another thread of this process; close that store first, or open it with resp: { path } and use open({ connect: path }) in other threads';
+  return new HoldfastError('IO', `${dir} is in use by ${advice}`);
 }
 
 function noLocks(path: string, errno: number): HoldfastError {

@@ -405,6 +405,25 @@ export function readName(dir: string): string | undefined {
   return readRecord(join(dir, fileName))?.name;
 }
 
+/** The member of a data directory, as a process without the lock sees it. */
+export interface StoredIdentity extends Pick<Member, 'name' | 'id'> {
+  readonly founding: FoundingRecord;
+  readonly members: readonly Member[];
+}
+
+/**
+ * Returns undefined if the directory belongs to no cluster yet. Changes no file, and needs no lock.
+ *
+ * @throws HoldfastError `FOREIGN` if `options` contradict the directory; `CORRUPT`; `VERSION`; `IO`.
+ */
+export function readIdentity(dir: string, options?: IdentityOptions): StoredIdentity | undefined {
+  const record = readRecord(join(dir, fileName));
+  if (!record?.founding) return undefined;
+  if (options !== undefined) refuseForeign(dir, record, options);
+  const { name, incarnation, founding, members } = record;
+  return { name, id: memberIdOf(incarnation), founding, members };
+}
+
 /** Returns the founding record of an identity, or undefined if there is none that can be read. */
 function readableFounding(path: string): FoundingRecord | undefined {
   try {

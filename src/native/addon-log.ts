@@ -91,6 +91,13 @@ export interface NativeLogs {
   listen(): number;
   /** Adds a shard with an empty log. `fields` receives each `Field` after each call. */
   open(options: NativeLogOptions, fields: Float64Array): NativeShardLog;
+  /** W4: closes a shard between two entries, and keeps the session of this process for {@link continueSuspended}. */
+  suspend(shard: number): void;
+  /**
+   * Called when a suspended shard is open again and has its stored entries. Its log continues with the session and the applied
+   * index of the suspended one. Throws `FAULTED` if it has neither the last applied entry nor a newer snapshot (rule W5).
+   */
+  continueSuspended(shard: number, now: number): void;
   /**
    * Handles the frames of `peer` from `start` on. Returns the position of the first one that is incomplete, malformed, of
    * another kind, or that needs a decision of the host.

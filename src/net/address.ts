@@ -41,6 +41,11 @@ export function parseAddress(text: string): Address {
   return { host, port: Number(port) };
 }
 
+/** Like {@link parseAddress}, but also accepts the path of a Unix domain socket, which becomes the host. */
+export function parseAddressOrPath(text: string): Address {
+  return isSocketPath(text) ? { host: text, port: 0 } : parseAddress(text);
+}
+
 /** Formats an address for {@link parseAddress}. */
 export function formatAddress({ host, port }: Address): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;

@@ -1,8 +1,8 @@
-import type { Socket } from 'node:net';
+import { connect, type Socket } from 'node:net';
 import { backoffMs } from '../backoff.js';
 import { HoldfastError } from '../errors.js';
 import { clearTimeout, setTimeout } from '../timers.js';
-import { type Address, formatAddress } from './address.js';
+import { type Address, formatAddress, isSocketPath } from './address.js';
 import type { Connection } from './connection.js';
 import type { Hello } from './handshake.js';
 import { hostLookup } from './host-lookup.js';
@@ -81,11 +81,17 @@ export class Dialer {
   }
 
   #connect(role: PeerConnection, address: Address, triesTls: boolean): void {
-    const { limits, secret } = this.#host;
-    const tls = triesTls ? this.#host.tls() : undefined;
+    const { limits } = this.#host;
+    // See `Link.admitLocal`.
+    const path = isSocketPath(address.host) ? address.host : undefined;
+    const secret = path === undefined ? this.#host.secret : undefined;
+    const tls = triesTls && path === undefined ? this.#host.tls() : undefined;
     const options = { lookup: this.#lookup, onread: sharedReading(() => socket) };
-    const socket: Socket = connectTo(address, tls, options).setKeepAlive(true, limits.linkPingMs);
-    const label = `peer ${this.#name} at ${formatAddress(address)}`;
+    const socket: Socket =
+      path === undefined
+        ? connectTo(address, tls, options).setKeepAlive(true, limits.linkPingMs)
+        : connect({ path, onread: options.onread });
+    const label = `peer ${this.#name} at ${path ?? formatAddress(address)}`;
     const reached = () => ({ ...address, host: socket.remoteAddress ?? address.host });
     const attempt: Connection = performHandshake(socket, {
       secret,

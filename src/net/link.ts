@@ -28,7 +28,7 @@ import { memberIdOf } from '../raft/configuration.js';
 import type { Heartbeat, HeartbeatReply, MemberId } from '../raft/types.js';
 import { clearInterval, performance, setInterval } from '../timers.js';
 import { Acceptor } from './acceptor.js';
-import { type Address, formatAddress, parseAddress } from './address.js';
+import { type Address, formatAddress, parseAddress, parseAddressOrPath } from './address.js';
 import { type Frame, FrameKind } from './codec/frame.js';
 import { encodeJson } from './codec/json-body.js';
 import type { Connection } from './connection.js';
@@ -37,6 +37,7 @@ import { type LinkLimits, linkPeersMax } from './limits.js';
 import { assignTargets, type LinkPeer, type LinkTarget, leadsTo } from './link-targets.js';
 import { type PeerConnection, PeerLink, type PeerLinkHost, type PeerStatistics } from './peer-link.js';
 import { MutualRefusal, performHandshake } from './socket-handshake.js';
+import { withSharedReadBuffer } from './socket-io.js';
 import { StatusServer } from './status-server.js';
 import type { TlsMaterial } from './tls.js';
 
@@ -56,6 +57,8 @@ export interface LinkOptions {
   readonly listen?: string | undefined;
   /** The processes to connect to, without this one. Others may connect too. See {@link Link.setPeers}. */
   readonly peers: readonly LinkTarget[];
+  /** Replaces the targets each time that they are dialed. Only its result may contain the path of a socket as an address. */
+  readonly route?: ((targets: readonly LinkTarget[]) => readonly LinkTarget[]) | undefined;
   /** Equal on all peers. Without it and `tls`, any process that reaches the port can connect as a peer. */
   readonly secret?: string;
   /** Certificates for mutual TLS. See {@link Link.setTls}. */
@@ -215,11 +218,12 @@ export class Link {
   }
 
   #updatePeers(): void {
-    const assigned = assignTargets(this.#targets, this.#peers, (name) => this.#addPeer(name));
+    const targets = this.#options.route?.(this.#targets) ?? this.#targets;
+    const assigned = assignTargets(targets, this.#peers, (name) => this.#addPeer(name));
     for (const peer of [...this.#peers.keys()]) {
       const target = assigned.get(peer);
       this.#peers.set(peer, target);
-      peer.setAddress(target && parseAddress(target.address));
+      peer.setAddress(target && parseAddressOrPath(target.address));
     }
   }
 
@@ -349,10 +353,19 @@ export class Link {
     });
   }
 
-  #performHandshake(socket: Socket, label: string, number: number): void {
+  /**
+   * Takes a connection of a Unix domain socket with `pauseOnConnect`. The permissions of that socket are the credential, so
+   * the other process needs neither the secret nor a certificate.
+   */
+  admitLocal(socket: Socket): void {
+    if (this.#closing !== undefined) socket.destroy();
+    else this.#performHandshake(withSharedReadBuffer(socket), 'a local process', ++this.#accepted, true);
+  }
+
+  #performHandshake(socket: Socket, label: string, number: number, isLocal = false): void {
     this.#dropOldestHandshake();
     const pending: Connection = performHandshake(socket, {
-      secret: this.#options.secret,
+      secret: isLocal ? undefined : this.#options.secret,
       isSecretOptional: socket instanceof TLSSocket && this.#tls?.optional,
       hello: this.#options.hello(),
       dial: undefined,

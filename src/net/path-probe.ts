@@ -6,7 +6,7 @@ import { lookup } from 'node:dns';
 import { connect, type Socket } from 'node:net';
 import { codeOf } from '../kinds.js';
 import { clearInterval, performance, setInterval, setTimeout } from '../timers.js';
-import type { Address } from './address.js';
+import { type Address, isSocketPath } from './address.js';
 
 /** Time between two connection attempts. */
 const PROBE_EVERY_MS = 100;
@@ -30,6 +30,8 @@ export class PathProbe {
    */
   start({ host, port }: Address, isNeeded: () => boolean, onReached: (wasCut: boolean) => void): void {
     this.stop();
+    // No network lies between the two ends of a Unix domain socket.
+    if (isSocketPath(host)) return;
     let ip: string | undefined;
     const timer = setInterval(() => {
       if (!isNeeded()) this.stop();

@@ -13,7 +13,7 @@ vi.hoisted(() => {
 
 /** Methods that work in each state: they close, observe, or are steps of `open()`. */
 const ALWAYS = new Set(
-  'constructor close on off metrics staleness listen watchCertificates scheduleBackups services'.split(' '),
+  'constructor close on off metrics staleness listen watchCertificates services'.split(' '),
 );
 /** The properties that have methods of their own. */
 const PARTS = ['bytes', 'local', 'leased', 'members', 'upstream'];

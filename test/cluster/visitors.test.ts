@@ -17,6 +17,7 @@ const peer = new Peer({
   lostData: false,
   onEvent: (event) => event.event === 'refused' && problems.push(event.code),
   onUnsafeClose: () => {},
+  onAbandoned: () => {},
   onFault: ({ message }) => problems.push(message),
 });
 let [clusterId, lastId] = [zeroId, 1];

@@ -26,6 +26,10 @@ const diskEvents = [];
 const unsafeCloses = [];
 const rollCalls = [];
 const hoarded = [];
+const feeds = new Map();
+const locks = new Map();
+let hasLock = true;
+let fault;
 
 const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
@@ -45,6 +49,8 @@ const answers = {
     on.peer = ({ name, up }) => up || disconnects.push(name);
     on.unsafeClose = ({ message }) => unsafeCloses.push(message);
     on.rollCall = (event) => rollCalls.push(event);
+    on.directory = (event) => ({ hasLock } = event);
+    on.fault = ({ code, message }) => (fault = { code, message });
     openedFromMs = nowMs();
     store = await open({ ...options, on });
   },
@@ -73,6 +79,8 @@ const answers = {
     const digest = native.digest(firstId + 1 + shard);
     return digest === emptyDigest ? null : digest;
   },
+  hasLock: () => hasLock,
+  fault: () => fault,
   failovers: () => failovers,
   disconnects: () => disconnects,
   diskEvents: () => diskEvents,
@@ -181,6 +189,15 @@ const answers = {
     waits.set(name, wait);
   },
   outcome: (name) => waits.get(name),
+  // `method` is `subscribe` or `changes`.
+  async openFeed(name, method, ...args) {
+    feeds.set(name, (await store[method](...args))[Symbol.asyncIterator]());
+  },
+  nextOfFeed: async (name) => (await feeds.get(name).next()).value,
+  async lock(name, options) {
+    locks.set(name, await store.lock(name, options));
+  },
+  unlock: (name) => locks.get(name).release(),
   transfer: (shard) => store.transfer(shard),
   upgrade: () => store.upgrade(),
   safeToStop: () => store.safeToStop(),

@@ -4,10 +4,10 @@
 use super::frames::Frame;
 use super::outbox::Outbox;
 use super::{
-    Call, Fault, LONG_AGO, Machine, Mailbox, MemberId, Ms, NEVER, Options, ReadWait, ShardLog, Submission,
-    Time,
+    Call, Entries, Fault, LONG_AGO, Machine, Mailbox, MemberId, Ms, NEVER, Options, ReadWait, ShardLog,
+    Submission, Time, invariant,
 };
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 /// The result of [`Logs::advance`] if there is more work as soon as the host has taken the frames and reports.
@@ -17,6 +17,8 @@ pub const AT_ONCE: Ms = LONG_AGO;
 pub struct Logs<M> {
     /// By the number of the shard. The host opens them in any order.
     shards: Vec<Option<ShardLog<M>>>,
+    /// The logs between [`Logs::suspend`] and [`Logs::continue_suspended`].
+    suspended: BTreeMap<u16, ShardLog<M>>,
     /// When each shard needs its next step.
     step_at: Vec<Ms>,
     /// The shard with which the next call begins. It rotates, so that a busy shard cannot use all time and all room in
@@ -41,6 +43,7 @@ impl<M: Machine> Logs<M> {
     pub fn new(mailbox: Arc<Mailbox>) -> Logs<M> {
         Logs {
             shards: Vec::new(),
+            suspended: BTreeMap::new(),
             step_at: Vec::new(),
             first: 0,
             mailbox,
@@ -61,6 +64,33 @@ impl<M: Machine> Logs<M> {
         self.step_at.resize(count, NEVER);
         self.shards[shard] = Some(ShardLog::new(options, machine, self.mailbox.clone()));
         self.changed |= 1 << shard;
+    }
+
+    /// Closes a shard between two entries, but keeps the session of this process for the next log of the shard (rule W4).
+    /// No requests may be taken until that log has called [`Logs::continue_suspended`].
+    pub fn suspend(&mut self, shard: u16) -> Result<(), Fault> {
+        let Some(log) = self.shards.get_mut(usize::from(shard)).and_then(Option::take) else {
+            return invariant(false, "only an open log is suspended");
+        };
+        log.require_rest()?;
+        self.step_at[usize::from(shard)] = NEVER;
+        self.suspended.insert(shard, log);
+        Ok(())
+    }
+
+    /// Gives the session and the applied index of the suspended log to the one that was opened after it. Returns the
+    /// entries of the suspended log, because freeing many takes time.
+    pub fn continue_suspended(&mut self, shard: u16, now: Ms) -> Result<Entries, Fault> {
+        let previous = self.suspended.remove(&shard);
+        let Some((previous, log)) = previous.zip(self.shard_mut(shard)) else {
+            let (code, message) = ("FAULTED", "only a suspended log is continued".into());
+            return Err(Fault { code, message });
+        };
+        log.entries.continue_after(&previous.entries)?;
+        log.own = previous.own;
+        log.set_read_lease(0.0, None);
+        log.leader_changed(now);
+        Ok(previous.entries)
     }
 
     /// Returns `None` if the shard is not open.

@@ -81,6 +81,8 @@ export async function startConsole(
 export async function storedToken(dir: string): Promise<string> {
   const { randomToken } = await import('../../console/token.js');
   const file = join(dir, TOKEN_FILE);
+  // Another process that shares the directory may have its lock.
+  if (existsSync(file)) return readSecret(file, undefined, 'token') as string;
   // Of two first starts at the same time, the one that fails must not replace the token of the other.
   const lock = DirectoryLock.acquire(dir);
   try {

@@ -1,8 +1,9 @@
 /** How operators observe `holdfast serve`: its log, its HTTP port, its console and its notifications. */
 
 import { HoldfastError } from '../../errors.js';
+import { open } from '../../open/open.js';
 import type { OpenOptions } from '../../options/open.js';
-import { open, type Store } from '../../store.js';
+import type { Store } from '../../store.js';
 import { UsageError } from '../failure.js';
 import { type ConsoleFlags, checkConsoleFlags, LoggedConsole } from './console.js';
 import { type Log, loggerOf, printingLog } from './event-log.js';

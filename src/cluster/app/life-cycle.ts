@@ -25,6 +25,12 @@ export interface LifeCycleDeps {
   ask(request: LeaveRequest): Promise<MemberReply>;
 }
 
+/** A process that closes. */
+export interface Leaving extends Departure {
+  /** Whether another process has its directory open. That one continues as the member, so the vote stays on the disk (rule W7). */
+  readonly isShared?: boolean;
+}
+
 /** The time limits of {@link leave}. */
 export interface LeaveLimits {
   readonly timeoutMs: Milliseconds;
@@ -57,9 +63,10 @@ export async function joined(deps: LifeCycleDeps): Promise<void> {
  */
 export async function leave(
   deps: LifeCycleDeps,
-  self: Departure,
+  { isShared = false, ...self }: Leaving,
   { timeoutMs, isolatedMs }: LeaveLimits,
 ): Promise<string | undefined> {
+  if (isShared) return undefined;
   const { clock } = deps;
   const deadlineMs = clock.now() + timeoutMs;
   let reachedAtMs = clock.now();

@@ -75,6 +75,8 @@ export class PeerEngine implements Engine, Cluster {
   readonly #attempt: Attempt;
   #refusal: StoreEvents['refused'][0] | undefined;
   #isOpen = false;
+  /** Ends the present attempt of `open()`, so that the next one begins. */
+  #abandon = (): void => {};
   /** Set while `open()` waits. */
   #timer: OpenTimer | undefined;
   #listWait: ListWait | undefined;
@@ -98,6 +100,7 @@ export class PeerEngine implements Engine, Cluster {
       lostData: attempt.lost !== undefined,
       onEvent: (event) => this.#emit(event),
       onUnsafeClose: (reason) => this.#warnOfUnsafeClose(reason),
+      onAbandoned: () => this.#abandon(),
       onFault: (error) => {
         this.#quorum.stop();
         this.#blockedClients.refuse(error);
@@ -170,6 +173,7 @@ export class PeerEngine implements Engine, Cluster {
     const timer = new OpenTimer(this.#attempt.timeoutMs, () => fail(this.#notJoined()));
     timer.setRunning(true);
     this.#timer = timer;
+    this.#abandon = () => fail(new OrphanedError(timer.leftMs));
     const reporter = setInterval(() => {
       this.#deliver('waiting', { missing: this.#missing, reason: this.reasonOfWaiting() });
     }, WAITING_EVERY_MS);
@@ -177,7 +181,7 @@ export class PeerEngine implements Engine, Cluster {
     // attempt.
     let wasOrphaned = false;
     const watcher = setInterval(() => {
-      if (wasOrphaned && this.#isOrphaned) fail(new OrphanedError(timer.leftMs));
+      if (wasOrphaned && this.#isOrphaned) this.#abandon();
       wasOrphaned = this.#isOrphaned;
     }, ORPHANED_MS);
     const surveyor = this.spread && setInterval(() => void this.#noteAwaited(), AWAITED_EVERY_MS);
@@ -233,6 +237,10 @@ export class PeerEngine implements Engine, Cluster {
 
   credentials(): PeerCredentials {
     return { secret: this.#options.secret, tls: this.#options.tls?.current };
+  }
+
+  get hasLock(): boolean {
+    return this.#peer.hasLock;
   }
 
   get hasQuorum(): boolean {
@@ -329,6 +337,7 @@ export class PeerEngine implements Engine, Cluster {
   }
 
   reasonOfWaiting(): string {
+    if (this.#peer.reasonOfWaiting !== undefined) return this.#peer.reasonOfWaiting;
     // Until a worker has reported, nothing is known about the directory or the other peers.
     if (this.#peer.peers.length === 0 && this.#attempt.lost === undefined)
       return 'this peer has not finished its own start. If its machine is slow, raise openTimeoutMs';
@@ -350,6 +359,7 @@ export class PeerEngine implements Engine, Cluster {
 
   #notJoined(): HoldfastError {
     const text = `${this.reasonOfWaiting()} (open() has waited for ${this.#options.openTimeoutMs} ms)`;
+    if (this.#peer.reasonOfWaiting !== undefined) return new HoldfastError('IO', text);
     const hasLeaders = this.hasQuorum && this.#awaited.every(({ hasLeader }) => hasLeader);
     return new HoldfastError(hasLeaders ? 'TIMEOUT' : 'NO_QUORUM', text);
   }

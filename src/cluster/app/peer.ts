@@ -11,10 +11,12 @@ import { shardOfSlot } from '../../engine/router.js';
 import { copyError, HoldfastError } from '../../errors.js';
 import type { RespPort } from '../../events.js';
 import { newDurations } from '../../histogram.js';
+import { messageOf } from '../../kinds.js';
 import { limits } from '../../limits.js';
-import { DirectoryLock } from '../../log/directory-lock.js';
 import type { DiskNotice } from '../../log/disk-protocol.js';
 import { DiskThread } from '../../log/disk-thread.js';
+import type { OpenFile } from '../../log/durable-file.js';
+import type { StoredIdentity } from '../../log/identity.js';
 import { type Argument, native } from '../../native/addon.js';
 import { startThread } from '../../native/threads.js';
 import { type CheckedOptions, workerSettingsOf } from '../../options/open.js';
@@ -35,6 +37,8 @@ import type {
   WorkerSetup,
 } from '../protocol.js';
 import { CallerId } from '../protocol.js';
+import { DirectoryAccess } from '../sharing/directory-access.js';
+import { replicaSettingsOf } from '../sharing/settings.js';
 import { newTimings, type ShardTimings } from '../timings.js';
 import type { ShardClient } from './client.js';
 import { deferred } from './deferred.js';
@@ -54,6 +58,8 @@ export interface PeerDeps {
   readonly onEvent: (event: HostEvent) => void;
   /** `close()` could not pass the vote on, for this reason. Must not throw. */
   readonly onUnsafeClose: (reason: string) => void;
+  /** The process with the lock of the directory has ended before this one had the data, so `open()` has to start again. */
+  readonly onAbandoned: () => void;
   /** The store is faulted, and all pending calls are rejected. */
   readonly onFault: (error: HoldfastError) => void;
 }
@@ -90,11 +96,17 @@ export class Peer {
   #peers: readonly PeerInfo[] = [];
   readonly #transfers = new Map<number, PendingQuery<boolean>>();
   readonly #ready = deferred();
-  readonly #runId = newId();
+  #runId = newId();
   /** Set when this process belongs to a cluster. */
   #cluster: Founded | undefined;
   #lastQueryId = 0;
-  #lock: DirectoryLock | undefined;
+  readonly #directory: DirectoryAccess | undefined;
+  /** The name by which the cluster knows this process, while another one has the lock of its directory. */
+  #replicaName: string | undefined;
+  /** Resolves when a take-over has ended, if one has begun. */
+  #takingOver: Promise<void> | undefined;
+  #stopping: Promise<void> | undefined;
+  #isClosing = false;
   #disk: DiskThread | undefined;
   #onDrained: (() => void) | undefined;
   #failure: HoldfastError | undefined;
@@ -107,6 +119,7 @@ export class Peer {
     const shards = Array.from({ length: shardCount }, (_, shard) => shard);
     this.#options = options;
     this.#deps = deps;
+    this.#directory = options.dir === undefined ? undefined : new DirectoryAccess(options.dir, options);
     this.#freshness = new Float64Array(new SharedArrayBuffer(8 * shardCount));
     const held = heldSlotsOf(options)?.map((slot) => shardOfSlot(slot, shardCount));
     this.#localShards = held === undefined ? shards : [0, ...held];
@@ -129,31 +142,44 @@ export class Peer {
   /** Starts the threads. Resolves when this peer has the data of all shards, and its vote if one is due to it. */
   async start(): Promise<void> {
     this.#mailbox.listen(({ code, message }) => this.#fault({ code, message }));
-    if (this.#failure !== undefined || !this.#lockDirectory()) return this.#ready.promise;
-    if (this.#options.dir !== undefined) {
-      const onError = ({ code, message }: HoldfastError) => this.#fault({ code, message });
-      const onFull = (notice: DiskNotice) => this.#event({ event: 'disk', ...notice });
-      const { fsync, snapshotLogBytes = limits.snapshotLogBytes, shards } = this.#options;
-      // Compaction removes only whole files. If they were much larger than a shard's part of `snapshotLogBytes`,
-      // most snapshots would free no space.
-      const partBytes = Math.ceil(snapshotLogBytes / shards);
-      const segmentBytes = Math.min(limits.logSegmentBytes, Math.max(limits.logBlockBytes, partBytes));
-      const { syncDurations } = this;
-      this.#disk = new DiskThread({
-        syncDurations,
-        fsync,
-        segmentBytes,
-        lock: this.#lock?.file,
-        onFull,
-        onError,
-      });
-    }
-    this.#startWorker();
+    const identity = await this.#directory?.enter().catch((error: unknown) => this.#faultBy(error));
+    if (this.#failure !== undefined || this.#isClosing) return this.#ready.promise;
+    this.#startWorker(identity);
     await this.#ready.promise;
     this.#post({ type: 'caughtUp' });
     await joined(this.#lifeCycle);
-    // Files that cannot be removed now do no harm. The next start tries again.
-    if (this.#options.dir !== undefined) await removeLeftBackups(this.#options.dir).catch(() => {});
+    // Files that cannot be removed now do no harm. The next start tries again. Another process may still write its own.
+    const { dir } = this.#options;
+    if (dir !== undefined && this.hasLock && !this.#directory?.isShared)
+      await removeLeftBackups(dir).catch(() => {});
+  }
+
+  /** False while another process has the lock of the directory, so that this one is a replica (rule W1). */
+  get hasLock(): boolean {
+    return this.#replicaName === undefined;
+  }
+
+  /** Why this process can neither lock its directory nor join the process with the lock, while that is so. */
+  get reasonOfWaiting(): string | undefined {
+    return this.#directory?.reasonOfWaiting;
+  }
+
+  /** W3: this process has got the lock, and continues as the member. */
+  async #takeOver(): Promise<void> {
+    this.#runId = newId();
+    const setup = this.#newSetup();
+    this.#worker?.postMessage({ type: 'takeOver', setup } satisfies ToWorker, portsOf(setup));
+    // The worker replies when it has opened the shards again.
+    await this.status();
+    this.#replicaName = undefined;
+    this.#post({ type: 'caughtUp' });
+    this.#event({ event: 'directory', hasLock: true });
+  }
+
+  /** W7: a faulted store may never be closed. It must not keep the other processes of its directory from continuing. */
+  async #giveUpDirectory(): Promise<void> {
+    this.#event({ event: 'directory', hasLock: false });
+    await this.#stopThreads();
   }
 
   get #lifeCycle(): LifeCycleDeps {
@@ -229,7 +255,16 @@ export class Peer {
 
   /** Requests a change of the members from the leader of shard 0. */
   changeMembers(request: MemberRequest): Promise<MemberReply> {
-    return this.#query(this.#changes, (id) => this.#post({ type: 'members', id, request }));
+    const name = this.#replicaName;
+    // A process without the lock has no vote, so the cluster can always do without it.
+    const own = name !== undefined && request.action === 'stop' ? { ...request, name } : request;
+    if (name !== undefined && request.action === 'recover') {
+      const text = `another process has the lock of ${this.#options.dir}, and only that one can recover the cluster`;
+      return Promise.reject(
+        new HoldfastError('ERR', `${text}; call recover() there, or stop all and run \`holdfast recover\``),
+      );
+    }
+    return this.#query(this.#changes, (id) => this.#post({ type: 'members', id, request: own }));
   }
 
   /** Returns the status of all shards. */
@@ -263,53 +298,87 @@ export class Peer {
   /** Transfers leadership, waits for pending requests, passes the vote on, and stops all threads. Never rejects. */
   async close(error: HoldfastError): Promise<void> {
     if (this.#ended !== undefined) return;
+    this.#isClosing = true;
+    this.#directory?.beginClose();
     for (const client of this.clients) client.close(error);
+    // While the pending calls drain, this process still takes over, because they may have no other leader.
     if (this.#failure === undefined && this.#worker !== undefined) await this.#drain();
+    this.#directory?.stopWatching();
+    await this.#takingOver;
     const unsafe = await this.#leave();
     if (unsafe !== undefined) this.#deps.onUnsafeClose(unsafe);
     this.#ended = error;
     this.#refuse(error);
-    this.#disk?.stopWaiting();
-    if (this.#worker !== undefined) await this.#stopWorker(this.#worker);
-    await this.#disk?.close();
-    this.#lock?.release();
+    await this.#stopThreads();
     for (const replica of this.replicas) native.replicaClose(replica);
   }
 
-  /** This thread holds the lock, because it outlives all threads that use the directory. */
-  #lockDirectory(): boolean {
-    const { dir } = this.#options;
-    try {
-      if (dir !== undefined) this.#lock = DirectoryLock.acquire(dir);
-      return true;
-    } catch (error) {
-      if (!(error instanceof HoldfastError)) throw error;
-      this.#fault(error);
-      return false;
-    }
+  /** Stops the threads that use the directory, and then releases its lock. Idempotent. */
+  #stopThreads(): Promise<void> {
+    this.#stopping ??= (async () => {
+      this.#disk?.stopWaiting();
+      if (this.#worker !== undefined) await this.#stopWorker(this.#worker);
+      await this.#disk?.close();
+      this.#directory?.release();
+    })();
+    return this.#stopping;
   }
 
-  #startWorker(): void {
-    const shards = this.replicas.map((replica, shard) => ({ shard, replica, disk: this.#disk?.connect() }));
-    const setup: WorkerSetup = {
+  /** Returns the setup of a run. If this process has the lock of a directory, it starts the disk thread. */
+  #newSetup(): WorkerSetup {
+    const lockedAtMs = native.boottimeMs();
+    const lock = this.#directory?.lockFile;
+    if (lock !== undefined) this.#disk = this.#newDiskThread(lock);
+    return {
       settings: workerSettingsOf(this.#options),
       runId: this.#runId,
-      lockedAtMs: native.boottimeMs(),
-      shards,
+      lockedAtMs,
+      shards: this.replicas.map((replica, shard) => ({ shard, replica, disk: this.#disk?.connect() })),
       freshness: this.#freshness,
       timings: this.timings,
       secret: this.#options.secret,
       tls: this.#options.tls?.current,
-      lostData: this.#deps.lostData,
-      respPort: this.#openRespPort(),
       listPort: this.#options.listPeers && serveListPeers(this.#options.listPeers),
+      lostData: this.#deps.lostData && this.hasLock,
     };
-    const ports = [setup.respPort, setup.listPort, ...shards.map(({ disk }) => disk)];
-    const transferList: Transferable[] = ports.filter((port) => port !== undefined);
+  }
+
+  #newDiskThread(lock: OpenFile): DiskThread {
+    const onError = ({ code, message }: HoldfastError) => this.#fault({ code, message });
+    const onFull = (notice: DiskNotice) => this.#event({ event: 'disk', ...notice });
+    const { fsync, snapshotLogBytes = limits.snapshotLogBytes, shards } = this.#options;
+    // Compaction removes only whole files. If they were much larger than a shard's part of `snapshotLogBytes`,
+    // most snapshots would free no space.
+    const partBytes = Math.ceil(snapshotLogBytes / shards);
+    const segmentBytes = Math.min(limits.logSegmentBytes, Math.max(limits.logBlockBytes, partBytes));
+    return new DiskThread({ syncDurations: this.syncDurations, fsync, segmentBytes, lock, onFull, onError });
+  }
+
+  /** W1: begins to wait for the lock, and returns what the worker needs to join the process that has it as a replica. */
+  #join(dir: string, identity: StoredIdentity): Pick<WorkerSetup, 'settings' | 'joined'> {
+    const settings = replicaSettingsOf(workerSettingsOf(this.#options), identity);
+    this.#replicaName = settings.self.name;
+    this.#directory?.watch({
+      hasData: () => this.isReady,
+      onLock: () => {
+        this.#takingOver = this.#takeOver().catch((error: unknown) => this.#faultBy(error));
+      },
+      onAbandoned: () => this.#deps.onAbandoned(),
+      onError: (error) => this.#fault(error),
+    });
+    this.#event({ event: 'directory', hasLock: false });
+    return { settings, joined: { dir, identity } };
+  }
+
+  /** `identity` is that of the directory, if another process has its lock. */
+  #startWorker(identity: StoredIdentity | undefined): void {
+    const { dir } = this.#options;
+    const asReplica = dir !== undefined && identity !== undefined && this.#join(dir, identity);
+    const setup: WorkerSetup = { ...this.#newSetup(), ...asReplica, respPort: this.#openRespPort() };
     const worker = startThread(new URL('../worker/worker.js', import.meta.url), {
       name: `holdfast-${this.#options.self.name}-shards`,
       workerData: setup,
-      transferList,
+      transferList: portsOf(setup),
     });
     worker.on('message', (message: FromWorker) => this.#receive(message));
     worker.on('error', (cause: Error) =>
@@ -386,6 +455,7 @@ export class Peer {
   /** Events during `close()` are not reported. */
   #event(event: HostEvent): void {
     if (event.event === 'leader') this.#leaders[event.shard] = event.leader;
+    if (event.event === 'peer' && !event.up) this.#directory?.alert();
     if (this.#ended === undefined) this.#deps.onEvent(event);
   }
 
@@ -397,9 +467,17 @@ export class Peer {
       native.replicaSetLease(replica, 0);
       native.replicaSetReady(replica, false);
     }
-    this.#post({ type: 'fault', failure });
+    this.#post({ type: 'fault', failure: { code: failure.code, message: failure.message } });
     this.#refuse(this.#failure);
     this.#deps.onFault(this.#failure);
+    this.#directory?.stopWatching();
+    // A faulted replica will never take over, so the process with the lock must not count on it.
+    if (this.#directory?.lockFile === undefined) this.#directory?.beginClose();
+    else this.#directory.awaitSharing(() => void this.#giveUpDirectory());
+  }
+
+  #faultBy(error: unknown): undefined {
+    this.#fault(error instanceof HoldfastError ? error : { code: 'FAULTED', message: messageOf(error) });
   }
 
   #refuse(error: HoldfastError): void {
@@ -426,8 +504,9 @@ export class Peer {
   /** C12: returns why this process ends with a vote that it should have passed on, or undefined. */
   async #leave(): Promise<string | undefined> {
     const { role, dir, closeTimeoutMs: timeoutMs } = this.#options;
-    if (this.#cluster === undefined || role === 'replica') return undefined;
-    const self = { id: this.#cluster.self, runId: this.#runId, isDurable: dir !== undefined };
+    if (this.#cluster === undefined || role === 'replica' || !this.hasLock) return undefined;
+    const isShared = this.#directory?.isShared ?? false;
+    const self = { id: this.#cluster.self, runId: this.#runId, isDurable: dir !== undefined, isShared };
     const isolatedMs = this.#cluster.founding.timers.electionTimeoutMs;
     let timer: NodeJS.Timeout | undefined;
     const hung = new Promise<string>((resolve) => {
@@ -463,6 +542,11 @@ export class Peer {
       post(id);
     });
   }
+}
+
+/** Returns the ports that have to be transferred with `setup`. */
+function portsOf({ respPort, listPort, shards }: WorkerSetup): Transferable[] {
+  return [respPort, listPort, ...shards.map(({ disk }) => disk)].filter((port) => port !== undefined);
 }
 
 function resolveQuery<T>(queries: Map<number, PendingQuery<T>>, id: number, value: T): void {

@@ -18,7 +18,10 @@ export interface Attempt {
   readonly lost?: HoldfastError;
 }
 
-/** Ends an attempt if its cluster has ended before this process had its data. It never reaches the application. */
+/**
+ * Ends an attempt if its cluster, or the process with the lock of its directory, has ended before this process had the data.
+ * It never reaches the application.
+ */
 export class OrphanedError extends Error {
   /** The part of `openTimeoutMs` that is left. The waits for the list of peers have not counted. */
   readonly leftMs: number;

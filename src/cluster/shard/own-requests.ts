@@ -14,46 +14,50 @@ const READ_STALL_MS = 1_000;
  */
 export class OwnRequests {
   readonly #deps: ShardHostDeps;
-  readonly #barriers: Barriers;
+  readonly barriers: Barriers;
+  /** After a take-over, this process is isolated until it has connected again. `failFast` does not apply before this time. */
+  readonly #patientUntilMs: Milliseconds;
   #requestedAtMs = 0;
   /** The term in which the calls were last sent. */
   #term: Term = 0;
 
   constructor(deps: ShardHostDeps) {
     this.#deps = deps;
-    this.#barriers = new Barriers(deps.clock.random32() * 2 ** 16);
+    this.barriers = deps.kept?.barriers ?? new Barriers(deps.clock.random32() * 2 ** 16);
+    this.barriers.reset();
+    this.#patientUntilMs = deps.kept === undefined ? 0 : deps.clock.now() + deps.raft.electionTimeoutMs;
   }
 
   /** When the next call is overdue. */
   get deadlineMs(): Milliseconds {
-    return Math.min(this.#deps.replicated.get(Field.deadline), this.#barriers.deadlineMs);
+    return Math.min(this.#deps.replicated.get(Field.deadline), this.barriers.deadlineMs);
   }
 
   /** Whether a write has no outcome yet, or a read barrier waits for a connected leader. */
   get hasPending(): boolean {
     const { replicated, raft, transport } = this.#deps;
     if (replicated.get(Field.pending) > 0) return true;
-    return Number.isFinite(this.#barriers.deadlineMs) && transport.isUp(raft.leader);
+    return Number.isFinite(this.barriers.deadlineMs) && transport.isUp(raft.leader);
   }
 
   /** Whether the leader has refused a read barrier, which the next {@link tick} sends again. */
   get needsRetry(): boolean {
-    return this.#barriers.needsRequest && this.#deps.raft.leader !== 0;
+    return this.barriers.needsRequest && this.#deps.raft.leader !== 0;
   }
 
   /** Whether a read barrier ends when further entries are applied. */
   get awaitsApplied(): boolean {
-    return this.#barriers.hasIndex;
+    return this.barriers.hasIndex;
   }
 
   addBarrier(): void {
-    this.#barriers.add(this.#deps.clock.now() + this.#deps.timeoutMs);
+    this.barriers.add(this.#deps.clock.now() + this.#deps.timeoutMs);
     this.#requestBarrier();
   }
 
   /** Handles the leader's replies to read barriers. */
   onReads(reads: readonly ReadState[]): void {
-    for (const { id, index } of reads) this.#barriers.onReply(id, index);
+    for (const { id, index } of reads) this.barriers.onReply(id, index);
     this.endBarriers();
   }
 
@@ -62,10 +66,10 @@ export class OwnRequests {
     const { clock, raft, replicated } = this.#deps;
     // H11: the survivor may lack requests that already have their replies. It would wait for their numbers for ever.
     if (generationOf(raft.term) > generationOf(this.#term)) replicated.native.restartSession();
-    if (raft.term > this.#term) this.#barriers.forgetIndexAfter(replicated.get(Field.commit));
+    if (raft.term > this.#term) this.barriers.forgetIndexAfter(replicated.get(Field.commit));
     this.#term = raft.term;
     replicated.native.leaderChanged(clock.now());
-    this.#barriers.reset();
+    this.barriers.reset();
     this.#requestBarrier();
   }
 
@@ -86,7 +90,7 @@ export class OwnRequests {
    */
   flush(role: ShardRole): void {
     const { replicated, raft, transport, failFast, post, shard } = this.#deps;
-    const fails = failFast && role.isIsolated;
+    const fails = failFast && role.isIsolated && this.#deps.clock.now() >= this.#patientUntilMs;
     if (fails) this.#expire(Number.POSITIVE_INFINITY, 'NO_QUORUM', 'no majority of the peers can be reached');
     if (replicated.get(Field.hasNewRequests) === 1) {
       role.beforeRequests();
@@ -104,13 +108,13 @@ export class OwnRequests {
   #expire(untilMs: Milliseconds, code: 'NO_QUORUM' | 'TIMEOUT', message: string): void {
     const { replicated, post, shard } = this.#deps;
     replicated.native.expire(untilMs, code === 'TIMEOUT');
-    const count = this.#barriers.takeExpired(untilMs);
+    const count = this.barriers.takeExpired(untilMs);
     if (count > 0) post({ type: 'barriers', shard, count, failure: { code, message } });
   }
 
   #requestBarrier(): void {
     if (this.#deps.raft.leader === 0) return;
-    const id = this.#barriers.nextRequest();
+    const id = this.barriers.nextRequest();
     if (id === undefined) return;
     this.#requestedAtMs = this.#deps.clock.now();
     this.#deps.raft.readIndex(this.#requestedAtMs, id);
@@ -121,7 +125,7 @@ export class OwnRequests {
    * counts if it is only late. With a new id, no read would end on a network that needs more than `READ_STALL_MS`.
    */
   #repeatBarrier(now: Milliseconds): void {
-    const id = this.#barriers.requested;
+    const id = this.barriers.requested;
     if (id === undefined || now - this.#requestedAtMs <= READ_STALL_MS) return;
     this.#requestedAtMs = now;
     this.#deps.raft.readIndex(now, id);
@@ -129,7 +133,7 @@ export class OwnRequests {
 
   /** Ends the barriers for which enough entries are applied. */
   endBarriers(): void {
-    const count = this.#barriers.takePassed(this.#deps.machine.applied);
+    const count = this.barriers.takePassed(this.#deps.machine.applied);
     if (count === 0) return;
     this.#deps.post({ type: 'barriers', shard: this.#deps.shard, count, failure: undefined });
     this.#requestBarrier();

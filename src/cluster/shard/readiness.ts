@@ -8,13 +8,14 @@ import type { ShardHostDeps } from './shard-host.js';
  */
 export class Readiness {
   readonly #deps: Pick<ShardHostDeps, 'shard' | 'raft' | 'machine' | 'clock' | 'alarm' | 'post'>;
-  #isReady = false;
+  #isReady: boolean;
   /** The commit index of the first heartbeat with `leased: true`. It covers every earlier acknowledged write. */
   #catchUpIndex: LogIndex | undefined;
   #sinceMs: Milliseconds;
 
   constructor(deps: ShardHostDeps) {
     this.#deps = deps;
+    this.#isReady = deps.kept?.isReady ?? false;
     this.#sinceMs = deps.clock.now();
   }
 

@@ -24,6 +24,7 @@ import type { CallerId, HostStatus, PostFromShard } from '../protocol.js';
 import type { SnapshotState } from '../snapshot/snapshot-store.js';
 import type { ShardTransport } from '../transport.js';
 import type { Alarm } from '../worker/alarm.js';
+import type { Barriers } from './barriers.js';
 import { type Allowance, compactIndex, lagBytes, type SentSnapshots, writeRate } from './compaction.js';
 import { Digests } from './digests.js';
 import type { GroupClock } from './group-clock.js';
@@ -39,6 +40,14 @@ import type { Replica } from './state-machine.js';
 
 /** How soon a read barrier is sent again that the leader could not answer. */
 const RETRY_MS = 10;
+
+/** What the next host of a shard takes from a suspended one, so that the application notices no restart (rule W4). */
+export interface KeptCalls {
+  readonly barriers: Barriers;
+  /** Knows the last leader, so that the next one is reported as a failover. */
+  readonly observer: Observer;
+  readonly isReady: boolean;
+}
 
 /** Dependencies of a {@link ShardHost}. */
 export interface ShardHostDeps {
@@ -74,6 +83,8 @@ export interface ShardHostDeps {
   readonly sendSnapshot: (to: MemberId) => void;
   /** Runs a callback. An exception faults the store. */
   readonly guard: (work: () => void) => void;
+  /** Set if this process was a replica until it got the lock of its directory. */
+  readonly kept?: KeptCalls | undefined;
 }
 
 /**
@@ -112,7 +123,8 @@ export class ShardHost {
     this.#digests = new Digests(deps);
     this.#own = new OwnRequests(deps);
     this.#readLease = new ReadLeaseHost(deps);
-    this.#observer = new Observer(deps.shard, (event) => deps.post({ type: 'event', event }));
+    this.#observer =
+      deps.kept?.observer ?? new Observer(deps.shard, (event) => deps.post({ type: 'event', event }));
     this.#longEntries = new LongEntries(deps);
     this.#seenApplied = this.applied;
     deps.log.onDurable = (persist) => deps.guard(() => this.#durable(persist));
@@ -342,10 +354,16 @@ export class ShardHost {
   /** Stops this host. The application's thread rejects the pending calls. */
   stop(): void {
     if (this.#stopped) return;
+    this.suspend();
+    this.#deps.machine.publishReady(false);
+  }
+
+  /** Stops this host and ends its leases, but leaves the pending calls and the local reads to the next one. */
+  suspend(): KeptCalls {
     this.#stopped = true;
     this.#deps.machine.publishLease(0);
     this.#deps.machine.publishReadLease(0);
-    this.#deps.machine.publishReady(false);
+    return { barriers: this.#own.barriers, observer: this.#observer, isReady: this.ready };
   }
 
   /** The log has left an entry to another thread. */

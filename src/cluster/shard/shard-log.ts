@@ -2,7 +2,7 @@
 import type { HoldfastError } from '../../errors.js';
 import type { LogRecord } from '../../log/log-records.js';
 import { LogWriter, type LogWriterOptions, type RecoveredShard } from '../../log/log-writer.js';
-import type { LogIndex, Persist, SnapshotMark } from '../../raft/types.js';
+import type { Entry, HardState, LogIndex, Persist, SnapshotMark } from '../../raft/types.js';
 
 /** Returns the size of the entries in memory after `index`. */
 export type BytesAfter = (index: LogIndex) => number;
@@ -29,6 +29,14 @@ export interface ShardLog {
   /** Entries up to `index` are no longer needed. */
   compact(index: LogIndex): void;
   close(): Promise<void>;
+}
+
+/** An open log with its content: the term and vote, the newest snapshot, and the entries after it. */
+export interface StoredLog {
+  readonly log: ShardLog;
+  readonly hardState: HardState;
+  readonly mark: SnapshotMark;
+  readonly entries: readonly Entry[];
 }
 
 /** The log of a peer without a directory. The native log keeps all entries in memory, so only terms and votes arrive here. */

@@ -203,6 +203,11 @@ export class Snapshots {
     return this.#taking !== undefined || (this.#isRequested && machine.applied > log.mark.index);
   }
 
+  /** Whether a snapshot is being received or loaded. */
+  get isReceiving(): boolean {
+    return this.#receiver.isReceiving;
+  }
+
   /** Sends a snapshot to a follower. */
   send(to: MemberId): void {
     // The end of an open transfer also answers this request. The Raft core then probes, and decides again.

@@ -69,6 +69,15 @@ export class LogDriver {
     this.#isRunning = false;
   }
 
+  /** Stops, and leaves the logs to another driver: without waiting work, unsent frames or congested peers. */
+  handOver(): void {
+    this.takeRequests();
+    for (const work of this.#waiting.splice(0)) work();
+    this.advance();
+    this.#setCongested([]);
+    this.stop();
+  }
+
   /** Offers received bytes to the logs. Returns the position of the first frame that they have left to the caller. */
   receive(peer: MemberId, bytes: Uint8Array, start: number, end: number): number {
     if (!this.#isRunning) return start;

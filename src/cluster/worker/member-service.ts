@@ -227,8 +227,9 @@ export class MemberService {
   #canStop(name: string): MemberReply {
     const peers = this.#deps.peers();
     if (peers.every((peer) => peer.name !== name)) throw new HoldfastError('ERR', `there is no peer ${name}`);
-    // A store without peers has no other process to wait for.
-    if (peers.length === 1) return { done: true };
+    // A store without peers has no other process to wait for. Its replicas share its directory, and take over.
+    const isAlone = peers[0]?.address === '' && peers.slice(1).every(({ isReplica }) => isReplica);
+    if (peers.length === 1 || isAlone) return { done: true };
     const shards = this.#voters((shard) => this.#concerns(shard, [name]));
     if (typeof shards === 'string') return waiting(shards);
     // A report can be up to two seconds old. A voter that it lists as current may have ended since, so only

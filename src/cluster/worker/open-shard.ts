@@ -7,7 +7,7 @@ import { memberOf } from '../../raft/configuration.js';
 import { LIMITS } from '../../raft/limits.js';
 import { Log } from '../../raft/log.js';
 import { Raft } from '../../raft/raft.js';
-import type { Entry, HardState, MemberId, RaftOptions, SnapshotMark } from '../../raft/types.js';
+import type { MemberId, RaftOptions } from '../../raft/types.js';
 import { newestTime } from '../entry-payload.js';
 import { firstConfiguration } from '../members/founding.js';
 import { MemberChanges } from '../members/member-changes.js';
@@ -16,8 +16,9 @@ import type { Failure, PostFromShard, WorkerSetup } from '../protocol.js';
 import { GroupClock } from '../shard/group-clock.js';
 import type { ReplicatedLog } from '../shard/replicated-log.js';
 import { ShardHost, type ShardHostDeps } from '../shard/shard-host.js';
-import { type BytesAfter, DiskLog, MemoryLog, type ShardLog } from '../shard/shard-log.js';
+import { type BytesAfter, DiskLog, MemoryLog, type StoredLog } from '../shard/shard-log.js';
 import type { Replica } from '../shard/state-machine.js';
+import { type KeptShard, TakeOver } from '../sharing/take-over.js';
 import type { LogBudget } from '../snapshot/log-budget.js';
 import type { SnapshotsDeps } from '../snapshot/snapshot-deps.js';
 import { type SnapshotState, SnapshotStore } from '../snapshot/snapshot-store.js';
@@ -49,6 +50,8 @@ export interface ShardDeps {
   readonly isSameBoot: boolean;
   /** Rule P2: whether the logs may lack their last second. */
   readonly incomplete: boolean;
+  /** Rule W4: set if this process was a replica until it got the lock of its directory. */
+  readonly kept: KeptShard | undefined;
   readonly network: Network;
   readonly platform: Platform;
   readonly alarm: Alarm;
@@ -63,6 +66,7 @@ export interface ShardDeps {
 /** The parts of an open shard to which its worker passes messages and ticks. */
 export interface OpenedShard {
   readonly host: ShardHost;
+  readonly replicated: ReplicatedLog;
   readonly snapshots: Snapshots;
   readonly members: MemberChanges;
   readonly versions: VersionChanges;
@@ -74,14 +78,6 @@ export interface OpenedShard {
   close(): Promise<void>;
 }
 
-/** The content of the storage of a shard. */
-interface Recovered {
-  readonly log: ShardLog;
-  readonly hardState: HardState;
-  readonly mark: SnapshotMark;
-  readonly entries: readonly Entry[];
-}
-
 /**
  * Opens a shard. Rejects with `CORRUPT`, `FOREIGN` or `IO` if its directory cannot be used. In this case no
  * file is changed.
@@ -91,21 +87,19 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
   const { settings } = setup;
   const { clock } = platform;
   const dir = settings.dir === undefined ? undefined : shardDirectory(settings.dir, shard);
-  const recovered = await recover(deps, dir, (index) => replicated.native.bytesAfter(index));
-  const { log, mark } = recovered;
+  const stored = await recover(deps, dir, (index) => replicated.native.bytesAfter(index));
+  const { log } = stored;
   const timings = setup.timings?.[shard];
   const store = new SnapshotStore({ clusterId: founding.logId, shard }, dir, timedIo(platform, timings));
   const machine = platform.machine(deps.replica);
-  machine.hashBy(founding.hashSecret);
-  const state = mark.index > 0 ? await store.loadAt(mark, machine.id) : undefined;
-  if (state !== undefined) machine.restore(mark, state);
-  const replicated: ReplicatedLog = newLog(deps, recovered, state);
+  const loaded = await load(deps, stored, store, machine);
+  const replicated: ReplicatedLog = newLog(deps, loaded);
   machine.follow(replicated);
   const groupClock = new GroupClock(replicated.native, clock);
   const raft = newRaft(deps, {
     log: replicated,
-    hardState: recovered.hardState,
-    isDropped: state?.isDropped ?? false,
+    hardState: loaded.stored.hardState,
+    isDropped: loaded.state?.isDropped ?? false,
     time: () => groupClock.payload(),
   });
   const transport = new ShardTransport(shard, deps.network);
@@ -131,6 +125,7 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
   const spread = newSpread(deps, { ...parts, host, machine, replicated }, snapshots);
   return {
     host,
+    replicated,
     snapshots,
     spread,
     ...changes,
@@ -140,6 +135,32 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
       await log.close();
     },
   };
+}
+
+/** The content of the storage, and the state of the machine besides its keys. Without a snapshot, a new machine has none. */
+interface Loaded {
+  readonly stored: StoredLog;
+  readonly state: SnapshotState | undefined;
+  /** Whether `state` is that of a snapshot which was loaded just now. */
+  readonly isRestored: boolean;
+}
+
+/** Loads the newest snapshot, unless the machine already has a newer state from its time as a replica. */
+async function load(
+  deps: ShardDeps,
+  found: StoredLog,
+  store: SnapshotStore,
+  machine: Replica,
+): Promise<Loaded> {
+  const { kept, founding } = deps;
+  if (kept === undefined) machine.hashBy(founding.hashSecret);
+  const continued = kept && (await new TakeOver().storeApplied(kept, { stored: found, store, machine }));
+  const stored = continued?.stored ?? found;
+  if (continued?.state !== undefined || stored.mark.index === 0)
+    return { stored, state: continued?.state, isRestored: false };
+  const state = await store.loadAt(stored.mark, machine.id);
+  machine.restore(stored.mark, state);
+  return { stored, state, isRestored: true };
 }
 
 /** Returns undefined without spread data. */
@@ -162,13 +183,10 @@ const isSpread = ({ founding, shard }: ShardDeps): boolean => founding.copies !=
 const isUnsynced = ({ setup, incomplete }: ShardDeps): boolean =>
   setup.settings.fsync === 'everysec' || incomplete;
 
-/** Creates the native log from the content of the storage. `state` is that of its snapshot, if it has one. */
-function newLog(
-  deps: ShardDeps,
-  { log, mark, entries }: Recovered,
-  state: SnapshotState | undefined,
-): ReplicatedLog {
-  const { shard, replica, founding, driver } = deps;
+/** Creates the native log from the content of the storage. After a take-over, it continues the session of the previous log. */
+function newLog(deps: ShardDeps, { stored, state, isRestored }: Loaded): ReplicatedLog {
+  const { log, mark, entries } = stored;
+  const { shard, replica, founding, driver, kept } = deps;
   const { clock, raft, versions } = deps.platform;
   const options: NativeLogOptions = {
     ...LIMITS,
@@ -189,7 +207,12 @@ function newLog(
     seed: clock.random32() + (clock.random32() % 2 ** 21) * 2 ** 32,
   };
   const configuration = state?.configuration ?? firstConfiguration(founding, shard);
+  if (kept !== undefined) driver.logs.suspend(shard);
   const replicated = new Log((fields) => driver.logs.open(options, fields), configuration, entries);
+  if (kept !== undefined) driver.logs.continueSuspended(shard, clock.now());
+  // X2: the snapshot may contain pending requests of this process, whose entries it will never apply.
+  if (kept !== undefined && isRestored && state !== undefined)
+    replicated.native.snapshotLoaded(clock.now(), state.time);
   const time = newestTime(entries) ?? state?.time;
   if (time !== undefined) replicated.native.recoverClock(clock.now(), time, deps.isSameBoot);
   return replicated;
@@ -242,6 +265,7 @@ function newHost(
       !(parts.log instanceof DiskLog) || isUnsynced(deps) || deps.platform.readsWaitForSyncs === true,
     freshness: setup.freshness,
     timeoutMs: setup.settings.timeoutMs,
+    kept: deps.kept?.calls,
   });
 }
 
@@ -280,7 +304,7 @@ function newChanges(
   };
 }
 
-async function recover(deps: ShardDeps, dir: string | undefined, bytesAfter: BytesAfter): Promise<Recovered> {
+async function recover(deps: ShardDeps, dir: string | undefined, bytesAfter: BytesAfter): Promise<StoredLog> {
   const { disk, shard, founding, fault } = deps;
   if (dir === undefined || disk === undefined) {
     const nothing = { index: 0, term: 0 };

@@ -29,6 +29,7 @@ import type {
 } from '../protocol.js';
 import type { RollCallShard } from '../roll-call/roll-call.js';
 import type { ShardHost } from '../shard/shard-host.js';
+import type { KeptShard } from '../sharing/take-over.js';
 import { LogBudget } from '../snapshot/log-budget.js';
 import { LeaderReports } from '../spread/leader-reports.js';
 import { MoveEvents } from '../spread/move-events.js';
@@ -49,6 +50,14 @@ const DRAIN_POLL_MS = 5;
 
 /** The messages that an idle shard receives all the time. They change nothing for the maintenance. */
 const PERIODIC: ReadonlySet<Message['type']> = new Set(['heartbeat', 'heartbeatReply', 'leaseGrant']);
+
+/** What the next worker of a process needs from a suspended one. */
+export interface Suspended {
+  /** By shard. */
+  readonly kept: readonly KeptShard[];
+  /** Returns the same native logs, which have the sessions. */
+  readonly platform: Platform;
+}
 
 /** All shards of a process. */
 export class ShardWorker {
@@ -101,20 +110,24 @@ export class ShardWorker {
     this.#clockGapMs = this.#clockGap().most;
   }
 
-  /** The cluster exists: opens the shards. Called once. An error faults the store. */
-  begin(founded: Founded): Promise<void> {
-    this.#starting = this.#begin(founded).catch((error) => this.fault(failureOf(error)));
+  /**
+   * The cluster exists: opens the shards. Called once. An error faults the store.
+   *
+   * @param kept - The result of {@link suspend} of the previous worker of this process, by shard.
+   */
+  begin(founded: Founded, kept: readonly KeptShard[] = []): Promise<void> {
+    this.#starting = this.#begin(founded, kept).catch((error) => this.fault(failureOf(error)));
     return this.#starting;
   }
 
-  async #begin(founded: Founded): Promise<void> {
+  async #begin(founded: Founded, kept: readonly KeptShard[]): Promise<void> {
     const { founding, self, restarted } = founded;
     // Other threads read the logs and load the snapshots, so several shards are opened at a time. They enter `#shards` in
     // the order of their numbers, also after a fault, because `stop` has to close them.
     const { parallelism = 1 } = this.#platform;
     const opening = new Map<ShardId, Promise<OpenedShard | undefined>>();
     for (const parts of this.#setup.shards) {
-      const open = () => this.#open(parts, founded);
+      const open = () => this.#open(parts, founded, kept[parts.shard]);
       opening.set(parts.shard, opening.get(parts.shard - parallelism)?.then(open) ?? open());
     }
     for (const [shard, pending] of opening) {
@@ -139,12 +152,17 @@ export class ShardWorker {
   }
 
   /** Returns undefined if the store stops or is faulted. An error faults it. */
-  async #open(parts: WorkerSetup['shards'][number], founded: Founded): Promise<OpenedShard | undefined> {
+  async #open(
+    parts: WorkerSetup['shards'][number],
+    founded: Founded,
+    kept: KeptShard | undefined,
+  ): Promise<OpenedShard | undefined> {
     if (this.#stopping || this.#faulted) return undefined;
     try {
       return await openShard({
         ...parts,
         ...founded,
+        kept,
         setup: this.#setup,
         network: this.#network,
         platform: this.#platform,
@@ -378,11 +396,40 @@ export class ShardWorker {
       host.hasPending || spread?.hasPending || (host.leads && heirOf(host.raft) !== undefined);
     const busy = () => !over() && [...this.#shards.values()].some(isBusy);
     this.#try(() => this.driver.takeRequests());
-    for (const host of hosts) this.#try(() => host.endReadLeases());
+    this.endReadLeases();
     while (busy()) {
       for (const host of hosts) if (host.leads) this.#try(() => host.transfer(undefined));
       await new Promise<void>((resolve) => this.#platform.clock.after(DRAIN_POLL_MS, resolve));
     }
+  }
+
+  /**
+   * W3, W4: stops all shards between two entries, so that another worker can continue with their memory and their pending
+   * calls. The caller has closed all connections. Resolves to undefined after a fault.
+   */
+  async suspend(): Promise<Suspended | undefined> {
+    await this.#starting;
+    const shards = [...this.#shards.values()];
+    // A snapshot that was accepted is loaded even without its sender. Meanwhile the keys belong to no index of the log.
+    while (!this.#faulted && shards.some(({ snapshots }) => snapshots.isReceiving))
+      await new Promise<void>((resolve) => this.#platform.clock.after(DRAIN_POLL_MS, resolve));
+    await Promise.all(shards.map(({ host }) => host.holdApply()));
+    this.#try(() => this.driver.handOver());
+    if (this.#faulted) return undefined;
+    this.alarm.stop();
+    const kept = shards.map(({ host, replicated }) => ({
+      replicated,
+      term: host.raft.term,
+      calls: host.suspend(),
+    }));
+    await Promise.all(shards.map((opened) => opened.close()));
+    const { logs } = this.driver;
+    return this.#faulted ? undefined : { kept, platform: { ...this.#platform, logs: () => logs } };
+  }
+
+  /** Returns the read leases, and requests no further ones. The leader would otherwise wait for them after this run has ended. */
+  endReadLeases(): void {
+    for (const { host } of this.#shards.values()) this.#try(() => host.endReadLeases());
   }
 
   /**

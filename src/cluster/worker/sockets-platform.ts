@@ -20,7 +20,9 @@ export type PeerLinks = Pick<
   | 'hasCapacity'
   | 'queuedBytes'
   | 'statistics'
->;
+> &
+  // Only real processes can connect to the socket in a directory.
+  Partial<Pick<Link, 'admitLocal'>>;
 
 /** The clock of `Sockets`, and the functions that create its connections, its list of peers and its counts of subscribers. */
 export interface SocketsPlatform {

@@ -22,6 +22,7 @@ import type { Membership } from '../members/membership.js';
 import type { HostEvent, HostStatus, PeerInfo, ShardReport, WorkerSetup } from '../protocol.js';
 import { decodeRollCall, type RollCallMessage } from '../roll-call/messages.js';
 import type { RollCallShard } from '../roll-call/roll-call.js';
+import { type DirectorySocket, directorySocketOf } from '../sharing/directory-socket.js';
 import type { ConnectedPeer, Network } from '../transport.js';
 import { ListedPeers } from './listed-peers.js';
 import { decodeReport, MemberService, type Report, shardReportOf } from './member-service.js';
@@ -67,7 +68,10 @@ const PLACEMENT_EVERY_MS = 500;
 export class Sockets implements Network {
   readonly #membership: Membership;
   readonly #owner: SocketsOwner;
-  readonly #link: PeerLinks | undefined;
+  /** Undefined while this process has nobody to connect to, and nobody can connect to it. */
+  #link: PeerLinks | undefined;
+  readonly #setup: WorkerSetup;
+  readonly #directory: DirectorySocket | undefined;
   readonly #platform: SocketsPlatform;
   readonly connected = new Map<MemberId, ConnectedPeer>();
   /** The connected processes that have reported `isStopping`. */
@@ -146,21 +150,36 @@ export class Sockets implements Network {
       !setup.settings.isDiscovered &&
       setup.settings.listen === undefined &&
       this.#targets().every(({ address }) => address === '');
-    this.#link = isAlone ? undefined : this.#newLink(setup);
+    this.#setup = setup;
+    this.#directory = directorySocketOf(setup);
+    this.#link = isAlone && !this.#directory?.dials ? undefined : this.#newLink(setup);
   }
 
   /** Listens and connects to the peers. Rejects with `IO` if the process cannot listen on its address. */
   async start(): Promise<void> {
     await this.#link?.start();
     this.#list.start();
+    this.#maintainDirectory();
     this.announce();
     this.#cancelPlacement = repeat(this.#platform.clock, PLACEMENT_EVERY_MS, () => {
+      this.#maintainDirectory();
       this.#transferShards();
       this.#membership.admit();
       this.#subscribers.send();
       this.listed.reportWait();
     });
     this.#guardFounding(() => this.listed.rollCall.start());
+  }
+
+  /** W2: accepts the processes that share the directory. A store without peers needs its link only for them. */
+  #maintainDirectory(): void {
+    this.#directory?.maintain((socket) => {
+      if (this.#link === undefined) {
+        this.#link = this.#newLink(this.#setup);
+        this.#link.start().catch((error) => this.#owner.failed(error));
+      }
+      this.#link.admitLocal?.(socket);
+    });
   }
 
   /** Allows this process to found a cluster after `delayMs`. */
@@ -208,7 +227,9 @@ export class Sockets implements Network {
     this.#cancelFounding?.();
     this.listed.rollCall.stop();
     this.#subscribers.close();
-    await Promise.all([this.#list.close(), this.#link?.close()]);
+    const closed = Promise.all([this.#list.close(), this.#link?.close()]);
+    this.#directory?.close();
+    await closed;
   }
 
   setTls(tls: TlsMaterial): void {
@@ -388,6 +409,7 @@ export class Sockets implements Network {
   #newLink(setup: WorkerSetup): PeerLinks {
     return this.#platform.link({
       peers: this.#targets(),
+      route: (targets) => this.#directory?.route(targets) ?? targets,
       listen: setup.settings.listen,
       tls: setup.tls,
       ...(setup.secret === undefined ? {} : { secret: setup.secret }),

@@ -11,6 +11,7 @@ import type { StoreEvents } from '../../events.js';
 import { type FoundingLimits, type FoundingRecord, Identity } from '../../log/identity.js';
 import { native } from '../../native/addon.js';
 import { listenForWakeUps } from '../../native/wake-up-socket.js';
+import { retryWhileInUse } from '../../net/address-in-use.js';
 import { type Configuration, memberIdOf, versionOf } from '../../raft/configuration.js';
 import { queueMicrotask } from '../../timers.js';
 import { type Caller, Callers, isShardReply } from '../callers.js';
@@ -18,9 +19,9 @@ import { processClock } from '../clock.js';
 import type { RequestOutcome } from '../entry-payload.js';
 import { checkTimers, foundingOf, newId } from '../members/founding.js';
 import { Membership } from '../members/membership.js';
-import { CallerId, type FromWorker, type ToWorker, type WorkerSetup } from '../protocol.js';
+import { CallerId, type Failure, type FromWorker, type ToWorker, type WorkerSetup } from '../protocol.js';
 import type { ConnectedPeer } from '../transport.js';
-import { failureOf, ShardWorker } from './shard-worker.js';
+import { failureOf, ShardWorker, type Suspended } from './shard-worker.js';
 import { Sockets, type SocketsOwner } from './sockets.js';
 import { handleRecovery } from './survivor.js';
 import { syncsFirst } from './synced.js';
@@ -31,8 +32,9 @@ import { syncsFirst } from './synced.js';
  */
 const FOUND_AFTER_MS = { alone: 1_000, withPeers: 200 } as const;
 
-const setup: WorkerSetup = workerData;
-const { settings } = setup;
+/** Replaced when this process gets the lock of its directory, as are `settings`, `worker` and `network`. */
+let setup: WorkerSetup = workerData;
+let { settings } = setup;
 const port = parentPort;
 if (port === null) throw new Error('this file is the entry of a worker thread');
 const toApplication: Caller = (message) => port.postMessage(message);
@@ -45,11 +47,12 @@ let identity: Identity | undefined;
 let reportedVoters: StoreEvents['voters'][0] | undefined;
 /** The number of members that are not being removed, in the last committed configuration. */
 let stayingCount: number | undefined;
-const { worker, network } = start();
-const { driver } = worker;
+/** During a take-over: handles the messages that have arrived meanwhile. */
+let postponed: (() => void)[] | undefined;
+let { worker, network } = start();
 const stopListening = listenForWakeUps(
-  () => driver.logs.listen(),
-  () => driver.wake(),
+  () => worker.driver.logs.listen(),
+  () => worker.driver.wake(),
   (error) => worker.fault(failureOf(error)),
 );
 port.on('message', (message: ToWorker) => receive(message, toApplication));
@@ -66,7 +69,14 @@ function post(message: FromWorker, decoded?: readonly RequestOutcome[]): void {
 }
 
 function receive(message: ToWorker, caller: Caller): void {
+  if (postponed !== undefined && message.type !== 'fault') {
+    postponed.push(() => receive(message, caller));
+    return;
+  }
   switch (message.type) {
+    case 'takeOver':
+      void takeOver(message.setup);
+      break;
     case 'status':
       caller({
         type: 'status',
@@ -108,6 +118,28 @@ async function changeMembers(id: number, request: MemberRequest): Promise<void> 
   post({ type: 'members', id, reply });
 }
 
+/** W3: ends the run as a replica, and starts one as the member of the directory, with the same memory and sessions. */
+async function takeOver(next: WorkerSetup): Promise<void> {
+  const messages: (() => void)[] = [];
+  postponed = messages;
+  try {
+    worker.endReadLeases();
+    await network.close();
+    const previous = await worker.suspend();
+    if (previous !== undefined) {
+      setup = { ...next, respPort: setup.respPort };
+      settings = setup.settings;
+      const run = start(previous);
+      ({ worker, network } = run);
+      await run.begun;
+    }
+  } catch (error) {
+    worker.fault(failureOf(error));
+  }
+  postponed = undefined;
+  for (const handle of messages) handle();
+}
+
 /** The thread ends when no port or timer is left. */
 async function stop(): Promise<void> {
   const isClean = await worker.stop();
@@ -118,8 +150,11 @@ async function stop(): Promise<void> {
   stopListening();
 }
 
-/** Reads the identity and connects to the peers. The shards are opened as soon as this process belongs to a cluster. */
-function start(): { worker: ShardWorker; network: Sockets } {
+/**
+ * Reads the identity and connects to the peers. The shards are opened as soon as this process belongs to a cluster. If it
+ * already does, `begun` resolves when they are open.
+ */
+function start(previous?: Suspended): { worker: ShardWorker; network: Sockets; begun: Promise<void> } {
   const { self, dir, shards, timers, copies, zone } = settings;
   const limits: FoundingLimits = { ...settings.limits };
   identity = setup.lostData ? undefined : openIdentity(limits);
@@ -134,7 +169,7 @@ function start(): { worker: ShardWorker; network: Sockets } {
     isLongListed: (peer) => network.listed.isLongListed(peer),
     limits,
     incarnation,
-    founding: identity?.founding,
+    founding: (identity ?? setup.joined?.identity)?.founding,
     lostData: setup.lostData,
     members: () => network.known.members ?? [],
     // The fault closes the connections. It is deferred, so that the other process still receives the reason
@@ -149,37 +184,38 @@ function start(): { worker: ShardWorker; network: Sockets } {
     disconnect: (peer, error) => network.disconnect(peer, error),
     send: (to, founding) => network.sendFounding(to, founding),
     isServing: () => network.service.isServing(),
-    founded: (founding) => started(founding),
+    founded: (founding) => void started(founding),
   });
   membership.setVersion(identity?.version ?? 0);
   const known = {
     self: { ...self, id, ...(zone !== undefined && { zone }) },
     membership,
-    members: identity?.members ?? [],
+    members: (identity ?? setup.joined?.identity)?.members ?? [],
   };
   const recover: SocketsOwner['recover'] = (request) =>
     handleRecovery({ setup, self: known.self, identity, membership, network, worker }, request);
   const network: Sockets = new Sockets(setup, known, socketsOwner(recover));
-  // A faulted store closes its connections, so that the other peers notice it at once.
-  const worker: ShardWorker = new ShardWorker(setup, network, post, ({ code, message }) => {
-    if (code === 'LOST_STATE') identity?.lose(message);
-    void network.close();
-  });
-  const started = (founding: FoundingRecord): void => {
+  const worker: ShardWorker = new ShardWorker(setup, network, post, onFault, previous?.platform);
+  const started = (founding: FoundingRecord): Promise<void> => {
     checkTimers(founding, settings.givenTimers);
     const founded = { type: 'founded', founding, self: id, restarted, isSameBoot, incomplete } as const;
     network.membersChanged();
     post(founded);
-    void worker.begin(founded);
+    return worker.begin(founded, previous?.kept);
   };
-  if (dir === undefined || identity !== undefined || setup.lostData) {
-    const { founding } = membership;
-    const begun = network
-      .start()
-      .then(() => (founding ? started(founding) : network.foundAfter(foundingDelayMs())));
-    begun.catch((error) => worker.fault(failureOf(error)));
-  }
-  return { worker, network };
+  if (dir !== undefined && identity === undefined && !setup.lostData)
+    return { worker, network, begun: Promise.resolve() };
+  const { founding } = membership;
+  const begun = retryWhileInUse(() => network.start(), previous !== undefined)
+    .then(() => (founding ? started(founding) : network.foundAfter(foundingDelayMs())))
+    .catch((error) => worker.fault(failureOf(error)));
+  return { worker, network, begun };
+}
+
+/** A faulted store closes its connections, so that the other peers notice it at once. */
+function onFault({ code, message }: Failure): void {
+  if (code === 'LOST_STATE') identity?.lose(message);
+  void network.close();
 }
 
 /** Returns what this process states about its options and its release in a handshake. */

@@ -35,6 +35,8 @@ const TEXTS: { readonly [E in keyof StoreEvents]: (detail: StoreEvents[E][0]) =>
     full ? `The log cannot be written for lack of ${lacks}` : 'The log can be written again',
   repair: ({ path, message }) =>
     `The data is copied from the others, and the old files are in ${path}: ${message}`,
+  directory: ({ hasLock }) =>
+    hasLock ? 'This process has taken over the directory' : 'The directory is left to another process',
   certificate: ({ option }) => `New connections use the new certificate of ${option}`,
   certificateFailed: ({ option, message }) => `The certificate of ${option} cannot be used: ${message}`,
   follow: (news) =>

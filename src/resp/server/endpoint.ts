@@ -43,7 +43,7 @@ export interface ApplicationFunctions {
 
 /** What the application's thread can call on the worker. */
 export interface WorkerFunctions {
-  listen(addresses: CheckedRespOptions<TlsMaterial>): Promise<RespAddress | undefined>;
+  listen(addresses: CheckedRespOptions<TlsMaterial>, isTakenOver: boolean): Promise<RespAddress | undefined>;
   setTls(tls: TlsMaterial): void;
   endPortClients(): void;
   close(): Promise<void>;
@@ -63,6 +63,7 @@ export class Endpoint {
   #worker: Worker | undefined;
   #link: ThreadLink<ApplicationFunctions, WorkerFunctions> | undefined;
   #connections = 0;
+  #isClosed = false;
 
   constructor(data: LocalData, cluster: Cluster | undefined, store: StoreServices, shared: SharedSetup) {
     this.#cluster = cluster;
@@ -80,16 +81,23 @@ export class Endpoint {
   }
 
   /**
-   * Starts the worker. Port 0 selects a free port. `onFault` is called if the worker fails.
+   * Starts the worker. Port 0 selects a free port. `onFault` is called if the worker fails. `isTakenOver`: whether another
+   * process of the same directory has had the addresses until now.
    *
    * @throws HoldfastError `IO` if an address cannot be used, for example because the port is in use.
    */
-  async listen(addresses: CheckedRespOptions, onFault: (error: HoldfastError) => void): Promise<void> {
+  async listen(
+    addresses: CheckedRespOptions,
+    onFault: (error: HoldfastError) => void,
+    isTakenOver = false,
+  ): Promise<void> {
     const { maxClients, maxInputBytes } = addresses;
     this.#clientSettings.update((settings) => ({ ...settings, maxClients, maxInputBytes }));
     const { keyspaces } = this.#shared;
     const shardPort = this.#cluster?.shardPort;
     const attachment = { keyspaces, shardPort, status: await this.#store.status() };
+    // After a take-over, the application can close the store at any moment. A later worker would never be stopped.
+    if (this.#isClosed) throw new HoldfastError('CLOSED', 'the store is closed');
     const setup: RespWorkerSetup = {
       attachment,
       shared: this.#shared,
@@ -117,7 +125,7 @@ export class Endpoint {
     const { tls } = addresses;
     // The call fails if the worker has ended, which `onFault` reports.
     if (tls !== undefined) tls.onChange = (material) => void link.call('setTls', material).catch(() => {});
-    this.address = await link.call('listen', { ...addresses, tls: tls?.current });
+    this.address = await link.call('listen', { ...addresses, tls: tls?.current }, isTakenOver);
     const { host, port = this.address?.port, isTls, isShared } = addresses.discovery;
     if (port !== undefined && host !== '' && isShared)
       this.#cluster?.announceResp({ address: formatAddress({ host, port }), isTls });
@@ -152,6 +160,7 @@ export class Endpoint {
 
   /** Closes all connections after their last reply, and stops the worker. Never rejects. */
   async close(): Promise<void> {
+    this.#isClosed = true;
     // This peer can lead for a while longer, and no client may be sent to its closed port.
     if (this.address !== undefined) this.#cluster?.announceResp(undefined);
     await Promise.allSettled([this.#server.close(), this.#link?.call('close')]);

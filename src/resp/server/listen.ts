@@ -87,5 +87,7 @@ async function removeStale(path: string): Promise<void> {
   } finally {
     probe.destroy();
   }
-  throw unusable(path, 'another process uses it; stop that process, or use the option `connect`');
+  throw unusable(path, 'another process uses it; stop that process, or use the option `connect`', {
+    code: 'EADDRINUSE',
+  });
 }

@@ -6,6 +6,7 @@ import { attachEngine } from '../../cluster/app/attached-engine.js';
 import { limits } from '../../limits.js';
 import { Acceptor, startsTls } from '../../net/acceptor.js';
 import { formatAddress, isLoopback } from '../../net/address.js';
+import { retryWhileInUse } from '../../net/address-in-use.js';
 import { withSharedReadBuffer, writeText } from '../../net/socket-io.js';
 import type { TlsMaterial } from '../../net/tls.js';
 import type { CheckedRespOptions } from '../../options/resp.js';
@@ -54,18 +55,21 @@ const server: RespServer = new RespServer({
 const watcher = new TopologyWatcher(() => server.context());
 engine.onChange = () => void watcher.refresh();
 
-async function listen({ tcp, path, tls }: CheckedRespOptions<TlsMaterial>): Promise<RespAddress | undefined> {
+async function listen(
+  { tcp, path, tls }: CheckedRespOptions<TlsMaterial>,
+  isTakenOver: boolean,
+): Promise<RespAddress | undefined> {
   acceptor = tls && new Acceptor(HANDSHAKE_LIMITS, tls);
   let address: RespAddress | undefined;
   if (tcp !== undefined) {
-    const listener = await listenOnPort(tcp);
+    const listener = await retryWhileInUse(() => listenOnPort(tcp), isTakenOver);
     const { address: host, port } = listener.address() as AddressInfo;
     address = { host, port };
     counters.set('port', port);
     serve(listener);
     await watcher.refresh();
   }
-  if (path !== undefined) serve(await listenOnPath(path), `${path}:0`);
+  if (path !== undefined) serve(await retryWhileInUse(() => listenOnPath(path), isTakenOver), `${path}:0`);
   return address;
 }
 

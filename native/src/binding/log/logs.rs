@@ -7,6 +7,7 @@ use super::raft::ShardLog;
 use super::state::{Shared, State, View};
 use super::{copied, listen};
 use crate::clock::boottime_ns;
+use crate::lazy_free::drop_lazily;
 use crate::log::{self, Limits, Mailbox, Mark, Options, Time};
 use napi::Env;
 use napi::bindgen_prelude::{BufferSlice, Either, Float64Array};
@@ -121,6 +122,23 @@ impl Logs {
             state.logs.open(options.into(), machine);
             state.views.insert(shard, View { fields, followers });
             Ok(ShardLog::new(self.shared.clone(), shard))
+        })
+    }
+
+    /// See [`log::Logs::suspend`].
+    #[napi(catch_unwind)]
+    pub fn suspend(&self, shard: u32) -> Result<(), Refused> {
+        self.shared.with(|state| Ok(state.logs.suspend(shard as u16)?))
+    }
+
+    /// See [`log::Logs::continue_suspended`].
+    #[napi(catch_unwind)]
+    pub fn continue_suspended(&self, shard: u32, now: f64) -> Result<(), Refused> {
+        self.shared.with(|state| {
+            let previous = state.logs.continue_suspended(shard as u16, now)?;
+            let bytes = previous.bytes_after(0) as usize;
+            drop_lazily(previous, bytes);
+            Ok(())
         })
     }
 

@@ -198,6 +198,19 @@ impl Entries {
         self.count_as_durable(index);
     }
 
+    /// Counts the entries as applied that the state machine has from `previous`, an earlier log of this process. This
+    /// log must contain the last of them, unless it begins with a newer snapshot (rule W5).
+    pub fn continue_after(&mut self, previous: &Entries) -> Result<(), Fault> {
+        let index = previous.applied;
+        if index < self.base.index {
+            return Ok(());
+        }
+        let is_stored = self.term(index) == previous.term(index);
+        invariant(is_stored, "W5: the log contains the last applied entry")?;
+        self.applied = index;
+        self.commit_to(index)
+    }
+
     fn count_as_durable(&mut self, index: Index) {
         self.submitted = self.submitted.max(index);
         self.durable = self.durable.max(index);

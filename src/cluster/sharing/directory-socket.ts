@@ -1,0 +1,139 @@
+/**
+ * The Unix domain socket in a data directory, through which the waiting processes reach the one with the lock (rule W2). Its
+ * folder is private, so only processes that can read the data can connect.
+ */
+import { closeSync, existsSync, rmSync } from 'node:fs';
+import { createServer, type Server, type Socket } from 'node:net';
+import { join } from 'node:path';
+import { HoldfastError } from '../../errors.js';
+import { limits } from '../../limits.js';
+import { readIdentity, type StoredIdentity } from '../../log/identity.js';
+import type { LinkTarget } from '../../net/link-targets.js';
+import { openPrivateSync } from '../../private-files.js';
+import type { WorkerSetup } from '../protocol.js';
+import { presenceFiles, processesFolder } from './presence.js';
+
+const SOCKET = 'socket';
+
+/** What the connections of a shard worker do with the socket, on either side of it. */
+export interface DirectorySocket {
+  /** Whether this process connects to the socket. Otherwise it listens there when that is needed. */
+  readonly dials: boolean;
+  /** Returns the processes to connect to, given the members that have an address. */
+  route(targets: readonly LinkTarget[]): readonly LinkTarget[];
+  /** Called at the start, and then regularly. `accept` receives the connections of other processes. */
+  maintain(accept: (socket: Socket) => void): void;
+  close(): void;
+}
+
+/** Returns undefined for a store without a directory. */
+export function directorySocketOf({ settings, joined }: WorkerSetup): DirectorySocket | undefined {
+  if (joined !== undefined) return new SocketRoute(joined.dir, joined.identity);
+  return settings.dir === undefined ? undefined : new SocketListener(settings.dir);
+}
+
+/** Throws `IO` if no process can reach the socket in `dir`, because its path is too long on this system. */
+export function checkSocketPath(dir: string): void {
+  if (fits(join(processesFolder(dir), SOCKET)) || process.platform === 'linux') return;
+  const reason = `the path of the socket in it would exceed ${limits.socketPathBytesMax} bytes`;
+  throw new HoldfastError(
+    'IO',
+    `${dir} cannot be shared, because ${reason}; use a shorter path or a symbolic link`,
+  );
+}
+
+const fits = (path: string): boolean => Buffer.byteLength(path) <= limits.socketPathBytesMax;
+
+/** The path of the socket, in a form that is short enough for the system. On Linux, it can go through a descriptor of the folder. */
+class SocketPath {
+  readonly path: string;
+  #folder: number | undefined;
+
+  constructor(dir: string) {
+    const path = join(processesFolder(dir), SOCKET);
+    this.#folder = fits(path) ? undefined : openPrivateSync(processesFolder(dir), 'r');
+    this.path = this.#folder === undefined ? path : `/proc/self/fd/${this.#folder}/${SOCKET}`;
+  }
+
+  close(): void {
+    if (this.#folder !== undefined) closeSync(this.#folder);
+    this.#folder = undefined;
+  }
+}
+
+/**
+ * The side of the process with the lock. It listens only after another process has appeared. So a store that is never shared
+ * also works on a file system without sockets, and leaves nothing that tools for copying a directory refuse.
+ */
+class SocketListener implements DirectorySocket {
+  readonly dials = false;
+  readonly #dir: string;
+  #listening: { readonly server: Server; readonly socket: SocketPath } | undefined;
+
+  constructor(dir: string) {
+    this.#dir = dir;
+  }
+
+  route(targets: readonly LinkTarget[]): readonly LinkTarget[] {
+    return targets;
+  }
+
+  maintain(accept: (socket: Socket) => void): void {
+    if (existsSync(this.#listening?.socket.path ?? processesFolder(this.#dir)) === Boolean(this.#listening))
+      return;
+    this.close();
+    if (presenceFiles(this.#dir).length === 0) return;
+    // After an error, such as a lack of descriptors, the next call finds no socket and tries again. Meanwhile the other
+    // processes report that they cannot connect.
+    try {
+      const socket = new SocketPath(this.#dir);
+      const server = createServer({ pauseOnConnect: true }, accept).on('error', () => {});
+      this.#listening = { server, socket };
+      // This process has the lock, so a socket that exists is from one that was killed.
+      rmSync(socket.path, { force: true });
+      server.listen({ path: socket.path, exclusive: true });
+    } catch {
+      this.close();
+    }
+  }
+
+  /** The server removes its socket. */
+  close(): void {
+    this.#listening?.server.close();
+    this.#listening?.socket.close();
+    this.#listening = undefined;
+  }
+}
+
+/** The side of a waiting process. It reaches the member of its directory through the socket, and all others by their addresses. */
+class SocketRoute implements DirectorySocket {
+  readonly dials = true;
+  readonly #dir: string;
+  readonly #socket: SocketPath;
+  #member: Pick<StoredIdentity, 'name' | 'id'>;
+
+  constructor(dir: string, member: StoredIdentity) {
+    this.#dir = dir;
+    this.#socket = new SocketPath(dir);
+    this.#member = member;
+  }
+
+  route(targets: readonly LinkTarget[]): readonly LinkTarget[] {
+    const { name, id } = this.#member;
+    const others = targets.filter((target) => (target.id ? target.id !== id : target.name !== name));
+    return [{ name, id, address: this.#socket.path }, ...others];
+  }
+
+  /** The member gets a new id when it repairs itself (rule C10), and a store without peers can get a new name. */
+  maintain(): void {
+    try {
+      this.#member = readIdentity(this.#dir) ?? this.#member;
+    } catch {
+      // The application's thread reports a directory that is gone.
+    }
+  }
+
+  close(): void {
+    this.#socket.close();
+  }
+}
