@@ -15,6 +15,7 @@ import type { WorkerSettings } from '../options/open.js';
 import type { Electorate } from '../raft/quorum.js';
 import type { MemberId, RaftStatus } from '../raft/types.js';
 import type { RequestOutcome } from './entry-payload.js';
+import type { Unlisted } from './members/listing.js';
 import type { ShardTimings } from './timings.js';
 
 /** The threads that send requests. Each has its own request ids, and its own queue of replies in the mailbox. */
@@ -99,7 +100,7 @@ export interface HostStatus extends RaftStatus, Electorate {
   readonly ready: boolean;
   readonly standing: Standing;
   /** For a spare: why the list of peers keeps it from getting a vote, if it does (rule C8). */
-  readonly unlisted?: string;
+  readonly unlisted?: Unlisted;
   /** The revision of the committed members (rule C7), or 0 while they change. A follower also learns it from reports. */
   readonly revision: number;
   /** Whether this peer is connected to the leader, or to a quorum of the voters. A slow peer still counts. */

@@ -119,7 +119,7 @@ describe('store.members', () => {
   });
 
   test('a spare replaces a member that stays away, which can be promoted again (C8)', async () => {
-    await using cluster = await TestCluster.open({ replaceAfterMs: 1_000 });
+    await using cluster = await TestCluster.open({ replaceAfterMs: 1_000, recovery: 'manual' });
     const a = cluster.store('a');
     await join(cluster, { name: 'reader', role: 'replica' });
     await join(cluster, { name: 'd', peers: { ...cluster.options('a').peers, d: await freeAddress() } });
@@ -150,23 +150,21 @@ describe('store.members', () => {
 
 describe('a store of one process', () => {
   test('becomes a cluster when members are added', async () => {
-    const { path: dir, remove } = temporaryDirectory();
+    const { path, remove } = temporaryDirectory();
     try {
-      const alone = await open({ name: 'a', dir });
+      const alone = await open({ name: 'a', dir: `${path}/a` });
       await alone.set('k', '1');
       await alone.close();
       const peers = await freePeers(['a', 'b', 'c']);
-      const [a, ...others] = await Promise.all([
-        open({ name: 'a', dir, peers }),
-        open({ name: 'b', peers }),
-        open({ name: 'c', peers }),
-      ]);
+      const start = (name: string) => open({ name, dir: `${path}/${name}`, peers });
+      const [a, ...others] = await Promise.all([start('a'), start('b'), start('c')]);
       extra.push(...others);
       await a.members.add('b');
       await a.members.add('c');
       await safeToStop(a);
       await a.close();
       expect(await others[0]?.incr('k')).toBe(2);
+      await Promise.all(others.map((store) => store.close()));
     } finally {
       remove();
     }

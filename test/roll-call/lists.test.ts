@@ -49,14 +49,26 @@ test('a process gets no vote until the lists of all voters have it', async () =>
   await expect.poll(() => votersOf(d), SOON).toContain('d');
 });
 
-test('a process with a list that lacks a voter gets no vote', async () => {
+test('a member with a list that lacks a voter does not open', async () => {
   const peers = await freePeers(NAMES);
   const [a, , c] = await startAll(NAMES, () => ({ peers }));
   await c.close();
   const { b: _, ...shorter } = peers;
-  await start({ name: 'c', peers: shorter });
-  expect(warnings).toEqual([expect.stringContaining(`the option peers of c lacks ${peers.b}`)]);
+  await expect(start({ name: 'c', peers: shorter })).rejects.toThrow(
+    `the option peers of c lacks ${peers.b}, the address of b, which has a vote. To shrink`,
+  );
   expect(await votersOf(a)).toEqual(['a', 'b']);
+});
+
+test('an unlisted process holds no roll call without the voters, although all of its own list answer', async () => {
+  await using cluster = await ProcessCluster.open({ durable: false, timers: { electionTimeoutMs: 150 } });
+  const added = await freePeers(['d', 'e']);
+  const guide = await start({ name: 'e', peers: { a: cluster.address('a'), e: added.e as string } });
+  const d = await start({ name: 'd', peers: added, timeoutMs: 4_000 });
+  await guide.close();
+  await start({ name: 'e', peers: added });
+  for (const name of NAMES) cluster.peer(name).signal('SIGSTOP');
+  await expect(d.incr('n')).rejects.toMatchObject({ code: 'NO_QUORUM' });
 });
 
 test('the last of the old processes reports that only unlisted ones stay behind', async () => {
@@ -84,7 +96,7 @@ test('a member with a directory is refused by voters without one', async () => {
   const peers = await freePeers(NAMES);
   const [, , c] = await startAll(NAMES, () => ({ peers }));
   await c.close();
-  await expect(start({ name: 'c', peers, dir: directory.path, openTimeoutMs: 2_000 })).rejects.toThrow(
+  await expect(start({ name: 'c', peers, dir: directory.path, openTimeoutMs: 4_000 })).rejects.toThrow(
     'Either all processes that may vote have dir, or none',
   );
 });

@@ -29,6 +29,7 @@ interface Case {
   readonly running: readonly RunningProcess[];
   readonly members: readonly RunningProcess[];
   readonly voters?: number;
+  readonly isVolatile?: boolean;
   readonly departures?: readonly Departure[];
   readonly overdue?: readonly number[];
   readonly copying?: readonly number[];
@@ -38,6 +39,7 @@ function next({
   running,
   members,
   voters = 3,
+  isVolatile = true,
   departures = [],
   overdue = [],
   copying = [],
@@ -50,6 +52,7 @@ function next({
       connected,
       voters,
       passesToSpares: true,
+      isVolatile,
       hasData: (id) => id !== self.id && !copying.includes(id),
       isOverdue: ({ id }) => overdue.includes(id),
     },
@@ -72,7 +75,16 @@ describe('the votes of a discovered cluster', () => {
     expect(idsOf({ members, running: [p1, p2], overdue: [3] })).toEqual([1, 2]);
   });
 
+  test('rise only when all voters want more, so that no new process waits for a vote in vain', () => {
+    const wanting = (id: number, voters: number) =>
+      process(id, { listing: { address: `h${id}:1`, isTrusted: true, voters } });
+    const running = [wanting(1, 5), wanting(2, 3), wanting(3, 5), wanting(4, 5)];
+    expect(idsOf({ members, running, voters: 5 })).toEqual([1, 2, 3]);
+    expect(idsOf({ members, running: running.with(1, wanting(2, 5)), voters: 5 })).toEqual([1, 2, 3, 4]);
+  });
+
   test('leave a directory only for another one that has the data', () => {
+    expect(idsOf({ members, running: [p1, p2], overdue: [3], isVolatile: false })).toEqual([1, 2, 3]);
     const departures = closing(true);
     expect(idsOf({ members, departures, running: [...members, p4] })).toEqual([1, 2, 4]);
     expect(idsOf({ members, departures, running: [...members, p4], copying: [4] })).toEqual([1, 2, 3]);

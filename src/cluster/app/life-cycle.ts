@@ -95,7 +95,7 @@ export async function leave(
       const reason = reply.done ? `shard ${late.shard} still changes its members` : reply.reason;
       return hasVote ? `${reason} after ${timeoutMs} ms` : undefined;
     }
-    if (!reply.done) reply = await askUntil(deps, self, deadlineMs);
+    if (!reply.done) reply = (await askUntil(deps, self, deadlineMs)) ?? reply;
   }
 }
 
@@ -117,13 +117,14 @@ function concerns({ standing, voters, isEligible }: HostStatus, self: Departure)
   return standing !== 'guest' || isEligible === true || voters.includes(self.id);
 }
 
+/** Resolves to undefined at the deadline, so that the caller reports the reason in the last reply. */
 function askUntil(
   { clock, ask, peers }: LifeCycleDeps,
   self: Departure,
   deadlineMs: Milliseconds,
-): Promise<MemberReply> {
+): Promise<MemberReply | undefined> {
   return new Promise((resolve, reject) => {
-    const cancel = clock.after(deadlineMs - clock.now(), () => resolve(NO_REPLY));
+    const cancel = clock.after(deadlineMs - clock.now(), () => resolve(undefined));
     const connected = peers().flatMap(({ id, up }) => (up && id !== self.id ? [id] : []));
     ask({ action: 'leave', ...self, connected })
       .then(resolve, reject)

@@ -134,7 +134,11 @@ function diagnoseFounding({ peers, lost }: Opening): [reason: string, step: stri
     const reason = 'it copies the data as soon as a majority of the members works without it, and none does';
     return [reason, `start the other peers. If they have lost their data, too, ${GUIDE}`];
   }
-  const previous = namesOf(peers.filter(({ isMember, up, isEmpty }) => isMember && up && !isEmpty));
+  // With discovery, no member is known yet, and any listed process of an earlier cluster prevents a founding.
+  const isDiscovered = peers.every(({ isMember }) => !isMember);
+  const previous = namesOf(
+    peers.filter(({ isMember, up, isEmpty }) => (isMember || isDiscovered) && up && !isEmpty),
+  );
   // This state also occurs for a moment in a normal first start. Another peer has just founded the cluster,
   // and this process has not joined it yet. So the advice to discard data must name its conditions.
   if (previous !== '')
@@ -145,7 +149,7 @@ function diagnoseFounding({ peers, lost }: Opening): [reason: string, step: stri
   if (missing === '')
     return [
       'all peers are connected, but they have not founded a cluster',
-      'check that they have the same peers and roles',
+      'check that they have the same peers and roles, and that none of them reports damaged data',
     ];
   const reason =
     'no peer with data is connected, and a new cluster needs all peers, so that it never replaces existing data';

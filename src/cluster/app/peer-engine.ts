@@ -326,10 +326,11 @@ export class PeerEngine implements Engine, Cluster {
   /**
    * C15: whether this process has joined a cluster, has no data of it yet, and reaches none of its other voters. If they have
    * ended, its founding record would prevent their successors from founding a new cluster. Without a directory, it loses
-   * nothing by starting again.
+   * nothing by starting again. A process that takes part in roll calls stays, because its log may be the newest one.
    */
   get #isOrphaned(): boolean {
     const { id, hasData, peers } = this.#peer;
+    if (this.#options.recovery === 'automatic' && this.#options.role === 'member') return false;
     const others = peers.filter((peer) => peer.hasVote && peer.id !== id);
     return (
       this.dir === undefined && id !== 0 && !hasData && others.length > 0 && others.every(({ up }) => !up)
@@ -370,13 +371,18 @@ export class PeerEngine implements Engine, Cluster {
     if (role !== 'member' || listen === undefined) return;
     const [{ unlisted } = { unlisted: undefined }] = await this.#peer.status();
     if (unlisted === undefined) return;
+    if (unlisted.lacksVoter) {
+      const remedy =
+        'To shrink a cluster without dir, first run `holdfast members remove` and stop that process, and then shorten peers';
+      throw new HoldfastError('FOREIGN', `${unlisted.reason}, which has a vote. ${remedy}`);
+    }
     const remedy = isDiscovered
       ? "Check that peers lists each process even before it is ready. If it should have no vote, set role: 'replica'"
       : "Give all processes the same peers. If addresses change, set peers to a DNS name or a function, or set recovery: 'manual' on all processes";
     this.#warn(
       'unlisted',
       'HOLDFAST_UNLISTED',
-      `peer ${self.name} has the data, but cannot get a vote: ${unlisted}. ${remedy}`,
+      `peer ${self.name} has the data, but cannot get a vote: ${unlisted.reason}. ${remedy}`,
     );
   }
 
@@ -436,7 +442,7 @@ export class PeerEngine implements Engine, Cluster {
 
   #reportRollCall(shard: number, leader: string): void {
     const text = `shard ${shard} had lost the majority of its voters, and continues with the data of ${leader}`;
-    const message = `${text}. The last writes of the processes that have died can be lost`;
+    const message = `${text}. Writes of the dead processes that ${leader} had not received can be lost`;
     this.#deliver('rollCall', { shard, leader, message });
   }
 

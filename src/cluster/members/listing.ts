@@ -18,6 +18,7 @@ export interface ListOptions {
   readonly recovery: 'automatic' | 'manual';
   readonly dir?: string | undefined;
   readonly listLagMs: Milliseconds;
+  readonly voters?: number | undefined;
 }
 
 /** What a process reports about its list of peers. */
@@ -28,18 +29,24 @@ export interface Listing {
   readonly isTrusted: boolean;
   /** The addresses of a fixed list. Missing for a DNS name or a function. */
   readonly addresses?: readonly string[] | undefined;
+  /** With discovery, its option `voters`. */
+  readonly voters?: number | undefined;
 }
 
 /** A process, with its listing if it has reported one. */
 export interface ListedProcess {
   readonly name: string;
+  readonly address: string;
   readonly listing?: Listing | undefined;
 }
 
-/** Returns the listing of this process. A fixed list of a cluster with directories only helps to find the members. */
-export function listingOf({ fixed, ownAddress }: PeerList, { recovery, dir }: ListOptions): Listing {
+/**
+ * Returns the listing of this process. Named peers with directories hold no roll call, and their votes follow the names. Their
+ * list only helps to find the members, so it is not trusted to be complete.
+ */
+export function listingOf({ fixed, ownAddress }: PeerList, { recovery, dir, voters }: ListOptions): Listing {
   const isTrusted = recovery === 'automatic' && (dir === undefined || fixed === undefined);
-  return { address: ownAddress, isTrusted, addresses: fixed?.map(({ address }) => address) };
+  return { address: ownAddress, isTrusted, addresses: fixed?.map(({ address }) => address), voters };
 }
 
 /**
@@ -53,30 +60,42 @@ export function listedByMs(listing: Listing, { listLagMs }: ListOptions, started
 }
 
 /** Checks the listing of another process. Throws `PROTOCOL` if it is malformed. */
-export function readListing({ address, isTrusted, addresses }: Listing): Listing {
+export function readListing({ address, isTrusted, addresses, voters }: Listing): Listing {
   const isList = addresses === undefined || Array.isArray(addresses);
   if (!isList || typeof address !== 'string' || !isAddress(address))
     throw protocolError('an invalid listing');
-  return { address, isTrusted: isTrusted === true, addresses };
+  return {
+    address,
+    isTrusted: isTrusted === true,
+    addresses,
+    voters: Number.isInteger(voters) ? voters : undefined,
+  };
+}
+
+/** Why a process cannot vote. */
+export interface Unlisted {
+  readonly reason: string;
+  /**
+   * Set if the voters list the process, but its own fixed list lacks one of them. That happens when an operator shortens the
+   * lists before the members are removed. After further restarts, only the unlisted voters would be left, and the listed
+   * processes could found a second cluster without them. So such a process must not open.
+   */
+  readonly lacksVoter?: true;
 }
 
 /** Returns why `process` cannot vote beside `voters`, or undefined if it can. */
-export function whyUnlisted(process: ListedProcess, voters: readonly ListedProcess[]): string | undefined {
-  for (const voter of voters) {
-    if (!lists(voter, process)) return notListed(voter, process);
-    // A process with a shorter fixed list could later hold a roll call without this voter.
-    if (process.listing?.addresses !== undefined && !lists(process, voter)) return notListed(process, voter);
-  }
-  return undefined;
+export function whyUnlisted(process: ListedProcess, voters: readonly ListedProcess[]): Unlisted | undefined {
+  const lister = voters.find((voter) => !lists(voter, process));
+  if (lister !== undefined) return { reason: notListed(lister, process) };
+  const lacked = process.listing?.addresses && voters.find((voter) => !lists(process, voter));
+  return lacked && { reason: notListed(process, lacked), lacksVoter: true };
 }
 
-function lists({ listing }: ListedProcess, other: ListedProcess): boolean {
-  if (!listing?.isTrusted) return true;
-  const { address = '' } = other.listing ?? {};
-  return listing.addresses?.includes(address) ?? address !== '';
+function lists({ listing }: ListedProcess, { address }: ListedProcess): boolean {
+  return !listing?.isTrusted || (listing.addresses?.includes(address) ?? address !== '');
 }
 
-function notListed(lister: ListedProcess, { name, listing }: ListedProcess): string {
-  if (!listing?.address) return `${name} has not found its own address in peers`;
-  return `the option peers of ${lister.name} lacks ${listing.address}, the address of ${name}`;
+function notListed(lister: ListedProcess, { name, address }: ListedProcess): string {
+  if (address === '') return `${name} has not found its own address in peers`;
+  return `the option peers of ${lister.name} lacks ${address}, the address of ${name}`;
 }

@@ -301,7 +301,7 @@ export class MemberChanges {
     if (successor !== undefined) return waiting(`the new process of ${successor.name} still copies the data`);
     // The last copy takes the only vote with it, although other processes have the data. Its application must learn that.
     const unlisted = isDurable ? undefined : succession.whyUnlisted(() => true);
-    return unlisted === undefined ? DONE : waiting(unlisted);
+    return unlisted === undefined ? DONE : waiting(unlisted.reason);
   }
 
   #request(configuration: Configuration, request: MemberChange): MemberReply {
@@ -404,16 +404,17 @@ export class MemberChanges {
   /** Returns why no process of this name can get a vote. */
   #whyMissing(name: string): string {
     const unlisted = this.#succession().whyUnlisted((process) => process.name === name);
-    return unlisted ?? `${name} is not connected. Start it with the addresses of the members`;
+    return unlisted?.reason ?? `${name} is not connected. Start it with the addresses of the members`;
   }
 
   #succession(configuration = this.#deps.host.raft.members.configuration): Succession {
-    const { network, host, clock, voters } = this.#deps;
+    const { network, host, clock, voters, isVolatile = false } = this.#deps;
     const now = clock.now();
     return new Succession(configuration, {
       self: this.#self,
       connected: network.connected.values(),
       voters,
+      isVolatile,
       passesToSpares: voters !== undefined || this.#givesUpTheDead,
       hasData: (id) => isCurrent(host.raft, id),
       isOverdue: ({ name }) => now - (this.#awaySinceMs.get(name) ?? now) >= this.#patienceMs,

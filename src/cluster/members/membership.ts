@@ -100,8 +100,8 @@ export class Membership implements RollCallFounding {
   }
 
   /**
-   * A connected voter prevents a founding even if it is not listed, because a new cluster would hide its data. Any other
-   * process of a cluster must not prevent it (rule C15). If its cluster works, it has sent the record when it connected.
+   * A listed process with a record prevents a founding, because it takes no part in the roll call. A connected voter does
+   * so even if it is not listed, because a new cluster would hide its data. An unlisted replica or spare must not (rule C15).
    */
   get mayFound(): boolean {
     if (this.hasRecord || !this.#hasListened || this.#deps.lostData) return false;
@@ -221,8 +221,9 @@ export class Membership implements RollCallFounding {
 
   /** C16: refuses a process of another cluster, and ends this process if that cluster has taken the place of its own. */
   #meetRival(rival: Hello): Refusal {
-    this.#rivals.set(memberIdOf(rival.incarnation), rival.clusterId);
     const own = this.hello();
+    // This counts from the next handshake on. Then both processes have the same facts, and both report the result.
+    this.#rivals.set(memberIdOf(rival.incarnation), rival.clusterId);
     const reason = reasonToYield(own, rival) ?? this.#leftBehind(own, rival);
     if (reason !== undefined) this.#deps.fail(reason);
     // If the rival must yield, it stops and is started again, without a cluster. After a refusal with

@@ -16,9 +16,11 @@ export function remedyOf(
 ): string | undefined {
   const isRunning = (id: MemberId) => id === self || network.isUp(id);
   if (quorumOf(configuration, (id) => Number(isRunning(id))) === 1) return undefined;
-  const absent = configuration.members.filter(({ id }) => id !== 0 && !isRunning(id)).map(({ name }) => name);
-  const state = `Voters without a connection: ${absent.join(', ') || 'those before the last change'}`;
-  if (!hasDirectories && network.listing?.isTrusted)
+  const absent = configuration.members.filter(({ id }) => id !== 0 && !isRunning(id));
+  const names = absent.map(({ name }) => name).join(', ');
+  const state = `Voters without a connection: ${names || 'those before the last change'}`;
+  const { isTrusted, addresses } = network.listing ?? {};
+  if (!hasDirectories && isTrusted && absent.every(({ address }) => addresses?.includes(address) ?? true))
     return `${state}. If they have died, the cluster continues when each address in peers answers`;
   const recover = 'run `holdfast recover --peer` with the address of a process that has the data';
   return hasDirectories

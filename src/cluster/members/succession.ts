@@ -19,7 +19,7 @@ import type { MemberId } from '../../raft/types.js';
 import { membersOfRow } from '../spread/placement-table.js';
 import type { ConnectedPeer } from '../transport.js';
 import { diversityOf, filledUp, mostDiverse } from './diversity.js';
-import { whyUnlisted } from './listing.js';
+import { type Unlisted, whyUnlisted } from './listing.js';
 
 /** Departures that stay in the configuration although their processes are not connected. */
 const DEPARTURES_KEPT = 16;
@@ -38,6 +38,8 @@ export interface Situation {
   readonly voters: number | undefined;
   /** Whether a process that closes passes its vote to a spare. Otherwise only a process of its name can take it. */
   readonly passesToSpares: boolean;
+  /** Whether the voters have no directories, so that one which is overdue never returns. */
+  readonly isVolatile: boolean;
   /** Whether a process has almost the whole log. Only a leader knows it. */
   readonly hasData: (id: MemberId) => boolean;
   /** Whether no process with the name of a member has been connected for so long that it is given up. */
@@ -104,19 +106,34 @@ export class Succession {
   }
 
   /** C8: returns why the list of peers keeps a process that `matches` from voting, or undefined if there is none. */
-  whyUnlisted(matches: (process: RunningProcess) => boolean): string | undefined {
-    const reasons = this.#willing().map((process) => matches(process) && this.#whyUnlisted(process));
-    return reasons.find((reason) => typeof reason === 'string');
+  whyUnlisted(matches: (process: RunningProcess) => boolean): Unlisted | undefined {
+    return this.#willing()
+      .filter(matches)
+      .flatMap((process) => this.#whyUnlisted(process) ?? [])[0];
+  }
+
+  /**
+   * With discovery, the number of votes that the cluster should have. While a deployment changes the option `voters`, the
+   * lowest value among the voters counts. So all processes agree, and none waits for a vote that the leader does not give.
+   */
+  get #wantedVotes(): number | undefined {
+    const { voters } = this.#situation;
+    return voters && Math.min(voters, ...this.#voters().map(({ listing }) => listing?.voters ?? voters));
+  }
+
+  #voters(): RunningProcess[] {
+    const ids = votersOf(this.#configuration);
+    return this.#processes.filter(({ id }) => ids.includes(id));
   }
 
   /** C13: whether this process will get a vote as soon as the leader finds it current. */
   get isVoteDue(): boolean {
-    const { self, voters = 0 } = this.#situation;
+    const { self } = this.#situation;
     const { members } = this.#configuration;
     if (self.role === 'replica' || this.#whyUnlisted(self) !== undefined) return false;
     const own = members.find(({ name }) => name === self.name);
     if (own !== undefined) return this.isVacant(own);
-    return votersOf({ members }).filter((id) => !this.#passesOn(id)).length < voters;
+    return votersOf({ members }).filter((id) => !this.#passesOn(id)).length < (this.#wantedVotes ?? 0);
   }
 
   /**
@@ -142,7 +159,7 @@ export class Succession {
 
   /** Returns the members after all steps that are possible now. */
   next(): readonly Member[] {
-    const { voters } = this.#situation;
+    const voters = this.#wantedVotes;
     const { members } = this.#configuration;
     const filled = members.reduce((before, _, at) => this.#withVoterAt(before, at), members);
     const staying = this.#withoutDeparted(filled);
@@ -168,13 +185,9 @@ export class Succession {
   }
 
   /** A voter keeps its vote whatever the list answers later, so that a failing name server changes no working cluster. */
-  #whyUnlisted(process: RunningProcess): string | undefined {
-    const ids = votersOf(this.#configuration);
-    if (ids.includes(process.id)) return undefined;
-    return whyUnlisted(
-      process,
-      this.#processes.filter(({ id }) => ids.includes(id)),
-    );
+  #whyUnlisted(process: RunningProcess): Unlisted | undefined {
+    const voters = this.#voters();
+    return voters.includes(process) ? undefined : whyUnlisted(process, voters);
   }
 
   /** C12: whether a process closes and offers its vote to any spare. */
@@ -217,11 +230,11 @@ export class Succession {
 
   /**
    * C8: returns members of a discovered cluster that are closer to `count` votes in different zones and on different hosts.
-   * No process will return with the name of a member that has lost its vote or is overdue, so that member goes.
+   * A member that no process can return to goes. A directory can return, so it keeps its vote until a spare takes it.
    */
   #withVoterCount(all: readonly Member[], count: number): readonly Member[] {
-    const { self, hasData, isOverdue } = this.#situation;
-    const members = all.filter((member) => member.id !== 0 && !(this.isVacant(member) && isOverdue(member)));
+    const { self, hasData, isOverdue, isVolatile } = this.#situation;
+    const members = all.filter((member) => member.id !== 0 && !(isVolatile && isOverdue(member)));
     const spares = this.#spares().filter(({ id }) => hasData(id));
     if (members.length < count) return filledUp(members, spares, count);
     // Among equal choices the first one is taken, so the leader comes last.

@@ -19,7 +19,7 @@ export interface Answer {
   readonly founding: Position | null;
   /** For each shard, its term and the end of its log. `null` if it takes no part, for example because it has a leader. */
   readonly shards: readonly (Position | null)[];
-  /** The addresses in its option `peers`, if they are fixed. The round needs their answers, too. */
+  /** With a fixed list: its addresses, and those of the voters in its logs. The round needs their answers, too. */
   readonly addresses: readonly string[];
 }
 

@@ -17,10 +17,10 @@ import type { Clock } from '../clock.js';
 import type { PeerList } from '../members/peer-list.js';
 import type { Network } from '../transport.js';
 import { type Answer, type Call, encodeRollCall, type RollCallMessage, type Subject } from './messages.js';
-import { type Positions, positionsIn, type Roll, Round } from './round.js';
+import { type Positions, type ProcessesAt, positionsIn, type Roll, Round } from './round.js';
 import { RollCallRules } from './rules.js';
 
-/** How often a process looks at its shards: while one of them has no leader, and otherwise. */
+/** How often a process looks at its shards: while a roll call may be near, and otherwise. */
 const TICK_MS = { active: 100, idle: 500 } as const;
 /** After this time without an answer, the question is repeated. */
 const ASK_AGAIN_MS = 500;
@@ -36,6 +36,8 @@ export interface RollCallShard {
   /** The leader that it knows, or 0. */
   readonly leader: MemberId;
   readonly electionTimeoutMs: Milliseconds;
+  /** The addresses of the voters in its newest configuration. */
+  readonly voterAddresses: readonly string[];
   /** Enters `term`. The vote needs no record: a second candidate would name a position that this process has left. */
   vote(term: Term): void;
   /** Continues as the only voter. */
@@ -137,7 +139,10 @@ export class RollCall {
     else this.#rest();
     this.#cancelTimer?.();
     if (!this.#isRunning || (founding.hasRecord && !heals)) return;
-    this.#cancelTimer = clock.after(isNeeded ? TICK_MS.active : TICK_MS.idle, () => guard(() => this.tick()));
+    const isFar = this.#wait?.for === 'lag' && this.#wait.untilMs - clock.now() > TICK_MS.idle;
+    this.#cancelTimer = clock.after(isNeeded && !isFar ? TICK_MS.active : TICK_MS.idle, () =>
+      guard(() => this.tick()),
+    );
   }
 
   /** Handles a message of a connected process. */
@@ -147,8 +152,10 @@ export class RollCall {
     else if (message.type === 'call') this.#vote(from, message);
     else if (message.type === 'vote') this.#count(from, message);
     else if (message.round === this.#round?.number && this.#round.askedAtMs.has(from)) {
-      this.#round.answers.set(from, message.answer);
-      this.#ask();
+      const { answers, askedAtMs } = this.#round;
+      answers.set(from, message.answer);
+      // Each look at a round visits all addresses, so a cluster of a hundred processes cannot afford one for each answer.
+      if (answers.size >= askedAtMs.size) this.#ask();
     }
   }
 
@@ -157,15 +164,26 @@ export class RollCall {
   }
 
   #answer(): Answer {
-    const { founding, mayLead, shardCount, shard, list } = this.#deps;
+    const { founding, mayLead, shardCount, shard } = this.#deps;
     return {
       hasRecord: founding.hasRecord,
       isOpen: shard(0) !== undefined,
       mayLead,
       founding: this.#positionIn('founding') ?? null,
       shards: Array.from({ length: shardCount }, (_, id) => this.#positionIn(id) ?? null),
-      addresses: list.fixed?.map(({ address }) => address) ?? [],
+      addresses: this.#requiredAddresses(),
     };
+  }
+
+  /**
+   * Processes that the voters do not list can have fixed lists in which only they appear. They follow the cluster without a
+   * vote, and must not take its voters for dead when they are cut off from them.
+   */
+  #requiredAddresses(): string[] {
+    const { list, shardCount, shard } = this.#deps;
+    if (list.fixed === undefined) return [];
+    const ofVoters = [...Array(shardCount).keys()].flatMap((id) => shard(id)?.voterAddresses ?? []);
+    return [...new Set([...list.fixed.map(({ address }) => address), ...ofVoters])];
   }
 
   /** A process that has a leader takes no part, so a roll call never interrupts a shard that works. */
@@ -198,14 +216,20 @@ export class RollCall {
     }
     // A round with the address of a dead process would never end, so it lasts only as long as its list.
     if (this.#round === undefined || !isDeepStrictEqual(this.#round.list.addresses, answer.addresses))
-      this.#round = new Round(++this.#rounds, answer, (address) => this.#processesAt(address));
+      this.#round = new Round(++this.#rounds, answer, this.#deps.clock.now());
     const round = this.#round;
+    round.processesAt = this.#processesByAddress();
     this.#sendQuestions(round);
     const roll = round.roll();
-    if (roll === undefined) this.#waitFor({ for: 'answers', addresses: round.missing });
-    else if (!roll.has(this.#deps.self)) this.#waitFor({ for: 'ownAddress' });
-    if (roll !== undefined) this.#round = undefined;
-    if (roll?.has(this.#deps.self)) this.#decide(roll, round.list.askedAtMs);
+    if (roll === undefined) {
+      // Each round lacks answers for a moment. That must not replace the reason of a longer wait.
+      const isLate = this.#deps.clock.now() - round.beganAtMs >= ASK_AGAIN_MS;
+      if (isLate || this.#wait === undefined) this.#waitFor({ for: 'answers', addresses: round.missing });
+      return;
+    }
+    this.#round = undefined;
+    if (roll.has(this.#deps.self)) this.#decide(roll, round.list.askedAtMs);
+    else this.#waitFor({ for: 'ownAddress' }, roll);
   }
 
   #sendQuestions(round: Round): void {
@@ -222,18 +246,25 @@ export class RollCall {
     }
   }
 
-  #processesAt(address: string): MemberId[] {
+  /** Returns a lookup for the present connections. A process states its address, or was found at a discovered one. */
+  #processesByAddress(): ProcessesAt {
     const { self, list, network } = this.#deps;
-    const found = list.processAt(address)?.id;
-    const others = [...network.connected.values()].filter((peer) => {
-      return peer.id === found || (peer.address === address && address !== '');
-    });
-    return [...(found === self || address === list.ownAddress ? [self] : []), ...others.map(({ id }) => id)];
+    const { connected } = network;
+    const stated = new Map([[list.ownAddress, [self]]]);
+    for (const { id, address } of connected.values())
+      if (address !== '') stated.set(address, [...(stated.get(address) ?? []), id]);
+    return (address) => {
+      const found = list.processAt(address)?.id ?? 0;
+      return [...(stated.get(address) ?? []), ...(found === self || connected.has(found) ? [found] : [])];
+    };
   }
 
-  #waitFor(wait: Readonly<{ for: 'list' | 'ownAddress' } | { for: 'answers'; addresses: string[] }>): void {
-    const answers = [...(this.#round?.answers.values() ?? [])];
-    const isFounding = !this.#deps.founding.hasRecord && answers.every(({ hasRecord }) => !hasRecord);
+  #waitFor(
+    wait: Readonly<{ for: 'list' | 'ownAddress' } | { for: 'answers'; addresses: string[] }>,
+    answers: Roll | undefined = this.#round?.answers,
+  ): void {
+    const isFounding =
+      !this.#deps.founding.hasRecord && [...(answers?.values() ?? [])].every(({ hasRecord }) => !hasRecord);
     this.#wait = isFounding || this.#deps.heals ? { ...wait, isFounding } : undefined;
   }
 

@@ -17,12 +17,14 @@ export class Round {
   readonly answers = new Map<MemberId, Answer>();
   /** When each process was last asked. */
   readonly askedAtMs = new Map<MemberId, Milliseconds>();
-  readonly #processesAt: ProcessesAt;
+  readonly beganAtMs: Milliseconds;
+  /** Who runs at an address now. The owner renews it before each use of the round. */
+  processesAt: ProcessesAt = () => [];
 
-  constructor(number: number, list: ListAnswer, processesAt: ProcessesAt) {
+  constructor(number: number, list: ListAnswer, beganAtMs: Milliseconds) {
     this.number = number;
     this.list = list;
-    this.#processesAt = processesAt;
+    this.beganAtMs = beganAtMs;
   }
 
   /**
@@ -36,7 +38,7 @@ export class Round {
 
   /** The running processes at these addresses. */
   get processes(): MemberId[] {
-    return [...new Set(this.addresses.flatMap(this.#processesAt))].sort((a, b) => a - b);
+    return [...new Set(this.addresses.flatMap(this.processesAt))].sort((a, b) => a - b);
   }
 
   /**
@@ -45,7 +47,7 @@ export class Round {
    */
   get missing(): string[] {
     return this.addresses.filter((address) => {
-      const ids = this.#processesAt(address);
+      const ids = this.processesAt(address);
       return ids.length === 0 || ids.some((id) => !this.answers.has(id));
     });
   }

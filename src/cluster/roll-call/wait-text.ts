@@ -25,7 +25,7 @@ export function describeWait(wait: RollCallWait, list: PeerList, voters: number 
     case 'answers':
       return {
         reason: `${goal}, but no answer comes from ${namesOf(wait.addresses, list)}`,
-        step: 'start a process at each of these addresses, or remove the address from peers',
+        step: `start a process at each of these addresses, or remove the address from peers${wait.isFounding ? '' : '. If neither helps, run `holdfast recover --peer` for a survivor'}`,
       };
     case 'founders':
       return {

@@ -84,6 +84,8 @@ export class ListedPeers {
   #wait(): ListWait | undefined {
     const { settings, founding } = this.#deps;
     const { wait } = this.rollCall;
+    // A replica need not be listed, and does not know whether its cluster holds roll calls at all.
+    if (settings.role === 'replica' && wait?.for !== 'list' && wait?.for !== 'lag') return undefined;
     // `open()` describes the founding of named peers by their names.
     if (wait !== undefined)
       return wait.isFounding && this.list.fixed ? undefined : describeWait(wait, this.list, settings.voters);

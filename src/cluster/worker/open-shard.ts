@@ -295,7 +295,7 @@ function newChanges(
       moves,
       replaceAfterMs,
       voters: settings.voters,
-      isVolatile: settings.dir === undefined,
+      isVolatile: !(deps.founding.isDurable ?? settings.dir !== undefined),
       peers: settings.peers,
       memoryConflict: (current, members) =>
         moves && memoryConflict(current, members, machine.memory(), deps.reports),

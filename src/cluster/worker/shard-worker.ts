@@ -306,6 +306,9 @@ export class ShardWorker {
       position: this.#stopping || this.#faulted ? undefined : position,
       leader,
       electionTimeoutMs,
+      voterAddresses: host.raft.members.configuration.members.flatMap(({ id, address }) =>
+        id === 0 ? [] : address,
+      ),
       vote: (term) => this.#guard(() => host.endGenerations(term)),
       win: () => this.#guard(() => members.winRollCall()),
     };

@@ -1,0 +1,139 @@
+/** Identical processes that a function lists: founding, deployments, and two clusters that meet (rules C8, C13, C16 and L7). */
+import { join } from 'node:path';
+import { type OpenOptions, open, type Store } from 'holdfast';
+import { afterEach, expect, test, vi } from 'vitest';
+import { freeAddress, temporaryDirectory } from '../support/cluster.js';
+
+vi.setConfig({ testTimeout: 90_000 });
+const SOON = { timeout: 30_000 };
+
+const stores: Store[] = [];
+const warnings: string[] = [];
+
+afterEach(async () => {
+  await Promise.all(stores.splice(0).map((store) => store.close()));
+  warnings.length = 0;
+});
+
+/** The processes of one application. Its list has each of them from its start, unless `isListed` is false. */
+class Platform {
+  readonly listed = new Set<string>();
+  readonly #options: OpenOptions;
+
+  constructor(options: OpenOptions = {}) {
+    this.#options = options;
+  }
+
+  async start(more: OpenOptions = {}, isListed = true): Promise<Store> {
+    const { listen = await freeAddress() } = more;
+    if (isListed) this.listed.add(listen);
+    const warn = ({ message }: { message: string }) => void warnings.push(message);
+    const on = { unlisted: warn, unsafeClose: warn, rollCall: warn, ...more.on };
+    const store = await open({
+      peers: () => [...this.listed],
+      listLagMs: 0,
+      ...this.#options,
+      ...more,
+      listen,
+      on,
+    });
+    stores.push(store);
+    return store;
+  }
+
+  startThree(more: (at: number) => OpenOptions = () => ({})): Promise<[Store, Store, Store]> {
+    return Promise.all([this.start(more(0)), this.start(more(1)), this.start(more(2))]);
+  }
+}
+
+const votersOf = async (store: Store) =>
+  (await store.members.list()).flatMap(({ name, hasVote }) => (hasVote ? name : [])).sort();
+const namesOf = (all: readonly Store[]) => all.map(({ name }) => name).sort();
+
+test.each([false, true])(
+  'all old processes close together after the new ones are open (dir: %s)',
+  async (hasDir) => {
+    using directory = temporaryDirectory();
+    const platform = new Platform({ shards: 2 });
+    const storage = (release: string) => (at: number) =>
+      hasDir ? { dir: join(directory.path, release + at) } : {};
+    const old = await platform.startThree(storage('old'));
+    await old[0].set('k', 'kept');
+    const next = await platform.startThree(storage('new'));
+    await Promise.all(old.map((store) => store.close()));
+    expect(await next[0].get('k')).toBe('kept');
+    await expect.poll(() => votersOf(next[0]), SOON).toEqual(namesOf(next));
+    expect(warnings).toEqual([]);
+    await Promise.all(next.map((store) => store.close()));
+  },
+);
+
+test('the first start waits for the voters and then for the lag, says so, and does not time out', async () => {
+  const platform = new Platform({ listLagMs: 12_000, voters: 2 });
+  const reasons: string[] = [];
+  const first = platform.start({ on: { waiting: ({ reason }) => reasons.push(reason) } });
+  await expect
+    .poll(() => reasons.at(-1), SOON)
+    .toMatch(/^the first start needs 2 processes that may vote, and peers has 1/);
+  const [store] = await Promise.all([first, platform.start({ openTimeoutMs: 9_000 })]);
+  expect(reasons.at(-1)).toMatch(/may still lack one that has just started \(at most \d+ s left\)/);
+  expect(await votersOf(store)).toHaveLength(2);
+});
+
+test('a listed address without a process prevents the first start, and is named', async () => {
+  const platform = new Platform({ voters: 1 });
+  const dead = await freeAddress();
+  platform.listed.add(dead);
+  await expect(platform.start({ openTimeoutMs: 3_000 })).rejects.toThrow(`no answer comes from ${dead}`);
+});
+
+test('open() waits until the list has the process, and one that is never listed gets no vote', async () => {
+  const platform = new Platform({ voters: 1 });
+  const founder = await platform.start();
+  const [listen, events] = [await freeAddress(), [] as string[]];
+  const on = { leader: () => void events.push('joined') };
+  const late = platform.start({ listen, listLagMs: 60_000, on }, false).finally(() => events.push('open'));
+  const outsider = await platform.start({}, false);
+  expect(warnings).toEqual([
+    expect.stringContaining(`${outsider.name} has not found its own address in peers`),
+  ]);
+  expect(events).toEqual(['joined']);
+  platform.listed.add(listen);
+  const heir = await late;
+  await founder.close();
+  await expect.poll(() => votersOf(outsider), SOON).toEqual([heir.name]);
+  await outsider.close();
+});
+
+test('a deployment can raise the number of voters', async () => {
+  const platform = new Platform({ voters: 1 });
+  const old = await platform.start();
+  const next = await platform.startThree(() => ({ voters: 3 }));
+  await old.close();
+  await expect.poll(() => votersOf(next[0]), SOON).toEqual(namesOf(next));
+});
+
+test('of two clusters with directories that list each other, the younger one refuses all calls', async () => {
+  using directory = temporaryDirectory();
+  const platform = new Platform({ voters: 1 });
+  const older = { dir: join(directory.path, 'older'), listen: await freeAddress() };
+  const stopped = await platform.start(older);
+  await stopped.set('k', 'older');
+  await stopped.close();
+  platform.listed.clear();
+  const younger = await platform.start({ dir: join(directory.path, 'younger') });
+  const fault = new Promise((resolve) => younger.on('fault', resolve));
+
+  const refusals: string[] = [];
+  const returned = await platform.start({
+    ...older,
+    on: { refused: ({ message }) => refusals.push(message) },
+  });
+  expect(await fault).toMatchObject({
+    code: 'FOREIGN',
+    message: expect.stringContaining('a second cluster'),
+  });
+  await expect.poll(() => refusals.join(), SOON).toContain('The younger cluster refuses all calls');
+  expect(await returned.get('k')).toBe('older');
+  await Promise.all([returned.close(), younger.close()]);
+});
