@@ -99,7 +99,8 @@ export function verificationProblem({ authorizationError }: TLSSocket, detail?: 
 
 /** Converts the error of a socket: `TLS` if its TLS handshake was refused, and otherwise `IO`. */
 export function socketError(socket: Socket, error: Error, label?: string): HoldfastError {
-  const text = messageOf(error);
+  // If all addresses of a name fail, Node.js reports an `AggregateError` without a message.
+  const text = messageOf(error) || ((error as AggregateError).errors ?? []).map(messageOf).join(', ');
   const of = (code: string, reason: string) =>
     new HoldfastError(code, label ? `${label}: ${reason}` : reason);
   if (!(socket instanceof TLSSocket) || socket.authorized) return of('IO', text);
