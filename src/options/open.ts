@@ -147,8 +147,8 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
    */
   copies?: number | undefined;
   /**
-   * With `copies`: the name of the rack or availability zone of this member. The copies of a shard are placed in different
-   * zones where possible. Without `copies`, it has no effect. Default: none.
+   * The name of the rack or availability zone of this member. Where possible, the copies of a shard (with `copies`) or the
+   * votes (if `peers` has no names) are placed in different zones. Default: none.
    */
   zone?: string | undefined;
   /**

@@ -301,7 +301,7 @@ export const OPTIONS = {
     defaultText: 'none',
     stores: DATA,
     flag: '--zone',
-    help: 'with `copies`: the rack or availability zone of this member; the copies of a shard are kept in different zones',
+    help: 'the rack or availability zone of this member; the `copies` of a shard, or the `voters`, are kept in different zones',
   },
   hold: {
     kind: kind.hashTags,

@@ -8,7 +8,12 @@ import { ROOT } from '../support/markdown.js';
 
 const FILES = [
   ...['systemd/holdfast.service', 'systemd/holdfast.env', 'docker/Dockerfile', 'docker/compose.yaml'],
-  ...['kubernetes/holdfast.yaml', 'kubernetes/recover.yaml', 'node/ecosystem.config.cjs'],
+  ...[
+    'kubernetes/holdfast.yaml',
+    'kubernetes/autoscaled.yaml',
+    'kubernetes/recover.yaml',
+    'node/ecosystem.config.cjs',
+  ],
 ].map((path) => `deploy/${path}`);
 const APPLICATION = ['examples/service/kubernetes.yaml', 'docs/operations/applications.md'];
 const GUIDES = ['docs/operations/deployment.md', 'docs/operations/recovery.md'];

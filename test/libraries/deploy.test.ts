@@ -4,7 +4,8 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { validate } from 'dockerfile-utils';
 import { optionsFromEnv } from 'holdfast';
-import { StatefulSet } from 'kubernetes-models/apps/v1';
+import { Deployment, StatefulSet } from 'kubernetes-models/apps/v1';
+import { HorizontalPodAutoscaler } from 'kubernetes-models/autoscaling/v2';
 import { Job } from 'kubernetes-models/batch/v1';
 import { PodDisruptionBudget } from 'kubernetes-models/policy/v1';
 import { Service } from 'kubernetes-models/v1';
@@ -14,8 +15,9 @@ import { checkOpenOptions } from '../../dist/options/open.js';
 import { temporaryDirectory } from '../support/cluster.js';
 import { ROOT } from '../support/markdown.js';
 
-const MODELS = { StatefulSet, Job, PodDisruptionBudget, Service };
+const MODELS = { StatefulSet, Deployment, HorizontalPodAutoscaler, Job, PodDisruptionBudget, Service };
 const STATEFUL_SETS = ['deploy/kubernetes/holdfast.yaml', 'examples/service/kubernetes.yaml'];
+const AUTOSCALED = 'deploy/kubernetes/autoscaled.yaml';
 const COMPOSE = ['docker compose', 'docker-compose'].find((tool) => sh(`${tool} version`).status === 0);
 
 const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8');
@@ -71,7 +73,7 @@ function checkManifests(text: string) {
   });
 }
 
-test.each([...STATEFUL_SETS, 'deploy/kubernetes/recover.yaml'])(
+test.each([...STATEFUL_SETS, AUTOSCALED, 'deploy/kubernetes/recover.yaml'])(
   '%s matches the schemas of Kubernetes',
   (path) => {
     const text = read(path);
@@ -103,3 +105,29 @@ test.each(STATEFUL_SETS)(
     );
   },
 );
+
+test('the pods of the Deployment list each other before they are ready, and may wait for the list', () => {
+  const manifests = checkManifests(read(AUTOSCALED));
+  const { metadata, spec } = manifests.find(({ kind }) => kind === 'Deployment');
+  const [container] = spec.template.spec.containers;
+  const variables: { name: string; value?: string }[] = container.env;
+  const env = variables
+    .filter(({ name, value }) => value !== undefined && !name.endsWith('_FILE'))
+    .map(({ name, value }) => [name, value?.replace('$(NAMESPACE)', 'shop')]);
+  const image = { dir: '/data/store', secret: 'of the test' };
+  const options = checkOpenOptions(optionsFromEnv(image, Object.fromEntries(env)));
+  const service = manifests.find((manifest) => manifest.spec.clusterIP === 'None');
+  expect(service.spec).toMatchObject({
+    publishNotReadyAddresses: true,
+    selector: spec.template.metadata.labels,
+  });
+  expect(options.dir).toBeUndefined();
+  expect(options.peerSource).toEqual({ kind: 'host', host: `${service.metadata.name}.shop.svc`, port: 7600 });
+
+  const autoscaler = manifests.find(({ kind }) => kind === 'HorizontalPodAutoscaler').spec;
+  expect(autoscaler.scaleTargetRef.name).toBe(metadata.name);
+  expect(autoscaler.minReplicas).toBeGreaterThanOrEqual(options.voters ?? Number.NaN);
+  expect(1_000 * spec.progressDeadlineSeconds).toBeGreaterThan(options.listLagMs + options.openTimeoutMs);
+  for (const probe of [container.livenessProbe, container.startupProbe ?? container.livenessProbe])
+    expect(probe.httpGet.path).toBe('/healthz');
+});
