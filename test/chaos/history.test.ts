@@ -1,5 +1,6 @@
 /** Both checkers, on small histories that are right and that are not. */
 import { beforeAll, describe, expect, test } from 'vitest';
+import { forgetPermittedLosses } from './discovery/losses.js';
 import { AT_OPEN, type Call, History } from './history.js';
 import { buildPorcupine, judge } from './judge.js';
 
@@ -84,5 +85,35 @@ describe('a history does not pass', () => {
       violations: [],
       undecided: ['k'],
     });
+  });
+});
+
+describe('after the loss of a majority', () => {
+  const ofDead = (call: Call): Call => ({ ...call, peer: 'dead' });
+  const first = [ofDead(write('a', 1, 0, 1)), write('b', 2, 2, 3), read('b', 2, 4, 5)];
+  const last = ofDead(write('c', 3, 6, 7));
+
+  test.each<[string, string, string, Call[]]>([
+    ['passed', 'the last write of a dead process is lost', 'a b', [last, ofDead(read('c', 3, 8, 9))]],
+    ['passed', 'the last write of a dead process is kept', 'a b c', [last]],
+    ['failed', 'a survivor has read the lost write', 'a b', [last, read('c', 3, 8, 9)]],
+    ['failed', 'a write of a survivor is lost', 'a b', [write('c', 3, 6, 7)]],
+    ['failed', 'the last write of a dead process is doubled', 'a b c c', [last]],
+    [
+      'failed',
+      'a lost write precedes one of a survivor',
+      'a b',
+      [
+        { ...last, key: 'l', length: 1 },
+        { ...write('d', 1, 8, 9), key: 'm' },
+      ],
+    ],
+  ])('a history has %s if %s', async (verdict, _, final, calls) => {
+    const history = new History(0);
+    for (const call of [...first, ...calls]) history.add(call);
+    const finals: Record<string, string> = { k: final, m: 'd' };
+    await history.finish(async (keys) => keys.map((key) => finals[key] ?? null));
+    forgetPermittedLosses(history, { atMs: 10, survivors: new Set(['a']), gone: new Set(['dead']) });
+    expect((await judge(history)).verdict).toBe(verdict);
   });
 });

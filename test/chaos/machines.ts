@@ -108,10 +108,15 @@ export class Machines implements AsyncDisposable {
   }
 
   /** Drops all packets from and to a machine, until {@link heal}. */
-  async isolate(name: string): Promise<void> {
-    const own = this.host(name);
-    for (const other of this.#names)
-      this.#cuts.push(`${own} . ${this.host(other)}`, `${this.host(other)} . ${own}`);
+  isolate(name: string): Promise<void> {
+    return this.partition([name], this.#names);
+  }
+
+  /** Drops all packets between two groups of machines, until {@link heal}. */
+  async partition(ones: readonly string[], others: readonly string[]): Promise<void> {
+    for (const one of ones.map((name) => this.host(name)))
+      for (const other of others.map((name) => this.host(name)))
+        this.#cuts.push(`${one} . ${other}`, `${other} . ${one}`);
     await this.#drop();
   }
 

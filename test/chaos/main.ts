@@ -6,8 +6,10 @@ import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { formatNumber } from '../../bench/report/format.js';
+import { HAS_DNSMASQ } from '../discovery/name-server.js';
 import { REDIS_MISSING, redisVersion } from '../support/redis.js';
 import { DEPLOYMENT_KINDS, runDeployments } from './deployments.js';
+import { DISCOVERY_PARTS, type DiscoveryPart, runDiscovery } from './discovery/parts.js';
 import { buildPorcupine, worstOf } from './judge.js';
 import { Machines } from './machines.js';
 import { REJECTED_FILE, renderPage } from './page.js';
@@ -65,17 +67,36 @@ const command = new Command('npm run torture --')
       .argParser(positive)
       .conflicts(['seconds', 'seed', 'report', 'localReads', 'harmless', 'starved', 'moves']),
   )
+  .addOption(
+    new Option(
+      '--discovery [parts...]',
+      'no page: peers that are found by DNS (default: all parts but times)',
+    )
+      .choices(Object.keys(DISCOVERY_PARTS))
+      .conflicts(['seconds', 'localReads', 'harmless', 'starved', 'moves', 'deployments']),
+  )
+  .option('--steps <n>', 'with --discovery: the number of rollouts, scalings or kills in each part', positive)
   .parse();
-const { report, deployments, ...options } = command.opts<
-  Omit<RoundOptions, 'seed'> & { seed?: number; report: string; deployments?: number }
+const { report, deployments, discovery, steps, ...options } = command.opts<
+  Omit<RoundOptions, 'seed'> & {
+    seed?: number;
+    report: string;
+    deployments?: number;
+    discovery?: true | DiscoveryPart[];
+    steps?: number;
+  }
 >();
 if (
   options.target !== 'holdfast' &&
-  (options.localReads || options.harmless || options.starved || options.moves || deployments)
+  (options.localReads || options.harmless || options.starved || options.moves || deployments || discovery)
 )
   command.error(
-    'error: --local-reads, --harmless, --starved, --moves and --deployments need --target holdfast',
+    'error: --local-reads, --harmless, --starved, --moves, --deployments and --discovery need --target holdfast',
   );
+if (steps !== undefined && !discovery) command.error('error: --steps needs --discovery');
+if (discovery && !Machines.areSupported()) command.error(`--discovery cannot run. ${MACHINES_MISSING}`);
+if (discovery && !HAS_DNSMASQ)
+  command.error('--discovery cannot run: dnsmasq is not installed (Debian: apt-get install dnsmasq-base)');
 
 /** Ends the program if the target cannot run. Returns whether the machines are available. */
 function checkTools(): boolean {
@@ -194,5 +215,12 @@ for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(name, interrupt);
 // With `npm run torture | tee`, Ctrl-C also ends the reader of the output. The page must still be written.
 process.stdout.on('error', () => {});
 if (deployments !== undefined) process.exit(await deploy(deployments, interruption.signal));
+if (discovery) {
+  const { signal } = interruption;
+  const { seed = randomInt(1_000_000) } = options;
+  const parts = discovery === true ? undefined : discovery;
+  const hasPassed = await runDiscovery({ parts, steps, seed, report, signal });
+  process.exit(signal.aborted ? INTERRUPTED : Number(!hasPassed));
+}
 // The timers of interrupted faults would keep the process alive.
 process.exit(await torture(interruption.signal, hasMachines));

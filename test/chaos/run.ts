@@ -23,7 +23,7 @@ const CALM_MS = 1_500;
 /** The longest time between the end of a move and the next change of the members. */
 const CHANGE_PAUSE_MS = 500;
 /** The errors of calls that no fault explains. After `FAULTED`, a restart would hide that the store has shut itself down. */
-const DEFECT = /^(FAULTED|CORRUPT|WRONGTYPE|TypeError|RangeError|ReferenceError)\b/;
+export const DEFECT = /^(FAULTED|CORRUPT|WRONGTYPE|TypeError|RangeError|ReferenceError)\b/;
 
 /** Options of a round. The same seed leads to the same kinds of faults, but their timing is real and differs. */
 export interface RoundOptions {

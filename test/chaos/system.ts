@@ -22,6 +22,8 @@ export interface ClientOptions {
   readonly tickMs: number;
   /** Whether some reads use `store.local`, which is not linearizable. */
   readonly localReads?: boolean;
+  /** Whether the callers use only the methods of the store, and not ioredis. */
+  readonly onlyMethods?: boolean;
   /** With spread data, the only hash tags that `store.local` serves in this process. */
   readonly hold?: readonly string[] | undefined;
 }

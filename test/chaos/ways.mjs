@@ -3,8 +3,8 @@
 // times is picked more often.
 import { createRedis } from 'holdfast/ioredis';
 import { Redis } from 'ioredis';
+import { times, waysOfMethods } from './store-ways.mjs';
 
-const SCRIPT = "return redis.call('APPEND', KEYS[1], ARGV[1])";
 /** By default, ioredis sends a command again after a lost connection. The test would blame the server for a doubled write. */
 const SEND_ONCE = { autoResendUnfulfilledCommands: false, maxRetriesPerRequest: 0, retryStrategy: () => 50 };
 /** Longer than the timeout of a store, so that the client reports the error of the store. */
@@ -13,8 +13,6 @@ const STORE_TIMEOUT_MS = 25_000;
 const SENTINEL_TIMEOUT_MS = 2_000;
 /** The errors of a server that has not executed the command. */
 const REFUSALS = /^(READONLY|NOREPLICAS|LOADING|MASTERDOWN|EXECABORT) /;
-
-const times = (count, way) => Array(count).fill(way);
 
 /** Returns the replies of a pipeline or transaction of ioredis, or throws its first error. */
 async function repliesOf(batch) {
@@ -61,31 +59,12 @@ export function waysOfStore(store, { localReads }) {
   const clients = [waysOfClient('ioredis', () => createRedis(store, options))];
   if (store.respAddress)
     clients.push(waysOfClient('port', () => new Redis({ ...store.respAddress, ...options })));
-  const write = (name, keys, call) => ({ name, keys, call, isRefusal: (error) => !error.mayTakeEffect });
-  // A peer often has no lease, so this error of `store.leased` is not recorded.
-  const isExpected = (error) => error.code === 'NOT_LEASED';
+  const all = [waysOfMethods(store, { localReads }), ...clients];
   return {
-    write: [
-      ...times(
-        8,
-        write('append', 1, async ([key], id) => [await store.append(key, id)]),
-      ),
-      ...times(
-        3,
-        write('multi', 2, ([x, y], id) => store.multi().append(x, id).append(y, id).exec()),
-      ),
-      write('eval', 1, async (keys, id) => [await store.eval(SCRIPT, { keys, args: [id] })]),
-      ...clients.flatMap((client) => client.write),
-    ],
-    read: [
-      ...times(8, { name: 'get', call: async ([key]) => [await store.get(key)] }),
-      ...times(3, { name: 'mget', keys: 2, call: (keys) => store.mget(keys) }),
-      ...times(2, { name: 'leased get', call: ([key]) => [store.leased.get(key)], isExpected }),
-      ...times(localReads ? 4 : 0, { name: 'local get', call: ([key]) => [store.local.get(key)] }),
-      ...clients.flatMap((client) => client.read),
-    ],
+    write: all.flatMap((ways) => ways.write),
+    read: all.flatMap((ways) => ways.read),
     close() {
-      for (const client of clients) client.close();
+      for (const ways of all) ways.close();
     },
   };
 }

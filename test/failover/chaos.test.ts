@@ -7,12 +7,16 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { beforeAll, expect, test } from 'vitest';
 import { DEPLOYMENT_KINDS, runDeployments } from '../chaos/deployments.js';
+import { killVoters } from '../chaos/discovery/kills.js';
+import { ROLLOUTS } from '../chaos/discovery/rollouts.js';
+import { runDiscoveryRound } from '../chaos/discovery/round.js';
 import type { Fault } from '../chaos/faults.js';
 import { nowMs } from '../chaos/history.js';
 import { buildPorcupine } from '../chaos/judge.js';
 import { Machines } from '../chaos/machines.js';
 import { Round } from '../chaos/run.js';
 import { PERIOD_MS } from '../chaos/system.js';
+import { HAS_DNSMASQ } from '../discovery/name-server.js';
 import { temporaryDirectory } from '../support/cluster.js';
 import { isAlive } from '../support/processes.js';
 import { redisVersion } from '../support/redis.js';
@@ -133,5 +137,23 @@ test.each(DEPLOYMENT_KINDS)(
     const { violations, calls } = await runDeployments(kind, 1);
     expect(violations.slice(0, 10)).toEqual([]);
     expect(calls).toBeGreaterThan(100);
+  },
+);
+
+test.skipIf(!Machines.areSupported() || !HAS_DNSMASQ)(
+  'peers that are found by DNS survive a rollout, and the loss of two voters',
+  { timeout: 180_000 },
+  async () => {
+    const { violations, counts } = await runDiscoveryRound({
+      seed: 1,
+      async play(cluster) {
+        await ROLLOUTS['all together'](cluster);
+        await cluster.recover();
+        await killVoters(cluster, 2);
+        await cluster.recover();
+      },
+    });
+    expect(violations.slice(0, 10)).toEqual([]);
+    expect(counts['rollCall events']).toBeGreaterThan(0);
   },
 );

@@ -4,6 +4,7 @@ import { closeSync, openSync } from 'node:fs';
 import { latestBackup, open } from 'holdfast';
 import { native } from '../../dist/native/addon.js';
 import { Clients, nowMs } from '../chaos/clients.mjs';
+import { waysOfMethods } from '../chaos/store-ways.mjs';
 
 /** Digests are compared of so many parts of a shard's keys. */
 const PARTS = 64;
@@ -44,7 +45,8 @@ async function standInLine(line, keys) {
 }
 
 const answers = {
-  async open(options) {
+  // With `sendsLog`, each line of the store's log is sent as a record.
+  async open(options, { sendsLog = false } = {}) {
     const on = { failover: (event) => failovers.push(event), disk: (event) => diskEvents.push(event) };
     on.peer = ({ name, up }) => up || disconnects.push(name);
     on.unsafeClose = ({ message }) => unsafeCloses.push(message);
@@ -52,7 +54,10 @@ const answers = {
     on.directory = (event) => ({ hasLock } = event);
     on.fault = ({ code, message }) => (fault = { code, message });
     openedFromMs = nowMs();
-    store = await open({ ...options, on });
+    const log = ({ store: _, event, ...fields }) =>
+      process.send({ records: [`${event}: ${JSON.stringify(fields)}`] });
+    const logger = sendsLog ? { info: log, warn: log, error: log } : undefined;
+    store = await open({ ...options, on, logger });
   },
   call: (name, ...words) => store.call(name, ...words),
   local: (name, ...words) => store.local.call(name, ...words),
@@ -206,6 +211,7 @@ const answers = {
     const send = (records) => new Promise((resolve) => process.send({ records }, resolve));
     clients = new Clients(options, send);
     if (!sentinel) clients.readAtOpen(store, openedFromMs);
+    if (options.onlyMethods) return clients.start(waysOfMethods(store, options));
     // Imported late, because ioredis would slow the start of each process of all other tests.
     const { waysOfSentinel, waysOfStore } = await import('../chaos/ways.mjs');
     clients.start(sentinel ? waysOfSentinel(sentinel) : waysOfStore(store, options));

@@ -29,6 +29,12 @@ export class SeededRandom {
     return choice;
   }
 
+  /** Returns a copy of `items` in a random order. */
+  shuffled<T>(items: readonly T[]): T[] {
+    const rest = [...items];
+    return items.flatMap(() => rest.splice(this.below(rest.length), 1));
+  }
+
   /** Returns `min` to `max` results of `make`. */
   some<T>(min: number, max: number, make: () => T): T[] {
     return Array.from({ length: min + this.below(max - min + 1) }, make);

@@ -1,0 +1,98 @@
+/**
+ * Name servers whose answers are late, like those of a platform. Each one is dnsmasq on a machine of its own, and gets its
+ * records at its own times, so processes that ask different servers disagree about who is running.
+ */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { renameSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { temporaryDirectory } from '../../support/cluster.js';
+import type { SeededRandom } from '../../support/random.js';
+import { nowMs } from '../history.js';
+import type { Machines } from '../machines.js';
+
+/** The name that has an A record for each running process. */
+export const DNS_NAME = 'orders.test';
+
+/** How late the answers are. An answer shows the processes of at most `2 * delayMs + ttlMs` ago. */
+export interface Lateness {
+  /** The longest time that the platform takes to pass its list to a server. */
+  readonly delayMs: number;
+  /** How long a server then keeps that list, as a cache does. */
+  readonly ttlMs: number;
+}
+
+/** One name server. */
+export class LateNameServer implements AsyncDisposable {
+  /** While this is set, the name has no records. */
+  isEmpty = false;
+  /** The greatest age that a list has had when it was replaced. A busy host can make it exceed the planned one. */
+  oldestListMs = 0;
+  readonly #dir = temporaryDirectory();
+  readonly #hostsFile = join(this.#dir.path, 'hosts');
+  readonly #resolvConf = join(this.#dir.path, 'resolv.conf');
+  readonly #child: ChildProcess;
+  readonly #ended: Promise<unknown>;
+  #isDisposed = false;
+
+  private constructor(machines: Machines, name: string) {
+    writeFileSync(this.#hostsFile, '');
+    writeFileSync(this.#resolvConf, `nameserver ${machines.host(name)}\n`);
+    // With `setpriv`, the server also ends if this process is killed.
+    const [program = '', ...args] = [...machines.plainPrefix(name), 'setpriv', '--pdeathsig', 'KILL'];
+    const flags = ['--no-daemon', '--conf-file=/dev/null', '--no-resolv', '--no-hosts', '--local=/test/'];
+    this.#child = spawn(program, [...args, 'dnsmasq', ...flags, `--addn-hosts=${this.#hostsFile}`], {
+      stdio: ['ignore', 'ignore', 'pipe'],
+      // Debian installs dnsmasq in a directory that only root has on its PATH.
+      env: { PATH: `${process.env.PATH}:/usr/sbin` },
+    });
+    this.#ended = once(this.#child, 'close');
+  }
+
+  /** Starts a server on the machine `name`. */
+  static async start(machines: Machines, name: string): Promise<LateNameServer> {
+    const server = new LateNameServer(machines, name);
+    const lines = createInterface(server.#child.stderr as NodeJS.ReadableStream);
+    const [line] = await once(lines, 'line');
+    if (String(line).includes('started')) return server;
+    await server[Symbol.asyncDispose]();
+    throw new Error(`dnsmasq has not started on machine ${name}: ${line}`);
+  }
+
+  /** The command that runs a program with this server in its `/etc/resolv.conf`, without the program. */
+  get prefix(): string[] {
+    const script = 'mount --no-mtab --bind "$0" /etc/resolv.conf && exec "$@"';
+    return ['unshare', '--mount', 'sh', '-c', script, this.#resolvConf];
+  }
+
+  /** Serves the IP addresses that `hosts` has returned some time ago, until the server is disposed. */
+  async follow(hosts: () => readonly string[], lateness: Lateness, random: SeededRandom): Promise<void> {
+    // A cache has been filled at some time before the first process starts.
+    await sleep(random.below(lateness.ttlMs + 1), undefined, { ref: false });
+    for (let servedFromMs = nowMs(); !this.#isDisposed; ) {
+      const [listed, listedAtMs] = [hosts(), nowMs()];
+      await sleep(random.below(lateness.delayMs + 1), undefined, { ref: false });
+      if (this.#isDisposed) return;
+      this.#serve(this.isEmpty ? [] : listed);
+      this.oldestListMs = Math.max(this.oldestListMs, Math.round(nowMs() - servedFromMs));
+      servedFromMs = listedAtMs;
+      await sleep(lateness.ttlMs, undefined, { ref: false });
+    }
+  }
+
+  /** The file is renamed, because dnsmasq must never read a part of a list. */
+  #serve(hosts: readonly string[]): void {
+    writeFileSync(`${this.#hostsFile}.new`, hosts.map((host) => `${host} ${DNS_NAME}\n`).join(''));
+    renameSync(`${this.#hostsFile}.new`, this.#hostsFile);
+    this.#child.kill('SIGHUP');
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#isDisposed = true;
+    this.#child.kill('SIGKILL');
+    await this.#ended;
+    this.#dir.remove();
+  }
+}

@@ -1,0 +1,132 @@
+/** One cluster of peers that are found by DNS, from its first start to the verdict. */
+import { once } from 'node:events';
+import { DISCOVERY_DEFAULTS } from '../../../src/options/member-rows.js';
+import { SeededRandom } from '../../support/random.js';
+import { Machines } from '../machines.js';
+import { Platform, type PlatformResult } from '../platform.js';
+import { DEFECT } from '../run.js';
+import { DiscoveredCluster, type Instance, POOL } from './cluster.js';
+import { NAME_SERVERS } from './kills.js';
+import { LateNameServer } from './late-dns.js';
+import { forgetPermittedLosses } from './losses.js';
+
+/** The short lag leaves a second for a busy host, on which the test passes on its lists later than planned. */
+const SHORT = { listLagMs: 2_000, delayMs: 400, ttlMs: 200 } as const;
+/** The TTL is that of CoreDNS in a cluster of kubeadm. */
+const REALISTIC = { listLagMs: DISCOVERY_DEFAULTS.listLagMs, delayMs: 1_000, ttlMs: 30_000 } as const;
+/** The time that a cluster gets to return, beyond twice the lag of its list. */
+const RECOVERY_MS = 40_000;
+/** Light enough for twenty processes on two processors. Without ioredis, the calls begin as soon as a store is open. */
+const LOAD = { tickMs: 20, onlyMethods: true } as const;
+/** Written before all processes are killed. */
+const WITNESS_KEY = 'before the last kill';
+
+/** Options of a round. */
+export interface DiscoveryRound {
+  /** Selects the victims and the delays. With an even seed, the cluster has three shards. */
+  readonly seed: number;
+  /** Whether each process has a directory. */
+  readonly durable?: boolean;
+  /** Leaves all options at their defaults, and gives the records a TTL of 30 s. */
+  readonly hasDefaults?: boolean;
+  /** Whether all processes are killed in the end. */
+  readonly killsAll?: boolean;
+  /** What happens after the first start. */
+  readonly play: (cluster: DiscoveredCluster) => Promise<void>;
+  /** Ends the round early, with a violation. */
+  readonly signal?: AbortSignal;
+}
+
+/** Result of a round. */
+export interface DiscoveryResult extends Pick<PlatformResult, 'violations'> {
+  /** Numbers that add up over several rounds, by name. */
+  readonly counts: Readonly<Record<string, number>>;
+  /** Durations in milliseconds, by name. */
+  readonly times: ReadonlyMap<string, readonly number[]>;
+  readonly journal: readonly string[];
+}
+
+/** Runs a round, and ends all of its processes. */
+export async function runDiscoveryRound(round: DiscoveryRound): Promise<DiscoveryResult> {
+  const { seed, durable = false, hasDefaults = false, signal } = round;
+  const { listLagMs, ...lateness } = hasDefaults ? REALISTIC : SHORT;
+  await using machines = await Machines.open([...POOL, ...NAME_SERVERS]);
+  await using first = await LateNameServer.start(machines, NAME_SERVERS[0] ?? '');
+  await using second = await LateNameServer.start(machines, NAME_SERVERS[1] ?? '');
+  await using platform = new Platform(LOAD);
+  const nameServers = [first, second];
+  const options = hasDefaults ? {} : { listLagMs, ...(seed % 2 === 0 && { shards: 3 }) };
+  const [random, patienceMs] = [new SeededRandom(seed), 2 * listLagMs + RECOVERY_MS];
+  const cluster = new DiscoveredCluster({
+    platform,
+    machines,
+    nameServers,
+    random,
+    durable,
+    options,
+    patienceMs,
+  });
+  const hosts = () => cluster.running.map(({ machine }) => machines.host(machine));
+  const ends = [
+    play(cluster, round),
+    ...nameServers.map((server, at) => server.follow(hosts, lateness, new SeededRandom(seed + at + 1))),
+    ...(signal ? [once(signal, 'abort').then(() => signal.throwIfAborted())] : []),
+  ];
+  await Promise.race(ends).catch((error) =>
+    cluster.violations.push(`the round has ended early: ${error.message}`),
+  );
+  const result = await judgeRound(cluster);
+  result.times.set('oldest DNS answer', [Math.max(first.oldestListMs, second.oldestListMs)]);
+  return result;
+}
+
+async function play(cluster: DiscoveredCluster, { play, killsAll }: DiscoveryRound): Promise<void> {
+  await cluster.timed('first start', () => cluster.replenish());
+  await play(cluster);
+  await cluster.recover();
+  await cluster.site.platform.finish(cluster.open);
+  if (killsAll) await cluster.timed('kill of all processes', () => killAll(cluster));
+}
+
+/** The next processes must form one cluster. It has the data if the directories return, and is empty otherwise. */
+async function killAll(cluster: DiscoveredCluster): Promise<void> {
+  const { durable, platform } = cluster.site;
+  const victims = cluster.open;
+  await (victims[0] as Instance).process.ask('call', 'SET', WITNESS_KEY, '10');
+  await cluster.kill(victims);
+  platform.isRecording = false;
+  await Promise.all(victims.map(({ dir }) => cluster.start(dir)));
+  await cluster.recover();
+  for (const [at, { tag, process }] of cluster.open.entries()) {
+    const [value, expected] = [await process.ask('call', 'INCR', WITNESS_KEY), (durable ? 11 : 1) + at];
+    if (value !== expected)
+      cluster.violations.push(
+        `after the kill of all processes, ${tag} counts ${value} instead of ${expected}`,
+      );
+  }
+}
+
+async function judgeRound({
+  site: { platform },
+  instances,
+  losses,
+  violations,
+  hadFaults,
+  times,
+}: DiscoveredCluster) {
+  platform.isRecording = false;
+  const { history, journal } = platform;
+  const lost = losses.reduce((sum, loss) => sum + forgetPermittedLosses(history, loss), 0);
+  const result = await platform.judge((error) => hadFaults && !DEFECT.test(error));
+  const rollCalls = journal.filter((line) => line.includes(': rollCall: '));
+  times.set('longest call', [result.longestCallMs]).set('longest close()', [result.longestCloseMs]);
+  const counts = {
+    processes: instances.length,
+    calls: result.calls,
+    'failed calls': history.calls.filter(({ error }) => error !== undefined).length,
+    'rollCall events': rollCalls.length,
+    'last writes of the dead that were lost': lost,
+  };
+  const needless = hadFaults ? [] : rollCalls.map((line) => `a roll call without a fault: ${line}`);
+  return { violations: [...violations, ...needless, ...result.violations], counts, times, journal };
+}
