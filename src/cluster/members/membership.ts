@@ -243,10 +243,23 @@ export class Membership implements RollCallFounding {
    */
   #leftBehind({ cluster }: Hello, rival: Hello): HoldfastError | undefined {
     const names = this.#deps.members().map(({ name }) => name);
-    if (cluster?.isVoter || cluster?.isServing || !names.includes(rival.name)) return undefined;
+    if (cluster?.isVoter || cluster?.isServing) return undefined;
+    if (this.#hasSucceeded(rival)) return leftBehindError([`${rival.name} and the other peers`]);
+    if (!names.includes(rival.name)) return undefined;
     this.#foreignMembers.add(rival.name);
     const gone = names.filter((name) => this.#foreignMembers.has(name));
     return gone.length >= majority(names.length) ? leftBehindError(gone) : undefined;
+  }
+
+  /**
+   * C15: whether the cluster of a discovered process has taken the place of this one. Made-up names never return, so the list
+   * has to show that. It has had `rival` for too long to be a reused address, and a cluster without directories is only
+   * founded when no listed process belongs to another one.
+   */
+  #hasSucceeded(rival: Hello): boolean {
+    const isAlone = [...this.#connected.keys()].every((id) => !this.sharesCluster(id));
+    const isListed = this.#deps.isLongListed(memberIdOf(rival.incarnation));
+    return this.#founding?.isDurable === false && isAlone && isListed && rival.cluster?.isServing === true;
   }
 
   /**
