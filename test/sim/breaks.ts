@@ -18,6 +18,7 @@ import { type LeaseState, Rules } from '../../src/raft/rules.js';
 import type { Milliseconds, SnapshotMark, Timers } from '../../src/raft/types.js';
 import { type Defect, receives, replace, replaceGetter, rules } from './defect.js';
 import { EVENT_DEFECTS } from './events/breaks.js';
+import { LIST_DEFECTS } from './lists/breaks.js';
 import { LOG_DEFECTS } from './log-breaks.js';
 import { READ_LEASE_DEFECTS } from './read-lease-breaks.js';
 import { REPLAY_DEFECTS } from './replay-breaks.js';
@@ -302,6 +303,7 @@ const defects = {
   ...REPLAY_DEFECTS,
   ...SPREAD_DEFECTS,
   ...EVENT_DEFECTS,
+  ...LIST_DEFECTS,
 } as const satisfies Readonly<Record<string, Defect>>;
 
 export type Break = keyof typeof defects;

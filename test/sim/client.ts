@@ -42,6 +42,11 @@ export class Client {
     return now - (this.#calls.get(this.waitsFor ?? '') ?? now);
   }
 
+  /** L6: the results of an unlisted process with lost entries are not checked. It must be faulted instead. */
+  get #isOutdated(): boolean {
+    return this.#world.deployment?.lineage.isOutdated(this.#process) ?? false;
+  }
+
   /** Calls again and again until all is calm. */
   start(): void {
     const { random, swarm, scheduler } = this.#world;
@@ -92,7 +97,7 @@ export class Client {
           ? [await client?.request(request, decodeText)]
           : await client?.transaction([request, ['SET', 'v', 'x'.repeat(valueBytes)]], decodeText);
       const [length] = reply as [number, ...unknown[]];
-      list.executed(push, Number(length), scheduler.now);
+      if (!this.#isOutdated) list.executed(push, Number(length), scheduler.now);
     } catch (error) {
       if (!(error instanceof HoldfastError)) throw error;
       this.failure ??= error;
@@ -156,7 +161,7 @@ export class Client {
   #read(kind: 'barrier' | 'leased' | 'local', shard: number, key: string, since: number): void {
     const length = this.#process.reads[shard]?.llen(key);
     // Undefined: this peer is not ready.
-    if (length === undefined) return;
+    if (length === undefined || this.#isOutdated) return;
     this.#world.checked(() => {
       this.#world.list(`${shard}/${key}`).read(kind, since, this.#world.scheduler.now, length);
     });

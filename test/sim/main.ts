@@ -59,6 +59,7 @@ const total = {
   leaseReads: 0,
   replaced: 0,
   moves: 0,
+  rollCalls: 0,
 };
 let saidAt = began;
 
@@ -69,6 +70,7 @@ function add(report: Report): void {
   total.elections += report.elections;
   total.calls += report.calls;
   total.leaseReads += report.leaseReads;
+  total.rollCalls += report.rollCalls;
   total.moves += report.moves;
   total.replaced += report.replaced;
 }
@@ -87,6 +89,7 @@ function status(): string {
     `${total.leaseReads} reads under a read lease`,
     `${total.replaced} replaced peers`,
     `${total.moves} moves`,
+    `${total.rollCalls} roll calls`,
     `${seconds.toFixed(1)} s`,
     `${(hours / coreHours).toFixed(0)} simulated hours a core-hour`,
   ].join(', ');

@@ -11,6 +11,8 @@ const SILENCE_MS_MAX = limits.linkSilenceMs + limits.linkPingMs;
 /** The processes at the ends of the links. */
 export interface Ends {
   readonly ids: readonly MemberId[];
+  /** Whether the processes dial each other and call {@link Network.open}. Otherwise all of them connect by themselves. */
+  readonly isDialed?: boolean;
   alive(id: MemberId): boolean;
   down(id: MemberId, peer: MemberId): void;
   up(id: MemberId, peer: MemberId): void;
@@ -149,7 +151,7 @@ export class Network {
     if (from === to || this.#cut.has(directionOf(from, to))) return;
     this.#cut.add(directionOf(from, to));
     this.#scheduler.after(this.#random.around(this.#swarm.noticeMs), () => {
-      if (this.#cut.has(directionOf(from, to))) this.#close(from, to);
+      if (this.#cut.has(directionOf(from, to))) this.close(from, to);
     });
   }
 
@@ -158,13 +160,41 @@ export class Network {
     for (const a of this.#ends.ids) {
       for (const b of this.#ends.ids) {
         if (a >= b) continue;
-        if (this.#link(a, b).isBroken) this.#close(a, b);
+        if (this.#link(a, b).isBroken) this.close(a, b);
         this.#reconnect(a, b);
       }
     }
   }
 
-  #close(a: MemberId, b: MemberId): void {
+  /** Whether frames are lost in either direction. */
+  isCut(a: MemberId, b: MemberId): boolean {
+    return this.#cut.has(directionOf(a, b)) || this.#cut.has(directionOf(b, a));
+  }
+
+  /** The frames that `from` sends to `to` within the next `ms` arrive only after that time. */
+  stall(from: MemberId, to: MemberId, ms: number): void {
+    for (const connection of ['control', 'bulk'] as const) {
+      const lane = this.#lane(from, to, connection);
+      lane.arrivesAt = Math.max(lane.arrivesAt, this.#scheduler.now + ms);
+    }
+  }
+
+  /** Opens the connections between two peers. The caller informs both. */
+  open(a: MemberId, b: MemberId): void {
+    const link = this.#link(a, b);
+    link.open = true;
+    link.epoch++;
+  }
+
+  /** Closes the present connections between two peers after `ms`. Until then, their frames still arrive. */
+  closeAfter(a: MemberId, b: MemberId, ms: number): void {
+    const link = this.#link(a, b);
+    const { epoch } = link;
+    this.#scheduler.after(ms, () => link.epoch === epoch && this.close(a, b));
+  }
+
+  /** Closes the connections between two peers, and informs both. */
+  close(a: MemberId, b: MemberId): void {
     const link = this.#link(a, b);
     if (!link.open) return;
     link.open = false;
@@ -194,7 +224,7 @@ export class Network {
       const delay = resets ? this.#random.between(0, 2) : this.#random.around(noticeMs);
       const close = () => {
         this.#unnoticed.delete(close);
-        if (link.epoch === epoch) this.#close(id, peer);
+        if (link.epoch === epoch) this.close(id, peer);
       };
       this.#unnoticed.add(close);
       this.#scheduler.after(delay, close);
@@ -205,19 +235,17 @@ export class Network {
   started(id: MemberId, reconnectMs = this.#swarm.reconnectMs): void {
     for (const peer of this.#ends.ids) {
       if (peer === id) continue;
-      this.#close(peer, id);
+      this.close(peer, id);
       this.#drop(this.#link(id, peer), id, peer);
       this.#reconnect(id, peer, reconnectMs);
     }
   }
 
   #reconnect(a: MemberId, b: MemberId, meanMs = this.#swarm.reconnectMs): void {
+    if (this.#ends.isDialed) return;
     this.#scheduler.after(this.#random.around(meanMs), () => {
-      const link = this.#link(a, b);
-      const isCut = this.#cut.has(directionOf(a, b)) || this.#cut.has(directionOf(b, a));
-      if (link.open || isCut || !this.#ends.alive(a) || !this.#ends.alive(b)) return;
-      link.open = true;
-      link.epoch++;
+      if (this.isUp(a, b) || this.isCut(a, b) || !this.#ends.alive(a) || !this.#ends.alive(b)) return;
+      this.open(a, b);
       this.#ends.up(a, b);
       this.#ends.up(b, a);
     });

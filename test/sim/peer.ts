@@ -76,7 +76,7 @@ export class Peer {
   }
 
   get runId(): string {
-    return String(this.#runs);
+    return `${this.id}.${this.#runs}`;
   }
 
   /** Starts a process, unless it refuses to run without a log that was lost. */
@@ -87,9 +87,14 @@ export class Peer {
     identity.found(founding);
     const { restarted, isSameBoot, incomplete } = identity;
     this.#world.releases.install(this);
+    this.newProcess().start({ type: 'founded', founding, self: this.id, restarted, isSameBoot, incomplete });
+  }
+
+  /** Creates a process. Its shards open when it belongs to a cluster. */
+  newProcess(): Process {
     this.#runs++;
     this.process = new Process(this.#world, this);
-    this.process.start({ type: 'founded', founding, self: this.id, restarted, isSameBoot, incomplete });
+    return this.process;
   }
 
   #identity(): Identity | undefined {

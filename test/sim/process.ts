@@ -5,13 +5,14 @@ import type { Founded, FromWorker, WorkerSetup } from '../../src/cluster/protoco
 import type { ConnectedPeer, Network } from '../../src/cluster/transport.js';
 import { ShardWorker } from '../../src/cluster/worker/shard-worker.js';
 import { type NativeHandle, native } from '../../src/native/addon.js';
-import { splitFrames } from '../../src/net/codec/frame.js';
+import { type FrameKind, frameHeaderBytes, shardOfFrame, splitFrames } from '../../src/net/codec/frame.js';
 import { checkOpenOptions, workerSettingsOf } from '../../src/options/open.js';
 import type { Configuration } from '../../src/raft/configuration.js';
 import type { MemberId, Message } from '../../src/raft/types.js';
 import { check } from './checkers/violation.js';
 import { DiskThread } from './disk-thread.js';
 import { ProcessEvents } from './events/process-events.js';
+import { ListedProcess } from './lists/listed-process.js';
 import { VirtualMailbox } from './mailbox.js';
 import { memoryOf } from './memory.js';
 import type { Peer } from './peer.js';
@@ -33,6 +34,9 @@ export class Process {
   readonly #peer: Peer;
   readonly worker: ShardWorker;
   readonly network: Network;
+  /** The simulated connections. With a list of peers, the real `Sockets` of `listed` lie between them and the shards. */
+  readonly wire: Network;
+  readonly listed: ListedProcess | undefined;
   readonly clock: Clock;
   /** Resolves when the application calls `close()`. Its callers make no further calls then. */
   readonly closing: Promise<void>;
@@ -83,10 +87,13 @@ export class Process {
         resolve();
       };
     });
-    this.network = this.#network();
+    this.wire = this.#network();
     this.clock = this.#clock();
+    const setup = this.#setup();
+    this.listed = world.deployment && new ListedProcess(world, world.deployment, peer, this, setup);
+    this.network = this.listed?.sockets ?? this.wire;
     this.worker = new ShardWorker(
-      this.#setup(),
+      setup,
       this.network,
       (message) => this.after(0, 'io', () => this.#receive(message)),
       () => {},
@@ -110,6 +117,10 @@ export class Process {
 
   get hasEnded(): boolean {
     return this.#hasEnded;
+  }
+
+  get isPaused(): boolean {
+    return this.#waiting !== undefined;
   }
 
   /** Whether {@link holdBack} keeps the process from applying entries. Its clients then make no calls, because none could end. */
@@ -153,8 +164,21 @@ export class Process {
     return this.worker.driver.receive(from, frame, 0, frame.length) > 0;
   }
 
+  /** Handles a frame that is no Raft message. */
+  frame(from: MemberId, frame: Buffer): void {
+    const [kind, body] = [frame.readUInt8(5) as FrameKind, frame.subarray(frameHeaderBytes)];
+    if (this.listed !== undefined) this.listed.link?.receive(from, frame);
+    else if (!this.takes(from, frame)) this.worker.frame(from, kind, shardOfFrame(frame), Buffer.from(body));
+  }
+
+  /** The connections to a peer have closed. */
+  down(peer: MemberId): void {
+    (this.listed?.link ?? this.worker).down(peer);
+  }
+
   /** Handles a Raft message. Heartbeats have no `frame` of their own. */
   message(shard: number, message: Message, frame: Buffer | undefined): void {
+    if (this.listed?.accepts(message.from) === false) return;
     if (frame === undefined || !this.takes(message.from, frame)) this.worker.message(shard, message);
   }
 
@@ -286,6 +310,7 @@ export class Process {
         readLeases: swarm.readers !== undefined,
         failFast: swarm.failFast ?? false,
         rollbackWindowMs: swarm.rollbackWindowMs ?? 0,
+        ...this.#world.deployment?.settingsOf(this.#peer),
       },
       runId: this.#peer.runId,
       lockedAtMs: this.now,

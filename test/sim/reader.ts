@@ -98,6 +98,7 @@ export class Reader {
     // This call also asks for a lease. The addon does not know the simulated clock, so its result may not count.
     const length = this.#process.linearizable[shard]?.llen(key);
     if (length === undefined || !this.#process.hasReadLease(shard)) return;
+    if (this.#world.deployment?.lineage.isOutdated(this.#process)) return;
     const list = this.#world.list(`${shard}/${key}`);
     this.#world.checked(() => list.read('read lease', scheduler.now, scheduler.now, length));
   }

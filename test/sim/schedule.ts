@@ -4,6 +4,8 @@ import type { MemberId } from '../../src/raft/types.js';
 import { check } from './checkers/violation.js';
 import { Faults } from './faults.js';
 import { LifeCycles, type Storage } from './life-cycles.js';
+import type { Deployment } from './lists/deployment.js';
+import { runDeployment } from './lists/run.js';
 import type { Peer } from './peer.js';
 import { TIMEOUT_MS } from './process.js';
 import { runReplay } from './replays.js';
@@ -29,6 +31,8 @@ export interface Report {
   readonly moves: number;
   /** Generations of shards that operators have begun. */
   readonly recoveries: number;
+  /** Roll calls that were won, in all shards. */
+  readonly rollCalls: number;
   /** Messages that subscribers have received from shards that their process lacked. */
   readonly forwarded: number;
   /** Equal for equal seeds. */
@@ -46,6 +50,8 @@ export function runSchedule(seed: number, options: WorldOptions = {}): Promise<R
   if (replayDuring !== undefined)
     return reportOf(seed, world, async () => checkFaultless(world, await runReplay(world, replayDuring)));
   if (storage !== undefined) return reportOf(seed, world, () => runLifeCycles(world, storage));
+  const { deployment } = world;
+  if (deployment !== undefined) return reportOf(seed, world, () => runListed(world, deployment));
   const faults = new Faults(world);
   return reportOf(seed, world, async () => {
     for (const peer of world.peers) world.start(peer);
@@ -79,6 +85,13 @@ async function runLifeCycles(world: World, storage: Storage): Promise<void> {
     world,
     world.peers.filter(({ isAlive }) => isAlive),
   );
+}
+
+async function runListed(world: World, deployment: Deployment): Promise<void> {
+  const running = await runDeployment(world, deployment);
+  await settle(world, running);
+  await checkLists(world, running);
+  if (deployment.swarm.isFaultless) checkNoFailure(world);
 }
 
 async function checkFaultless(world: World, running: readonly Peer[]): Promise<void> {
@@ -152,6 +165,7 @@ export async function reportOf(seed: number, world: World, schedule: () => Promi
     replaced: world.replaced,
     moves: world.spread?.moves ?? 0,
     recoveries: world.recoveries?.count ?? 0,
+    rollCalls: world.deployment?.lineage.rollCalls ?? 0,
     forwarded: world.messages?.forwarded ?? 0,
     hash: world.hash,
     failure,

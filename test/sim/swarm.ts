@@ -1,6 +1,7 @@
 import { TIMERS } from '../../src/raft/limits.js';
 import type { Limits, Timers } from '../../src/raft/types.js';
 import type { Storage } from './life-cycles.js';
+import { LIST_FLAVOURS, type ListSwarm } from './lists/swarm.js';
 import type { Random } from './random.js';
 import type { Readers } from './reader.js';
 import { type HandOver, replays } from './replays.js';
@@ -54,7 +55,7 @@ export interface Swarm {
   /** Chance of a fault right after a rare action (a new leader and its first commits, a hand-over, a restart). */
   readonly buggify: number;
   /** If it is set, followers hold read leases. See `reader.ts`. */
-  readonly readers?: Readers;
+  readonly readers?: Readers | undefined;
   /** If it is set, each process starts with one of two releases. See `releases.ts`. */
   readonly rollbackWindowMs?: number;
   /** If it is set, the only trouble is that each round trip takes at least this time. See `slow-network.ts`. */
@@ -69,6 +70,8 @@ export interface Swarm {
   readonly storage?: Storage;
   /** If it is set, each shard is on only some members. See `spread.ts`. */
   readonly spread?: SpreadSwarm | undefined;
+  /** If it is set, a platform starts processes that find each other by a list of peers. See `lists/`. */
+  readonly lists?: ListSwarm;
 }
 
 export const FAULTS = [
@@ -450,6 +453,7 @@ const ALL_FLAVOURS = {
   ...FLAVOURS,
   ...MEMBER_FLAVOURS,
   ...HOLDER_FLAVOURS,
+  ...LIST_FLAVOURS,
   ...spreadFlavours({
     brisk,
     only,

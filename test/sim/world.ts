@@ -25,8 +25,11 @@ import { NewestState } from './checkers/states.js';
 import { check, Violation } from './checkers/violation.js';
 import { Client } from './client.js';
 import { Messages } from './events/messages.js';
+import { Deployment } from './lists/deployment.js';
+import { listFlavourOf } from './lists/swarm.js';
 import { Network } from './network.js';
 import { Peer } from './peer.js';
+import type { Process } from './process.js';
 import { Random } from './random.js';
 import { Reader } from './reader.js';
 import { Recoveries } from './recoveries.js';
@@ -72,6 +75,7 @@ export class World {
   readonly spread: Spread | undefined;
   readonly recoveries: Recoveries | undefined;
   readonly messages: Messages | undefined;
+  readonly deployment: Deployment | undefined;
   /** Also those that have lost their data. The next one has the next id. */
   readonly peers: Peer[] = [];
   /** Of all processes, also of those that have ended. */
@@ -95,17 +99,18 @@ export class World {
   /** Called when a leader hands its leadership over. */
   onHandOver: (peer: Peer) => void = () => {};
   /** In a scenario: returns how long a Raft message waits before it leaves. With Infinity, it is lost. */
-  extraDelayMs: ((message: Message) => number) | undefined;
+  extraDelayMs: ((message: Message, shard: number) => number) | undefined;
 
   constructor(seed: number, options: WorldOptions = {}) {
     const { broken, isIntact, flavour, trace, swarm, faultsMsMax = Number.POSITIVE_INFINITY } = options;
     this.random = new Random(seed);
     const defect = broken && BREAKS[broken];
-    const drawn = drawSwarm(this.random, flavour ?? defect?.flavour);
     // Deliberate defects are found sooner without them, and the tests choose exactly what happens.
     const isPlain = broken !== undefined || flavour !== undefined || swarm !== undefined;
-    const varied = isPlain ? drawn : addHostFaults(drawn, new Random(~seed));
-    const mayAddReaders = broken === undefined && swarm === undefined && !drawn.spread?.losesMajority;
+    const drawn = drawSwarm(this.random, isPlain ? (flavour ?? defect?.flavour) : listFlavourOf(seed));
+    const varied = isPlain || drawn.lists !== undefined ? drawn : addHostFaults(drawn, new Random(~seed));
+    const mayAddReaders =
+      broken === undefined && swarm === undefined && !drawn.spread?.losesMajority && !drawn.lists;
     const whole = {
       failFast: !isPlain && seed % 4 === 0,
       ...(mayAddReaders ? withReaders(varied, new Random(seed ^ 0x5bd1e995)) : varied),
@@ -122,6 +127,7 @@ export class World {
     this.spread = this.swarm.spread && new Spread(this, this.swarm.spread);
     this.recoveries = this.swarm.spread?.losesMajority ? new Recoveries(this) : undefined;
     this.messages = this.swarm.spread?.hasEvents ? new Messages(this) : undefined;
+    this.deployment = this.swarm.lists && new Deployment(this, this.swarm.lists);
     this.truths = Array.from({ length: this.swarm.shards }, () => ({
       elections: new Elections(),
       logs: new Logs(),
@@ -133,9 +139,9 @@ export class World {
       get ids() {
         return idsOf();
       },
+      isDialed: this.deployment !== undefined,
       alive: (id) => this.peer(id).isAlive,
-      down: (id, other) =>
-        this.peer(id).process?.enter('io', () => this.peer(id).process?.worker.down(other)),
+      down: (id, other) => this.peer(id).process?.enter('io', () => this.peer(id).process?.down(other)),
       up: (id, other) => this.peer(id).process?.enter('io', () => this.peer(id).process?.worker.up(other)),
     });
     for (const { id, name } of founding) this.peers.push(new Peer(this, id, name));
@@ -202,6 +208,10 @@ export class World {
     if (process === undefined) return;
     this.spread?.report(peer, process);
     this.recoveries?.watch(peer, process);
+    this.startCallers(peer, process);
+  }
+
+  startCallers(peer: Peer, process: Process): void {
     for (let i = 1; i <= this.swarm.clients; i++) {
       const client = new Client(this, peer, process, i);
       this.clients.push(client);
@@ -322,8 +332,7 @@ export class World {
       const { process } = this.peer(to);
       process?.enter('io', () => {
         this.trace(() => `${to}/${shard} <- frame ${kind} from ${from}, ${body.length} bytes`);
-        if (!process.takes(from, frame))
-          process.worker.frame(from, kind as FrameKind, shard, Buffer.from(body));
+        process.frame(from, frame);
       });
     };
     // Sessions cope with any loss (X2, X3). The transfer of a snapshot relies on its connection.
@@ -348,7 +357,7 @@ export class World {
           process.message(shard, message, frame);
         });
       });
-    const delayMs = this.extraDelayMs?.(message) ?? 0;
+    const delayMs = this.extraDelayMs?.(message, shard) ?? 0;
     if (delayMs === 0) send();
     else if (Number.isFinite(delayMs)) this.scheduler.after(delayMs, send);
   }
@@ -375,6 +384,7 @@ export class World {
   }
 
   faulted(peer: Peer, { code, message }: Failure): void {
+    if (this.deployment?.faulted(peer, { code, message })) return;
     this.violation ??= new Violation('no fault', `${peer.id}: ${code}: ${message}`);
   }
 
@@ -384,6 +394,7 @@ export class World {
     this.trace(() => `${peer.id}/${shard} is ${role} in term ${term}`);
     const truth = this.truths[shard];
     if (role !== 'leader' || truth === undefined) return;
+    this.deployment?.lineage.elected(shard);
     truth.elections.leads(peer.id, term);
     truth.logs.leads(peer.id, term, (index, entryTerm) => peer.holds(shard, index, entryTerm));
     this.onRare(peer);
@@ -400,12 +411,14 @@ export class World {
     if (generationOf(current) > generationOf(term)) return;
     const groupMs = newestTime([entry])?.groupMs;
     this.checked(() => {
+      const { lineage } = this.deployment ?? {};
+      if (lineage?.applies(peer, shard, entry, commitTermOf(peer, shard)) === false) return;
       if (groupMs !== undefined) truth.logs.time(index, groupMs);
       if (!truth.logs.applies(peer.id, applied, current)) return this.checkReadLease(peer, shard);
       this.releases.committed(shard, entry);
       this.messages?.committed(shard, index, peer);
       if (index === truth.logs.committed) this.spread?.committed(shard, entry, peer);
-      truth.logs.durable(applied, this.#isOnQuorum(peer, shard, entry));
+      truth.logs.durable(applied, lineage?.isInherited(shard, term) || this.#isOnQuorum(peer, shard, entry));
       for (const other of this.peers) this.#checkLease(peer, other, shard, commitTermOf(peer, shard));
       const handle = peer.process?.plain[shard];
       if (this.swarm.readers !== undefined && handle !== undefined) truth.state.record(handle);

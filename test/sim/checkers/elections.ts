@@ -11,6 +11,11 @@ export class Elections {
     return this.#leaders.size;
   }
 
+  /** A new cluster was founded, whose terms begin again. */
+  clear(): void {
+    this.#leaders.clear();
+  }
+
   /** Each term has at most one leader. */
   leads(id: MemberId, term: Term): void {
     const other = this.#leaders.get(term);

@@ -24,9 +24,9 @@ export class ListHistory {
   /** The number of elements that must remain. It is finite after a recovery has ended the generation of this list. */
   readonly #kept: () => number;
   readonly pushes: Push[] = [];
-  readonly reads: Read[] = [];
+  reads: Read[] = [];
   /** Acknowledged lengths, with the time of the acknowledgement. Both ascend. */
-  readonly #acknowledged: { readonly at: number; readonly length: number }[] = [];
+  #acknowledged: { readonly at: number; readonly length: number }[] = [];
 
   constructor(name: string, kept = () => Number.POSITIVE_INFINITY) {
     this.#kept = kept;
@@ -48,6 +48,18 @@ export class ListHistory {
   executed(push: Push, length: number, now: number): void {
     Object.assign(push, { end: now, outcome: 'executed', length });
     if (length > this.acknowledgedBefore(now)) this.#acknowledged.push({ at: now, length });
+  }
+
+  /** L6: a roll call has given up the elements after `length`. The calls that have seen one of them no longer count. */
+  truncate(length: number): void {
+    for (const push of this.pushes)
+      if (push.length > length)
+        Object.assign(push, { end: Number.POSITIVE_INFINITY, outcome: 'unknown', length: 0 });
+    this.reads = this.reads.filter((read) => read.length <= length);
+    this.#acknowledged = this.#acknowledged.map(({ at, length: own }) => ({
+      at,
+      length: Math.min(own, length),
+    }));
   }
 
   /** The length that any linearizable read has to return that begins now or later. */

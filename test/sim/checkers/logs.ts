@@ -59,6 +59,12 @@ export class Logs {
     return false;
   }
 
+  /** L6: a roll call has given up the entries after `index`, so their indexes are used again. */
+  truncate(index: LogIndex): void {
+    for (; this.#newest > index; this.#newest--) this.#committed.delete(this.#newest);
+    if (this.#newestTime.at > index) this.#newestTime = { at: index, ms: 0 };
+  }
+
   /** The group clock never falls within a generation. Indexes have the same generations as terms. */
   time(index: LogIndex, groupMs: number): void {
     const { at, ms } = this.#newestTime;

@@ -1,0 +1,176 @@
+/** Deliberate defects in the roll call, and in the rules that keep the votes on listed processes. */
+import { Membership } from '../../../src/cluster/members/membership.js';
+import { Succession } from '../../../src/cluster/members/succession.js';
+import { Round } from '../../../src/cluster/roll-call/round.js';
+import { RollCallRules } from '../../../src/cluster/roll-call/rules.js';
+import { Barriers } from '../../../src/cluster/shard/barriers.js';
+import { ShardHost } from '../../../src/cluster/shard/shard-host.js';
+import { Sockets } from '../../../src/cluster/worker/sockets.js';
+import { revisionOf } from '../../../src/raft/configuration.js';
+import { Promises } from '../../../src/raft/lease.js';
+import { Raft } from '../../../src/raft/raft.js';
+import { type Defect, eachLog, replace, replaceGetter, rules } from '../defect.js';
+import { Deployment } from './deployment.js';
+import { VirtualLink } from './link.js';
+import { LIST_SCENARIOS } from './scenarios.js';
+
+const NOTHING = () => () => {};
+const OVERRULED = /no needless roll call|no loss for a survivor/;
+const TWO_LEADERS = /election safety|state machine safety|one lineage/;
+
+/** Returns an `install` that replaces one decision of the roll call. */
+function decides<K extends keyof RollCallRules>(name: K, wrong: RollCallRules[K]) {
+  return () => replace(RollCallRules.prototype, name, () => wrong);
+}
+
+export const LIST_DEFECTS = {
+  'silence-is-death': {
+    text: 'L1: a round ends without the addresses at which no process is connected',
+    symptom: OVERRULED,
+    install: () =>
+      replaceGetter(Round.prototype, 'missing', (missing, { processes, answers }) => {
+        return processes.every((id) => answers.has(id)) ? [] : missing;
+      }),
+    swarm: LIST_SCENARIOS.longCut,
+  },
+  'other-lists-ignored': {
+    text: 'L1: a round has only the own fixed list, and not those of the processes that answer',
+    symptom: /no loss for a survivor/,
+    install: () => replaceGetter(Round.prototype, 'addresses', (_, { list }) => [...list.addresses]),
+    swarm: LIST_SCENARIOS.shortList,
+  },
+  'any-log-wins': {
+    text: 'L2: the process with the lowest id is the candidate, whatever its log',
+    symptom: /no loss for a survivor/,
+    install: decides('candidateOf', (positions) => Math.min(...positions.keys())),
+    swarm: LIST_SCENARIOS.unevenSpares,
+  },
+  'no-wait-for-lag': {
+    text: 'L2: a roll call does not wait for listLagMs',
+    symptom: OVERRULED,
+    install: () =>
+      replace(Deployment.prototype, 'settingsOf', (original) => {
+        return function (this: Deployment, peer) {
+          return { ...original.call(this, peer), listLagMs: 0 };
+        };
+      }),
+    swarm: LIST_SCENARIOS.lateList,
+  },
+  'list-from-before-the-wait': {
+    text: 'L2: a roll call waits, but then uses a list that was asked before',
+    symptom: OVERRULED,
+    install: decides('coversLag', () => true),
+    swarm: LIST_SCENARIOS.failingList,
+  },
+  'roll-call-without-votes': {
+    text: 'L3: the candidate continues without the votes of the others',
+    symptom: /no loss for a survivor/,
+    install: decides('hasWon', () => true),
+    swarm: LIST_SCENARIOS.lateAnswers,
+  },
+  'founding-without-votes': {
+    text: 'L3: the candidate founds a cluster without the votes of the others',
+    symptom: /one cluster/,
+    install: decides('hasWon', () => true),
+    swarm: LIST_SCENARIOS.recordAfterAnswer,
+  },
+  'vote-after-new-entries': {
+    text: 'L3: a process votes although its term and its log are no longer those of its answer',
+    symptom: /no loss for a survivor/,
+    install: decides('mayVote', () => true),
+    swarm: LIST_SCENARIOS.lateAnswers,
+  },
+  'next-term-for-roll-call': {
+    text: 'L3: the votes are in the next term instead of the next generation',
+    symptom: TWO_LEADERS,
+    install: decides(
+      'termAfter',
+      (positions) => Math.max(...[...positions.values()].map(({ term }) => term)) + 1,
+    ),
+    swarm: LIST_SCENARIOS.unheardWinner,
+  },
+  'newcomers-not-admitted': {
+    text: 'L3: an empty process gets no founding record while the cluster has no leader, and so cannot vote',
+    symptom: /has no leader/,
+    install: () => replace(Membership.prototype, 'admitListed', NOTHING),
+    swarm: LIST_SCENARIOS.twoRestarts,
+  },
+  'no-roll-call-fence': {
+    text: 'L4: a process that has voted in a roll call campaigns with its old log',
+    symptom: TWO_LEADERS,
+    rules: rules({ isFenced: () => false }),
+    swarm: LIST_SCENARIOS.unheardWinner,
+  },
+  'connections-stay-open': {
+    text: 'L4: a process that votes keeps its connections to processes outside the round',
+    symptom: /one lineage/,
+    install: () => replace(VirtualLink.prototype, 'keepOnly', NOTHING),
+    swarm: LIST_SCENARIOS.recordAfterVotes,
+  },
+  'no-barrier-after-roll-call': {
+    text: 'L5: the winner commits before the longest possible lease has ended',
+    symptom: /lease exclusivity/,
+    install: () =>
+      replace(Raft.prototype, 'recover', (original) => {
+        return function (this: Raft, now, configuration) {
+          const restore = replace(Promises.prototype, 'renew', NOTHING);
+          try {
+            return original.call(this, now, configuration);
+          } finally {
+            restore();
+          }
+        };
+      }),
+    swarm: LIST_SCENARIOS.freshDeaths,
+  },
+  'revision-not-raised': {
+    text: 'L5: shard 0 continues with the revision in the log of the winner',
+    symptom: /does not open|shard 1 has the voters/,
+    install: () =>
+      replace(ShardHost.prototype, 'recover', (original) => {
+        return function (this: ShardHost, configuration) {
+          return original.call(this, {
+            ...configuration,
+            revision: revisionOf(this.raft.members.configuration),
+          });
+        };
+      }),
+    swarm: LIST_SCENARIOS.lostDecisions,
+  },
+  'reported-commit-stays': {
+    text: 'L6: after a roll call, a process still expects the commits that it has only heard of',
+    symptom: /elect no leader/,
+    install: eachLog(({ native }) => void replace(native, 'forgetReportedCommit', NOTHING)),
+    swarm: LIST_SCENARIOS.heardCommits,
+  },
+  'read-barrier-not-repeated': {
+    text: 'L6: after a roll call, a read still waits for the index that the dead leader has named',
+    symptom: /a read waits for lost entries/,
+    install: () => replace(Barriers.prototype, 'forgetIndexAfter', NOTHING),
+    swarm: LIST_SCENARIOS.heardCommits,
+  },
+  'vote-for-unlisted': {
+    text: 'C8: a process gets a vote although the fixed lists of the voters lack it',
+    symptom: /one cluster/,
+    install: () =>
+      replaceGetter(Sockets.prototype, 'listing', (listing) => ({ ...listing, addresses: undefined })),
+    swarm: LIST_SCENARIOS.unlistedSpares,
+  },
+  'dead-voter-stays': {
+    text: 'C8: the leader never notices that a voter is away, so a dead one keeps its vote',
+    symptom: /has the voters/,
+    install: () =>
+      replace(Succession.prototype, 'processOf', (original) => {
+        return function (this: Succession, name) {
+          return original.call(this, name) ?? { name, address: '', id: 0 };
+        };
+      }),
+    swarm: LIST_SCENARIOS.deadVoter,
+  },
+  'open-before-listed': {
+    text: 'C13: open() resolves before the process has found its own address',
+    symptom: /safe close/,
+    install: () => replaceGetter(Sockets.prototype, 'awaitsListing', () => false),
+    swarm: LIST_SCENARIOS.hastyRollout,
+  },
+} as const satisfies Readonly<Record<string, Defect>>;

@@ -1,0 +1,189 @@
+/** A platform that runs identical processes: it starts, closes and replaces them, and publishes their addresses. */
+import type { Failure, WorkerSetup } from '../../../src/cluster/protocol.js';
+import { limits } from '../../../src/limits.js';
+import { splitAddress } from '../../../src/net/address.js';
+import type { PeerRole } from '../../../src/net/handshake.js';
+import { check } from '../checkers/violation.js';
+import type { Death } from '../disk.js';
+import type { Peer } from '../peer.js';
+import type { World } from '../world.js';
+import { Lineage } from './lineage.js';
+import { NameServer } from './name-server.js';
+import type { ListSwarm } from './swarm.js';
+
+/** The options in which the processes of a deployment can differ. */
+export interface Spec {
+  /** Default: `member`. No list has a replica. */
+  readonly role?: PeerRole;
+  /** With a fixed list, the number in the name and the address of the process. Those above `processes` are unlisted. */
+  readonly slot?: number;
+  /** The slots in its fixed list. Default: all up to `processes`, and its own. */
+  readonly slots?: readonly number[];
+}
+
+const peerInSlot = (slot: number) => ({ name: `m${slot}`, address: `10.0.1.${slot}:7000` });
+
+/** The processes of one schedule with a list of peers. */
+export class Deployment {
+  readonly swarm: ListSwarm;
+  readonly names: NameServer;
+  readonly lineage: Lineage;
+  /** Called after a vote, a win or a founding, when a fault is most likely to matter. */
+  onRare: (peer: Peer) => void = () => {};
+  readonly #world: World;
+  readonly #specs = new Map<Peer, Spec>();
+  /** Of the running processes that listen. */
+  readonly #addresses = new Map<Peer, string>();
+  /** One side of a partition. Processes that start are on the other side. */
+  #isolated: readonly Peer[] = [];
+
+  constructor(world: World, swarm: ListSwarm) {
+    this.#world = world;
+    this.swarm = swarm;
+    this.names = new NameServer(world, swarm);
+    this.lineage = new Lineage(world, this);
+  }
+
+  get running(): Peer[] {
+    return this.#world.peers.filter(({ isAlive }) => isAlive);
+  }
+
+  /** The running processes that the list has, or soon will have. */
+  get listed(): Peer[] {
+    return this.running.filter((peer) => this.isListed(peer));
+  }
+
+  isListed(peer: Peer): boolean {
+    const { role, slot = 0 } = this.specOf(peer);
+    return role !== 'replica' && slot <= this.swarm.processes;
+  }
+
+  specOf(peer: Peer): Spec {
+    return this.#specs.get(peer) ?? {};
+  }
+
+  /** Returns the process that listens at an address. */
+  at(address: string): Peer | undefined {
+    return [...this.#addresses].find(([, own]) => own === address)?.[0];
+  }
+
+  /** Returns the host and the zone of a process. Each host is in one zone. */
+  placeOf(peer: Peer): { host: string; zone: string | undefined } {
+    const { host } = splitAddress(this.#addresses.get(peer) ?? '10.0.0.0:1');
+    const { zones } = this.swarm;
+    return { host, zone: zones === 0 ? undefined : `z${Number(host.split('.')[3]) % zones}` };
+  }
+
+  /** Returns what the options of a process say about its peers. */
+  settingsOf(peer: Peer): Partial<WorkerSetup['settings']> {
+    const { isFixed, processes, voters, lagMs, replaceAfterMs } = this.swarm;
+    const { role = 'member', slot, slots } = this.specOf(peer);
+    const listen = this.#addresses.get(peer);
+    const self = { name: peer.name, address: isFixed ? (listen ?? '') : '' };
+    const shared = { role, self, listen, zone: this.placeOf(peer).zone };
+    if (!isFixed)
+      return { ...shared, isDiscovered: true, peers: [self], voters, listLagMs: lagMs, replaceAfterMs };
+    const all = Array.from({ length: processes }, (_, at) => at + 1);
+    return { ...shared, peers: (slots ?? [...new Set([...all, slot ?? 1])]).map(peerInSlot) };
+  }
+
+  /** Starts a process without data. */
+  add(spec: Spec = {}): Peer {
+    const { peers } = this.#world;
+    const peer = this.#world.add(
+      spec.slot === undefined ? `p${peers.length + 1}` : peerInSlot(spec.slot).name,
+    );
+    this.#specs.set(peer, spec);
+    this.#start(peer);
+    return peer;
+  }
+
+  /** Starts a process in place of one that has ended, with its directory unless that is lost. */
+  replace(peer: Peer): Peer {
+    if (peer.isGone) return this.add(this.specOf(peer));
+    this.#start(peer);
+    return peer;
+  }
+
+  #start(peer: Peer): void {
+    const world = this.#world;
+    const { role, slot } = this.specOf(peer);
+    if (role !== 'replica')
+      this.#addresses.set(peer, slot === undefined ? this.names.assign() : peerInSlot(slot).address);
+    world.trace(() => `${peer.id} starts as ${role ?? 'member'} at ${this.#addresses.get(peer)}`);
+    for (const { id } of world.peers) world.network.close(peer.id, id);
+    if (!this.#isolated.includes(peer)) for (const other of this.#isolated) this.cut(peer, other);
+    const process = peer.newProcess();
+    const opened = (isOpen: boolean) => {
+      if (process.hasEnded || process.isClosing) return;
+      world.trace(() => `${peer.id} is ${isOpen ? 'open' : 'orphaned'}`);
+      if (isOpen) return world.startCallers(peer, process);
+      this.crash(peer);
+      this.replace(peer);
+    };
+    process.listed
+      ?.open()
+      .then(opened)
+      .catch((error) => world.failed(error));
+  }
+
+  /** Ends a process at once. What it has sent can still arrive, until the other ends notice that it is gone. */
+  crash(peer: Peer, death: Death = 'kill'): void {
+    const { random, swarm } = this.#world;
+    const { resets, noticeMs, delayMs } = swarm.network;
+    const afterMs = () => Math.min(limits.linkSilenceMs, random.around(resets ? delayMs : noticeMs));
+    this.#end(peer, death, true, afterMs);
+  }
+
+  /** Closes the store of a process, and ends it. Never resolves if the process crashes meanwhile. */
+  async close(peer: Peer): Promise<void> {
+    const { process } = peer;
+    this.#world.trace(() => `${peer.id} closes`);
+    const unsafe = await process?.listed?.close();
+    if (process?.hasEnded) return;
+    check(unsafe === undefined || !this.swarm.isFaultless, 'safe close', () => `${peer.id}: ${unsafe}`);
+    this.#end(peer, 'kill', unsafe !== undefined, () => 2 * this.#world.swarm.network.delayMs);
+  }
+
+  #end(peer: Peer, death: Death, isCrash: boolean, noticedAfterMs: () => number): void {
+    const { network, peers } = this.#world;
+    if (!peer.isAlive) return;
+    this.#world.trace(() => `${peer.id} ${isCrash ? 'crashes' : 'has closed'}`);
+    this.lineage.ends(peer, isCrash);
+    peer.end(peer.hasDirectory && peer.process?.listed?.membership.hasRecord ? death : 'kill');
+    peer.isGone = !peer.hasDirectory;
+    for (const { id } of peers)
+      if (network.isUp(peer.id, id)) network.closeAfter(peer.id, id, noticedAfterMs());
+    this.names.release(this.#addresses.get(peer) ?? '');
+    this.#addresses.delete(peer);
+  }
+
+  /** Handles the fault of a store. If the process had to be faulted, its application exits, and this returns true. */
+  faulted(peer: Peer, failure: Failure): boolean {
+    if (!this.lineage.expects(peer, failure)) return false;
+    this.#world.trace(() => `${peer.id} is faulted: ${failure.code}`);
+    const { process } = peer;
+    this.#world.scheduler.after(0, () => {
+      if (process?.hasEnded) return;
+      this.crash(peer);
+      if (!process?.isClosing) this.replace(peer);
+    });
+    return true;
+  }
+
+  cut(one: Peer, other: Peer): void {
+    this.#world.network.cut(one.id, other.id);
+    this.#world.network.cut(other.id, one.id);
+  }
+
+  /** Separates these processes from all others, also from those that start later. */
+  isolate(...side: Peer[]): void {
+    this.#isolated = [...this.#isolated, ...side];
+    for (const one of side) for (const other of this.running) if (!side.includes(other)) this.cut(one, other);
+  }
+
+  heal(): void {
+    this.#isolated = [];
+    this.#world.network.heal();
+  }
+}

@@ -1,0 +1,179 @@
+/** The connections of one process, in place of the `Link` with its sockets. The `Network` carries their frames. */
+import type { PeerLinks } from '../../../src/cluster/worker/sockets-platform.js';
+import { HoldfastError } from '../../../src/errors.js';
+import { limits } from '../../../src/limits.js';
+import { type FrameKind, frameHeaderBytes, shardOfFrame } from '../../../src/net/codec/frame.js';
+import type { Hello } from '../../../src/net/handshake.js';
+import type { LinkOptions } from '../../../src/net/link.js';
+import { type LinkTarget, leadsTo } from '../../../src/net/link-targets.js';
+import type { PeerConnection } from '../../../src/net/peer-link.js';
+import type { Heartbeat, HeartbeatReply, MemberId } from '../../../src/raft/types.js';
+import type { Process } from '../process.js';
+import type { World } from '../world.js';
+
+/** Returns the link of the process that listens at an address. */
+export type LinkAt = (address: string) => VirtualLink | undefined;
+
+/**
+ * Dials the targets of its process. As in a real handshake, both sides state their identity first and are connected later,
+ * so a hello can be out of date. If one side ends a connection, the other side learns it only after a delay.
+ */
+export class VirtualLink implements PeerLinks {
+  readonly id: MemberId;
+  readonly queuedBytes = 0;
+  readonly #world: World;
+  readonly #process: Process;
+  readonly #options: LinkOptions;
+  readonly #linkAt: LinkAt;
+  readonly #connected = new Map<MemberId, Hello>();
+  /** By address: the real time before which it is not dialed again. */
+  readonly #retryAt = new Map<string, number>();
+  #targets: readonly LinkTarget[];
+  /** Counts the calls of {@link keepOnly}, each of which ends the handshakes in progress. */
+  #fences = 0;
+  #isListening = false;
+
+  constructor(world: World, id: MemberId, process: Process, options: LinkOptions, linkAt: LinkAt) {
+    this.id = id;
+    this.#world = world;
+    this.#process = process;
+    this.#options = options;
+    this.#linkAt = linkAt;
+    this.#targets = options.peers;
+  }
+
+  async start(): Promise<void> {
+    this.#isListening = true;
+    this.#tick();
+  }
+
+  async close(): Promise<void> {
+    this.#isListening = false;
+  }
+
+  setPeers(targets: readonly LinkTarget[]): void {
+    this.#targets = targets;
+    this.#dialAll();
+  }
+
+  setTls(): void {}
+
+  statistics(): ReturnType<PeerLinks['statistics']> {
+    return new Map();
+  }
+
+  isUp(id: MemberId): boolean {
+    return this.#connected.has(id);
+  }
+
+  #tick(): void {
+    this.#dialAll();
+    this.#process.clock.after(limits.linkRetryMsMax, () => this.#tick());
+  }
+
+  #dialAll(): void {
+    const hellos = [...this.#connected.values()];
+    for (const target of this.#isListening ? this.#targets : []) {
+      const isDue = this.#world.scheduler.now >= (this.#retryAt.get(target.address) ?? 0);
+      if (isDue && !hellos.some((hello) => leadsTo(target, hello))) this.#dial(target);
+    }
+  }
+
+  #reaches(other: VirtualLink): boolean {
+    const replies = other.#isListening && !other.#process.hasEnded && !other.#process.isPaused;
+    return replies && !this.#world.network.isCut(this.id, other.id);
+  }
+
+  #roundTripMs(): number {
+    return 2 * this.#world.random.around(this.#world.swarm.network.delayMs);
+  }
+
+  #dial({ name, address }: LinkTarget): void {
+    const { network, scheduler } = this.#world;
+    const other = this.#linkAt(address);
+    if (other === undefined || other === this || !this.#reaches(other)) return;
+    const [own, theirs] = [this.#options.hello(), other.#options.hello()];
+    if (theirs.name !== name) return;
+    const fences = this.#fences + other.#fences;
+    const tookMs = 2 * this.#roundTripMs();
+    this.#retryAt.set(address, scheduler.now + tookMs + limits.linkRetryMsMin);
+    this.#process.after(tookMs, 'io', () => {
+      const isEnded = fences !== this.#fences + other.#fences || !this.#reaches(other);
+      if (isEnded || network.isUp(this.id, other.id) || this.isUp(other.id) || other.isUp(this.id)) return;
+      const refused = other.#options.checkPeer(own);
+      const refusal = refused && !refused.isMutual ? refused : (this.#options.checkPeer(theirs) ?? refused);
+      if (refusal !== undefined) {
+        this.#world.trace(() => `${this.id} and ${other.id} refuse each other: ${refusal.message}`);
+        if (refusal.code !== 'IO') this.#retryAt.set(address, scheduler.now + limits.linkRefusedRetryMs);
+        return;
+      }
+      network.open(this.id, other.id);
+      other.#process.enter('io', () => other.#up(this.id, own));
+      this.#up(other.id, theirs);
+    });
+  }
+
+  #up(id: MemberId, hello: Hello): void {
+    this.#world.trace(() => `${this.id} is connected to ${id}`);
+    this.#connected.set(id, hello);
+    this.#options.onUp(id, hello);
+  }
+
+  /** The connection to a process has closed. */
+  down(id: MemberId): void {
+    if (!this.#connected.delete(id)) return;
+    this.#world.trace(() => `${this.id} has lost ${id}`);
+    this.#options.onDown(id, undefined);
+  }
+
+  /** Asks who runs at an address, as a status client does. A process that is cut off or paused lets the attempt time out. */
+  probe(address: string): Promise<Hello> {
+    return new Promise((resolve, reject) => {
+      const fail = () => reject(new HoldfastError('IO', `no process replies at ${address}`));
+      this.#process.after(this.#roundTripMs(), 'io', () => {
+        const other = this.#linkAt(address);
+        if (other === undefined) fail();
+        else if (!this.#reaches(other)) this.#process.after(limits.linkHandshakeMs, 'timers', fail);
+        else {
+          const hello = other.#options.hello();
+          this.#process.after(this.#roundTripMs(), 'io', () => resolve(hello));
+        }
+      });
+    });
+  }
+
+  disconnect(id: MemberId): void {
+    if (!this.isUp(id)) return;
+    this.#world.network.closeAfter(this.id, id, this.#roundTripMs());
+    this.down(id);
+  }
+
+  keepOnly(ids: readonly MemberId[]): void {
+    this.#fences++;
+    for (const id of [...this.#connected.keys()]) if (!ids.includes(id)) this.disconnect(id);
+  }
+
+  /** Handles a frame that has arrived. */
+  receive(from: MemberId, frame: Buffer): void {
+    if (!this.isUp(from) || (this.#options.onBytes?.(from, frame, 0, frame.length) ?? 0) > 0) return;
+    const kind = frame.readUInt8(5) as FrameKind;
+    const body = Buffer.from(frame.subarray(frameHeaderBytes));
+    this.#options.onFrame(from, { kind, shard: shardOfFrame(frame), body });
+  }
+
+  hasCapacity(to: MemberId, connection: PeerConnection): boolean {
+    return this.isUp(to) && this.#process.wire.hasCapacity(to, connection);
+  }
+
+  send(to: MemberId, connection: PeerConnection, frame: Uint8Array): boolean {
+    return this.isUp(to) && this.#process.wire.send(to, connection, frame);
+  }
+
+  sendFrames(to: MemberId, bytes: Buffer, length: number): boolean {
+    return this.isUp(to) && this.#process.wire.sendFrames(to, bytes, length);
+  }
+
+  sendHeartbeat(shard: number, message: Heartbeat | HeartbeatReply): boolean {
+    return this.isUp(message.to) && this.#process.wire.sendHeartbeat(shard, message);
+  }
+}

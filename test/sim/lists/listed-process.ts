@@ -1,0 +1,243 @@
+/**
+ * The parts of a process that find its cluster: the real `Sockets`, `Membership`, list of peers and roll call. This file
+ * connects them as `src/cluster/worker/worker.ts` does, and opens and closes the store as `src/cluster/app/peer.ts` does.
+ */
+import { joined, type LifeCycleDeps, leave } from '../../../src/cluster/app/life-cycle.js';
+import { DiscoveredList } from '../../../src/cluster/discovery/discovered-list.js';
+import { foundingOf } from '../../../src/cluster/members/founding.js';
+import { Membership } from '../../../src/cluster/members/membership.js';
+import { FixedList } from '../../../src/cluster/members/peer-list.js';
+import type { PeerInfo, WorkerSetup } from '../../../src/cluster/protocol.js';
+import type { RollCallShard } from '../../../src/cluster/roll-call/roll-call.js';
+import { failureOf } from '../../../src/cluster/worker/shard-worker.js';
+import { Sockets, type SocketsOwner } from '../../../src/cluster/worker/sockets.js';
+import type { SocketsPlatform } from '../../../src/cluster/worker/sockets-platform.js';
+import { HoldfastError } from '../../../src/errors.js';
+import { limits } from '../../../src/limits.js';
+import { type FoundingRecord, Identity } from '../../../src/log/identity.js';
+import { type Member, memberOf } from '../../../src/raft/configuration.js';
+import type { MemberId } from '../../../src/raft/types.js';
+import type { Peer } from '../peer.js';
+import { type Process, TIMEOUT_MS } from '../process.js';
+import type { World } from '../world.js';
+import type { Deployment } from './deployment.js';
+import { VirtualLink } from './link.js';
+
+const FOUND_AFTER_MS = 200;
+const READY_POLL_MS = 20;
+/** C15: a replica that is opening starts again after this time without the voters of its cluster. */
+const ORPHANED_MS = 3_000;
+
+/** One run of a process that starts with nothing but its options, and its directory if it has one. */
+export class ListedProcess {
+  readonly sockets: Sockets;
+  readonly membership: Membership;
+  link: VirtualLink | undefined;
+  /** Whether `open()` has resolved. */
+  isOpen = false;
+  readonly #world: World;
+  readonly #deployment: Deployment;
+  readonly #peer: Peer;
+  readonly #process: Process;
+  readonly #settings: WorkerSetup['settings'];
+  readonly #identity: Identity | undefined;
+  readonly #isRestarted: boolean;
+  #peers: readonly PeerInfo[] = [];
+
+  constructor(world: World, deployment: Deployment, peer: Peer, process: Process, setup: WorkerSetup) {
+    const { settings } = setup;
+    this.#world = world;
+    this.#deployment = deployment;
+    this.#peer = peer;
+    this.#process = process;
+    this.#settings = settings;
+    const options = { name: peer.name, bootId: peer.clocks.bootId };
+    this.#identity = peer.hasDirectory ? Identity.open(peer.disk.dir, options) : undefined;
+    this.#isRestarted = this.#identity?.founding !== undefined;
+    this.membership = this.#newMembership(setup);
+    const self = memberOf({ ...settings.self, id: peer.id, zone: settings.zone });
+    const known = { self, membership: this.membership, members: this.#identity?.members ?? [] };
+    this.sockets = new Sockets(setup, known, this.#owner(), this.#platform());
+  }
+
+  /** Whether messages of the shards are accepted from a process (rule I3). */
+  accepts(from: MemberId): boolean {
+    return this.link?.isUp(from) === true && this.membership.sharesCluster(from);
+  }
+
+  /** Resolves to true when the store is open. Resolves to false if it closes before, or if its cluster has ended. */
+  async open(): Promise<boolean> {
+    await this.sockets.start();
+    const { founding } = this.membership;
+    if (founding === undefined) this.sockets.foundAfter(FOUND_AFTER_MS);
+    else this.#begin(founding);
+    const hasJoined = this.#ready().then((isReady) => isReady && joined(this.#lifeCycle).then(() => true));
+    this.isOpen = await Promise.race([hasJoined, this.#process.closing.then(() => false)]);
+    return this.isOpen;
+  }
+
+  /** Resolves to the reason if the process ends with a vote that it should have passed on. */
+  async close(): Promise<string | undefined> {
+    const { id, runId, hasDirectory: isDurable } = this.#peer;
+    this.#process.close();
+    this.sockets.leave();
+    await Promise.race([this.#process.worker.drain(), this.#sleep(limits.closeDrainMs)]);
+    if (!this.membership.hasRecord || this.#settings.role === 'replica') return undefined;
+    const isolatedMs = this.#world.swarm.timers.electionTimeoutMs;
+    const { closeTimeoutMs: timeoutMs = TIMEOUT_MS } = this.#deployment.swarm;
+    return leave(this.#lifeCycle, { id, runId, isDurable }, { timeoutMs, isolatedMs });
+  }
+
+  #sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => this.#process.clock.after(ms, resolve));
+  }
+
+  /** Resolves to false if the process is orphaned before it has the data of all shards. */
+  async #ready(): Promise<boolean> {
+    for (let orphanedMs = 0; orphanedMs < ORPHANED_MS; await this.#sleep(READY_POLL_MS)) {
+      const ready = this.#process.replicas.map((_, shard) => this.#peer.host(shard)?.ready === true);
+      if (!ready.includes(false)) return true;
+      const voters = this.#peers.filter(({ id, hasVote }) => hasVote && id !== this.#peer.id);
+      const isAlone = this.membership.hasRecord && voters.length > 0 && voters.every(({ up }) => !up);
+      const isOrphaned =
+        isAlone && this.#settings.role === 'replica' && !this.#peer.hasDirectory && !ready.includes(true);
+      orphanedMs = isOrphaned ? orphanedMs + READY_POLL_MS : 0;
+    }
+    return false;
+  }
+
+  get #lifeCycle(): LifeCycleDeps {
+    return {
+      clock: this.#process.clock,
+      isDiscovered: this.#settings.isDiscovered,
+      status: async () => this.#process.worker.status(),
+      peers: () => this.#peers,
+      ask: (request) => this.sockets.service.request(request),
+    };
+  }
+
+  #begin(founding: FoundingRecord): void {
+    const { isSameBoot = false, incomplete = false } = this.#identity ?? {};
+    const self = this.#peer.id;
+    this.#world.trace(() => `${self} belongs to cluster ${founding.clusterId.slice(0, 6)}`);
+    this.sockets.membersChanged();
+    const restarted = this.#isRestarted;
+    this.#process.start({ type: 'founded', founding, self, restarted, isSameBoot, incomplete });
+  }
+
+  #newMembership({ settings, runId }: WorkerSetup): Membership {
+    const { self, role, voters, shards, zone, peers } = settings;
+    return new Membership({
+      role,
+      voters,
+      shards,
+      zone,
+      runId,
+      isDurable: this.#peer.hasDirectory,
+      // The first 48 bits are the id of the process (rule I2).
+      incarnation: this.#peer.id.toString(16).padStart(12, '0').padEnd(32, '0'),
+      peersDigest: JSON.stringify(settings.isDiscovered ? voters : peers),
+      versions: { oldest: 1, newest: 1 },
+      limits: {},
+      lostData: false,
+      founding: this.#identity?.founding,
+      self: () => ({ ...self, address: this.sockets.listing.address }),
+      running: () => this.sockets.running,
+      isLongListed: (id) => this.sockets.listed.isLongListed(id),
+      members: () => this.sockets.known.members ?? [],
+      fail: (error) => this.#process.after(0, 'io', () => this.#process.worker.fault(failureOf(error))),
+      found: (members, version) => this.#found(members, version),
+      store: (founding) => {
+        this.#identity?.found(founding);
+        this.sockets.known.founded(founding.members);
+      },
+      disconnect: (id, error) => this.sockets.disconnect(id, error),
+      send: (to, founding) => this.sockets.sendFounding(to, founding),
+      isServing: () => this.sockets.service.isServing(),
+      founded: (founding) => this.#begin(founding),
+    });
+  }
+
+  /** Returns a founding record that follows from the seed. */
+  #found(members: readonly Member[], version: number): FoundingRecord {
+    const { random, swarm } = this.#world;
+    const { shards, timers } = swarm;
+    const clusterId = random.hex32();
+    this.#world.checked(() => this.#deployment.lineage.founds(this.#peer, clusterId));
+    this.#deployment.onRare(this.#peer);
+    return {
+      ...foundingOf(members, { shards, timers, limits: {}, version, isDurable: this.#peer.hasDirectory }),
+      clusterId,
+      logId: clusterId,
+      hashSecret: random.hex32(),
+      foundedAtMs: Math.floor(this.#process.clock.wall()),
+    };
+  }
+
+  #owner(): SocketsOwner {
+    const process = this.#process;
+    return {
+      offer: (from, bytes, start, end) => process.worker.driver.receive(from, bytes, start, end),
+      message: (shard, message) => process.worker.message(shard, message),
+      frame: (from, kind, shard, body) => process.worker.frame(from, kind, shard, body),
+      up: ({ id }) => process.worker.up(id),
+      down: ({ id }) => process.worker.down(id),
+      refused: () => {},
+      peers: (peers) =>
+        process.after(0, 'io', () => {
+          this.#peers = peers;
+        }),
+      members: ({ members }) => this.#identity?.setMembers(members),
+      change: (request) => process.worker.change(request),
+      recover: () => {
+        throw new HoldfastError('ERR', 'no operator recovers a cluster in these schedules');
+      },
+      status: () => process.worker.status(),
+      reported: (shards) => process.worker.reported(shards),
+      transfer: (move) => process.worker.transfer(move),
+      rollCallShard: (shard) => this.#watched(shard),
+      emit: (event) => this.#world.trace(() => `${this.#peer.id} reports ${JSON.stringify(event)}`),
+      failed: (error) => process.worker.fault(failureOf(error)),
+    };
+  }
+
+  /** Returns a shard that shows the votes and wins of roll calls to the checkers. */
+  #watched(shard: number): RollCallShard | undefined {
+    const real = this.#process.worker.rollCallShard(shard);
+    if (real === undefined) return undefined;
+    const { lineage } = this.#deployment;
+    return {
+      ...real,
+      vote: (term) => {
+        this.#world.checked(() => lineage.votes(this.#peer, shard, term));
+        real.vote(term);
+        this.#deployment.onRare(this.#peer);
+      },
+      win: () => {
+        this.#world.checked(() => lineage.continues(this.#peer, shard));
+        real.win();
+        this.#deployment.onRare(this.#peer);
+      },
+    };
+  }
+
+  #platform(): SocketsPlatform {
+    const { clock } = this.#process;
+    const { names } = this.#deployment;
+    const { isDiscovered, peers, self } = this.#settings;
+    const probe = (address: string) => (this.link as VirtualLink).probe(address);
+    return {
+      clock,
+      link: (options) => {
+        const linkAt = (address: string) => this.#deployment.at(address)?.process?.listed?.link;
+        this.link = new VirtualLink(this.#world, this.#peer.id, this.#process, options, linkAt);
+        return this.link;
+      },
+      list: (_, deps) =>
+        isDiscovered
+          ? new DiscoveredList(names.readerOf(this.#peer, this.#process), { ...deps, clock, probe })
+          : Object.assign(new FixedList(peers, self, clock), { start() {}, async close() {} }),
+      subscribers: () => ({ up() {}, down() {}, send() {}, received() {}, close() {} }),
+    };
+  }
+}

@@ -1,0 +1,35 @@
+import { describe, expect, it } from 'vitest';
+import { repetitions } from '../../support/effort.js';
+import { runSchedule } from '../schedule.js';
+import { explain, search, UNTIMED } from '../search.js';
+import { LIST_SCENARIOS } from './scenarios.js';
+
+describe('simulated deployments with a list of peers', UNTIMED, () => {
+  it.each(['fixedList', 'discovery'] as const)('heal by roll calls without dir: %s', async (flavour) => {
+    let rollCalls = 0;
+    for (let seed = 1; seed <= repetitions(2, 30) || rollCalls === 0; seed++) {
+      const report = await runSchedule(seed, { flavour });
+      expect(explain(report.failure && report, flavour)).toBe('nothing');
+      rollCalls += report.rollCalls;
+      expect(rollCalls > 0 || seed < 20, 'one of the first schedules has a roll call').toBe(true);
+    }
+  });
+
+  it('lose nothing with dir, while their addresses change', async () => {
+    const flavour = 'discoveredDirectories';
+    expect(explain(await search(1, repetitions(1, 15), { flavour }), flavour)).toBe('nothing');
+  });
+
+  it('fail no call in a rollout', async () => {
+    expect(explain(await search(1, repetitions(2, 15), { flavour: 'rollouts' }), 'rollouts')).toBe('nothing');
+  });
+
+  it.each(Object.entries(LIST_SCENARIOS))('keep the promise in the scenario %s', async (_, swarm) => {
+    expect((await search(1, repetitions(1, 5), { swarm }))?.failure).toBeUndefined();
+  });
+
+  it('repeat exactly with the same seed', async () => {
+    const run = () => runSchedule(1, { flavour: 'discovery', faultsMsMax: 2_000 });
+    expect(await run()).toEqual(await run());
+  });
+});

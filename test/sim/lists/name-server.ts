@@ -1,0 +1,91 @@
+/** The addresses that a platform gives to its processes, and the late answers of its DNS. */
+import type { AddressReader } from '../../../src/cluster/discovery/addresses.js';
+import type { Peer } from '../peer.js';
+import type { Process } from '../process.js';
+import type { World } from '../world.js';
+import type { ListSwarm } from './swarm.js';
+
+/** The lag is real time, but the processes measure `listLagMs` with clocks that can be a tenth too fast. */
+const LAG_SHARE = 0.9;
+
+/** The time for which the platform lists an address. */
+interface Record {
+  readonly address: string;
+  readonly fromMs: number;
+  untilMs: number;
+}
+
+/** Keeps the promise of a list: each answer has all processes that ran at one moment, at most `listLagMs` ago. */
+export class NameServer {
+  /** In a scenario: returns how old the next answer for a process is, as a share of the longest lag. */
+  lagOf: ((peer: Peer) => number) | undefined;
+  /** In a scenario: called before a process is answered. */
+  onQuestion: (peer: Peer) => void = () => {};
+  /** Is added to the time that each answer takes. */
+  latencyMs = 0;
+  readonly #world: World;
+  readonly #swarm: ListSwarm;
+  readonly #records: Record[] = [];
+  /** The addresses of processes that have ended. */
+  readonly #free: string[] = [];
+  /** For each process with a failing resolver, the time at which that ends. */
+  readonly #failsUntil = new Map<Peer, number>();
+  #ports = 0;
+
+  constructor(world: World, swarm: ListSwarm) {
+    this.#world = world;
+    this.#swarm = swarm;
+  }
+
+  /** Returns an address for a process that starts, and lists it. It can be that of a process that has just ended. */
+  assign(): string {
+    const { random, scheduler } = this.#world;
+    const reused = random.chance(this.#swarm.reuse) ? this.#free.pop() : undefined;
+    const address = reused ?? `10.0.0.${random.int(1, this.#swarm.hosts)}:${7_000 + ++this.#ports}`;
+    this.#records.push({ address, fromMs: scheduler.now, untilMs: Number.POSITIVE_INFINITY });
+    return address;
+  }
+
+  /** The process at an address has ended. The platform takes some time to notice that. */
+  release(address: string): void {
+    const { random, scheduler } = this.#world;
+    const record = this.#records.findLast((one) => one.address === address);
+    if (record === undefined) return;
+    record.untilMs = scheduler.now + random.between(0, this.#swarm.lingerMs);
+    this.#free.push(address);
+  }
+
+  /** For `ms`, the questions of a process fail or get an empty answer. */
+  fail(peer: Peer, ms: number): void {
+    this.#failsUntil.set(peer, this.#world.scheduler.now + ms);
+  }
+
+  /** Returns the resolver of a process. */
+  readerOf(peer: Peer, process: Process): AddressReader {
+    const { random, scheduler, swarm } = this.#world;
+    const read = () =>
+      new Promise<readonly string[]>((resolve, reject) => {
+        this.onQuestion(peer);
+        const fails = !this.#world.isCalm && scheduler.now < (this.#failsUntil.get(peer) ?? 0);
+        const addresses = fails ? [] : this.#addressesAt(scheduler.now - this.#lagMs(peer));
+        process.after(this.latencyMs + random.around(swarm.network.delayMs), 'io', () => {
+          this.#world.trace(() => `${peer.id} reads the list: ${addresses.join(' ')}`);
+          if (fails && random.chance(0.5)) reject(new Error('the name server fails'));
+          else resolve(addresses);
+        });
+      });
+    return { label: 'the simulated name', read };
+  }
+
+  /** With `uneven`, some processes see the present while others see the past. */
+  #lagMs(peer: Peer): number {
+    const shares = { longest: 1, random: this.#world.random.next(), uneven: peer.id % 2 };
+    return LAG_SHARE * this.#swarm.lagMs * (this.lagOf?.(peer) ?? shares[this.#swarm.lags]);
+  }
+
+  #addressesAt(ms: number): string[] {
+    return this.#records.flatMap(({ address, fromMs, untilMs }) =>
+      fromMs <= ms && ms < untilMs ? address : [],
+    );
+  }
+}

@@ -1,0 +1,329 @@
+/** Fixed orders of faults for the rules of a roll call. Each one needs a coincidence that random faults meet too rarely. */
+import type { Message } from '../../../src/raft/types.js';
+import { check } from '../checkers/violation.js';
+import type { Peer } from '../peer.js';
+import { FAULTLESS } from '../stage.js';
+import type { Swarm } from '../swarm.js';
+import { ROLLOUTS } from './rollouts.js';
+import type { Script } from './script.js';
+import { type ListSwarm, QUICK } from './swarm.js';
+
+type Three = [Peer, Peer, Peer];
+type Five = [...Three, Peer, Peer];
+
+/** Long enough for a roll call without a lag: ten election timeouts, and two questions to the DNS. */
+const ROLL_CALL_MS = 4_000;
+/** Longer than a roll call waits for elections, so that only the lag protects against an old list. */
+const LAG_MS = 4_000;
+/** The hosts die with their processes, so the connections stay open for as long as the link allows silence. */
+const SILENT_DEATHS = { network: { ...FAULTLESS.network, resets: false, noticeMs: 1e9 } } as const;
+
+const PLAIN: ListSwarm = {
+  isFixed: false,
+  processes: 3,
+  replicas: 0,
+  voters: 3,
+  lagMs: 0,
+  replaceAfterMs: 30_000,
+  lags: 'longest',
+  lingerMs: 0,
+  reuse: 0,
+  hosts: 1,
+  zones: 0,
+  weights: {},
+  play: async () => {},
+};
+
+/** Returns a schedule without directories, callers and random faults. */
+function scenario(lists: Partial<ListSwarm>, swarm: Partial<Swarm> = {}): Partial<Swarm> {
+  const plain = {
+    peers: 0,
+    withoutDirectory: 1,
+    timers: QUICK,
+    clients: 0,
+    clockSpread: 0,
+    readers: undefined,
+  };
+  return { ...FAULTLESS, ...plain, ...swarm, lists: { ...PLAIN, ...lists } };
+}
+
+const rollCallWaitOf = ({ process }: Peer) => process?.listed?.sockets.listed.rollCall.wait;
+const avoids = (peer: Peer) => (message: Message) => message.from !== peer.id && message.to !== peer.id;
+
+/** Waits for a leader of shard 0 among these processes, and lets it commit some writes. */
+async function writeAmong(script: Script, peers: readonly Peer[]): Promise<void> {
+  const leader = () => peers.find((peer) => peer.host(0)?.leads);
+  await script.wait(600, () => leader() !== undefined);
+  await script.write(leader() ?? (peers[0] as Peer), 5);
+  await script.wait(200);
+}
+
+/**
+ * Leaves one process, whose list has only itself. Two new ones find it in their lists, and get votes. `hide` keeps them out
+ * of its own list. Then it is cut off, and they continue.
+ */
+async function outgrow(script: Script, hide: (old: Peer) => void): Promise<Three> {
+  const { deployment } = script;
+  const [old, ...others] = script.byRole as Three;
+  await script.close(others);
+
+  await script.require(() =>
+    old.process?.listed?.sockets.listed.list.answer?.addresses.length === 1
+      ? undefined
+      : 'the list stays long',
+  );
+  hide(old);
+  const added = await script.open(2);
+  deployment.isolate(old);
+  await writeAmong(script, added);
+  return [old, ...added] as Three;
+}
+
+/** Only `old` gets answers of the DNS that are as old as they may be. */
+const lagsAlone = (script: Script) => (old: Peer) => {
+  script.deployment.names.lagOf = (peer) => Number(peer === old);
+};
+
+/** Starts the first processes. The first founder dies at once, and its founding record arrives after `delayMs`. */
+async function foundAndDie(script: Script, delayMs: (to: Peer) => number): Promise<Peer[]> {
+  const { deployment } = script;
+  const [founder, ...others] = Array.from({ length: deployment.swarm.processes }, () =>
+    deployment.add(),
+  ) as Five;
+  deployment.onRare = () => {
+    for (const other of others) script.stall(founder, [other], delayMs(other));
+  };
+  await script.wait(ROLL_CALL_MS, () => founder.process?.listed?.membership.hasRecord === true);
+  deployment.onRare = () => {};
+  script.crash(founder);
+  return others;
+}
+
+export const LIST_SCENARIOS = {
+  /** One voter is cut off for longer than a roll call takes, while the others work. */
+  longCut: scenario({
+    play: async (script) => {
+      script.deployment.isolate(script.byRole[2] as Peer);
+      await script.wait(ROLL_CALL_MS);
+    },
+  }),
+  /** All voters die. Of the two spares, the one with the lower id has missed the last writes. */
+  unevenSpares: scenario({
+    processes: 5,
+    play: async (script) => {
+      const [leader, second, third, behind] = script.byRole as Five;
+      script.allow(avoids(behind));
+      await writeAmong(script, [leader]);
+      script.crash(leader, second, third);
+      script.deployment.add();
+    },
+  }),
+  /** The list of a process that is cut off lacks the new voters, because its answers are late. */
+  lateList: scenario({
+    lagMs: LAG_MS,
+    play: async (script) => {
+      await outgrow(script, lagsAlone(script));
+      await script.wait(LAG_MS + 1_000);
+    },
+  }),
+  /** The same, because its DNS fails, so that it keeps its last answer. */
+  failingList: scenario({
+    play: async (script) => {
+      await outgrow(script, (old) => script.deployment.names.fail(old, 60_000));
+      await script.wait(ROLL_CALL_MS);
+    },
+  }),
+  /**
+   * After `lateList`, the new voters die just before the next question of the old one. Its wait is over by then, so it wins at
+   * once, while a replica still has a read lease of the dead leader.
+   */
+  freshDeaths: scenario(
+    {
+      lagMs: LAG_MS,
+      replicas: 1,
+      play: async (script) => {
+        const { names } = script.deployment;
+        const [old, ...added] = await outgrow(script, lagsAlone(script));
+        await script.wait(LAG_MS + 1_000);
+        names.onQuestion = (peer) => {
+          if (peer !== old) return;
+          names.lagOf = () => 0;
+          script.crash(...added);
+        };
+        await script.wait(2_000);
+      },
+    },
+    { ...SILENT_DEATHS, readers: { thinkMs: 30, writeShare: 0 } },
+  ),
+  /** The last answers reach the candidate late. Meanwhile the two others elect a leader, write, and lose it again. */
+  lateAnswers: scenario({
+    isFixed: true,
+    play: async (script) => {
+      const [candidate, ...others] = script.deployment.listed as Three;
+      const leftMs = () => {
+        const wait = rollCallWaitOf(candidate);
+        return wait?.for === 'lag' ? wait.untilMs - (candidate.process?.now ?? 0) : Number.POSITIVE_INFINITY;
+      };
+      script.allow(() => false);
+      await script.wait(ROLL_CALL_MS, () => leftMs() < 500);
+      for (const other of others) script.stall(other, [candidate], 1_500);
+      await script.wait(150);
+      script.allow(avoids(candidate));
+      await writeAmong(script, others);
+      script.allow(() => false);
+      await script.wait(1_300);
+    },
+  }),
+  /** All three voters are alive, and vote in a roll call. Then the two others hear nothing of the winner. */
+  unheardWinner: scenario({
+    isFixed: true,
+    play: async (script) => {
+      const [winner, ...others] = script.deployment.listed as Three;
+      script.allow(() => false);
+      await script.wait(ROLL_CALL_MS, () => script.deployment.lineage.rollCalls > 0);
+      script.allow(avoids(winner));
+      await writeAmong(script, others);
+    },
+  }),
+  /** The record of a dead founder arrives after the votes for the next founder, and before the record of that one. */
+  recordAfterVotes: scenario(
+    {
+      processes: 6,
+      voters: 5,
+      start: async (script) => {
+        const others = await foundAndDie(script, () => 3_000);
+        script.deployment.onRare = (founder) => script.stall(founder, others, 3_000);
+        await script.wait(ROLL_CALL_MS);
+        script.deployment.onRare = () => {};
+      },
+    },
+    SILENT_DEATHS,
+  ),
+  /** One process receives the record of a dead founder while its last answer to the next founder is under way. */
+  recordAfterAnswer: scenario(
+    {
+      processes: 4,
+      start: async (script) => {
+        const { names } = script.deployment;
+        const [candidate, told] = (await foundAndDie(script, ({ id }) =>
+          id === 3 ? 3_000 : 5_000,
+        )) as Three;
+        names.onQuestion = (peer) => {
+          const { addresses = [] } = peer.process?.listed?.sockets.listed.list.answer ?? {};
+          if (peer !== candidate || addresses.length > 3) return;
+          // The round that is under way still has the previous list, and must end first.
+          names.latencyMs = 50;
+          script.world.scheduler.after(25, () => script.stall(told, [candidate], 2_500));
+          names.onQuestion = () => {};
+        };
+        await script.wait(ROLL_CALL_MS + 1_000);
+      },
+    },
+    SILENT_DEATHS,
+  ),
+  /**
+   * The survivors have heard of commits that they lack, and one of them waits for these in a read. After the roll call, the
+   * read must end, and the next crash must need only an election. One replica has the lost entries, and the other one has not.
+   */
+  heardCommits: scenario({
+    processes: 4,
+    replicas: 2,
+    play: async (script) => {
+      const { deployment, world } = script;
+      const [leader, second, reader] = script.byRole as Three;
+      const informed = [second, deployment.running.at(-1) as Peer].map(({ id }) => id);
+      script.allow(({ type, to }) => type !== 'append' || informed.includes(to));
+      await script.write(leader, 60);
+      let isRead = false;
+      const read = () =>
+        void reader.process?.clients[0]?.barrier().then(
+          () => (isRead = true),
+          () => {},
+        );
+      reader.process?.after(0, 'io', read);
+      await script.wait(100);
+      script.crash(leader, second);
+      script.allow(() => true);
+      await script.open(1);
+      await script.wait(500);
+      check(isRead, 'liveness', () => 'a read waits for lost entries');
+      script.crash(script.byRole[0] as Peer);
+      await script.wait(8 * QUICK.electionTimeoutMs);
+      check(world.leader(0) !== undefined, 'liveness', () => 'two of three voters elect no leader');
+    },
+  }),
+  /** Shard 1 has followed decisions of shard 0 that die with the majority. */
+  lostDecisions: scenario(
+    {
+      play: async (script) => {
+        const survivor = script.byRole.findLast((peer) => !peer.host(1)?.leads) as Peer;
+        script.allow(({ type, to }, shard) => type !== 'append' || to !== survivor.id || shard === 1);
+        await script.close(await script.open(4));
+        script.crash(...script.deployment.listed.filter((peer) => peer !== survivor));
+        script.allow(() => true);
+        await script.open(2);
+      },
+    },
+    { shards: 2 },
+  ),
+  /** Two processes join that the lists of the voters lack. The voters die one by one, and start again without reaching them. */
+  unlistedSpares: scenario({
+    isFixed: true,
+    play: async (script) => {
+      const { deployment } = script;
+      const voters = deployment.listed;
+      const spares = [4, 5].map((slot) => deployment.add({ slot, slots: [1, 2, 3, 4, 5] }));
+      await script.opened(spares);
+      for (const voter of voters) {
+        script.crash(voter);
+        await script.wait(1_500);
+      }
+      deployment.isolate(...spares);
+      await script.opened(voters.map((voter) => deployment.replace(voter)));
+    },
+  }),
+  /** One process starts again with a list that lacks the only survivor, which is cut off. */
+  shortList: scenario({
+    isFixed: true,
+    play: async (script) => {
+      const { deployment } = script;
+      const [first, second, survivor] = deployment.listed as Three;
+      script.crash(first);
+      const [short] = (await script.open(1, { slot: 1, slots: [1, 2] })) as [Peer];
+      script.allow(avoids(short));
+      await writeAmong(script, [second, survivor]);
+      deployment.isolate(survivor);
+      script.crash(second);
+      deployment.replace(second);
+      await script.wait(ROLL_CALL_MS);
+      script.crash(short);
+      deployment.replace(first);
+    },
+  }),
+  /** Two of three voters die, and empty processes take their addresses. */
+  twoRestarts: scenario({
+    isFixed: true,
+    play: async (script) => {
+      const dead = script.byRole.slice(0, 2);
+      script.crash(...dead);
+      for (const peer of dead) script.deployment.replace(peer);
+    },
+  }),
+  /** One voter dies, and there is a spare. */
+  deadVoter: scenario({ processes: 4, play: async (script) => script.crash(script.byRole[1] as Peer) }),
+  /** The old processes close as soon as the new ones are open, and have less time for it than the list needs. */
+  hastyRollout: scenario({
+    lagMs: LAG_MS,
+    closeTimeoutMs: 1_500,
+    isFaultless: true,
+    play: ROLLOUTS.allAtOnce,
+  }),
+  /** All listed processes die, and new ones found a cluster. A replica still has the data of the old one. */
+  replicaLeftBehind: scenario({
+    replicas: 1,
+    play: async (script) => {
+      script.crash(...script.deployment.listed);
+      await script.open(3);
+    },
+  }),
+} as const satisfies Readonly<Record<string, Partial<Swarm>>>;

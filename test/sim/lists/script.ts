@@ -1,0 +1,90 @@
+/** The steps of rollouts and scenarios with a list of peers. */
+import { decodeText } from '../../../src/cluster/app/client.js';
+import type { Message } from '../../../src/raft/types.js';
+import { check } from '../checkers/violation.js';
+import type { Peer } from '../peer.js';
+import type { World } from '../world.js';
+import type { Deployment, Spec } from './deployment.js';
+
+/** The longest time that a cluster may need to open, close or heal, after the faults have ended. */
+const PATIENCE_MS = 40_000;
+
+/** Begins when all first processes are open. The usual final checks follow. */
+export type Play = (script: Script) => Promise<void>;
+
+/** Runs the world step by step. */
+export class Script {
+  readonly world: World;
+  readonly deployment: Deployment;
+
+  constructor(world: World, deployment: Deployment) {
+    this.world = world;
+    this.deployment = deployment;
+  }
+
+  /** Waits for `ms`, or only until `stop` returns true. */
+  wait(ms: number, stop?: () => boolean): Promise<void> {
+    return this.world.run(this.world.scheduler.now + ms, stop);
+  }
+
+  /** Waits until `missing` names nothing any more. It is a violation if that takes too long. */
+  async require(missing: () => string | undefined): Promise<void> {
+    for (let ms = 0; ms < PATIENCE_MS && missing() !== undefined; ms += 20) await this.wait(20);
+    check(missing() === undefined, 'liveness', () => `${missing()}`);
+  }
+
+  /** Waits until `open()` has resolved in these processes. */
+  opened(peers: readonly Peer[]): Promise<void> {
+    return this.require(() => {
+      const late = peers.find(({ process }) => !process?.listed?.isOpen);
+      return late && `${late.id} does not open`;
+    });
+  }
+
+  /** Starts processes together, and waits until all are open. */
+  async open(count: number, spec?: Spec): Promise<Peer[]> {
+    const peers = Array.from({ length: count }, () => this.deployment.add(spec));
+    await this.opened(peers);
+    return peers;
+  }
+
+  /** Closes processes together, and waits until all have ended. Their directories never return. */
+  async close(peers: readonly Peer[]): Promise<void> {
+    for (const peer of peers) this.deployment.close(peer).catch((error) => this.world.failed(error));
+    await this.require(() =>
+      peers.map(({ id, isAlive }) => (isAlive ? `${id} does not close` : undefined)).find(Boolean),
+    );
+    for (const peer of peers) peer.isGone = true;
+  }
+
+  /** Kills processes together. */
+  crash(...peers: Peer[]): void {
+    for (const peer of peers) this.deployment.crash(peer);
+  }
+
+  /** Begins writes to shard 0, with enough time between them for one entry each. */
+  async write({ process }: Peer, count: number): Promise<void> {
+    const write = () =>
+      void process?.clients[0]?.request(['RPUSH', 'filler', 'x'], decodeText).catch(() => {});
+    for (let i = 0; i < count; i++) {
+      process?.after(0, 'io', write);
+      await this.wait(5);
+    }
+  }
+
+  /** From now on, only these Raft messages arrive. All other frames still do, also those of a roll call. */
+  allow(arrives: (message: Message, shard: number) => boolean): void {
+    this.world.extraDelayMs = (message, shard) => (arrives(message, shard) ? 0 : Number.POSITIVE_INFINITY);
+  }
+
+  /** Delays the frames from one process to these others. */
+  stall(from: Peer, others: readonly Peer[], ms: number): void {
+    for (const { id } of others) this.world.network.stall(from.id, id, ms);
+  }
+
+  /** Returns the listed processes, the leader of shard 0 first. */
+  get byRole(): Peer[] {
+    const rank = (peer: Peer) => (peer.host(0)?.leads ? 0 : peer.votes(0) ? 1 : 2);
+    return this.deployment.listed.toSorted((one, other) => rank(one) - rank(other));
+  }
+}

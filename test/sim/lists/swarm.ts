@@ -1,0 +1,137 @@
+/** The flavours in which processes start without a founding record, and find each other by a list of peers. */
+import { TIMERS } from '../../../src/raft/limits.js';
+import type { Random } from '../random.js';
+import type { Swarm } from '../swarm.js';
+import { ROLLOUTS } from './rollouts.js';
+import type { Play } from './script.js';
+import { TROUBLES, type Trouble } from './troubles.js';
+
+/** What the deployment of one schedule is like. */
+export interface ListSwarm {
+  /** Whether `peers` has names and addresses. Otherwise it is a DNS name. */
+  readonly isFixed: boolean;
+  /** The number of listed processes at the start, and of unlisted replicas. */
+  readonly processes: number;
+  readonly replicas: number;
+  /** The wanted number of votes. With a fixed list, it equals `processes`. */
+  readonly voters: number;
+  /** The options `listLagMs` and `replaceAfterMs`. */
+  readonly lagMs: number;
+  readonly replaceAfterMs: number;
+  /** The option `closeTimeoutMs`. Default: the time that a call may take. */
+  readonly closeTimeoutMs?: number;
+  /** How old the answers of the DNS are. */
+  readonly lags: 'longest' | 'random' | 'uneven';
+  /** The longest time for which the platform lists the address of a process that has ended. */
+  readonly lingerMs: number;
+  /** The chance that a process gets the address of one that has ended. */
+  readonly reuse: number;
+  readonly hosts: number;
+  /** 0 if the processes have no option `zone`. */
+  readonly zones: number;
+  readonly weights: Readonly<Partial<Record<Trouble, number>>>;
+  /** If it is set, it starts the first processes. */
+  readonly start?: Play;
+  /** If it is set, it takes the place of the random faults. */
+  readonly play?: Play;
+  /** Whether no call and no `close()` may fail, and no roll call may be held. */
+  readonly isFaultless?: boolean;
+}
+
+/** Short timers, because a roll call waits for ten election timeouts. */
+export const QUICK = { heartbeatMs: 40, leaseMs: 120, electionTimeoutMs: 150, stepDownMs: 200, drift: 0.1 };
+
+function platform(random: Random, excluded: readonly Trouble[]): ListSwarm {
+  const voters = random.pick([1, 2, 3, 3, 3, 3, 5]);
+  const drawn = TROUBLES.map((kind) => [
+    kind,
+    !excluded.includes(kind) && random.chance(0.6) ? random.next() : 0,
+  ]);
+  const weights: Record<Trouble, number> = Object.fromEntries(drawn);
+  return {
+    isFixed: false,
+    processes: voters + random.pick([0, 0, 1, 2]),
+    replicas: random.pick([0, 0, 1, 2]),
+    voters,
+    lagMs: random.pick([0, 500, 2_500]),
+    replaceAfterMs: random.pick([1_000, 5_000]),
+    lags: random.pick(['longest', 'random', 'uneven'] as const),
+    lingerMs: random.pick([0, 300, 2_000]),
+    reuse: random.pick([0, 0.5, 1]),
+    hosts: random.pick([1, 3, 6]),
+    zones: random.pick([0, 2, 3]),
+    weights: {
+      ...weights,
+      crashAll: 0.3 * weights.crashAll,
+      crashAhead: 0.5 + weights.crashAhead,
+      crashTwo: 0.3 + weights.crashTwo,
+      heal: 1 + weights.heal,
+    },
+  };
+}
+
+/** Connections are TCP here: the reports and the roll call rely on their order, and lose frames only when they close. */
+function cluster(random: Random, lists: ListSwarm): Partial<Swarm> {
+  return {
+    lists,
+    peers: 0,
+    withoutDirectory: 1,
+    shards: random.pick([1, 1, 2, 3]),
+    timers: random.chance(0.85) ? QUICK : TIMERS,
+    limits: {},
+    network: {
+      loss: 0,
+      duplication: 0,
+      reorder: false,
+      delayMs: random.pick([0.3, 1, 5]),
+      bytesPerMs: 100_000,
+      queueBytesMax: 1e7,
+      reconnectMs: 1,
+      noticeMs: random.pick([20, 500, 4_000]),
+      resets: random.chance(0.5),
+    },
+    disk: { syncMs: random.pick([0.1, 2]), bytesPerMs: 100_000 },
+    apply: { slowChance: random.pick([0, 0, 0.1]), slowMs: 20 },
+    snapshotLogBytes: random.pick([3_000, 1e9]),
+    clients: 1,
+    keys: random.int(1, 2),
+    thinkMs: random.pick([60, 300]),
+    pendingMax: random.pick([1, 5]),
+    ...(random.chance(0.4) && { readers: { thinkMs: 100, writeShare: 0.1 } }),
+    faultsMs: random.pick([4_000, 10_000]),
+    faultEveryMs: random.pick([400, 1_000, 2_500]),
+    buggify: random.pick([0, 0.1, 0.3]),
+  };
+}
+
+export const LIST_FLAVOURS = {
+  /** Named processes without directories crash, and start again at their addresses. */
+  fixedList: (random: Random): Partial<Swarm> => {
+    const drawn = platform(random, ['failDns', 'grow', 'shrink', 'destroy']);
+    const processes = Math.max(2, drawn.voters);
+    return cluster(random, { ...drawn, isFixed: true, processes, voters: processes, lagMs: 0 });
+  },
+  /** Processes without names and directories crash, and others start anywhere. The DNS is late. */
+  discovery: (random: Random): Partial<Swarm> => cluster(random, platform(random, ['destroy'])),
+  /** The same with directories, which return at other addresses. A few are lost. */
+  discoveredDirectories: (random: Random): Partial<Swarm> => {
+    const lists = { ...platform(random, ['shrink']), voters: 3, processes: 3 };
+    return { ...cluster(random, lists), withoutDirectory: 0, faultsMs: 8_000 };
+  },
+  /** Two orderly deployments in a row, with or without directories. */
+  rollouts: (random: Random): Partial<Swarm> => {
+    const voters = random.pick([1, 2, 3, 3, 3]);
+    const plays = [1, 2].map(() => random.pick<Play>(Object.values(ROLLOUTS)));
+    const play: Play = async (script) => {
+      for (const one of plays) await one(script);
+    };
+    const lists = { ...platform(random, []), voters, processes: 3, play, isFaultless: true };
+    return { ...cluster(random, lists), timers: TIMERS, withoutDirectory: random.pick([0, 1]) };
+  },
+} as const;
+
+/** Returns the flavour that a seed has in a search without a given flavour. Each eighth seed has one with a list. */
+export function listFlavourOf(seed: number): keyof typeof LIST_FLAVOURS | undefined {
+  const all = ['fixedList', 'discovery', 'rollouts', 'discovery', 'discoveredDirectories'] as const;
+  return seed % 8 === 7 ? all[Math.floor(seed / 8) % all.length] : undefined;
+}
