@@ -224,7 +224,7 @@ describe('of two clusters that meet (C16)', () => {
       ]);
       expect([a.failures, b.failures]).toEqual([failures, []]);
       const areReported = refusals.slice(2).map((refusal) => refusal?.message.includes('younger cluster'));
-      expect(areReported).toEqual([failures.length > 0, failures.length > 0]);
+      expect(areReported).toEqual([ofYounger, ofOlder]);
     },
   );
 

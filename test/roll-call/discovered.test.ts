@@ -105,6 +105,15 @@ test('open() waits until the list has the process, and one that is never listed 
   await outsider.close();
 });
 
+test('a process gets no vote if only its own constant list has it', async () => {
+  const [first, second] = [await freeAddress(), await freeAddress()];
+  const platform = new Platform({ voters: 1 });
+  await platform.start({ peers: [first], listen: first });
+  const added = await platform.start({ peers: [first, second], listen: second });
+  expect(warnings).toEqual([expect.stringContaining(`lacks ${second}, the address of ${added.name}`)]);
+  await added.close();
+});
+
 test('a deployment can raise the number of voters', async () => {
   const platform = new Platform({ voters: 1 });
   const old = await platform.start();
@@ -133,7 +142,7 @@ test('of two clusters with directories that list each other, the younger one ref
     code: 'FOREIGN',
     message: expect.stringContaining('a second cluster'),
   });
-  await expect.poll(() => refusals.join(), SOON).toContain('The younger cluster refuses all calls');
+  await expect.poll(() => refusals.join(), SOON).toContain('the younger cluster refuses all calls');
   expect(await returned.get('k')).toBe('older');
   await Promise.all([returned.close(), younger.close()]);
 });

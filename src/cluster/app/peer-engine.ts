@@ -373,7 +373,7 @@ export class PeerEngine implements Engine, Cluster {
     if (unlisted === undefined) return;
     if (unlisted.lacksVoter) {
       const remedy =
-        'To shrink a cluster without dir, first run `holdfast members remove` and stop that process, and then shorten peers';
+        'To shrink a cluster without dir, first stop that process, and remove it with `holdfast members remove` if peers has names. Then shorten peers';
       throw new HoldfastError('FOREIGN', `${unlisted.reason}, which has a vote. ${remedy}`);
     }
     const remedy = isDiscovered

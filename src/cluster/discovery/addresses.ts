@@ -9,6 +9,8 @@ export const ADDRESSES_MAX = 2 * linkPeersMax;
 export interface AddressReader {
   /** Names the source in a sentence, such as `the DNS name orders.internal`. */
   readonly label: string;
+  /** The addresses, if they are written in the option and so never change. */
+  readonly constant?: readonly string[];
   /**
    * Resolves to the complete list as it is after this call has begun, or rejects with the reason. It also rejects as soon as
    * `signal` is aborted. Only one call runs at a time.

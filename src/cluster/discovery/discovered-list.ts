@@ -109,6 +109,10 @@ export class DiscoveredList implements PeerList {
     this.#clock = deps.clock ?? processClock;
   }
 
+  get constant(): readonly string[] | undefined {
+    return this.#reader.constant;
+  }
+
   /** Begins to read the list. The `Link` should listen already, so that the first probe finds this process. */
   start(): void {
     if (this.#isClosed || this.#stopTicks !== undefined) return;

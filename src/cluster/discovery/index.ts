@@ -3,7 +3,7 @@ import type { PeerSource } from '../../options/discovery.js';
 import { processClock } from '../clock.js';
 import { FixedList, type PeerList } from '../members/peer-list.js';
 import type { WorkerSetup } from '../protocol.js';
-import type { AddressReader } from './addresses.js';
+import { type AddressReader, checkAddresses } from './addresses.js';
 import { DiscoveredList, type DiscoveryDeps } from './discovered-list.js';
 import { dnsReader } from './dns-reader.js';
 import { functionReader } from './function-reader.js';
@@ -19,7 +19,12 @@ export function peerListOf(
 }
 
 function readerOf(source: PeerSource, listPort: WorkerSetup['listPort']): AddressReader {
-  if (source.kind === 'addresses') return { label: 'the option peers', read: async () => source.addresses };
+  if (source.kind === 'addresses')
+    return {
+      label: 'the option peers',
+      constant: checkAddresses(source.addresses),
+      read: async () => source.addresses,
+    };
   if (source.kind !== 'function') return dnsReader(source);
   if (listPort === undefined) throw new TypeError('a function in peers needs listPort');
   return functionReader(listPort);

@@ -27,7 +27,7 @@ export interface Listing {
   readonly address: string;
   /** Whether the process relies on its list to have all voters. */
   readonly isTrusted: boolean;
-  /** The addresses of a fixed list. Missing for a DNS name or a function. */
+  /** The addresses of a list that never changes. Missing for a DNS name or a function, and with `dir`. */
   readonly addresses?: readonly string[] | undefined;
   /** With discovery, its option `voters`. */
   readonly voters?: number | undefined;
@@ -44,9 +44,12 @@ export interface ListedProcess {
  * Returns the listing of this process. Named peers with directories hold no roll call, and their votes follow the names. Their
  * list only helps to find the members, so it is not trusted to be complete.
  */
-export function listingOf({ fixed, ownAddress }: PeerList, { recovery, dir, voters }: ListOptions): Listing {
+export function listingOf(
+  { fixed, constant, ownAddress }: PeerList,
+  { recovery, dir, voters }: ListOptions,
+): Listing {
   const isTrusted = recovery === 'automatic' && (dir === undefined || fixed === undefined);
-  return { address: ownAddress, isTrusted, addresses: fixed?.map(({ address }) => address), voters };
+  return { address: ownAddress, isTrusted, addresses: dir === undefined ? constant : undefined, voters };
 }
 
 /**
@@ -55,7 +58,7 @@ export function listingOf({ fixed, ownAddress }: PeerList, { recovery, dir, vote
  * with the only vote.
  */
 export function listedByMs(listing: Listing, { listLagMs }: ListOptions, startedAtMs: Milliseconds) {
-  const waits = listing.isTrusted && listing.addresses === undefined && listing.address === '';
+  const waits = listing.isTrusted && listing.address === '';
   return waits ? startedAtMs + listLagMs + OWN_ADDRESS_MS : undefined;
 }
 

@@ -18,7 +18,7 @@ import { majority } from '../../raft/quorum.js';
 import type { MemberId } from '../../raft/types.js';
 import type { RollCallFounding } from '../roll-call/roll-call.js';
 import { filledUp } from './diversity.js';
-import { leftBehindError, listEachOther, memberDigest, reasonToYield } from './rival-clusters.js';
+import { hasListed, leftBehindError, memberDigest, reasonToYield } from './rival-clusters.js';
 
 const SAME_OPTION = 'Start each process with the value that the cluster had at its first start';
 const SAME_STORAGE =
@@ -222,7 +222,7 @@ export class Membership implements RollCallFounding {
   /** C16: refuses a process of another cluster, and ends this process if that cluster has taken the place of its own. */
   #meetRival(rival: Hello): Refusal {
     const own = this.hello();
-    // This counts from the next handshake on. Then both processes have the same facts, and both report the result.
+    // This counts from the next handshake on, so that this process has reported the rival before either one yields.
     this.#rivals.set(memberIdOf(rival.incarnation), rival.clusterId);
     const reason = reasonToYield(own, rival) ?? this.#leftBehind(own, rival);
     if (reason !== undefined) this.#deps.fail(reason);
@@ -230,8 +230,8 @@ export class Membership implements RollCallFounding {
     // `FOREIGN`, this process would dial it only seconds later. By then the new process could have founded
     // yet another cluster. The code `IO` makes this process dial again soon.
     const code = reasonToYield(rival, own) === undefined ? 'FOREIGN' : 'IO';
-    const isSecond = listEachOther(own, rival)
-      ? ' with the same peers. The younger cluster refuses all calls'
+    const isSecond = hasListed(own, rival)
+      ? ', and peers has listed it for longer than listLagMs. If that is mutual, the younger cluster refuses all calls'
       : '';
     return { ...foreign(rival, `belongs to another cluster${isSecond}`), code, isMutual: true };
   }

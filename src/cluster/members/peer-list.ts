@@ -19,6 +19,8 @@ export interface ListAnswer {
 export interface PeerList {
   /** The names and addresses in the option, if they never change. Undefined for a DNS name or a function. */
   readonly fixed: readonly LinkPeer[] | undefined;
+  /** The addresses in the option, with or without names, if they never change. Other processes may have other ones. */
+  readonly constant: readonly string[] | undefined;
   /** The newest answer. An attempt that fails or returns no address leaves it as it is. Undefined before the first one. */
   readonly answer: ListAnswer | undefined;
   /** Why the last attempt to read the list has failed, as a sentence for users. Undefined after a success. */
@@ -43,18 +45,20 @@ export interface FoundProcess {
 /** The list of the option `peers` with names and addresses. Each process knows its own address, and states it to the others. */
 export class FixedList implements PeerList {
   readonly fixed: readonly LinkPeer[];
+  readonly constant: readonly string[];
   readonly problem = undefined;
   readonly ownAddress: string;
   readonly #clock: Pick<Clock, 'now'>;
 
   constructor(peers: readonly LinkPeer[], self: LinkPeer, clock: Pick<Clock, 'now'>) {
     this.fixed = peers;
+    this.constant = peers.map(({ address }) => address);
     this.ownAddress = self.address;
     this.#clock = clock;
   }
 
   get answer(): ListAnswer {
-    return { addresses: this.fixed.map(({ address }) => address), askedAtMs: this.#clock.now() };
+    return { addresses: this.constant, askedAtMs: this.#clock.now() };
   }
 
   targets(): readonly LinkTarget[] {

@@ -31,7 +31,7 @@ export function reasonToYield(process: Hello, rival: Hello): HoldfastError | und
   const isYounger =
     (own.foundedAtMs - other.foundedAtMs || process.clusterId.localeCompare(rival.clusterId)) > 0;
   const hasLost = isInPlaceOf(own, other) && (isYounger || !isInPlaceOf(other, own));
-  if (!hasLost && !(isYounger && listEachOther(process, rival))) return undefined;
+  if (!hasLost && !(isYounger && hasListed(process, rival) && hasListed(rival, process))) return undefined;
   return new HoldfastError(
     'FOREIGN',
     `${process.name} runs a second cluster, while the first one still works on ${rival.name}. ` +
@@ -50,12 +50,11 @@ function isInPlaceOf(cluster: ClusterFacts, other: ClusterFacts): boolean {
 }
 
 /**
- * Whether the lists of two discovered processes have each had the cluster of the other one for longer than `listLagMs`. A
- * reused address is gone from a list by then, so both clusters serve the same application.
+ * Whether the list of a discovered process has had the cluster of `rival` for longer than `listLagMs`. A reused address is
+ * gone from a list by then. So if this holds in both directions, the two clusters serve the same application.
  */
-export function listEachOther(process: Hello, rival: Hello): boolean {
-  const lists = ({ cluster }: Hello, { clusterId }: Hello) => cluster?.rivals?.includes(clusterId) === true;
-  return lists(process, rival) && lists(rival, process);
+export function hasListed({ cluster }: Hello, rival: Hello): boolean {
+  return cluster?.rivals?.includes(rival.clusterId) === true;
 }
 
 /** Returns the error of a process without a vote, after its members have started a new cluster without it. */

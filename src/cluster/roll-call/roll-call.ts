@@ -181,9 +181,9 @@ export class RollCall {
    */
   #requiredAddresses(): string[] {
     const { list, shardCount, shard } = this.#deps;
-    if (list.fixed === undefined) return [];
+    if (list.constant === undefined) return [];
     const ofVoters = [...Array(shardCount).keys()].flatMap((id) => shard(id)?.voterAddresses ?? []);
-    return [...new Set([...list.fixed.map(({ address }) => address), ...ofVoters])];
+    return [...new Set([...list.constant, ...ofVoters])];
   }
 
   /** A process that has a leader takes no part, so a roll call never interrupts a shard that works. */

@@ -30,7 +30,10 @@ export function describeWait(wait: RollCallWait, list: PeerList, voters: number 
     case 'founders':
       return {
         reason: `the first start needs ${voters ?? 'all listed'} processes that may vote, and peers has ${wait.count}`,
-        step: voters === undefined ? 'check the roles of the peers' : 'start more processes, or lower voters',
+        step:
+          voters === undefined
+            ? 'check the roles of the peers'
+            : 'start more processes, or lower voters. peers must give the address of each process, not that of a load balancer',
       };
     case 'lag':
       return {
