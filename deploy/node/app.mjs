@@ -1,11 +1,11 @@
-/** A worker of PM2 or `node:cluster`. It counts visits in the store of its machine, as a light client. */
+/** A worker of PM2 or `node:cluster`. It counts visits in a store that all workers share. */
 import cluster from 'node:cluster';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
-import { open } from 'holdfast';
+import { open, optionsFromEnv } from 'holdfast';
 
-// This waits for the store, so the processes can start in any order.
-const store = await open({ connect: './holdfast.sock' });
+// All workers open the same directory. One of them writes the files, and another one takes over when it ends.
+const store = await open(optionsFromEnv({ dir: 'data', logger: console }));
 
 const server = createServer(async (_, response) => {
   try {
@@ -14,10 +14,14 @@ const server = createServer(async (_, response) => {
     response.writeHead(503).end(`${error.code}\n`);
   }
 });
-const stopping = new Promise((resolve) => process.on('SIGINT', resolve).on('SIGTERM', resolve));
+// After a fault, the worker ends with an error, so that it is replaced.
+const stopping = new Promise((resolve) => {
+  for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => resolve(0));
+  store.on('fault', () => resolve(1));
+});
 await once(server.listen(Number(process.env.PORT ?? 3000), '127.0.0.1'), 'listening');
 
-await stopping;
+process.exitCode = await stopping;
 await once(server.close(), 'close');
 await store.close();
 // The primary may have sent a connection before it learned that the server is closed. This waits until the primary has

@@ -1,4 +1,5 @@
 /** The life of a process: probes first, then the store and the application, and after SIGTERM the reverse order. */
+import cluster from 'node:cluster';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -14,7 +15,6 @@ const stopping = new AbortController();
 const stopped = once(stopping.signal, 'abort');
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => stopping.abort());
 
-// The port opens at once, because the liveness probe must succeed while `open()` waits for the other pods.
 let service;
 const health = new Health({ isStarted: () => service !== undefined });
 const server = createServer((request, response) => {
@@ -22,7 +22,9 @@ const server = createServer((request, response) => {
     service ? service.app(request, response) : response.writeHead(503).end(),
   );
 });
-server.listen(Number(PORT));
+// In a pod, the port opens at once, because the liveness probe must succeed while `open()` waits for the other pods.
+// Workers of PM2 share their port, and each one gets requests as soon as it listens. So they listen last.
+if (cluster.isPrimary) server.listen(Number(PORT));
 
 // Without any variable, the store is in the memory of this process. It has one shard, because the keys have no hash tags.
 const options = optionsFromEnv({ health, logger: console, signal: stopping.signal });
@@ -32,8 +34,13 @@ const store = await open({ ...options, shards: 1 }).catch((error) => {
   throw error;
 });
 
+// PM2 has no liveness probe, and only replaces a worker that ends.
+if (cluster.isWorker) store.on('fault', () => process.exit(1));
+
 try {
   service = await createApp(store);
+  if (cluster.isWorker) await once(server.listen(Number(PORT)), 'listening');
+  console.log(`process ${process.pid} is ready`);
   await stopped;
   // Kubernetes sends SIGTERM and removes the pod from its Service at the same time, so requests still arrive for a while.
   health.drain();
@@ -46,4 +53,9 @@ try {
   while (Date.now() < deadline && !(await store.safeToStop())) await sleep(100);
 } finally {
   await store.close();
+}
+// PM2 may have sent a connection before it learned that the server is closed, and now takes it back for another worker.
+if (cluster.isWorker) {
+  if (cluster.worker.isConnected()) await once(cluster.worker.disconnect(), 'disconnect');
+  process.exit();
 }

@@ -104,7 +104,8 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
    */
   role?: PeerRole | undefined;
   /**
-   * Directory for the log and for snapshots. It is created if missing, with a `.gitignore`. Each peer needs its own. Default:
+   * Directory for the log and for snapshots. It is created if missing, with a `.gitignore`. Each member needs its own.
+   * Processes on one machine that open the same directory share its member, and each has all data in its memory. Default:
    * memory only. A restarted peer then copies the data from the others. If a majority ends without `close`, the
    * cluster accepts no more writes. If all peers end, the data is lost.
    */

@@ -271,7 +271,7 @@ export const OPTIONS = {
     defaultText: 'memory only',
     stores: DATA,
     flag: '--dir',
-    help: 'directory for the log and for snapshots; each peer needs its own',
+    help: 'directory for the log and for snapshots; the processes of one machine can share it',
   },
   listen: {
     kind: kind.address,

@@ -19,7 +19,7 @@ async function workersOf(primary: Terminal, count: number): Promise<number[]> {
 }
 
 test(
-  'the primary replaces a worker, keeps the data after Ctrl-C, and fails after a fault',
+  'the primary replaces a worker, keeps the data after Ctrl-C, and replaces both workers after a fault',
   LONG,
   async () => {
     await using guide = new Guide();
@@ -34,10 +34,12 @@ test(
     expect(workers.filter(isAlive)).toEqual([]);
 
     const second = guide.start(START);
-    await workersOf(second, 2);
+    const faulted = await workersOf(second, 2);
     expect(await guide.run(VISIT)).toBe('3\n');
     rmSync(join(guide.cwd, 'data'), { recursive: true });
-    expect(await second.ended).toBe(1);
+    await workersOf(second, 4);
+    expect(faulted.filter(isAlive)).toEqual([]);
+    expect(await guide.run(VISIT)).toBe('1\n');
   },
 );
 
@@ -57,7 +59,7 @@ test('a worker that stops takes no connection with it, although the primary is s
   await expect.poll(() => isAlive(stopping), WAIT).toBe(false);
 });
 
-test('three primaries form a cluster, and continue after SIGTERM for one', LONG, async () => {
+test('three machines with two workers each form a cluster, and continue after SIGTERM for one', LONG, async () => {
   const peers = Object.entries(await freePeers(['a', 'b', 'c']));
   const shared = { HOLDFAST_PEERS: peers.map((peer) => peer.join('=')).join(), HOLDFAST_SECRET: 'shared' };
   const machines = await Promise.all(

@@ -1,11 +1,24 @@
-/** The commands of `docs/operations/deployment.md` for PM2, with a daemon of its own. */
+/** The real PM2, with a daemon of its own: the commands of `docs/operations/deployment.md`, and the example service. */
+import { once } from 'node:events';
+import { readdirSync, readFileSync } from 'node:fs';
+import { request } from 'node:http';
 import { join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
-import { commandsOf, Guide, visit, whileCounting } from '../deploy/guide.js';
+import { json } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { open } from 'holdfast';
+import { expect, onTestFailed, onTestFinished, test } from 'vitest';
+import { commandsOf, Guide, visit, WAIT, whileCounting } from '../deploy/guide.js';
+import { repetitions } from '../support/effort.js';
+import { ROOT } from '../support/markdown.js';
+import { isAlive } from '../support/processes.js';
 
-test('PM2 starts the store and its workers, and no request fails in a reload', {
-  timeout: 180_000,
-}, async () => {
+const WORKERS = 4;
+const ROUNDS = repetitions(2, 20);
+/** PM2 never closes a connection that it has passed to a worker in the moment of its death. */
+const REQUEST_MS = 15_000;
+
+/** Returns a project in which `pm2` uses its own daemon, and the port of its application. */
+async function withPm2(): Promise<{ guide: Guide; port: number }> {
   const guide = new Guide();
   const port = await guide.movePort(3000);
   Object.assign(guide.env, {
@@ -19,23 +32,168 @@ test('PM2 starts the store and its workers, and no request fails in a reload', {
   onTestFinished(async () => {
     await guide.run('pm2 kill').finally(() => guide[Symbol.asyncDispose]());
   }, 60_000);
-  const pidsOf = async (name: string) => (await guide.run(`pm2 pid ${name}`)).trim().split('\n');
+  return { guide, port };
+}
 
-  const lines = commandsOf('PM2');
-  const isReload = (line: string) => line.startsWith('pm2 reload ');
-  for (const line of lines.slice(0, -1)) await guide.run(line);
-  expect(lines.filter(isReload)).toHaveLength(2);
-  for (const line of lines.filter(isReload)) {
-    const name = line.split(' ')[2] ?? '';
-    const before = await pidsOf(name);
-    await whileCounting(
-      () => visit(port),
-      () => guide.run(line),
-    );
-    expect((await pidsOf(name)).filter((pid) => before.includes(pid))).toEqual([]);
+/** Returns what all workers have written to stdout or to stderr. */
+function outputOf({ cwd }: Guide, stream: 'out' | 'error'): string {
+  const folder = join(cwd, 'pm2/logs');
+  const files = readdirSync(folder).filter((name) => name.includes(`-${stream}`));
+  return files.map((name) => readFileSync(join(folder, name), 'utf8')).join('');
+}
+
+test('PM2 starts workers that share a store, and no request fails in a reload', {
+  timeout: 180_000,
+}, async () => {
+  const { guide, port } = await withPm2();
+  const pids = async () => (await guide.run('pm2 pid app')).trim().split('\n');
+  for (const line of commandsOf('PM2')) {
+    if (!line.startsWith('pm2 reload ')) {
+      await guide.run(line);
+      continue;
+    }
+    const before = await pids();
+    await guide.run(line);
+    expect((await pids()).filter((pid) => before.includes(pid))).toEqual([]);
   }
-  await guide.run(lines.at(-1) ?? '');
   await expect(visit(port)).rejects.toMatchObject({ code: 'ECONNREFUSED' });
-  // The store has closed by itself each time, before PM2 killed it.
-  expect(await guide.run('cat pm2/logs/store-out*.log | grep -c " closed "')).toBe('3\n');
+
+  await guide.run('pm2 start ecosystem.config.cjs');
+  await expect.poll(() => visit(port), WAIT).toBe('3\n');
+  await whileCounting(
+    () => visit(port),
+    () => guide.run('pm2 reload app'),
+  );
+});
+
+/** A user of the example service. Each request has its own connection, so it usually reaches another worker. */
+class Customer {
+  orders = 0;
+  readonly #port: number;
+  readonly #kills: () => number;
+  #cookie = '';
+
+  /** @param kills - Returns a number that is odd while a worker is being killed and replaced, and changes before and after. */
+  constructor(port: number, kills: () => number) {
+    this.#port = port;
+    this.#kills = kills;
+  }
+
+  async order(): Promise<void> {
+    await this.place(this.orders);
+    expect(await this.send('GET', `/orders/${this.orders}`)).toHaveProperty(
+      'items.tea',
+      (this.orders % 9) + 1,
+    );
+    this.orders++;
+  }
+
+  place(id: number): Promise<unknown> {
+    return this.send('PUT', `/orders/${id}`, { items: { tea: (id % 9) + 1 } });
+  }
+
+  /** Repeats a request only if its connection fails around a kill. An error from a worker that lives fails the test. */
+  async send(method: string, path: string, body?: object): Promise<Record<string, unknown>> {
+    const before = this.#kills();
+    const headers = { cookie: this.#cookie, 'content-type': 'application/json' };
+    const signal = AbortSignal.timeout(REQUEST_MS);
+    const sent = request({
+      host: '127.0.0.1',
+      port: this.#port,
+      method,
+      path,
+      headers,
+      agent: false,
+      signal,
+    });
+    const received = once(sent.end(JSON.stringify(body)), 'response').then(async ([response]) => {
+      return { response, reply: (await json(response)) as Record<string, unknown> };
+    });
+    const result = await received.catch((error) => {
+      if (before % 2 === 0 && before === this.#kills()) throw error;
+    });
+    if (result === undefined) return this.send(method, path, body);
+    const { response, reply } = result;
+    expect(response.statusCode, `${method} ${path}: ${reply.error}`).toBeLessThan(300);
+    this.#cookie = response.headers['set-cookie']?.[0]?.split(';')[0] ?? this.#cookie;
+    return reply;
+  }
+}
+
+/**
+ * Returns the invoice numbers of all orders. BullMQ needs a minute to run the job of a killed worker again, so the customer
+ * repeats such an order. Each worker runs one job at a time. More orders without an invoice than `kills` would be lost jobs.
+ */
+async function invoicesOf(customers: readonly Customer[], kills: number): Promise<unknown[]> {
+  const orders = customers.flatMap((customer) =>
+    Array.from({ length: customer.orders }, (_, id) => ({ customer, id })),
+  );
+  const invoices = new Map<(typeof orders)[number], unknown>();
+  const missing = async () => {
+    for (const order of orders.filter((one) => !invoices.has(one))) {
+      const { invoice } = await order.customer.send('GET', `/orders/${order.id}`);
+      if (invoice !== null) invoices.set(order, invoice);
+    }
+    return orders.length - invoices.size;
+  };
+  await missing();
+  await expect.poll(missing, WAIT).toBeLessThanOrEqual(kills);
+  for (const order of orders) if (!invoices.has(order)) await order.customer.place(order.id);
+  await expect.poll(missing, WAIT).toBe(0);
+  return [...invoices.values()];
+}
+
+test(`four workers of the example service survive ${ROUNDS} reloads and ${ROUNDS} kills`, {
+  timeout: 120_000 + ROUNDS * 90_000,
+}, async () => {
+  const { guide, port } = await withPm2();
+  const dir = join(guide.cwd, 'data');
+  guide.env.HOLDFAST_DIR = dir;
+  let errors = '';
+  onTestFailed(() => console.log(errors));
+  let started = 0;
+  const untilStarted = async (count: number) => {
+    started += count;
+    await expect
+      .poll(() => outputOf(guide, 'out').match(/^process \d+ is ready/gm)?.length, WAIT)
+      .toBe(started);
+  };
+  const lockedBy = () => Number(/^process (\d+)/.exec(readFileSync(join(dir, 'lock'), 'utf8'))?.[1]);
+  await guide.run(`cd '${join(ROOT, 'examples/service')}' && pm2 start ecosystem.config.cjs`);
+  await untilStarted(WORKERS);
+
+  let kills = 0;
+  let isDone = false;
+  const customers = Array.from({ length: 4 }, () => new Customer(port, () => kills));
+  const loads = customers.map(async (customer) => {
+    for (await customer.send('POST', '/session'); !isDone; await sleep(50)) await customer.order();
+  });
+  const disturb = async () => {
+    for (let round = 0; round < ROUNDS && !isDone; round++) {
+      await guide.run('pm2 reload orders');
+      await untilStarted(WORKERS);
+      await expect.poll(() => isAlive(lockedBy()), WAIT).toBe(true);
+      kills++;
+      process.kill(lockedBy(), 'SIGKILL');
+      await untilStarted(1);
+      kills++;
+    }
+  };
+  await Promise.all(
+    [...loads, disturb()].map((work) =>
+      work.finally(() => {
+        isDone = true;
+        errors = outputOf(guide, 'error');
+      }),
+    ),
+  );
+
+  const invoices = await invoicesOf(customers, ROUNDS);
+  expect(invoices.length).toBeGreaterThan(ROUNDS);
+  expect(new Set(invoices)).toEqual(new Set(invoices.map((_, index) => index + 1)));
+  // The service logs each failed call of its sessions, its queue and its routes as an error with a stack.
+  expect(outputOf(guide, 'error')).not.toMatch(/Error|holdfast: (fault|quorum|unsafeClose)/);
+  await guide.run('pm2 delete orders');
+  await using store = await open({ dir });
+  expect(await store.get('last-invoice')).toBe(String(invoices.length));
 });
