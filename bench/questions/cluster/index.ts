@@ -5,6 +5,7 @@ import { availability } from './availability.js';
 import { peers } from './peers.js';
 import { readsBesideScripts, writesBesideReaders } from './reads-and-writes.js';
 import { port, queueThroughput } from './redis-clients.js';
+import { sharedDirectory } from './shared-directory.js';
 import { start } from './start.js';
 import { manyWrites, shardedWrites, singleWrite, syncedWrites } from './writes.js';
 
@@ -24,4 +25,5 @@ export const clusterQuestions: readonly Question[] = [
   port,
   peers,
   start,
+  sharedDirectory,
 ];

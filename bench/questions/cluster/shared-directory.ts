@@ -1,0 +1,93 @@
+/** The question about workers that open the same directory. */
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { holdfastVersion } from '../../harness/machine.js';
+import { Script } from '../../harness/processes.js';
+import type { Question } from '../../harness/question.js';
+import type { Size, System } from '../../harness/result.js';
+import { until } from '../../systems/until.js';
+import { bars, cost, rate } from './figures.js';
+import type { WorkerFunctions } from './shared-directory-worker.js';
+
+type Worker = Script<WorkerFunctions>;
+
+const WORKERS = 4;
+const VALUE_BYTES = 1_000;
+const KEYS: Readonly<Record<Size, number>> = {
+  tiny: 2_000,
+  quick: 50_000,
+  default: 1_000_000,
+  full: 1_000_000,
+};
+const READ_MS: Readonly<Record<Size, number>> = { tiny: 100, quick: 500, default: 2_000, full: 3_000 };
+/** How long the survivors write before and after a kill. */
+const AROUND_KILL_MS = 500;
+
+const system = (name: string): System => ({
+  name,
+  version: holdfastVersion(),
+  setup: 'a store with dir and without peers',
+  acknowledged: 'synced to the disk of one machine',
+});
+
+async function withLock(workers: readonly Worker[]): Promise<Worker | undefined> {
+  const locks = await Promise.all(workers.map((worker) => worker.call('hasLock')));
+  return workers[locks.indexOf(true)];
+}
+
+/** Kills the worker with the lock, and removes it from `workers`. Returns the longest pause of the others' writes. */
+async function killOnce(workers: Worker[]): Promise<number> {
+  const [killed] = workers.splice(workers.indexOf((await withLock(workers)) as Worker), 1);
+  await Promise.all(workers.map((worker) => worker.call('startWriting')));
+  await sleep(AROUND_KILL_MS);
+  await killed?.stop();
+  await until('another worker has taken over', async () => (await withLock(workers)) !== undefined);
+  await sleep(AROUND_KILL_MS);
+  return Math.max(...(await Promise.all(workers.map((worker) => worker.call('stopWriting')))));
+}
+
+/** The reads of each worker, and the pause of the writes when the one with the lock is killed. */
+export const sharedDirectory: Question = {
+  id: 'shared-directory',
+  title: 'What does it cost if the workers of one machine share a directory?',
+  method:
+    'One process writes 1 GB in values of 1,000 bytes, and reads alone. Three more then open its directory, and each of ' +
+    'the four reads while the others are idle. Finally the process with the lock is killed three times, while the others write.',
+  // It needs more than 5 GB of memory, so it is not a part of the default run.
+  seconds: { full: 180 },
+  async run(context) {
+    const reads = bars(context, { id: 'reads', title: 'Reads of one process', quantity: rate('reads') });
+    const pauses = bars(context, {
+      id: 'pause',
+      title: 'Longest pause of writes',
+      quantity: cost('pause', 'ms'),
+    });
+    const workers: Worker[] = [];
+    const start = async (): Promise<Worker> => {
+      const script = new URL('./shared-directory-worker.ts', import.meta.url);
+      const worker: Worker = new Script(script, { args: [join(context.scratch, 'data')] });
+      workers.push(worker);
+      await worker.call('open');
+      return worker;
+    };
+    const measureReads = async (name: string, worker: Worker): Promise<void> => {
+      context.progress(name);
+      // The first round compiles the loop, and gets the read lease.
+      await worker.call('read', READ_MS[context.size] / 2);
+      reads(system(name), undefined, await worker.call('read', READ_MS[context.size]));
+    };
+    await context.attempt('holdfast', async () => {
+      const first = await start();
+      await first.call('fill', KEYS[context.size], VALUE_BYTES);
+      await measureReads('a single process', first);
+      while (workers.length < WORKERS) await start();
+      for (const [at, worker] of workers.entries())
+        await measureReads(`worker ${at + 1} of ${WORKERS}${at === 0 ? ', with the lock' : ''}`, worker);
+      while (workers.length > 1) {
+        context.progress(`kill ${WORKERS + 1 - workers.length} of ${WORKERS - 1}`);
+        pauses(system('after a kill of the process with the lock'), undefined, await killOnce(workers));
+      }
+    });
+    await Promise.all(workers.map((worker) => worker.stop()));
+  },
+};
