@@ -23,6 +23,7 @@ import { LOG_DEFECTS } from './log-breaks.js';
 import { READ_LEASE_DEFECTS } from './read-lease-breaks.js';
 import { REPLAY_DEFECTS } from './replay-breaks.js';
 import { SCENARIOS } from './scenarios.js';
+import { SHARING_DEFECTS } from './sharing-breaks.js';
 import { SPREAD_DEFECTS } from './spread-breaks.js';
 
 /** Replies to heartbeats are sent before the disk has their term. */
@@ -301,6 +302,7 @@ const defects = {
   ...LOG_DEFECTS,
   ...READ_LEASE_DEFECTS,
   ...REPLAY_DEFECTS,
+  ...SHARING_DEFECTS,
   ...SPREAD_DEFECTS,
   ...EVENT_DEFECTS,
   ...LIST_DEFECTS,

@@ -8,7 +8,7 @@ export class VirtualMailbox extends Mailbox {
 
   constructor(process: Process, replicas: readonly number[]) {
     super(replicas, CallerId.application, (message) =>
-      process.after(0, 'io', () => process.worker.application(message)),
+      process.after(0, 'io', () => process.application(message)),
     );
     this.#process = process;
   }

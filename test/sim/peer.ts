@@ -1,8 +1,10 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
+import type { Founded } from '../../src/cluster/protocol.js';
 import type { ShardHost } from '../../src/cluster/shard/shard-host.js';
 import { HoldfastError } from '../../src/errors.js';
 import { Identity, shardDirectory } from '../../src/log/identity.js';
+import type { PeerRole } from '../../src/net/handshake.js';
 import { electorateOf } from '../../src/raft/configuration.js';
 import type { Raft } from '../../src/raft/raft.js';
 import type { LogIndex, MemberId, Term } from '../../src/raft/types.js';
@@ -43,6 +45,9 @@ export class Peer {
   readonly clocks: Clocks;
   readonly disk: Disk;
   readonly hasDirectory: boolean;
+  /** Set for a replica that waits for the lock of this other peer. It has only one process, on the same host. */
+  readonly sharesWith: Peer | undefined;
+  readonly role: PeerRole;
   readonly #world: World;
   process: Process | undefined;
   hasLostLog = false;
@@ -56,14 +61,17 @@ export class Peer {
   /** By shard: the terms in that log, if it was only in memory. */
   #termsAtEnd: readonly (Terms | undefined)[] = [];
 
-  constructor(world: World, id: MemberId, name: string) {
+  constructor(world: World, id: MemberId, name: string, sharesWith?: Peer) {
     this.#world = world;
+    this.sharesWith = sharesWith;
+    this.role = sharesWith === undefined ? 'member' : 'replica';
     this.id = id;
     this.name = name;
-    this.clocks = new Clocks(world.random, drawRate(world, id));
+    this.clocks = sharesWith?.clocks ?? new Clocks(world.random, drawRate(world, id));
     this.disk = new Disk(join(world.dir, `peer-${id}`), world);
     const { withoutDirectory } = world.swarm;
-    this.hasDirectory = withoutDirectory === undefined || !world.random.chance(withoutDirectory);
+    this.hasDirectory =
+      sharesWith === undefined && (withoutDirectory === undefined || !world.random.chance(withoutDirectory));
   }
 
   get isAlive(): boolean {
@@ -95,6 +103,15 @@ export class Peer {
     this.#runs++;
     this.process = new Process(this.#world, this);
     return this.process;
+  }
+
+  /** W3: makes a process that has got the lock the next run of this peer. Returns what it finds in the directory. */
+  adopt(process: Process): Founded {
+    const { founding } = this.#world;
+    const { restarted, isSameBoot, incomplete } = this.#identity() as Identity;
+    this.#runs++;
+    this.process = process;
+    return { type: 'founded', founding, self: this.id, restarted, isSameBoot, incomplete };
   }
 
   #identity(): Identity | undefined {
@@ -138,7 +155,9 @@ export class Peer {
     this.#membersAtEnd = Array.from({ length: this.#world.swarm.shards }, (_, shard) => this.members(shard));
     this.process?.end();
     this.process = undefined;
-    if (death === 'kill') return;
+    this.isGone ||= this.sharesWith !== undefined;
+    this.#world.sharing?.ended(this, death);
+    if (death === 'kill' || this.sharesWith !== undefined) return;
     this.disk.powerFailure();
     this.clocks.boot(this.#world.scheduler.now);
   }

@@ -1,7 +1,8 @@
 import type { ShardClient } from '../../src/cluster/app/client.js';
 import { isShardReply } from '../../src/cluster/callers.js';
 import type { Clock } from '../../src/cluster/clock.js';
-import type { Founded, FromWorker, WorkerSetup } from '../../src/cluster/protocol.js';
+import type { Founded, FromWorker, ToShard, WorkerSetup } from '../../src/cluster/protocol.js';
+import type { KeptShard } from '../../src/cluster/sharing/take-over.js';
 import type { ConnectedPeer, Network } from '../../src/cluster/transport.js';
 import { ShardWorker } from '../../src/cluster/worker/shard-worker.js';
 import { type NativeHandle, native } from '../../src/native/addon.js';
@@ -31,9 +32,10 @@ export const TIMEOUT_MS = 10_000;
 /** One run of a peer: its real shards, with the time, disk and network of the simulation. */
 export class Process {
   readonly #world: World;
-  readonly #peer: Peer;
-  readonly worker: ShardWorker;
-  readonly network: Network;
+  /** The peer, its worker and its connections are replaced in a take-over. */
+  #peer: Peer;
+  worker: ShardWorker;
+  network: Network;
   /** The simulated connections. With a list of peers, the real `Sockets` of `listed` lie between them and the shards. */
   readonly wire: Network;
   readonly listed: ListedProcess | undefined;
@@ -55,10 +57,12 @@ export class Process {
   /** Its publisher and subscribers, in schedules with events. */
   readonly events: ProcessEvents | undefined;
   readonly #mailbox: VirtualMailbox;
-  readonly #disk: DiskThread;
-  readonly #files: VirtualSnapshotFiles;
+  #disk: DiskThread;
+  #files: VirtualSnapshotFiles;
   /** While the process is held back: continues each shard that has begun an entry. */
   #heldBack: (() => void)[] | undefined;
+  /** During a take-over: the messages of the application for the next worker. */
+  #postponed: ToShard[] | undefined;
   #hasBegun = false;
   #hasEnded = false;
   #waiting: Record<Phase, (() => void)[]> | undefined;
@@ -137,10 +141,41 @@ export class Process {
     return this.#peer.clocks.real(leaseMs);
   }
 
-  start(founded: Founded): void {
-    void this.worker.begin(founded).then(() => {
+  start(founded: Founded, kept?: readonly KeptShard[]): void {
+    void this.worker.begin(founded, kept).then(() => {
       this.#hasBegun = true;
     });
+  }
+
+  /** Passes a message of the application to the worker. */
+  application(message: ToShard): void {
+    if (this.#postponed === undefined) this.worker.application(message);
+    else this.#postponed.push(message);
+  }
+
+  /** W3: this replica has got the lock of `member`. `adopt` makes it the process of that peer, when its shards have stopped. */
+  async takeOver(member: Peer, adopt: () => Founded): Promise<void> {
+    const [lockedAtMs, postponed] = [this.now, [] as ToShard[]];
+    this.#postponed = postponed;
+    this.#hasBegun = false;
+    const previous = await this.worker.suspend();
+    if (previous === undefined) return;
+    const founded = adopt();
+    this.#files.end();
+    this.#peer = member;
+    this.#disk = new DiskThread(this, member.disk);
+    this.#files = new VirtualSnapshotFiles(this, member.disk);
+    this.network = this.#network();
+    this.worker = new ShardWorker(
+      { ...this.#setup(), lockedAtMs },
+      this.network,
+      (message) => this.after(0, 'io', () => this.#receive(message)),
+      () => {},
+      { ...previous.platform, io: this.#files },
+    );
+    this.start(founded, previous.kept);
+    this.#postponed = undefined;
+    for (const message of postponed) this.application(message);
   }
 
   /** Runs `work` in this process after `ms`. After its end nothing runs; in a pause, callbacks wait. */
@@ -298,7 +333,7 @@ export class Process {
       settings: {
         ...workerSettingsOf(checkOpenOptions({})),
         self,
-        role: 'member',
+        role: this.#peer.role,
         peers: [],
         timers: swarm.timers,
         shards: swarm.shards,
@@ -375,6 +410,6 @@ export class Process {
   }
 }
 
-function connectedPeer({ id, runId, name, newest }: Peer): ConnectedPeer {
-  return { id, runId, name, address: `${name}:1`, role: 'member', newest };
+function connectedPeer({ id, runId, name, newest, role }: Peer): ConnectedPeer {
+  return { id, runId, name, address: `${name}:1`, role, newest };
 }

@@ -27,6 +27,8 @@ export interface Report {
   readonly leaseReads: number;
   /** Voters that lost their data and were replaced. */
   readonly replaced: number;
+  /** Waiting processes that have continued as the member of their directory. */
+  readonly takeOvers: number;
   /** Copies of shards that were placed on another member. */
   readonly moves: number;
   /** Generations of shards that operators have begun. */
@@ -56,6 +58,7 @@ export function runSchedule(seed: number, options: WorldOptions = {}): Promise<R
   return reportOf(seed, world, async () => {
     for (const peer of world.peers) world.start(peer);
     faults.start();
+    world.sharing?.start();
     if (scenario !== undefined) await new Stage(world).play(scenario);
     else await (world.recoveries?.run() ?? world.run(world.swarm.faultsMs));
     const healthy = heal(world, faults);
@@ -63,7 +66,7 @@ export function runSchedule(seed: number, options: WorldOptions = {}): Promise<R
     await settle(world, healthy);
     await finishMessages(world, healthy);
     await checkLists(world, healthy);
-    if (world.swarm.spread?.isFaultless) checkNoFailure(world);
+    if (world.swarm.spread?.isFaultless || world.swarm.sharing?.isGentle) checkNoFailure(world);
   });
 }
 
@@ -163,6 +166,7 @@ export async function reportOf(seed: number, world: World, schedule: () => Promi
     calls: world.clients.reduce((sum, client) => sum + client.finished, 0),
     leaseReads: world.leaseReads,
     replaced: world.replaced,
+    takeOvers: world.sharing?.takeOvers ?? 0,
     moves: world.spread?.moves ?? 0,
     recoveries: world.recoveries?.count ?? 0,
     rollCalls: world.deployment?.lineage.rollCalls ?? 0,
@@ -192,6 +196,7 @@ function heal(world: World, faults: Faults): Peer[] {
   if (
     world.spread?.unfinished !== undefined ||
     (world.swarm.spread?.copies ?? 3) < 3 ||
+    world.swarm.sharing?.isGentle ||
     world.swarm.spread?.isFaultless
   )
     return peers;

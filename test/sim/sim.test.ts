@@ -151,6 +151,16 @@ describe('simulated clusters', UNTIMED, () => {
     expect((await search(1, 2, { flavour: 'replays', swarm: { replayDuring } }))?.failure).toBeUndefined();
   });
 
+  it('lose nothing when waiting processes take over their directories (W3 to W5)', async () => {
+    let takeOvers = 0;
+    for (let seed = 1; seed <= repetitions(2, 30); seed++) {
+      const report = await runSchedule(seed, { flavour: 'sharing', faultsMsMax: repetitions(1_500, 3_000) });
+      expect(report.failure).toBeUndefined();
+      takeOvers += report.takeOvers;
+    }
+    expect(takeOvers).toBeGreaterThan(0);
+  });
+
   it('continue a shard that has lost its majority (H11)', async () => {
     const { failure, recoveries } = await runSchedule(1, { flavour: 'shardRecoveries' });
     expect(failure).toBeUndefined();

@@ -5,6 +5,7 @@ import { LIST_FLAVOURS, type ListSwarm } from './lists/swarm.js';
 import type { Random } from './random.js';
 import type { Readers } from './reader.js';
 import { type HandOver, replays } from './replays.js';
+import { type SharingSwarm, sharing } from './sharing.js';
 import { slowNetwork } from './slow-network.js';
 import type { SpreadSwarm } from './spread.js';
 import { spreadFlavours } from './spread-swarm.js';
@@ -68,6 +69,8 @@ export interface Swarm {
   readonly withoutDirectory?: number;
   /** If it is set, processes open and close instead of failing. See `life-cycles.ts`. */
   readonly storage?: Storage;
+  /** If it is set, further processes wait for the lock of each directory. See `sharing.ts`. */
+  readonly sharing?: SharingSwarm;
   /** If it is set, each shard is on only some members. See `spread.ts`. */
   readonly spread?: SpreadSwarm | undefined;
   /** If it is set, a platform starts processes that find each other by a list of peers. See `lists/`. */
@@ -461,6 +464,7 @@ const ALL_FLAVOURS = {
     anyFaults: (random): Swarm => addHostFaults(drawOrdinary(random), random),
   }),
   busyUsurpers,
+  sharing: (random: Random): Partial<Swarm> => ({ ...brisk(random), ...sharing(random, only) }),
   slowNetwork,
   replays: (random: Random): Partial<Swarm> => ({ ...brisk(random), ...replays(random) }),
 };

@@ -36,6 +36,7 @@ import { Recoveries } from './recoveries.js';
 import { Releases } from './releases.js';
 import type { VirtualReplica } from './replica.js';
 import { Scheduler } from './scheduler.js';
+import { Sharing } from './sharing.js';
 import { Spread } from './spread.js';
 import { swarmOf } from './stage.js';
 import { addHostFaults, drawSwarm, type Flavour, type Swarm, withReaders } from './swarm.js';
@@ -76,6 +77,7 @@ export class World {
   readonly recoveries: Recoveries | undefined;
   readonly messages: Messages | undefined;
   readonly deployment: Deployment | undefined;
+  readonly sharing: Sharing | undefined;
   /** Also those that have lost their data. The next one has the next id. */
   readonly peers: Peer[] = [];
   /** Of all processes, also of those that have ended. */
@@ -128,6 +130,7 @@ export class World {
     this.recoveries = this.swarm.spread?.losesMajority ? new Recoveries(this) : undefined;
     this.messages = this.swarm.spread?.hasEvents ? new Messages(this) : undefined;
     this.deployment = this.swarm.lists && new Deployment(this, this.swarm.lists);
+    this.sharing = this.swarm.sharing && new Sharing(this, this.swarm.sharing);
     this.truths = Array.from({ length: this.swarm.shards }, () => ({
       elections: new Elections(),
       logs: new Logs(),
@@ -202,7 +205,7 @@ export class World {
 
   /** Starts a process of a peer, with its callers. */
   start(peer: Peer): void {
-    if (peer.isGone) return;
+    if (peer.isGone || this.sharing?.isLocked(peer)) return;
     peer.start();
     const { process } = peer;
     if (process === undefined) return;

@@ -1,0 +1,71 @@
+/** Deliberate defects in the take-over of a directory (section 2.24). */
+
+import { Barriers } from '../../src/cluster/shard/barriers.js';
+import { ShardHost } from '../../src/cluster/shard/shard-host.js';
+import { TakeOver } from '../../src/cluster/sharing/take-over.js';
+import { ShardWorker } from '../../src/cluster/worker/shard-worker.js';
+import { type Defect, replace } from './defect.js';
+
+const SINGLE = { peers: 1, sharing: { waiting: 2, noticeMs: 1, isGentle: false } } as const;
+
+export const SHARING_DEFECTS = {
+  'take-over-without-barrier': {
+    text: 'W3: the process that takes over reports no promise, as if its id were new',
+    symptom: /lease exclusivity|read lease/,
+    install: () =>
+      replace(ShardWorker.prototype, 'begin', (original) => {
+        return function (this: ShardWorker, founded, kept) {
+          return original.call(this, kept === undefined ? founded : { ...founded, restarted: false }, kept);
+        };
+      }),
+    flavour: 'sharing',
+    swarm: SINGLE,
+  },
+  'take-over-forgets-reads': {
+    text: 'W4: the open read barriers end with the run as a replica',
+    symptom: /liveness: .* reads/,
+    install: () =>
+      replace(ShardHost.prototype, 'suspend', (original) => {
+        return function (this: ShardHost) {
+          return { ...original.call(this), barriers: new Barriers(1) };
+        };
+      }),
+    flavour: 'sharing',
+    swarm: SINGLE,
+  },
+  'take-over-forgets-vote': {
+    text: 'W3: the member continues with the term of the replica, and without the vote on the disk',
+    symptom: /one vote per term|monotone term|higher term than the stored|follows term/,
+    install: () => replace(TakeOver.prototype, 'hardStateOf', () => (_, term) => ({ term, vote: 0 })),
+    flavour: 'sharing',
+    swarm: { peers: 3 },
+  },
+  'take-over-keeps-older-term': {
+    text: 'W5: the term on the disk is not raised to that of the replica',
+    symptom: /higher term than the stored/,
+    install: () => replace(TakeOver.prototype, 'hardStateOf', () => (stored) => stored),
+    flavour: 'sharing',
+    swarm: { peers: 3 },
+  },
+  'take-over-drops-later-entries': {
+    text: 'W5: the log continues after the last applied entry, although the disk has acknowledged later ones',
+    symptom: /state machine safety|leader completeness|LOST_STATE/,
+    install: () =>
+      replace(TakeOver.prototype, 'storeApplied', (original) => {
+        return async function (this: TakeOver, kept, storage) {
+          const { stored, state } = await original.call(this, kept, storage);
+          const entries = stored.entries.filter(({ index }) => index <= kept.replicated.applied);
+          return { stored: { ...stored, entries }, state };
+        };
+      }),
+    flavour: 'sharing',
+    swarm: SINGLE,
+  },
+  'take-over-stores-nothing': {
+    text: 'W5: the applied entries that the disk lacks are not written',
+    symptom: /W5: the log contains the last applied entry/,
+    install: () => replace(TakeOver.prototype, 'missingEntries', () => () => []),
+    flavour: 'sharing',
+    swarm: { peers: 3 },
+  },
+} as const satisfies Readonly<Record<string, Defect>>;

@@ -1,0 +1,131 @@
+/** Processes that share the directory of a peer, and take over when its process has ended (section 2.24). */
+import type { Death } from './disk.js';
+import { Peer } from './peer.js';
+import type { Process } from './process.js';
+import type { Random } from './random.js';
+import type { FaultKind, Swarm } from './swarm.js';
+import type { World } from './world.js';
+
+/** How the directories of a schedule are shared. */
+export interface SharingSwarm {
+  /** The number of processes that wait for the lock of each directory. */
+  readonly waiting: number;
+  /** Mean time until a waiting process notices that the lock is free. */
+  readonly noticeMs: number;
+  /** Whether the faults are so short that no call of a surviving process may fail. */
+  readonly isGentle: boolean;
+}
+
+/** Returns the flavour `sharing`. `only` creates the weights of the faults. */
+export function sharing(
+  random: Random,
+  only: (chosen: Partial<Record<FaultKind, number>>) => Swarm['weights'],
+): Partial<Swarm> {
+  const isGentle = random.chance(0.3);
+  const harsh = {
+    powerFailure: 0.3,
+    isolate: 1,
+    cutPair: 1,
+    heal: 2,
+    slowDisk: 0.5,
+    campaign: 0.5,
+    tug: 0.3,
+    transfer: 0.3,
+  };
+  return {
+    peers: random.pick([1, 1, 3, 3, 3]),
+    shards: random.pick([1, 1, 2]),
+    limits: {},
+    clients: 1,
+    thinkMs: random.pick([5, 20]),
+    snapshotLogBytes: random.pick([1_500, 5_000, 1e9]),
+    apply: { slowChance: random.pick([0, 0, 0.1]), slowMs: 3 },
+    readers: { thinkMs: 30, writeShare: 0.3 },
+    faultsMs: 3_000,
+    faultEveryMs: random.pick([40, 150]),
+    buggify: isGentle ? 0 : random.pick([0, 0.3]),
+    weights: only({ kill: 2, pause: isGentle ? 0.3 : 1, ...(!isGentle && harsh) }),
+    sharing: { waiting: random.pick([1, 2]), noticeMs: random.pick([1, 5, 50]), isGentle },
+  };
+}
+
+/** The kernel's locks of all directories, and the process manager that keeps some processes waiting for each. */
+export class Sharing {
+  takeOvers = 0;
+  readonly #world: World;
+  readonly #swarm: SharingSwarm;
+  /** By member: the process that has the lock, but still ends its run as a replica. */
+  readonly #switching = new Map<Peer, Process>();
+
+  constructor(world: World, swarm: SharingSwarm) {
+    this.#world = world;
+    this.#swarm = swarm;
+  }
+
+  /** Called when the first processes have started. */
+  start(): void {
+    for (const member of [...this.#world.peers]) this.#watch(member);
+  }
+
+  /** Whether a waiting process has got the lock of `member`, so that no new process can start with its directory. */
+  isLocked(member: Peer): boolean {
+    return this.#switching.has(member);
+  }
+
+  /** The process of `peer` ends. A power failure ends all processes of its host. */
+  ended(peer: Peer, death: Death): void {
+    this.#switching.get(peer)?.end();
+    this.#switching.delete(peer);
+    if (death === 'kill') return;
+    for (const waiting of this.#waitingFor(peer)) {
+      waiting.end('kill');
+      this.#world.network.ended(waiting.id);
+    }
+  }
+
+  #waitingFor(member: Peer): Peer[] {
+    return this.#world.peers.filter((peer) => peer.sharesWith === member && !peer.isGone);
+  }
+
+  #watch(member: Peer): void {
+    const { scheduler, random, peers } = this.#world;
+    scheduler.after(random.around(this.#swarm.noticeMs), () => {
+      if (this.#world.isCalm) return;
+      this.#watch(member);
+      const waiting = this.#waitingFor(member);
+      if (member.isAlive && waiting.length < this.#swarm.waiting) {
+        const peer = new Peer(this.#world, peers.length + 1, `${member.name}-${peers.length + 1}`, member);
+        peers.push(peer);
+        this.#world.start(peer);
+        this.#world.network.started(peer.id);
+      } else if (!member.isAlive && waiting.length > 0) {
+        const peer = random.pick(waiting);
+        peer.process?.enter('timers', () => this.#tryLock(peer, member));
+      }
+    });
+  }
+
+  /** Does what `src/cluster/app/peer.ts` and `src/cluster/worker/worker.ts` do around the real take-over of the shards. */
+  #tryLock(replica: Peer, member: Peer): void {
+    const { network, truths, isCalm } = this.#world;
+    const { process } = replica;
+    const hasData = truths.every((_, shard) => replica.host(shard)?.ready);
+    if (isCalm || process === undefined || !hasData || member.isAlive || this.isLocked(member)) return;
+    this.#world.trace(() => `${replica.id} takes over from ${member.id}`);
+    this.takeOvers++;
+    this.#switching.set(member, process);
+    process.worker.endReadLeases();
+    // Both ends notice at once that the connections are closed. They do not return, because the replica is gone.
+    network.started(replica.id);
+    replica.process = undefined;
+    replica.isGone = true;
+    const switched = process.takeOver(member, () => {
+      this.#switching.delete(member);
+      const founded = member.adopt(process);
+      network.started(member.id);
+      this.#world.onRare(member);
+      return founded;
+    });
+    switched.catch((error) => this.#world.failed(error));
+  }
+}
