@@ -64,6 +64,9 @@ describe('a second process', () => {
     const first = await workers.start();
     await first.ask('call', 'SET', 'k', 'v');
     first.signal('SIGSTOP');
+    await expect(open({ dir: workers.dir, openTimeoutMs: 3_000 })).rejects.toThrow(
+      /has the lock .* does not reply/,
+    );
     await using store = await open({ dir: workers.dir, on: { directory: () => void first.kill() } });
     expect(await store.get('k')).toBe('v');
   });

@@ -31,10 +31,11 @@ export const SHARING_DEFECTS = {
         };
       }),
     flavour: 'sharing',
-    swarm: SINGLE,
+    // The reads pile up while no process has the lock.
+    swarm: { peers: 1, pendingMax: 8, faultsMs: 1_000, sharing: { ...SINGLE.sharing, noticeMs: 50 } },
   },
   'take-over-forgets-vote': {
-    text: 'W3: the member continues with the term of the replica, and without the vote on the disk',
+    text: 'W3: the member continues with the term of the replica, even if the disk has a higher one with a vote',
     symptom: /one vote per term|monotone term|higher term than the stored|follows term/,
     install: () => replace(TakeOver.prototype, 'hardStateOf', () => (_, term) => ({ term, vote: 0 })),
     flavour: 'sharing',

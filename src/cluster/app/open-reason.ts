@@ -190,7 +190,7 @@ function stateOf(member: PeerInfo, { name: own, id: ownId, peers, refusal }: Ope
   const { name, address, up, hasVote, error = 'no answer' } = member;
   const isRunning = peers.some((peer) => peer.name === name && peer.up);
   const isSelf = name === own && (!up || member.id === ownId || member.isEmpty === true);
-  const label = isSelf ? `${name} (this process)` : `${name} (${address})`;
+  const label = isSelf ? `${name} (this process)` : `${name} (${address || 'no address'})`;
   if (up) return `${label} ${hasVote ? 'runs and has its vote' : 'runs'}`;
   if (isRunning) return `${label} runs without ${hasVote ? 'its former vote' : 'a vote'}`;
   return `${label} cannot be reached: ${error === refusal?.message ? 'refused' : error}`;
