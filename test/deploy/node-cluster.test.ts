@@ -59,7 +59,7 @@ test('a worker that stops takes no connection with it, although the primary is s
   await expect.poll(() => isAlive(stopping), WAIT).toBe(false);
 });
 
-test('three machines with two workers each form a cluster, and continue after SIGTERM for one', LONG, async () => {
+test('three machines form a cluster, and continue after SIGTERM for one', LONG, async () => {
   const peers = Object.entries(await freePeers(['a', 'b', 'c']));
   const shared = { HOLDFAST_PEERS: peers.map((peer) => peer.join('=')).join(), HOLDFAST_SECRET: 'shared' };
   const machines = await Promise.all(

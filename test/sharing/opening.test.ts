@@ -59,15 +59,15 @@ describe('a second process', () => {
     await vi.waitFor(async () => expect((await store.status()).peers[0]?.name).toBe('renamed'), SOON);
   });
 
-  test('opens the directory itself if the first one dies before it has sent the data', async () => {
+  test('says that the first one does not reply, and opens the directory itself when that one dies', async () => {
     await using workers = new Workers();
     const first = await workers.start();
     await first.ask('call', 'SET', 'k', 'v');
     first.signal('SIGSTOP');
-    await expect(open({ dir: workers.dir, openTimeoutMs: 3_000 })).rejects.toThrow(
-      /has the lock .* does not reply/,
-    );
-    await using store = await open({ dir: workers.dir, on: { directory: () => void first.kill() } });
+    const waiting = ({ reason }: { reason: string }) => {
+      if (/has the lock .* does not reply/.test(reason)) void first.kill();
+    };
+    await using store = await open({ dir: workers.dir, on: { waiting } });
     expect(await store.get('k')).toBe('v');
   });
 
