@@ -20,6 +20,8 @@ const KEYS: Readonly<Record<Size, number>> = {
   full: 1_000_000,
 };
 const READ_MS: Readonly<Record<Size, number>> = { tiny: 100, quick: 500, default: 2_000, full: 3_000 };
+/** Several heartbeats, because a process asks for its read lease in the reply to one. */
+const WARM_UP_MS = 1_000;
 /** How long the survivors write before and after a kill. */
 const AROUND_KILL_MS = 500;
 
@@ -73,7 +75,7 @@ export const sharedDirectory: Question = {
     const measureReads = async (name: string, worker: Worker): Promise<void> => {
       context.progress(name);
       // The first round compiles the loop, and gets the read lease.
-      await worker.call('read', READ_MS[context.size] / 2);
+      await worker.call('read', WARM_UP_MS);
       reads(system(name), undefined, await worker.call('read', READ_MS[context.size]));
     };
     await context.attempt('holdfast', async () => {
