@@ -28,6 +28,9 @@ export function reasonToYield(process: Hello, rival: Hello): HoldfastError | und
     );
   }
   if (isTwin || own.recoveredFrom === rival.clusterId) return undefined;
+  // A replica takes its cluster for working until the last reports of the leaders are two seconds old. Within that time, all
+  // voters can have died and their successors can have founded a cluster. Only a living voter shows that this has not happened.
+  if (!other.isVoter) return undefined;
   const isYounger =
     (own.foundedAtMs - other.foundedAtMs || process.clusterId.localeCompare(rival.clusterId)) > 0;
   const hasLost = isInPlaceOf(own, other) && (isYounger || !isInPlaceOf(other, own));

@@ -21,6 +21,8 @@ export interface Answer {
   readonly shards: readonly (Position | null)[];
   /** With a fixed list: its addresses, and those of the voters in its logs. The round needs their answers, too. */
   readonly addresses: readonly string[];
+  /** The highest term of the cluster when it admitted this process. Missing if no roll call had been held by then. */
+  readonly admittedInTerm?: Term | undefined;
 }
 
 /** Asks for the vote of a process that has answered with `position` (rule L3). `roll` has the processes of the round. */
@@ -36,6 +38,7 @@ export interface Call {
 export type RollCallMessage =
   | { readonly type: 'ask'; readonly round: number }
   | { readonly type: 'answer'; readonly round: number; readonly answer: Answer }
+  | { readonly type: 'admission'; readonly term: Term }
   | Call
   | { readonly type: 'vote'; readonly subject: Subject; readonly term: Term };
 
@@ -57,6 +60,8 @@ function isValid(message: RollCallMessage): boolean {
       return isCount(message.round);
     case 'answer':
       return isCount(message.round) && isAnswer(message.answer);
+    case 'admission':
+      return isCount(message.term);
     case 'call':
       return isBallot(message) && isPosition(message.position) && isListOf(message.roll, isCount);
     case 'vote':
@@ -72,6 +77,7 @@ function isAnswer(answer: Answer | undefined): boolean {
     [answer?.hasRecord, answer?.isOpen, answer?.mayLead].every((flag) => typeof flag === 'boolean') &&
     answer !== undefined &&
     isOptionalPosition(answer.founding) &&
+    isCount(answer.admittedInTerm ?? 0) &&
     isListOf(answer.shards, isOptionalPosition) &&
     isListOf(answer.addresses, (address) => typeof address === 'string')
   );

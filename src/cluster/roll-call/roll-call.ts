@@ -12,6 +12,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { ShardId } from '../../engine/router.js';
+import { rollCallGenerationOf } from '../../raft/generation.js';
 import type { MemberId, Milliseconds, Position, Term } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 import type { PeerList } from '../members/peer-list.js';
@@ -104,6 +105,7 @@ export class RollCall {
   /** The shards in which this process has voted, until they have a leader. */
   readonly #voted = new Set<ShardId>();
   #foundingTerm: Term = 0;
+  #admittedInTerm: Term | undefined;
   #wait: RollCallWait | undefined;
   #cancelTimer: (() => void) | undefined;
   #isRunning = false;
@@ -145,11 +147,25 @@ export class RollCall {
     );
   }
 
+  /**
+   * L3: tells a process the highest term of the cluster, just before it gets the founding record. `terms` are those of the
+   * shards of this process.
+   *
+   * Suppose that all others die before the new process has heard a leader. Its own term is 0, so its roll call would begin the
+   * first generation once more. A replica could have other entries with the same indexes and terms, and would take them for equal.
+   */
+  admit(to: MemberId, terms: readonly Term[]): void {
+    const term = Math.max(this.#admittedInTerm ?? 0, ...terms);
+    if (rollCallGenerationOf(term) > 0) this.#send(to, { type: 'admission', term });
+  }
+
   /** Handles a message of a connected process. */
   receive(from: MemberId, message: RollCallMessage): void {
     if (!this.#isRunning) return;
     if (message.type === 'ask') this.#send(from, { ...message, type: 'answer', answer: this.#answer() });
     else if (message.type === 'call') this.#vote(from, message);
+    else if (message.type === 'admission')
+      this.#admittedInTerm = Math.max(this.#admittedInTerm ?? 0, message.term);
     else if (message.type === 'vote') this.#count(from, message);
     else if (message.round === this.#round?.number && this.#round.askedAtMs.has(from)) {
       const { answers, askedAtMs } = this.#round;
@@ -172,6 +188,7 @@ export class RollCall {
       founding: this.#positionIn('founding') ?? null,
       shards: Array.from({ length: shardCount }, (_, id) => this.#positionIn(id) ?? null),
       addresses: this.#requiredAddresses(),
+      admittedInTerm: this.#admittedInTerm,
     };
   }
 
@@ -314,7 +331,8 @@ export class RollCall {
     const eligible = new Map([...positions].filter(([id]) => roll.get(id)?.mayLead));
     const own = positions.get(self);
     if (own === undefined || this.#rules.candidateOf(eligible) !== self) return;
-    const call = { type: 'call', subject, term: this.#rules.termAfter(positions), roll: ids } as const;
+    const terms = [...positions].map(([id, { term }]) => Math.max(term, roll.get(id)?.admittedInTerm ?? 0));
+    const call = { type: 'call', subject, term: this.#rules.termAfter(terms), roll: ids } as const;
     if (!this.#enter({ ...call, position: own })) return;
     this.#calls.set(subject, { ...call, votes: new Set() });
     for (const [id, position] of positions) if (id !== self) this.#send(id, { ...call, position });

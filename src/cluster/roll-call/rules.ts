@@ -27,8 +27,8 @@ export class RollCallRules {
   }
 
   /** L3: returns the term of the votes. It is in a new generation, so that the fence of rule L4 applies to each voter. */
-  termAfter(positions: Positions): Term {
-    return nextRollCallTerm(Math.max(...[...positions.values()].map(({ term }) => term)));
+  termAfter(terms: readonly Term[]): Term {
+    return nextRollCallTerm(Math.max(...terms));
   }
 
   /**

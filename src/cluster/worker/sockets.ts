@@ -396,6 +396,8 @@ export class Sockets implements Network {
 
   /** Sends the founding record. */
   sendFounding(to: MemberId, founding: FoundingRecord): void {
+    const terms = this.#owner.status().map(({ term }) => term);
+    this.listed.rollCall.admit(to, terms);
     this.#link?.send(to, 'control', encodeJson(FrameKind.founding, founding));
     // The receiver drops the members that it has heard before, because they could be those of another cluster.
     this.#reportNews();

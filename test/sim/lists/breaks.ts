@@ -1,6 +1,7 @@
 /** Deliberate defects in the roll call, and in the rules that keep the votes on listed processes. */
 import { Membership } from '../../../src/cluster/members/membership.js';
 import { Succession } from '../../../src/cluster/members/succession.js';
+import { RollCall } from '../../../src/cluster/roll-call/roll-call.js';
 import { Round } from '../../../src/cluster/roll-call/round.js';
 import { RollCallRules } from '../../../src/cluster/roll-call/rules.js';
 import { Barriers } from '../../../src/cluster/shard/barriers.js';
@@ -83,11 +84,14 @@ export const LIST_DEFECTS = {
   'next-term-for-roll-call': {
     text: 'L3: the votes are in the next term instead of the next generation',
     symptom: TWO_LEADERS,
-    install: decides(
-      'termAfter',
-      (positions) => Math.max(...[...positions.values()].map(({ term }) => term)) + 1,
-    ),
+    install: decides('termAfter', (terms) => Math.max(...terms) + 1),
     swarm: LIST_SCENARIOS.unheardWinner,
+  },
+  'generation-used-twice': {
+    text: 'L3: a process that is admitted does not learn the terms of earlier roll calls',
+    symptom: /election safety/,
+    install: () => replace(RollCall.prototype, 'admit', NOTHING),
+    swarm: LIST_SCENARIOS.unawareHeirs,
   },
   'newcomers-not-admitted': {
     text: 'L3: an empty process gets no founding record while the cluster has no leader, and so cannot vote',

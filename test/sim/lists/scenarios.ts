@@ -309,6 +309,38 @@ export const LIST_SCENARIOS = {
       for (const peer of dead) script.deployment.replace(peer);
     },
   }),
+  /** After one roll call, all voters die. Their successors have the founding record, but have not heard a leader. */
+  unawareHeirs: scenario({
+    play: async (script) => {
+      const { deployment } = script;
+      script.crash(...script.byRole.slice(0, 2));
+      await script.open(2);
+      const voters = deployment.listed;
+      const heirs = voters.map(() => deployment.add());
+      script.allow((message) => heirs.every((heir) => avoids(heir)(message)));
+      await script.wait(ROLL_CALL_MS, () =>
+        heirs.every(({ process }) => process?.listed?.membership.hasRecord),
+      );
+      script.crash(...voters);
+    },
+  }),
+  /** All voters start again and found a cluster, while a replica still has fresh reports of the dead leader. */
+  trustingReplica: scenario(
+    {
+      isFixed: true,
+      replicas: 1,
+      play: async (script) => {
+        const { deployment, world } = script;
+        const [voters, replica] = [deployment.listed, deployment.running.at(-1) as Peer];
+        script.crash(...voters);
+        await script.opened(voters.map((voter) => deployment.replace(voter)));
+        // The replica dials one address again, while its other connections still look open.
+        world.network.close(replica.id, (voters[0] as Peer).id);
+        await script.wait(500);
+      },
+    },
+    SILENT_DEATHS,
+  ),
   /** One voter dies, and there is a spare. */
   deadVoter: scenario({ processes: 4, play: async (script) => script.crash(script.byRole[1] as Peer) }),
   /** The old processes close as soon as the new ones are open, and have less time for it than the list needs. */
