@@ -8,7 +8,7 @@ import { ROLLOUTS, scale } from './rollouts.js';
 import { type DiscoveryResult, type DiscoveryRound, runDiscoveryRound } from './round.js';
 
 /** A round mostly waits for DNS, so several run at once, each in its own network. */
-const ROUNDS_AT_ONCE = 2;
+const ROUNDS_AT_ONCE = 3;
 
 interface Part extends Pick<DiscoveryRound, 'durable' | 'hasDefaults' | 'killsAll'> {
   /** The default number of steps. */
@@ -44,7 +44,7 @@ async function measure(cluster: DiscoveredCluster): Promise<void> {
 export const DISCOVERY_PARTS = {
   kills: { steps: 24, stepsPerRound: 8, step: killAndRecover, killsAll: true },
   'kills-with-dir': { steps: 8, stepsPerRound: 8, step: killAndRecover, killsAll: true, durable: true },
-  rollouts: { steps: 200, stepsPerRound: 25, step: rollOut },
+  rollouts: { steps: 200, stepsPerRound: 20, step: rollOut },
   'rollouts-with-dir': { steps: 20, stepsPerRound: 10, step: rollOut, durable: true },
   scaling: {
     steps: 4,

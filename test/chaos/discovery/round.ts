@@ -14,6 +14,8 @@ import { forgetPermittedLosses } from './losses.js';
 const SHORT = { listLagMs: 2_000, delayMs: 400, ttlMs: 200 } as const;
 /** The TTL is that of CoreDNS in a cluster of kubeadm. */
 const REALISTIC = { listLagMs: DISCOVERY_DEFAULTS.listLagMs, delayMs: 1_000, ttlMs: 30_000 } as const;
+/** With these options, a new process loads snapshots. Otherwise it applies the whole log of the round. */
+const EVEN_SEED_OPTIONS = { shards: 3, snapshotLogBytes: 100_000 } as const;
 /** The time that a cluster gets to return, beyond twice the lag of its list. */
 const RECOVERY_MS = 40_000;
 /** Light enough for twenty processes on two processors. Without ioredis, the calls begin as soon as a store is open. */
@@ -23,7 +25,7 @@ const WITNESS_KEY = 'before the last kill';
 
 /** Options of a round. */
 export interface DiscoveryRound {
-  /** Selects the victims and the delays. With an even seed, the cluster has three shards. */
+  /** Selects the victims and the delays. With an even seed, the cluster has three shards and frequent snapshots. */
   readonly seed: number;
   /** Whether each process has a directory. */
   readonly durable?: boolean;
@@ -55,7 +57,7 @@ export async function runDiscoveryRound(round: DiscoveryRound): Promise<Discover
   await using second = await LateNameServer.start(machines, NAME_SERVERS[1] ?? '');
   await using platform = new Platform(LOAD);
   const nameServers = [first, second];
-  const options = hasDefaults ? {} : { listLagMs, ...(seed % 2 === 0 && { shards: 3 }) };
+  const options = hasDefaults ? {} : { listLagMs, ...(seed % 2 === 0 && EVEN_SEED_OPTIONS) };
   const [random, patienceMs] = [new SeededRandom(seed), 2 * listLagMs + RECOVERY_MS];
   const cluster = new DiscoveredCluster({
     platform,
