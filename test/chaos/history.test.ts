@@ -93,9 +93,10 @@ describe('after the loss of a majority', () => {
   const first = [ofDead(write('a', 1, 0, 1)), write('b', 2, 2, 3), read('b', 2, 4, 5)];
   const last = ofDead(write('c', 3, 6, 7));
 
-  test.each<[string, string, string, Call[]]>([
+  test.each<[string, string, string | undefined, Call[]]>([
     ['passed', 'the last write of a dead process is lost', 'a b', [last, ofDead(read('c', 3, 8, 9))]],
     ['passed', 'the last write of a dead process is kept', 'a b c', [last]],
+    ['passed', 'a survivor has read it, and the run ends early', undefined, [last, read('c', 3, 8, 9)]],
     ['failed', 'a survivor has read the lost write', 'a b', [last, read('c', 3, 8, 9)]],
     ['failed', 'a write of a survivor is lost', 'a b', [write('c', 3, 6, 7)]],
     ['failed', 'the last write of a dead process is doubled', 'a b c c', [last]],
@@ -111,8 +112,8 @@ describe('after the loss of a majority', () => {
   ])('a history has %s if %s', async (verdict, _, final, calls) => {
     const history = new History(0);
     for (const call of [...first, ...calls]) history.add(call);
-    const finals: Record<string, string> = { k: final, m: 'd' };
-    await history.finish(async (keys) => keys.map((key) => finals[key] ?? null));
+    const finals: Record<string, string | undefined> = { k: final, m: 'd' };
+    if (final !== undefined) await history.finish(async (keys) => keys.map((key) => finals[key] ?? null));
     forgetPermittedLosses(history, { atMs: 10, survivors: new Set(['a']), gone: new Set(['dead']) });
     expect((await judge(history)).verdict).toBe(verdict);
   });

@@ -14,7 +14,7 @@ export interface MajorityLoss {
 const hashTagOf = ({ key }: Call): string => /^\{.*?\}/.exec(key)?.[0] ?? '';
 
 /**
- * Removes the calls that the promise does not cover from a finished history, so that the checkers can judge the others as
+ * Removes the calls that the promise does not cover from a history, so that the checkers can judge the others as
  * strictly as ever. Returns the number of acknowledged writes that were lost.
  *
  * All calls of the survivors stay. A survivor that has completed a write or an `open()` has the log of that shard up to
@@ -34,8 +34,10 @@ export function forgetPermittedLosses(history: History, { atMs, survivors, gone 
   let lost = 0;
   for (const { reads, writes, final } of history.keys.values()) {
     reads.splice(0, reads.length, ...reads.filter((read) => !isAtRisk(read)));
-    for (const write of writes.values()) {
-      if (isAtRisk(write) && !final?.includes(write.id) && writes.delete(write.id)) lost++;
+    for (const write of [...writes.values()].filter(isAtRisk)) {
+      // A run that has ended early has no final values, so each of these writes may or may not have been kept.
+      if (final === undefined) writes.set(write.id, { ...write, outcome: 'unknown', length: 0 });
+      else if (!final.includes(write.id) && writes.delete(write.id)) lost++;
     }
   }
   return lost;

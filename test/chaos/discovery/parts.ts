@@ -48,7 +48,7 @@ export const DISCOVERY_PARTS = {
   'rollouts-with-dir': { steps: 20, stepsPerRound: 10, step: rollOut, durable: true },
   scaling: {
     steps: 4,
-    stepsPerRound: 2,
+    stepsPerRound: 4,
     step: (cluster) => cluster.timed('3 to 10 to 3', () => scale(cluster)),
   },
   times: { steps: 1, stepsPerRound: 1, step: measure, hasDefaults: true },
