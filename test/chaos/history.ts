@@ -137,7 +137,8 @@ export const isOk = (call: Call): boolean => call.outcome === 'ok';
 /** Whether a call has a reply. The reads at the start of a process cannot fail, so they do not count. */
 export const isServed = (call: Call): boolean => isOk(call) && call.way !== AT_OPEN;
 
-function describeCall(call: Call, zeroMs: number): string {
+/** Returns a call in words. Times count from `zeroMs`. */
+export function describeCall(call: Call, zeroMs: number): string {
   const seconds = (ms: number) => ((ms - zeroMs) / 1_000).toFixed(4);
   const reply = isOk(call) ? `length ${call.length}` : (call.error ?? 'no reply');
   const facts = [call.id, reply, `${seconds(call.beganMs)} to ${seconds(call.endedMs)} s`];

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import type { OpenOptions } from 'holdfast';
 import { temporaryDirectory } from '../support/cluster.js';
 import { PeerProcess } from '../support/processes.js';
-import { AT_OPEN, type Call, History, isOk, nowMs } from './history.js';
+import { AT_OPEN, type Call, describeCall, History, isOk, nowMs } from './history.js';
 import { readKeys } from './holdfast.js';
 import { judge } from './judge.js';
 import { type ClientOptions, PERIOD_MS } from './system.js';
@@ -102,7 +102,7 @@ export class Platform implements AsyncDisposable {
     const { calls } = this.history;
     const failed = calls
       .filter((call) => !isOk(call) && !mayFail(call.error ?? ''))
-      .map(({ way, peer, error = 'no reply' }) => `${way} on ${peer}: ${error}`);
+      .map((call) => `${call.key}: failed call: ${describeCall(call, this.history.zeroMs)}`);
     const { verdict, violations, illegal } = await judge(this.history);
     const rejected =
       verdict === 'passed' ? [] : [`the history is ${verdict}; porcupine-rs rejects [${illegal}]`];
