@@ -6,8 +6,9 @@ import { Round } from '../../../src/cluster/roll-call/round.js';
 import { RollCallRules } from '../../../src/cluster/roll-call/rules.js';
 import { Barriers } from '../../../src/cluster/shard/barriers.js';
 import { ShardHost } from '../../../src/cluster/shard/shard-host.js';
+import { MemberService } from '../../../src/cluster/worker/member-service.js';
 import { Sockets } from '../../../src/cluster/worker/sockets.js';
-import { revisionOf } from '../../../src/raft/configuration.js';
+import { type Member, revisionOf } from '../../../src/raft/configuration.js';
 import { Promises } from '../../../src/raft/lease.js';
 import { Raft } from '../../../src/raft/raft.js';
 import { type Defect, eachLog, replace, replaceGetter, rules } from '../defect.js';
@@ -170,6 +171,26 @@ export const LIST_DEFECTS = {
         };
       }),
     swarm: LIST_SCENARIOS.deadVoter,
+  },
+  'votes-on-one-host': {
+    text: 'C8: the leader leaves the votes where they are for as long as all voters run',
+    symptom: /could be in more/,
+    install: () =>
+      replace(Succession.prototype, 'next', (original) => {
+        const first = new Map<number, readonly Member[]>();
+        return function (this: Succession) {
+          const next = original.call(this);
+          if (!first.has(next.length)) first.set(next.length, next);
+          return first.get(next.length) ?? next;
+        };
+      }),
+    swarm: LIST_SCENARIOS.furtherHosts,
+  },
+  'unsafe-close-unreported': {
+    text: 'C12: close() reports success although the vote was not passed on',
+    symptom: /no loss by one crash/,
+    install: () => replace(MemberService.prototype, 'request', () => async () => ({ done: true })),
+    swarm: LIST_SCENARIOS.closeThenCrash,
   },
   'open-before-listed': {
     text: 'C13: open() resolves before the process has found its own address',

@@ -23,6 +23,8 @@ export class NameServer {
   onQuestion: (peer: Peer) => void = () => {};
   /** Is added to the time that each answer takes. */
   latencyMs = 0;
+  /** The number of hosts on which the next processes can start. */
+  hosts: number;
   readonly #world: World;
   readonly #swarm: ListSwarm;
   readonly #records: Record[] = [];
@@ -35,13 +37,14 @@ export class NameServer {
   constructor(world: World, swarm: ListSwarm) {
     this.#world = world;
     this.#swarm = swarm;
+    this.hosts = swarm.hosts;
   }
 
   /** Returns an address for a process that starts, and lists it. It can be that of a process that has just ended. */
   assign(): string {
     const { random, scheduler } = this.#world;
     const reused = random.chance(this.#swarm.reuse) ? this.#free.pop() : undefined;
-    const address = reused ?? `10.0.0.${random.int(1, this.#swarm.hosts)}:${7_000 + ++this.#ports}`;
+    const address = reused ?? `10.0.0.${random.int(1, this.hosts)}:${7_000 + ++this.#ports}`;
     this.#records.push({ address, fromMs: scheduler.now, untilMs: Number.POSITIVE_INFINITY });
     return address;
   }

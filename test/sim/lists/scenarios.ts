@@ -341,6 +341,26 @@ export const LIST_SCENARIOS = {
     },
     SILENT_DEATHS,
   ),
+  /** One voter lags, so that the second one cannot pass its vote on when it closes. Then the leader dies. */
+  closeThenCrash: scenario({
+    closeTimeoutMs: 500,
+    play: async (script) => {
+      const [leader, second, behind] = script.byRole as Three;
+      script.allow(avoids(behind));
+      await writeAmong(script, [leader]);
+      await script.close([second]);
+      script.crash(leader);
+      script.deployment.add();
+      script.deployment.add();
+    },
+  }),
+  /** The founders share one host, and further processes start on others. */
+  furtherHosts: scenario({
+    play: async (script) => {
+      script.deployment.names.hosts = 100;
+      await script.open(2);
+    },
+  }),
   /** One voter dies, and there is a spare. */
   deadVoter: scenario({ processes: 4, play: async (script) => script.crash(script.byRole[1] as Peer) }),
   /** The old processes close as soon as the new ones are open, and have less time for it than the list needs. */
