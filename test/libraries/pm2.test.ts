@@ -148,7 +148,8 @@ test(`four workers of the example service survive ${ROUNDS} reloads and ${ROUNDS
 }, async () => {
   const { guide, port } = await withPm2();
   const dir = join(guide.cwd, 'data');
-  guide.env.HOLDFAST_DIR = dir;
+  // With a short log, snapshots meet the take-overs, and a new worker has few scripts to replay.
+  Object.assign(guide.env, { HOLDFAST_DIR: dir, HOLDFAST_SNAPSHOT_LOG_BYTES: '256kb' });
   let errors = '';
   onTestFailed(() => console.log(errors));
   let started = 0;

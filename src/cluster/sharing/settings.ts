@@ -16,6 +16,8 @@ export function replicaSettingsOf(settings: WorkerSettings, { members }: StoredI
     role: 'replica',
     dir: undefined,
     listen: undefined,
+    // Its cluster has directories, and so no roll call. A replica without `dir` would otherwise expect one.
+    recovery: 'manual',
     // The only voter is unreachable during each take-over. That is a failover, which calls wait for even with `failFast`.
     failFast: settings.failFast && members.length > 1,
   };
