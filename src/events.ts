@@ -156,6 +156,12 @@ export interface StoreEvents {
    * scheduled backups. A process that finds the directory unused emits nothing.
    */
   directory: [{ readonly hasLock: boolean }];
+  /**
+   * This process could not take over its directory, for example because the files are damaged or the disk is full, and continues
+   * as a replica. Or it has taken over, but cannot listen on the address of `resp`. In both cases it tries again by itself.
+   * Damaged files are repaired by the next process that opens the directory.
+   */
+  takeOverFailed: [{ readonly code: string; readonly message: string }];
   /** The files of a TLS option have changed, and new connections use them. */
   certificate: [CertificateStatus];
   /** The files of a TLS option cannot be used, or its certificate has expired. The previous content stays in use. */
@@ -235,6 +241,7 @@ export const EVENTS = [
   'disk',
   'repair',
   'directory',
+  'takeOverFailed',
   'certificate',
   'certificateFailed',
   'follow',

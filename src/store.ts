@@ -421,20 +421,22 @@ export class Store extends ServerCommands implements AsyncDisposable {
       void this.close();
       this.#events.emit('fault', fault);
     };
-    const start = async (isTakenOver: boolean): Promise<void> => {
+    const start = async (onUnusable?: (error: HoldfastError) => void): Promise<void> => {
       if (resp !== undefined)
-        await this.#withEndpoint((endpoint) => endpoint.listen(resp, onFault, isTakenOver));
+        await this.#withEndpoint((endpoint) => endpoint.listen(resp, onFault, onUnusable));
       if (backup !== undefined) await this.#scheduleBackups(backup);
     };
+    const onUnusable = ({ code, message }: HoldfastError) =>
+      this.#events.emit('takeOverFailed', { code, message });
     const onTakeOverFailed = (error: unknown): void => {
       if (this.isClosed || this.#fault !== undefined) return;
       onFault(error instanceof HoldfastError ? error : new HoldfastError('FAULTED', messageOf(error)));
     };
     this.#events.prependListener('directory', ({ hasLock }) => {
-      if (hasLock) start(true).catch(onTakeOverFailed);
+      if (hasLock) start(onUnusable).catch(onTakeOverFailed);
       else void this.#resp?.close();
     });
-    if (this.#engine.cluster?.hasLock !== false) await start(false);
+    if (this.#engine.cluster?.hasLock !== false) await start();
   }
 
   /** @internal Opens a connection for a Redis client of this thread. */

@@ -8,12 +8,24 @@ const BACKUP = 'holdfast-backup-';
 
 /** Returns a new path that {@link removeLeftBackups} recognizes. */
 export function temporaryBackupPath(dir: string): string {
-  return join(dir, `${BACKUP}${randomUUID()}.rdb`);
+  return join(dir, `${BACKUP}${process.pid}-${randomUUID()}.rdb`);
 }
 
-/** Removes the temporary files of backups that an earlier process has left. */
-export function removeLeftBackups(dir: string): Promise<void> {
-  return removeLeftFiles(dir, (name) => name.startsWith(BACKUP));
+/**
+ * Removes the temporary files of backups that other processes have left.
+ *
+ * @param isRunning - Whether a process with this id shares `dir`, and may still write its files.
+ */
+export async function removeLeftBackups(dir: string, isRunning: (pid: number) => boolean): Promise<void> {
+  for (const name of await readdir(dir)) {
+    if (!name.startsWith(BACKUP)) continue;
+    const path = join(dir, name);
+    const pid = Number.parseInt(name.slice(BACKUP.length), 10);
+    // In a container, each start can have the same id, so only the time tells whether this process has written the file.
+    const isLeft =
+      pid === process.pid ? (await stat(path)).mtimeMs < performance.timeOrigin : !isRunning(pid);
+    if (isLeft) await rm(path, { force: true });
+  }
 }
 
 /** Removes the temporary files that an earlier process has left. Newer files belong to this process. */

@@ -63,7 +63,7 @@ export type ToWorker =
   /** The port for Redis clients is open, or about to close. */
   | { readonly type: 'resp'; readonly resp: RespPort | undefined }
   /** This process has got the lock of its directory, and continues as the member with this setup (rule W3). */
-  | { readonly type: 'takeOver'; readonly setup: WorkerSetup }
+  | { readonly type: 'takeOver'; readonly id: number; readonly setup: WorkerSetup }
   | { readonly type: 'drain' }
   /** This peer has caught up in all shards. */
   | { readonly type: 'caughtUp' }
@@ -250,6 +250,7 @@ export type HostEvent =
   | ({ readonly event: 'disk' } & DiskNotice)
   | { readonly event: 'slowEntry'; readonly shard: ShardId; readonly index: number }
   | ({ readonly event: 'directory' } & StoreEvents['directory'][0])
+  | ({ readonly event: 'takeOverFailed' } & StoreEvents['takeOverFailed'][0])
   | { readonly event: 'repair'; readonly path: string }
   | { readonly event: 'rollCall'; readonly shard: ShardId; readonly leader: MemberId }
   /** What a process without a leader or a vote expects of the listed processes. Undefined when that wait is over. */
@@ -303,6 +304,8 @@ export type FromWorker =
   | { readonly type: 'holds'; readonly shard: ShardId; readonly isHeld: boolean }
   | { readonly type: 'event'; readonly event: HostEvent }
   | { readonly type: 'fault'; readonly failure: Failure }
+  /** The reply to `takeOver`. With a `failure`, this process is still a replica. */
+  | { readonly type: 'tookOver'; readonly id: number; readonly failure: Failure | undefined }
   | { readonly type: 'drained' };
 
 /**

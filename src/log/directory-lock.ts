@@ -6,7 +6,7 @@ import { HoldfastError } from '../errors.js';
 import { native } from '../native/addon.js';
 import { openPrivateSync } from '../private-files.js';
 import { describeErrno } from '../system-error.js';
-import { fileError, makeDirectory, type OpenFile, replaceFile } from './durable-file.js';
+import { checkStillThere, fileError, makeDirectory, type OpenFile, replaceFile } from './durable-file.js';
 
 const fileName = 'lock';
 /** The last line of the lock file. `openShared` helps only if the same thread has the lock. */
@@ -38,7 +38,7 @@ export class DirectoryLock {
    */
   static open(dir: string): DirectoryLock {
     makeDirectory(dir);
-    const path = join(dir, fileName);
+    const path = lockPath(dir);
     return new DirectoryLock(dir, { path, fd: openLockFile(path) });
   }
 
@@ -91,6 +91,22 @@ export class DirectoryLock {
     return note.split('\n')[0] || 'another process';
   }
 
+  /**
+   * Releases the lock, and returns the object with which to try it again. If the file cannot be opened once more, as during a
+   * lack of descriptors, this object keeps the lock and is returned.
+   */
+  unlock(): DirectoryLock {
+    const { path } = this.file;
+    try {
+      checkStillThere(this.file);
+      const next = new DirectoryLock(this.#dir, { path, fd: openLockFile(path) });
+      this.release();
+      return next;
+    } catch {
+      return this;
+    }
+  }
+
   /** Releases the lock by closing its file. Further calls do nothing. */
   release(): void {
     if (this.#state === 'released') return;
@@ -100,6 +116,11 @@ export class DirectoryLock {
     this.#state = 'released';
     closeSync(this.file.fd);
   }
+}
+
+/** Returns the path of the lock file of a data directory. */
+export function lockPath(dir: string): string {
+  return join(dir, fileName);
 }
 
 /**

@@ -44,6 +44,13 @@ export class StoreEmitter extends EventEmitter<StoreEvents> {
     this.recent.push({ ...message, atMs: native.wallMs(), level: levelOf(message) });
     if (this.recent.length > RECENT_EVENTS_MAX) this.recent.shift();
     diagnostics.publish(message);
+    // No call rejects for this event, so without a listener the process would look healthy while its member is missing.
+    if (
+      message.event === 'takeOverFailed' &&
+      this.#logger === undefined &&
+      this.listenerCount(message.event) === 0
+    )
+      process.emitWarning(message.detail.message, { code: 'HOLDFAST_TAKE_OVER_FAILED' });
     // A logger that throws or rejects has no place left to report it.
     this.#log(message).catch(() => {});
     return EventEmitter.prototype.emit.call(this, message.event, ...args);

@@ -1,18 +1,45 @@
-/** Waits for an address that the previous process of a member has not closed yet. */
+/** Listens on the address of a member, which its previous process may not have closed yet. */
+import { createServer, type Server } from 'node:net';
+import { HoldfastError } from '../errors.js';
 import { codeOf, isError } from '../kinds.js';
 import { sleep } from '../timers.js';
+import { type Address, formatAddress, parseAddress } from './address.js';
 
 const RETRY_MS = 10;
 const ATTEMPTS_MAX = 300;
 
+/** Rejects with `IO` if `server` cannot listen on `address`. */
+export function listen(server: Server, address: Address): Promise<void> {
+  return new Promise((resolve, reject) => {
+    server.once('error', (error) => {
+      const text = `cannot listen on ${formatAddress(address)}: ${error.message}`;
+      reject(new HoldfastError('IO', text, { cause: error }));
+    });
+    // Exclusive, because the workers of `node:cluster` would otherwise share the port.
+    server.listen({ ...address, exclusive: true }, () => {
+      server.removeAllListeners('error');
+      // Accepting a connection can fail if no file descriptor is free. The peer tries again.
+      server.on('error', () => {});
+      resolve();
+    });
+  });
+}
+
+/** Rejects with `IO` if this process cannot listen on `address` now. */
+export async function checkCanListen(address: string): Promise<void> {
+  const server = createServer((socket) => socket.destroy());
+  await listen(server, parseAddress(address));
+  await new Promise((resolve) => server.close(resolve));
+}
+
 /**
- * Calls `listen`. If `isTakenOver`, calls it again for a while as long as the address is in use. The kernel closes the files of
+ * Calls `start`. If `isTakenOver`, calls it again for a while as long as the address is in use. The kernel closes the files of
  * a killed process one after the other, so the lock of its directory can be free before its ports are.
  */
-export async function retryWhileInUse<T>(listen: () => Promise<T>, isTakenOver: boolean): Promise<T> {
+export async function retryWhileInUse<T>(start: () => Promise<T>, isTakenOver: boolean): Promise<T> {
   for (let attempt = 1; ; attempt++) {
     try {
-      return await listen();
+      return await start();
     } catch (error) {
       const isInUse = isError(error) && codeOf(error.cause) === 'EADDRINUSE';
       if (!isTakenOver || !isInUse || attempt === ATTEMPTS_MAX) throw error;

@@ -29,6 +29,7 @@ import type { Heartbeat, HeartbeatReply, MemberId } from '../raft/types.js';
 import { clearInterval, performance, setInterval } from '../timers.js';
 import { Acceptor } from './acceptor.js';
 import { type Address, formatAddress, parseAddress, parseAddressOrPath } from './address.js';
+import { listen } from './address-in-use.js';
 import { type Frame, FrameKind } from './codec/frame.js';
 import { encodeJson } from './codec/json-body.js';
 import type { Connection } from './connection.js';
@@ -445,20 +446,4 @@ function dialable(targets: readonly LinkTarget[]): LinkTarget[] {
   const listening = targets.filter(({ address }) => address !== '');
   for (const { address } of listening) parseAddress(address);
   return listening;
-}
-
-function listen(server: Server, address: Address): Promise<void> {
-  return new Promise((resolve, reject) => {
-    server.once('error', (error) => {
-      const text = `cannot listen on ${formatAddress(address)}: ${error.message}`;
-      reject(new HoldfastError('IO', text, { cause: error }));
-    });
-    // Exclusive, because the workers of `node:cluster` would otherwise share the port.
-    server.listen({ ...address, exclusive: true }, () => {
-      server.removeAllListeners('error');
-      // Accepting a connection can fail if no file descriptor is free. The peer tries again.
-      server.on('error', () => {});
-      resolve();
-    });
-  });
 }

@@ -97,7 +97,8 @@ async function openChecked(checked: CheckedOptions, attempt: Attempt): Promise<S
     await store.listen(checked, acl);
   } catch (error) {
     await store.close();
-    const next = nextAttempt(checked, attempt, error, native.boottimeMs() - beganMs);
+    const hasLock = engine.cluster?.hasLock ?? true;
+    const next = nextAttempt(checked, attempt, error, hasLock, native.boottimeMs() - beganMs);
     if (next === undefined) throw error;
     return openChecked(checked, next);
   }

@@ -1,86 +1,11 @@
-/** A full disk: reads go on, writes wait, and nothing has to be started again (TD10). */
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
-import { once } from 'node:events';
-import { closeSync, openSync, rmSync, statSync, writeSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { StoreStatus } from 'holdfast';
 import { describe, expect, test } from 'vitest';
 import { limits } from '../../src/limits.js';
 import { freePeers, temporaryDirectory } from '../support/cluster.js';
 import { PeerProcess } from '../support/processes.js';
-
-const unshare = ['unshare', '--user', '--map-root-user', '--mount'];
-const canMount = spawnSync(unshare[0] ?? '', [...unshare.slice(1), 'true']).status === 0;
-
-/** A small disk, and a process that uses it. */
-class SmallDisk implements AsyncDisposable {
-  readonly #directory: ReturnType<typeof temporaryDirectory>;
-  /** Mounted the disk, which exists until the input of this process ends. */
-  readonly #holder: ChildProcess;
-  readonly dir: string;
-  peer: PeerProcess;
-
-  private constructor(directory: ReturnType<typeof temporaryDirectory>, holder: ChildProcess) {
-    this.#directory = directory;
-    this.#holder = holder;
-    this.dir = join(directory.path, 'store');
-    this.peer = this.#startPeer();
-  }
-
-  static async create(): Promise<SmallDisk> {
-    const directory = temporaryDirectory();
-    const mount = 'mount -t tmpfs -o size=4m tmpfs "$0" && echo ready && exec cat';
-    const [command = '', ...args] = [...unshare, 'sh', '-c', mount, directory.path];
-    const holder = spawn(command, args, { stdio: ['pipe', 'pipe', 'inherit'] });
-    await once(holder.stdout, 'data');
-    return new SmallDisk(directory, holder);
-  }
-
-  #startPeer(): PeerProcess {
-    const enter = ['nsenter', `--target=${this.#holder.pid}`, '--user', '--mount', '--preserve-credentials'];
-    return new PeerProcess(this.#directory.path, enter);
-  }
-
-  /** Kills the process and starts another. */
-  async restart(): Promise<void> {
-    await this.peer.kill();
-    this.peer = this.#startPeer();
-  }
-
-  /** The root directory of the processes that see the disk. */
-  get root(): string {
-    return `/proc/${this.#holder.pid}/root`;
-  }
-
-  get #ballast(): string {
-    return join(this.root, this.#directory.path, 'ballast');
-  }
-
-  /** Leaves no room. */
-  fill(): void {
-    const fd = openSync(this.#ballast, 'w');
-    const chunk = Buffer.alloc(4_096);
-    try {
-      while (writeSync(fd, chunk) > 0);
-    } catch (error) {
-      expect(error).toMatchObject({ code: 'ENOSPC' });
-    } finally {
-      closeSync(fd);
-    }
-  }
-
-  free(): void {
-    rmSync(this.#ballast);
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.peer.kill();
-    const exit = once(this.#holder, 'exit');
-    this.#holder.stdin?.end();
-    await exit;
-    this.#directory.remove();
-  }
-}
+import { canMount, SmallDisk } from '../support/small-disk.js';
 
 const value = 'x'.repeat(100_000);
 /** The unit in which a file system assigns space. */

@@ -73,7 +73,10 @@ async function nothingLeft(): Promise<void> {
 test('what a killed process has left of a backup goes when its store is opened again', async () => {
   const dir = temporary.path('store');
   mkdirSync(dir);
-  const [left, begun] = ['holdfast-backup-1.rdb.2.tmp', 'holdfast-backup-3.rdb'];
+  const [left, begun] = ['1.rdb.2.tmp', '3.rdb'].map((end) => `holdfast-backup-${process.pid}-${end}`) as [
+    string,
+    string,
+  ];
   for (const name of [left, begun]) writeFileSync(join(dir, name), 'a part');
   utimesSync(join(dir, left), 1, 1);
   await using store = await open({ dir });

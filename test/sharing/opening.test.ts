@@ -1,13 +1,25 @@
 /** What `open()` does if another process has the lock of its directory (section 2.24). */
 import { execFile } from 'node:child_process';
-import { readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  chownSync,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { open } from 'holdfast';
 import { describe, expect, test, vi } from 'vitest';
+import { storedToken } from '../../dist/cli/serve/console.js';
 import { DirectoryLock } from '../../dist/log/directory-lock.js';
 import { temporaryDirectory } from '../support/cluster.js';
-import { SOON, Workers } from './workers.js';
+import { SOON, threeMembers, Workers } from './workers.js';
 
 vi.setConfig({ testTimeout: 60_000 });
 
@@ -65,7 +77,7 @@ describe('a second process', () => {
     await first.ask('call', 'SET', 'k', 'v');
     first.signal('SIGSTOP');
     const waiting = ({ reason }: { reason: string }) => {
-      if (/has the lock .* does not reply/.test(reason)) void first.kill();
+      if (/in use by process .* does not reply/.test(reason)) void first.kill();
     };
     await using store = await open({ dir: workers.dir, on: { waiting } });
     expect(await store.get('k')).toBe('v');
@@ -101,6 +113,95 @@ describe('a second process', () => {
       expect(readdirSync(workers.dir)).not.toContain(name);
     },
   );
+});
+
+describe('a process that is opening', () => {
+  test('names the process with the lock if its socket cannot be reached, even if other members can', async () => {
+    await using cluster = await threeMembers();
+    const { a, b, c } = cluster;
+    const [first] = await Promise.all([a.start(), b.start(), c.start()]);
+    mkdirSync(join(a.dir, 'processes', 'socket'), { recursive: true });
+    await expect(
+      open({ ...cluster.options, name: 'a', dir: a.dir, openTimeoutMs: 3_000 }),
+    ).rejects.toMatchObject({
+      code: 'IO',
+      message: expect.stringMatching(`in use by process ${first.pid} .* does not reply on its socket`),
+    });
+  });
+
+  test('refuses a folder for the socket that others control, and both sides repair its mode', async () => {
+    await using workers = new Workers();
+    const { dir } = workers;
+    await workers.start();
+    const folder = join(dir, 'processes');
+    mkdirSync(`${dir}-other`);
+    symlinkSync(`${dir}-other`, folder);
+    await expect(open({ dir })).rejects.toThrow('must be a private directory, but is a link');
+    rmSync(folder);
+    mkdirSync(folder);
+    if (process.geteuid?.() === 0) {
+      chownSync(folder, 1, 1);
+      await expect(open({ dir })).rejects.toThrow('belongs to user 1');
+      chownSync(folder, 0, 0);
+    }
+    const modeOf = () => statSync(folder).mode & 0o777;
+    chmodSync(folder, 0o770);
+    let modeAtJoin = 0;
+    await using _ = await open({ dir, on: { directory: () => (modeAtJoin = modeOf()) } });
+    expect(modeAtJoin).toBe(0o700);
+    chmodSync(folder, 0o770);
+    await vi.waitFor(() => expect(modeOf()).toBe(0o700), SOON);
+  });
+
+  test('keeps the files that another process has repaired since it found them damaged', async () => {
+    await using cluster = await threeMembers();
+    const { a, b, c } = cluster;
+    const [first] = await Promise.all([a.start(), b.start(), c.start()]);
+    await a.end(first, 'kill');
+    const identity = join(a.dir, 'identity');
+    writeFileSync(identity, 'damaged');
+    const repairing = a.spawn();
+    await repairing.ask('hasLock');
+    const repairs = () => readdirSync(a.dir).filter((name) => name.startsWith('lost-'));
+    // Each attempt checks the signal twice. Before the second attempt, this thread stands still while the other process repairs.
+    let checks = 0;
+    const throwIfAborted = () => {
+      if (++checks !== 3) return;
+      a.start({}, repairing).catch(() => {});
+      const endMs = performance.now() + 30_000;
+      while (!(repairs().length > 0 && existsSync(identity)) && performance.now() < endMs)
+        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5);
+      repairing.signal('SIGSTOP');
+    };
+    const signal = Object.assign(new AbortController().signal, { throwIfAborted });
+    const on = { directory: vi.fn(() => void repairing.kill()) };
+    await using _ = await open({ ...cluster.options, name: 'a', dir: a.dir, signal, on });
+    expect(on.directory).toHaveBeenCalled();
+    expect(repairs()).toHaveLength(1);
+  });
+
+  test('starts again if the directory has got another cluster before the data has arrived', async () => {
+    await using workers = new Workers();
+    const { dir } = workers;
+    const other = await open({ dir: `${dir}-other` });
+    await other.set('k', 'other');
+    await other.close();
+    const first = await workers.start();
+    first.signal('SIGSTOP');
+    const replace = () => {
+      for (const name of ['identity', 'shard-0'])
+        cpSync(join(`${dir}-other`, name), join(dir, name), { recursive: true });
+      void first.kill();
+    };
+    await using store = await open({ dir, on: { directory: replace } });
+    expect(await store.get('k')).toBe('other');
+  });
+
+  test('can create the token of its console while another one has the lock', async () => {
+    await using workers = new Workers();
+    await workers.start();
+    expect(await storedToken(workers.dir)).toBe(await storedToken(workers.dir));
+  });
 });
 
 test('a worker of node:cluster warns once of a store that only it can see', async () => {

@@ -1,12 +1,23 @@
 /** Another process continues as the member when the one with the lock ends (section 2.24). */
-import { readdirSync, renameSync, rmSync } from 'node:fs';
+
+import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
 import { open, type StoreStatus } from 'holdfast';
 import { describe, expect, test, vi } from 'vitest';
+import { limits } from '../../dist/limits.js';
 import { freePeers, temporaryDirectory } from '../support/cluster.js';
 import { freePort } from '../support/ports.js';
 import type { PeerProcess } from '../support/processes.js';
-import { expectEachWriteOnce, firstShard, SOON, startWriting, untilAllWrite, Workers } from './workers.js';
+import {
+  expectEachWriteOnce,
+  firstShard,
+  SOON,
+  startWriting,
+  threeMembers,
+  untilAllWrite,
+  Workers,
+} from './workers.js';
 
 vi.setConfig({ testTimeout: 60_000 });
 
@@ -114,7 +125,7 @@ describe('without peers', () => {
     await vi.waitFor(async () => expect(await second.ask('latestBackup', backups.path)).toBeDefined(), SOON);
   });
 
-  test('all processes can close together with pending writes', async () => {
+  test.each(['close', 'kill'])('all processes can close together with pending writes (%s)', async (how) => {
     await using workers = new Workers();
     const all = await workers.startTogether(3);
     const first = await workers.withLock();
@@ -122,15 +133,50 @@ describe('without peers', () => {
     const others = all.filter((worker) => worker !== first);
     for (const worker of others) await worker.ask('begin', 'write', 'incr', 'count');
     const closed = all.map((worker) => workers.end(worker, 'close'));
-    first.signal('SIGCONT');
-    await Promise.all(closed);
+    const beganMs = performance.now();
+    if (how === 'kill') await first.kill();
+    else first.signal('SIGCONT');
+    await Promise.allSettled(closed);
+    // A drain that misses its end uses up its limit, and its thread is terminated only after a further wait.
+    expect(performance.now() - beganMs).toBeLessThan(2 * limits.closeDrainMs);
     for (const worker of others) expect(await worker.ask('outcome', 'write')).toBeGreaterThan(0);
-    expect(readdirSync(join(workers.dir, 'processes'))).toEqual([]);
+    if (how === 'close') expect(readdirSync(join(workers.dir, 'processes'))).toEqual([]);
     expect(await (await workers.start()).ask('call', 'GET', 'count')).toBe('2');
+  });
+
+  test('safeToStop() works during a take-over, which removes only the temporary files of the killed process', async () => {
+    await using workers = new Workers();
+    const [first, paused] = [await workers.start(), await workers.start()];
+    const lock = join(workers.dir, 'lock');
+    await using store = await open({ dir: workers.dir });
+    const names = [first, paused].map(({ pid }) => `holdfast-backup-${pid}-1.rdb`);
+    for (const name of names) writeFileSync(join(workers.dir, name), 'a part');
+    paused.signal('SIGSTOP');
+    await workers.end(first, 'kill');
+    // This thread writes its name into the lock file in the same turn in which it begins the take-over.
+    while (!readFileSync(lock, 'utf8').startsWith(`process ${process.pid} `)) await setImmediate();
+    expect(await store.safeToStop()).toBe(true);
+    const left = () => readdirSync(workers.dir).filter((name) => names.includes(name));
+    await vi.waitFor(() => expect(left()).toEqual(names.slice(1)), SOON);
   });
 });
 
 describe('with peers', () => {
+  test('a recovery faults the other processes of the directory, and tells them to open again', async () => {
+    await using cluster = await threeMembers();
+    const { a, b, c } = cluster;
+    const [first, ...lost] = await Promise.all([a.start(), b.start(), c.start()]);
+    const second = await a.start();
+    await second.ask('call', 'SET', 'k', 'v');
+    await first.ask('call', 'GET', 'k');
+    await Promise.all(lost.map((worker) => worker.kill()));
+    await vi.waitFor(() => first.ask('changeMembers', 'recover'), SOON);
+    const fault = { code: 'LOST_STATE', message: expect.stringContaining('opened again') };
+    await vi.waitFor(async () => expect(await second.ask('fault')).toMatchObject(fault), SOON);
+    await a.end(second, 'close');
+    expect(await (await a.start({}, second)).ask('call', 'GET', 'k')).toBe('v');
+  });
+
   test('that have no names, the process that takes over keeps the name, the address and the vote', async () => {
     const addresses = Object.values(await freePeers(['a', 'b']));
     const [one, two] = addresses.map((listen) => new Workers({ peers: addresses, listen, voters: 2 }));

@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import type { OpenOptions, StoreStatus } from 'holdfast';
 import { expect, vi } from 'vitest';
-import { temporaryDirectory } from '../support/cluster.js';
+import { freePeers, temporaryDirectory } from '../support/cluster.js';
 import { type HammerResult, PeerProcess } from '../support/processes.js';
 
 export const SOON = { timeout: 15_000, interval: 10 } as const;
@@ -61,6 +61,17 @@ export class Workers implements AsyncDisposable {
     await Promise.all(this.#all.map((worker) => worker.kill()));
     this.#temporary.remove();
   }
+}
+
+/** Returns the directories of the members a, b and c, without any process. */
+export async function threeMembers() {
+  const peers = await freePeers(['a', 'b', 'c']);
+  const options: OpenOptions = { peers, secret: 'a secret of the test' };
+  const member = (name: string) => new Workers({ ...options, name });
+  const all = { a: member('a'), b: member('b'), c: member('c') };
+  const end = async () =>
+    void (await Promise.all(Object.values(all).map((one) => one[Symbol.asyncDispose]())));
+  return { ...all, options, peers, [Symbol.asyncDispose]: end };
 }
 
 /** Returns the status of shard 0. */

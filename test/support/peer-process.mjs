@@ -25,6 +25,7 @@ const disconnects = [];
 const failovers = [];
 const diskEvents = [];
 const unsafeCloses = [];
+const failedTakeOvers = [];
 const rollCalls = [];
 const hoarded = [];
 const feeds = new Map();
@@ -52,6 +53,7 @@ const answers = {
     on.unsafeClose = ({ message }) => unsafeCloses.push(message);
     on.rollCall = (event) => rollCalls.push(event);
     on.directory = (event) => ({ hasLock } = event);
+    on.takeOverFailed = (event) => failedTakeOvers.push(event);
     on.fault = ({ code, message }) => (fault = { code, message });
     openedFromMs = nowMs();
     const log = ({ store: _, event, ...fields }) =>
@@ -85,6 +87,7 @@ const answers = {
     return digest === emptyDigest ? null : digest;
   },
   hasLock: () => hasLock,
+  failedTakeOvers: () => failedTakeOvers,
   fault: () => fault,
   failovers: () => failovers,
   disconnects: () => disconnects,

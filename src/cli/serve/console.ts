@@ -1,15 +1,18 @@
 /** The console of `holdfast serve`, and the parts that `dev` and `demo` share with it. */
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { closeSync, existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { constants, tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import type { ConsoleServer, ServeConsoleOptions } from '../../console/index.js';
 import { HoldfastError } from '../../errors.js';
 import type { Health } from '../../health.js';
 import { codeOf, messageOf } from '../../kinds.js';
-import { DirectoryLock } from '../../log/directory-lock.js';
-import { replaceFile } from '../../log/durable-file.js';
+import { hideFromGit } from '../../log/directory-lock.js';
+import { makeDirectory, replaceFile } from '../../log/durable-file.js';
+import { native } from '../../native/addon.js';
 import { isLoopback } from '../../net/address.js';
 import { readSecret } from '../../options/environment.js';
+import { openPrivateSync } from '../../private-files.js';
+import { sleep } from '../../timers.js';
 import { SECRET_VARIABLES } from '../arguments.js';
 import { asFileUse, asUsage, UsageError } from '../failure.js';
 import { warn } from '../output.js';
@@ -17,6 +20,7 @@ import type { Fields } from './event-log.js';
 
 /** The file in a data directory that keeps the token, so that an open page still works after a restart. */
 const TOKEN_FILE = 'console-token';
+const LOCK_RETRY_MS = 5;
 
 /** Replacements for the messages of `serveConsole` that begin with the name of an option. */
 const USAGE_OF: Readonly<Record<string, string>> = {
@@ -81,15 +85,18 @@ export async function startConsole(
 export async function storedToken(dir: string): Promise<string> {
   const { randomToken } = await import('../../console/token.js');
   const file = join(dir, TOKEN_FILE);
-  // Another process that shares the directory may have its lock.
   if (existsSync(file)) return readSecret(file, undefined, 'token') as string;
-  // Of two first starts at the same time, the one that fails must not replace the token of the other.
-  const lock = DirectoryLock.acquire(dir);
+  makeDirectory(dir);
+  // Of two first starts at the same time, the second must not replace the token of the first. The lock of the store would not
+  // do, because a process that shares the directory keeps it. So this locks the directory itself.
+  const lock = openPrivateSync(dir, 'r');
   try {
+    while (native.lockFile(lock) === -constants.errno.EWOULDBLOCK) await sleep(LOCK_RETRY_MS);
+    hideFromGit(dir);
     if (!existsSync(file)) replaceFile(file, `${randomToken()}\n`);
     return readSecret(file, undefined, 'token') as string;
   } finally {
-    lock.release();
+    closeSync(lock);
   }
 }
 

@@ -18,6 +18,7 @@ const NOTIFIED: readonly string[] = [
   'disk',
   'repair',
   'unsafeClose',
+  'takeOverFailed',
   'backupFailed',
   'certificateFailed',
 ] satisfies (keyof StoreEvents)[];

@@ -145,7 +145,7 @@ function keepsVote(self: Departure, shards: readonly HostStatus[]): boolean {
 }
 
 /** Whether a running process waits for the vote of another one: one of the same name, or with discovery any spare. */
-function hasSuccessor(peers: readonly PeerInfo[], isDiscovered: boolean): boolean {
+export function hasSuccessor(peers: readonly PeerInfo[], isDiscovered: boolean): boolean {
   if (isDiscovered && peers.some(({ isMember, isReplica }) => !isMember && !isReplica)) return true;
   return new Set(peers.map(({ name }) => name)).size < peers.length;
 }

@@ -104,7 +104,8 @@ export class PeerEngine implements Engine, Cluster {
       onFault: (error) => {
         this.#quorum.stop();
         this.#blockedClients.refuse(error);
-        if (this.#isOpen || nextAttempt(options, attempt, error) === undefined) this.#deliver('fault', error);
+        if (this.#isOpen || nextAttempt(options, attempt, error, this.hasLock) === undefined)
+          this.#deliver('fault', error);
       },
     });
     this.spread = options.copies === undefined ? undefined : spreadOf(this.#peer, options.copies);
@@ -342,14 +343,6 @@ export class PeerEngine implements Engine, Cluster {
     // Until a worker has reported, nothing is known about the directory or the other peers.
     if (this.#peer.peers.length === 0 && this.#attempt.lost === undefined)
       return 'this peer has not finished its own start. If its machine is slow, raise openTimeoutMs';
-    const member = this.#peer.peers.find(
-      ({ name, isMember }) => isMember && name === this.#options.self.name,
-    );
-    // The advice for a lost majority would be wrong here, because the process with the vote still runs.
-    if (!this.hasLock && member?.up === false && !this.hasQuorum) {
-      const text = `another process has the lock of ${this.dir}, but does not reply (${member.error ?? 'no answer'})`;
-      return `${text}. The file lock there names it. It must run on this machine, and must not be stopped`;
-    }
     const wait = this.#listWait;
     return reasonOfWaiting({
       listWait: wait && { ...wait, leftMs: wait.untilMs && Math.max(0, wait.untilMs - native.boottimeMs()) },

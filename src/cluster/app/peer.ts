@@ -21,7 +21,6 @@ import { type Argument, native } from '../../native/addon.js';
 import { startThread } from '../../native/threads.js';
 import { type CheckedOptions, workerSettingsOf } from '../../options/open.js';
 import type { MemberId } from '../../raft/types.js';
-import { removeLeftBackups } from '../../temporary-files.js';
 import { clearTimeout, setTimeout } from '../../timers.js';
 import { processClock } from '../clock.js';
 import { serveListPeers } from '../discovery/function-reader.js';
@@ -42,7 +41,7 @@ import { replicaSettingsOf } from '../sharing/settings.js';
 import { newTimings, type ShardTimings } from '../timings.js';
 import type { ShardClient } from './client.js';
 import { deferred } from './deferred.js';
-import { joined, type LifeCycleDeps, leave } from './life-cycle.js';
+import { hasSuccessor, joined, type LifeCycleDeps, leave } from './life-cycle.js';
 import { Mailbox } from './mailbox.js';
 import { nameAmong } from './store-status.js';
 
@@ -58,7 +57,7 @@ export interface PeerDeps {
   readonly onEvent: (event: HostEvent) => void;
   /** `close()` could not pass the vote on, for this reason. Must not throw. */
   readonly onUnsafeClose: (reason: string) => void;
-  /** The process with the lock of the directory has ended before this one had the data, so `open()` has to start again. */
+  /** Another process has had the lock of the directory, and what this attempt knows of it is outdated. `open()` starts again. */
   readonly onAbandoned: () => void;
   /** The store is faulted, and all pending calls are rejected. */
   readonly onFault: (error: HoldfastError) => void;
@@ -95,6 +94,7 @@ export class Peer {
   readonly #changes = new Map<number, PendingQuery<MemberReply>>();
   #peers: readonly PeerInfo[] = [];
   readonly #transfers = new Map<number, PendingQuery<boolean>>();
+  readonly #takeOvers = new Map<number, PendingQuery<Failure | undefined>>();
   readonly #ready = deferred();
   #runId = newId();
   /** Set when this process belongs to a cluster. */
@@ -103,8 +103,6 @@ export class Peer {
   readonly #directory: DirectoryAccess | undefined;
   /** The name by which the cluster knows this process, while another one has the lock of its directory. */
   #replicaName: string | undefined;
-  /** Resolves when a take-over has ended, if one has begun. */
-  #takingOver: Promise<void> | undefined;
   #stopping: Promise<void> | undefined;
   #isClosing = false;
   #disk: DiskThread | undefined;
@@ -142,16 +140,19 @@ export class Peer {
   /** Starts the threads. Resolves when this peer has the data of all shards, and its vote if one is due to it. */
   async start(): Promise<void> {
     this.#mailbox.listen(({ code, message }) => this.#fault({ code, message }));
-    const identity = await this.#directory?.enter().catch((error: unknown) => this.#faultBy(error));
+    const directory = this.#directory;
+    // The process with the lock may repair the files. Afterwards this one must not discard them.
+    if (this.#deps.lostData && directory?.tryEnter() === false) {
+      this.#deps.onAbandoned();
+      return this.#ready.promise;
+    }
+    const identity = await directory?.enter().catch((error: unknown) => this.#faultBy(error));
     if (this.#failure !== undefined || this.#isClosing) return this.#ready.promise;
     this.#startWorker(identity);
-    await this.#ready.promise;
+    await Promise.all([this.#ready.promise, directory?.reachSocket()]);
     this.#post({ type: 'caughtUp' });
     await joined(this.#lifeCycle);
-    // Files that cannot be removed now do no harm. The next start tries again. Another process may still write its own.
-    const { dir } = this.#options;
-    if (dir !== undefined && this.hasLock && !this.#directory?.isShared)
-      await removeLeftBackups(dir).catch(() => {});
+    if (this.hasLock) await directory?.removeLeftBackups();
   }
 
   /** False while another process has the lock of the directory, so that this one is a replica (rule W1). */
@@ -159,21 +160,28 @@ export class Peer {
     return this.#replicaName === undefined;
   }
 
-  /** Why this process can neither lock its directory nor join the process with the lock, while that is so. */
+  /** Why this process can neither lock its directory nor reach the process with the lock, while that is so. */
   get reasonOfWaiting(): string | undefined {
     return this.#directory?.reasonOfWaiting;
   }
 
-  /** W3: this process has got the lock, and continues as the member. */
-  async #takeOver(): Promise<void> {
-    this.#runId = newId();
-    const setup = this.#newSetup();
-    this.#worker?.postMessage({ type: 'takeOver', setup } satisfies ToWorker, portsOf(setup));
-    // The worker replies when it has opened the shards again.
-    await this.status();
+  /** W3: this process has got the lock, and continues as the member. Resolves to the reason if it remains a replica. */
+  async #takeOver(): Promise<Failure | undefined> {
+    const runId = newId();
+    const failure = await this.#query(this.#takeOvers, (id) => {
+      const setup = this.#newSetup(runId);
+      this.#worker?.postMessage({ type: 'takeOver', id, setup } satisfies ToWorker, portsOf(setup));
+    });
+    if (failure !== undefined) {
+      await this.#disk?.close();
+      return failure;
+    }
+    this.#runId = runId;
     this.#replicaName = undefined;
     this.#post({ type: 'caughtUp' });
     this.#event({ event: 'directory', hasLock: true });
+    void this.#directory?.removeLeftBackups();
+    return undefined;
   }
 
   /** W7: a faulted store may never be closed. It must not keep the other processes of its directory from continuing. */
@@ -255,6 +263,9 @@ export class Peer {
 
   /** Requests a change of the members from the leader of shard 0. */
   changeMembers(request: MemberRequest): Promise<MemberReply> {
+    // The request would reach the new run, for which the name of the replica means nothing.
+    const takingOver = this.#directory?.takingOver;
+    if (takingOver !== undefined) return takingOver.then(() => this.changeMembers(request));
     const name = this.#replicaName;
     // A process without the lock has no vote, so the cluster can always do without it.
     const own = name !== undefined && request.action === 'stop' ? { ...request, name } : request;
@@ -303,9 +314,11 @@ export class Peer {
     for (const client of this.clients) client.close(error);
     // While the pending calls drain, this process still takes over, because they may have no other leader.
     if (this.#failure === undefined && this.#worker !== undefined) await this.#drain();
-    this.#directory?.stopWatching();
-    await this.#takingOver;
-    const unsafe = await this.#leave();
+    const notTakenOver = await this.#directory?.takeOverDueVote(this.#options.closeTimeoutMs);
+    // A take-over would otherwise last as long as a shortage of the disk.
+    if (this.#directory?.takingOver !== undefined) this.#disk?.stopWaiting();
+    await this.#directory?.takingOver;
+    const unsafe = this.hasLock ? await this.#leave() : notTakenOver;
     if (unsafe !== undefined) this.#deps.onUnsafeClose(unsafe);
     this.#ended = error;
     this.#refuse(error);
@@ -325,13 +338,13 @@ export class Peer {
   }
 
   /** Returns the setup of a run. If this process has the lock of a directory, it starts the disk thread. */
-  #newSetup(): WorkerSetup {
+  #newSetup(runId: string): WorkerSetup {
     const lockedAtMs = native.boottimeMs();
     const lock = this.#directory?.lockFile;
     if (lock !== undefined) this.#disk = this.#newDiskThread(lock);
     return {
       settings: workerSettingsOf(this.#options),
-      runId: this.#runId,
+      runId,
       lockedAtMs,
       shards: this.replicas.map((replica, shard) => ({ shard, replica, disk: this.#disk?.connect() })),
       freshness: this.#freshness,
@@ -339,13 +352,17 @@ export class Peer {
       secret: this.#options.secret,
       tls: this.#options.tls?.current,
       listPort: this.#options.listPeers && serveListPeers(this.#options.listPeers),
-      lostData: this.#deps.lostData && this.hasLock,
+      lostData: this.#deps.lostData,
     };
   }
 
   #newDiskThread(lock: OpenFile): DiskThread {
-    const onError = ({ code, message }: HoldfastError) => this.#fault({ code, message });
-    const onFull = (notice: DiskNotice) => this.#event({ event: 'disk', ...notice });
+    // In a take-over, the logs report a thread that cannot start, and this process then remains a replica.
+    const onError = (error: HoldfastError) => this.hasLock && this.#fault(error);
+    const onFull = (notice: DiskNotice) => {
+      this.#event({ event: 'disk', ...notice });
+      if (notice.full) this.#directory?.limitTakeOver();
+    };
     const { fsync, snapshotLogBytes = limits.snapshotLogBytes, shards } = this.#options;
     // Compaction removes only whole files. If they were much larger than a shard's part of `snapshotLogBytes`,
     // most snapshots would free no space.
@@ -360,11 +377,11 @@ export class Peer {
     this.#replicaName = settings.self.name;
     this.#directory?.watch({
       hasData: () => this.isReady,
-      onLock: () => {
-        this.#takingOver = this.#takeOver().catch((error: unknown) => this.#faultBy(error));
-      },
+      peers: () => this.#peers,
+      takeOver: () => this.#takeOver(),
+      onDeclined: (failure) => this.#event({ event: 'takeOverFailed', ...failure }),
       onAbandoned: () => this.#deps.onAbandoned(),
-      onError: (error) => this.#fault(error),
+      onError: (failure) => this.#fault(failure),
     });
     this.#event({ event: 'directory', hasLock: false });
     return { settings, joined: { dir, identity } };
@@ -374,7 +391,11 @@ export class Peer {
   #startWorker(identity: StoredIdentity | undefined): void {
     const { dir } = this.#options;
     const asReplica = dir !== undefined && identity !== undefined && this.#join(dir, identity);
-    const setup: WorkerSetup = { ...this.#newSetup(), ...asReplica, respPort: this.#openRespPort() };
+    const setup: WorkerSetup = {
+      ...this.#newSetup(this.#runId),
+      ...asReplica,
+      respPort: this.#openRespPort(),
+    };
     const worker = startThread(new URL('../worker/worker.js', import.meta.url), {
       name: `holdfast-${this.#options.self.name}-shards`,
       workerData: setup,
@@ -416,6 +437,9 @@ export class Peer {
         break;
       case 'transferred':
         resolveQuery(this.#transfers, message.id, message.begun);
+        break;
+      case 'tookOver':
+        resolveQuery(this.#takeOvers, message.id, message.failure);
         break;
       case 'members':
         this.#membersChanged(message.id, message.reply);
@@ -482,7 +506,7 @@ export class Peer {
 
   #refuse(error: HoldfastError): void {
     this.#mailbox.refuse(error);
-    for (const queries of [this.#statuses, this.#transfers, this.#changes]) {
+    for (const queries of [this.#statuses, this.#transfers, this.#changes, this.#takeOvers]) {
       for (const query of queries.values()) query.reject(error);
       queries.clear();
     }
@@ -503,10 +527,15 @@ export class Peer {
 
   /** C12: returns why this process ends with a vote that it should have passed on, or undefined. */
   async #leave(): Promise<string | undefined> {
-    const { role, dir, closeTimeoutMs: timeoutMs } = this.#options;
-    if (this.#cluster === undefined || role === 'replica' || !this.hasLock) return undefined;
-    const isShared = this.#directory?.isShared ?? false;
-    const self = { id: this.#cluster.self, runId: this.#runId, isDurable: dir !== undefined, isShared };
+    const { role, dir, isDiscovered, closeTimeoutMs: timeoutMs } = this.#options;
+    if (this.#cluster === undefined || role === 'replica') return undefined;
+    const isShared = await this.#directory?.leaveVoteToOthers(() => hasSuccessor(this.#peers, isDiscovered));
+    const self = {
+      id: this.#cluster.self,
+      runId: this.#runId,
+      isDurable: dir !== undefined,
+      isShared: isShared === true,
+    };
     const isolatedMs = this.#cluster.founding.timers.electionTimeoutMs;
     let timer: NodeJS.Timeout | undefined;
     const hung = new Promise<string>((resolve) => {

@@ -32,17 +32,23 @@ export class OrphanedError extends Error {
   }
 }
 
-/** Returns the attempt that follows one that has failed after `tookMs`, or undefined if `open()` rejects with `error`. */
+/**
+ * Returns the attempt that follows one that has failed after `tookMs`, or undefined if `open()` rejects with `error`.
+ *
+ * @param hasLock - False if another process has had the lock of the directory. The error then says nothing about the files.
+ */
 export function nextAttempt(
-  { self, peers, isDiscovered }: CheckedOptions,
+  { self, peers, isDiscovered, dir }: CheckedOptions,
   failed: Attempt,
   error: unknown,
+  hasLock: boolean,
   tookMs = 0,
 ): Attempt | undefined {
-  if (error instanceof OrphanedError) return { ...failed, timeoutMs: error.leftMs };
+  // With a directory, the attempt has met another process there, which may have repaired the files since.
+  if (error instanceof OrphanedError) return { ...(dir === undefined && failed), timeoutMs: error.leftMs };
   // A repair needs other peers to copy from, and is tried only once in each call of `open()`.
   const hasOthers = isDiscovered || peers.some(({ name }) => name !== self.name);
-  const isLost = LOST_CODES.has(codeOf(error)) && hasOthers;
+  const isLost = LOST_CODES.has(codeOf(error)) && hasOthers && hasLock;
   if (!isLost || failed.lost !== undefined) return undefined;
   return { timeoutMs: Math.max(1, failed.timeoutMs - tookMs), lost: error as HoldfastError };
 }

@@ -2,16 +2,19 @@
  * The data directory as the application's thread uses it (section 2.24). This thread holds the lock or waits for it, because
  * it outlives all threads that use the files.
  */
+import { backoffMs } from '../../backoff.js';
 import { HoldfastError } from '../../errors.js';
-import { codeOf } from '../../kinds.js';
+import { codeOf, messageOf } from '../../kinds.js';
 import { DirectoryLock } from '../../log/directory-lock.js';
 import { checkStillThere, type OpenFile } from '../../log/durable-file.js';
 import { readFounding, readIdentity, type StoredIdentity } from '../../log/identity.js';
 import { native } from '../../native/addon.js';
 import type { CheckedOptions } from '../../options/open.js';
+import { removeLeftBackups } from '../../temporary-files.js';
 import { clearTimeout, setTimeout, sleep } from '../../timers.js';
+import type { Failure, PeerInfo } from '../protocol.js';
 import { checkSocketPath } from './directory-socket.js';
-import { hasOtherProcesses, Presence } from './presence.js';
+import { hasOtherProcesses, isVoteDue, isWaiting, Presence, setVoteDue } from './presence.js';
 
 /**
  * How often a process tries the lock. A blocking `flock` would need a thread that nothing can interrupt. The attempts are
@@ -21,17 +24,32 @@ const TRY_EVERY_MS = { alert: 4, idle: 100, opening: 20 } as const;
 const ALERT_MS = 2_000;
 /** For this time after a closed connection, a process that still copies the data leaves the lock to those that have it. */
 const YIELD_MS = 200;
+/** The pauses after failed take-overs. Each attempt reads all logs, and keeps other processes from the lock meanwhile. */
+const RETRY_PAUSES = { minMs: 200, maxMs: 5_000 } as const;
+/** How long after a take-over a successor of the member may need to connect to the new run. */
+const RECONNECT_MS = 3_000;
+/** Errors that last until the files are repaired, for which other members are needed. */
+const DAMAGE_CODES: ReadonlySet<unknown> = new Set(['CORRUPT', 'LOST_STATE']);
+/** Errors that mean that this process can never become the member of the directory. */
+const FINAL_CODES: ReadonlySet<unknown> = new Set(['FOREIGN', 'VERSION']);
 
-/** Receives the result of {@link DirectoryAccess.watch}. At most one of the callbacks is called, and only once. */
+/** The process that waits for the lock, as {@link DirectoryAccess.watch} uses it. */
 export interface LockWatcher {
   /** Whether this process has all data in its memory. */
   hasData(): boolean;
-  /** This process has the lock now, and has to continue as the member. */
-  onLock(): void;
-  /** The lock is free, but this process lacks the data. It has to start again, and read the directory. */
+  /** Returns the members and the connected processes. */
+  peers(): readonly PeerInfo[];
+  /**
+   * This process has the lock now, and has to continue as the member. Resolves to the reason if it has remained a replica,
+   * and no thread uses the files any more. Rejects if the store is faulted.
+   */
+  takeOver(): Promise<Failure | undefined>;
+  /** A take-over has failed for a new reason. This process stays a replica, and tries again. */
+  onDeclined(failure: Failure): void;
+  /** The lock is free, but this process has not opened yet. It has to start again, and read the directory. */
   onAbandoned(): void;
-  /** The directory is no longer the one that this process has joined (rule W6). */
-  onError(error: HoldfastError): void;
+  /** This process can never take over, for example because the directory is not the one that it has joined (rule W6). */
+  onError(failure: Failure): void;
 }
 
 /** The lock of one store, whether it has the lock or waits for it. */
@@ -45,8 +63,14 @@ export class DirectoryAccess {
   #watcher: LockWatcher | undefined;
   #timer: NodeJS.Timeout | undefined;
   #alertedAtMs = Number.NEGATIVE_INFINITY;
+  #tookOverAtMs = Number.NEGATIVE_INFINITY;
+  /** The series of failed take-overs. It ends when another process is seen with the lock. */
+  #declined: { readonly count: number; readonly code: string; readonly retryAtMs: number } | undefined;
+  #hasReachedSocket = false;
   #isClosing = false;
-  /** Why this process can neither lock the directory nor join the process with the lock, while that is so. */
+  /** Set during a take-over. Never rejects. */
+  takingOver: Promise<void> | undefined;
+  /** Why this process can neither lock the directory nor reach the process with the lock, while that is so. */
   reasonOfWaiting: string | undefined;
 
   constructor(dir: string, options: CheckedOptions) {
@@ -59,9 +83,14 @@ export class DirectoryAccess {
     return this.#lock?.isHeld ? this.#lock.file : undefined;
   }
 
-  /** Whether another process has the directory open, and would continue as the member. */
-  get isShared(): boolean {
-    return hasOtherProcesses(this.#dir);
+  /** Locks the directory if no other process has the lock. Returns whether that has worked. See {@link enter} for errors. */
+  tryEnter(): boolean {
+    this.#lock ??= DirectoryLock.open(this.#dir);
+    if (!this.#lock.tryAcquire()) return false;
+    // Files of killed processes would make the shard worker open the socket for nobody.
+    hasOtherProcesses(this.#dir);
+    setVoteDue(this.#dir, false);
+    return true;
   }
 
   /**
@@ -72,19 +101,13 @@ export class DirectoryAccess {
    * options contradict the directory.
    */
   async enter(): Promise<StoredIdentity | undefined> {
-    const lock = DirectoryLock.open(this.#dir);
-    this.#lock = lock;
-    for (; !this.#isClosing; await sleep(TRY_EVERY_MS.opening)) {
-      if (lock.tryAcquire()) {
-        // Files of killed processes would make the shard worker open the socket for nobody.
-        hasOtherProcesses(this.#dir);
-        break;
-      }
-      const holder = lock.otherProcess();
+    for (; !this.#isClosing && !this.tryEnter(); await sleep(TRY_EVERY_MS.opening)) {
+      const holder = this.#lock?.otherProcess();
       const identity = this.#readIdentity();
+      // A process that only waits needs its file as well, because a faulted store keeps the lock until it finds one (W7).
+      if (identity !== undefined) this.#presence ??= new Presence(this.#dir);
       if (identity !== undefined && this.#options.copies === undefined) {
         checkSocketPath(this.#dir);
-        this.#presence = new Presence(this.#dir);
         this.#joined = identity;
         break;
       }
@@ -108,7 +131,27 @@ export class DirectoryAccess {
     }
   }
 
-  /** Tries the lock until this process gets it, or until {@link stopWatching}. */
+  /**
+   * W2: resolves when this process has been connected to the one with the lock, or no longer watches. The other members can
+   * send the data, but without the socket this process would have no leader whenever the member of its directory leads.
+   *
+   * @throws HoldfastError The errors of {@link enter}.
+   */
+  async reachSocket(): Promise<void> {
+    for (; this.#watcher !== undefined; await sleep(TRY_EVERY_MS.opening)) {
+      const peers = this.#watcher.peers();
+      // The member gets a new id when it repairs itself (rule C10).
+      const member = this.#readIdentity() ?? this.#joined;
+      this.#hasReachedSocket = peers.some(({ id, up }) => up && id === member?.id);
+      if (this.#hasReachedSocket) break;
+      const { error = 'no answer' } = peers.find(({ name, up }) => !up && name === member?.name) ?? {};
+      const text = `${this.#dir} is in use by ${this.#lock?.otherProcess()}, but that one does not reply on its socket (${error})`;
+      this.reasonOfWaiting = `${text}. ${SOCKET_ADVICE}`;
+    }
+    this.reasonOfWaiting = undefined;
+  }
+
+  /** Tries the lock until this process has taken over, or until {@link stopWatching}. */
   watch(watcher: LockWatcher): void {
     this.#watcher = watcher;
     this.#schedule();
@@ -126,52 +169,114 @@ export class DirectoryAccess {
   }
 
   #schedule(): void {
-    if (this.#watcher === undefined) return;
+    const watcher = this.#watcher;
+    if (watcher === undefined || this.takingOver !== undefined) return;
     clearTimeout(this.#timer);
-    const isAlert = native.boottimeMs() - this.#alertedAtMs < ALERT_MS;
-    this.#timer = setTimeout(() => this.#tryLock(), isAlert ? TRY_EVERY_MS.alert : TRY_EVERY_MS.idle);
+    const nowMs = native.boottimeMs();
+    const everyMs = nowMs - this.#alertedAtMs < ALERT_MS ? TRY_EVERY_MS.alert : TRY_EVERY_MS.idle;
+    const delayMs = Math.max(everyMs, (this.#declined?.retryAtMs ?? 0) - nowMs);
+    this.#timer = setTimeout(() => this.#tryLock(watcher), delayMs);
   }
 
-  #tryLock(): void {
-    const watcher = this.#watcher;
-    if (watcher === undefined) return;
-    const yields = !watcher.hasData() && native.boottimeMs() - this.#alertedAtMs < YIELD_MS;
+  #tryLock(watcher: LockWatcher): void {
+    const isOpen = this.#hasReachedSocket && watcher.hasData();
+    const yields = !isOpen && native.boottimeMs() - this.#alertedAtMs < YIELD_MS;
     try {
-      if (yields || !this.#acquireJoined()) {
-        this.#schedule();
-        return;
+      if (yields || !this.#tryAcquire()) this.#schedule();
+      else if (isOpen) this.takingOver = this.#takeOver(watcher);
+      else {
+        this.#giveUp();
+        watcher.onAbandoned();
       }
     } catch (error) {
-      this.stopWatching();
-      this.#lock?.release();
-      watcher.onError(error instanceof HoldfastError ? error : new HoldfastError('IO', String(error)));
-      return;
-    }
-    this.stopWatching();
-    if (watcher.hasData()) watcher.onLock();
-    else {
-      this.#lock?.release();
-      watcher.onAbandoned();
+      this.#giveUp();
+      watcher.onError(failureOf(error));
     }
   }
 
-  /**
-   * W6: returns whether this process has got the lock. If the directory was removed and created again, another store may have
-   * locked a new file of the same name. And `holdfast recover` can have given the directory to a new cluster.
-   */
-  #acquireJoined(): boolean {
+  /** W6: if the directory was removed and created again, another store may have locked a new file of the same name. */
+  #tryAcquire(): boolean {
     const lock = this.#lock;
     if (lock === undefined) return false;
     checkStillThere(lock.file);
-    if (!lock.tryAcquire()) return false;
-    if (readFounding(this.#dir)?.clusterId === this.#joined?.founding.clusterId) return true;
+    if (!lock.tryAcquire()) this.#declined = undefined;
+    return lock.isHeld;
+  }
+
+  #giveUp(): void {
+    this.stopWatching();
+    this.#lock?.release();
+  }
+
+  async #takeOver(watcher: LockWatcher): Promise<void> {
+    try {
+      const failure = await (this.#checkCluster() ?? watcher.takeOver());
+      if (failure !== undefined) this.#decline(watcher, failure);
+      else {
+        this.#tookOverAtMs = native.boottimeMs();
+        this.stopWatching();
+      }
+    } catch (error) {
+      watcher.onError(failureOf(error));
+    }
+    this.takingOver = undefined;
+    this.#schedule();
+  }
+
+  /** W6: `holdfast recover` can have given the directory to a new cluster. */
+  #checkCluster(): Failure | undefined {
+    try {
+      if (readFounding(this.#dir)?.clusterId === this.#joined?.founding.clusterId) return undefined;
+    } catch (error) {
+      return failureOf(error);
+    }
     const text = `${this.#dir} no longer has the identity of the cluster that this process has joined`;
-    throw new HoldfastError('FOREIGN', `${text}; open the store again`);
+    return { code: 'FOREIGN', message: `${text}; open the store again` };
+  }
+
+  /**
+   * W3: releases the lock after a failed take-over. Another process may have what this one lacks, and one that opens the
+   * directory repairs it (rule C10). Without other members, nothing can repair it, and a replica has nobody to follow.
+   */
+  #decline(watcher: LockWatcher, failure: Failure): void {
+    const { code } = failure;
+    const isAlone = watcher.peers().filter(({ isMember }) => isMember).length <= 1;
+    if (FINAL_CODES.has(code) || (DAMAGE_CODES.has(code) && isAlone)) {
+      this.#giveUp();
+      watcher.onError(failure);
+      return;
+    }
+    const { count = 0, code: before } = this.#declined ?? {};
+    const retryAtMs = native.boottimeMs() + backoffMs(count, RETRY_PAUSES);
+    this.#declined = { count: count + 1, code, retryAtMs };
+    this.#lock = this.#lock?.unlock();
+    if (code !== before) watcher.onDeclined(failure);
+  }
+
+  /**
+   * A write to the log has begun to wait for a resource. In a take-over, no run exists meanwhile that could let calls time
+   * out. So if the take-over has not ended after `timeoutMs`, the store is faulted, which rejects them.
+   */
+  limitTakeOver(): void {
+    const { takingOver } = this;
+    const watcher = this.#watcher;
+    if (takingOver === undefined) return;
+    const text = `the log in ${this.#dir} could not be written for ${this.#options.timeoutMs} ms during a take-over`;
+    const failure = { code: 'IO', message: `${text}; see the event disk, and open the store again` };
+    const timer = setTimeout(() => watcher?.onError(failure), this.#options.timeoutMs);
+    void takingOver.then(() => clearTimeout(timer));
+  }
+
+  /** Removes the temporary files of backups that killed processes have left. After an error, the next start tries again. */
+  async removeLeftBackups(): Promise<void> {
+    // This call removes the files of the killed processes from the folder, so that they no longer count as waiting.
+    hasOtherProcesses(this.#dir);
+    await removeLeftBackups(this.#dir, (pid) => isWaiting(this.#dir, pid)).catch(() => {});
   }
 
   /** Calls `onShared` once, as soon as another process has the directory open. {@link stopWatching} cancels that. */
   awaitSharing(onShared: () => void): void {
-    if (this.isShared) onShared();
+    if (hasOtherProcesses(this.#dir)) onShared();
     else this.#timer = setTimeout(() => this.awaitSharing(onShared), TRY_EVERY_MS.idle).unref();
   }
 
@@ -179,6 +284,42 @@ export class DirectoryAccess {
   beginClose(): void {
     this.#isClosing = true;
     this.#presence?.beginClose();
+  }
+
+  /**
+   * W7: called after {@link beginClose}, and ends the watching. If the process with the lock has left a vote to pass on, and
+   * no other process stays, this one first waits for the lock. Resolves to the reason if it has not got it within `timeoutMs`.
+   */
+  async takeOverDueVote(timeoutMs: number): Promise<string | undefined> {
+    const deadlineMs = native.boottimeMs() + timeoutMs;
+    const isDue = () =>
+      this.#watcher !== undefined &&
+      this.#hasReachedSocket &&
+      isVoteDue(this.#dir) &&
+      !hasOtherProcesses(this.#dir);
+    while (isDue() && this.#declined === undefined && native.boottimeMs() < deadlineMs)
+      await sleep(TRY_EVERY_MS.opening);
+    const hasFailed = isDue();
+    this.stopWatching();
+    return hasFailed ? `it is the last process of ${this.#dir}, but could not take over` : undefined;
+  }
+
+  /**
+   * W7: called by the process with the lock when it closes. Resolves to whether another process stays, and so gets the vote.
+   *
+   * That process may begin to close a moment later, before the lock is free. So if a successor waits, the vote is marked as due
+   * before the files of the others are read. They write their file before they read the mark, so one side always sees the other.
+   */
+  async leaveVoteToOthers(hasSuccessor: () => boolean): Promise<boolean> {
+    const dir = this.#dir;
+    // The previous process has seen a successor, which needs a moment to connect to this one.
+    const reconnectedAtMs = isVoteDue(dir) ? this.#tookOverAtMs + RECONNECT_MS : 0;
+    const expectsSuccessor = () => native.boottimeMs() < reconnectedAtMs;
+    setVoteDue(dir, hasSuccessor() || expectsSuccessor());
+    if (hasOtherProcesses(dir)) return true;
+    setVoteDue(dir, false);
+    while (!hasSuccessor() && expectsSuccessor()) await sleep(TRY_EVERY_MS.opening);
+    return false;
   }
 
   /** Releases the lock. No thread of this process may use the files any more. Idempotent. */
@@ -190,5 +331,11 @@ export class DirectoryAccess {
   }
 }
 
+function failureOf(error: unknown): Failure {
+  return { code: error instanceof HoldfastError ? error.code : 'IO', message: messageOf(error) };
+}
+
 const NO_SHARING_WITH_COPIES =
   'and with the option copies, only one process at a time can have a directory open. Stop that process, or use the option connect';
+const SOCKET_ADVICE =
+  'That process must run on this host and not be paused, and the file system must support Unix domain sockets. Otherwise give each process its own directory, or use the option connect';

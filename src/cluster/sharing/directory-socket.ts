@@ -11,7 +11,7 @@ import { readIdentity, type StoredIdentity } from '../../log/identity.js';
 import type { LinkTarget } from '../../net/link-targets.js';
 import { openPrivateSync } from '../../private-files.js';
 import type { WorkerSetup } from '../protocol.js';
-import { presenceFiles, processesFolder } from './presence.js';
+import { presenceFiles, processesFolder, protectProcessesFolder } from './presence.js';
 
 const SOCKET = 'socket';
 
@@ -26,10 +26,11 @@ export interface DirectorySocket {
   close(): void;
 }
 
-/** Returns undefined for a store without a directory. */
+/** Returns undefined for a store without a directory, and with `copies`, where other processes only wait for the lock. */
 export function directorySocketOf({ settings, joined }: WorkerSetup): DirectorySocket | undefined {
   if (joined !== undefined) return new SocketRoute(joined.dir, joined.identity);
-  return settings.dir === undefined ? undefined : new SocketListener(settings.dir);
+  const { dir, copies } = settings;
+  return dir === undefined || copies !== undefined ? undefined : new SocketListener(dir);
 }
 
 /** Throws `IO` if no process can reach the socket in `dir`, because its path is too long on this system. */
@@ -79,13 +80,16 @@ class SocketListener implements DirectorySocket {
   }
 
   maintain(accept: (socket: Socket) => void): void {
-    if (existsSync(this.#listening?.socket.path ?? processesFolder(this.#dir)) === Boolean(this.#listening))
-      return;
-    this.close();
-    if (presenceFiles(this.#dir).length === 0) return;
+    const isListening = this.#listening !== undefined && existsSync(this.#listening.socket.path);
+    if (!isListening) {
+      this.close();
+      if (!existsSync(processesFolder(this.#dir)) || presenceFiles(this.#dir).length === 0) return;
+    }
     // After an error, such as a lack of descriptors, the next call finds no socket and tries again. Meanwhile the other
     // processes report that they cannot connect.
     try {
+      protectProcessesFolder(this.#dir);
+      if (isListening) return;
       const socket = new SocketPath(this.#dir);
       const server = createServer({ pauseOnConnect: true }, accept).on('error', () => {});
       this.#listening = { server, socket };

@@ -2,22 +2,82 @@
  * Records which processes wait for the lock of a data directory. Each of them locks a file of its own in the folder
  * `processes`. The kernel releases that lock with its process, so a process that was killed no longer counts.
  */
-import { closeSync, readdirSync, readFileSync, rmSync, writeSync } from 'node:fs';
+import {
+  chmodSync,
+  closeSync,
+  existsSync,
+  fstatSync,
+  ftruncateSync,
+  lstatSync,
+  readdirSync,
+  rmSync,
+  statSync,
+} from 'node:fs';
 import { constants } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { digestOf } from '../../digest.js';
-import { openedTwice, ownNote } from '../../log/directory-lock.js';
+import { HoldfastError } from '../../errors.js';
+import { lockPath, openedTwice, ownNote } from '../../log/directory-lock.js';
 import { fileError, makeDirectory } from '../../log/durable-file.js';
 import { native } from '../../native/addon.js';
 import { openPrivateSync } from '../../private-files.js';
 
 const PREFIX = 'process-';
-/** The content of a file. Both words have the same length, so that one overwrites the other even on a full disk. */
-const State = { open: 'running\n', closing: 'closing\n' } as const;
+/** The state of a process is the size of its file. A file can grow by a hole even on a full disk, where a write would fail. */
+const State = { created: 0, open: 1, closing: 2 } as const;
+/** This file exists while a closed member has left it to the other processes to pass its vote on (rule W7). */
+const VOTE_DUE = 'vote-due';
 
 /** Returns the folder with the files of the waiting processes and the socket. Only the owner of the files can enter it. */
 export function processesFolder(dir: string): string {
   return join(dir, 'processes');
+}
+
+/**
+ * W2: checks that only the owner of the data can reach the socket. A wider mode is repaired, because Kubernetes adds the bits
+ * of the group to all files of a volume with `fsGroup`.
+ *
+ * @throws HoldfastError `IO`
+ */
+export function protectProcessesFolder(dir: string): void {
+  // Windows has neither owners nor modes of this kind.
+  if (process.geteuid === undefined) return;
+  const folder = processesFolder(dir);
+  try {
+    const found = lstatSync(folder);
+    if (!found.isDirectory()) throw unsafeFolder(folder, 'is a link or a file');
+    // The data is no secret to the user of this process, even if another one has created the lock.
+    if (found.uid !== statSync(lockPath(dir)).uid && found.uid !== process.geteuid())
+      throw unsafeFolder(folder, `belongs to user ${found.uid}, who does not own the data`);
+    if ((found.mode & 0o077) !== 0) chmodSync(folder, 0o700);
+  } catch (error) {
+    throw error instanceof HoldfastError ? error : fileError('restrict the access to', folder, error);
+  }
+}
+
+function unsafeFolder(folder: string, reason: string): HoldfastError {
+  return new HoldfastError('IO', `${folder} must be a private directory, but ${reason}; remove it`);
+}
+
+/** W7: whether the last process of `dir` that closes has to pass the vote on. */
+export function isVoteDue(dir: string): boolean {
+  return existsSync(join(processesFolder(dir), VOTE_DUE));
+}
+
+/** Only the process with the lock may call this. */
+export function setVoteDue(dir: string, isDue: boolean): void {
+  const path = join(processesFolder(dir), VOTE_DUE);
+  try {
+    if (isDue) closeSync(openPrivateSync(path, 'a'));
+    else rmSync(path, { force: true });
+  } catch {
+    // The folder exists only if the directory was ever shared. After any other error, the vote is still safe on the disk.
+  }
+}
+
+/** Whether a process with this id has a file. */
+export function isWaiting(dir: string, pid: number): boolean {
+  return presenceFiles(dir).some((path) => basename(path).startsWith(`${PREFIX}${pid}-`));
 }
 
 /** Returns the paths of the files of all processes, including those that were killed. */
@@ -41,13 +101,13 @@ export function hasOtherProcesses(dir: string): boolean {
   return presenceFiles(dir).filter((path) => path !== own && stateOf(path) === State.open).length > 0;
 }
 
-function stateOf(path: string): string | undefined {
+function stateOf(path: string): number | undefined {
   let fd: number | undefined;
   try {
     fd = openPrivateSync(path, 'r');
-    const state = readFileSync(fd, 'utf8');
-    // A process writes its file only after it has locked it. An empty one may be about to be locked, so it is left alone.
-    if (state === '' || native.lockFile(fd) !== 0) return state;
+    const state = fstatSync(fd).size;
+    // A process extends its file only after it has locked it. An empty one may be about to be locked, so it is left alone.
+    if (state === State.created || native.lockFile(fd) !== 0) return state;
     rmSync(path, { force: true });
   } catch {
     // The process has just removed its file.
@@ -62,9 +122,10 @@ export class Presence {
   readonly #path: string;
   readonly #fd: number;
 
-  /** @throws HoldfastError `IO` if this process has opened `dir` already, or if the file cannot be created. */
+  /** @throws HoldfastError `IO` if this process has opened `dir` already, or if the folder or the file cannot be used. */
   constructor(dir: string) {
     makeDirectory(processesFolder(dir));
+    protectProcessesFolder(dir);
     this.#path = ownFile(dir);
     try {
       closeSync(openPrivateSync(this.#path, 'a'));
@@ -94,11 +155,11 @@ export class Presence {
     closeSync(this.#fd);
   }
 
-  #write(state: string): void {
+  #write(state: number): void {
     try {
-      writeSync(this.#fd, state, 0);
+      ftruncateSync(this.#fd, state);
     } catch {
-      // On a full disk, this process can still join and get the lock. The others only do not count on it.
+      // A file system without holes can be full. This process can still join and get the lock. The others only do not count on it.
     }
   }
 }

@@ -9,7 +9,7 @@ import { HoldfastError } from '../../errors.js';
 import type { Entry, HardState, LogIndex, SnapshotMark, Term } from '../../raft/types.js';
 import type { ReplicatedLog } from '../shard/replicated-log.js';
 import type { KeptCalls } from '../shard/shard-host.js';
-import type { StoredLog } from '../shard/shard-log.js';
+import type { BytesAfter, StoredLog } from '../shard/shard-log.js';
 import type { Replica } from '../shard/state-machine.js';
 import type { SnapshotState, SnapshotStore } from '../snapshot/snapshot-store.js';
 
@@ -20,6 +20,8 @@ export interface KeptShard {
   /** The newest term that the replica has heard of. */
   readonly term: Term;
   readonly calls: KeptCalls;
+  /** Returns the log on the disk, if that was opened while the replica still ran. */
+  readonly opened?: ((bytesAfter: BytesAfter) => StoredLog) | undefined;
 }
 
 /** The parts of the shard that is being opened. */

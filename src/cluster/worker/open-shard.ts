@@ -305,7 +305,8 @@ function newChanges(
 }
 
 async function recover(deps: ShardDeps, dir: string | undefined, bytesAfter: BytesAfter): Promise<StoredLog> {
-  const { disk, shard, founding, fault } = deps;
+  const { disk, shard, founding, fault, kept } = deps;
+  if (kept?.opened !== undefined) return kept.opened(bytesAfter);
   if (dir === undefined || disk === undefined) {
     const nothing = { index: 0, term: 0 };
     return { log: new MemoryLog(bytesAfter), hardState: { term: 0, vote: 0 }, mark: nothing, entries: [] };

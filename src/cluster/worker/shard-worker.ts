@@ -28,6 +28,7 @@ import type {
   WorkerSetup,
 } from '../protocol.js';
 import type { RollCallShard } from '../roll-call/roll-call.js';
+import type { ReplicatedLog } from '../shard/replicated-log.js';
 import type { ShardHost } from '../shard/shard-host.js';
 import type { KeptShard } from '../sharing/take-over.js';
 import { LogBudget } from '../snapshot/log-budget.js';
@@ -419,6 +420,8 @@ export class ShardWorker {
     await Promise.all(shards.map(({ host }) => host.holdApply()));
     this.#try(() => this.driver.handOver());
     if (this.#faulted) return undefined;
+    // This also ends a call of `drain`. The pending calls move to the next worker, so it would wait for them for ever.
+    this.#stopping = true;
     this.alarm.stop();
     const kept = shards.map(({ host, replicated }) => ({
       replicated,
@@ -535,6 +538,11 @@ export class ShardWorker {
   /** Returns the host of a shard, or undefined before it is open. */
   host(shard: ShardId): ShardHost | undefined {
     return this.#shards.get(shard)?.host;
+  }
+
+  /** Returns the log in the memory of a shard, or undefined before it is open. */
+  logOf(shard: ShardId): ReplicatedLog | undefined {
+    return this.#shards.get(shard)?.replicated;
   }
 
   /** Runs work that may have changed something for the maintenance. An exception faults the store. */

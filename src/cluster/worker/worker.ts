@@ -20,6 +20,7 @@ import type { RequestOutcome } from '../entry-payload.js';
 import { checkTimers, foundingOf, newId } from '../members/founding.js';
 import { Membership } from '../members/membership.js';
 import { CallerId, type Failure, type FromWorker, type ToWorker, type WorkerSetup } from '../protocol.js';
+import { closePorts, type Prepared, prepareTakeOver } from '../sharing/preparation.js';
 import type { ConnectedPeer } from '../transport.js';
 import { failureOf, ShardWorker, type Suspended } from './shard-worker.js';
 import { Sockets, type SocketsOwner } from './sockets.js';
@@ -49,6 +50,8 @@ let reportedVoters: StoreEvents['voters'][0] | undefined;
 let stayingCount: number | undefined;
 /** During a take-over: handles the messages that have arrived meanwhile. */
 let postponed: (() => void)[] | undefined;
+/** Whether the application has begun to close the store. */
+let isDraining = false;
 let { worker, network } = start();
 const stopListening = listenForWakeUps(
   () => worker.driver.logs.listen(),
@@ -75,7 +78,7 @@ function receive(message: ToWorker, caller: Caller): void {
   }
   switch (message.type) {
     case 'takeOver':
-      void takeOver(message.setup);
+      void takeOver(message.id, message.setup);
       break;
     case 'status':
       caller({
@@ -101,8 +104,7 @@ function receive(message: ToWorker, caller: Caller): void {
       identity?.caughtUp();
       break;
     case 'drain':
-      network.leave();
-      void worker.drain().then(() => post({ type: 'drained' }));
+      void drain();
       break;
     case 'stop':
       void stop();
@@ -118,18 +120,49 @@ async function changeMembers(id: number, request: MemberRequest): Promise<void> 
   post({ type: 'members', id, reply });
 }
 
-/** W3: ends the run as a replica, and starts one as the member of the directory, with the same memory and sessions. */
-async function takeOver(next: WorkerSetup): Promise<void> {
+/** A take-over ends the wait of the suspended worker without a reply, and then calls this function again. */
+async function drain(): Promise<void> {
+  const draining = worker;
+  isDraining = true;
+  network.leave();
+  await draining.drain();
+  if (draining === worker && postponed === undefined) post({ type: 'drained' });
+}
+
+/** W3: continues as the member of the directory, or replies why this process remains a replica. */
+async function takeOver(id: number, next: WorkerSetup): Promise<void> {
+  let isDeclined = false;
+  let prepared: Prepared;
+  try {
+    prepared = await prepareTakeOver(next.settings.dir ?? '', next, {
+      logOf: (shard) => worker.logOf(shard),
+      onLogError: (error) => isDeclined || worker.fault(failureOf(error)),
+    });
+  } catch (error) {
+    isDeclined = true;
+    closePorts(next);
+    post({ type: 'tookOver', id, failure: failureOf(error) });
+    return;
+  }
+  await continueAsMember(next, prepared);
+  post({ type: 'tookOver', id, failure: undefined });
+}
+
+/** Ends the run as a replica, and starts one as the member, with the same memory and sessions. An error faults the store. */
+async function continueAsMember(next: WorkerSetup, prepared: Prepared): Promise<void> {
   const messages: (() => void)[] = [];
   postponed = messages;
   try {
     worker.endReadLeases();
     await network.close();
     const previous = await worker.suspend();
-    if (previous !== undefined) {
+    if (previous === undefined) closePorts(next);
+    else {
       setup = { ...next, respPort: setup.respPort };
       settings = setup.settings;
-      const run = start(previous);
+      identity = prepared.identity;
+      const kept = previous.kept.map((shard, at) => ({ ...shard, opened: prepared.logs[at] }));
+      const run = start({ ...previous, kept });
       ({ worker, network } = run);
       await run.begun;
     }
@@ -138,6 +171,7 @@ async function takeOver(next: WorkerSetup): Promise<void> {
   }
   postponed = undefined;
   for (const handle of messages) handle();
+  if (isDraining) void drain();
 }
 
 /** The thread ends when no port or timer is left. */
@@ -145,6 +179,7 @@ async function stop(): Promise<void> {
   const isClean = await worker.stop();
   await network.close();
   identity?.close(isClean);
+  closePorts(setup);
   setup.respPort?.close();
   port?.close();
   stopListening();
@@ -157,7 +192,7 @@ async function stop(): Promise<void> {
 function start(previous?: Suspended): { worker: ShardWorker; network: Sockets; begun: Promise<void> } {
   const { self, dir, shards, timers, copies, zone } = settings;
   const limits: FoundingLimits = { ...settings.limits };
-  identity = setup.lostData ? undefined : openIdentity(limits);
+  if (!setup.lostData) identity ??= openIdentity(limits);
   const restarted = identity?.founding !== undefined;
   const { isSameBoot = false, incomplete = false } = identity ?? {};
   const incarnation = identity?.incarnation ?? newId();

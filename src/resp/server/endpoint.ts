@@ -10,6 +10,7 @@ import { startThread } from '../../native/threads.js';
 import { formatAddress } from '../../net/address.js';
 import type { TlsMaterial } from '../../net/tls.js';
 import type { CheckedRespOptions } from '../../options/resp.js';
+import { clearTimeout, setTimeout } from '../../timers.js';
 import type { Users } from '../acl/users.js';
 import type { StoreServices } from '../client.js';
 import { sharedClientSettings } from '../client-settings.js';
@@ -50,6 +51,9 @@ export interface WorkerFunctions {
   task(name: string, args: readonly unknown[]): unknown;
 }
 
+/** How often an address is tried that could not be used after a take-over. */
+const LISTEN_RETRY_MS = 500;
+
 /** The servers of both threads. */
 export class Endpoint {
   /** The address of the port, if there is one. */
@@ -64,6 +68,7 @@ export class Endpoint {
   #link: ThreadLink<ApplicationFunctions, WorkerFunctions> | undefined;
   #connections = 0;
   #isClosed = false;
+  #retry: NodeJS.Timeout | undefined;
 
   constructor(data: LocalData, cluster: Cluster | undefined, store: StoreServices, shared: SharedSetup) {
     this.#cluster = cluster;
@@ -81,15 +86,17 @@ export class Endpoint {
   }
 
   /**
-   * Starts the worker. Port 0 selects a free port. `onFault` is called if the worker fails. `isTakenOver`: whether another
-   * process of the same directory has had the addresses until now.
+   * Starts the worker. Port 0 selects a free port. `onFault` is called if the worker fails.
+   *
+   * `onUnusable` is given after a take-over of the directory. The application already uses the store then, so an address that
+   * cannot be used is only reported, and tried again until the store closes.
    *
    * @throws HoldfastError `IO` if an address cannot be used, for example because the port is in use.
    */
   async listen(
     addresses: CheckedRespOptions,
     onFault: (error: HoldfastError) => void,
-    isTakenOver = false,
+    onUnusable?: (error: HoldfastError) => void,
   ): Promise<void> {
     const { maxClients, maxInputBytes } = addresses;
     this.#clientSettings.update((settings) => ({ ...settings, maxClients, maxInputBytes }));
@@ -125,7 +132,27 @@ export class Endpoint {
     const { tls } = addresses;
     // The call fails if the worker has ended, which `onFault` reports.
     if (tls !== undefined) tls.onChange = (material) => void link.call('setTls', material).catch(() => {});
-    this.address = await link.call('listen', { ...addresses, tls: tls?.current }, isTakenOver);
+    try {
+      await this.#openAddresses(addresses, onUnusable !== undefined);
+    } catch (error) {
+      if (onUnusable === undefined || !(error instanceof HoldfastError) || error.code !== 'IO') throw error;
+      this.#openLater(addresses);
+      onUnusable(error);
+    }
+  }
+
+  #openLater(addresses: CheckedRespOptions): void {
+    if (this.#isClosed) return;
+    const retry = () => this.#openAddresses(addresses, false).catch(() => this.#openLater(addresses));
+    this.#retry = setTimeout(retry, LISTEN_RETRY_MS);
+  }
+
+  async #openAddresses(addresses: CheckedRespOptions, isTakenOver: boolean): Promise<void> {
+    this.address = await this.#link?.call(
+      'listen',
+      { ...addresses, tls: addresses.tls?.current },
+      isTakenOver,
+    );
     const { host, port = this.address?.port, isTls, isShared } = addresses.discovery;
     if (port !== undefined && host !== '' && isShared)
       this.#cluster?.announceResp({ address: formatAddress({ host, port }), isTls });
@@ -161,6 +188,7 @@ export class Endpoint {
   /** Closes all connections after their last reply, and stops the worker. Never rejects. */
   async close(): Promise<void> {
     this.#isClosed = true;
+    clearTimeout(this.#retry);
     // This peer can lead for a while longer, and no client may be sent to its closed port.
     if (this.address !== undefined) this.#cluster?.announceResp(undefined);
     await Promise.allSettled([this.#server.close(), this.#link?.call('close')]);

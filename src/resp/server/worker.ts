@@ -30,6 +30,8 @@ const clientSettings = sharedClientSettings(setup.clientSettings);
 const listeners: Server[] = [];
 /** Set if the port uses TLS. */
 let acceptor: Acceptor | undefined;
+/** Set when the port is open. `listen` is called again if only the path has failed. */
+let address: RespAddress | undefined;
 const link = new ThreadLink<WorkerFunctions, ApplicationFunctions>(parentPort, {
   listen,
   setTls: (tls) => acceptor?.setTls(tls),
@@ -59,9 +61,8 @@ async function listen(
   { tcp, path, tls }: CheckedRespOptions<TlsMaterial>,
   isTakenOver: boolean,
 ): Promise<RespAddress | undefined> {
-  acceptor = tls && new Acceptor(HANDSHAKE_LIMITS, tls);
-  let address: RespAddress | undefined;
-  if (tcp !== undefined) {
+  acceptor ??= tls && new Acceptor(HANDSHAKE_LIMITS, tls);
+  if (tcp !== undefined && address === undefined) {
     const listener = await retryWhileInUse(() => listenOnPort(tcp), isTakenOver);
     const { address: host, port } = listener.address() as AddressInfo;
     address = { host, port };

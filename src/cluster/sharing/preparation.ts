@@ -1,0 +1,107 @@
+/**
+ * The first half of a take-over, which runs while the process is still a replica (rule W3). It contains the steps that a
+ * damaged directory, a shortage or a wrong address lets fail. The end of the run as a replica cannot be undone, so a failure
+ * after it would fault this process, and then each other one that gets the lock.
+ */
+import { statfsSync } from 'node:fs';
+import { HoldfastError } from '../../errors.js';
+import { Identity, shardDirectory } from '../../log/identity.js';
+import { native } from '../../native/addon.js';
+import { checkCanListen, retryWhileInUse } from '../../net/address-in-use.js';
+import type { WorkerSetup } from '../protocol.js';
+import type { ReplicatedLog } from '../shard/replicated-log.js';
+import { type BytesAfter, DiskLog, type StoredLog } from '../shard/shard-log.js';
+import { type KeptShard, TakeOver } from './take-over.js';
+
+/** Room for the headers of the files, and for the entries that the replica applies until it stops. */
+const SPARE_BYTES = 256 * 1024;
+
+/** The open files of the directory, with which the run as the member starts. */
+export interface Prepared {
+  readonly identity: Identity;
+  /** By shard. */
+  readonly logs: readonly NonNullable<KeptShard['opened']>[];
+}
+
+/** What {@link prepareTakeOver} needs from the run as a replica. */
+export interface RunningReplica {
+  /** Returns the log in memory, which still changes. */
+  logOf(shard: number): ReplicatedLog | undefined;
+  /** Receives the error of a log that has failed after it was opened. */
+  onLogError(error: HoldfastError): void;
+}
+
+/**
+ * Opens the identity and the logs in `dir`, and checks the address and the free space. After a rejection, the replica is
+ * unchanged, and the caller has to call {@link closePorts}.
+ *
+ * @throws HoldfastError The errors of `Identity.open` and `LogFile.open`. `IO` for the address and the space.
+ */
+export async function prepareTakeOver(
+  dir: string,
+  setup: WorkerSetup,
+  replica: RunningReplica,
+): Promise<Prepared> {
+  const { self, isUnnamed, shards, copies, limits, listen } = setup.settings;
+  const expected = { shards, copies, limits: { ...limits } };
+  const identity = Identity.open(dir, { name: self.name, isUnnamed, expected });
+  const opened = await Promise.all(
+    setup.shards.map((parts) => openLog(dir, parts, identity.founding?.logId, replica)),
+  );
+  if (listen !== undefined) await retryWhileInUse(() => checkCanListen(listen), true);
+  const neededBytes = opened.reduce((sum, log) => sum + log.missingBytes(), 0);
+  checkSpace(dir, neededBytes);
+  return { identity, logs: opened.map(({ use }) => use) };
+}
+
+/** Closes the ports of a run that has ended or will never start. An open port would keep the thread alive. */
+export function closePorts({ shards, listPort }: WorkerSetup): void {
+  for (const { disk } of shards) disk?.close();
+  listPort?.close();
+}
+
+async function openLog(
+  dir: string,
+  { shard, replica: keyspace, disk: port }: WorkerSetup['shards'][number],
+  clusterId: string | undefined,
+  replica: RunningReplica,
+) {
+  if (port === undefined || clusterId === undefined)
+    throw new HoldfastError('FOREIGN', `${dir} belongs to no cluster; open the store again`);
+  let bytesAfter: BytesAfter = () => 0;
+  const { log, recovered } = await DiskLog.open(
+    { port, dir: shardDirectory(dir, shard), shard, clusterId, versions: native.clusterVersions },
+    (index) => bytesAfter(index),
+    replica.onLogError,
+  );
+  const stored = { log, ...recovered };
+  return {
+    missingBytes: () => missingBytes(replica.logOf(shard), stored, keyspace),
+    use(ofNewLog: BytesAfter): StoredLog {
+      bytesAfter = ofNewLog;
+      return stored;
+    },
+  };
+}
+
+/** Estimates what `TakeOver.storeApplied` will write. For a snapshot, the memory of the keys stands for its size. */
+function missingBytes(replicated: ReplicatedLog | undefined, stored: StoredLog, keyspace: number): number {
+  if (replicated === undefined || stored.mark.index > replicated.applied) return 0;
+  const missing = new TakeOver().missingEntries(replicated, stored);
+  if (missing === undefined) return Math.max(1, native.statistics(keyspace).memoryBytes);
+  return missing.reduce((sum, { data }) => sum + Math.max(1, data.length), 0);
+}
+
+/**
+ * A process that has nothing to store takes over even on a full disk, as any start does. That is always so without peers,
+ * where no other member could serve the reads.
+ */
+function checkSpace(dir: string, neededBytes: number): void {
+  if (neededBytes === 0) return;
+  const { blocks, bavail, bsize } = statfsSync(dir);
+  const wantedBytes = neededBytes + SPARE_BYTES;
+  // Some file systems in user space report no size at all.
+  if (blocks === 0 || bavail * bsize >= wantedBytes) return;
+  const text = `${dir} has ${bavail * bsize} free bytes, and the data that it lacks needs ${wantedBytes}`;
+  throw new HoldfastError('IO', `${text}; free or enlarge the disk`);
+}
