@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { Clock } from '../../src/cluster/clock.js';
 import { MemberChanges } from '../../src/cluster/members/member-changes.js';
 import type { ConnectedPeer, Network } from '../../src/cluster/transport.js';
-import { votersOf } from '../../src/raft/configuration.js';
+import { revisionOf, votersOf } from '../../src/raft/configuration.js';
 import type { MemberId } from '../../src/raft/types.js';
 import { Cluster } from '../raft/cluster.js';
 
@@ -66,6 +66,19 @@ it('adding a voter is complete only when its new process has the vote', () => {
 });
 
 describe('a departure (C12)', () => {
+  it('shares its entry with all others that have waited for the same change', () => {
+    const cluster = new Cluster({ replicas: 3 });
+    const { changes, run } = lead(cluster, [2, 3, 4, 5, 6]);
+    const revision = () => revisionOf(cluster.raft(1).members.configuration);
+    const leave = (id: MemberId) =>
+      changes.request({ action: 'leave', id, runId: 'run', isDurable: false, connected: [] }).done;
+    const before = revision();
+    expect([4, 5, 6].map(leave)).toEqual([false, false, false]);
+    run();
+    expect([4, 5, 6].map(leave)).toEqual([true, true, true]);
+    expect(revision()).toBe(before + 2);
+  });
+
   it('of two voters with directories waits for a successor that still copies the data', () => {
     const cluster = new Cluster();
     const { changes, run, connected } = lead(cluster, [2, 3]);

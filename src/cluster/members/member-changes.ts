@@ -79,6 +79,8 @@ export class MemberChanges {
   #recovered: Configuration | undefined;
   /** Whether this process has begun the last step of a change of the voters, and has not reported its end. */
   #isCompleting = false;
+  /** The departures that this leader has been asked for, and has not logged yet. */
+  readonly #departing = new Map<MemberId, Departure>();
 
   constructor(deps: MemberChangesDeps) {
     this.#deps = deps;
@@ -90,6 +92,7 @@ export class MemberChanges {
     // The Raft core refuses a recovery while it loads a snapshot, so each tick tries again.
     if (this.#recovered !== undefined && !host.recover(this.#recovered)) return;
     this.#recovered = undefined;
+    if (!host.leads) this.#departing.clear();
     const { configuration, committed } = host.raft.members;
     if (shard === 0 && host.ready) network.expectMembers?.(configuration);
     if (!committed) return;
@@ -107,8 +110,12 @@ export class MemberChanges {
     else this.#follow(configuration, network.members);
   }
 
-  /** Makes the next change of shard 0. Votes come before moves, because a deployment waits for them. */
+  /**
+   * Makes the next change of shard 0. Departures come first, so that no vote goes to a process that closes. Votes come
+   * before moves, because a deployment waits for them.
+   */
   #decide(current: Configuration): void {
+    if (this.#logDepartures(current)) return;
     const members = this.#nextMembers(current);
     if (this.#start(current, members)?.done === false) return;
     const next = this.#deps.moves?.next(current, this.#isAvailable(current));
@@ -205,6 +212,10 @@ export class MemberChanges {
   request(request: MemberChange | LeaveRequest | RecoverShardsRequest): MemberReply {
     const { host } = this.#deps;
     const { configuration, committed } = host.raft.members;
+    if (request.action === 'leave') {
+      const { id, runId, isDurable } = request;
+      this.#departing.set(id, { id, runId, isDurable });
+    }
     if (!committed || configuration.outgoing.length > 0) return waiting('another change is in progress');
     if (request.action === 'recoverShards') return this.#recoverShards(configuration, request);
     const reply =
@@ -271,18 +282,28 @@ export class MemberChanges {
   }
 
   /**
-   * C12: records the departure, after which {@link tick} passes the vote on. A process without a vote is recorded as well.
-   * Otherwise it could catch up and receive a vote in the moment in which it ends.
+   * C12: logs all requested departures in one entry, and returns whether there were any. So the processes that an
+   * autoscaler stops together do not wait for each other. A process without a vote is logged as well. Otherwise it could
+   * catch up and receive a vote in the moment in which it ends.
    */
-  #leave(configuration: Configuration, { id, runId, isDurable, connected }: LeaveRequest): MemberReply {
+  #logDepartures(current: Configuration): boolean {
+    if (this.#departing.size === 0) return false;
+    const succession = this.#succession(current);
+    const added = [...this.#departing.values()].filter(({ id, runId }) => {
+      return succession.departureOf(id)?.runId !== runId;
+    });
+    this.#departing.clear();
+    if (added.length === 0) return false;
+    const departures = succession.withDepartures(added);
+    this.#change(current, { ...current, departures, revision: revisionOf(current) + 1 });
+    return true;
+  }
+
+  /** C12: returns whether a process may end. After its departure is logged, {@link tick} passes its vote on. */
+  #leave(configuration: Configuration, { id, isDurable, connected }: LeaveRequest): MemberReply {
+    if (this.#logDepartures(configuration)) return waiting('a majority has not stored the departure yet');
     const succession = this.#succession(configuration);
     const { members } = configuration;
-    if (succession.departureOf(id)?.runId !== runId) {
-      const departures = succession.withDeparture({ id, runId, isDurable });
-      const revision = revisionOf(configuration) + 1;
-      this.#change(configuration, { ...configuration, departures, revision });
-      return waiting('a majority has not stored the departure yet');
-    }
     if (!votersOf(configuration).includes(id)) return DONE;
     if (!isDeepStrictEqual(this.#nextMembers(configuration), members))
       return waiting('the other voters have not taken over yet');

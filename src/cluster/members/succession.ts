@@ -74,16 +74,17 @@ export class Succession {
   }
 
   /**
-   * Returns the departures with a new one, and without those that are no longer needed. A departure must stay
+   * Returns the departures with new ones, and without those that are no longer needed. A departure must stay
    * for as long as its process runs, or that process could receive a vote just before it ends. A new leader
    * may not be connected to it yet, so the newest departures stay in any case.
    */
-  withDeparture(added: Departure): Departure[] {
+  withDepartures(added: readonly Departure[]): Departure[] {
     const { departures = [] } = this.#configuration;
     const kept = departures.filter(({ id }, at) => {
-      return id !== added.id && (at >= departures.length - DEPARTURES_KEPT || this.isRunning(id));
+      const isNeeded = at >= departures.length - DEPARTURES_KEPT || this.isRunning(id);
+      return isNeeded && added.every((other) => other.id !== id);
     });
-    return [...kept, added];
+    return [...kept, ...added];
   }
 
   /**
