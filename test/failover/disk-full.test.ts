@@ -81,7 +81,7 @@ describe.skipIf(!canMount)('a full disk (needs unshare)', { timeout: 60_000 }, (
       const peers = await freePeers(['a', 'b', 'c']);
       await Promise.all([
         disk.peer.ask('open', { name: 'a', peers, dir: disk.dir, snapshotLogBytes: 2 ** 30 }),
-        ...others.map(({ name, peer }) => peer.ask('open', { name, peers })),
+        ...others.map(({ name, peer }) => peer.ask('open', { name, peers, dir: join(directory.path, name) })),
       ]);
       const leader = async () => (await disk.peer.ask<StoreStatus>('status')).shards[0]?.leader;
       const transferred = async () => {
