@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { open, type StoreStatus } from 'holdfast';
 import { describe, expect, test, vi } from 'vitest';
 import { freePort } from '../support/ports.js';
@@ -141,14 +142,17 @@ test('the last process of a directory passes the vote to a successor, if all clo
   const address = `127.0.0.1:${await freePort()}`;
   await using next = new Workers({ ...options, name: 'a', peers: { ...peers, a: address } });
   await next.start();
-  // The first process sees the second one running. That one begins to close before it has noticed the free lock.
-  second.signal('SIGSTOP');
-  await a.end(first, 'close');
-  const closed = a.end(second, 'close');
-  second.signal('SIGCONT');
-  await closed;
+  // The first process leaves the vote to the second one, which begins to close before the lock is free.
+  const mark = join(a.dir, 'processes', 'vote-due');
+  const closed = [a.end(first, 'close')];
+  await vi.waitFor(() => expect(existsSync(mark)).toBe(true), { ...SOON, interval: 1 });
+  first.signal('SIGSTOP');
+  closed.push(a.end(second, 'close'));
+  await Promise.race([closed[1], sleep(1_000)]);
+  first.signal('SIGCONT');
+  await Promise.all(closed);
   const voters = (await other.ask<StoreStatus>('status')).peers.filter(({ hasVote }) => hasVote);
   expect(voters.map((voter) => voter.address).sort()).toEqual([address, peers.b, peers.c].sort());
   expect(await second.ask('unsafeCloses')).toEqual([]);
-  expect(existsSync(join(a.dir, 'processes', 'vote-due'))).toBe(false);
+  expect(existsSync(mark)).toBe(false);
 });
