@@ -80,7 +80,6 @@ export interface RollCallDeps {
   readonly onContinued: (shard: ShardId, leader: MemberId) => void;
   /** Runs the work of a timer. An exception faults the store. */
   readonly guard: (work: () => void) => void;
-  readonly rules?: RollCallRules | undefined;
 }
 
 /** Why a roll call has not been held yet. */
@@ -95,7 +94,7 @@ export type RollCallWait = { readonly isFounding: boolean } & (
 /** The roll calls of one process: those that it holds, and those in which it answers and votes. */
 export class RollCall {
   readonly #deps: RollCallDeps;
-  readonly #rules: RollCallRules;
+  readonly #rules = new RollCallRules();
   #round: Round | undefined;
   #rounds = 0;
   /** For each subject, the newest positions of a complete round, and when the first round with them had ended. */
@@ -112,7 +111,6 @@ export class RollCall {
 
   constructor(deps: RollCallDeps) {
     this.#deps = deps;
-    this.#rules = deps.rules ?? new RollCallRules();
   }
 
   /** What the next roll call waits for. Undefined if none is needed or possible. */
