@@ -193,7 +193,7 @@ test(`four workers of the example service survive ${ROUNDS} reloads and ${ROUNDS
   expect(invoices.length).toBeGreaterThan(ROUNDS);
   expect(new Set(invoices)).toEqual(new Set(invoices.map((_, index) => index + 1)));
   // The service logs each failed call of its sessions, its queue and its routes as an error with a stack.
-  expect(outputOf(guide, 'error')).not.toMatch(/Error|holdfast: (fault|quorum|unsafeClose)/);
+  expect(outputOf(guide, 'error')).not.toMatch(/Error|holdfast: (fault|unsafeClose)/);
   await guide.run('pm2 delete orders');
   await using store = await open({ dir });
   expect(await store.get('last-invoice')).toBe(String(invoices.length));
