@@ -213,6 +213,8 @@ async function change(client: AnyPeer, request: MemberRequest, { timeoutMs }: Me
 interface PeerReply {
   readonly peers: readonly PeerInfo[];
   readonly shards: readonly HostStatus[];
+  /** Whether the peers have no names. Spares are normal then, because the leader chooses the members. */
+  readonly isDiscovered: boolean;
 }
 
 function printMembers({ peers, shards }: PeerReply): void {
@@ -249,7 +251,7 @@ export async function membersCommand(
     if (request !== undefined) await change(client, request, options);
     if (request?.action === 'stop') return 0;
     printMembers(request === undefined ? before : ((await client.status()) as PeerReply));
-    if (request === undefined) explainSpares(before.peers);
+    if (request === undefined && !before.isDiscovered) explainSpares(before.peers);
     return 0;
   } finally {
     await client.close();

@@ -23,6 +23,7 @@ export function parseAddress(text: string): Address {
   const bad = (reason: string): TypeError =>
     new TypeError(`address ${withoutCredentials(String(JSON.stringify(text)))}: ${reason}`);
   if (typeof text !== 'string') throw bad('not a string');
+  if (text.includes('://')) throw bad('a URL is no address; write only host:port');
   const bracketed = /^\[([^\]]*)\]:(.*)$/.exec(text);
   const colon = text.lastIndexOf(':');
   if (/^\d{1,5}$/.test(text))

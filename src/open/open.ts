@@ -56,6 +56,8 @@ async function openRemote(options: OpenOptions): Promise<Store> {
  * Any number of processes on one machine can open the same `dir`. Each has all data in its memory. The one with the lock of
  * the directory writes the files, and another one takes over when it ends. See the event `directory`.
  *
+ * A store with `dir` or `peers` keeps its process alive until `close()`, as a client of Redis does.
+ *
  * If the directory of a peer is damaged or lacks acknowledged data, the peer copies the data from the others. See
  * the event `repair`.
  *
@@ -78,8 +80,7 @@ export async function open(options: OpenOptions = {}): Promise<Store> {
   return Health.whileOpening(options, async () => {
     if (options?.connect !== undefined || options?.redis !== undefined) return openRemote(options);
     const checked = checkOpenOptions(options);
-    // A store with the clock of a test is meant to be private.
-    if (!checked.replicated && checked.clock === undefined) warnOfPrivateStore();
+    warnOfPrivateStore(options, checked);
     return openChecked(await withKeptName(checked), { timeoutMs: checked.openTimeoutMs });
   });
 }

@@ -60,7 +60,7 @@ export function optionsFromEnv(
 }
 
 /**
- * Throws a `TypeError` for a variable that is one typing error away from a known one. Without `HOLDFAST_PEERS` or
+ * Throws a `TypeError` for a variable that is one typing error away from a known one, or lacks its unit. Without `HOLDFAST_PEERS` or
  * `HOLDFAST_DIR`, a store would open and seem to work. Other unknown names are allowed, because platforms set them.
  */
 export function checkSpelling(env: Environment): void {
@@ -69,7 +69,7 @@ export function checkSpelling(env: Environment): void {
   );
   for (const [name, text] of Object.entries(env)) {
     if (text === undefined || known.includes(name) || isServiceLink(name, text)) continue;
-    const meant = known.find((variable) => isTypo(name, variable));
+    const meant = known.find((variable) => isTypo(name, variable) || variable === `${name}_MS`);
     if (meant !== undefined)
       throw new TypeError(`unknown variable ${name}; rename it to ${meant}, or remove it`);
   }

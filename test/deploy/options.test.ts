@@ -43,11 +43,14 @@ describe('optionsFromEnv', () => {
     },
   );
 
-  test.each(['PEER', 'PEERSS', 'PERES', 'DIT', 'MAXMEMORY'])('refuses the misspelled HOLDFAST_%s', (name) => {
-    expect(() => optionsFromEnv({}, { [`HOLDFAST_${name}`]: 'x' })).toThrow(
-      /rename it to HOLDFAST_(PEERS|DIR|MAX_M)/,
-    );
-  });
+  test.each(['PEER', 'PEERSS', 'PERES', 'DIT', 'MAXMEMORY', 'LIST_LAG'])(
+    'refuses the misspelled HOLDFAST_%s',
+    (name) => {
+      expect(() => optionsFromEnv({}, { [`HOLDFAST_${name}`]: 'x' })).toThrow(
+        /rename it to HOLDFAST_(PEERS|DIR|MAX_M|LIST_LAG_MS)/,
+      );
+    },
+  );
 
   test('holdfast serve refuses a misspelled variable, too', LONG, async () => {
     const { stderr } = await run(['serve'], { HOLDFAST_PEER: 'a=127.0.0.1:1' });

@@ -36,7 +36,7 @@ export async function serveCommand(
       const http = await monitoring.listen();
       log('opening', { name, address, dir, shards, http, pid: process.pid });
       await monitoring.openConsole(dir);
-      return monitoring.open({ ...options, ...ending });
+      return monitoring.open({ ...options, ...ending, on: { directory: explainClosedPort(options) } });
     },
     ready: ({ respAddress: resp }) =>
       log('ready', { name, resp: resp && formatAddress(resp), respPath: options.resp?.path }),
@@ -45,6 +45,16 @@ export async function serveCommand(
     cleanUp: () => monitoring.close(),
   });
   return 0;
+}
+
+/** Returns a listener for the event `directory`. Without it, `ready` would be followed by refused connections. */
+function explainClosedPort({ dir, resp }: OpenOptions): (event: { hasLock: boolean }) => void {
+  return ({ hasLock }) => {
+    if (hasLock || resp === undefined) return;
+    warn(
+      `another process has the lock of ${dir}. Redis clients can connect here only after that one has ended`,
+    );
+  };
 }
 
 /** Gives a discovered process the name that `open()` would make up, because the log needs it earlier. */

@@ -477,7 +477,8 @@ export class Sockets implements Network {
     const { members } = (request ?? {}) as { members?: MemberRequest };
     if (members !== undefined) return this.service.request(members);
     const shards = this.#owner.status();
-    return { name: this.#self.name, peers: this.#infos(), shardCount: settings.shards, shards };
+    const { shards: shardCount, isDiscovered } = settings;
+    return { name: this.#self.name, peers: this.#infos(), shardCount, shards, isDiscovered };
   }
 
   #receive(from: MemberId, frame: Frame): void {
