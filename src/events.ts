@@ -110,7 +110,8 @@ export interface StoreEvents {
   tooFewMembers: [{ readonly members: readonly string[]; readonly copies: number; readonly message: string }];
   /**
    * `open()` still waits. `missing`: the members that are not connected. `reason`: what it waits for, and what to do.
-   * Emitted every 5 s until the store is open.
+   * Emitted every 5 s until the store is open. If `peers` has no names, a process without a listener and without `logger`
+   * gets the first one as a warning with the code `HOLDFAST_WAITING`.
    */
   waiting: [{ readonly missing: readonly PeerStatus[]; readonly reason: string }];
   /**
@@ -133,6 +134,12 @@ export interface StoreEvents {
    * the remedy. Without a listener and without `logger`, the process gets a warning with the code `HOLDFAST_UNLISTED`.
    */
   unlisted: [{ readonly message: string }];
+  /**
+   * The DNS name or the function in `peers` has given no list for 10 s. The cluster continues, but cannot replace processes
+   * that die. Emitted once for each outage. Without a listener and without `logger`, the process gets a warning with the
+   * code `HOLDFAST_LIST_FAILED`.
+   */
+  listFailed: [{ readonly message: string }];
   /** A peer is connected or disconnected. */
   peer: [{ readonly name: string; readonly up: boolean }];
   /**
@@ -236,6 +243,7 @@ export const EVENTS = [
   'unsafeClose',
   'rollCall',
   'unlisted',
+  'listFailed',
   'peer',
   'refused',
   'disk',

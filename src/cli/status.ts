@@ -156,6 +156,19 @@ async function mayStop(
   }
 }
 
+/** Returns the error for answers without any shard. A process that replies without shards has not joined a cluster yet. */
+function whyNoShards(answers: readonly Answer[]): HoldfastError {
+  const failure = answers.find((answer) => answer.failure !== undefined)?.failure;
+  const { address, status } = answers.find((answer) => answer.status !== undefined) ?? {};
+  if (status === undefined) return failure ?? new HoldfastError('IO', 'no peer answered');
+  const reason = status.waitsFor ?? 'it has not joined a cluster yet';
+  const others = failure === undefined ? '' : `. Another peer gives no status: ${failure.message}`;
+  return new HoldfastError(
+    'IO',
+    printable(`peer ${status.name} at ${address} is still opening: ${reason}${others}`),
+  );
+}
+
 /** Prints the state of the cluster. Resolves to the exit code, which is 1 if a shard has no leader. */
 export async function statusCommand(options: StatusOptions): Promise<number> {
   const credentials = await readCredentials(options);
@@ -174,12 +187,7 @@ export async function statusCommand(options: StatusOptions): Promise<number> {
   }
   const answers = await askAll(options, credentials);
   const picture = pictureOf(answers);
-  if (picture.shards.length === 0) {
-    throw (
-      answers.find(({ failure }) => failure !== undefined)?.failure ??
-      new HoldfastError('IO', 'no peer answered')
-    );
-  }
+  if (picture.shards.length === 0) throw whyNoShards(answers);
   printLine(options.json ? JSON.stringify(picture, null, 2) : render(picture));
   return picture.shards.every(({ leader }) => leader !== undefined) ? 0 : 1;
 }

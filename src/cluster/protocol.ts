@@ -26,6 +26,8 @@ export type CallerId = number;
 export interface Abandoned extends Omit<NativeAbandoned, 'caller'> {
   /** With spread data: names the shard and its members, because calls to other shards can still succeed. */
   readonly where?: string | undefined;
+  /** For `NO_QUORUM`: what has happened, if that is not a missing majority of the peers. */
+  readonly reason?: string | undefined;
   /** For `NO_QUORUM`: what brings the majority back. */
   readonly remedy?: string | undefined;
 }
@@ -255,6 +257,7 @@ export type HostEvent =
   | { readonly event: 'rollCall'; readonly shard: ShardId; readonly leader: MemberId }
   /** What a process without a leader or a vote expects of the listed processes. Undefined when that wait is over. */
   | { readonly event: 'listWait'; readonly wait: ListWait | undefined }
+  | ({ readonly event: 'listFailed' } & StoreEvents['listFailed'][0])
   | ({ readonly event: 'snapshotFailed'; readonly shard: ShardId } & Failure)
   | {
       readonly event: 'refused';

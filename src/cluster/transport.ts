@@ -37,6 +37,8 @@ export interface Network {
   readonly connected: ReadonlyMap<MemberId, ConnectedPeer>;
   /** What this process reports about its list of peers. Without it, the list restricts no vote. */
   readonly listing?: Listing | undefined;
+  /** Why the last attempt to read the list of peers has failed. Undefined after a success. */
+  readonly listProblem?: string | undefined;
   /** Whether this process still waits to appear in its list, and so cannot get a vote yet (rule C13). */
   readonly awaitsListing?: boolean;
   /** The committed members of shard 0, which the other shards follow (rule C7). Undefined if unknown. */

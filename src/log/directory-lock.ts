@@ -88,7 +88,7 @@ export class DirectoryLock {
   otherProcess(): string {
     const note = readNote(this.file.path);
     if (note.startsWith(ownNote())) throw openedTwice(this.#dir, note.endsWith(THREAD_NOTE));
-    return note.split('\n')[0] || 'another process';
+    return holderIn(note);
   }
 
   /**
@@ -116,6 +116,19 @@ export class DirectoryLock {
     this.#state = 'released';
     closeSync(this.file.fd);
   }
+}
+
+/** Describes the process that has the lock of `dir`, for the text of an error. Never throws. */
+export function lockHolder(dir: string): string {
+  try {
+    return holderIn(readNote(lockPath(dir)));
+  } catch {
+    return holderIn('');
+  }
+}
+
+function holderIn(note: string): string {
+  return note.split('\n')[0] || 'another process';
 }
 
 /** Returns the path of the lock file of a data directory. */

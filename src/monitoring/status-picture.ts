@@ -26,6 +26,8 @@ export interface PeerStatus {
   /** The address that the process announces. Its name does not identify it, because a member can have two processes. */
   address?: string | undefined;
   shards: ShardView[];
+  /** Why the process has opened no shard yet, if it waits for its list of peers or for the listed processes. */
+  waitsFor?: string | undefined;
   peers: { name: string; address: string }[];
   /** All processes that it knows, and whether it is connected to them. */
   links?: readonly { name: string; address: string; up: boolean }[];
@@ -124,6 +126,7 @@ export function parseAnswer(address: string, value: unknown): PeerStatus {
   const { version } = list(value, 'shards')[0] ?? {};
   return {
     links: peers,
+    ...(typeof value.waitsFor === 'string' && { waitsFor: value.waitsFor }),
     appliedVersion: isObject(version) ? Number(version.current) : undefined,
     name: text(value, 'name'),
     address: peers.find(({ id }) => id === list(value, 'shards')[0]?.id)?.address,

@@ -8,12 +8,13 @@ import { type Address, formatAddress, parseAddress } from './address.js';
 const RETRY_MS = 10;
 const ATTEMPTS_MAX = 300;
 
-/** Rejects with `IO` if `server` cannot listen on `address`. */
-export function listen(server: Server, address: Address): Promise<void> {
+/** Rejects with `IO` if `server` cannot listen on `address`. `ifInUse` is the advice for an address that is taken. */
+export function listen(server: Server, address: Address, ifInUse?: string): Promise<void> {
   return new Promise((resolve, reject) => {
     server.once('error', (error) => {
       const text = `cannot listen on ${formatAddress(address)}: ${error.message}`;
-      reject(new HoldfastError('IO', text, { cause: error }));
+      const advice = ifInUse !== undefined && codeOf(error) === 'EADDRINUSE' ? `. ${ifInUse}` : '';
+      reject(new HoldfastError('IO', text + advice, { cause: error }));
     });
     // Exclusive, because the workers of `node:cluster` would otherwise share the port.
     server.listen({ ...address, exclusive: true }, () => {

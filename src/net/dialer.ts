@@ -12,6 +12,12 @@ import { performHandshake } from './socket-handshake.js';
 import { sharedReading } from './socket-io.js';
 import { connectTo, lacksTls } from './tls.js';
 
+/**
+ * The code with which a dialer refuses a process that has taken over the address of a discovered peer. That is the normal
+ * result of a restart, so neither side reports it. Unlike `IO`, it causes no quick retry, which would meet the same process.
+ */
+export const REPLACED = 'REPLACED';
+
 /** Receives the results of a {@link Dialer}. */
 export interface DialerOwner {
   /** Whether another {@link PeerLink} is connected to this process, or about to be. */
@@ -102,7 +108,8 @@ export class Dialer {
       timeoutMs: limits.linkHandshakeMs,
       leaveMs: limits.linkCloseMs,
       onHello: (claimed) => {
-        if (claimed.name !== this.#name) return new HoldfastError('FOREIGN', `expected ${label}`);
+        if (claimed.name !== this.#name)
+          return new HoldfastError(this.#host.isDiscovered ? REPLACED : 'FOREIGN', `expected ${label}`);
         // After the proof, the other side would replace its working connections by this one.
         if (this.#owner.isTaken(claimed)) return new HoldfastError('IO', 'it is connected already');
         this.#provedTo = claimed.incarnation;

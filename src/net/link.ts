@@ -33,6 +33,7 @@ import { listen } from './address-in-use.js';
 import { type Frame, FrameKind } from './codec/frame.js';
 import { encodeJson } from './codec/json-body.js';
 import type { Connection } from './connection.js';
+import { REPLACED } from './dialer.js';
 import { type ConnectionRole, encodeRefusal, type Hello, zeroId } from './handshake.js';
 import { type LinkLimits, linkPeersMax } from './limits.js';
 import { assignTargets, type LinkPeer, type LinkTarget, leadsTo } from './link-targets.js';
@@ -43,6 +44,9 @@ import { StatusServer } from './status-server.js';
 import type { TlsMaterial } from './tls.js';
 
 export type { LinkPeer };
+
+const IF_IN_USE =
+  'If another process of this application has the port, give both the same dir, so that they share one member. Otherwise set listen to a free address';
 
 /** Why a process is refused. */
 export interface Refusal {
@@ -58,6 +62,8 @@ export interface LinkOptions {
   readonly listen?: string | undefined;
   /** The processes to connect to, without this one. Others may connect too. See {@link Link.setPeers}. */
   readonly peers: readonly LinkTarget[];
+  /** Whether the peers are discovered, so that another name at the address of a peer is no mistake. Default: false. */
+  readonly isDiscovered?: boolean;
   /** Replaces the targets each time that they are dialed. Only its result may contain the path of a socket as an address. */
   readonly route?: ((targets: readonly LinkTarget[]) => readonly LinkTarget[]) | undefined;
   /** Equal on all peers. Without it and `tls`, any process that reaches the port can connect as a peer. */
@@ -143,6 +149,7 @@ export class Link {
       onFrame,
       onRefused,
       onDrain,
+      isDiscovered: options.isDiscovered ?? false,
       limits: this.#limits,
       tls: () => this.#tls,
       accepted: () => this.#accepted,
@@ -188,7 +195,7 @@ export class Link {
     });
     this.#server = server;
     server.on('connection', (socket) => this.#admit(socket));
-    await listen(server, address);
+    await listen(server, address, IF_IN_USE);
   }
 
   /**
@@ -382,7 +389,7 @@ export class Link {
       onLeaving: this.#host.onLeaving,
       onFailed: (error, claimed) => {
         this.#handshakes.delete(pending);
-        if (error.code === 'IO' || this.#closing !== undefined) return;
+        if (error.code === 'IO' || error.code === REPLACED || this.#closing !== undefined) return;
         const isClient = claimed?.incarnation === zeroId;
         this.#reportRefusal(isClient ? undefined : claimed?.name, error);
       },

@@ -7,7 +7,7 @@ import type { Address } from './address.js';
 import { type Frame, FrameKind, splitFrames } from './codec/frame.js';
 import { decodeBye } from './codec/json-body.js';
 import type { Connection, Traffic } from './connection.js';
-import { Dialer } from './dialer.js';
+import { Dialer, REPLACED } from './dialer.js';
 import type { ConnectionRole, Hello } from './handshake.js';
 import { HeartbeatCollector } from './heartbeat-collector.js';
 import type { LinkLimits } from './limits.js';
@@ -22,6 +22,8 @@ export type PeerConnection = Exclude<ConnectionRole, 'client'>;
 export interface PeerLinkHost {
   readonly limits: LinkLimits;
   readonly secret: string | undefined;
+  /** See `LinkOptions.isDiscovered`. */
+  readonly isDiscovered: boolean;
   readonly tls: () => TlsMaterial | undefined;
   readonly random: () => number;
   /** The number of connections that this process has accepted. */
@@ -316,7 +318,8 @@ export class PeerLink {
 
   /** A connection or an attempt has ended. */
   #fail(error: HoldfastError | undefined): void {
-    if (error !== undefined && error.code !== 'IO') this.#host.onRefused(this.name, error);
+    if (error !== undefined && error.code !== 'IO' && error.code !== REPLACED)
+      this.#host.onRefused(this.name, error);
     this.#lastError = error?.message ?? this.#lastError;
     this.#drop(error);
     this.#retry(error);

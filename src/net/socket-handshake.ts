@@ -10,6 +10,7 @@ import {
   Handshake,
   type HandshakeOptions,
   type Hello,
+  zeroId,
 } from './handshake.js';
 
 /** Options of {@link performHandshake}. */
@@ -59,7 +60,7 @@ export function performHandshake(socket: Socket, options: SocketHandshakeOptions
     signal?.removeEventListener('abort', onAbort);
   };
 
-  const describe = (): string => nameOf(handshake.claimed) ?? label;
+  const describe = (): string => nameOf(handshake.claimed, label);
   const refuse = (error: HoldfastError): void => {
     cleanUp();
     const described = new HoldfastError(error.code, `${describe()}: ${error.message}`);
@@ -149,6 +150,8 @@ function allowsReply(refusal: HoldfastError | undefined): boolean {
   return refusal === undefined || refusal instanceof MutualRefusal;
 }
 
-function nameOf(hello: Hello | undefined): string | undefined {
-  return hello && `peer ${hello.name}`;
+/** All clients of one kind have the same name, so only the address in `label` tells the user where to look. */
+function nameOf(hello: Hello | undefined, label: string): string {
+  if (hello === undefined) return label;
+  return hello.incarnation === zeroId ? `${hello.name} from ${label}` : `peer ${hello.name}`;
 }

@@ -24,7 +24,7 @@ export interface StatusClient {
 }
 
 /**
- * Connects to a peer in order to request its status. The signal only cancels connecting. `lookup` replaces `dns.lookup`.
+ * Connects to a peer in order to request its status. The signal only cancels connecting.
  *
  * @throws TypeError if `address` is invalid. Rejects with `IO` if the peer is unreachable, and with `FOREIGN`
  * if the secrets differ.
@@ -34,9 +34,22 @@ export function connectClient(
   credentials: PeerCredentials = {},
   timeoutMs: number = limits.linkHandshakeMs,
   signal?: AbortSignal,
-  lookup?: LookupFunction,
 ): Promise<StatusClient> {
-  return connect(address, credentials, timeoutMs, { signal, lookup }, (error) => error);
+  return connect(address, credentials, timeoutMs, { signal }, (error) => error);
+}
+
+/**
+ * Like {@link connectClient}, for a peer that finds out who runs at a listed address. It has its own name, because the other
+ * side logs that name if it refuses the connection. `lookup` replaces `dns.lookup`.
+ */
+export function connectProbe(
+  address: string,
+  credentials: PeerCredentials,
+  signal: AbortSignal,
+  lookup: LookupFunction,
+): Promise<StatusClient> {
+  const options = { name: 'discovery probe', signal, lookup };
+  return connect(address, credentials, limits.linkHandshakeMs, options, (error) => error);
 }
 
 /** Like {@link connectClient}, for an address that a user has typed. It can be a port of another protocol, so errors ask about that. */
@@ -52,7 +65,11 @@ async function connect(
   address: string,
   { secret, tls }: PeerCredentials,
   timeoutMs: number,
-  { signal, lookup }: { signal?: AbortSignal | undefined; lookup?: LookupFunction | undefined },
+  {
+    name = 'status client',
+    signal,
+    lookup,
+  }: { name?: string; signal?: AbortSignal | undefined; lookup?: LookupFunction | undefined },
   explain: typeof withPortHint,
 ): Promise<StatusClient> {
   const { host, port } = parseAddress(address);
@@ -60,7 +77,7 @@ async function connect(
   return new Promise((resolve, reject) => {
     performHandshake(connectTo({ host, port }, tls, { lookup }), {
       secret,
-      hello: clientHello('status client'),
+      hello: clientHello(name),
       dial: 'client',
       label,
       timeoutMs,

@@ -84,7 +84,12 @@ test('a listed address without a process prevents the first start, and is named'
   const platform = new Platform({ voters: 1 });
   const dead = await freeAddress();
   platform.listed.add(dead);
-  await expect(platform.start({ openTimeoutMs: 3_000 })).rejects.toThrow(`no answer comes from ${dead}`);
+  // Until the process has started and has probed its own address, it has other reasons. No time limit covers that.
+  const named = new AbortController();
+  const waiting = ({ reason }: { reason: string }) => {
+    if (reason.includes(`no answer comes from ${dead}`)) named.abort(new Error('named'));
+  };
+  await expect(platform.start({ signal: named.signal, on: { waiting } })).rejects.toThrow(/^named$/);
 });
 
 test('open() waits until the list has the process, and one that is never listed gets no vote', async () => {
@@ -122,27 +127,32 @@ test('a deployment can raise the number of voters', async () => {
   await expect.poll(() => votersOf(next[0]), SOON).toEqual(namesOf(next));
 });
 
-test('of two clusters with directories that list each other, the younger one refuses all calls', async () => {
-  using directory = temporaryDirectory();
-  const platform = new Platform({ voters: 1 });
-  const older = { dir: join(directory.path, 'older'), listen: await freeAddress() };
-  const stopped = await platform.start(older);
-  await stopped.set('k', 'older');
-  await stopped.close();
-  platform.listed.clear();
-  const younger = await platform.start({ dir: join(directory.path, 'younger') });
-  const fault = new Promise((resolve) => younger.on('fault', resolve));
+// With the longer lag, the older process is the last to list its rival, so the younger one yields in the same handshake.
+test.each([0, 11_000])(
+  'of two clusters with directories that list each other, the younger one refuses all calls (lag: %d)',
+  async (listLagMs) => {
+    using directory = temporaryDirectory();
+    const platform = new Platform({ voters: 1 });
+    const older = { dir: join(directory.path, 'older'), listen: await freeAddress() };
+    const stopped = await platform.start(older);
+    await stopped.set('k', 'older');
+    await stopped.close();
+    platform.listed.clear();
+    const younger = await platform.start({ dir: join(directory.path, 'younger') });
+    const fault = new Promise((resolve) => younger.on('fault', resolve));
 
-  const refusals: string[] = [];
-  const returned = await platform.start({
-    ...older,
-    on: { refused: ({ message }) => refusals.push(message) },
-  });
-  expect(await fault).toMatchObject({
-    code: 'FOREIGN',
-    message: expect.stringContaining('a second cluster'),
-  });
-  await expect.poll(() => refusals.join(), SOON).toContain('the younger cluster refuses all calls');
-  expect(await returned.get('k')).toBe('older');
-  await Promise.all([returned.close(), younger.close()]);
-});
+    const refusals: string[] = [];
+    const returned = await platform.start({
+      ...older,
+      listLagMs,
+      on: { refused: ({ message }) => refusals.push(message) },
+    });
+    expect(await fault).toMatchObject({
+      code: 'FOREIGN',
+      message: expect.stringContaining('a second cluster'),
+    });
+    await expect.poll(() => refusals.join(), SOON).toContain('the younger cluster refuses all calls');
+    expect(await returned.get('k')).toBe('older');
+    await Promise.all([returned.close(), younger.close()]);
+  },
+);

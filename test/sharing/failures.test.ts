@@ -156,3 +156,14 @@ test('the last process of a directory passes the vote to a successor, if all clo
   expect(await second.ask('unsafeCloses')).toEqual([]);
   expect(existsSync(mark)).toBe(false);
 });
+
+test('calls name the process with the lock while it is paused', async () => {
+  await using workers = new Workers();
+  const first = await workers.start();
+  await using store = await open({ dir: workers.dir, timeoutMs: 2_000, readLeases: false });
+  first.signal('SIGSTOP');
+  const outcomes = await Promise.allSettled([store.set('k', 'v'), store.get('k')]);
+  await workers.end(first, 'kill');
+  const message = expect.stringMatching(/is in use by process \d+ .* does not reply.*must not be paused/);
+  expect(outcomes).toMatchObject(outcomes.map(() => ({ reason: { code: 'NO_QUORUM', message } })));
+});

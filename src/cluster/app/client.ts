@@ -386,13 +386,13 @@ function replyGone(): HoldfastError {
   return new HoldfastError('TIMEOUT', text, { mayTakeEffect: true });
 }
 
-function abandonText({ code, mayTakeEffect, where, remedy }: Abandoned): string {
-  const reason = {
-    NO_QUORUM: 'no majority of the peers can be reached',
+function abandonText({ code, mayTakeEffect, where, reason, remedy }: Abandoned): string {
+  const cause = {
+    NO_QUORUM: reason ?? 'no majority of the peers can be reached',
     TIMEOUT: 'the call took longer than timeoutMs',
     SESSION_EXPIRED: 'the session may have expired while this process was disconnected',
     WITHDRAWN: 'the caller cancelled the request',
   }[code];
-  const text = `${where === undefined ? '' : `${where}: `}${reason}; the request ${mayTakeEffect ? 'may still take effect' : 'takes no effect'}`;
+  const text = `${where === undefined ? '' : `${where}: `}${cause}; the request ${mayTakeEffect ? 'may still take effect' : 'takes no effect'}`;
   return code === 'NO_QUORUM' && remedy !== undefined ? `${text}. ${remedy}` : text;
 }

@@ -146,6 +146,12 @@ function diagnoseFounding({ peers, lost }: Opening): [reason: string, step: stri
       `this peer has not joined the cluster of ${previous} yet, and cannot found another one`,
       `if this lasts, and that is an earlier cluster whose data you do not need, restart ${previous} without data`,
     ];
+  // Without names, no peer can be missing, so this thread cannot tell whether all are connected.
+  if (isDiscovered)
+    return [
+      'this peer has not found a cluster among the processes in peers yet',
+      'if this lasts, check that they run, and that they have the same peers and roles',
+    ];
   if (missing === '')
     return [
       'all peers are connected, but they have not founded a cluster',

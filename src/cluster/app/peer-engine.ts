@@ -175,9 +175,8 @@ export class PeerEngine implements Engine, Cluster {
     timer.setRunning(true);
     this.#timer = timer;
     this.#abandon = () => fail(new OrphanedError(timer.leftMs));
-    const reporter = setInterval(() => {
-      this.#deliver('waiting', { missing: this.#missing, reason: this.reasonOfWaiting() });
-    }, WAITING_EVERY_MS);
+    let reports = 0;
+    const reporter = setInterval(() => this.#reportWaiting(++reports === 1), WAITING_EVERY_MS);
     // The state must be seen twice in a row, so that a connection which is just being opened again ends no
     // attempt.
     let wasOrphaned = false;
@@ -388,10 +387,21 @@ export class PeerEngine implements Engine, Cluster {
   }
 
   /** An application without a listener or a logger gets a warning of the process, because no call rejects for these events. */
-  #warn(event: 'unsafeClose' | 'unlisted', code: string, message: string): void {
-    if (this.#options.logger === undefined && this.#events.listenerCount(event) === 0)
-      process.emitWarning(message, { code });
+  #warn(event: 'unsafeClose' | 'unlisted' | 'listFailed', code: string, message: string): void {
+    if (this.#isUnheard(event)) process.emitWarning(message, { code });
     this.#deliver(event, { message });
+  }
+
+  #isUnheard(event: keyof StoreEvents): boolean {
+    return this.#options.logger === undefined && this.#events.listenerCount(event) === 0;
+  }
+
+  /** Discovered peers can wait for a minute even if all is well. Without a word, the application would seem to hang. */
+  #reportWaiting(isFirst: boolean): void {
+    const reason = this.reasonOfWaiting();
+    if (isFirst && this.#options.isDiscovered && this.#isUnheard('waiting'))
+      process.emitWarning(`open() still waits: ${reason}`, { code: 'HOLDFAST_WAITING' });
+    this.#deliver('waiting', { missing: this.#missing, reason });
   }
 
   #warnOfUnsafeClose(reason: string): void {
@@ -423,6 +433,9 @@ export class PeerEngine implements Engine, Cluster {
       case 'listWait':
         this.#listWait = event.wait;
         this.#timer?.setRunning(event.wait?.untilMs === undefined);
+        break;
+      case 'listFailed':
+        this.#warn('listFailed', 'HOLDFAST_LIST_FAILED', event.message);
         break;
       case 'rollCall':
         this.#reportRollCall(event.shard, this.#peer.nameOf(event.leader) ?? 'another process');

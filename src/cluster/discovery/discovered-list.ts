@@ -11,7 +11,7 @@ import { parseAddress } from '../../net/address.js';
 import type { Hello } from '../../net/handshake.js';
 import { hostLookup } from '../../net/host-lookup.js';
 import type { LinkTarget } from '../../net/link-targets.js';
-import { connectClient } from '../../net/status-client.js';
+import { connectProbe } from '../../net/status-client.js';
 import type { PeerCredentials } from '../../net/tls.js';
 import { memberIdOf } from '../../raft/configuration.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
@@ -147,6 +147,10 @@ export class DiscoveredList implements PeerList {
     return this.#listed.get(address)?.error?.message;
   }
 
+  refusalAt(address: string): string | undefined {
+    return this.#listed.get(address)?.isRefused ? this.errorAt(address) : undefined;
+  }
+
   #tick(): void {
     const everyMs = this.#deps.isUrgent() ? this.#pace.urgentAskMs : this.#pace.askMs;
     if (this.#question === undefined && this.#clock.now() - this.#askedAtMs >= everyMs)
@@ -234,7 +238,7 @@ export class DiscoveredList implements PeerList {
   }
 
   async #handshake({ address, lookup }: Listed, signal: AbortSignal): Promise<Hello> {
-    const client = await connectClient(address, this.#deps.credentials(), undefined, signal, lookup);
+    const client = await connectProbe(address, this.#deps.credentials(), signal, lookup);
     await client.close();
     return client.hello;
   }

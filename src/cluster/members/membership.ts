@@ -23,6 +23,8 @@ import { hasListed, leftBehindError, memberDigest, reasonToYield } from './rival
 const SAME_OPTION = 'Start each process with the value that the cluster had at its first start';
 const SAME_STORAGE =
   "Either all processes that may vote have dir, or none. Only one with role: 'replica' can differ";
+const LISTED_RIVAL =
+  ', and peers has listed it for longer than listLagMs. If that is mutual, the younger cluster refuses all calls';
 
 /** Dependencies of a {@link Membership}. */
 export interface MembershipDeps {
@@ -57,6 +59,8 @@ export interface MembershipDeps {
   readonly versions: VersionRange;
   /** Called if this process can never take part, for example because the cluster uses a later version (rule V5). */
   readonly fail: (error: HoldfastError) => void;
+  /** C16: reports a process of another cluster, once the list has had it for longer than `listLagMs`. */
+  readonly reportRival?: (name: string, error: HoldfastError) => void;
   /** Creates a founding record for these members and this cluster version. */
   readonly found: (members: readonly Member[], version: number) => FoundingRecord;
   /** Makes the record durable. Throws if it cannot. */
@@ -79,8 +83,8 @@ export class Membership implements RollCallFounding {
   readonly #admitted = new Set<MemberId>();
   /** The names of members that belonged to another cluster when they were last reached. */
   readonly #foreignMembers = new Set<string>();
-  /** C16: the cluster id of each process that was refused for its cluster, and is still listed. */
-  readonly #rivals = new Map<MemberId, string>();
+  /** C16: each process that was refused for its cluster, and is still listed. */
+  readonly #rivals = new Map<MemberId, { readonly hello: Hello; isReported: boolean }>();
   #hasListened = false;
   #founding: FoundingRecord | undefined;
   #version = 0;
@@ -145,15 +149,33 @@ export class Membership implements RollCallFounding {
     const { incarnation, isServing } = this.#deps;
     const members = this.#deps.members();
     const isVoter = members.some(({ id }) => id === memberIdOf(incarnation));
-    for (const id of this.#rivals.keys()) if (!this.#deps.isLongListed(id)) this.#rivals.delete(id);
+    const rivals = this.#listedRivals();
     return {
-      ...(this.#rivals.size > 0 && { rivals: [...new Set(this.#rivals.values())] }),
+      ...(rivals.length > 0 && { rivals }),
       foundedAtMs,
       recoveredFrom,
       isServing: isServing(),
       isVoter,
       members: members.filter((member) => !isNew(member)).map(memberDigest),
     };
+  }
+
+  /**
+   * C16: returns the cluster ids of the rivals that are listed for longer than `listLagMs`, and reports each such rival once.
+   *
+   * The report cannot wait for the next refusal. If the rival has listed this cluster first, it yields as soon as a hello
+   * names its cluster. That handshake ends with the code `IO`, which is not reported, and no further one follows.
+   */
+  #listedRivals(): string[] {
+    for (const [id, rival] of this.#rivals) {
+      if (!this.#deps.isLongListed(id)) this.#rivals.delete(id);
+      else if (!rival.isReported) {
+        rival.isReported = true;
+        const { code, message } = foreign(rival.hello, `belongs to another cluster${LISTED_RIVAL}`);
+        this.#deps.reportRival?.(rival.hello.name, new HoldfastError(code, message));
+      }
+    }
+    return [...new Set([...this.#rivals.values()].map(({ hello }) => hello.clusterId))];
   }
 
   /** Returns the identity of a connected process, with the cluster that it has stated last. */
@@ -223,16 +245,14 @@ export class Membership implements RollCallFounding {
   #meetRival(rival: Hello): Refusal {
     const own = this.hello();
     // This counts from the next handshake on, so that this process has reported the rival before either one yields.
-    this.#rivals.set(memberIdOf(rival.incarnation), rival.clusterId);
+    this.#rivals.set(memberIdOf(rival.incarnation), { hello: rival, isReported: hasListed(own, rival) });
     const reason = reasonToYield(own, rival) ?? this.#leftBehind(own, rival);
     if (reason !== undefined) this.#deps.fail(reason);
     // If the rival must yield, it stops and is started again, without a cluster. After a refusal with
     // `FOREIGN`, this process would dial it only seconds later. By then the new process could have founded
     // yet another cluster. The code `IO` makes this process dial again soon.
     const code = reasonToYield(rival, own) === undefined ? 'FOREIGN' : 'IO';
-    const isSecond = hasListed(own, rival)
-      ? ', and peers has listed it for longer than listLagMs. If that is mutual, the younger cluster refuses all calls'
-      : '';
+    const isSecond = hasListed(own, rival) ? LISTED_RIVAL : '';
     return { ...foreign(rival, `belongs to another cluster${isSecond}`), code, isMutual: true };
   }
 

@@ -33,6 +33,8 @@ export interface PeerList {
   processAt(address: string): FoundProcess | undefined;
   /** Returns why the last attempt to reach a discovered address has failed. */
   errorAt(address: string): string | undefined;
+  /** Like {@link errorAt}, but only if a process runs there and refuses this one, as for a wrong secret. */
+  refusalAt(address: string): string | undefined;
 }
 
 /** A process that was reached at an address of the list. */
@@ -70,6 +72,10 @@ export class FixedList implements PeerList {
   }
 
   errorAt(): undefined {
+    return undefined;
+  }
+
+  refusalAt(): undefined {
     return undefined;
   }
 }

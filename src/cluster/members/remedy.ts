@@ -1,4 +1,5 @@
 /** Tells the caller of a call that has failed with `NO_QUORUM` how the cluster comes back. */
+import { lockHolder } from '../../log/directory-lock.js';
 import { type Configuration, quorumOf } from '../../raft/configuration.js';
 import type { MemberId } from '../../raft/types.js';
 import type { Network } from '../transport.js';
@@ -11,14 +12,18 @@ import type { Network } from '../transport.js';
 export function remedyOf(
   configuration: Configuration,
   self: MemberId,
-  network: Pick<Network, 'isUp' | 'listing'>,
+  network: Pick<Network, 'isUp' | 'listing' | 'listProblem'>,
   hasDirectories: boolean,
 ): string | undefined {
   const isRunning = (id: MemberId) => id === self || network.isUp(id);
   if (quorumOf(configuration, (id) => Number(isRunning(id))) === 1) return undefined;
   const absent = configuration.members.filter(({ id }) => id !== 0 && !isRunning(id));
   const names = absent.map(({ name }) => name).join(', ');
-  const state = `Voters without a connection: ${names || 'those before the last change'}`;
+  const voters = `Voters without a connection: ${names || 'those before the last change'}`;
+  const state =
+    network.listProblem === undefined
+      ? voters
+      : `${voters}. Repair the list of peers first, because no process can take their place without it (${network.listProblem})`;
   const { isTrusted, addresses } = network.listing ?? {};
   if (!hasDirectories && isTrusted && absent.every(({ address }) => addresses?.includes(address) ?? true))
     return `${state}. If they have died, the cluster continues when each address in peers answers`;
@@ -26,4 +31,12 @@ export function remedyOf(
   return hasDirectories
     ? `${state}. Start them with their previous directories, or if those are lost, ${recover}`
     : `${state}. If they have died, ${recover}`;
+}
+
+/** Explains `NO_QUORUM` to a process that shares `dir` with the only member. Its user has no peers that could be missing. */
+export function silentHolderOf(dir: string): { readonly reason: string; readonly remedy: string } {
+  return {
+    reason: `${dir} is in use by ${lockHolder(dir)}, but that one does not reply`,
+    remedy: 'That process must not be paused. If it hangs, end it, so that another one takes over',
+  };
 }

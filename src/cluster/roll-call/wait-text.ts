@@ -6,8 +6,16 @@ import type { RollCallWait } from './roll-call.js';
 /** The most addresses that a text names. */
 const NAMED_MAX = 10;
 
-/** Returns the reason and the next step. `voters` is the option of this name. */
-export function describeWait(wait: RollCallWait, list: PeerList, voters: number | undefined): ListWait {
+/**
+ * Returns the reason and the next step. `voters` is the option of this name. `refusalAt` returns why the process at an
+ * address and this one refuse each other, if they do.
+ */
+export function describeWait(
+  wait: RollCallWait,
+  list: PeerList,
+  voters: number | undefined,
+  refusalAt: (address: string) => string | undefined,
+): ListWait {
   const goal = wait.isFounding
     ? 'no cluster was found, and a new one needs the answer of each process in peers'
     : 'the cluster has no leader, and continues when each process in peers has answered';
@@ -22,11 +30,16 @@ export function describeWait(wait: RollCallWait, list: PeerList, voters: number 
         reason: 'no leader was found, and no address in peers leads to this process',
         step: 'if this lasts, check that peers lists this process even before it is ready, and the port in listen',
       };
-    case 'answers':
-      return {
-        reason: `${goal}, but no answer comes from ${namesOf(wait.addresses, list)}`,
-        step: `start a process at each of these addresses, or remove the address from peers${wait.isFounding ? '' : '. If neither helps, run `holdfast recover --peer` for a survivor'}`,
-      };
+    case 'answers': {
+      const detailAt = (address: string) =>
+        list.fixed?.find((peer) => peer.address === address)?.name ?? list.errorAt(address);
+      return (
+        describeRefusals(wait.addresses, refusalAt) ?? {
+          reason: `${goal}, but no answer comes from ${namesOf(wait.addresses, detailAt)}`,
+          step: `start a process at each of these addresses, or remove the address from peers${wait.isFounding ? '' : '. If neither helps, run `holdfast recover --peer` for a survivor'}`,
+        }
+      );
+    }
     case 'founders':
       return {
         reason: `the first start needs ${voters ?? 'all listed'} processes that may vote, and peers has ${wait.count}`,
@@ -44,9 +57,25 @@ export function describeWait(wait: RollCallWait, list: PeerList, voters: number 
   }
 }
 
-function namesOf(addresses: readonly string[], list: PeerList): string {
+/**
+ * A process that refuses this one is alive, and may belong to a working cluster. If the user removed its address from
+ * `peers`, as is right for a dead process, this one would found a second cluster. So a refusal gets other advice.
+ */
+function describeRefusals(
+  addresses: readonly string[],
+  refusalAt: (address: string) => string | undefined,
+): ListWait | undefined {
+  const refusing = addresses.filter((address) => refusalAt(address) !== undefined);
+  if (refusing.length === 0) return undefined;
+  return {
+    reason: `the connections to running processes in peers are refused: ${namesOf(refusing, refusalAt)}`,
+    step: 'correct the options of the process that differs from the others, and start it again',
+  };
+}
+
+function namesOf(addresses: readonly string[], detailAt: (address: string) => string | undefined): string {
   const named = addresses.slice(0, NAMED_MAX).map((address) => {
-    const detail = list.fixed?.find((peer) => peer.address === address)?.name ?? list.errorAt(address);
+    const detail = detailAt(address);
     return detail === undefined ? address : `${address} (${detail})`;
   });
   const more = addresses.length - named.length;

@@ -1,11 +1,17 @@
 /** Connects the list of peers and the roll calls of a process to its sockets and its application. */
 import { isDeepStrictEqual } from 'node:util';
+import { limits } from '../../limits.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
 import { type Listing, listedByMs, listingOf } from '../members/listing.js';
 import type { PeerList } from '../members/peer-list.js';
 import type { HostEvent, ListWait, WorkerSetup } from '../protocol.js';
-import { RollCall, type RollCallDeps } from '../roll-call/roll-call.js';
+import { RollCall, type RollCallDeps, type RollCallWait } from '../roll-call/roll-call.js';
 import { describeWait } from '../roll-call/wait-text.js';
+
+/** How long the list must fail before the application is warned. A single lost query is no reason for that. */
+const LIST_FAILED_MS = 10_000;
+/** A refused connection is tried again regularly, so a refusal that is not repeated within this time has ended. */
+const REFUSAL_MS = 2 * limits.linkRefusedRetryMs;
 
 /** Dependencies of {@link ListedPeers}. */
 export interface ListedPeersDeps
@@ -24,6 +30,10 @@ export class ListedPeers {
   readonly #deps: ListedPeersDeps;
   readonly #startedAtMs: Milliseconds;
   #reportedWait: ListWait | undefined;
+  /** Set while the list cannot be read. */
+  #outage: { readonly sinceMs: Milliseconds; isReported: boolean } | undefined;
+  /** The last refused connection with each listed process, by its name. */
+  readonly #refusals = new Map<string, { readonly message: string; readonly atMs: Milliseconds }>();
 
   constructor(deps: ListedPeersDeps) {
     const { role, recovery, dir, shards, voters, listLagMs } = deps.settings;
@@ -74,21 +84,56 @@ export class ListedPeers {
     });
   }
 
-  /** Tells the application's thread what this process waits for, if that has changed. */
-  reportWait(): void {
-    const wait = this.#wait();
+  /** Notes a refused connection, in either direction. Any stranger can claim a name, so only listed names are kept. */
+  refused(name: string | undefined, message: string): void {
+    const listed = new Set(this.list.targets().map((target) => target.name));
+    if (name !== undefined) this.#refusals.set(name, { message, atMs: this.#deps.clock.now() });
+    for (const known of this.#refusals.keys()) if (!listed.has(known)) this.#refusals.delete(known);
+  }
+
+  /** A probe checks only the secret and the certificates. Other differences, such as `dir`, show when the link connects. */
+  #refusalAt(address: string): string | undefined {
+    const target = this.list.targets().find((one) => one.address === address);
+    const refusal = target && this.#refusals.get(target.name);
+    const isRecent = refusal !== undefined && this.#deps.clock.now() - refusal.atMs < REFUSAL_MS;
+    return this.list.refusalAt(address) ?? (isRecent ? refusal.message : undefined);
+  }
+
+  /** Tells the application's thread what this process waits for if that has changed, and that the list keeps failing. */
+  report(): void {
+    this.#reportOutage();
+    const { wait } = this;
     if (!isDeepStrictEqual(wait, this.#reportedWait)) this.#deps.emit({ event: 'listWait', wait });
     this.#reportedWait = wait;
   }
 
-  #wait(): ListWait | undefined {
+  #reportOutage(): void {
+    const { clock, founding, emit } = this.#deps;
+    const { problem } = this.list;
+    this.#outage =
+      problem === undefined ? undefined : (this.#outage ?? { sinceMs: clock.now(), isReported: false });
+    // A process without a cluster reports the problem as the reason why `open()` waits.
+    if (this.#outage === undefined || this.#outage.isReported || !founding.hasRecord) return;
+    if (clock.now() - this.#outage.sinceMs < LIST_FAILED_MS) return;
+    this.#outage.isReported = true;
+    const effect =
+      'The cluster continues with the processes that it knows, but cannot replace those that die. Repair the source of the option peers';
+    emit({ event: 'listFailed', message: `${problem}. ${effect}` });
+  }
+
+  /** What this process expects of the list or of the listed processes, in words for users. */
+  get wait(): ListWait | undefined {
     const { settings, founding } = this.#deps;
-    const { wait } = this.rollCall;
+    // A process with `dir` begins its first roll call only after a delay, but it needs the list from its start.
+    const lacksList = !founding.hasRecord && this.list.answer === undefined;
+    const wait: RollCallWait | undefined = lacksList ? { for: 'list', isFounding: true } : this.rollCall.wait;
     // A replica need not be listed, and does not know whether its cluster holds roll calls at all.
     if (settings.role === 'replica' && wait?.for !== 'list' && wait?.for !== 'lag') return undefined;
     // `open()` describes the founding of named peers by their names.
     if (wait !== undefined)
-      return wait.isFounding && this.list.fixed ? undefined : describeWait(wait, this.list, settings.voters);
+      return wait.isFounding && this.list.fixed
+        ? undefined
+        : describeWait(wait, this.list, settings.voters, (address) => this.#refusalAt(address));
     const untilMs = founding.hasRecord ? this.listedByMs : undefined;
     if (untilMs === undefined) return undefined;
     return {

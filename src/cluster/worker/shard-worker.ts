@@ -16,6 +16,7 @@ import type { MemberId, Message } from '../../raft/types.js';
 import { decodeDigestReport, LOST_COMMIT } from '../comparison.js';
 import { heirOf } from '../followers.js';
 import { firstConfiguration } from '../members/founding.js';
+import { silentHolderOf } from '../members/remedy.js';
 import type {
   Copying,
   Failure,
@@ -471,15 +472,19 @@ export class ShardWorker {
     const isFailedRead = message.type === 'barriers' && message.failure?.code === 'NO_QUORUM';
     if (message.type !== 'abandoned' && !isFailedRead) return message;
     const { spread, members } = this.#shards.get(message.shard) ?? {};
-    const remedy = spread === undefined ? members?.remedy() : undefined;
+    const { joined } = this.#setup;
+    const hasNoPeers = joined !== undefined && (this.#network.members ?? joined.identity).members.length <= 1;
+    const { reason, remedy } = hasNoPeers
+      ? silentHolderOf(joined.dir)
+      : { reason: undefined, remedy: spread === undefined ? members?.remedy() : undefined };
     if (message.type === 'abandoned')
       return {
         ...message,
-        abandoned: message.abandoned.map((one) => ({ ...one, where: spread?.describe(), remedy })),
+        abandoned: message.abandoned.map((one) => ({ ...one, where: spread?.describe(), reason, remedy })),
       };
     const { failure } = message;
     return failure && remedy
-      ? { ...message, failure: { ...failure, message: `${failure.message}. ${remedy}` } }
+      ? { ...message, failure: { ...failure, message: `${reason ?? failure.message}. ${remedy}` } }
       : message;
   }
 

@@ -166,9 +166,10 @@ export class Sockets implements Network {
       this.#transferShards();
       this.#membership.admit();
       this.#subscribers.send();
-      this.listed.reportWait();
+      this.listed.report();
     });
     this.#guardFounding(() => this.listed.rollCall.start());
+    this.listed.report();
   }
 
   /** W2: accepts the processes that share the directory. A store without peers needs its link only for them. */
@@ -198,6 +199,10 @@ export class Sockets implements Network {
     return this.listed.listing;
   }
 
+  get listProblem(): string | undefined {
+    return this.#list.problem;
+  }
+
   get awaitsListing(): boolean {
     return this.listed.listedByMs !== undefined;
   }
@@ -219,6 +224,7 @@ export class Sockets implements Network {
       this.membersChanged();
     } else this.#link?.setPeers(this.#targets());
     this.#tickRollCall();
+    this.listed.report();
   }
 
   /** Closes all connections. */
@@ -413,6 +419,7 @@ export class Sockets implements Network {
       peers: this.#targets(),
       route: (targets) => this.#directory?.route(targets) ?? targets,
       listen: setup.settings.listen,
+      isDiscovered: setup.settings.isDiscovered,
       tls: setup.tls,
       ...(setup.secret === undefined ? {} : { secret: setup.secret }),
       limits: {
@@ -441,7 +448,10 @@ export class Sockets implements Network {
         this.#tickRollCall();
       },
       onDown: (peer) => this.#disconnect(peer),
-      onRefused: (name, error) => this.#owner.refused(name, error),
+      onRefused: (name, error) => {
+        this.listed.refused(name, error.message);
+        this.#owner.refused(name, error);
+      },
       status: (request) => this.#reply(request, setup),
     });
   }
@@ -478,7 +488,8 @@ export class Sockets implements Network {
     if (members !== undefined) return this.service.request(members);
     const shards = this.#owner.status();
     const { shards: shardCount, isDiscovered } = settings;
-    return { name: this.#self.name, peers: this.#infos(), shardCount, shards, isDiscovered };
+    const waitsFor = shards.length === 0 ? this.listed.wait?.reason : undefined;
+    return { name: this.#self.name, peers: this.#infos(), shardCount, shards, isDiscovered, waitsFor };
   }
 
   #receive(from: MemberId, frame: Frame): void {

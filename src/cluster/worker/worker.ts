@@ -205,6 +205,7 @@ function start(previous?: Suspended): { worker: ShardWorker; network: Sockets; b
     limits,
     incarnation,
     founding: (identity ?? setup.joined?.identity)?.founding,
+    reportRival: reportRefusal,
     lostData: setup.lostData,
     members: () => network.known.members ?? [],
     // The fault closes the connections. It is deferred, so that the other process still receives the reason

@@ -29,6 +29,7 @@ const TEXTS: { readonly [E in keyof StoreEvents]: (detail: StoreEvents[E][0]) =>
   unsafeClose: ({ message }) => message,
   rollCall: ({ message }) => message,
   unlisted: ({ message }) => message,
+  listFailed: ({ message }) => message,
   peer: ({ name, up }) => `${name} is ${up ? 'connected' : 'disconnected'}`,
   refused: ({ name = 'a peer', message }) => `The connection with ${name} was refused: ${message}`,
   disk: ({ full, lacks = 'space' }) =>
