@@ -119,6 +119,11 @@ spec:
             httpGet: { path: /readyz, port: http }
             periodSeconds: 2
             timeoutSeconds: 2
+          lifecycle:
+            # The Service still sends new connections to a pod for a moment after its end has begun.
+            preStop:
+              exec:
+                command: [sleep, '5']
           # No CPU limit: a throttled leader loses its lease.
           resources:
             requests: { cpu: '1', memory: 3Gi }

@@ -8,11 +8,12 @@ import { open, optionsFromEnv } from 'holdfast';
 const store = await open(optionsFromEnv({ dir: 'data', logger: console }));
 
 const server = createServer(async (_, response) => {
-  try {
-    response.end(`${await store.incr('visits')}\n`);
-  } catch (error) {
-    response.writeHead(503).end(`${error.code}\n`);
-  }
+  const [status, text] = await store.incr('visits').then(
+    (visits) => [200, visits],
+    (error) => [503, error.code],
+  );
+  // A busy client with keep-alive would otherwise keep a closing server open.
+  response.writeHead(status, server.listening ? {} : { connection: 'close' }).end(`${text}\n`);
 });
 // After a fault, the worker ends with an error, so that it is replaced.
 const stopping = new Promise((resolve) => {

@@ -98,10 +98,10 @@ export class Platform implements AsyncDisposable {
   }
 
   /** Submits the history to both checkers. A failed call is a violation too, unless `mayFail` accepts its error. */
-  async judge(mayFail: (error: string) => boolean = () => false): Promise<PlatformResult> {
+  async judge(mayFail: (call: Call) => boolean = () => false): Promise<PlatformResult> {
     const { calls } = this.history;
     const failed = calls
-      .filter((call) => !isOk(call) && !mayFail(call.error ?? ''))
+      .filter((call) => !isOk(call) && !mayFail(call))
       .map((call) => `${call.key}: failed call: ${describeCall(call, this.history.zeroMs)}`);
     const { verdict, violations, illegal } = await judge(this.history);
     const rejected =

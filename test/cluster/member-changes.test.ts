@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import type { Clock } from '../../src/cluster/clock.js';
 import { MemberChanges } from '../../src/cluster/members/member-changes.js';
 import type { ConnectedPeer, Network } from '../../src/cluster/transport.js';
@@ -77,6 +77,15 @@ describe('a departure (C12)', () => {
     run();
     expect([4, 5, 6].map(leave)).toEqual([true, true, true]);
     expect(revision()).toBe(before + 2);
+  });
+
+  it('is logged later if the leader has to refuse a change at first', () => {
+    const cluster = new Cluster({ replicas: 1 });
+    const { changes, run } = lead(cluster, [2, 3, 4]);
+    vi.spyOn(cluster.raft(1), 'change').mockReturnValueOnce('busy');
+    changes.request({ action: 'leave', id: 4, runId: 'run', isDurable: false, connected: [] });
+    run();
+    expect(cluster.raft(1).members.configuration.departures).toMatchObject([{ id: 4 }]);
   });
 
   it('of two voters with directories waits for a successor that still copies the data', () => {

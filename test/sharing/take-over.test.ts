@@ -8,7 +8,7 @@ import { describe, expect, test, vi } from 'vitest';
 import { limits } from '../../dist/limits.js';
 import { freePeers, temporaryDirectory } from '../support/cluster.js';
 import { freePort } from '../support/ports.js';
-import type { PeerProcess } from '../support/processes.js';
+import type { HammerResult, PeerProcess } from '../support/processes.js';
 import {
   expectEachWriteOnce,
   firstShard,
@@ -34,15 +34,21 @@ describe('without peers', () => {
   test('no call fails and each write counts once, while the process with the lock is killed or closes', async () => {
     await using workers = new Workers({ shards: 2, failFast: true });
     for (const worker of await workers.startTogether(4)) await startWriting(worker);
+    const ofEnded: HammerResult[] = [];
     for (const how of ['kill', 'close', 'kill'] as const) {
       await untilAllWrite([...workers.running]);
       const ending = await workers.withLock();
-      if (how === 'close') await ending.ask('stopHammer');
+      ofEnded.push(await ending.ask<HammerResult>(how === 'close' ? 'stopHammer' : 'hammered'));
       await workers.end(ending, how);
     }
     const last = await workers.withLock();
     await untilAllWrite([last]);
     await expectEachWriteOnce([last]);
+    expect(ofEnded.flatMap(({ unknown, refused }) => [...unknown, ...refused])).toEqual([]);
+    const ids = await last.ask<string[]>('call', 'LRANGE', '{w}ids', 0, -1);
+    const distinct = new Set(ids);
+    expect(distinct.size).toBe(ids.length);
+    expect(ofEnded.flatMap(({ acknowledged }) => acknowledged).filter((id) => !distinct.has(id))).toEqual([]);
     const digest = await last.ask('digest');
     await workers.end(last, 'kill');
     expect(await (await workers.start()).ask('digest')).toBe(digest);
@@ -154,7 +160,9 @@ describe('without peers', () => {
     paused.signal('SIGSTOP');
     await workers.end(first, 'kill');
     // This thread writes its name into the lock file in the same turn in which it begins the take-over.
-    while (!readFileSync(lock, 'utf8').startsWith(`process ${process.pid} `)) await setImmediate();
+    const signal = AbortSignal.timeout(SOON.timeout);
+    while (!readFileSync(lock, 'utf8').startsWith(`process ${process.pid} `))
+      await setImmediate(undefined, { signal });
     expect(await store.safeToStop()).toBe(true);
     const left = () => readdirSync(workers.dir).filter((name) => names.includes(name));
     await vi.waitFor(() => expect(left()).toEqual(names.slice(1)), SOON);

@@ -139,11 +139,15 @@ const answers = {
     };
     hammer.lanes = Array.from({ length: width }, (_, n) => lane(n));
   },
+  // Returns the results so far, and lets the calls continue.
+  hammered() {
+    const { acknowledged, unknown, refused, gaps } = hammer;
+    return { acknowledged, unknown, refused, longestMs: Math.max(0, ...gaps) };
+  },
   async stopHammer() {
     hammer.stopped = true;
     await Promise.all(hammer.lanes);
-    const { acknowledged, unknown, refused, gaps } = hammer;
-    return { acknowledged, unknown, refused, longestMs: Math.max(0, ...gaps) };
+    return this.hammered();
   },
   // Stands `count` waiters in a line for `keys`; each joins it again when it was served.
   startLine(name, { keys, count }) {

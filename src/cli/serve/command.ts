@@ -36,7 +36,8 @@ export async function serveCommand(
       const http = await monitoring.listen();
       log('opening', { name, address, dir, shards, http, pid: process.pid });
       await monitoring.openConsole(dir);
-      return monitoring.open({ ...options, ...ending, on: { directory: explainClosedPort(options) } });
+      const on = { ...ending.on, directory: explainClosedPort(options) };
+      return monitoring.open({ ...options, ...ending, on });
     },
     ready: ({ respAddress: resp }) =>
       log('ready', { name, resp: resp && formatAddress(resp), respPath: options.resp?.path }),

@@ -19,6 +19,7 @@ const NOTIFIED: readonly string[] = [
   'repair',
   'unsafeClose',
   'takeOverFailed',
+  'listFailed',
   'backupFailed',
   'certificateFailed',
 ] satisfies (keyof StoreEvents)[];

@@ -287,14 +287,11 @@ export class MemberChanges {
    * catch up and receive a vote in the moment in which it ends.
    */
   #logDepartures(current: Configuration): boolean {
+    // A request stays until it is seen in the log, because a new leader refuses changes before its first commit.
+    for (const { id, runId } of current.departures ?? [])
+      if (this.#departing.get(id)?.runId === runId) this.#departing.delete(id);
     if (this.#departing.size === 0) return false;
-    const succession = this.#succession(current);
-    const added = [...this.#departing.values()].filter(({ id, runId }) => {
-      return succession.departureOf(id)?.runId !== runId;
-    });
-    this.#departing.clear();
-    if (added.length === 0) return false;
-    const departures = succession.withDepartures(added);
+    const departures = this.#succession(current).withDepartures([...this.#departing.values()]);
     this.#change(current, { ...current, departures, revision: revisionOf(current) + 1 });
     return true;
   }

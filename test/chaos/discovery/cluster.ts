@@ -51,8 +51,8 @@ export class DiscoveredCluster {
   readonly times = new Map<string, number[]>();
   /** The number of processes that the platform keeps running. */
   size = VOTERS;
-  /** Whether a fault has occurred, so that calls may have failed. */
-  hadFaults = false;
+  /** The times from each fault until {@link recover}. Only then may calls fail. */
+  readonly outages: { readonly fromMs: number; untilMs: number }[] = [];
   /** Set from the loss of a majority until {@link recover}. Meanwhile a rollout makes no step, and a close may be unsafe. */
   hasLostMajority = false;
   readonly #free = [...POOL];
@@ -135,9 +135,14 @@ export class DiscoveredCluster {
     await change.finally(() => this.#changes.delete(change));
   }
 
+  /** Must be called before each fault. */
+  beginOutage(): void {
+    this.outages.push({ fromMs: nowMs(), untilMs: Number.POSITIVE_INFINITY });
+  }
+
   /** Kills processes at once. */
   async kill(instances: readonly Instance[]): Promise<void> {
-    this.hadFaults = true;
+    this.beginOutage();
     this.site.platform.note(`kill of ${instances.map(({ tag, state }) => `${tag} (${state})`).join(', ')}`);
     for (const instance of instances) instance.state = 'killed';
     await Promise.all(instances.map(({ process }) => process.kill()));
@@ -164,6 +169,7 @@ export class DiscoveredCluster {
     await this.replenish();
     await this.#until((one) => this.#whyUnsound(one));
     this.hasLostMajority = false;
+    for (const outage of this.outages) outage.untilMs = Math.min(outage.untilMs, nowMs());
     if (this.open.length === this.size) return;
     await this.close(...this.open.slice(0, -this.size));
     await this.#until((one) => this.#whyUnsound(one));

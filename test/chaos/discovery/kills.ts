@@ -93,6 +93,7 @@ async function killDuring(cluster: DiscoveredCluster, count: number, change: Cha
 async function killWith(cluster: DiscoveredCluster, count: number, disturb: Disturbance): Promise<void> {
   const { random, platform } = cluster.site;
   const witness = random.pick(cluster.open);
+  cluster.beginOutage();
   const end = await disturb(cluster, witness);
   await sleep(random.below(KILL_WITHIN_MS));
   const victims = await killVoters(cluster, count, witness);

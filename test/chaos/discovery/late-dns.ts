@@ -55,7 +55,7 @@ export class LateNameServer implements AsyncDisposable {
   static async start(machines: Machines, name: string): Promise<LateNameServer> {
     const server = new LateNameServer(machines, name);
     const lines = createInterface(server.#child.stderr as NodeJS.ReadableStream);
-    const [line] = await once(lines, 'line');
+    const [line] = await Promise.race([once(lines, 'line'), once(lines, 'close')]);
     if (String(line).includes('started')) return server;
     await server[Symbol.asyncDispose]();
     throw new Error(`dnsmasq has not started on machine ${name}: ${line}`);

@@ -121,7 +121,12 @@ export async function runDiscovery(options: DiscoveryOptions): Promise<boolean> 
       for (const line of [...result.violations.slice(0, 20), `Journal: ${path}`]) console.log(`  ${line}`);
     }
   };
-  await Promise.all(Array.from({ length: ROUNDS_AT_ONCE }, work));
+  // After an exception in one round, the others must still end their processes.
+  const fail = (error: unknown) => {
+    hasFailed = true;
+    console.error(error);
+  };
+  await Promise.all(Array.from({ length: ROUNDS_AT_ONCE }, () => work().catch(fail)));
   for (const [name, ofPart] of results) if (ofPart.length > 0) printTotals(name, ofPart);
   console.log(`Verdict: ${hasFailed ? 'failed' : signal.aborted ? 'interrupted' : 'passed'}`);
   return !hasFailed;

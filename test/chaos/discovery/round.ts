@@ -72,14 +72,22 @@ export async function runDiscoveryRound(round: DiscoveryRound): Promise<Discover
   const ends = [
     play(cluster, round),
     ...nameServers.map((server, at) => server.follow(hosts, lateness, new SeededRandom(seed + at + 1))),
-    ...(signal ? [once(signal, 'abort').then(() => signal.throwIfAborted())] : []),
+    ...(signal ? [rejectOnAbort(signal)] : []),
   ];
   await Promise.race(ends).catch((error) =>
     cluster.violations.push(`the round has ended early: ${error.message}`),
   );
   const result = await judgeRound(cluster);
-  result.times.set('oldest DNS answer', [Math.max(first.oldestListMs, second.oldestListMs)]);
+  const oldestMs = Math.max(first.oldestListMs, second.oldestListMs);
+  result.times.set('oldest DNS answer', [oldestMs]);
+  if (oldestMs > listLagMs && result.violations.length > 0)
+    result.violations.unshift(`the host was too busy: an answer was ${oldestMs} ms old, which breaks M5`);
   return result;
+}
+
+async function rejectOnAbort(signal: AbortSignal): Promise<void> {
+  if (!signal.aborted) await once(signal, 'abort');
+  signal.throwIfAborted();
 }
 
 async function play(cluster: DiscoveredCluster, { play, killsAll }: DiscoveryRound): Promise<void> {
@@ -109,17 +117,23 @@ async function killAll(cluster: DiscoveredCluster): Promise<void> {
 }
 
 async function judgeRound({
-  site: { platform },
+  site: { platform, durable },
   instances,
   losses,
   violations,
-  hadFaults,
+  outages,
   times,
 }: DiscoveredCluster) {
   platform.isRecording = false;
   const { history, journal } = platform;
   const lost = losses.reduce((sum, loss) => sum + forgetPermittedLosses(history, loss), 0);
-  const result = await platform.judge((error) => hadFaults && !DEFECT.test(error));
+  const result = await platform.judge(({ error = '', beganMs, endedMs }) => {
+    // The call of a killed process has no end.
+    const lastMs = endedMs === beganMs ? Number.POSITIVE_INFINITY : endedMs;
+    return (
+      !DEFECT.test(error) && outages.some(({ fromMs, untilMs }) => beganMs <= untilMs && lastMs >= fromMs)
+    );
+  });
   const rollCalls = journal.filter((line) => line.includes(': rollCall: '));
   times.set('longest call', [result.longestCallMs]).set('longest close()', [result.longestCloseMs]);
   const counts = {
@@ -129,6 +143,9 @@ async function judgeRound({
     'rollCall events': rollCalls.length,
     'last writes of the dead that were lost': lost,
   };
-  const needless = hadFaults ? [] : rollCalls.map((line) => `a roll call without a fault: ${line}`);
+  const mayHeal = outages.length > 0 && !durable;
+  const needless = mayHeal
+    ? []
+    : rollCalls.map((line) => `a roll call without a fault, or with dir: ${line}`);
   return { violations: [...violations, ...needless, ...result.violations], counts, times, journal };
 }

@@ -106,7 +106,7 @@ export class Lineage {
     });
     const works = leader !== undefined && ledMs > ELECTION_TIMEOUTS * swarm.timers.electionTimeoutMs;
     check(
-      !works && !this.#deployment.swarm.isFaultless,
+      !works && !voter.hasDirectory && !this.#deployment.swarm.isFaultless,
       'no needless roll call',
       () => `${voter.id} votes in shard ${shard}, while ${leader?.id ?? 'an orderly deployment'} serves it`,
     );
