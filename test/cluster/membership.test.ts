@@ -243,13 +243,15 @@ describe('a process is refused with', () => {
   const founding = foundedRecord();
   const a = peer('a', hex('1'), { founding });
   const b = peer('b', hex('2'), { founding });
+  // With the same members, one of the two clusters would have to yield (rule C16).
+  const stranger = { clusterId: hex('d'), cluster: { ...(hello(b).cluster ?? expect.fail()), members: [] } };
 
   it.each([
     ['another number of shards', { shards: 3 }],
     ['other limits', { limits: { listMaxListpackSize: -1 } }],
     ['a directory, if the other voters have none', { isDurable: true }],
-    ['another cluster', { clusterId: hex('d') }],
-    ['another cluster with a later version', { clusterId: hex('d'), clusterVersion: 9 }],
+    ['another cluster', stranger],
+    ['another cluster with a later version', { ...stranger, clusterVersion: 9 }],
   ])('%s', (_, change) => {
     expect(a.membership.checkPeer(hello(b, change))?.code).toBe('FOREIGN');
   });

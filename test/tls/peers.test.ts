@@ -113,6 +113,7 @@ describe('peers with TLS', WITHIN, () => {
     await cluster.stop('c');
     const c = await cluster.start('c', {
       peers: { ...(await freePeers(['a', 'b'])), c: cluster.address('c') },
+      recovery: 'manual',
     });
     expect(await c.incr('n')).toBe(1);
   });
