@@ -28,7 +28,8 @@ test.each([...FILES, ...APPLICATION, ...GUIDES, ALERTS])(
   '%s has only variables and flags that exist',
   (path) => {
     const known = [...Object.values(SECRET_VARIABLES), ...optionsOf('serve').map(({ envVar }) => envVar)];
-    const variables = read(path).match(/\bHOLDFAST_\w+/g) ?? [];
+    // The codes of warnings have the same prefix.
+    const variables = read(path).match(/(?<!the code `)\bHOLDFAST_\w+/g) ?? [];
     const calls = [...read(path).matchAll(/(?:holdfast,? |\[["']?|')(serve|status|recover)\b([^&`\n]*)/g)];
     const unknownFlags = calls.flatMap(([, name = '', rest = '']) =>
       (rest.match(/--[\w-]+/g) ?? []).filter((flag) => optionsOf(name).every(({ long }) => long !== flag)),
