@@ -64,8 +64,11 @@ describe.for(SERVERS)('%s', { timeout: 60_000 }, (program) => {
     process.kill(server.pid, 'SIGCONT');
     await replica.expectEqual();
     expect(await infoOf(source)).toMatchObject({ sync_full: '1', sync_partial_ok: '1' });
-    // A peer installs the snapshot of its leader in the same way.
+    // A peer installs the snapshot of its leader in the same way. A load ends the stream after the keys, and again after the
+    // libraries. A replica that connected between the two would need two snapshots.
+    process.kill(server.pid, 'SIGSTOP');
     await keyspace.load(join(dir.path, 'old.rdb'));
+    process.kill(server.pid, 'SIGCONT');
     await replica.expectEqual();
     expect((await infoOf(source)).sync_full).toBe('2');
   });
