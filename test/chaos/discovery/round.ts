@@ -127,11 +127,12 @@ async function judgeRound({
   platform.isRecording = false;
   const { history, journal } = platform;
   const lost = losses.reduce((sum, loss) => sum + forgetPermittedLosses(history, loss), 0);
-  const result = await platform.judge(({ error = '', beganMs, endedMs }) => {
-    // The call of a killed process has no end.
-    const lastMs = endedMs === beganMs ? Number.POSITIVE_INFINITY : endedMs;
+  const result = await platform.judge(({ error, beganMs, endedMs }) => {
+    // The call of a killed process has neither an error nor an end.
+    const lastMs = error === undefined ? Number.POSITIVE_INFINITY : endedMs;
     return (
-      !DEFECT.test(error) && outages.some(({ fromMs, untilMs }) => beganMs <= untilMs && lastMs >= fromMs)
+      !DEFECT.test(error ?? '') &&
+      outages.some(({ fromMs, untilMs }) => beganMs <= untilMs && lastMs >= fromMs)
     );
   });
   const rollCalls = journal.filter((line) => line.includes(': rollCall: '));
