@@ -42,6 +42,13 @@ const NEXT_RELEASE: readonly Patch[] = [
   ],
 ];
 
+/** The lowest id founds a cluster (rule L7). With this patch, the present release gets a record with unknown fields. */
+const LOW_IDS: Patch = [
+  'log/identity.ts',
+  "incarnation: randomBytes(16).toString('hex'),",
+  "incarnation: randomBytes(13).toString('hex').padStart(32, '0'),",
+];
+
 /** The directories of the two packages. */
 export interface Builds {
   readonly present: string;
@@ -51,7 +58,7 @@ export interface Builds {
 /** Creates both packages in `dir`. Compiles the addon of the next release if it is not up to date. */
 export function createBuilds(dir: string): Builds {
   const present = copyPackage(join(dir, 'present'), [FREQUENT_COMPARISONS]);
-  const next = copyPackage(join(dir, 'next'), [FREQUENT_COMPARISONS, ...NEXT_RELEASE]);
+  const next = copyPackage(join(dir, 'next'), [FREQUENT_COMPARISONS, LOW_IDS, ...NEXT_RELEASE]);
   const addon = buildWithCargo('build:next');
   for (const name of readdirSync(join(next, 'build')))
     if (name.endsWith('.node')) copyFileSync(addon, join(next, 'build', name));
