@@ -104,7 +104,9 @@ interface ClusterMode {
   isUnordered: boolean;
   /** Whether the client has sent `READONLY`, so that its reads need not go to the master. */
   readsAnyShard: boolean;
-  /** When such a read has last received `MOVED`, because this peer had no copy of its shard. */
+  /** Whether the client has ever sent `READONLY`, so that its slots may still list this peer as a replica. */
+  hasUsedReplica: boolean;
+  /** When a read of such a client has last received `MOVED`. */
   readMovedAtMs: number;
   /** The topology when the client connected. Its list of masters may be as old: see `topology/coverage.ts`. */
   firstTopology?: Topology | undefined;
@@ -168,6 +170,7 @@ export class Client {
     isEnabled: false,
     isUnordered: false,
     readsAnyShard: false,
+    hasUsedReplica: false,
     readMovedAtMs: Number.NEGATIVE_INFINITY,
   };
   readonly monitor: MonitorState = { stop: undefined, trace: 0 };
@@ -223,6 +226,7 @@ export class Client {
     this.name = '';
     Object.assign(this.modes, DEFAULT_MODES);
     this.cluster.readsAnyShard = false;
+    this.cluster.hasUsedReplica = false;
     this.expectsDebugger = false;
     this.monitor.stop?.();
   }

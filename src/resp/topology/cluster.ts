@@ -205,6 +205,7 @@ async function getKeys([, , ...args]: readonly Buffer[], client: Client, server:
 function readMode(readsAnyShard: boolean): Run {
   return (_, client) => {
     client.cluster.readsAnyShard = readsAnyShard;
+    client.cluster.hasUsedReplica ||= readsAnyShard;
     return OK;
   };
 }

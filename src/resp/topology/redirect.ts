@@ -16,9 +16,9 @@ import { lacksMajority, type Node, whyNoMaster } from './view.js';
 const SERVED_EVERYWHERE = ['ssubscribe', 'sunsubscribe'];
 
 /**
- * After `READONLY`, a client receives `MOVED` for shards without a copy here at most once in this time. It needs one
- * `MOVED` to reload its slots. Until that is done, ioredis repeats the read on the same replica, and fails after 16
- * redirections. So this peer forwards the reads meanwhile.
+ * After `READONLY`, the reads of a client receive `MOVED` at most once in this time. It needs one `MOVED` to reload its slots.
+ * Until that is done, ioredis repeats the read on the same replica, and fails after 16 redirections. So this peer serves the
+ * reads meanwhile. That also holds after `READWRITE`, which ioredis sends as soon as the replica leads any other shard.
  */
 const READ_REDIRECTION_MS = 1_000;
 
@@ -38,11 +38,10 @@ export function redirectionOf(
   const master = masters[shard];
   if (master === undefined) return lacksMajority(status, shard) ? 'down' : undefined;
   if (master === self) return undefined;
-  if (!onlyReads || !client.cluster.readsAnyShard) return master;
-  const isLacked = status.shards[shard]?.isHeld === false;
-  return isLacked && server.nowMs() - client.cluster.readMovedAtMs >= READ_REDIRECTION_MS
-    ? master
-    : undefined;
+  const { readsAnyShard, hasUsedReplica, readMovedAtMs } = client.cluster;
+  if (!onlyReads || !hasUsedReplica) return master;
+  const isMisplaced = !readsAnyShard || status.shards[shard]?.isHeld === false;
+  return isMisplaced && server.nowMs() - readMovedAtMs >= READ_REDIRECTION_MS ? master : undefined;
 }
 
 const onlyReads = ({ name, flags }: Description): boolean => flags.includes('readonly') || name === 'watch';
@@ -64,7 +63,7 @@ export const REDIRECT_GATE: Gate = {
     // If this request were forwarded, it would overtake an earlier one that the client repeats after `MOVED`.
     if (topology.isOutdated) return DEFERRED;
     if (node === 'down') return encode.error(`CLUSTERDOWN ${whyNoMaster(topology, shard)}`);
-    if (isRead && client.cluster.readsAnyShard) client.cluster.readMovedAtMs = server.nowMs();
+    if (isRead && client.cluster.hasUsedReplica) client.cluster.readMovedAtMs = server.nowMs();
     return encode.error(`MOVED ${slots[0]} ${formatNodeAddress(node)}`);
   },
 };
