@@ -56,6 +56,8 @@ export type ErrorCode =
   | 'TOO_LARGE'
   /** A file or address cannot be used. The message contains the reason. */
   | 'IO'
+  /** The archive of the option `backup` cannot be used until an operator acts. The message contains the remedy. */
+  | 'ARCHIVE'
   /** The directory, the peers or the secret belong to another cluster. */
   | 'FOREIGN'
   /** A certificate or key cannot be used or was refused, or only one side of a connection uses TLS. */

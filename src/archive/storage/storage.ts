@@ -41,6 +41,6 @@ export interface ObjectStorage {
   list(folder: string, after?: string): Promise<StoredObject[]>;
   /** Deletes objects. A missing one is no error. */
   delete(names: readonly string[]): Promise<void>;
-  /** Aborts all calls, and frees the connections. */
+  /** Frees the connections. Running and later calls reject with the code `CLOSED`. */
   close(): void;
 }

@@ -1,0 +1,74 @@
+/** The time limit and the cancellation that both storages apply to their requests. */
+import { HoldfastError } from '../../errors.js';
+import { clearTimeout, setTimeout } from '../../timers.js';
+
+/** A request gets its time limit once more for each of these amounts of data that it transfers. */
+const BYTES_PER_TIMEOUT = 4 * 1024 * 1024;
+
+/** One request to a storage, while it runs. */
+export interface Call {
+  /** Aborts when the caller has got an error because of the time limit or `close()`. */
+  readonly signal: AbortSignal;
+  /** Restarts the time limit, with enough time to transfer `bytes` over a slow connection. */
+  allowTimeFor(bytes: number): void;
+}
+
+/** The running requests of one storage. */
+export class Calls {
+  readonly #location: string;
+  readonly #timeoutMs: number;
+  readonly #running = new Set<AbortController>();
+  #isClosed = false;
+
+  /** @param location - Names the archive in errors. */
+  constructor(location: string, timeoutMs: number) {
+    this.#location = location;
+    this.#timeoutMs = timeoutMs;
+  }
+
+  /**
+   * Runs `work`, and rejects after the time limit or at `close()` even if `work` ignores its signal. A system call on a
+   * hanging mount cannot be aborted, and neither can the search of the SDK for credentials.
+   *
+   * @param action - Such as "read log/1", for errors.
+   */
+  async run<T>(action: string, work: (call: Call) => Promise<T>): Promise<T> {
+    if (this.#isClosed) throw this.#closedError();
+    const controller = new AbortController();
+    const { signal } = controller;
+    let timer: NodeJS.Timeout | undefined;
+    const allowTimeFor = (bytes: number): void => {
+      if (signal.aborted) return;
+      const limitMs = Math.round(this.#timeoutMs * (1 + bytes / BYTES_PER_TIMEOUT));
+      const expire = () => controller.abort(this.error('IO', action, `no reply within ${limitMs} ms`));
+      clearTimeout(timer);
+      timer = setTimeout(expire, limitMs);
+    };
+    this.#running.add(controller);
+    try {
+      return await new Promise<T>((resolve, reject) => {
+        signal.addEventListener('abort', () => reject(signal.reason));
+        allowTimeFor(0);
+        work({ signal, allowTimeFor }).then(resolve, reject);
+      });
+    } finally {
+      clearTimeout(timer);
+      this.#running.delete(controller);
+    }
+  }
+
+  /** Returns an error that names the action and the archive. */
+  error(code: 'IO' | 'ARCHIVE', action: string, reason: string, cause?: unknown): HoldfastError {
+    return new HoldfastError(code, `cannot ${action} in the archive ${this.#location}: ${reason}`, { cause });
+  }
+
+  /** Rejects the running requests, and all later ones. */
+  close(): void {
+    this.#isClosed = true;
+    for (const controller of this.#running) controller.abort(this.#closedError());
+  }
+
+  #closedError(): HoldfastError {
+    return new HoldfastError('CLOSED', `the archive ${this.#location} is closed`);
+  }
+}
