@@ -120,8 +120,8 @@ export interface StoreEvents {
    */
   voters: [{ readonly voters: readonly string[]; readonly members: readonly string[] }];
   /**
-   * `close()` could not pass on the vote of this peer, so the cluster may lack a majority. Without a listener and without
-   * `logger`, the process gets a warning with the code `HOLDFAST_UNSAFE_CLOSE`.
+   * `close()` could not pass on the vote of this peer, so the cluster may lack a majority, or could not send the last writes to
+   * the archive. Without a listener and without `logger`, the process gets a warning with the code `HOLDFAST_UNSAFE_CLOSE`.
    */
   unsafeClose: [{ readonly message: string }];
   /**
@@ -160,7 +160,7 @@ export interface StoreEvents {
   /**
    * Several processes have the directory open. `hasLock: false`: another one has its lock, or this one is faulted and gives
    * the lock up. `hasLock: true`: this process has taken over, so it now has the vote, the port for Redis clients and the
-   * scheduled backups. A process that finds the directory unused emits nothing.
+   * uploads to the archive. A process that finds the directory unused emits nothing.
    */
   directory: [{ readonly hasLock: boolean }];
   /**
@@ -190,21 +190,31 @@ export interface StoreEvents {
   ];
   /** This process has stopped following a Redis server because of an error. See `Store.upstream`. */
   followFailed: [{ readonly code: string; readonly message: string }];
-  /** A scheduled backup is complete. */
-  backup: [
+  /** With the option `backup`: uploads to the archive work, for the first time or after `backupFailed`. */
+  backup: [{ readonly to: string; readonly timeline: number }];
+  /**
+   * Uploads to the archive fail. With the code `IO` it is away, and with `ARCHIVE` an operator has to act. The store continues
+   * and keeps trying. Without a listener and without `logger`, the process gets a warning with the code `HOLDFAST_BACKUP_FAILED`.
+   */
+  backupFailed: [{ readonly code: string; readonly message: string }];
+  /**
+   * The cluster was founded without data, because its archive is empty. That is right for a first start, but a mistyped
+   * `backup.to` looks the same. Without a listener and without `logger`, the process gets a warning with the code `HOLDFAST_EMPTY_ARCHIVE`.
+   */
+  emptyArchive: [{ readonly message: string }];
+  /**
+   * `open()` restores `shard` from `timeline` of the archive. It is emitted once a second, and with `isDone` at the end of each
+   * shard. The sizes are sums over the shards that have begun.
+   */
+  restore: [
     {
-      readonly path: string;
-      /** Unix time in milliseconds. */
-      readonly savedAtMs: number;
-      readonly keys: number;
-      readonly bytes: number;
+      readonly shard: number;
+      readonly timeline: number;
+      readonly doneBytes: number;
+      readonly totalBytes: number;
+      readonly isDone: boolean;
     },
   ];
-  /**
-   * A scheduled backup failed, and the next attempt follows after an interval. Or the existing backup at
-   * `path` is damaged.
-   */
-  backupFailed: [{ readonly path: string | undefined; readonly code: string; readonly message: string }];
   /**
    * A snapshot of a shard could not be written, for example because the disk is full. The store continues
    * with a longer log, and tries again after 10 s.
@@ -256,6 +266,8 @@ export const EVENTS = [
   'followFailed',
   'backup',
   'backupFailed',
+  'emptyArchive',
+  'restore',
   'snapshotFailed',
   'slowEntry',
   'shutdown',

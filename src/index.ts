@@ -1,13 +1,6 @@
 /** holdfast: a highly available store with the Redis data model, inside a Node.js process. */
 
-export {
-  type BackupFile,
-  type BadBackup,
-  type GoodBackup,
-  type LatestBackup,
-  latestBackup,
-} from './backups/files.js';
-export type { BackupOptions } from './backups/schedule.js';
+export type { BackupOptions, BackupStatus } from './archive/options.js';
 export { AsyncCommands } from './commands/api/async.js';
 export type { Lock, LockOptions } from './commands/api/lock.js';
 export type { CommandTrace } from './commands/api/meter.js';

@@ -3,8 +3,6 @@
 import type { EventEmitter } from 'node:events';
 import { resolve } from 'node:path';
 import type { Duplex } from 'node:stream';
-import type { GoodBackup } from './backups/files.js';
-import type { BackupSchedule, CheckedBackupOptions } from './backups/schedule.js';
 import { AsyncCommands } from './commands/api/async.js';
 import { METER } from './commands/api/meter.js';
 import { printAsSummary } from './commands/api/summary.js';
@@ -30,7 +28,6 @@ import { type Bytes, native } from './native/addon.js';
 import { trackConnect } from './native/keyspace-clock.js';
 import type { TlsSource } from './net/tls-files.js';
 import { unknownName } from './option-checks.js';
-import type { CheckedOptions } from './options/open.js';
 import type { Discovery } from './options/resp.js';
 import type { AclSetup } from './resp/acl/setup.js';
 import type { StoreServices } from './resp/client.js';
@@ -89,7 +86,6 @@ export class Store extends ServerCommands implements AsyncDisposable {
   #config: StoreConfig | undefined;
   #resp: Endpoint | undefined;
   #tls: readonly TlsSource[] = [];
-  #backups: BackupSchedule | undefined;
   #fault: HoldfastError | undefined;
   #closing: Promise<void> | undefined;
 
@@ -132,11 +128,9 @@ export class Store extends ServerCommands implements AsyncDisposable {
       return this.#parts.sources();
     });
     this.#timeoutMs = timeoutMs;
-    // The data may be wrong, so it must not replace older backups.
     events.prependOnceListener('fault', (fault) => {
       this.#fault = fault;
       this.#feeds.fail(fault);
-      void this.#backups?.stop();
     });
   }
 
@@ -222,11 +216,6 @@ export class Store extends ServerCommands implements AsyncDisposable {
     return this.#tls.flatMap(({ status }) => status ?? []);
   }
 
-  /** The newest scheduled backup of this peer that is known to be intact. See the option `backup`. */
-  get lastBackup(): GoodBackup | undefined {
-    return this.#backups?.latest;
-  }
-
   /**
    * Returns the state of the cluster as this peer sees it. Does not need a majority.
    *
@@ -256,7 +245,6 @@ export class Store extends ServerCommands implements AsyncDisposable {
       events: { ...this.#events.counts },
       ...dataMetrics(this.#engine, this, this[METER], this.#resp?.counters),
       cluster,
-      backup: this.#backups?.metrics,
       certificates: this.certificates,
     };
   }
@@ -385,7 +373,7 @@ export class Store extends ServerCommands implements AsyncDisposable {
   #close(): Promise<void> {
     for (const source of this.#tls) source.close();
     for (const commands of [this, this.bytes]) commands[COMPUTATIONS].close(closed());
-    const others = [this.#backups?.stop(), this.#resp?.close(), this.#saves.close(closed())];
+    const others = [this.#resp?.close(), this.#saves.close(closed())];
     return this.#engine.close(Promise.all([...others, this.#feeds.close(), this.upstream.close(closed())]));
   }
 
@@ -409,11 +397,11 @@ export class Store extends ServerCommands implements AsyncDisposable {
   }
 
   /**
-   * @internal Prepares for Redis clients, opens their addresses, and starts the scheduled backups. Of the processes that share
-   * a directory, only the one with the lock has the addresses and the backups (rule W3).
+   * @internal Prepares for Redis clients, and opens their addresses. Of the processes that share
+   * a directory, only the one with the lock has the addresses (rule W3).
    */
-  async listen(config: StoreConfig & Pick<CheckedOptions, 'backup'>, acl?: AclSetup): Promise<void> {
-    const { resp, backup } = config;
+  async listen(config: StoreConfig, acl?: AclSetup): Promise<void> {
+    const { resp } = config;
     this.#acl = acl;
     this.#config = config;
     this.#discovery = resp?.discovery;
@@ -424,7 +412,6 @@ export class Store extends ServerCommands implements AsyncDisposable {
     const start = async (onUnusable?: (error: HoldfastError) => void): Promise<void> => {
       if (resp !== undefined)
         await this.#withEndpoint((endpoint) => endpoint.listen(resp, onFault, onUnusable));
-      if (backup !== undefined) await this.#scheduleBackups(backup);
     };
     const onUnusable = ({ code, message }: HoldfastError) =>
       this.#events.emit('takeOverFailed', { code, message });
@@ -499,22 +486,6 @@ export class Store extends ServerCommands implements AsyncDisposable {
       await source.load();
       source.watch(this.#events);
     }
-  }
-
-  async #scheduleBackups(options: CheckedBackupOptions): Promise<void> {
-    const { BackupSchedule } = await import('./backups/schedule.js');
-    if (this.isClosed || this.#fault !== undefined) return;
-    const tell = <E extends 'backup' | 'backupFailed'>(event: E, news: StoreEvents[E][0]): void =>
-      // An exception in a listener must not affect the next backup.
-      queueMicrotask(() => (this.#events as EventEmitter).emit(event, news));
-    this.#backups = new BackupSchedule(options, {
-      name: this.name,
-      // Version 12 can store every value, so no key makes a backup fail.
-      save: (path, { signal }) => this.save(path, { signal, version: 12 }),
-      made: ({ name: _, ...backup }) => tell('backup', backup),
-      failed: (failure) => tell('backupFailed', failure),
-    });
-    this.#backups.start();
   }
 
   /** Calls {@link close}, for `await using`. */

@@ -235,8 +235,8 @@ describe('the flags of serve', () => {
   });
 
   test('take a duration with a unit', () => {
-    expect(optionsFor('--backup-every 1.5h --open-timeout-ms 15m')).toEqual({
-      backup: { everyMs: 5_400_000 },
+    expect(optionsFor('--backup-interval-ms 1.5h --open-timeout-ms 15m')).toEqual({
+      backup: { intervalMs: 5_400_000 },
       openTimeoutMs: 900_000,
     });
   });
@@ -247,10 +247,10 @@ describe('the flags of serve', () => {
 
   test('reach nested options, in the unit of the option', () => {
     const line =
-      '--resp-tls-ca ca --resp-cluster yes --no-protected-mode --backup-every 2 --max-memory 1kb --insecure';
+      '--resp-tls-ca ca --resp-cluster yes --no-protected-mode --backup-interval-ms 2000 --max-memory 1kb --insecure';
     expect(optionsFor(line)).toEqual({
       resp: { tls: { caFile: 'ca' }, cluster: true, protectedMode: false },
-      backup: { everyMs: 2_000 },
+      backup: { intervalMs: 2_000 },
       maxMemory: 1_024,
       insecure: true,
     });
@@ -258,7 +258,7 @@ describe('the flags of serve', () => {
 
   test('have a help text with the default in the unit of the flag, and with flags instead of options', () => {
     const helpOf = (name: string) => FLAGS.find((flag) => flag.name === name)?.help();
-    expect(helpOf('--backup-every')).toContain('(default: 3600');
+    expect(helpOf('--backup-interval-ms')).toContain('(default: 10000');
     expect(helpOf('--resp-max-input')).toContain('(default: 1gb)');
     expect(helpOf('--fsync')).toContain('needs --dir; one of always, everysec (default: always)');
   });
@@ -267,7 +267,7 @@ describe('the flags of serve', () => {
 describe('other usual forms of a value', () => {
   test('a path can be a URL, and a list can be the text of its flag', () => {
     const [url, path] = [new URL('file:///srv/a%20b'), '/srv/a b'];
-    const paths = <T>(one: T) => ({ dir: one, backup: { dir: one }, resp: { path: one } });
+    const paths = <T>(one: T) => ({ dir: one, backup: { to: one }, resp: { path: one } });
     expect(checkOpenOptions(paths(url))).toMatchObject(paths(path));
     expect(kind.pemFile.check(url, 'caFile', 'data')).toBe(path);
     expect(() => checkOpenOptions({ dir: new URL('https://example.com') })).toThrow('dir must be a path');

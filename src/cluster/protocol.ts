@@ -1,6 +1,8 @@
 /** The messages between the threads of one peer. */
 
 import type { MessagePort } from 'node:worker_threads';
+import type { Target } from '../archive/archive.js';
+import type { BackupStatus } from '../archive/options.js';
 import type { MoveStatus, SnapshotCounts, VersionStatus } from '../engine/cluster-status.js';
 import type { LogEnd, MemberReply, MemberRequest } from '../engine/member-requests.js';
 import type { MoveProgress } from '../engine/moves.js';
@@ -13,7 +15,7 @@ import type { ShardMemory } from '../native/addon-spread.js';
 import type { TlsMaterial } from '../net/tls.js';
 import type { WorkerSettings } from '../options/open.js';
 import type { Electorate } from '../raft/quorum.js';
-import type { MemberId, RaftStatus } from '../raft/types.js';
+import type { MemberId, RaftStatus, SnapshotMark } from '../raft/types.js';
 import type { RequestOutcome } from './entry-payload.js';
 import type { Unlisted } from './members/listing.js';
 import type { ShardTimings } from './timings.js';
@@ -67,6 +69,8 @@ export type ToWorker =
   /** This process has got the lock of its directory, and continues as the member with this setup (rule W3). */
   | { readonly type: 'takeOver'; readonly id: number; readonly setup: WorkerSetup }
   | { readonly type: 'drain' }
+  /** Requests the last uploads of a process that closes (rule B8). */
+  | { readonly type: 'flush'; readonly id: number; readonly timeoutMs: number }
   /** This peer has caught up in all shards. */
   | { readonly type: 'caughtUp' }
   /** Another thread has failed, so the store is faulted. */
@@ -159,6 +163,40 @@ export interface HostStatus extends RaftStatus, Electorate {
   readonly copying?: readonly Copying[] | undefined;
   /** With spread data: the snapshots that this process has begun to receive. */
   readonly attempts?: TransferAttempts | undefined;
+  /** With `backup`: the uploads of this shard. */
+  readonly backup?: ShardBackup | undefined;
+  /** With `backup`, in shard 0: the uploads of all shards. */
+  readonly backups?: BackupStatus | undefined;
+}
+
+/** How far the uploads of a shard have come. */
+export interface ShardBackup {
+  /** Undefined while the cluster owns no timeline. */
+  readonly target: Target | undefined;
+  /** The last entry that is committed, and the last one that is in the archive. */
+  readonly applied: SnapshotMark;
+  readonly archived: SnapshotMark;
+  /** See `BackupStatus.ageMs`. */
+  readonly ageMs: number | undefined;
+  readonly problem: Failure | undefined;
+}
+
+/** What a process with the option `backup` reports about itself. */
+export interface BackupReport {
+  /** Undefined until it has read its archive. */
+  readonly archiveId: string | undefined;
+  /** The timeline that its cluster owns there. */
+  readonly timeline: number | undefined;
+  /** Whether its restore makes progress, so that the others keep waiting. */
+  readonly isRestoring: boolean;
+  readonly isClosing: boolean;
+}
+
+/** Why `open()` waits for the archive. */
+export interface ArchiveWait {
+  readonly reason: string;
+  /** Whether the wait makes progress. It then does not count against `openTimeoutMs`. */
+  readonly endsByItself: boolean;
 }
 
 /** How often a process has begun to receive a snapshot of a shard, or the leader could not take one. */
@@ -190,6 +228,7 @@ export type ShardReport = Pick<
   | 'usedBytes'
   | 'memoryLimit'
   | 'copying'
+  | 'backup'
 > & {
   readonly version: Pick<HostStatus['version'], 'current'>;
   /** The commit index, for processes that lack the shard. */
@@ -258,6 +297,13 @@ export type HostEvent =
   /** What a process without a leader or a vote expects of the listed processes. Undefined when that wait is over. */
   | { readonly event: 'listWait'; readonly wait: ListWait | undefined }
   | ({ readonly event: 'listFailed' } & StoreEvents['listFailed'][0])
+  | { readonly event: 'archiveWait'; readonly wait: ArchiveWait | undefined }
+  /** The archive has more than the cluster. A fault follows, but a process that is still opening starts again instead. */
+  | { readonly event: 'outdated' }
+  | ({ readonly event: 'backup' } & StoreEvents['backup'][0])
+  | ({ readonly event: 'backupFailed' } & StoreEvents['backupFailed'][0])
+  | ({ readonly event: 'emptyArchive' } & StoreEvents['emptyArchive'][0])
+  | ({ readonly event: 'restore' } & StoreEvents['restore'][0])
   | ({ readonly event: 'snapshotFailed'; readonly shard: ShardId } & Failure)
   | {
       readonly event: 'refused';
@@ -309,6 +355,8 @@ export type FromWorker =
   | { readonly type: 'fault'; readonly failure: Failure }
   /** The reply to `takeOver`. With a `failure`, this process is still a replica. */
   | { readonly type: 'tookOver'; readonly id: number; readonly failure: Failure | undefined }
+  /** The reply to `flush`, with the reason if uploads are missing. */
+  | { readonly type: 'flushed'; readonly id: number; readonly reason: string | undefined }
   | { readonly type: 'drained' };
 
 /**

@@ -1,6 +1,7 @@
 /** Sends the messages of a shard to other peers. */
 
 import type { ShardId } from '../engine/router.js';
+import type { FoundingRecord } from '../log/identity.js';
 import { encodeFrame, FrameKind } from '../net/codec/frame.js';
 import { encodeMessage } from '../net/codec/message-codec.js';
 import type { PeerRole } from '../net/handshake.js';
@@ -35,6 +36,8 @@ export interface ConnectedPeer {
 /** The connections to other peers. Messages can be lost. */
 export interface Network {
   readonly connected: ReadonlyMap<MemberId, ConnectedPeer>;
+  /** The record of the cluster. Undefined until this process belongs to one. */
+  readonly founding?: FoundingRecord | undefined;
   /** What this process reports about its list of peers. Without it, the list restricts no vote. */
   readonly listing?: Listing | undefined;
   /** Why the last attempt to read the list of peers has failed. Undefined after a success. */

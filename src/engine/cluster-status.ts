@@ -1,4 +1,5 @@
 /** What a store with a log reports about its shards and its cluster. */
+import type { BackupStatus } from '../archive/options.js';
 import type { PeerStatus } from '../events.js';
 import type { Histogram } from '../histogram.js';
 import type { ReadCounts } from '../native/addon-read-lease.js';
@@ -77,6 +78,8 @@ export interface ClusterMetrics {
    * other shards than 0 count only as in that event.
    */
   readonly hasQuorum: boolean;
+  /** The uploads to the archive, as in the status. Missing without the option `backup`. */
+  readonly backup?: BackupStatus | undefined;
   /** Missing without `copies`. */
   readonly spread?: SpreadMetrics | undefined;
   /** Whether the disk has no space for the log. */

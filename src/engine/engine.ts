@@ -2,6 +2,7 @@
 
 import type { Duplex } from 'node:stream';
 import type { MessagePort } from 'node:worker_threads';
+import type { BackupStatus } from '../archive/options.js';
 import { METER, Meter } from '../commands/api/meter.js';
 import { installMetered } from '../commands/api/metered-reads.js';
 import { type Backend, ReadOnlyCommands } from '../commands/api/sync.js';
@@ -47,6 +48,8 @@ export interface ShardStatus {
   readonly logBytes: number;
   /** Index of the last entry in the last snapshot. */
   readonly snapshotIndex: number;
+  /** With `backup`: index of the last entry that is known to be in the archive. */
+  readonly archivedIndex?: number;
   /** Whether this peer is writing a snapshot that shortens its log. Missing in a store without a log. */
   readonly isCompacting?: boolean;
   /** The snapshots that this peer has taken. Missing in a store without a log. */
@@ -89,6 +92,8 @@ export interface StoreStatus {
   readonly peers: readonly PeerStatus[];
   /** The cluster version, and the peers that prevent a higher one. */
   readonly version: VersionStatus;
+  /** The uploads to the archive. Missing without the option `backup`, and with `backup.readOnly`. */
+  readonly backup?: BackupStatus;
   /** The option `copies`, if the cluster has it. */
   readonly copies?: number | undefined;
   /** With `copies`: the moves that run, followed by those that are planned. */
@@ -207,7 +212,7 @@ export interface LocalData {
 export interface Cluster {
   /** The data directory, or `undefined` if the log is only in memory. */
   readonly dir: string | undefined;
-  /** False while another process has the lock of `dir`. That process has the addresses and makes the backups. */
+  /** False while another process has the lock of `dir`. That process has the addresses and uploads to the archive. */
   readonly hasLock: boolean;
   /** Set if each shard is kept on only some of the members. */
   readonly spread?: Spread | undefined;

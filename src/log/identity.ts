@@ -16,6 +16,7 @@ import { type Member, memberIdOf, type PlacementTable } from '../raft/configurat
 import type { Timers } from '../raft/types.js';
 import { shortageOf } from '../shortage.js';
 import { clearTimeout, setTimeout } from '../timers.js';
+import type { ArchiveOrigin } from './archive-origin.js';
 import { readBootId } from './boot-id.js';
 import { corrupt, fileError, newerFormat, replaceFile, syncDirectory } from './durable-file.js';
 import { versionError } from './entry-version.js';
@@ -56,6 +57,8 @@ export interface FoundingRecord {
   readonly isDurable?: boolean;
   /** The id of the cluster that a recovery has replaced by this one. */
   readonly recoveredFrom?: string;
+  /** With the option `backup`: what the cluster has started with. */
+  readonly origin?: ArchiveOrigin;
 }
 
 /** Options of {@link Identity.open}. */

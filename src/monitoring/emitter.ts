@@ -68,7 +68,8 @@ function levelOf({ event, detail }: EventMessage): keyof Logger {
   if ((event === 'quorum' || event === 'shardQuorum') && detail.lost) return 'error';
   if (event === 'unsafeClose' || (event === 'voters' && detail.voters.length < detail.members.length))
     return 'warn';
-  if (event === 'rollCall' || event === 'unlisted' || event === 'listFailed') return 'warn';
+  if (event === 'rollCall' || event === 'unlisted' || event === 'listFailed' || event === 'emptyArchive')
+    return 'warn';
   if (event === 'failover' || event === 'waiting' || (event === 'peer' && !detail.up)) return 'warn';
   return 'code' in detail || event === 'slowEntry' || event === 'tooFewMembers' ? 'warn' : 'info';
 }

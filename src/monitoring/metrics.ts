@@ -96,10 +96,6 @@ export interface StoreMetrics {
   readonly serverConnections?: number | undefined;
   /** The certificates in use, as in `Store.certificates`. */
   readonly certificates: readonly CertificateStatus[];
-  /** With `backup`: the interval, and the Unix time and the size of the newest backup. Both are 0 without one. */
-  readonly backup?:
-    | { readonly everyMs: number; readonly savedAtMs: number; readonly bytes: number }
-    | undefined;
 }
 
 type CallMetrics = Pick<StoreMetrics, 'commands' | 'errors'>;

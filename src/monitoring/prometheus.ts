@@ -62,7 +62,8 @@ function seriesOf(name: string, value: Value, labels: string): string {
 }
 
 function addStore(store: StoreMetrics, add: Add): void {
-  const { kind, backup, keyspace, clients, cluster } = store;
+  const { kind, keyspace, clients, cluster } = store;
+  const backup = cluster?.backup;
   add('info', 'The kind of the store.', 1, { kind });
   add('uptime_seconds', 'Time since the store was opened.', seconds(store.uptimeMs));
   add('resident_memory_bytes', 'Resident memory of the process.', store.residentBytes);
@@ -78,9 +79,13 @@ function addStore(store: StoreMetrics, add: Add): void {
     add('errors_total', 'Failed calls by error code.', count, { code, source });
   add('pending_calls', 'Calls of methods that wait for their reply.', store.pendingCalls);
   add('server_connections', 'Open connections to a peer or to Redis.', store.serverConnections);
-  add('backup_interval_seconds', 'Time between scheduled backups.', seconds(backup?.everyMs));
-  add('backup_timestamp_seconds', 'Unix time of the newest backup, or 0.', seconds(backup?.savedAtMs));
-  add('backup_bytes', 'Size of the newest backup.', backup?.bytes);
+  add('backup_interval_seconds', 'Time between two uploads of the log.', seconds(backup?.intervalMs));
+  add(
+    'backup_age_seconds',
+    'Acknowledged writes older than this are in the archive.',
+    seconds(backup && (backup.ageMs ?? store.uptimeMs)),
+  );
+  add('backup_failing', 'Whether uploads to the archive fail.', backup && backup.problem !== undefined);
   for (const { expiresAtMs, option, path } of store.certificates)
     add('certificate_expiry_timestamp_seconds', 'Unix time of the expiry.', seconds(expiresAtMs), {
       option,

@@ -41,8 +41,21 @@ export interface NativeAbandoned {
   readonly mayTakeEffect: boolean;
 }
 
+/** Consecutive entries. `native/src/log/excerpt.rs` describes their layout. */
+export interface NativeExcerpt {
+  readonly bytes: Buffer;
+  readonly lastIndex: number;
+  /** The latest wall clock in the entries, or 0 if they are all configurations. */
+  readonly wallMs: number;
+}
+
 /** The log of one shard, with the commands of its host. Malformed bytes of a peer throw the code `PROTOCOL`. */
 export interface NativeShardLog extends NativeLog {
+  /**
+   * Copies the entries after `after` up to `until` for the archive, and ends early with the entry that reaches `bytesMax`.
+   * Returns null if the range is empty, or if the log lacks a part of it.
+   */
+  excerpt(after: number, until: number, bytesMax: number): NativeExcerpt | null;
   /** D3: continues the group clock from the newest time in storage. */
   recoverClock(now: number, stored: NativeGroupTime, isSameBoot: boolean): void;
   /** Reads the group clock of a leader, and returns a payload without requests. */

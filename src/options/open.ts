@@ -1,7 +1,7 @@
 /** The options of `open`: their interface, and the rules between them. `table.ts` has a row for each. */
 
 import { randomBytes } from 'node:crypto';
-import type { BackupOptions, CheckedBackupOptions } from '../backups/schedule.js';
+import type { BackupOptions } from '../archive/options.js';
 import type { Logger, StoreEvents } from '../events.js';
 import type { Health } from '../health.js';
 import type { FsyncMode } from '../log/disk-protocol.js';
@@ -209,9 +209,8 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
   /** Port and users for Redis clients. Default: none. */
   resp?: RespOptions;
   /**
-   * Makes scheduled backups of this peer's memory, as {@link Store.save} does. The events `backup` and
-   * `backupFailed` report them. A failed backup does not affect the store. To restore one, use
-   * {@link latestBackup} and `load`. Default: none.
+   * Sends snapshots and the log to an archive all the time. A cluster that starts without data restores itself from there,
+   * before `open` resolves. An archive that is away never stops a running store; see the event `backupFailed`. Default: none.
    */
   backup?: BackupOptions;
   /**
@@ -234,8 +233,7 @@ export type StoreListeners = { [E in keyof StoreEvents]?: (...args: StoreEvents[
 type Values = Checked<typeof OPTIONS, 'data'>;
 
 /** The options of a store in this process with all defaults, and with what follows from several of them together. */
-export interface CheckedOptions
-  extends Omit<Values, 'name' | 'peers' | 'statefulSet' | 'tls' | 'resp' | 'backup'> {
+export interface CheckedOptions extends Omit<Values, 'name' | 'peers' | 'statefulSet' | 'tls' | 'resp'> {
   /** This process. Its address is empty if it is alone, discovered, or a replica that `peers` lacks. */
   readonly self: LinkPeer;
   /** Whether the name of `self` is a default, because the option `name` is not set. */
@@ -259,7 +257,6 @@ export interface CheckedOptions
   /** The timers that the application has set. They must equal those of the cluster, while the defaults need not. */
   readonly givenTimers: Partial<Timers>;
   readonly memoryLimit: NativeMemoryLimit | undefined;
-  readonly backup: CheckedBackupOptions | undefined;
   readonly resp: CheckedRespOptions | undefined;
 }
 
@@ -292,13 +289,13 @@ export function checkOpenOptions(given: OpenOptions): CheckedOptions {
     throw new TypeError('voters needs peers without names, such as a DNS name; each peer with a name votes');
   const self = discovered ? { name: values.name ?? makeUpName(), address: '' } : checkSelf(values, peers);
   const listen = discovered?.listen ?? values.listen ?? (self.address === '' ? undefined : self.address);
-  const replicated = values.peers !== undefined || values.dir !== undefined;
+  const replicated = values.peers !== undefined || values.dir !== undefined || values.backup !== undefined;
   checkCopies(values, replicated);
   if (isSet(options.fsync) && values.dir === undefined) throw new TypeError('fsync needs dir');
-  if (values.shards > 1 && !replicated) throw new TypeError('shards need peers or dir');
+  if (values.shards > 1 && !replicated) throw new TypeError('shards need peers, dir or backup');
   if (values.clock !== undefined && replicated) {
     const reason = 'a log has its own clock, which all peers share and which never runs backwards';
-    throw new TypeError(`clock cannot be combined with dir or peers: ${reason}`);
+    throw new TypeError(`clock cannot be combined with dir, peers or backup: ${reason}`);
   }
   checkTimers(values.timers);
   const isDiscovered = discovered !== undefined;
@@ -317,7 +314,6 @@ export function checkOpenOptions(given: OpenOptions): CheckedOptions {
     replicated,
     listen,
     tls: checkSecurity(values, replicated ? listen : undefined),
-    backup: values.backup && { ...values.backup, isDiscovered },
     givenTimers: Object.fromEntries(Object.entries(options.timers ?? {}).filter(([, ms]) => isSet(ms))),
     memoryLimit: memoryLimitOf(options, values),
     resp: values.resp && checkResp(values.resp, options.resp ?? {}, surroundings),

@@ -5,15 +5,14 @@
  * A row describes one option by itself. Rules between options, such as "`fsync` needs `dir`", are in the file that has
  * their interface. This file must not load the addon, because `holdfast --help` reads it.
  */
-import type { BackupOptions } from '../backups/schedule.js';
 import { limits } from '../limits.js';
 import { checkLimits } from '../native/collection-limits.js';
 import { TIMERS } from '../raft/limits.js';
+import { BACKUP_OPTIONS } from './backup-rows.js';
 import { DISCOVERY_DEFAULTS, DISCOVERY_OPTIONS, STATEFUL_SET_OPTIONS } from './member-rows.js';
 import type { OpenOptions } from './open.js';
 import type { RespOptions } from './resp.js';
 import type { RowsOf, StoreKind } from './rows.js';
-import { duration } from './syntax.js';
 import { TIMER_OPTIONS } from './timer-rows.js';
 import type { ClientTlsOptions, PeerTlsOptions, RespTlsOptions } from './tls.js';
 import * as kind from './value-kinds.js';
@@ -29,7 +28,6 @@ const ALL_STORES = ['data', 'connect', 'redis'] as const;
 const HOUR_MS = 3_600_000;
 /** The maximum of sizes and durations that have no natural one. */
 const HUGE = 2 ** 40;
-const BACKUP_EVERY_MS_MIN = 1_000;
 
 /** The name of a store in this process without the option `name`, unless it is a replica. */
 export const DEFAULT_NAME = 'main';
@@ -203,31 +201,6 @@ export const RESP_OPTIONS = {
     help: 'size of the waiting requests of one Redis client above which it is disconnected',
   },
 } satisfies RowsOf<RespOptions>;
-
-const BACKUP_OPTIONS = {
-  dir: {
-    kind: kind.path('dir'),
-    required: true,
-    flag: '--backup-dir',
-    help: 'directory for scheduled backups, which are only made if it is set',
-  },
-  everyMs: {
-    kind: kind.milliseconds(BACKUP_EVERY_MS_MIN),
-    default: HOUR_MS,
-    flag: {
-      name: '--backup-every',
-      syntax: duration(BACKUP_EVERY_MS_MIN, kind.TIMER_MS_MAX, 'seconds'),
-      help: 'seconds from one backup to the next',
-    },
-    help: 'milliseconds from one backup to the next',
-  },
-  keep: {
-    kind: kind.integer(1, 10_000),
-    default: 24,
-    flag: '--backup-keep',
-    help: 'number of backups of this peer that are kept; older ones are deleted',
-  },
-} satisfies RowsOf<BackupOptions>;
 
 /** The rows of {@link OpenOptions}, in the order of `--help` and of the reference. */
 export const OPTIONS = {
@@ -412,8 +385,8 @@ export const OPTIONS = {
     defaultText: 'none',
     stores: DATA,
     flag: false,
-    help: "makes backups of this peer's memory at an interval",
-    details: 'See [Scheduled backups](files.md#scheduled-backups)',
+    help: 'sends snapshots and the log to an archive, from which an empty cluster restores itself',
+    details: 'See [Disaster recovery](../operations/recovery.md)',
   },
   timeoutMs: {
     kind: kind.milliseconds(1),
@@ -452,7 +425,7 @@ export const OPTIONS = {
     default: 10_000,
     stores: DATA,
     flag: '--close-timeout-ms',
-    help: 'milliseconds that this peer may take to pass on its vote when it stops',
+    help: 'milliseconds that this peer may take to pass on its vote and upload its last writes when it stops',
     details: 'See [Rolling deployments](../operations/members.md#rolling-deployments)',
   },
   replaceAfterMs: {

@@ -1,6 +1,7 @@
 /** The kinds of values that options have. Each kind has a check, a description, and if possible a text form. */
 import { isIP } from 'node:net';
 import { resolve } from 'node:path';
+import { parseLocation } from '../archive/storage/location.js';
 import { withoutCredentials } from '../errors.js';
 import { EVENTS, type Logger } from '../events.js';
 import { Health } from '../health.js';
@@ -113,6 +114,24 @@ export function text(placeholder: string): Kind<string> {
 export function path(placeholder: 'dir' | 'file'): Kind<string> {
   return { description: 'path or `URL`', check: checks.directory, syntax: syntax.verbatim(placeholder) };
 }
+
+/** The location of an archive. */
+export const archiveLocation: Kind<string> = {
+  description: '`s3://bucket/prefix`, path or `URL`',
+  check: (value, name) => parseLocation(isUrl(value) ? value.href : checks.text(value, name)),
+  syntax: syntax.verbatim('location'),
+};
+
+/** The address of an HTTP server. The error omits the value, because it may contain credentials. */
+export const httpUrl: Kind<string> = {
+  description: '`http://` or `https://` address',
+  check(value, name) {
+    const text = checks.text(value, name);
+    if (/^https?:\/\/[^@?#]+$/i.test(text) && URL.canParse(text)) return text;
+    throw new TypeError(`${name} must be an address such as https://s3.example.com, without credentials`);
+  },
+  syntax: syntax.verbatim('url'),
+};
 
 /** The path of a Unix domain socket, which the system limits in length. */
 export const socketPath: Kind<string> = {

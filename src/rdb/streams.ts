@@ -23,6 +23,8 @@ interface Stream<T> {
 export interface SaveStream extends Stream<unknown> {
   /** Returns the next `bytesMax` bytes (at most 2 MiB), then the rest, and then an empty Buffer. */
   read(bytesMax: number): Promise<Buffer>;
+  /** Returns the size of what is encoded but not read. It grows if writers change keys faster than they are read. */
+  bufferedBytes(): number;
 }
 
 /** Loads bytes as they arrive. The keyspace changes only after {@link LoadStream.commit}. */
@@ -50,7 +52,7 @@ export function saveStream(snapshot: NativeSnapshot): SaveStream {
     const bytes = Buffer.allocUnsafeSlow(Math.min(bytesMax, pipe.bytes));
     return bytes.subarray(0, pipe.read(bytes));
   };
-  return { ...stream, read };
+  return { ...stream, read, bufferedBytes: () => pipe.bytes };
 }
 
 /**

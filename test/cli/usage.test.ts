@@ -102,7 +102,11 @@ describe('wrong usage', () => {
       ['serve', '--limits', 'hll-sparse-max-bytes=1,list-max-listpack-size=0'],
       'list-max-listpack-size must be an integer from -5 to 32767, except 0.',
     ],
-    ['no second of backups', ['serve', '--backup-every', '0'], 'It must be an integer from 1 to 2147483.'],
+    [
+      'no interval of backups',
+      ['serve', '--backup-interval-ms', '0'],
+      'It must be an integer from 100 to 86400000.',
+    ],
     ['nobody to ask', ['status'], "required option '--peer <host:port,...>' not specified"],
     [
       'nowhere to restore to',

@@ -17,6 +17,7 @@ const peer = new Peer({
   lostData: false,
   onEvent: (event) => event.event === 'refused' && problems.push(event.code),
   onUnsafeClose: () => {},
+  onNotUploaded: () => {},
   onAbandoned: () => {},
   onFault: ({ message }) => problems.push(message),
 });

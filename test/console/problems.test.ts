@@ -45,8 +45,9 @@ function problemsAfter(change: Change): string[] {
 const snapshots = (failures: number): Change => ({
   cluster: { shards: metrics.cluster?.shards.map((shard) => ({ ...shard, snapshots: { failures } })) },
 });
-const backup = (ageMs: number, uptimeMs: number): Change => ({
-  metrics: { uptimeMs, backup: { everyMs: DAY_MS, savedAtMs: Date.now() - ageMs, bytes: 1 } },
+const backup = (ageMs: number | undefined, uptimeMs: number): Change => ({
+  metrics: { uptimeMs },
+  cluster: { backup: { to: '/backups', intervalMs: MINUTE_MS, timeline: 1, ageMs, problem: undefined } },
 });
 const certificate = (days: number): Change => ({
   metrics: { certificates: [{ option: 'tls', path: 'peer.crt', expiresAtMs: Date.now() + days * DAY_MS }] },
@@ -81,9 +82,9 @@ const CASES: Record<string, () => [Change, ...Change[]]> = {
   ],
   'help/snapshot: Snapshots fail': () => [snapshots(1), snapshots(0)],
   'help/backup: The backup is overdue': () => [
-    backup(3 * DAY_MS, 3 * DAY_MS),
-    backup(DAY_MS, 3 * DAY_MS),
-    backup(3 * DAY_MS, MINUTE_MS),
+    backup(4 * MINUTE_MS, DAY_MS),
+    backup(2 * MINUTE_MS, DAY_MS),
+    backup(undefined, MINUTE_MS),
   ],
   'help/certificate: The certificate of tls expires': () => [certificate(13), certificate(15)],
   'help/elections: The leader changes often': () => [

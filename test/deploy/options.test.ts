@@ -111,7 +111,7 @@ describe('sizes and durations', () => {
       closeTimeoutMs: '20',
       rollbackWindowMs: '7d',
       replaceAfterMs: '1h30m',
-      backup: { dir: 'backups', everyMs: '30s' },
+      backup: { to: 'backups', intervalMs: '30s' },
       resp: { port: 0, maxInputBytes: '2mb' },
     });
     expect(checked).toMatchObject({
@@ -122,7 +122,7 @@ describe('sizes and durations', () => {
       closeTimeoutMs: 20,
       rollbackWindowMs: 604_800_000,
       replaceAfterMs: 5_400_000,
-      backup: { everyMs: 30_000 },
+      backup: { intervalMs: 30_000 },
       resp: { maxInputBytes: 2 * 2 ** 20 },
     });
     using keyspace = new Keyspace({ maxMemory: '1mb' });

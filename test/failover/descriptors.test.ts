@@ -100,7 +100,7 @@ describe('without free descriptors', { timeout: 120_000 }, () => {
   test('calls that need a file or a socket fail with IO, and work afterwards', async () => {
     await using primary = await startPrimary();
     const { peer, root } = startProcess();
-    const path = join(root, 'a-20300101T000000000Z.rdb');
+    const path = join(root, 'dump.rdb');
     const ask = (method: string, ...args: unknown[]) =>
       peer.ask('begin', method, method, ...args).then(() => peer.ask('outcome', method));
     await peer.ask('open', {});
@@ -109,20 +109,12 @@ describe('without free descriptors', { timeout: 120_000 }, () => {
       () => ask('save', path),
       () => ask('load', path),
       () => ask('blpop', 'list', { timeoutMs: 1 }),
-      () => peer.ask('latestBackup', root),
       () => peer.ask('follow', primary.url),
     ];
     await peer.ask('hoardDescriptors');
     for (const call of calls) await expect(call(), String(call)).rejects.toMatchObject({ code: 'IO' });
     await peer.ask('freeDescriptors');
     expect([existsSync(path), readdirSync(root).length]).toEqual([true, 1]);
-    // The directory can be listed, but the thread that checks the backup fails at different steps of its start.
-    for (const spared of [1, 2, 4, 5, 6, 7]) {
-      await peer.ask('hoardDescriptors', spared);
-      const found = await peer.ask('latestBackup', root).catch(({ code }) => code);
-      if (found !== 'IO') expect(found).toMatchObject({ backup: { path } });
-      await peer.ask('freeDescriptors');
-    }
     for (const call of calls) await call();
   });
 });

@@ -17,6 +17,7 @@ import { describe, expect, test, vi } from 'vitest';
 import { realDisk } from '../../dist/log/durable-file.js';
 import { Identity } from '../../dist/log/identity.js';
 import { readWatermark, Watermark } from '../../dist/log/log-watermark.js';
+import { archived } from '../archive/support.js';
 import { TestCluster, temporaryDirectory } from '../support/cluster.js';
 import { PeerProcess, ProcessCluster } from '../support/processes.js';
 
@@ -123,16 +124,19 @@ describe('a store without peers', () => {
       const before = process.cwd();
       process.chdir(dir);
       try {
-        const backup = { dir: 'backups', everyMs: 1_000 };
-        await using store = await open({ dir: 'data', backup, snapshotLogBytes: 20_000 });
-        const made = new Promise((resolve, reject) => {
-          store.on('backup', resolve).on('backupFailed', reject);
+        mkdirSync('backups');
+        const backup = { to: 'backups', intervalMs: 100 };
+        await using store = await open({
+          dir: 'data',
+          backup,
+          snapshotLogBytes: 20_000,
+          on: { emptyArchive: () => {} },
         });
         mkdirSync('elsewhere');
         const saved = store.save('saved.rdb');
         process.chdir('elsewhere');
         for (let i = 0; i < 60; i++) await store.set(`k${i % 5}`, 'x'.repeat(1_000));
-        await Promise.all([made, saved]);
+        await Promise.all([archived(store), saved]);
         await store.close();
         expect(readdirSync(dir).sort()).toEqual(['backups', 'data', 'elsewhere', 'saved.rdb']);
         expect(readdirSync('.')).toEqual([]);

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { readdirSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { pathToFileURL } from 'node:url';
-import { Keyspace, latestBackup, open, openShared, type Store } from 'holdfast';
+import { Keyspace, open, openShared, type Store } from 'holdfast';
 import { describe, expect, test } from 'vitest';
 import { freePeers, TestCluster, temporaryDirectory } from '../support/cluster.js';
 
@@ -44,7 +44,6 @@ test('functions take a path as a URL, as those of Node.js do', async () => {
     await one.save(url('dump.rdb'));
     expect(await one.load(url('dump.rdb'))).toMatchObject({ keys: 0 });
   }
-  expect(await latestBackup(url('data'))).toMatchObject({ damaged: [] });
 });
 
 describe('after close', () => {

@@ -20,11 +20,11 @@ test('files and new directories are private, and an existing directory keeps its
   const store = await open({
     dir: join(shared, 'new/data'),
     snapshotLogBytes: 1024,
-    backup: { dir: join(shared, 'backups') },
+    backup: { to: shared },
+    on: { emptyArchive: () => {} },
   });
   await store.set('k', 'x'.repeat(4096));
-  const isComplete = () =>
-    store.lastBackup !== undefined && names().some((name) => /snapshot.*rdb$/.test(name));
+  const isComplete = () => names().some((name) => /snapshot.*rdb$/.test(name));
   await expect.poll(isComplete, { timeout: 30_000 }).toBe(true);
   await store.close();
   expect(names().filter((name) => (modeOf(join(shared, name)) & 0o077) !== 0)).toEqual([]);

@@ -56,8 +56,7 @@ describe('the text for Prometheus', () => {
     });
     await cluster.start('copy', { role: 'replica' });
     await using single = await open({ name: 'a "b"\n\\', resp: { port: 0 } });
-    await using saved = await open({ backup: { dir: dir.path } });
-    await new Promise((resolve) => saved.on('backup', resolve));
+    await using saved = await open({ backup: { to: dir.path }, on: { emptyArchive: () => {} } });
     await using client = await open({ connect: `127.0.0.1:${single.respAddress?.port}` });
     using spreadDir = temporaryDirectory();
     await using spread = await open({

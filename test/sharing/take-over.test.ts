@@ -6,6 +6,7 @@ import { setImmediate } from 'node:timers/promises';
 import { open, type StoreStatus } from 'holdfast';
 import { describe, expect, test, vi } from 'vitest';
 import { limits } from '../../dist/limits.js';
+import { archived } from '../archive/support.js';
 import { freePeers, temporaryDirectory } from '../support/cluster.js';
 import { freePort } from '../support/ports.js';
 import type { HammerResult, PeerProcess } from '../support/processes.js';
@@ -108,10 +109,10 @@ describe('without peers', () => {
     await expectEachWriteOnce([second]);
   });
 
-  test('the Redis port and the backups move with the lock, also away from a faulted store', async () => {
+  test('the Redis port and the uploads move with the lock, also away from a faulted store', async () => {
     using backups = temporaryDirectory();
     const port = await freePort();
-    await using workers = new Workers({ resp: { port }, backup: { dir: backups.path, everyMs: 1_000 } });
+    await using workers = new Workers({ resp: { port }, backup: { to: backups.path, intervalMs: 100 } });
     const first = await workers.start({ backup: undefined as never });
     const second = await workers.start();
     await using client = await open({ connect: `127.0.0.1:${port}` });
@@ -128,7 +129,7 @@ describe('without peers', () => {
     expect(await workers.withLock()).toBe(second);
     await vi.waitFor(async () => expect(await client.get('k')).toBe('v'), SOON);
     expect(await second.ask('respPort')).toBe(port);
-    await vi.waitFor(async () => expect(await second.ask('latestBackup', backups.path)).toBeDefined(), SOON);
+    await archived({ status: () => second.ask('status') });
   });
 
   test.each(['close', 'kill'])('all processes can close together with pending writes (%s)', async (how) => {

@@ -104,6 +104,9 @@ export class Process {
       {
         clock: this.clock,
         io: this.#files,
+        openArchive: () => {
+          throw new Error('no simulated process has the option backup');
+        },
         wakeUps: this.events?.wakeUps,
         readsWaitForSyncs: peer.id % 3 !== 0,
         versions: { oldest: 1, newest: peer.newest },

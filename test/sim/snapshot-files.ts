@@ -89,6 +89,7 @@ export class VirtualSnapshotFiles implements SnapshotIo {
     return {
       ended: encoded,
       read: () => encoded.then(() => this.#work(STREAM_CHUNK_BYTES, read)),
+      bufferedBytes: () => 0,
       close: () => encoded,
     };
   }

@@ -203,10 +203,6 @@ describe('backups of a healthy cluster with spread data', { timeout: 120_000 }, 
     }
     expect(await differences(path, join(cluster.dir('c'), 'dump.rdb'))).toEqual([]);
     expect(readdirSync(cluster.dir('b')).filter((name) => name.includes('.rdb'))).toEqual([]);
-
-    await using guest = await openGuest(cluster, { backup: { dir: join(dir.path, 'scheduled') } });
-    await vi.waitFor(() => expect(guest.lastBackup).toBeDefined(), LONG);
-    expect(await differences(path, guest.lastBackup?.path ?? '')).toEqual([]);
   });
 
   it.runIf(hasRedis)('restores a backup into a Redis Cluster', async () => {

@@ -1,7 +1,7 @@
 // One peer in a process of its own, for tests that kill, stop and restart it. Told what to do over the IPC channel.
 import { randomBytes } from 'node:crypto';
 import { closeSync, openSync } from 'node:fs';
-import { latestBackup, open } from 'holdfast';
+import { open } from 'holdfast';
 import { native } from '../../dist/native/addon.js';
 import { Clients, nowMs } from '../chaos/clients.mjs';
 import { waysOfMethods } from '../chaos/store-ways.mjs';
@@ -110,7 +110,6 @@ const answers = {
   addMember: (name) => void store.members.add(name).catch(() => {}),
   changeMembers: (method, ...names) => store.members[method](...names),
   follow: (url) => store.upstream.follow(url),
-  latestBackup: (dir) => latestBackup(dir),
   close: () => store.close(),
   // Increments `key` and pushes what was acknowledged on `list`, with `width` calls under way, until `stopHammer`.
   startHammer({ key, list, width, tag, pauseMs }) {

@@ -19,6 +19,7 @@
 mod applying;
 pub mod breaks;
 mod conditions;
+mod excerpt;
 pub mod frames;
 mod group_clock;
 mod logs;
@@ -31,6 +32,7 @@ mod requests;
 mod shard;
 
 pub use conditions::{Condition, Conditions};
+pub use excerpt::Excerpt;
 pub use group_clock::{GroupClock, Time};
 pub use logs::{AT_ONCE, Logs};
 pub use machine::{Machine, Room};

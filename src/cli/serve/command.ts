@@ -75,8 +75,8 @@ function checkFlags({ name, role, peers, listen, secret, tls, resp, backup }: Op
   if (tls !== undefined && !(tls.certFile && tls.keyFile && tls.caFile)) throw incompletePeerTls();
   if (resp?.tls !== undefined && !(resp.tls.certFile && resp.tls.keyFile))
     throw new UsageError('TLS for Redis clients needs --resp-tls-cert and --resp-tls-key');
-  if (backup !== undefined && backup.dir === undefined)
-    throw new UsageError('--backup-every and --backup-keep need --backup-dir');
+  if (backup !== undefined && backup.to === undefined)
+    throw new UsageError('the flags of the backup need --backup-to');
   if (isPeer && secret === undefined && tls === undefined)
     warn('no secret and no TLS: every process that reaches the port can act as a peer');
 }

@@ -62,6 +62,7 @@ export class PeerMetrics {
       shards: status?.shards.map((shard) => this.#shardMetrics(shard)) ?? [],
       version: status?.version,
       moves: status?.moves,
+      backup: status?.backup,
       sendQueueBytes,
       commit: total('commit'),
       fsync: histogramOf(syncDurations),

@@ -1,7 +1,7 @@
 import { native } from '../../native/addon.js';
 import { clearTimeout, setTimeout } from '../../timers.js';
 
-/** The time limit of `open()`. It stands still while the process only waits for `listLagMs`, which can be longer. */
+/** The time limit of `open()`. It stands still while the process waits for `listLagMs` or restores its data, which can take longer. */
 export class OpenTimer {
   readonly #expire: () => void;
   #leftMs: number;

@@ -2,6 +2,7 @@
 
 import type { EventEmitter } from 'node:events';
 import type { MessagePort } from 'node:worker_threads';
+import { checkSdk } from '../../archive/storage/sdk.js';
 import { BlockedClients } from '../../commands/blocking/blocked-clients.js';
 import type { Executor } from '../../commands/executor.js';
 import type { Bulk } from '../../commands/variants.js';
@@ -25,7 +26,7 @@ import type { PeerCredentials } from '../../net/tls.js';
 import type { CheckedOptions } from '../../options/open.js';
 import { clearInterval, queueMicrotask, setInterval } from '../../timers.js';
 import { type Attempt, nextAttempt, OrphanedError } from '../members/repair.js';
-import type { HostEvent, ListWait, PeerInfo } from '../protocol.js';
+import type { ArchiveWait, HostEvent, ListWait, PeerInfo } from '../protocol.js';
 import { spreadOf } from './borrow.js';
 import { decodeText } from './client.js';
 import {
@@ -47,6 +48,9 @@ const WAITING_EVERY_MS = 5_000;
 const ORPHANED_MS = 2_000;
 /** With spread data: how often `open()` notes the shards for which it waits. */
 const AWAITED_EVERY_MS = 500;
+
+/** The events that become a warning of the process if nobody listens. */
+type Warning = 'unsafeClose' | 'unlisted' | 'listFailed' | 'backupFailed' | 'emptyArchive';
 
 /** A store with a log. This process is a peer of the cluster. */
 export class PeerEngine implements Engine, Cluster {
@@ -80,6 +84,9 @@ export class PeerEngine implements Engine, Cluster {
   /** Set while `open()` waits. */
   #timer: OpenTimer | undefined;
   #listWait: ListWait | undefined;
+  #archiveWait: ArchiveWait | undefined;
+  /** B6: whether the archive has more than the cluster that this process has joined. */
+  #isOutdated = false;
   /** With spread data: the shards for which `open()` has waited at the last look. */
   #awaited: readonly AwaitedShard[] = [];
 
@@ -100,12 +107,17 @@ export class PeerEngine implements Engine, Cluster {
       lostData: attempt.lost !== undefined,
       onEvent: (event) => this.#emit(event),
       onUnsafeClose: (reason) => this.#warnOfUnsafeClose(reason),
+      onNotUploaded: (reason) => {
+        const text = `peer ${options.self.name} closes without sending its last writes to ${options.backup?.to}: ${reason}`;
+        this.#warn('unsafeClose', 'HOLDFAST_UNSAFE_CLOSE', { message: `${text}. A restore would lack them` });
+      },
       onAbandoned: () => this.#abandon(),
       onFault: (error) => {
         this.#quorum.stop();
         this.#blockedClients.refuse(error);
-        if (this.#isOpen || nextAttempt(options, attempt, error, this.hasLock) === undefined)
-          this.#deliver('fault', error);
+        const startsAgain =
+          this.#isOutdated || nextAttempt(options, attempt, error, this.hasLock) !== undefined;
+        if (this.#isOpen || !startsAgain) this.#deliver('fault', error);
       },
     });
     this.spread = options.copies === undefined ? undefined : spreadOf(this.#peer, options.copies);
@@ -167,6 +179,7 @@ export class PeerEngine implements Engine, Cluster {
     // The signal may have been aborted while this module was loaded, and a listener would then never be
     // called.
     signal?.throwIfAborted();
+    if (this.#options.backup !== undefined) checkSdk(this.#options.backup.to);
     let fail: (error: unknown) => void = () => {};
     const failed = new Promise<never>((_, reject) => {
       fail = reject;
@@ -339,6 +352,7 @@ export class PeerEngine implements Engine, Cluster {
 
   reasonOfWaiting(): string {
     if (this.#peer.reasonOfWaiting !== undefined) return this.#peer.reasonOfWaiting;
+    if (this.#archiveWait !== undefined) return this.#archiveWait.reason;
     // Until a worker has reported, nothing is known about the directory or the other peers.
     if (this.#peer.peers.length === 0 && this.#attempt.lost === undefined)
       return 'this peer has not finished its own start. If its machine is slow, raise openTimeoutMs';
@@ -360,7 +374,7 @@ export class PeerEngine implements Engine, Cluster {
 
   #notJoined(): HoldfastError {
     const text = `${this.reasonOfWaiting()} (open() has waited for ${this.#options.openTimeoutMs} ms)`;
-    if (this.#peer.reasonOfWaiting !== undefined) return new HoldfastError('IO', text);
+    if ((this.#peer.reasonOfWaiting ?? this.#archiveWait) !== undefined) return new HoldfastError('IO', text);
     const hasLeaders = this.hasQuorum && this.#awaited.every(({ hasLeader }) => hasLeader);
     return new HoldfastError(hasLeaders ? 'TIMEOUT' : 'NO_QUORUM', text);
   }
@@ -379,27 +393,25 @@ export class PeerEngine implements Engine, Cluster {
     const remedy = isDiscovered
       ? "Check that peers lists each process even before it is ready. If it should have no vote, set role: 'replica'"
       : "Give all processes the same peers. If addresses change, set peers to a DNS name or a function, or set recovery: 'manual' on all processes";
-    this.#warn(
-      'unlisted',
-      'HOLDFAST_UNLISTED',
-      `peer ${self.name} has the data, but cannot get a vote: ${unlisted.reason}. ${remedy}`,
-    );
+    const message = `peer ${self.name} has the data, but cannot get a vote: ${unlisted.reason}. ${remedy}`;
+    this.#warn('unlisted', 'HOLDFAST_UNLISTED', { message });
   }
 
   /** An application without a listener or a logger gets a warning of the process, because no call rejects for these events. */
-  #warn(event: 'unsafeClose' | 'unlisted' | 'listFailed', code: string, message: string): void {
-    if (this.#isUnheard(event)) process.emitWarning(message, { code });
-    this.#deliver(event, { message });
+  #warn<E extends Warning>(event: E, code: string, ...detail: StoreEvents[E]): void {
+    if (this.#isUnheard(event)) process.emitWarning(detail[0].message, { code });
+    this.#deliver(event, ...detail);
   }
 
   #isUnheard(event: keyof StoreEvents): boolean {
     return this.#options.logger === undefined && this.#events.listenerCount(event) === 0;
   }
 
-  /** Discovered peers can wait for a minute even if all is well. Without a word, the application would seem to hang. */
+  /** Discovered peers and a restore can wait for a minute even if all is well. Without a word, the application would seem to hang. */
   #reportWaiting(isFirst: boolean): void {
     const reason = this.reasonOfWaiting();
-    if (isFirst && this.#options.isDiscovered && this.#isUnheard('waiting'))
+    const canBeLong = this.#options.isDiscovered || this.#archiveWait !== undefined;
+    if (isFirst && canBeLong && this.#isUnheard('waiting'))
       process.emitWarning(`open() still waits: ${reason}`, { code: 'HOLDFAST_WAITING' });
     this.#deliver('waiting', { missing: this.#missing, reason });
   }
@@ -412,7 +424,7 @@ export class PeerEngine implements Engine, Cluster {
         : 'Keep its directory until `holdfast status` shows a leader and the vote of any successor, because the others may need its vote';
     const message = `peer ${self.name} closes without passing on its vote: ${reason}. ${effect}`;
     // A failed open() reports its own error.
-    if (this.#isOpen) this.#warn('unsafeClose', 'HOLDFAST_UNSAFE_CLOSE', message);
+    if (this.#isOpen) this.#warn('unsafeClose', 'HOLDFAST_UNSAFE_CLOSE', { message });
     else this.#deliver('unsafeClose', { message });
   }
 
@@ -432,10 +444,24 @@ export class PeerEngine implements Engine, Cluster {
         break;
       case 'listWait':
         this.#listWait = event.wait;
-        this.#timer?.setRunning(event.wait?.untilMs === undefined);
+        this.#updateTimer();
+        break;
+      case 'archiveWait':
+        this.#archiveWait = event.wait;
+        this.#updateTimer();
+        break;
+      case 'outdated':
+        this.#isOutdated = true;
+        this.#abandon();
         break;
       case 'listFailed':
-        this.#warn('listFailed', 'HOLDFAST_LIST_FAILED', event.message);
+        this.#warn('listFailed', 'HOLDFAST_LIST_FAILED', withoutTag(event));
+        break;
+      case 'backupFailed':
+        this.#warn('backupFailed', 'HOLDFAST_BACKUP_FAILED', withoutTag(event));
+        break;
+      case 'emptyArchive':
+        this.#warn('emptyArchive', 'HOLDFAST_EMPTY_ARCHIVE', withoutTag(event));
         break;
       case 'rollCall':
         this.#reportRollCall(event.shard, this.#peer.nameOf(event.leader) ?? 'another process');
@@ -452,6 +478,11 @@ export class PeerEngine implements Engine, Cluster {
         // The compiler cannot see that the name and the details belong to the same member of the union.
         this.#deliver(event.event, withoutTag(event) as never);
     }
+  }
+
+  /** Only the time without progress counts against `openTimeoutMs`. */
+  #updateTimer(): void {
+    this.#timer?.setRunning(!(this.#archiveWait?.endsByItself ?? this.#listWait?.untilMs !== undefined));
   }
 
   #reportRollCall(shard: number, leader: string): void {

@@ -57,6 +57,8 @@ export interface PeerDeps {
   readonly onEvent: (event: HostEvent) => void;
   /** `close()` could not pass the vote on, for this reason. Must not throw. */
   readonly onUnsafeClose: (reason: string) => void;
+  /** `close()` could not send the last writes to the archive, for this reason. Must not throw. */
+  readonly onNotUploaded: (reason: string) => void;
   /** Another process has had the lock of the directory, and what this attempt knows of it is outdated. `open()` starts again. */
   readonly onAbandoned: () => void;
   /** The store is faulted, and all pending calls are rejected. */
@@ -64,8 +66,8 @@ export interface PeerDeps {
 }
 
 /** A query to the worker that has no reply yet. */
-interface PendingQuery<T> {
-  resolve(value: T): void;
+interface PendingQuery {
+  resolve(value: unknown): void;
   reject(error: HoldfastError): void;
 }
 
@@ -90,11 +92,9 @@ export class Peer {
   readonly #localShards: readonly ShardId[];
   readonly #leaders: MemberId[];
   readonly #notReady: Set<ShardId>;
-  readonly #statuses = new Map<number, PendingQuery<readonly HostStatus[]>>();
-  readonly #changes = new Map<number, PendingQuery<MemberReply>>();
+  /** The queries to the worker that have no reply yet, by their ids. */
+  readonly #queries = new Map<number, PendingQuery>();
   #peers: readonly PeerInfo[] = [];
-  readonly #transfers = new Map<number, PendingQuery<boolean>>();
-  readonly #takeOvers = new Map<number, PendingQuery<Failure | undefined>>();
   readonly #ready = deferred();
   #runId = newId();
   /** Set when this process belongs to a cluster. */
@@ -168,7 +168,7 @@ export class Peer {
   /** W3: this process has got the lock, and continues as the member. Resolves to the reason if it remains a replica. */
   async #takeOver(): Promise<Failure | undefined> {
     const runId = newId();
-    const failure = await this.#query(this.#takeOvers, (id) => {
+    const failure = await this.#query<Failure | undefined>((id) => {
       const setup = this.#newSetup(runId);
       this.#worker?.postMessage({ type: 'takeOver', id, setup } satisfies ToWorker, portsOf(setup));
     });
@@ -275,12 +275,12 @@ export class Peer {
         new HoldfastError('ERR', `${text}; call recover() there, or stop all and run \`holdfast recover\``),
       );
     }
-    return this.#query(this.#changes, (id) => this.#post({ type: 'members', id, request: own }));
+    return this.#query((id) => this.#post({ type: 'members', id, request: own }));
   }
 
   /** Returns the status of all shards. */
   status(): Promise<readonly HostStatus[]> {
-    return this.#query(this.#statuses, (id) => this.#post({ type: 'status', id }));
+    return this.#query((id) => this.#post({ type: 'status', id }));
   }
 
   /**
@@ -288,7 +288,7 @@ export class Peer {
    * over.
    */
   transfer(shard: ShardId, to: MemberId | undefined): Promise<boolean> {
-    return this.#query(this.#transfers, (id) => this.#post({ type: 'transfer', id, shard, to }));
+    return this.#query((id) => this.#post({ type: 'transfer', id, shard, to }));
   }
 
   /** Reports the port for Redis clients to the other peers. */
@@ -318,8 +318,11 @@ export class Peer {
     // A take-over would otherwise last as long as a shortage of the disk.
     if (this.#directory?.takingOver !== undefined) this.#disk?.stopWaiting();
     await this.#directory?.takingOver;
+    const beganAtMs = native.boottimeMs();
     const unsafe = this.hasLock ? await this.#leave() : notTakenOver;
     if (unsafe !== undefined) this.#deps.onUnsafeClose(unsafe);
+    const notUploaded = await this.#flush(this.#options.closeTimeoutMs - (native.boottimeMs() - beganAtMs));
+    if (notUploaded !== undefined) this.#deps.onNotUploaded(notUploaded);
     this.#ended = error;
     this.#refuse(error);
     await this.#stopThreads();
@@ -433,13 +436,16 @@ export class Peer {
         break;
       case 'status':
         this.sendQueueBytes = message.sendQueueBytes;
-        resolveQuery(this.#statuses, message.id, message.shards);
+        this.#resolve(message.id, message.shards);
         break;
       case 'transferred':
-        resolveQuery(this.#transfers, message.id, message.begun);
+        this.#resolve(message.id, message.begun);
         break;
       case 'tookOver':
-        resolveQuery(this.#takeOvers, message.id, message.failure);
+        this.#resolve(message.id, message.failure);
+        break;
+      case 'flushed':
+        this.#resolve(message.id, message.reason);
         break;
       case 'members':
         this.#membersChanged(message.id, message.reply);
@@ -469,10 +475,10 @@ export class Peer {
   }
 
   #membersChanged(id: number, reply: MemberReply | Failure): void {
-    if ('done' in reply) resolveQuery(this.#changes, id, reply);
+    if ('done' in reply) this.#resolve(id, reply);
     else {
-      this.#changes.get(id)?.reject(errorOf(reply));
-      this.#changes.delete(id);
+      this.#queries.get(id)?.reject(errorOf(reply));
+      this.#queries.delete(id);
     }
   }
 
@@ -506,10 +512,8 @@ export class Peer {
 
   #refuse(error: HoldfastError): void {
     this.#mailbox.refuse(error);
-    for (const queries of [this.#statuses, this.#transfers, this.#changes, this.#takeOvers]) {
-      for (const query of queries.values()) query.reject(error);
-      queries.clear();
-    }
+    for (const query of this.#queries.values()) query.reject(error);
+    this.#queries.clear();
     this.#ready.reject(error);
     this.#onDrained?.();
   }
@@ -537,14 +541,18 @@ export class Peer {
       isShared: isShared === true,
     };
     const isolatedMs = this.#cluster.founding.timers.electionTimeoutMs;
-    let timer: NodeJS.Timeout | undefined;
-    const hung = new Promise<string>((resolve) => {
-      const giveUp = () => resolve('its worker threads do not reply');
-      timer = setTimeout(giveUp, Math.min(timeoutMs + STOP_MS, limits.timerMsMax));
-    });
-    // A faulted store has closed its connections, and has reported the fault. For the others it has crashed.
-    const left = leave(this.#lifeCycle, self, { timeoutMs, isolatedMs }).catch(() => undefined);
-    return Promise.race([left, hung]).finally(() => clearTimeout(timer));
+    return unlessHung(leave(this.#lifeCycle, self, { timeoutMs, isolatedMs }), timeoutMs);
+  }
+
+  /** B8: returns why the archive lacks the last writes, or undefined. A slow departure still leaves it some time. */
+  async #flush(leftMs: number): Promise<string | undefined> {
+    const { backup, closeTimeoutMs } = this.#options;
+    if (backup === undefined || this.#cluster === undefined) return undefined;
+    const timeoutMs = Math.round(Math.max(leftMs, Math.min(closeTimeoutMs, limits.closeDrainMs)));
+    return unlessHung(
+      this.#query((id) => this.#post({ type: 'flush', id, timeoutMs })),
+      timeoutMs,
+    );
   }
 
   #stopWorker(worker: Worker): Promise<void> {
@@ -562,25 +570,36 @@ export class Peer {
     });
   }
 
-  #query<T>(queries: Map<number, PendingQuery<T>>, post: (id: number) => void): Promise<T> {
+  #resolve(id: number, value: unknown): void {
+    this.#queries.get(id)?.resolve(value);
+    this.#queries.delete(id);
+  }
+
+  #query<T>(post: (id: number) => void): Promise<T> {
     const refusal = this.#failure ?? this.#ended;
     if (refusal !== undefined) return Promise.reject(copyError(refusal));
     const id = ++this.#lastQueryId;
     return new Promise<T>((resolve, reject) => {
-      queries.set(id, { resolve, reject });
+      this.#queries.set(id, { resolve, reject });
       post(id);
     });
   }
 }
 
+/** Waits for a step of `close()` that ends after `timeoutMs` by itself, and resolves to why it has failed. */
+function unlessHung(step: Promise<string | undefined>, timeoutMs: number): Promise<string | undefined> {
+  let timer: NodeJS.Timeout | undefined;
+  const hung = new Promise<string>((resolve) => {
+    const giveUp = () => resolve('its worker threads do not reply');
+    timer = setTimeout(giveUp, Math.min(timeoutMs + STOP_MS, limits.timerMsMax));
+  });
+  // A faulted store has closed its connections, and has reported the fault. For the others it has crashed.
+  return Promise.race([step.catch(() => undefined), hung]).finally(() => clearTimeout(timer));
+}
+
 /** Returns the ports that have to be transferred with `setup`. */
 function portsOf({ respPort, listPort, shards }: WorkerSetup): Transferable[] {
   return [respPort, listPort, ...shards.map(({ disk }) => disk)].filter((port) => port !== undefined);
-}
-
-function resolveQuery<T>(queries: Map<number, PendingQuery<T>>, id: number, value: T): void {
-  queries.get(id)?.resolve(value);
-  queries.delete(id);
 }
 
 function errorOf({ code, message }: Failure): HoldfastError {

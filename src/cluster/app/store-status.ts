@@ -36,6 +36,7 @@ const SHARD_FIELDS: Fields<ShardStatus> = {
   isHeld: true,
   copies: true,
   connectedCopies: true,
+  archivedIndex: true,
 };
 
 const PEER_FIELDS: Fields<PeerStatus> = {
@@ -78,13 +79,14 @@ export function storeStatusOf(
   shards: readonly HostStatus[],
   peers: readonly PeerInfo[],
 ): StoreStatus {
-  const { version, moves, copiesWanted } = shards[0] ?? {};
+  const { version, moves, copiesWanted, backups } = shards[0] ?? {};
   if (version === undefined) throw new HoldfastError('NOT_READY', 'shard 0 is not open');
   return {
     name,
     shards: shards.map((shard) => shardStatusOf(shard, peers)),
     peers: peers.map(peerStatusOf),
     version,
+    ...(backups && { backup: backups }),
     ...(moves && { copies: copiesWanted, moves: moves.map((move) => pick(MOVE_FIELDS, move)) }),
   };
 }
@@ -104,6 +106,7 @@ function shardStatusOf(status: HostStatus, peers: readonly PeerInfo[]): ShardSta
     followers: byName(status.matches),
     synced: byName(status.synced),
     version: status.version.current,
+    ...(status.backup && { archivedIndex: status.backup.archived.index }),
   });
 }
 

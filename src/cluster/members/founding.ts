@@ -4,8 +4,8 @@ import type { ShardId } from '../../engine/router.js';
 import { HoldfastError, protocolError } from '../../errors.js';
 import type { FoundingLimits, FoundingRecord } from '../../log/identity.js';
 import { parseAddress } from '../../net/address.js';
-import { type Configuration, type Member, withoutVote } from '../../raft/configuration.js';
-import type { Timers } from '../../raft/types.js';
+import { type Configuration, type Member, votersOf, withoutVote } from '../../raft/configuration.js';
+import type { MemberId, Timers } from '../../raft/types.js';
 import { processClock } from '../clock.js';
 import { firstPlacement, membersOfRow } from '../spread/placement-table.js';
 
@@ -50,6 +50,21 @@ export function firstConfiguration(founding: FoundingRecord, shard: ShardId = 0)
   if (copies === undefined || placement === undefined) return first;
   if (shard === 0) return { ...first, copies, placement };
   return { ...first, members: membersOfRow({ members, placement }, shard) };
+}
+
+/**
+ * Returns the shards of a new cluster for which a founder campaigns at once. The founders take them in turn. Otherwise the
+ * first leaders would wait for an election timeout, and be spread by chance.
+ */
+export function firstLedBy(self: MemberId, founding: FoundingRecord): ShardId[] {
+  const led = new Map<MemberId, ShardId[]>();
+  const ledBy = (id: MemberId) => led.get(id) ?? [];
+  for (let shard = 0; shard < founding.shards; shard++) {
+    const voters = votersOf(firstConfiguration(founding, shard));
+    const [leader = 0] = voters.sort((a, b) => ledBy(a).length - ledBy(b).length);
+    led.set(leader, [...ledBy(leader), shard]);
+  }
+  return ledBy(self);
 }
 
 /** Throws `FOREIGN` if the application has set a timer that differs from the one of the cluster. */

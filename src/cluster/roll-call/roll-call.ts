@@ -13,7 +13,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { ShardId } from '../../engine/router.js';
 import { rollCallGenerationOf } from '../../raft/generation.js';
-import type { MemberId, Milliseconds, Position, Term } from '../../raft/types.js';
+import type { MemberId, Milliseconds, Position, SnapshotMark, Term } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 import type { PeerList } from '../members/peer-list.js';
 import type { Network } from '../transport.js';
@@ -57,6 +57,16 @@ export interface RollCallFounding {
   admitListed(ids: readonly MemberId[]): void;
 }
 
+/** What a roll call asks with the option `backup`. Each process asks, so that each can report why it waits or gives up. */
+export interface RollCallArchive {
+  /** Whether these other founders have the same archive. */
+  agrees(founders: readonly MemberId[]): boolean;
+  /** Whether they do, and the archive says what the cluster starts with. */
+  mayFound(founders: readonly MemberId[]): boolean;
+  /** Whether a shard may continue with a log that ends at `last`. */
+  mayContinue(shard: ShardId, last: SnapshotMark): boolean;
+}
+
 /** Dependencies of a {@link RollCall}. */
 export interface RollCallDeps {
   readonly self: MemberId;
@@ -74,6 +84,7 @@ export interface RollCallDeps {
   readonly founding: RollCallFounding;
   /** Returns a shard, or undefined until all shards are open. */
   readonly shard: (shard: ShardId) => RollCallShard | undefined;
+  readonly archive?: () => RollCallArchive | undefined;
   /** L4: closes all connections and attempts but those to these processes, and drops their unread messages. */
   readonly keepOnly: (ids: readonly MemberId[]) => void;
   /** A shard in which this process has voted has a leader again. */
@@ -321,14 +332,16 @@ export class RollCall {
   #call(subject: Subject, roll: Roll, positions: Positions): void {
     const { self, founding } = this.#deps;
     const ids = [...roll.keys()];
+    const eligible = new Map([...positions].filter(([id]) => roll.get(id)?.mayLead));
+    const candidate = this.#rules.candidateOf(eligible);
+    if (!this.#isAllowedByArchive(subject, roll, positions.get(candidate ?? 0))) return;
     if (subject !== 'founding' && ids.some((id) => !roll.get(id)?.isOpen)) {
       // A process that has replaced a dead one has no founding record, and votes only when it has opened its shards.
       founding.admitListed(ids);
       return;
     }
-    const eligible = new Map([...positions].filter(([id]) => roll.get(id)?.mayLead));
     const own = positions.get(self);
-    if (own === undefined || this.#rules.candidateOf(eligible) !== self) return;
+    if (own === undefined || candidate !== self) return;
     const terms = [...positions].map(([id, { term }]) => Math.max(term, roll.get(id)?.admittedInTerm ?? 0));
     const call = { type: 'call', subject, term: this.#rules.termAfter(terms), roll: ids } as const;
     if (!this.#enter({ ...call, position: own })) return;
@@ -337,7 +350,29 @@ export class RollCall {
     this.#count(self, call);
   }
 
+  /**
+   * B5 and B6. This comes before an admission, or processes that give their cluster up would pass its record back and forth.
+   * A founder that still restores its shards has no log yet, which says nothing about the data.
+   */
+  #isAllowedByArchive(subject: Subject, roll: Roll, best: Position | undefined): boolean {
+    const { archive, founding } = this.#deps;
+    if (subject === 'founding') return archive?.()?.mayFound(this.#otherMembers([...roll.keys()])) ?? true;
+    const isOpening = [...roll.values()].some(({ hasRecord, isOpen }) => hasRecord && !isOpen);
+    if (isOpening || !founding.hasRecord || best === undefined) return true;
+    return archive?.()?.mayContinue(subject, best.last) ?? true;
+  }
+
+  #otherMembers(ids: readonly MemberId[]): MemberId[] {
+    return ids.filter((id) => this.#deps.network.connected.get(id)?.role === 'member');
+  }
+
   #vote(candidate: MemberId, call: Call): void {
+    // A candidate without the option `backup` would found an empty cluster, and ignore the archive.
+    if (
+      call.subject === 'founding' &&
+      this.#deps.archive?.()?.agrees(this.#otherMembers(call.roll)) === false
+    )
+      return;
     if (this.#enter(call)) this.#send(candidate, { type: 'vote', subject: call.subject, term: call.term });
   }
 

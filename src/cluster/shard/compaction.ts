@@ -17,6 +17,8 @@ export interface Allowance {
   readonly shardCount: number;
   /** The sum of {@link lagBytes} over the other shards. */
   readonly otherLagBytes: number;
+  /** The entries after this index are not in the archive yet (rule B2). */
+  readonly archivedIndex?: LogIndex | undefined;
 }
 
 /**
@@ -58,15 +60,15 @@ export function lagBytes(
 export function compactIndex(
   raft: Pick<Raft, 'followers' | 'lowestIndexWithin'>,
   mark: SnapshotMark,
-  { logBytesMax, share, shardCount, otherLagBytes }: Allowance,
+  { logBytesMax, share, shardCount, otherLagBytes, archivedIndex = mark.index }: Allowance,
   sent: SentSnapshots,
 ): LogIndex {
-  const recent = raft.lowestIndexWithin(mark.index, (share * logBytesMax) / 4);
+  const recent = Math.min(archivedIndex, raft.lowestIndexWithin(mark.index, (share * logBytesMax) / 4));
   const needed = Math.min(recent, ...positions(raft.followers(), sent));
   if (needed === recent) return recent;
   const allBytesMax = Math.max(logBytesMax, KEPT_BYTES_MAX);
   const bytesMax = Math.max(allBytesMax - otherLagBytes, allBytesMax / shardCount);
-  return Math.max(needed, raft.lowestIndexWithin(mark.index, bytesMax));
+  return Math.min(archivedIndex, Math.max(needed, raft.lowestIndexWithin(mark.index, bytesMax)));
 }
 
 /**

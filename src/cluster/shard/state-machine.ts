@@ -10,6 +10,8 @@ import type { ReplicatedLog } from './replicated-log.js';
 
 /** How long the caller waits for reads on another thread. Most of them take less. */
 const WAIT_MS = 1;
+/** The same for an entry of an archive. No heartbeat waits meanwhile, because the shards are not open yet. */
+const REPLAY_WAIT_MS = 20;
 /** How often to check whether a longer entry has finished, if this thread has no wake-up socket. */
 const ASK_EVERY_MS = 1;
 
@@ -69,6 +71,19 @@ export class Replica {
   /** Passes the outcomes of that entry to the log, which counts it as applied. Throws if an invariant is broken. */
   finishEntry(now: Milliseconds): void {
     this.#log?.native.finishEntry(now, this.#native.replicaCollect(this.id) ?? undefined);
+  }
+
+  /**
+   * Applies an entry of an archive, before the replica follows a log. An empty payload only advances the index. Returns a
+   * promise if another thread continues the entry, and the next call has to wait for it.
+   */
+  replay(index: LogIndex, payload: Uint8Array): Promise<unknown> | undefined {
+    const entry = payload.length === 0 ? null : payload;
+    if (this.#native.replicaApply(this.id, index, entry, 0, Math.max(this.#waitMs, REPLAY_WAIT_MS)) !== false)
+      return undefined;
+    return new Promise<void>((resolve) => this.#awaitEnd(false, resolve)).then(() =>
+      this.#native.replicaCollect(this.id),
+    );
   }
 
   /** H3: collects the outcomes of these sessions from the next entry on. Each peer with spread data calls it at its start. */

@@ -1,7 +1,7 @@
 /** The parts of a shard that its snapshots use. */
 import type { ShardId } from '../../engine/router.js';
 import type { Raft } from '../../raft/raft.js';
-import type { MemberId, SnapshotMark } from '../../raft/types.js';
+import type { LogIndex, MemberId, SnapshotMark } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 import type { Failure } from '../protocol.js';
 import type { ShardHost } from '../shard/shard-host.js';
@@ -66,6 +66,8 @@ export interface SnapshotsDeps {
   readonly budget: LogBudget;
   /** Whether the cluster version has risen since `mark`. Later releases may not support older entries. */
   readonly isOutdated: (mark: SnapshotMark) => boolean;
+  /** Returns the index after which the archive still needs the log, if it does. */
+  readonly archivedIndex?: () => LogIndex | undefined;
   readonly fault: (failure: Failure) => void;
   /** A snapshot could not be written. The log is still complete, so it is tried again later. */
   readonly failed: (failure: Failure) => void;

@@ -32,6 +32,8 @@ import { StreamQueue } from './stream-queue.js';
 const RETRY_MS = 10_000;
 /** The largest part by which the random limit of the logs is below the budget. */
 const LIMIT_SPREAD = 0.25;
+/** By how much the logs may exceed their budget while an upload to the archive delays a snapshot. */
+const OVERDUE_BYTES = 256 * 1024 * 1024;
 /** How often to check the lag of followers. */
 const LIMIT_EVERY_MS = 100;
 /** How long to wait when the connection is full. */
@@ -208,6 +210,19 @@ export class Snapshots {
     return this.#receiver.isReceiving;
   }
 
+  /**
+   * Whether an upload to the archive has to give way, because a keyspace has one snapshot at a time (rule S4): a member waits
+   * for a snapshot, this peer receives one, or the logs have grown far beyond their budget while the next file waits.
+   */
+  get needsKeyspace(): boolean {
+    const { transport, budget } = this.#deps;
+    const isAwaited = [...this.#outgoing.keys()].some(
+      (to) => !this.#sent.has(to) && !transport.isReplica(to),
+    );
+    const isOverdue = this.#taking !== undefined && budget.total('bytes') > OVERDUE_BYTES + budget.bytesMax;
+    return isAwaited || isOverdue || this.#receiver.isReceiving;
+  }
+
   /** Sends a snapshot to a follower. */
   send(to: MemberId): void {
     // The end of an open transfer also answers this request. The Raft core then probes, and decides again.
@@ -339,7 +354,11 @@ export class Snapshots {
   #trim(mark: SnapshotMark): void {
     const { shard, host, budget } = this.#deps;
     this.#trimmedAt = budget.compactions;
-    host.compact(mark, budget.allowanceOf(shard), this.#sent);
+    host.compact(
+      mark,
+      { ...budget.allowanceOf(shard), archivedIndex: this.#deps.archivedIndex?.() },
+      this.#sent,
+    );
   }
 
   /**

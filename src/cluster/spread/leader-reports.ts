@@ -25,7 +25,8 @@ export class LeaderReports {
         this.#reports.set(report.shard, { ...report, atMs });
   }
 
-  get(shard: ShardId): ShardReport | undefined {
+  /** `atMs` is the time of its arrival. */
+  get(shard: ShardId): (ShardReport & { readonly atMs: Milliseconds }) | undefined {
     return this.#reports.get(shard);
   }
 

@@ -17,7 +17,7 @@ const REFUSAL_MS = 2 * limits.linkRefusedRetryMs;
 export interface ListedPeersDeps
   extends Pick<
     RollCallDeps,
-    'self' | 'list' | 'clock' | 'network' | 'founding' | 'shard' | 'keepOnly' | 'guard'
+    'self' | 'list' | 'clock' | 'network' | 'founding' | 'shard' | 'archive' | 'keepOnly' | 'guard'
   > {
   readonly settings: WorkerSetup['settings'];
   readonly emit: (event: HostEvent) => void;

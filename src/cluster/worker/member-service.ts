@@ -16,11 +16,11 @@ import type { MemberId, Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 import { readMembers } from '../members/founding.js';
 import { type Listing, readListing } from '../members/listing.js';
-import type { HostStatus, PeerInfo, ShardReport } from '../protocol.js';
+import type { BackupReport, HostStatus, PeerInfo, ShardReport } from '../protocol.js';
 import { membersOfRow, rowOf } from '../spread/placement-table.js';
 import type { Network } from '../transport.js';
+import { failureOf } from './failure.js';
 import { readRespPort } from './resp-ports.js';
-import { failureOf } from './shard-worker.js';
 
 /** A report that is older than this does not count. Leaders report twice a second. */
 const REPORT_MS_MAX = 2_000;
@@ -277,6 +277,8 @@ export interface Report {
   readonly members?: Configuration | undefined;
   /** Its address and its list of peers. It is sent together with `members`. */
   readonly listing?: Listing | undefined;
+  /** Missing if it lacks the option `backup`. */
+  readonly backup?: BackupReport | undefined;
 }
 
 /** Returns what the leader of a shard reports. */
@@ -297,6 +299,7 @@ export function shardReportOf(status: HostStatus): ShardReport {
     copies,
     ...memory,
     copying,
+    backup: status.backup,
     version,
   };
 }

@@ -8,6 +8,7 @@ import { LIMITS } from '../../raft/limits.js';
 import { Log } from '../../raft/log.js';
 import { Raft } from '../../raft/raft.js';
 import type { MemberId, RaftOptions } from '../../raft/types.js';
+import type { Backups } from '../backup/backups.js';
 import { newestTime } from '../entry-payload.js';
 import { firstConfiguration } from '../members/founding.js';
 import { MemberChanges } from '../members/member-changes.js';
@@ -58,6 +59,7 @@ export interface ShardDeps {
   readonly driver: LogDriver;
   readonly budget: LogBudget;
   readonly reports: LeaderReports;
+  readonly backups: Pick<Backups, 'restore' | 'add' | 'neededAfter'>;
   readonly post: PostFromShard;
   readonly fault: (failure: Failure) => void;
   readonly guard: (work: () => void) => void;
@@ -92,7 +94,10 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
   const timings = setup.timings?.[shard];
   const store = new SnapshotStore({ clusterId: founding.logId, shard }, dir, timedIo(platform, timings));
   const machine = platform.machine(deps.replica);
-  const loaded = await load(deps, stored, store, machine);
+  const loaded = await load(deps, stored, store, machine).catch(async (error) => {
+    await log.close();
+    throw error;
+  });
   const replicated: ReplicatedLog = newLog(deps, loaded);
   machine.follow(replicated);
   const groupClock = new GroupClock(replicated.native, clock);
@@ -119,10 +124,12 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
     guard,
     budget: deps.budget,
     isOutdated: (mark) => changes.versions.hasRisenSince(mark.index),
+    archivedIndex: () => deps.backups.neededAfter(shard),
     failed: (failure) => post({ type: 'event', event: { event: 'snapshotFailed', shard, ...failure } }),
   };
   const snapshots = new Snapshots(parts);
   const spread = newSpread(deps, { ...parts, host, machine, replicated }, snapshots);
+  deps.backups.add({ ...parts, host, replicated, snapshots, reports: deps.reports });
   return {
     host,
     replicated,
@@ -145,7 +152,7 @@ interface Loaded {
   readonly isRestored: boolean;
 }
 
-/** Loads the newest snapshot, unless the machine already has a newer state from its time as a replica. */
+/** Loads the newest snapshot or the state of the archive, unless the machine already has a newer state from its time as a replica. */
 async function load(
   deps: ShardDeps,
   found: StoredLog,
@@ -154,6 +161,17 @@ async function load(
 ): Promise<Loaded> {
   const { kept, founding } = deps;
   if (kept === undefined) machine.hashBy(founding.hashSecret);
+  if (kept === undefined && found.mark.index === 0 && found.entries.length === 0) {
+    const hasLeader = () => deps.reports.get(deps.shard) !== undefined;
+    const restored = await deps.backups.restore.prepare({
+      ...deps,
+      stored: found,
+      store,
+      machine,
+      hasLeader,
+    });
+    return { ...restored, isRestored: restored.state !== undefined };
+  }
   const continued = kept && (await new TakeOver().storeApplied(kept, { stored: found, store, machine }));
   const stored = continued?.stored ?? found;
   if (continued?.state !== undefined || stored.mark.index === 0)
@@ -214,7 +232,9 @@ function newLog(deps: ShardDeps, { stored, state, isRestored }: Loaded): Replica
   if (kept !== undefined && isRestored && state !== undefined)
     replicated.native.snapshotLoaded(clock.now(), state.time);
   const time = newestTime(entries) ?? state?.time;
-  if (time !== undefined) replicated.native.recoverClock(clock.now(), time, deps.isSameBoot);
+  // A shard that was restored without any entry has no time yet.
+  if (time !== undefined && time.wallMs > 0)
+    replicated.native.recoverClock(clock.now(), time, deps.isSameBoot);
   return replicated;
 }
 

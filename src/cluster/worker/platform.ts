@@ -1,5 +1,6 @@
 import { open, rename, rm } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
+import { openArchive } from '../../archive/thread.js';
 import type { VersionRange } from '../../log/entry-version.js';
 import { native } from '../../native/addon.js';
 import type { NativeLogs } from '../../native/addon-log.js';
@@ -60,6 +61,8 @@ export interface Platform {
   readonly readsWaitForSyncs?: boolean;
   /** Reports that native code has events or subscriptions to send. Without it, shards exchange no events (rule H9). */
   readonly wakeUps?: WakeUps | undefined;
+  /** Returns the archive of the option `backup`. It makes no request before the first call. */
+  readonly openArchive: typeof openArchive;
   /** Returns the logs of the store that has `replica` as its first shard. */
   logs(replica: number | undefined): NativeLogs;
   /** Returns the state machine of a native replica. */
@@ -94,6 +97,7 @@ export const processPlatform: Platform = {
   versions: native.clusterVersions,
   raft: { rules: new Rules(), limits: {} },
   wakeUps: wakeUpSocket,
+  openArchive,
   logs: (replica) => native.logsOpen(replica, false),
   machine: (replica) => new Replica(replica),
 };

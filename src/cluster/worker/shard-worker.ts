@@ -7,15 +7,15 @@ import type { MemberReply, MemberRequest } from '../../engine/member-requests.js
 import type { ShardId } from '../../engine/router.js';
 import { HoldfastError, protocolError } from '../../errors.js';
 import { isError } from '../../kinds.js';
-import type { FoundingRecord } from '../../log/identity.js';
 import { FrameKind } from '../../net/codec/frame.js';
 import { decodeSnapshotOffer } from '../../net/codec/snapshot-codec.js';
-import { type Configuration, electorateOf, revisionOf, votersOf } from '../../raft/configuration.js';
+import { type Configuration, electorateOf, revisionOf } from '../../raft/configuration.js';
 import { InvariantError } from '../../raft/invariant.js';
 import type { MemberId, Message } from '../../raft/types.js';
-import { decodeDigestReport, LOST_COMMIT } from '../comparison.js';
+import { Backups } from '../backup/backups.js';
+import { decodeDigestReport } from '../comparison.js';
 import { heirOf } from '../followers.js';
-import { firstConfiguration } from '../members/founding.js';
+import { firstLedBy } from '../members/founding.js';
 import { silentHolderOf } from '../members/remedy.js';
 import type {
   Copying,
@@ -39,6 +39,7 @@ import type { Moves } from '../spread/moves.js';
 import { logEndOf } from '../spread/survivor-shard.js';
 import type { Network } from '../transport.js';
 import { Alarm } from './alarm.js';
+import { failureOf } from './failure.js';
 import { LogDriver } from './log-driver.js';
 import { type OpenedShard, openShard } from './open-shard.js';
 import type { Move } from './placement.js';
@@ -65,6 +66,7 @@ export interface Suspended {
 export class ShardWorker {
   readonly alarm: Alarm;
   readonly driver: LogDriver;
+  readonly backups: Backups;
   readonly #setup: WorkerSetup;
   readonly #network: Network;
   readonly #post: PostFromShard;
@@ -109,6 +111,14 @@ export class ShardWorker {
       host: (shard) => this.host(shard),
       fail: (error) => this.fault(failureOf(error)),
     });
+    this.backups = new Backups({
+      ...platform,
+      settings: setup.settings,
+      network,
+      emit: (event) => post({ type: 'event', event }),
+      fault: (failure) => this.fault(failure),
+      guard: (work) => this.#try(work),
+    });
     this.#clockGapMs = this.#clockGap().most;
   }
 
@@ -124,6 +134,7 @@ export class ShardWorker {
 
   async #begin(founded: Founded, kept: readonly KeptShard[]): Promise<void> {
     const { founding, self, restarted } = founded;
+    this.backups.founded(founded);
     // Other threads read the logs and load the snapshots, so several shards are opened at a time. They enter `#shards` in
     // the order of their numbers, also after a fault, because `stop` has to close them.
     const { parallelism = 1 } = this.#platform;
@@ -143,7 +154,7 @@ export class ShardWorker {
       for (const id of voters) if (id !== self && !this.#network.isUp(id)) host.peerDown(id);
       for (const id of this.#network.connected.keys()) host.peerUp(id);
     }
-    if (!restarted) this.#distributeLeaders(founding, self);
+    if (!restarted) for (const shard of firstLedBy(self, founding)) this.host(shard)?.campaign();
     // The first flush tells each log what it has to report.
     for (const { host } of this.#shards.values()) host.flush();
     this.driver.start();
@@ -151,6 +162,7 @@ export class ShardWorker {
     this.#earlyMessages = undefined;
     for (const deliver of early) deliver();
     this.alarm.start();
+    this.backups.opened();
   }
 
   /** Returns undefined if the store stops or is faulted. An error faults it. */
@@ -173,6 +185,7 @@ export class ShardWorker {
         driver: this.driver,
         budget: this.#budget,
         reports: this.#reports,
+        backups: this.backups,
         fault: (failure) => this.fault(failure),
         guard: (work) => this.#guard(work),
       });
@@ -339,6 +352,7 @@ export class ShardWorker {
         synced,
         isCompacting,
         snapshots: statistics.counts,
+        ...this.backups.statusOf(status.shard),
         ...(spread && {
           ...spread.status(),
           awaitsMove: spread.awaitsMove,
@@ -401,6 +415,7 @@ export class ShardWorker {
       host.hasPending || spread?.hasPending || (host.leads && heirOf(host.raft) !== undefined);
     const busy = () => !over() && [...this.#shards.values()].some(isBusy);
     this.#try(() => this.driver.takeRequests());
+    this.backups.beginClose();
     this.endReadLeases();
     while (busy()) {
       for (const host of hosts) if (host.leads) this.#try(() => host.transfer(undefined));
@@ -414,6 +429,7 @@ export class ShardWorker {
    */
   async suspend(): Promise<Suspended | undefined> {
     await this.#starting;
+    await this.backups.close();
     const shards = [...this.#shards.values()];
     // A snapshot that was accepted is loaded even without its sender. Meanwhile the keys belong to no index of the log.
     while (!this.#faulted && shards.some(({ snapshots }) => snapshots.isReceiving))
@@ -445,6 +461,7 @@ export class ShardWorker {
    */
   async stop(): Promise<boolean> {
     this.#stopping = true;
+    await this.backups.close();
     await this.#starting;
     this.alarm.stop();
     this.driver.stop();
@@ -457,6 +474,7 @@ export class ShardWorker {
   fault(failure: Failure): void {
     if (this.#faulted) return;
     this.#faulted = true;
+    void this.backups.close();
     this.alarm.stop();
     this.driver.stop();
     for (const { host } of this.#shards.values()) host.stop();
@@ -524,22 +542,6 @@ export class ShardWorker {
     return { least: now - after, most: now - before };
   }
 
-  /**
-   * Lets the members of a new cluster campaign for the shards in turn. Otherwise the first leaders would wait
-   * for an election timeout, and be spread by chance.
-   */
-  #distributeLeaders(founding: FoundingRecord, self: MemberId): void {
-    const led = new Map<MemberId, number>();
-    const countOf = (id: MemberId) => led.get(id) ?? 0;
-    for (let shard = 0; shard < founding.shards; shard++) {
-      const [leader = 0] = votersOf(firstConfiguration(founding, shard)).sort(
-        (a, b) => countOf(a) - countOf(b),
-      );
-      led.set(leader, countOf(leader) + 1);
-      if (leader === self) this.host(shard)?.campaign();
-    }
-  }
-
   /** Returns the host of a shard, or undefined before it is open. */
   host(shard: ShardId): ShardHost | undefined {
     return this.#shards.get(shard)?.host;
@@ -574,16 +576,4 @@ function malformed(what: string): never {
 
 function unknownShard(shard: ShardId): never {
   return malformed(`frame for shard ${shard}, which does not exist`);
-}
-
-/** Codes of native errors, which are not instances of `HoldfastError`. */
-const NATIVE_CODES: ReadonlySet<unknown> = new Set(['CLOSED', 'CORRUPT', 'FAULTED', 'OOM', 'VERSION']);
-
-/** Converts an error so that it can be sent to another thread. */
-export function failureOf(error: unknown): Failure {
-  if (error instanceof HoldfastError) return { code: error.code, message: error.message };
-  if (!isError(error)) return { code: 'FAULTED', message: `a broken invariant: ${String(error)}` };
-  if ('code' in error && error.code === 'LOST_STATE') return { code: error.code, message: LOST_COMMIT };
-  const code = 'code' in error && NATIVE_CODES.has(error.code) ? String(error.code) : 'FAULTED';
-  return { code, message: code === 'FAULTED' ? `a broken invariant: ${error.message}` : error.message };
 }

@@ -14,6 +14,7 @@ import type { PeerConnection } from '../../net/peer-link.js';
 import type { TlsMaterial } from '../../net/tls.js';
 import { type Configuration, type Member, memberOf, versionOf } from '../../raft/configuration.js';
 import type { Heartbeat, HeartbeatReply, MemberId, Message } from '../../raft/types.js';
+import type { Backups } from '../backup/backups.js';
 import { repeat } from '../clock.js';
 import { readFounding } from '../members/founding.js';
 import { KnownMembers } from '../members/known-members.js';
@@ -56,6 +57,7 @@ export interface SocketsOwner {
   transfer(move: Move): void;
   /** Returns a shard for a roll call, or undefined until the shards are open. */
   rollCallShard(shard: ShardId): RollCallShard | undefined;
+  backups(): Pick<Backups, 'rollCall' | 'report' | 'heard'>;
   emit(event: HostEvent): void;
   /** The founding record could not be stored. */
   failed(error: unknown): void;
@@ -123,6 +125,7 @@ export class Sockets implements Network {
       network: this,
       founding: membership,
       shard: (shard) => owner.rollCallShard(shard),
+      archive: () => owner.backups().rollCall,
       keepOnly: (ids) =>
         this.#link?.keepOnly(ids, new HoldfastError('IO', 'a roll call has ended its connections')),
       guard: (work) => this.#guardFounding(work),
@@ -193,6 +196,10 @@ export class Sockets implements Network {
 
   #tickRollCall(): void {
     this.#guardFounding(() => this.listed.rollCall.tick());
+  }
+
+  get founding(): FoundingRecord | undefined {
+    return this.#membership.founding;
   }
 
   get listing(): Listing {
@@ -367,7 +374,8 @@ export class Sockets implements Network {
     const led = statuses.filter(({ role }) => role === 'leader').map(shardReportOf);
     const { isStopping } = this.service;
     const voters = this.#voters;
-    const state = JSON.stringify([reach, isStopping, voters]);
+    const backup = this.#owner.backups().report;
+    const state = JSON.stringify([reach, isStopping, voters, backup]);
     if (led.length === 0 && state === this.#reportedState) return;
     const frame = encodeJson(FrameKind.report, {
       clusterId: this.#membership.clusterId,
@@ -375,6 +383,7 @@ export class Sockets implements Network {
       voters,
       shards: led,
       isStopping,
+      backup,
       resp: this.#respPorts.of(this.#self.id),
       ...(this.#reportedState === undefined && { members: this.known.newest, listing: this.listing }),
     } satisfies Report);
@@ -538,6 +547,7 @@ export class Sockets implements Network {
     const sender = this.connected.get(from);
     if (sender === undefined) return;
     if (listing !== undefined) this.connected.set(from, { ...sender, address: listing.address, listing });
+    this.#owner.backups().heard(from, report.backup);
     const hasNewPort = this.#respPorts.set(sender, resp);
     this.#placement.reported(from, reach);
     if (report.voters !== undefined) this.#votersOf.set(from, report.voters);

@@ -22,7 +22,8 @@ import { Membership } from '../members/membership.js';
 import { CallerId, type Failure, type FromWorker, type ToWorker, type WorkerSetup } from '../protocol.js';
 import { closePorts, type Prepared, prepareTakeOver } from '../sharing/preparation.js';
 import type { ConnectedPeer } from '../transport.js';
-import { failureOf, ShardWorker, type Suspended } from './shard-worker.js';
+import { failureOf } from './failure.js';
+import { ShardWorker, type Suspended } from './shard-worker.js';
 import { Sockets, type SocketsOwner } from './sockets.js';
 import { handleRecovery } from './survivor.js';
 import { syncsFirst } from './synced.js';
@@ -105,6 +106,11 @@ function receive(message: ToWorker, caller: Caller): void {
       break;
     case 'drain':
       void drain();
+      break;
+    case 'flush':
+      void worker.backups
+        .flush(message.timeoutMs)
+        .then((reason) => post({ type: 'flushed', id: message.id, reason }));
       break;
     case 'stop':
       void stop();
@@ -212,7 +218,9 @@ function start(previous?: Suspended): { worker: ShardWorker; network: Sockets; b
     // for its refusal.
     fail: (error) => queueMicrotask(() => worker.fault(failureOf(error))),
     found: (members, version) =>
-      foundingOf(members, { shards, timers, limits, version, isDurable: dir !== undefined }, copies),
+      worker.backups.completeFounding(
+        foundingOf(members, { shards, timers, limits, version, isDurable: dir !== undefined }, copies),
+      ),
     store: (founding) => {
       storeFounding(founding, incarnation);
       network.known.founded(founding.members);
@@ -243,7 +251,10 @@ function start(previous?: Suspended): { worker: ShardWorker; network: Sockets; b
     return { worker, network, begun: Promise.resolve() };
   const { founding } = membership;
   const begun = retryWhileInUse(() => network.start(), previous !== undefined)
-    .then(() => (founding ? started(founding) : network.foundAfter(foundingDelayMs())))
+    .then(() => {
+      worker.backups.start();
+      return founding ? started(founding) : network.foundAfter(foundingDelayMs());
+    })
     .catch((error) => worker.fault(failureOf(error)));
   return { worker, network, begun };
 }
@@ -296,6 +307,7 @@ function socketsOwner(recover: SocketsOwner['recover']): SocketsOwner {
     reported: (shards) => worker.reported(shards),
     transfer: (move) => worker.transfer(move),
     rollCallShard: (shard) => worker.rollCallShard(shard),
+    backups: () => worker.backups,
     emit: (event) => post({ type: 'event', event }),
     failed: (error) => worker.fault(failureOf(error)),
   };

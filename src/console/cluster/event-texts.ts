@@ -46,8 +46,11 @@ const TEXTS: { readonly [E in keyof StoreEvents]: (detail: StoreEvents[E][0]) =>
       ? 'The store has taken over from Redis'
       : `Following ${news.server}: ${news.state}`,
   followFailed: ({ message }) => `Following Redis has failed: ${message}`,
-  backup: ({ path, keys }) => `A backup of ${keys} keys is in ${path}`,
-  backupFailed: ({ message }) => `A backup has failed: ${message}`,
+  backup: ({ to }) => `Uploads to ${to} work`,
+  backupFailed: ({ message }) => `Uploads to the archive fail: ${message}`,
+  emptyArchive: ({ message }) => message,
+  restore: ({ shard, isDone }) =>
+    `Shard ${shard} ${isDone ? 'was restored' : 'is being restored'} from the archive`,
   snapshotFailed: ({ shard, message }) => `A snapshot of shard ${shard} has failed: ${message}`,
   slowEntry: ({ shard, index }) => `The writes of shard ${shard} wait for the slow log entry ${index}`,
   shutdown: ({ client }) => `${client} has sent SHUTDOWN`,

@@ -10,6 +10,8 @@ import type { Survey } from './survey.js';
 
 const STALE_MS = 5_000;
 const MEMORY_SHARE_MAX = 0.9;
+/** Uploads promise an age of two intervals. The third one allows for the delay of the reports. */
+const OVERDUE_INTERVALS = 3;
 const CERTIFICATE_MS_MIN = 14 * 86_400_000;
 const FAILOVERS = { max: 5, withinMs: 15 * 60_000 } as const;
 
@@ -161,7 +163,7 @@ function* ofLog(view: View, { cluster }: StoreMetrics, events: readonly PastEven
   }
 }
 
-function* ofProcess({ keyspace, backup, certificates, uptimeMs }: StoreMetrics): Iterable<Problem> {
+function* ofProcess({ keyspace, cluster, certificates, uptimeMs }: StoreMetrics): Iterable<Problem> {
   const nowMs = native.wallMs();
   const shard = keyspace?.largestShard;
   const limitBytes = shard?.budgetBytes ?? keyspace?.maxMemory;
@@ -176,13 +178,11 @@ function* ofProcess({ keyspace, backup, certificates, uptimeMs }: StoreMetrics):
       detail,
     );
   }
-  if (backup !== undefined && Math.min(nowMs - backup.savedAtMs, uptimeMs) > 2 * backup.everyMs)
-    yield problem(
-      'warning',
-      'backup',
-      'The backup is overdue',
-      'The events show why scheduled backups fail.',
-    );
+  const { problem: failure, ageMs = uptimeMs, intervalMs = Number.POSITIVE_INFINITY } = cluster?.backup ?? {};
+  if (failure !== undefined || ageMs > OVERDUE_INTERVALS * intervalMs) {
+    const detail = failure?.message ?? 'The archive is slower than the writes, or a shard has no leader.';
+    yield problem('warning', 'backup', `The archive is ${Math.round(ageMs / 1000)} s behind`, detail);
+  }
   for (const { option, path, expiresAtMs } of certificates) {
     if (expiresAtMs - nowMs >= CERTIFICATE_MS_MIN) continue;
     const detail = `No connection succeeds after ${new Date(expiresAtMs).toJSON()}. Replace ${path}; no restart is needed.`;

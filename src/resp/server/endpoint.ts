@@ -6,6 +6,7 @@ import type { Duplex } from 'node:stream';
 import type { Worker } from 'node:worker_threads';
 import type { Attachment, Cluster, LocalData } from '../../engine/engine.js';
 import { HoldfastError } from '../../errors.js';
+import { ThreadLink } from '../../native/thread-link.js';
 import { startThread } from '../../native/threads.js';
 import { formatAddress } from '../../net/address.js';
 import type { TlsMaterial } from '../../net/tls.js';
@@ -18,7 +19,6 @@ import { SharedCounters } from '../shared-counters.js';
 import type { ValueMemory } from '../shared-value.js';
 import { MemorySocket } from './memory-socket.js';
 import { RespServer, type SharedSetup } from './server.js';
-import { ThreadLink } from './thread-link.js';
 
 /** The address for Redis clients. */
 export interface RespAddress {

@@ -4,6 +4,7 @@ import type { AddressInfo, Server, Socket } from 'node:net';
 import { parentPort, workerData } from 'node:worker_threads';
 import { attachEngine } from '../../cluster/app/attached-engine.js';
 import { limits } from '../../limits.js';
+import { ThreadLink } from '../../native/thread-link.js';
 import { Acceptor, startsTls } from '../../net/acceptor.js';
 import { formatAddress, isLoopback } from '../../net/address.js';
 import { retryWhileInUse } from '../../net/address-in-use.js';
@@ -18,7 +19,6 @@ import { TopologyWatcher } from '../topology/watcher.js';
 import type { ApplicationFunctions, RespAddress, RespWorkerSetup, WorkerFunctions } from './endpoint.js';
 import { listenOnPath, listenOnPort } from './listen.js';
 import { RespServer } from './server.js';
-import { ThreadLink } from './thread-link.js';
 
 const HANDSHAKE_LIMITS = { timeoutMs: 10_000, pendingMax: limits.respConnectionsMax };
 

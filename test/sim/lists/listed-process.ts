@@ -9,7 +9,7 @@ import { Membership } from '../../../src/cluster/members/membership.js';
 import { FixedList } from '../../../src/cluster/members/peer-list.js';
 import type { PeerInfo, WorkerSetup } from '../../../src/cluster/protocol.js';
 import type { RollCallShard } from '../../../src/cluster/roll-call/roll-call.js';
-import { failureOf } from '../../../src/cluster/worker/shard-worker.js';
+import { failureOf } from '../../../src/cluster/worker/failure.js';
 import { Sockets, type SocketsOwner } from '../../../src/cluster/worker/sockets.js';
 import type { SocketsPlatform } from '../../../src/cluster/worker/sockets-platform.js';
 import { HoldfastError } from '../../../src/errors.js';
@@ -183,6 +183,7 @@ export class ListedProcess {
       up: ({ id }) => process.worker.up(id),
       down: ({ id }) => process.worker.down(id),
       refused: () => {},
+      backups: () => process.worker.backups,
       peers: (peers) =>
         process.after(0, 'io', () => {
           this.#peers = peers;

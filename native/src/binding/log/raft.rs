@@ -1,12 +1,12 @@
 //! The commands that the Raft core gives to the log of one shard. `requests.rs` has those of the shard's host.
 
-use super::super::replica::FAULTED;
+use super::super::replica::{FAULTED, encoded};
 use super::super::runtime::guard::{Refused, finalize};
 use super::copied;
 use super::state::{Shard, Shared, closed};
 use crate::lazy_free::drop_lazily;
 use crate::log::{
-    Conditions, Entries, Entry, EntryKind, Fault, Leader, Mark, MemberId, Progress, Supply, Voters,
+    Conditions, Entries, Entry, EntryKind, Excerpt, Fault, Leader, Mark, MemberId, Progress, Supply, Voters,
 };
 use crate::replica::MalformedPayload;
 use napi::Env;
@@ -34,6 +34,17 @@ pub struct LogEntry<'env> {
     pub kind: u32,
     /// A payload or a configuration.
     pub data: BufferSlice<'env>,
+}
+
+/// See [`Excerpt`].
+#[napi(object, object_from_js = false)]
+pub struct LogExcerpt<'env> {
+    /// The encoded entries.
+    pub bytes: BufferSlice<'env>,
+    /// The index of the last one.
+    pub last_index: f64,
+    /// The latest wall clock in them, or 0.
+    pub wall_ms: f64,
 }
 
 /// See [`crate::log::ConfigurationChange`].
@@ -173,6 +184,24 @@ impl ShardLog {
         let copy =
             |entry: &Entry| LogEntry::new(env, mark(index, entry.term as f64), entry.kind, &entry.data);
         self.read(|log| log.entries.get(index as u64).map(copy).transpose())?
+    }
+
+    #[napi(catch_unwind)]
+    pub fn excerpt<'env>(
+        &self,
+        env: &'env Env,
+        after: f64,
+        until: f64,
+        bytes_max: u32,
+    ) -> Result<Option<LogExcerpt<'env>>, Refused> {
+        let found =
+            self.read(|log| Excerpt::of(&log.entries, after as u64, until as u64, bytes_max as usize))?;
+        let Some(excerpt) = found else { return Ok(None) };
+        Ok(encoded(env, excerpt.bytes)?.map(|bytes| LogExcerpt {
+            bytes,
+            last_index: excerpt.last as f64,
+            wall_ms: excerpt.wall_ms as f64,
+        }))
     }
 
     #[napi(catch_unwind)]

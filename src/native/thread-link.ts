@@ -1,7 +1,7 @@
-/** Calls between the application's thread and the worker for Redis clients. They start in their order. */
+/** Calls between two threads. They start in their order. */
 import type { MessagePort, Worker } from 'node:worker_threads';
-import { copyError, HoldfastError } from '../../errors.js';
-import { codeOf, isError, messageOf } from '../../kinds.js';
+import { copyError, HoldfastError } from '../errors.js';
+import { codeOf, isError, messageOf } from '../kinds.js';
 
 /** With this number of pending calls, further ones are rejected with `BUSY`. */
 const PENDING_CALLS_MAX = 10_000;

@@ -1,0 +1,56 @@
+//! Copies a range of entries for the archive in one call. `src/cluster/backup/replay.ts` reads the result.
+//!
+//! Each entry is `u64 term, u32 length, payload`, in little-endian order. A configuration has no payload, because a
+//! restored cluster has other members.
+
+use super::{Entries, Index};
+use crate::replica::PayloadHeader;
+
+const ENTRY_HEADER_BYTES: usize = 12;
+
+/// Consecutive entries of a log.
+#[derive(Debug)]
+pub struct Excerpt {
+    /// The encoded entries.
+    pub bytes: Vec<u8>,
+    /// The index of the last one.
+    pub last: Index,
+    /// The latest wall clock in them, or 0 if none has a payload.
+    pub wall_ms: i64,
+}
+
+impl Excerpt {
+    /// Copies the entries after `after` up to `until`, and ends early with the entry that reaches `bytes_max`. Returns
+    /// `None` unless the log has all of that range.
+    pub fn of(entries: &Entries, after: Index, until: Index, bytes_max: usize) -> Option<Excerpt> {
+        if after < entries.base().index || after > until || until > entries.last_index() {
+            return None;
+        }
+        let all_bytes =
+            entries.data_bytes(after, until) as usize + (until - after) as usize * ENTRY_HEADER_BYTES;
+        let mut excerpt = Excerpt {
+            // The last entry usually crosses the limit, and must not make the vector grow to twice the size.
+            bytes: Vec::with_capacity(all_bytes.min(bytes_max + bytes_max / 8)),
+            last: after,
+            wall_ms: 0,
+        };
+        for entry in entries.between(after, until) {
+            excerpt.push(entry.term, entry.payload().map_or(&[], |payload| payload));
+            if excerpt.bytes.len() >= bytes_max {
+                break;
+            }
+        }
+        Some(excerpt)
+    }
+
+    fn push(&mut self, term: u64, payload: &[u8]) {
+        self.bytes.extend_from_slice(&term.to_le_bytes());
+        self.bytes
+            .extend_from_slice(&(payload.len() as u32).to_le_bytes());
+        self.bytes.extend_from_slice(payload);
+        self.last += 1;
+        if let Some(header) = PayloadHeader::peek(payload) {
+            self.wall_ms = self.wall_ms.max(header.clocks.wall_ms);
+        }
+    }
+}

@@ -1,0 +1,169 @@
+/**
+ * Follows the objects of one shard backwards, through the timelines (rule B3).
+ *
+ * An index alone does not identify an entry, because a roll call or a power failure lets a leader use it again. An index
+ * with its term does, and it also identifies all entries before it. Each log object therefore names the mark before its
+ * first entry, which is exactly the end of another object or the start of the timeline:
+ *
+ *     start --- log --- log --- log --- log          the chain that ends in the highest term is the history
+ *                    |       `- log                  a deposed leader has uploaded this one late
+ *                 snapshot
+ */
+import type { RestorePoint } from '../log/archive-origin.js';
+import type { LogIndex, SnapshotMark } from '../raft/types.js';
+import {
+  compareMarks,
+  folders,
+  type LogObject,
+  logsIn,
+  NO_ENTRY,
+  names,
+  type SnapshotObject,
+  snapshotsIn,
+  startOf,
+  type Timeline,
+} from './layout.js';
+import type { Objects } from './objects.js';
+
+/** One step on the way to a state. */
+export type Step =
+  /** The beginning of a timeline without keys. */
+  | { readonly kind: 'empty'; readonly timeline: number }
+  | (SnapshotObject & { readonly logId: string })
+  /** The entries of this object up to `untilIndex`. */
+  | (LogObject & { readonly untilIndex: LogIndex })
+  /** The beginning of a restored timeline: the state continues at this mark. */
+  | { readonly kind: 'start'; readonly timeline: number; readonly end: SnapshotMark };
+
+/** Whether a replay can begin with this step. */
+export function isBase({ kind }: Step): boolean {
+  return kind === 'snapshot' || kind === 'empty';
+}
+
+const keyOf = ({ term, index }: SnapshotMark): string => `${term}-${index}`;
+
+/** What has been listed of one timeline. */
+interface Listed {
+  readonly timeline: Timeline;
+  /** In the order of their ends. */
+  readonly snapshots: readonly SnapshotObject[];
+  /** The log objects that end at `logsFrom` or later, in the order of their ends, and by their ends. */
+  logs: readonly LogObject[];
+  logsByEnd: ReadonlyMap<string, LogObject>;
+  logsFrom: SnapshotMark | undefined;
+}
+
+/** The objects of one shard. It keeps its listings, so it does not see objects that arrive later. */
+export class ShardHistory {
+  readonly shard: number;
+  readonly #objects: Objects;
+  readonly #listed = new Map<number, Listed>();
+
+  constructor(objects: Objects, shard: number) {
+    this.#objects = objects;
+    this.shard = shard;
+  }
+
+  /** Returns the newest state of a timeline, restorable or not. Undefined if it still lacks its first snapshot. */
+  async tip(number: number): Promise<RestorePoint | undefined> {
+    const listed = await this.#list(number);
+    const newest = listed.snapshots.at(-1)?.end;
+    await this.#listLogs(listed, newest ?? NO_ENTRY);
+    const ends = [startOf(listed.timeline, this.shard), newest, listed.logs.at(-1)?.end];
+    const end = ends
+      .filter((mark) => mark !== undefined)
+      .sort(compareMarks)
+      .at(-1);
+    return end && { timeline: number, end, index: end.index };
+  }
+
+  /** Returns all snapshots and log objects of a timeline, in the order of their ends. */
+  async all(number: number): Promise<(SnapshotObject | LogObject)[]> {
+    const listed = await this.#list(number);
+    await this.#listLogs(listed, NO_ENTRY);
+    return [...listed.logs, ...listed.snapshots].sort((left, right) => compareMarks(left.end, right.end));
+  }
+
+  /**
+   * Yields the steps before `point`, the newest first. It continues behind a snapshot as long as there are log objects, and
+   * ends where a link is missing.
+   */
+  async *backwards(point: RestorePoint): AsyncGenerator<Step> {
+    for (let { timeline: number, end, index } = point; ; ) {
+      const listed = await this.#list(number);
+      const { start, logId } = listed.timeline;
+      const isPassed = end.index <= index;
+      const snapshot = listed.snapshots.find((one) => compareMarks(one.end, end) === 0);
+      if (snapshot !== undefined && isPassed) yield { ...snapshot, logId };
+      const first = startOf(listed.timeline, this.shard);
+      if (first === undefined || compareMarks(first, end) !== 0) {
+        const log = await this.#logEndingAt(listed, end);
+        if (log === undefined) return;
+        yield { ...log, untilIndex: Math.min(index, end.index) };
+        end = log.from;
+        continue;
+      }
+      const parent = typeof start === 'string' ? undefined : start.points[this.shard];
+      if (parent === undefined) return yield { kind: 'empty', timeline: number };
+      if (isPassed) yield { kind: 'start', timeline: number, end };
+      number = parent.timeline;
+      end = parent.end;
+      index = Math.min(index, parent.index);
+    }
+  }
+
+  /** Returns the steps from the newest snapshot before `point` up to it, or undefined if an object between them is missing. */
+  async stepsTo(point: RestorePoint): Promise<Step[] | undefined> {
+    const steps: Step[] = [];
+    for await (const step of this.backwards(point)) {
+      steps.push(step);
+      if (isBase(step)) return steps.reverse();
+    }
+    return undefined;
+  }
+
+  /** Returns the newest state of a timeline that has all of its objects, or undefined if there is none. */
+  async newestRestorable(number: number): Promise<RestorePoint | undefined> {
+    const first = startOf((await this.#list(number)).timeline, this.shard);
+    const ends = [...(first === undefined ? [] : [first]), ...(await this.all(number)).map(({ end }) => end)];
+    const broken = new Set<string>();
+    for (const end of ends.reverse()) {
+      if (broken.has(keyOf(end))) continue;
+      const point = { timeline: number, end, index: end.index };
+      for await (const step of this.backwards(point)) {
+        if (isBase(step)) return point;
+        if (step.kind === 'log' && step.timeline === number) broken.add(keyOf(step.end));
+      }
+    }
+    return undefined;
+  }
+
+  async #list(number: number): Promise<Listed> {
+    const known = this.#listed.get(number);
+    if (known !== undefined) return known;
+    const place = { timeline: number, shard: this.shard };
+    const timeline = await this.#objects.timeline(number);
+    const snapshots = snapshotsIn(await this.#objects.storage.list(folders.snapshots(place)), place);
+    const listed = { timeline, snapshots, logs: [], logsByEnd: new Map(), logsFrom: undefined };
+    this.#listed.set(number, listed);
+    return listed;
+  }
+
+  /** A week has tens of thousands of log objects, so only those from the previous snapshot on are listed. */
+  async #logEndingAt(listed: Listed, end: SnapshotMark): Promise<LogObject | undefined> {
+    const isListed = listed.logsFrom !== undefined && compareMarks(listed.logsFrom, end) <= 0;
+    const before = listed.snapshots.findLast((one) => compareMarks(one.end, end) < 0);
+    // A caller that has gone behind one listing will probably follow the whole chain.
+    if (!isListed) await this.#listLogs(listed, (listed.logsFrom ? undefined : before?.end) ?? NO_ENTRY);
+    return listed.logsByEnd.get(keyOf(end));
+  }
+
+  async #listLogs(listed: Listed, from: SnapshotMark): Promise<void> {
+    if (listed.logsFrom !== undefined && compareMarks(listed.logsFrom, from) <= 0) return;
+    const place = { timeline: listed.timeline.number, shard: this.shard };
+    const listing = await this.#objects.storage.list(folders.log(place), names.beforeLog(place, from));
+    listed.logs = logsIn(listing, place);
+    listed.logsByEnd = new Map(listed.logs.map((log) => [keyOf(log.end), log]));
+    listed.logsFrom = from;
+  }
+}

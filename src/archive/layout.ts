@@ -1,0 +1,194 @@
+/**
+ * The objects of an archive and their names. A name has all that is needed to follow a chain, so a listing is sufficient.
+ *
+ *     archive                                      the format and the random id
+ *     timelines/N                                  a Timeline
+ *     grants/N-CLUSTER                             the operator allows this cluster to begin timeline N
+ *     history/N/status/NUMBER                      an OwnerStatus
+ *     history/N/shard-S/log/END-FROM-TIME          the entries after FROM up to END
+ *     history/N/shard-S/snapshots/END-TIME-…       a snapshot at END, stored after its parts
+ *     history/N/shard-S/parts/ID-NUMBER            8 MiB of the RDB file of a snapshot
+ */
+import { type RestoredStart, restoredMark } from '../log/archive-origin.js';
+import type { FoundingRecord } from '../log/identity.js';
+import type { SnapshotMark } from '../raft/types.js';
+import type { StoredObject } from './storage/storage.js';
+
+/** The size at which a log object or a part of a snapshot ends. */
+export const OBJECT_BYTES = 8 * 1024 * 1024;
+/** The owner stores a status after this many intervals. */
+export const STATUS_INTERVALS = 3;
+/** The owner counts as dead after this many intervals without a status. */
+export const SILENT_INTERVALS = 6;
+
+/** The mark before the first entry of a log. */
+export const NO_ENTRY: SnapshotMark = { index: 0, term: 0 };
+
+/** The history that one cluster has written, with the settings on which its replay depends. */
+export interface Timeline
+  extends Pick<FoundingRecord, 'shards' | 'limits' | 'version' | 'hashSecret' | 'logId'> {
+  /** Timelines count from 1. The one with the highest number is the present one. */
+  readonly number: number;
+  /** The cluster that uploads to it. Missing after `rewind`, so that the next empty cluster need not wait. */
+  readonly owner?: { readonly clusterId: string; readonly name: string; readonly intervalMs: number };
+  /** What precedes the first objects: no keys, a state of an earlier timeline, or data that only snapshots can bring. */
+  readonly start: 'empty' | 'snapshots' | RestoredStart;
+}
+
+/** How far a shard had come when a status was stored. */
+export interface ShardMarks {
+  /** The last committed entry. */
+  readonly applied: SnapshotMark;
+  /** The last entry that was uploaded. */
+  readonly archived: SnapshotMark;
+  /** The entry that was committed one status earlier. Nothing may continue before it without the consent of an operator. */
+  readonly due: SnapshotMark;
+}
+
+/** The sign of life of the owner. */
+export interface OwnerStatus {
+  /** The name of the peer that has stored it, and its wall clock. */
+  readonly name: string;
+  readonly atMs: number;
+  readonly intervalMs: number;
+  /** Whether the whole cluster has closed, so that a successor need not wait. */
+  readonly isClosed: boolean;
+  readonly shards: readonly ShardMarks[];
+}
+
+/** A shard in a timeline. */
+export interface Place {
+  readonly timeline: number;
+  readonly shard: number;
+}
+
+/** What the name of a log object says. */
+export interface LogFacts {
+  /** The entry before its first one, and its last one. */
+  readonly from: SnapshotMark;
+  readonly end: SnapshotMark;
+  /** The latest wall clock in its entries. */
+  readonly wallMs: number;
+}
+
+/** What the name of a snapshot says. */
+export interface SnapshotFacts {
+  /** Its last entry, and the wall clock in that entry. */
+  readonly end: SnapshotMark;
+  readonly wallMs: number;
+  /** Random, because two attempts at the same entry can have different bytes. */
+  readonly id: number;
+  readonly parts: number;
+  /** The size of all parts. */
+  readonly sizeBytes: number;
+}
+
+/** A stored log object. */
+export interface LogObject extends StoredObject, Place, LogFacts {
+  readonly kind: 'log';
+}
+
+/** A complete snapshot. */
+export interface SnapshotObject extends StoredObject, Place, SnapshotFacts {
+  readonly kind: 'snapshot';
+}
+
+/** Orders marks as elections order logs: by term, and then by index. The greater one belongs to the newer history. */
+export function compareMarks(left: SnapshotMark, right: SnapshotMark): number {
+  return left.term - right.term || left.index - right.index;
+}
+
+/** Returns the greatest of the marks, or {@link NO_ENTRY}. */
+export function newestMark(...marks: (SnapshotMark | undefined)[]): SnapshotMark {
+  return marks.reduce<SnapshotMark>(
+    (best, mark) => (mark && compareMarks(mark, best) > 0 ? mark : best),
+    NO_ENTRY,
+  );
+}
+
+/** Returns the mark after which the log of a shard can begin in a timeline, or undefined if it needs a snapshot first. */
+export function startOf({ start }: Timeline, shard: number): SnapshotMark | undefined {
+  if (start === 'snapshots') return undefined;
+  return start === 'empty' ? NO_ENTRY : restoredMark(start, shard);
+}
+
+/** Numbers have a fixed width, so that the order of the names is that of the numbers. */
+const padded = (value: number, digits = 16): string => String(value).padStart(digits, '0');
+const markText = ({ term, index }: SnapshotMark): string => `${padded(term)}-${padded(index)}`;
+const historyOf = (timeline: number): string => `history/${padded(timeline, 8)}/`;
+const shardOf = ({ timeline, shard }: Place): string => `${historyOf(timeline)}shard-${shard}/`;
+
+/** The folders, each with the final `/`. */
+export const folders = {
+  timelines: 'timelines/',
+  probes: 'probes/',
+  status: (timeline: number) => `${historyOf(timeline)}status/`,
+  log: (place: Place) => `${shardOf(place)}log/`,
+  snapshots: (place: Place) => `${shardOf(place)}snapshots/`,
+  parts: (place: Place) => `${shardOf(place)}parts/`,
+} as const;
+
+/** The names of the objects. */
+export const names = {
+  archive: 'archive',
+  timeline: (number: number) => `${folders.timelines}${padded(number, 8)}`,
+  grant: (timeline: number, clusterId: string) => `grants/${padded(timeline, 8)}-${clusterId}`,
+  status: (timeline: number, number: number) => `${folders.status(timeline)}${padded(number)}`,
+  /** Sorts just before the log objects that end at `mark`. */
+  beforeLog: (place: Place, mark: SnapshotMark) => `${folders.log(place)}${markText(mark)}`,
+  log: (place: Place, { from, end, wallMs }: LogFacts) =>
+    `${folders.log(place)}${markText(end)}-${from.term}-${from.index}-${wallMs}`,
+  snapshot: (place: Place, { end, wallMs, id, parts, sizeBytes }: SnapshotFacts) =>
+    `${folders.snapshots(place)}${markText(end)}-${wallMs}-${id}-${parts}-${sizeBytes}`,
+  part: (place: Place, id: number, number: number) => `${folders.parts(place)}${id}-${padded(number, 8)}`,
+} as const;
+
+/** Returns the names of the parts of a snapshot. */
+export function partsOf(snapshot: SnapshotObject): string[] {
+  return Array.from({ length: snapshot.parts }, (_, number) => names.part(snapshot, snapshot.id, number));
+}
+
+/** Returns the numbers in the last part of a name. Returns undefined for a file that somebody else has put there. */
+function numbersOf({ name }: StoredObject, count: number): number[] | undefined {
+  const fields = name.slice(name.lastIndexOf('/') + 1).split('-');
+  return fields.length === count && fields.every((field) => /^\d{1,16}$/.test(field))
+    ? fields.map(Number)
+    : undefined;
+}
+
+/** Returns the timelines or statuses in a listing, each with the number in its name. */
+export function numbered(listing: readonly StoredObject[]): (StoredObject & { readonly number: number })[] {
+  return listing.flatMap((object) => numbersOf(object, 1)?.map((number) => ({ ...object, number })) ?? []);
+}
+
+/** Returns the log objects in a listing. */
+export function logsIn(listing: readonly StoredObject[], { timeline, shard }: Place): LogObject[] {
+  return listing.flatMap((object) => {
+    const numbers = numbersOf(object, 5);
+    const [term = 0, index = 0, fromTerm = 0, fromIndex = 0, wallMs = 0] = numbers ?? [];
+    // An object without entries would be its own predecessor.
+    if (numbers === undefined || fromIndex >= index) return [];
+    const from = { term: fromTerm, index: fromIndex };
+    return { ...object, kind: 'log', timeline, shard, from, end: { term, index }, wallMs };
+  });
+}
+
+/** Returns the snapshots in a listing. */
+export function snapshotsIn(listing: readonly StoredObject[], { timeline, shard }: Place): SnapshotObject[] {
+  return listing.flatMap((object) => {
+    const numbers = numbersOf(object, 6);
+    if (numbers === undefined) return [];
+    const [term = 0, index = 0, wallMs = 0, id = 0, parts = 0, sizeBytes = 0] = numbers;
+    return {
+      ...object,
+      kind: 'snapshot',
+      timeline,
+      shard,
+      end: { term, index },
+      wallMs,
+      id,
+      parts,
+      sizeBytes,
+    };
+  });
+}

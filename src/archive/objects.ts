@@ -1,0 +1,89 @@
+/** Stores and reads the objects of one archive, each with a checksum. */
+import { crc32 } from 'node:zlib';
+import { HoldfastError } from '../errors.js';
+import { folders, names, numbered, type OwnerStatus, type Timeline } from './layout.js';
+import type { ObjectStorage } from './storage/storage.js';
+
+/** Each object ends with a line of eight hexadecimal digits, so that the small ones remain readable text. */
+const CHECKSUM_BYTES = 10;
+
+/** The newest status of a timeline. */
+export interface StoredStatus extends OwnerStatus {
+  readonly number: number;
+  readonly storedAtMs: number;
+}
+
+/** Returns the error for an archive that cannot be used until an operator acts. */
+export function archiveError(message: string): HoldfastError {
+  return new HoldfastError('ARCHIVE', message);
+}
+
+/** The objects of the archive with the id `id`. */
+export class Objects {
+  readonly storage: ObjectStorage;
+  /** The location of the archive, for errors. */
+  readonly to: string;
+  readonly id: string;
+
+  constructor(storage: ObjectStorage, to: string, id: string) {
+    this.storage = storage;
+    this.to = to;
+    this.id = id;
+  }
+
+  /** The checksum also covers the id and the name, so it exposes an object that was renamed or comes from another archive. */
+  #checksum(name: string, content: Uint8Array): Buffer {
+    const sum = crc32(content, crc32(`${this.id}/${name}`));
+    return Buffer.from(`\n${sum.toString(16).padStart(8, '0')}\n`);
+  }
+
+  /** Resolves to false if an object with this name has another content. */
+  put(name: string, content: Uint8Array): Promise<boolean> {
+    return this.storage.put(name, Buffer.concat([content, this.#checksum(name, content)]));
+  }
+
+  /** Resolves to undefined if the object does not exist. Rejects with `ARCHIVE` if it is damaged. */
+  async find(name: string): Promise<Buffer | undefined> {
+    const bytes = await this.storage.get(name);
+    if (bytes === undefined) return undefined;
+    const content = bytes.subarray(0, Math.max(0, bytes.length - CHECKSUM_BYTES));
+    if (this.#checksum(name, content).equals(bytes.subarray(content.length))) return content;
+    throw archiveError(`${this.to}/${name} is damaged, or belongs to another archive`);
+  }
+
+  /** Rejects with `ARCHIVE` if the object is missing or damaged. */
+  async get(name: string): Promise<Buffer> {
+    const content = await this.find(name);
+    if (content === undefined) throw archiveError(`${this.to}/${name} is missing`);
+    return content;
+  }
+
+  putJson(name: string, value: unknown): Promise<boolean> {
+    return this.put(name, Buffer.from(JSON.stringify(value)));
+  }
+
+  async findJson<T>(name: string): Promise<T | undefined> {
+    const content = await this.find(name);
+    return content && JSON.parse(content.toString());
+  }
+
+  async timeline(number: number): Promise<Timeline> {
+    return JSON.parse((await this.get(names.timeline(number))).toString());
+  }
+
+  /** Returns the present timeline with the time at which it began, or undefined if the archive is empty. */
+  async newestTimeline(): Promise<{ readonly timeline: Timeline; readonly storedAtMs: number } | undefined> {
+    const newest = numbered(await this.storage.list(folders.timelines)).at(-1);
+    return newest && { timeline: await this.timeline(newest.number), storedAtMs: newest.storedAtMs };
+  }
+
+  /** Resolves to undefined if the owner has stored no status yet. */
+  async newestStatus(timeline: number): Promise<StoredStatus | undefined> {
+    const newest = numbered(await this.storage.list(folders.status(timeline))).at(-1);
+    if (newest === undefined) return undefined;
+    const status = await this.findJson<OwnerStatus>(newest.name);
+    // The owner has replaced it by a newer one since the listing.
+    if (status === undefined) throw new HoldfastError('IO', `${this.to}/${newest.name} was just replaced`);
+    return { ...status, number: newest.number, storedAtMs: newest.storedAtMs };
+  }
+}

@@ -1,0 +1,52 @@
+/** The option `backup`, and what a store reports about it. */
+import type { Duration } from '../option-checks.js';
+import type { StorageOptions } from './storage/storage.js';
+
+/**
+ * Where and how the cluster sends its snapshots and its log all the time. A cluster that starts without data restores
+ * itself from there. See docs/operations/recovery.md.
+ */
+export interface BackupOptions {
+  /**
+   * The archive: `s3://bucket/prefix`, or an existing directory that all peers share. S3 needs the package
+   * `@aws-sdk/client-s3`, which finds the credentials as it does for any other program.
+   */
+  to: string | URL;
+  /** The URL of an S3 server other than Amazon's, such as R2 or SeaweedFS. Default: none. */
+  endpoint?: string | undefined;
+  /** The region of the bucket. Default: that of the SDK, as in `AWS_REGION`. */
+  region?: string | undefined;
+  /** The time between two uploads of the log. If all machines are lost, so are the writes of up to two intervals. Default: 10 s. */
+  intervalMs?: Duration;
+  /** How far back each moment can be restored. Default: 7 days. */
+  retentionMs?: Duration;
+  /** Refuses to start from an empty archive, which is what a mistyped prefix looks like. Default: false. */
+  mustExist?: boolean;
+  /** Starts from the archive, but never writes to it and does not wait for its owner, as a staging system needs it. Default: false. */
+  readOnly?: boolean;
+}
+
+/** The option `backup` with its defaults. */
+export interface CheckedBackupOptions extends StorageOptions {
+  readonly intervalMs: number;
+  readonly retentionMs: number;
+  readonly mustExist: boolean;
+  readonly readOnly: boolean;
+}
+
+/** The state of the uploads, as one process sees it. */
+export interface BackupStatus {
+  /** The option `backup.to`. */
+  readonly to: string;
+  /** The option `backup.intervalMs`. */
+  readonly intervalMs: number;
+  /** The timeline to which the cluster uploads. Undefined while it owns none, or has not found out yet. */
+  readonly timeline: number | undefined;
+  /**
+   * The archive has every write that was acknowledged more than this many milliseconds ago. That is at most two intervals
+   * while uploads work. Undefined until all shards have been archived since this process started.
+   */
+  readonly ageMs: number | undefined;
+  /** Why uploads fail: `IO` if the archive is away, `ARCHIVE` if an operator has to act. */
+  readonly problem: { readonly code: string; readonly message: string } | undefined;
+}

@@ -1,0 +1,75 @@
+/** Decides what a cluster without data starts with (rules B5 and B6). */
+import type { RestoredStart, RestorePoint } from '../log/archive-origin.js';
+import { nextRollCallTerm } from '../raft/generation.js';
+import { ShardHistory } from './history.js';
+import { compareMarks, newestMark, type OwnerStatus, SILENT_INTERVALS, type Timeline } from './layout.js';
+import { archiveError, type Objects, type StoredStatus } from './objects.js';
+
+/** The clock of S3 has whole seconds, so an age can appear this much longer than it is. */
+const CLOCK_STEP_MS = 1_000;
+
+/** Returns how much longer the owner of a timeline has to be silent before another cluster may take the archive. */
+export function silenceLeftMs(
+  { timeline: { owner }, storedAtMs }: { readonly timeline: Timeline; readonly storedAtMs: number },
+  status: StoredStatus | undefined,
+  nowMs: number,
+): number {
+  if (owner === undefined || status?.isClosed) return 0;
+  const silenceMs = SILENT_INTERVALS * (status ?? owner).intervalMs + CLOCK_STEP_MS;
+  return Math.max(0, (status?.storedAtMs ?? storedAtMs) + silenceMs - nowMs);
+}
+
+/**
+ * Returns the newest state of each shard.
+ *
+ * @param status - The newest status. It must have been read before this call, or it could name objects that arrive later.
+ * @throws HoldfastError `ARCHIVE` if a shard lacks an object, or ends before an entry that the status demands.
+ */
+export async function newestState(
+  objects: Objects,
+  timeline: Timeline,
+  status: OwnerStatus | undefined,
+): Promise<RestoredStart> {
+  const points: RestorePoint[] = [];
+  for (let shard = 0; shard < timeline.shards; shard++) {
+    const history = new ShardHistory(objects, shard);
+    const tip = await history.tip(timeline.number);
+    const { archived, due } = status?.shards[shard] ?? {};
+    const reaches = tip !== undefined && compareMarks(tip.end, newestMark(archived, due)) >= 0;
+    if (!reaches || (await history.stepsTo(tip)) === undefined)
+      throw await incomplete(objects, history, timeline);
+    points.push(tip);
+  }
+  return startAt(points, status);
+}
+
+/**
+ * Returns the start of a timeline at these points. Its term begins a generation that the archive has not used, because the
+ * lost entries after the points have had the same indexes as the new ones will (rules L6 and P5).
+ *
+ * @param usedTerm - The highest term in the objects that the points leave behind.
+ */
+export function startAt(
+  points: readonly RestorePoint[],
+  status: OwnerStatus | undefined,
+  usedTerm = 0,
+): RestoredStart {
+  const marks = [...points.map(({ end }) => end), ...(status?.shards ?? []).map(({ applied }) => applied)];
+  return { points, term: nextRollCallTerm(Math.max(usedTerm, newestMark(...marks).term)) };
+}
+
+async function incomplete(objects: Objects, history: ShardHistory, { number }: Timeline): Promise<Error> {
+  const where = `shard ${history.shard} in timeline ${number} of ${objects.to}`;
+  const good = await history.newestRestorable(number);
+  if (good === undefined) {
+    const remedy =
+      'Choose an earlier timeline with `holdfast backups list` and `holdfast backups rewind`, or use another archive';
+    return archiveError(`${where} has no complete snapshot. ${remedy}`);
+  }
+  const times = (await history.stepsTo(good))?.map((step) => ('wallMs' in step ? step.wallMs : 0));
+  const wallMs = times?.findLast((time) => time > 0);
+  const until =
+    wallMs === undefined ? 'has none of them' : `is complete only until ${new Date(wallMs).toISOString()}`;
+  const remedy = 'Put the missing objects back, or accept the loss with `holdfast backups rewind --latest`';
+  return archiveError(`${where} lacks writes that its cluster has reported, and ${until}. ${remedy}`);
+}

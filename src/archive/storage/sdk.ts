@@ -1,0 +1,18 @@
+/** The SDK for S3 is an optional peer dependency. */
+import { createRequire } from 'node:module';
+import { HoldfastError } from '../../errors.js';
+import { bucketOf } from './location.js';
+
+/**
+ * Throws `ARCHIVE` if the location `to` needs the SDK, and that is not installed. It does not load the SDK, which takes
+ * long. A process with data starts without its archive, so it would otherwise only report the missing package later.
+ */
+export function checkSdk(to: string): void {
+  if (bucketOf(to) === undefined) return;
+  try {
+    createRequire(import.meta.url).resolve('@aws-sdk/client-s3');
+  } catch (cause) {
+    const text = `the archive ${to} needs the package @aws-sdk/client-s3, which is not installed`;
+    throw new HoldfastError('ARCHIVE', `${text}: npm install @aws-sdk/client-s3`, { cause });
+  }
+}

@@ -1,0 +1,19 @@
+/** The entry point of the thread that executes the calls of an archive. */
+import { parentPort, workerData } from 'node:worker_threads';
+import { ThreadLink } from '../native/thread-link.js';
+import { Archive } from './archive.js';
+import type { CheckedBackupOptions } from './options.js';
+import { openStorage } from './storage/index.js';
+import type { ArchiveThread } from './thread.js';
+
+if (parentPort === null) throw new Error('this file is the entry of a worker thread');
+const options: CheckedBackupOptions = workerData;
+let opening: Promise<Archive> | undefined;
+
+new ThreadLink<ArchiveThread, object>(parentPort, {
+  call: async (name, args) => {
+    opening ??= openStorage(options).then((storage) => new Archive(storage, options));
+    const archive = await opening;
+    return Reflect.apply(archive[name], archive, args);
+  },
+});

@@ -1,0 +1,253 @@
+/**
+ * The option `backup` on the shard worker (section 2.25). The rest of the worker knows only this class.
+ *
+ *     before the founding     FoundingCheck    reads the archive, and waits for its previous owner
+ *     before a shard opens    Restore          loads the state that the founding record names
+ *     from then on            Ownership        begins a timeline, and notices when another cluster has begun one
+ *                             Uploads          sends entries, snapshots and statuses
+ */
+import { isDeepStrictEqual } from 'node:util';
+import type { CheckedBackupOptions } from '../../archive/options.js';
+import type { OpenArchive } from '../../archive/thread.js';
+import type { ShardId } from '../../engine/router.js';
+import { HoldfastError } from '../../errors.js';
+import type { VersionRange } from '../../log/entry-version.js';
+import type { FoundingRecord } from '../../log/identity.js';
+import type { WorkerSettings } from '../../options/open.js';
+import type { LogIndex, MemberId, Milliseconds } from '../../raft/types.js';
+import { type Clock, repeat } from '../clock.js';
+import type { ArchiveWait, BackupReport, Failure, Founded, HostEvent, HostStatus } from '../protocol.js';
+import type { RollCallArchive } from '../roll-call/roll-call.js';
+import type { Network } from '../transport.js';
+import { FoundingCheck } from './founding-check.js';
+import { Ownership } from './ownership.js';
+import { BackupPeers } from './peers.js';
+import { Restore } from './restore.js';
+import type { UploadedShard } from './uploader.js';
+import { Uploads } from './uploads.js';
+
+/** The longest time between two looks at the logs. */
+const TICK_MS_MAX = 250;
+/** How often a process that closes checks whether its uploads are complete. */
+const FLUSH_POLL_MS = 5;
+
+/** Dependencies of {@link Backups}. */
+export interface BackupsDeps {
+  readonly settings: WorkerSettings;
+  readonly clock: Clock;
+  readonly versions: VersionRange;
+  readonly network: Network;
+  readonly openArchive: (options: CheckedBackupOptions) => OpenArchive;
+  readonly emit: (event: HostEvent) => void;
+  readonly fault: (failure: Failure) => void;
+  /** Runs a callback. An exception faults the store. */
+  readonly guard: (work: () => void) => void;
+}
+
+/** All that a process does with its archive. Without the option, it only joins a restored cluster and notices the difference. */
+export class Backups {
+  readonly restore: Restore;
+  readonly #deps: BackupsDeps;
+  readonly #peers: BackupPeers;
+  readonly #ending = new AbortController();
+  readonly #archive: OpenArchive | undefined;
+  /** Undefined for a replica. It has no say in a founding, and uploads nothing. */
+  readonly #ownership: Ownership | undefined;
+  readonly #check: FoundingCheck | undefined;
+  /** Undefined with `backup.readOnly`. */
+  readonly #uploads: Uploads | undefined;
+  #cancelTimer: (() => void) | undefined;
+  #isClosing = false;
+  /** What the application and the other processes have been told. */
+  readonly #told: { wait?: ArchiveWait | undefined; report?: BackupReport | undefined; state?: string } = {};
+
+  constructor(deps: BackupsDeps) {
+    const { settings, clock, network, emit } = deps;
+    const { backup: options, self, role, shards: shardCount } = settings;
+    const onChange = () => this.#tick();
+    this.#deps = deps;
+    this.#peers = new BackupPeers(network);
+    this.#archive = options && deps.openArchive(options);
+    const archive = options && this.#archive && { calls: this.#archive.calls, to: options.to };
+    this.restore = new Restore({ archive, clock, emit, onChange, signal: this.#ending.signal });
+    if (options === undefined || archive === undefined) return;
+    const shared = {
+      ...deps,
+      archive: archive.calls,
+      options,
+      name: self.name,
+      peers: this.#peers,
+      onChange,
+    };
+    const ownership = new Ownership({ ...shared, isRestored: () => this.#uploads?.haveBeenLed ?? false });
+    if (role === 'member') {
+      this.#ownership = ownership;
+      this.#check = new FoundingCheck({ ...shared, ownership, fail: (...args) => this.#fail(...args) });
+    }
+    const onFork = (message: string) => emit({ event: 'backupFailed', code: 'ARCHIVE', message });
+    if (!options.readOnly)
+      this.#uploads = new Uploads({ ...shared, shardCount, ownership: this.#ownership, onFork });
+  }
+
+  /** Begins to read the archive. */
+  start(): void {
+    const { settings, clock } = this.#deps;
+    if (settings.backup === undefined || this.#ending.signal.aborted) return;
+    this.#cancelTimer ??= repeat(clock, Math.min(settings.backup.intervalMs / 4, TICK_MS_MAX), () =>
+      this.#tick(),
+    );
+    this.#tick();
+  }
+
+  /** What a roll call has to ask. Undefined if it needs no archive. */
+  get rollCall(): RollCallArchive | undefined {
+    return this.#check;
+  }
+
+  /** Adds the state of the archive to the record of a cluster that this process founds. */
+  completeFounding(founding: FoundingRecord): FoundingRecord {
+    return this.#check?.complete(founding) ?? founding;
+  }
+
+  /** This process belongs to a cluster. A mistyped location looks like a first start, so the founders warn of one. */
+  founded({ founding: { origin, members }, restarted, self }: Founded): void {
+    this.#peers.self = self;
+    if (
+      origin === undefined ||
+      origin.restored !== undefined ||
+      restarted ||
+      !members.some(({ id }) => id === self)
+    )
+      return;
+    const text = `${this.#deps.settings.backup?.to} contains no backups, so the cluster starts without data`;
+    this.#deps.emit({
+      event: 'emptyArchive',
+      message: `${text}. If this is not its first start, check backup.to. Afterwards, set backup.mustExist`,
+    });
+  }
+
+  /** A shard is open. */
+  add(shard: UploadedShard): void {
+    this.#uploads?.add(shard);
+  }
+
+  /** Returns the index after which the log of a shard has to be kept, or undefined. */
+  neededAfter(shard: ShardId): LogIndex | undefined {
+    return this.#uploads?.neededAfter(shard);
+  }
+
+  /** All shards are open, and the uploads can begin. */
+  opened(): void {
+    this.#uploads?.start();
+  }
+
+  /** Returns the fields that the status of a shard has with the option `backup`. */
+  statusOf(shard: ShardId): Pick<HostStatus, 'backup' | 'backups'> | undefined {
+    const uploads = this.#uploads;
+    return (
+      uploads && { backup: uploads.statusOf(shard), backups: shard === 0 ? uploads.status() : undefined }
+    );
+  }
+
+  /** What this process tells the others. Undefined without the option. */
+  get report(): BackupReport | undefined {
+    if (this.#archive === undefined) return undefined;
+    const { archiveId, target } = this.#ownership ?? {};
+    const isRestoring = this.restore.wait?.endsByItself ?? false;
+    return { archiveId, timeline: target?.timeline, isRestoring, isClosing: this.#isClosing };
+  }
+
+  /** Another process has reported. */
+  heard(from: MemberId, report: BackupReport | undefined): void {
+    const { settings, emit } = this.#deps;
+    this.#peers.heard(from, report);
+    if (this.#archive !== undefined || settings.role !== 'member' || this.#told.state !== undefined) return;
+    const name = this.#peers.find(({ timeline }) => timeline !== undefined);
+    if (name === undefined) return;
+    this.#told.state = 'lacking';
+    const text = `peer ${name} has the option backup, but this process lacks it, and could not restore the cluster`;
+    emit({ event: 'backupFailed', code: 'ARCHIVE', message: `${text}. Give all peers the same option` });
+  }
+
+  /** The application has begun to close the store. */
+  beginClose(): void {
+    this.#isClosing = true;
+    this.#tick();
+  }
+
+  /** B8: uploads what no other process would. Resolves to the reason if that is not done after `timeoutMs`. */
+  async flush(timeoutMs: Milliseconds): Promise<string | undefined> {
+    const { clock, guard } = this.#deps;
+    const [uploads, ownership] = [this.#uploads, this.#ownership];
+    if (ownership === undefined || !uploads?.haveBeenLed) return undefined;
+    const deadlineMs = clock.now() + timeoutMs;
+    for (let isDone = false; !this.#ending.signal.aborted; ) {
+      guard(() => {
+        isDone = uploads.flush(this.#peers.areAllClosing);
+        ownership.tick();
+      });
+      // A cluster that does not own its archive has been reporting that all the time.
+      if (isDone || (ownership.target === undefined && ownership.problem?.code === 'ARCHIVE')) break;
+      const failure = uploads.failure ?? ownership.failure;
+      if (clock.now() >= deadlineMs)
+        return failure?.message ?? `the upload has not ended within ${timeoutMs} ms`;
+      await new Promise<void>((resolve) => clock.after(FLUSH_POLL_MS, resolve));
+    }
+    return undefined;
+  }
+
+  /** Ends all work at once. Resolves when no thread uses a keyspace or the archive. Idempotent. */
+  async close(): Promise<void> {
+    this.#ending.abort(new HoldfastError('CLOSED', 'the store is closed'));
+    this.#cancelTimer?.();
+    await Promise.all([this.#uploads?.stop(), this.#archive?.close()]);
+  }
+
+  #fail({ code, message }: Failure, isOutdated = false): void {
+    if (isOutdated) this.#deps.emit({ event: 'outdated' });
+    this.#deps.fault({ code, message });
+  }
+
+  #tick(): void {
+    if (this.#ending.signal.aborted) return;
+    this.#deps.guard(() => {
+      const { network, settings } = this.#deps;
+      // A read-only cluster needs the id of the archive only for its founding.
+      if (!settings.backup?.readOnly || network.founding === undefined) this.#ownership?.tick();
+      this.#uploads?.tick();
+      this.#tellWait();
+      this.#tellState();
+      const { report } = this;
+      if (isDeepStrictEqual(report, this.#told.report)) return;
+      this.#told.report = report;
+      network.reportVoters?.();
+    });
+  }
+
+  /** A process that is done with its own restore, or has none, still has no leader until a majority is done. */
+  #tellWait(): void {
+    const restoring = this.#peers.find(({ isRestoring }) => isRestoring);
+    const ofPeer =
+      restoring === undefined
+        ? undefined
+        : { reason: `peer ${restoring} restores the data from the archive`, endsByItself: true };
+    const wait = this.restore.wait ?? ofPeer ?? this.#check?.wait;
+    if (!isDeepStrictEqual(wait, this.#told.wait)) this.#deps.emit({ event: 'archiveWait', wait });
+    this.#told.wait = wait;
+  }
+
+  /** Emits an event when the uploads begin to work or to fail. The text of an outage varies, so only its start is news. */
+  #tellState(): void {
+    const { to, timeline, problem, ageMs } = this.#uploads?.status() ?? {};
+    const isWorking = to !== undefined && timeline !== undefined && ageMs !== undefined;
+    const state = problem
+      ? problem.code === 'IO'
+        ? problem.code
+        : problem.message
+      : isWorking && `timeline ${timeline}`;
+    if (state === false || state === this.#told.state) return;
+    this.#told.state = state;
+    if (problem !== undefined) this.#deps.emit({ event: 'backupFailed', ...problem });
+    else if (isWorking) this.#deps.emit({ event: 'backup', to, timeline });
+  }
+}

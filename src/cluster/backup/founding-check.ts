@@ -1,0 +1,176 @@
+/** Asks the archive before a roll call founds a cluster, or lets a shard continue (rules B5 and B6). */
+import type { ArchiveCalls, Plan } from '../../archive/archive.js';
+import { compareMarks, newestMark, type Timeline } from '../../archive/layout.js';
+import { archiveError } from '../../archive/objects.js';
+import type { CheckedBackupOptions } from '../../archive/options.js';
+import type { ShardId } from '../../engine/router.js';
+import type { VersionRange } from '../../log/entry-version.js';
+import { differingLimit, type FoundingRecord } from '../../log/identity.js';
+import type { WorkerSettings } from '../../options/open.js';
+import type { MemberId, Milliseconds, SnapshotMark } from '../../raft/types.js';
+import type { Clock } from '../clock.js';
+import type { ArchiveWait, Failure } from '../protocol.js';
+import type { RollCallArchive } from '../roll-call/roll-call.js';
+import type { Network } from '../transport.js';
+import type { Ownership } from './ownership.js';
+import { type BackupPeers, SAME_ARCHIVE } from './peers.js';
+import { Task } from './task.js';
+
+/** How long a result of the archive is used. A roll call asks several times a second. */
+const FRESH_MS = 5_000;
+/** How often a founder looks whether the owner has closed. */
+const ASK_OWNER_MS = 1_000;
+
+/** Dependencies of a {@link FoundingCheck}. */
+export interface FoundingCheckDeps {
+  readonly archive: ArchiveCalls;
+  readonly options: CheckedBackupOptions;
+  readonly settings: Pick<WorkerSettings, 'shards' | 'limits'>;
+  readonly versions: VersionRange;
+  readonly clock: Pick<Clock, 'now'>;
+  readonly network: Pick<Network, 'founding'>;
+  readonly peers: BackupPeers;
+  readonly ownership: Pick<Ownership, 'archiveId' | 'failure'>;
+  readonly onChange: () => void;
+  /** Ends this process. With `isOutdated`, a process that is still opening starts again without its cluster. */
+  readonly fail: (failure: Failure, isOutdated?: boolean) => void;
+}
+
+/** The decisions of a roll call that depend on the archive. Each returns false until the archive has replied. */
+export class FoundingCheck implements RollCallArchive {
+  readonly #deps: FoundingCheckDeps;
+  readonly #planning: Task;
+  #plan: (Plan & { readonly atMs: Milliseconds }) | undefined;
+  /** The status of the owner when this process first waited for it. A later one proves that the owner lives. */
+  #firstStatus: number | undefined;
+  #askedAtMs: Milliseconds = Number.NEGATIVE_INFINITY;
+  /** For each shard in a roll call, the entry that a log has to reach. */
+  readonly #floors = new Map<ShardId, { readonly task: Task; mark?: SnapshotMark; atMs: Milliseconds }>();
+
+  constructor(deps: FoundingCheckDeps) {
+    this.#deps = deps;
+    this.#planning = this.#newTask();
+  }
+
+  #newTask(): Task {
+    return new Task(this.#deps.clock, this.#deps.options.intervalMs, this.#deps.onChange);
+  }
+
+  /** Why the founding waits. Undefined if no roll call asks for one. */
+  get wait(): ArchiveWait | undefined {
+    const { options, clock, network, ownership } = this.#deps;
+    if (network.founding !== undefined || clock.now() - this.#askedAtMs > FRESH_MS) return undefined;
+    const failure = this.#planning.failure ?? ownership.failure;
+    const plan = this.#plan;
+    if (failure !== undefined)
+      return {
+        reason: `a new cluster must read its archive first, but ${failure.message}`,
+        endsByItself: false,
+      };
+    if (plan === undefined || 'origin' in plan)
+      return {
+        reason: `a new cluster begins when all of its peers have read ${options.to}`,
+        endsByItself: false,
+      };
+    const text = `${options.to} belongs to the cluster of peer ${plan.owner}`;
+    if (plan.statusNumber === this.#firstStatus)
+      return {
+        reason: `${text}, which may still run. The restore begins in ${Math.ceil(plan.leftMs / 1000)} s if it stays silent`,
+        endsByItself: true,
+      };
+    return {
+      reason: `${text}, which still runs. Stop that cluster, use another archive, or set backup.readOnly`,
+      endsByItself: false,
+    };
+  }
+
+  agrees(founders: readonly MemberId[]): boolean {
+    const { peers, ownership, options, fail } = this.#deps;
+    if (ownership.failure?.code === 'ARCHIVE') fail(ownership.failure);
+    const agreement = ownership.archiveId !== undefined && peers.agreement(founders, ownership.archiveId);
+    if (typeof agreement === 'string')
+      fail(
+        archiveError(`a cluster cannot be founded with ${options.to}, because ${agreement}. ${SAME_ARCHIVE}`),
+      );
+    return agreement === true;
+  }
+
+  mayFound(founders: readonly MemberId[]): boolean {
+    const { clock, ownership, fail } = this.#deps;
+    this.#askedAtMs = clock.now();
+    if (!this.agrees(founders)) return false;
+    if (this.#planning.failure?.code === 'ARCHIVE') fail(this.#planning.failure);
+    const plan = this.#plan;
+    const validMs = plan === undefined || 'origin' in plan ? FRESH_MS : Math.min(ASK_OWNER_MS, plan.leftMs);
+    if (plan !== undefined && clock.now() - plan.atMs < validMs)
+      return 'origin' in plan && plan.origin.archiveId === ownership.archiveId;
+    this.#planning.start(() => this.#readPlan());
+    return false;
+  }
+
+  async #readPlan(): Promise<void> {
+    const plan = await this.#deps.archive.plan();
+    if (plan.timeline !== undefined) this.#checkSettings(plan.timeline);
+    if ('owner' in plan) this.#firstStatus ??= plan.statusNumber;
+    this.#plan = { ...plan, atMs: this.#deps.clock.now() };
+  }
+
+  /** The entries must be executed by the same rules as at first, or they would have other effects. */
+  #checkSettings({ shards, limits, version }: Timeline): void {
+    const { settings, versions, options } = this.#deps;
+    const limit = differingLimit(limits, { ...settings.limits });
+    const differences = [
+      shards !== settings.shards && `shards: ${shards}, not ${settings.shards}`,
+      limit && `limits.${limit.name}: ${limit.left}, not ${limit.right}`,
+      version > versions.newest && `the cluster version ${version}, which this release lacks`,
+    ];
+    const difference = differences.find(Boolean);
+    if (!difference) return;
+    const remedy =
+      'Start with the same, or write a file with `holdfast backups export`, start with another archive, and `load` the file';
+    throw archiveError(`${options.to} was written with ${difference}. ${remedy}`);
+  }
+
+  /** Returns the record of a new cluster with the result of {@link mayFound}. The replay needs the same order of the keys. */
+  complete(founding: FoundingRecord): FoundingRecord {
+    const plan = this.#plan;
+    if (plan === undefined || !('origin' in plan))
+      throw archiveError(`another cluster has just taken ${this.#deps.options.to}`);
+    return { ...founding, origin: plan.origin, hashSecret: plan.timeline?.hashSecret ?? founding.hashSecret };
+  }
+
+  /**
+   * Suppose that the only survivor was cut off for some minutes, or has not copied the data yet. The archive then has more
+   * than any process, and a roll call would silently go back. So each process gives its cluster up, and the next founding
+   * restores the archive. An archive that is away must not keep a survivor with data from continuing.
+   */
+  mayContinue(shard: ShardId, last: SnapshotMark): boolean {
+    const { clock, options, fail } = this.#deps;
+    const floor = this.#floors.get(shard) ?? { task: this.#newTask(), atMs: Number.NEGATIVE_INFINITY };
+    this.#floors.set(shard, floor);
+    if (floor.mark === undefined || clock.now() - floor.atMs > FRESH_MS) {
+      floor.task.start(async () => {
+        floor.mark = await this.#readFloor(shard, last.index === 0);
+        floor.atMs = clock.now();
+      });
+      return floor.task.failure !== undefined && last.index > 0;
+    }
+    if (compareMarks(last, floor.mark) >= 0) return true;
+    const text = `shard ${shard} has lost its majority, and ${options.to} has newer writes than any surviving process`;
+    fail(archiveError(`${text}. Start all processes again, and they restore the archive`), true);
+    return false;
+  }
+
+  /** The newest uploads do not count against a log with data, because each follower lags by a moment. */
+  async #readFloor(shard: ShardId, isEmpty: boolean): Promise<SnapshotMark> {
+    const { archive, network } = this.#deps;
+    const { clusterId, origin } = network.founding ?? {};
+    const start = origin?.restored && { index: 0, term: origin.restored.term };
+    const { archiveId, newest } = await archive.look(undefined);
+    if (newest === undefined || newest.owner?.clusterId !== clusterId) return newestMark(start);
+    const timeline = newest.number;
+    const status = await archive.status({ archiveId, timeline });
+    const chain = isEmpty ? await archive.chain(archiveId, { timeline, shard }) : undefined;
+    return newestMark(start, status?.shards[shard]?.due, chain?.tip);
+  }
+}

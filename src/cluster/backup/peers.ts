@@ -1,0 +1,67 @@
+/** What the processes tell each other about their archives. */
+import { votersOf } from '../../raft/configuration.js';
+import type { MemberId } from '../../raft/types.js';
+import type { BackupReport } from '../protocol.js';
+import type { Network } from '../transport.js';
+
+/** The reports of the other processes. */
+export class BackupPeers {
+  /** The id of this process, once it belongs to a cluster. */
+  self: MemberId = 0;
+  readonly #network: Pick<Network, 'connected' | 'members'>;
+  /** The value is undefined for a process without the option `backup`. */
+  readonly #reports = new Map<MemberId, BackupReport | undefined>();
+
+  constructor(network: Pick<Network, 'connected' | 'members'>) {
+    this.#network = network;
+  }
+
+  /** Of a process that is gone, only the fact remains that a voter has closed. */
+  heard(from: MemberId, report: BackupReport | undefined): void {
+    this.#reports.set(from, report);
+    for (const [id, known] of this.#reports)
+      if (!this.#network.connected.has(id) && !(known?.isClosing && this.otherVoters?.includes(id)))
+        this.#reports.delete(id);
+  }
+
+  /** Undefined until the members are known. */
+  get otherVoters(): MemberId[] | undefined {
+    const { members } = this.#network;
+    return members && votersOf(members).filter((id) => id !== this.self);
+  }
+
+  /** Whether no voter continues after this process. */
+  get areAllClosing(): boolean {
+    return this.otherVoters?.every((id) => this.#reports.get(id)?.isClosing) ?? false;
+  }
+
+  /** Returns the name of a connected process whose report passes `test`. */
+  find(test: (report: BackupReport) => boolean): string | undefined {
+    for (const [id, report] of this.#reports) {
+      const peer = this.#network.connected.get(id);
+      if (peer !== undefined && report !== undefined && test(report)) return peer.name;
+    }
+    return undefined;
+  }
+
+  /**
+   * B1: compares the archives of these other processes with `archiveId`. Returns true if all have read it, false while one has not
+   * reported any, and otherwise a sentence that names the difference.
+   */
+  agreement(ids: readonly MemberId[], archiveId: string): boolean | string {
+    let isKnown = true;
+    for (const id of ids) {
+      const name = this.#network.connected.get(id)?.name;
+      const report = this.#reports.get(id);
+      if (name === undefined || !this.#reports.has(id)) isKnown = false;
+      else if (report === undefined) return `peer ${name} lacks the option backup`;
+      else if (report.archiveId === undefined) isKnown = false;
+      else if (report.archiveId !== archiveId) return `peer ${name} finds another archive at its backup.to`;
+    }
+    return isKnown;
+  }
+}
+
+/** What to do about a result of {@link BackupPeers.agreement}. */
+export const SAME_ARCHIVE =
+  'Give all peers the same bucket, or a directory that they all share. One on each host would keep only a part of the data';

@@ -1,0 +1,158 @@
+/** Rebuilds the state of one shard from the objects of an archive: a snapshot, and the entries after it. */
+import type { Step } from '../../archive/history.js';
+import { NO_ENTRY, OBJECT_BYTES, partsOf } from '../../archive/layout.js';
+import { archiveError } from '../../archive/objects.js';
+import { codeOf, messageOf } from '../../kinds.js';
+import { viewOf } from '../../log/byte-cursor.js';
+import type { LogIndex, SnapshotMark, Term } from '../../raft/types.js';
+import type { Clock } from '../clock.js';
+import type { MachineState, Replica } from '../shard/state-machine.js';
+import { SnapshotStore } from '../snapshot/snapshot-store.js';
+import type { SnapshotIo } from '../worker/platform.js';
+
+const ENTRY_HEADER_BYTES = 12;
+/** How much is downloaded in advance. Small objects are limited by their number, because each one is a request. */
+const AHEAD = { bytes: 4 * OBJECT_BYTES, objects: 16 } as const;
+/** How long entries are executed before the thread attends to its connections. */
+const SLICE_MS = 20;
+/** P5: the number of terms whose first entries a snapshot lists. */
+const TERMS_MAX = 1_024;
+
+/** An entry of a log object. `payload` is empty for a configuration. */
+export interface ArchivedEntry {
+  readonly index: LogIndex;
+  readonly term: Term;
+  readonly payload: Uint8Array;
+}
+
+/** Yields the entries of a log object that begins after `from`. `native/src/log/excerpt.rs` has the layout. */
+export function* entriesOf(content: Uint8Array, from: SnapshotMark): Generator<ArchivedEntry> {
+  const view = viewOf(content);
+  for (let at = 0, index = from.index + 1; at + ENTRY_HEADER_BYTES <= content.length; index++) {
+    const term = view.getUint32(at + 4, true) * 2 ** 32 + view.getUint32(at, true);
+    const start = at + ENTRY_HEADER_BYTES;
+    at = start + view.getUint32(at + 8, true);
+    yield { index, term, payload: content.subarray(start, at) };
+  }
+}
+
+/** Dependencies of a {@link Replay}. */
+export interface ReplayDeps {
+  /** A replica that has applied nothing yet, and hashes by the secret of the timeline. */
+  readonly machine: Pick<Replica, 'id' | 'replay' | 'save' | 'restore'>;
+  readonly io: SnapshotIo;
+  readonly clock: Pick<Clock, 'now' | 'defer'>;
+  /** Returns the checked content of an object. */
+  readonly get: (name: string) => Promise<Uint8Array>;
+  /** Called after each object with its size. An exception ends the replay. */
+  readonly onProgress: (bytes: number) => void;
+}
+
+/** Returns how many bytes the replay of these steps downloads. */
+export function bytesOf(steps: readonly Step[]): number {
+  return objectsOf(steps).reduce((sum, { bytes }) => sum + bytes, 0);
+}
+
+function objectsOf(steps: readonly Step[]): { readonly name: string; readonly bytes: number }[] {
+  return steps.flatMap((step) => {
+    if (step.kind !== 'snapshot') return step.kind === 'log' ? [step] : [];
+    return partsOf(step).map((name, at) => ({
+      name,
+      bytes: Math.min(OBJECT_BYTES, step.sizeBytes - at * OBJECT_BYTES),
+    }));
+  });
+}
+
+/** One replay of the steps that `ShardHistory.stepsTo` has found. */
+export class Replay {
+  readonly #deps: ReplayDeps;
+  readonly #steps: readonly Step[];
+  readonly #objects: ReturnType<typeof objectsOf>;
+  /** The downloads of the next objects. */
+  readonly #ahead: { readonly bytes: number; readonly content: Promise<Uint8Array> }[] = [];
+  #requested = 0;
+  /** The last entry that was executed, and the first one of each term. The machine learns terms only from a log. */
+  #last = NO_ENTRY;
+  #terms: SnapshotMark[] = [];
+
+  constructor(steps: readonly Step[], deps: ReplayDeps) {
+    this.#steps = steps;
+    this.#objects = objectsOf(steps);
+    this.#deps = deps;
+  }
+
+  /** Executes all steps, and returns the state besides the keys. After a failure, the keys belong to no known entry. */
+  async run(): Promise<MachineState> {
+    for (const step of this.#steps) {
+      if (step.kind === 'snapshot') await this.#load(step);
+      else if (step.kind === 'log') await this.#execute(step, await this.#next());
+      else if (step.kind === 'start') this.#continueAt(step.end, this.#state());
+    }
+    return this.#state();
+  }
+
+  #state(): MachineState {
+    return { ...this.#deps.machine.save(), terms: this.#terms.slice(-TERMS_MAX) };
+  }
+
+  #continueAt(mark: SnapshotMark, state: MachineState): void {
+    this.#deps.machine.restore(mark, state);
+    this.#last = mark;
+    this.#terms = [...this.#deps.machine.save().terms];
+  }
+
+  async #next(): Promise<Uint8Array> {
+    const aheadBytes = () => this.#ahead.reduce((sum, { bytes }) => sum + bytes, 0);
+    while (this.#ahead.length < AHEAD.objects && aheadBytes() < AHEAD.bytes) {
+      const object = this.#objects[this.#requested++];
+      if (object === undefined) break;
+      const content = this.#deps.get(object.name);
+      // A failure counts when its object is reached. An earlier one may end the replay before that.
+      content.catch(() => {});
+      this.#ahead.push({ bytes: object.bytes, content });
+    }
+    const { bytes = 0, content } = this.#ahead.shift() ?? {};
+    const result = (await content) ?? new Uint8Array();
+    this.#deps.onProgress(bytes);
+    return result;
+  }
+
+  async #load(snapshot: Step & { kind: 'snapshot' }): Promise<void> {
+    const { io, machine } = this.#deps;
+    const { name, end, shard, logId } = snapshot;
+    const stream = io.loadStream(machine.id, snapshot.sizeBytes, name);
+    try {
+      for (let part = 0; part < snapshot.parts; part++) await stream.write(await this.#next());
+      stream.commit();
+      const { aux } = await stream.ended;
+      this.#continueAt(
+        end,
+        new SnapshotStore({ clusterId: logId, shard }, undefined, io).stateOf(name, aux, end),
+      );
+    } catch (error) {
+      // With the code `CORRUPT`, `open()` would take the directory of this process for damaged, and try to repair it.
+      if (codeOf(error) !== 'CORRUPT' && codeOf(error) !== 'ARCHIVE') throw error;
+      throw archiveError(
+        `${messageOf(error)}. Delete ${name} to restore from the previous snapshot and the log`,
+      );
+    } finally {
+      await stream.close();
+    }
+  }
+
+  async #execute(log: Step & { kind: 'log' }, content: Uint8Array): Promise<void> {
+    const { machine, clock } = this.#deps;
+    let sliceEndsAtMs = clock.now() + SLICE_MS;
+    for (const { index, term, payload } of entriesOf(content, log.from)) {
+      if (index > log.untilIndex) break;
+      if (term > this.#last.term) this.#terms.push({ index, term });
+      this.#last = { index, term };
+      const running = machine.replay(index, payload);
+      if (running === undefined && (index % 64 !== 0 || clock.now() < sliceEndsAtMs)) continue;
+      await (running ?? new Promise<void>((resolve) => clock.defer(resolve)));
+      sliceEndsAtMs = clock.now() + SLICE_MS;
+    }
+    if (this.#last.index < log.untilIndex)
+      throw archiveError(`${log.name} ends before entry ${log.untilIndex}`);
+  }
+}

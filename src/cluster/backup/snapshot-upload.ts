@@ -1,0 +1,128 @@
+/** Streams a snapshot of a shard to the archive, without a file and without a second copy in memory (rule B2). */
+import { OBJECT_BYTES, type SnapshotFacts } from '../../archive/layout.js';
+import type { SnapshotMark } from '../../raft/types.js';
+import type { SaveStream } from '../../rdb/streams.js';
+import { ApplyPause } from '../snapshot/apply-pause.js';
+import type { TakenSnapshot } from '../snapshot/shared-stream.js';
+import { describeApplied, type SnapshotsDeps } from '../snapshot/snapshot-deps.js';
+
+/** The most that a stream returns at once. */
+const READ_BYTES = 2 * 1024 * 1024;
+/** How many parts are uploaded at the same time. */
+const PARTS_IN_FLIGHT = 2;
+/** The old values of changed keys wait in memory until they are uploaded. Above this size, the snapshot is given up. */
+const BUFFERED_BYTES_MAX = 256 * 1024 * 1024;
+/** How often to check whether the snapshot can be taken. */
+const POLL_MS = 5;
+
+/** The parts of one snapshot, from the moment in which it is taken. */
+export class SnapshotUpload {
+  readonly #deps: SnapshotsDeps;
+  readonly #mayTake: () => boolean;
+  #taken: (TakenSnapshot & { readonly wallMs: number }) | undefined;
+  #isCancelled = false;
+  #isEncoded = false;
+
+  /** @param mayTake - Returns false while the snapshot of a leader is installed, so that the keys belong to no known index. */
+  constructor(deps: SnapshotsDeps, mayTake: () => boolean) {
+    this.#deps = deps;
+    this.#mayTake = mayTake;
+  }
+
+  /** The last entry of the snapshot, once it is taken. */
+  get mark(): SnapshotMark | undefined {
+    return this.#taken?.mark;
+  }
+
+  /** Whether it occupies the only snapshot that a keyspace can have, or waits for it. */
+  get usesKeyspace(): boolean {
+    return !this.#isEncoded && !this.#isCancelled;
+  }
+
+  /** Whether writers change keys so much faster than the archive receives them that the snapshot has to be given up. */
+  get isTooLarge(): boolean {
+    return (this.#taken?.stream.bufferedBytes() ?? 0) > BUFFERED_BYTES_MAX;
+  }
+
+  /** Frees the snapshot at once, even while the upload of a part hangs. Resolves when no thread works for it. */
+  async cancel(): Promise<void> {
+    this.#isCancelled = true;
+    await this.#taken?.stream.close();
+  }
+
+  /** Takes the snapshot and stores its parts. Resolves to undefined after {@link cancel}. */
+  async run(
+    putPart: (id: number, number: number, bytes: Uint8Array) => Promise<void>,
+  ): Promise<SnapshotFacts | undefined> {
+    const { clock } = this.#deps;
+    const taken = await this.#take();
+    if (taken === undefined) return undefined;
+    const id = clock.random32() * 2 ** 16 + (clock.random32() % 2 ** 16);
+    const inFlight: Promise<void>[] = [];
+    let parts = 0;
+    let sizeBytes = 0;
+    try {
+      for (let part = await readPart(taken.stream); part.length > 0; part = await readPart(taken.stream)) {
+        if (inFlight.length === PARTS_IN_FLIGHT) await inFlight.shift();
+        if (this.#isCancelled) return undefined;
+        const put = putPart(id, parts++, part);
+        put.catch(() => {});
+        inFlight.push(put);
+        sizeBytes += part.length;
+      }
+      // A cancelled stream can end like a complete one.
+      if (this.#isCancelled) return undefined;
+      this.#isEncoded = true;
+      await Promise.all(inFlight);
+      return { end: taken.mark, wallMs: taken.wallMs, id, parts, sizeBytes };
+    } catch (error) {
+      if (this.#isCancelled) return undefined;
+      throw error;
+    } finally {
+      await taken.stream.close();
+    }
+  }
+
+  /** Waits for a moment between two entries in which no other snapshot exists (rule S1). */
+  async #take(): Promise<(TakenSnapshot & { readonly wallMs: number }) | undefined> {
+    const { store, machine, clock, guard } = this.#deps;
+    let pause: ApplyPause | undefined;
+    try {
+      while (!this.#isCancelled) {
+        if (store.io.isSaving(machine.id)) {
+          // The wait can be long, so entries must not be held back meanwhile.
+          pause?.end();
+          pause = undefined;
+        } else {
+          pause ??= new ApplyPause(this.#deps, guard);
+          if (pause.reached()) this.#start();
+          if (this.#taken !== undefined) return this.#taken;
+        }
+        await new Promise<void>((resolve) => clock.after(POLL_MS, resolve));
+      }
+      return undefined;
+    } finally {
+      pause?.end();
+    }
+  }
+
+  #start(): void {
+    const { store, machine, host } = this.#deps;
+    if (!this.#mayTake() || host.raft.holding.isDropped) return;
+    const { mark, state } = describeApplied(this.#deps);
+    const taken = store.stream(machine.id, mark, state);
+    this.#taken = taken && { ...taken, wallMs: state.time.wallMs };
+  }
+}
+
+/** Returns the next part, which is shorter at the end, and empty after it. */
+async function readPart(stream: SaveStream): Promise<Buffer> {
+  const chunks: Buffer[] = [];
+  for (let bytes = 0; bytes < OBJECT_BYTES; ) {
+    const chunk = await stream.read(Math.min(READ_BYTES, OBJECT_BYTES - bytes));
+    if (chunk.length === 0) break;
+    chunks.push(chunk);
+    bytes += chunk.length;
+  }
+  return Buffer.concat(chunks);
+}

@@ -1,0 +1,372 @@
+/** Sends the committed entries and the snapshots of one shard to the archive (rules B2 and B3). */
+import type { ArchiveCalls, Chain, Target } from '../../archive/archive.js';
+import { compareMarks, NO_ENTRY, names, OBJECT_BYTES, type SnapshotFacts } from '../../archive/layout.js';
+import type { CheckedBackupOptions } from '../../archive/options.js';
+import type { LogIndex, Milliseconds, SnapshotMark, Term } from '../../raft/types.js';
+import type { Failure, ShardBackup, ShardReport } from '../protocol.js';
+import type { ReplicatedLog } from '../shard/replicated-log.js';
+import type { ShardHost } from '../shard/shard-host.js';
+import type { SnapshotsDeps } from '../snapshot/snapshot-deps.js';
+import type { Snapshots } from '../snapshot/snapshots.js';
+import type { LeaderReports } from '../spread/leader-reports.js';
+import { SnapshotUpload } from './snapshot-upload.js';
+import { Task } from './task.js';
+
+/**
+ * A snapshot is due when the log after the previous one is larger than both that snapshot and this size, or has this number
+ * of objects. So a restore downloads about twice the data at most, and the snapshots at most double the uploads.
+ */
+const SNAPSHOT_AFTER = { bytes: 64 * 1024 * 1024, objects: 2_000 } as const;
+
+/** The open shard. */
+export interface UploadedShard extends SnapshotsDeps {
+  readonly host: ShardHost;
+  readonly replicated: ReplicatedLog;
+  readonly snapshots: Pick<Snapshots, 'needsKeyspace'>;
+  readonly reports: Pick<LeaderReports, 'get'>;
+}
+
+/** What all shards of a process share. */
+export interface UploaderDeps {
+  readonly archive: ArchiveCalls;
+  readonly options: CheckedBackupOptions;
+  /** The archive has entries that this shard has lost. */
+  readonly onFork: (message: string) => void;
+  /** An upload has ended, so the next step may be possible. */
+  readonly onChange: () => void;
+}
+
+/** The chain that this process continues. It is read again in each term, because others may have uploaded meanwhile. */
+interface OwnChain {
+  readonly target: Target;
+  readonly term: Term;
+  /** Reads the chain, stores log objects and publishes snapshots, one at a time. So no object lacks its predecessor. */
+  readonly links: Task;
+  /** Stores the parts of a snapshot meanwhile. */
+  readonly parts: Task;
+  state: Chain | undefined;
+  snapshot: SnapshotUpload | undefined;
+  /** A snapshot whose parts are stored, and when it was begun. It is published when the log has reached it. */
+  stored: { readonly facts: SnapshotFacts; readonly beganAtMs: Milliseconds } | undefined;
+}
+
+/**
+ * The uploads of one shard in one process.
+ *
+ * The leader uploads. If there is none, or it does not upload to the same timeline, each voter uploads what it has applied.
+ * Otherwise the last writes before the loss of a majority would never arrive. Several uploaders do no harm, because each
+ * sends only committed entries, and continues an object whose last entry is in its own log.
+ */
+export class Uploader {
+  readonly #shard: UploadedShard;
+  readonly #deps: UploaderDeps;
+  #target: Target | undefined;
+  #chain: OwnChain | undefined;
+  /** When a leader was last known to upload. */
+  #ledAtMs: Milliseconds;
+  /** When the last log object was cut that had all applied entries. */
+  #cutAtMs: Milliseconds = Number.NEGATIVE_INFINITY;
+  /** After a snapshot has given way, the next one waits until this time. */
+  #snapshotAtMs: Milliseconds = Number.NEGATIVE_INFINITY;
+  /** The newest entry that is known to be in the archive. */
+  #archived: SnapshotMark | undefined;
+  /** The archive has all writes that were acknowledged before this time of the lease clock. */
+  #completeAtMs: Milliseconds | undefined;
+  /** The log began after this index when the shard was opened. */
+  readonly #openedAfter: LogIndex;
+  /** While this process closes: the entry up to which it uploads. */
+  #flushed: SnapshotMark | undefined;
+
+  constructor(shard: UploadedShard, deps: UploaderDeps) {
+    this.#shard = shard;
+    this.#deps = deps;
+    this.#ledAtMs = shard.clock.now();
+    this.#openedAfter = shard.host.raft.base.index;
+  }
+
+  get #applied(): SnapshotMark {
+    const { machine } = this.#shard;
+    return { index: machine.applied, term: machine.appliedTerm };
+  }
+
+  /** What the leader has reported, if it uploads to the timeline of this process, or if this process knows of none. */
+  get #ofLeader(): (ShardBackup & { readonly atMs: Milliseconds }) | undefined {
+    const report = this.#report;
+    const { archiveId, timeline } = this.#target ?? report?.backup?.target ?? {};
+    const isSame =
+      report?.backup?.target?.archiveId === archiveId && report?.backup?.target?.timeline === timeline;
+    return isSame && report?.backup ? { ...report.backup, atMs: report.atMs } : undefined;
+  }
+
+  get #report(): (ShardReport & { readonly atMs: Milliseconds }) | undefined {
+    const { host, reports, shard } = this.#shard;
+    return host.leads ? undefined : reports.get(shard);
+  }
+
+  /** Whether this process uploads now. */
+  get isUploading(): boolean {
+    return this.#chain !== undefined;
+  }
+
+  /** Whether the shard has had a leader, and so has been restored. */
+  get hasBeenLed(): boolean {
+    return this.#shard.host.leads || this.#report !== undefined || this.#shard.host.ready;
+  }
+
+  /** Returns the state of the uploads, as far as this process knows it. */
+  status(): ShardBackup {
+    this.#hear();
+    const ofLeader = this.isUploading ? undefined : this.#ofLeader;
+    const ageMs = this.#completeAtMs && Math.ceil(this.#shard.clock.now() - this.#completeAtMs);
+    return {
+      target: this.#target ?? ofLeader?.target,
+      applied: ofLeader?.applied ?? this.#applied,
+      archived: this.#archived ?? NO_ENTRY,
+      ageMs,
+      problem: this.#chain === undefined ? ofLeader?.problem : this.#problemOf(this.#chain),
+    };
+  }
+
+  /** The log has to keep the entries after this index for the archive. Undefined if it already lacks some of them. */
+  get neededAfter(): LogIndex | undefined {
+    const { index: base } = this.#shard.host.raft.base;
+    const indexes = [this.#archived?.index ?? this.#openedAfter, this.#boundary?.index];
+    return indexes.find((index) => index !== undefined && index >= base);
+  }
+
+  /** The size of those entries. */
+  get backlogBytes(): number {
+    const index = this.neededAfter;
+    return index === undefined || index > this.#applied.index ? 0 : this.#shard.host.raft.bytesAfter(index);
+  }
+
+  /** A log object has to end at the snapshot that is being uploaded, because a chain has links only between objects. */
+  get #boundary(): SnapshotMark | undefined {
+    return this.#chain?.stored?.facts.end ?? this.#chain?.snapshot?.mark;
+  }
+
+  /**
+   * B8: this process closes, so it uploads what it has applied without waiting for the interval. Returns whether that is done,
+   * or is left to a leader that continues.
+   */
+  flush(isLast: boolean): boolean {
+    const { host } = this.#shard;
+    if (!this.#mayUpload || (!isLast && !host.leads && this.#isLed)) return true;
+    this.#flushed ??= this.#applied;
+    const { tip, isRestorable } = this.#chain?.state ?? {};
+    return (
+      tip !== undefined &&
+      compareMarks(tip, this.#flushed) >= 0 &&
+      (isRestorable || this.#flushed.index === 0)
+    );
+  }
+
+  /** Makes the next step. `target` is the timeline that the cluster owns. */
+  tick(target: Target | undefined): void {
+    const { host, clock } = this.#shard;
+    if (this.#target !== undefined && target !== this.#target)
+      this.#archived = this.#completeAtMs = undefined;
+    this.#target = target;
+    this.#hear();
+    if (this.#isLed) this.#ledAtMs = clock.now();
+    const isDeserted = clock.now() - this.#ledAtMs >= this.#deps.options.intervalMs / 2;
+    const isResponsible = this.#mayUpload && (host.leads || isDeserted || this.#flushed !== undefined);
+    const { term } = host.raft;
+    if (!isResponsible || this.#chain?.target !== target || this.#chain?.term !== term) void this.stop();
+    if (!isResponsible || target === undefined) return;
+    const task = () => new Task(clock, this.#deps.options.intervalMs, this.#deps.onChange);
+    this.#chain ??= {
+      target,
+      term,
+      links: task(),
+      parts: task(),
+      state: undefined,
+      snapshot: undefined,
+      stored: undefined,
+    };
+    this.#continue(this.#chain);
+  }
+
+  /** Ends the uploads. Resolves when no snapshot uses the keyspace any more. */
+  async stop(): Promise<void> {
+    const snapshot = this.#chain?.snapshot;
+    this.#chain = undefined;
+    await snapshot?.cancel();
+  }
+
+  get #mayUpload(): boolean {
+    const { holding } = this.#shard.host.raft;
+    return !holding.isDropped && (holding.mayVote || this.#shard.host.leads);
+  }
+
+  /** Whether the shard has a leader that uploads. A new leader counts until its first report says otherwise. */
+  get #isLed(): boolean {
+    const { raft } = this.#shard.host;
+    if (raft.leader === 0) return false;
+    return raft.leads || this.#report?.term !== raft.term || this.#ofLeader?.target !== undefined;
+  }
+
+  #hear(): void {
+    const { archived, ageMs, atMs = 0 } = this.#ofLeader ?? {};
+    if (archived !== undefined && archived.index > 0)
+      this.#note(archived, ageMs === undefined ? undefined : atMs - ageMs);
+  }
+
+  #note(archived: SnapshotMark, completeAtMs: Milliseconds | undefined): void {
+    if (compareMarks(archived, this.#archived ?? NO_ENTRY) >= 0) this.#archived = archived;
+    if (completeAtMs !== undefined) this.#completeAtMs = Math.max(completeAtMs, this.#completeAtMs ?? 0);
+  }
+
+  /** Returns the present time if this process has applied every acknowledged write, and otherwise undefined. */
+  get #currentAtMs(): Milliseconds | undefined {
+    const { host, clock, machine } = this.#shard;
+    return host.leads && machine.appliedTerm === host.raft.term ? clock.now() : undefined;
+  }
+
+  #continue(chain: OwnChain): void {
+    const { state, snapshot, stored } = chain;
+    if (snapshot?.usesKeyspace && (this.#shard.snapshots.needsKeyspace || snapshot.isTooLarge))
+      void snapshot.cancel();
+    if (state === undefined) {
+      chain.links.start(() => this.#readChain(chain));
+      return;
+    }
+    const order = compareMarks(this.#applied, state.tip);
+    const continues = state.isRestorable && this.contains(state.tip);
+    if (order === 0 && continues) this.#note(state.tip, this.#currentAtMs);
+    if (stored !== undefined && (!continues || state.tip.index >= stored.facts.end.index))
+      chain.links.start(() => this.#publish(chain, state, stored));
+    else if (continues && order > 0 && this.#isLogDue(state))
+      chain.links.start(() => this.#putLog(chain, state));
+    const isNeeded = continues ? this.#shard.host.leads && this.#isSnapshotDue(state) : order >= 0;
+    if (isNeeded && this.#maySnapshot(chain)) chain.parts.start(() => this.#putParts(chain));
+  }
+
+  /** B3: whether the log has this entry, and so all entries after it. It is a method, so that the simulator can break it. */
+  contains({ index, term }: SnapshotMark): boolean {
+    return index <= this.#applied.index && this.#shard.host.raft.termAt(index) === term;
+  }
+
+  #isLogDue({ tip }: Chain): boolean {
+    const { clock, host } = this.#shard;
+    const isAwaited = [this.#flushed, this.#boundary].some(
+      (mark) => mark !== undefined && tip.index < mark.index,
+    );
+    const bytes = host.raft.bytesAfter(tip.index) - host.raft.bytesAfter(this.#applied.index);
+    return isAwaited || bytes >= OBJECT_BYTES || clock.now() - this.#cutAtMs >= this.#deps.options.intervalMs;
+  }
+
+  /** The retention can delete only what precedes a snapshot, so even a few writes get one within half of it. */
+  #isSnapshotDue({ snapshotBytes, logBytes, logCount, sinceMs }: Chain): boolean {
+    if (logCount === 0 || this.#flushed !== undefined) return false;
+    const isOld =
+      sinceMs !== undefined && this.#shard.clock.wall() - sinceMs >= this.#deps.options.retentionMs / 2;
+    return (
+      isOld || logCount >= SNAPSHOT_AFTER.objects || logBytes >= Math.max(snapshotBytes, SNAPSHOT_AFTER.bytes)
+    );
+  }
+
+  #maySnapshot({ snapshot, stored }: OwnChain): boolean {
+    const { clock, snapshots } = this.#shard;
+    if (snapshot !== undefined || stored !== undefined || this.#applied.index === 0) return false;
+    return !snapshots.needsKeyspace && clock.now() >= this.#snapshotAtMs;
+  }
+
+  async #readChain(chain: OwnChain): Promise<void> {
+    const { shard } = this.#shard;
+    const { archiveId, timeline } = chain.target;
+    const state = await this.#deps.archive.chain(archiveId, { timeline, shard });
+    if (chain !== this.#chain) return;
+    chain.state = state;
+    // The writes before this term may have waited for almost an interval already.
+    this.#cutAtMs = Number.NEGATIVE_INFINITY;
+    if (state.isRestorable) this.#note(state.tip, undefined);
+  }
+
+  async #putLog(chain: OwnChain, state: Chain): Promise<void> {
+    const { shard, host, replicated, clock } = this.#shard;
+    const { tip: from } = state;
+    const applied = this.#applied.index;
+    const boundary = this.#boundary?.index ?? 0;
+    const excerpt = replicated.native.excerpt(
+      from.index,
+      from.index < boundary ? boundary : applied,
+      OBJECT_BYTES,
+    );
+    if (excerpt === null) return;
+    const { bytes, lastIndex, wallMs } = excerpt;
+    const end = { index: lastIndex, term: host.raft.termAt(lastIndex) ?? 0 };
+    const [cutAtMs, currentAtMs] = [clock.now(), this.#currentAtMs];
+    await this.#put(chain, names.log({ ...chain.target, shard }, { from, end, wallMs }), bytes);
+    const { logBytes, logCount, sinceMs = wallMs || undefined } = state;
+    chain.state = { ...state, tip: end, logBytes: logBytes + bytes.length, logCount: logCount + 1, sinceMs };
+    if (chain !== this.#chain) return;
+    if (lastIndex === applied) this.#cutAtMs = cutAtMs;
+    this.#note(end, lastIndex === applied ? currentAtMs : undefined);
+  }
+
+  async #putParts(chain: OwnChain): Promise<void> {
+    const { shard, clock } = this.#shard;
+    const place = { ...chain.target, shard };
+    const beganAtMs = this.#currentAtMs ?? 0;
+    chain.snapshot = new SnapshotUpload(this.#shard, () => !this.#shard.snapshots.needsKeyspace);
+    try {
+      const facts = await chain.snapshot.run((id, number, bytes) =>
+        this.#put(chain, names.part(place, id, number), bytes),
+      );
+      chain.stored = facts && { facts, beganAtMs };
+      if (facts === undefined && chain === this.#chain)
+        this.#snapshotAtMs = clock.now() + this.#deps.options.intervalMs;
+    } finally {
+      chain.snapshot = undefined;
+    }
+  }
+
+  /** Makes a snapshot count, by the object that names its parts. */
+  async #publish(
+    chain: OwnChain,
+    state: Chain,
+    { facts, beganAtMs }: NonNullable<OwnChain['stored']>,
+  ): Promise<void> {
+    const { shard } = this.#shard;
+    await this.#put(
+      chain,
+      names.snapshot({ ...chain.target, shard }, facts),
+      Buffer.from(JSON.stringify(facts)),
+    );
+    this.#reportFork(state.tip, facts.end);
+    const tip = compareMarks(facts.end, state.tip) > 0 ? facts.end : state.tip;
+    chain.stored = undefined;
+    chain.state = {
+      tip,
+      isRestorable: true,
+      snapshotBytes: facts.sizeBytes,
+      logBytes: 0,
+      logCount: 0,
+      sinceMs: this.#shard.clock.wall(),
+    };
+    if (chain === this.#chain) this.#note(tip, beganAtMs || undefined);
+  }
+
+  /** A log that only begins after the tip has a gap. One that has other entries there has lost some, and that must be said. */
+  #reportFork(tip: SnapshotMark, snapshot: SnapshotMark): void {
+    const { shard, host } = this.#shard;
+    if (tip.term === snapshot.term || tip.index < host.raft.base.index || this.contains(tip)) return;
+    const text = `shard ${shard} continues without writes that ${this.#deps.options.to} has, up to entry ${tip.index} of term ${tip.term}`;
+    this.#deps.onFork(`${text}. They stay there for backup.retentionMs; see \`holdfast backups list\``);
+  }
+
+  /** A leader has all committed entries, so a newer one in the archive comes from a later leader, or from a lost directory. */
+  #problemOf({ links, parts, state }: OwnChain): Failure | undefined {
+    const isBehind =
+      state !== undefined && this.#currentAtMs !== undefined && compareMarks(this.#applied, state.tip) < 0;
+    if (!isBehind) return links.problem ?? parts.problem;
+    const text = `${this.#deps.options.to} has newer writes in shard ${this.#shard.shard} than this store, which may run on an old copy of its directory`;
+    const remedy = 'Start it with an empty directory to restore them, or run `holdfast backups take-over`';
+    return { code: 'ARCHIVE', message: `${text}. ${remedy}` };
+  }
+
+  #put({ target }: OwnChain, name: string, content: Uint8Array): Promise<void> {
+    return this.#deps.archive.put(target.archiveId, name, content);
+  }
+}

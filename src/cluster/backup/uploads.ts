@@ -1,0 +1,168 @@
+/** The uploads of all shards of a process, the statuses of its cluster, and the retention. */
+import type { ArchiveCalls, Target } from '../../archive/archive.js';
+import { STATUS_INTERVALS } from '../../archive/layout.js';
+import type { BackupStatus, CheckedBackupOptions } from '../../archive/options.js';
+import type { ShardId } from '../../engine/router.js';
+import type { LogIndex, Milliseconds } from '../../raft/types.js';
+import type { Clock } from '../clock.js';
+import type { Failure, ShardBackup } from '../protocol.js';
+import type { Ownership } from './ownership.js';
+import { Task } from './task.js';
+import { type UploadedShard, Uploader } from './uploader.js';
+
+/** The most that the logs of all shards keep for the archive. After a longer outage, the next upload is a snapshot. */
+const KEPT_BYTES_MAX = 256 * 1024 * 1024;
+/** The longest time between two searches for expired objects. */
+const PRUNE_MS_MAX = 3_600_000;
+
+/** Dependencies of {@link Uploads}. */
+export interface UploadsDeps {
+  readonly archive: ArchiveCalls;
+  readonly options: CheckedBackupOptions;
+  /** The name of this process. */
+  readonly name: string;
+  readonly shardCount: number;
+  readonly clock: Clock;
+  /** Undefined for a replica, which only repeats what the leaders report. */
+  readonly ownership: Pick<Ownership, 'target' | 'problem'> | undefined;
+  readonly onFork: (message: string) => void;
+  readonly onChange: () => void;
+}
+
+/** The work of an owner. Whoever uploads shard 0 also stores the statuses, and its leader deletes the expired objects. */
+export class Uploads {
+  readonly #deps: UploadsDeps;
+  readonly #shards = new Map<ShardId, { readonly uploader: Uploader; readonly leads: () => boolean }>();
+  /** In the order of the shards. Empty until all are open. */
+  #uploaders: readonly Uploader[] = [];
+  readonly #status: Task;
+  readonly #pruning: Task;
+  /** The timeline for which this process stores the statuses now, and when the next one and the next deletion are due. */
+  #duty: { readonly target: Target; statusAtMs: Milliseconds; pruneAtMs: Milliseconds } | undefined;
+  /** The state of the last status, while this process closes. */
+  #closing: 'uploading' | 'stored' | undefined;
+
+  constructor(deps: UploadsDeps) {
+    this.#deps = deps;
+    this.#status = new Task(deps.clock, deps.options.intervalMs, deps.onChange);
+    this.#pruning = new Task(deps.clock, deps.options.intervalMs, deps.onChange);
+  }
+
+  add(shard: UploadedShard): void {
+    this.#shards.set(shard.shard, {
+      uploader: new Uploader(shard, this.#deps),
+      leads: () => shard.host.leads,
+    });
+  }
+
+  /** All shards are open. */
+  start(): void {
+    this.#uploaders = [...this.#shards]
+      .sort(([left], [right]) => left - right)
+      .map(([, { uploader }]) => uploader);
+  }
+
+  /** Whether each shard has had a leader. */
+  get haveBeenLed(): boolean {
+    const uploaders = this.#uploaders;
+    return uploaders.length > 0 && uploaders.every((uploader) => uploader.hasBeenLed);
+  }
+
+  tick(): void {
+    const { clock, options, ownership } = this.#deps;
+    const target = ownership?.target;
+    const uploaders = this.#uploaders;
+    for (const uploader of uploaders) uploader.tick(target);
+    if (target === undefined || !uploaders[0]?.isUploading || this.#closing !== undefined) {
+      this.#duty = undefined;
+      return;
+    }
+    const now = clock.now();
+    const periodMs = STATUS_INTERVALS * options.intervalMs;
+    if (this.#duty?.target !== target) this.#duty = { target, statusAtMs: now, pruneAtMs: now + periodMs };
+    const duty = this.#duty;
+    if (now >= duty.statusAtMs)
+      this.#status.start(async () => {
+        await this.#putStatus(target, false);
+        duty.statusAtMs = now + periodMs;
+      });
+    if (now >= duty.pruneAtMs && this.#shards.get(0)?.leads())
+      this.#pruning.start(() => {
+        duty.pruneAtMs = now + Math.max(periodMs, Math.min(options.retentionMs / 8, PRUNE_MS_MAX));
+        return this.#deps.archive.prune(target, options.retentionMs);
+      });
+  }
+
+  #putStatus(target: Target, isClosed: boolean): Promise<boolean> {
+    const { archive, options, name, clock } = this.#deps;
+    const shards = this.#uploaders
+      .map((one) => one.status())
+      .map(({ applied, archived }) => ({ applied, archived }));
+    return archive.putStatus(target, {
+      name,
+      atMs: Math.floor(clock.wall()),
+      intervalMs: options.intervalMs,
+      isClosed,
+      shards,
+    });
+  }
+
+  /**
+   * B8: makes the next step of a process that closes. Returns whether the archive has all that only this process can give it.
+   *
+   * @param isLast - Whether no voter continues. The last status then tells a successor that it need not wait.
+   */
+  flush(isLast: boolean): boolean {
+    const target = this.#deps.ownership?.target;
+    this.#closing ??= 'uploading';
+    const areFlushed = this.#uploaders.map((uploader) => uploader.flush(isLast)).every(Boolean);
+    this.tick();
+    if (!areFlushed || !isLast || this.#closing === 'stored') return areFlushed;
+    if (target !== undefined)
+      this.#status.start(async () => {
+        if (await this.#putStatus(target, true)) this.#closing = 'stored';
+      });
+    return false;
+  }
+
+  /** Resolves when no snapshot uses a keyspace any more. */
+  async stop(): Promise<void> {
+    await Promise.all([...this.#shards.values()].map(({ uploader }) => uploader.stop()));
+  }
+
+  /** Returns the index after which the log of a shard is kept. Above the limit, the shards with more than their part give up. */
+  neededAfter(shard: ShardId): LogIndex | undefined {
+    const { ownership, shardCount } = this.#deps;
+    const uploader = this.#shards.get(shard)?.uploader;
+    const isRefused = ownership?.target === undefined && ownership?.problem?.code === 'ARCHIVE';
+    if (ownership === undefined || uploader === undefined || isRefused) return undefined;
+    const allBytes = this.#uploaders.reduce((sum, { backlogBytes }) => sum + backlogBytes, 0);
+    const isTooLong = allBytes > KEPT_BYTES_MAX && uploader.backlogBytes > KEPT_BYTES_MAX / shardCount;
+    return isTooLong ? undefined : uploader.neededAfter;
+  }
+
+  /** Returns what the leader of a shard reports. Shard 0 also carries the problems of the statuses, for all other processes. */
+  statusOf(shard: ShardId): ShardBackup | undefined {
+    const status = this.#shards.get(shard)?.uploader.status();
+    const ofDuty = shard === 0 && this.#duty ? (this.#status.problem ?? this.#pruning.problem) : undefined;
+    return status && { ...status, problem: this.#deps.ownership?.problem ?? status.problem ?? ofDuty };
+  }
+
+  /** Why the last step of {@link flush} has failed. */
+  get failure(): Failure | undefined {
+    return this.status().problem ?? this.#status.failure;
+  }
+
+  status(): BackupStatus {
+    const { options, ownership } = this.#deps;
+    const shards = this.#uploaders.map((_, shard) => this.statusOf(shard));
+    const ageMs = Math.max(...shards.map((shard) => shard?.ageMs ?? Number.POSITIVE_INFINITY));
+    return {
+      to: options.to,
+      intervalMs: options.intervalMs,
+      timeline: (ownership === undefined ? shards[0]?.target : ownership.target)?.timeline,
+      ageMs: Number.isFinite(ageMs) ? ageMs : undefined,
+      problem: shards.find((shard) => shard?.problem !== undefined)?.problem,
+    };
+  }
+}

@@ -1,0 +1,16 @@
+import { HoldfastError } from '../../errors.js';
+import { isError } from '../../kinds.js';
+import { LOST_COMMIT } from '../comparison.js';
+import type { Failure } from '../protocol.js';
+
+/** Codes of native errors, which are not instances of `HoldfastError`. */
+const NATIVE_CODES: ReadonlySet<unknown> = new Set(['CLOSED', 'CORRUPT', 'FAULTED', 'OOM', 'VERSION']);
+
+/** Converts an error so that it can be sent to another thread. */
+export function failureOf(error: unknown): Failure {
+  if (error instanceof HoldfastError) return { code: error.code, message: error.message };
+  if (!isError(error)) return { code: 'FAULTED', message: `a broken invariant: ${String(error)}` };
+  if ('code' in error && error.code === 'LOST_STATE') return { code: error.code, message: LOST_COMMIT };
+  const code = 'code' in error && NATIVE_CODES.has(error.code) ? String(error.code) : 'FAULTED';
+  return { code, message: code === 'FAULTED' ? `a broken invariant: ${error.message}` : error.message };
+}

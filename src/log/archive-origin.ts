@@ -1,0 +1,36 @@
+/** What a founding record says about the archive from which its cluster has started (section 2.25). */
+import type { LogIndex, SnapshotMark, Term } from '../raft/types.js';
+
+/** A state of one shard in an archive. */
+export interface RestorePoint {
+  readonly timeline: number;
+  /** The end of an object of that timeline, or its start. Each object names the one before it, so this selects one chain. */
+  readonly end: SnapshotMark;
+  /** The last entry of the state. It is before `end` if the state is in the middle of an object. */
+  readonly index: LogIndex;
+}
+
+/** The beginning of a timeline that continues an earlier one. */
+export interface RestoredStart {
+  /** By shard. */
+  readonly points: readonly RestorePoint[];
+  /** The first term of a generation that the archive has not used. */
+  readonly term: Term;
+}
+
+/** The state of the archive at the founding. */
+export interface ArchiveOrigin {
+  readonly archiveId: string;
+  /** Missing if the archive was empty. */
+  readonly restored?: RestoredStart;
+  /**
+   * The number of the timeline that the cluster begins, and the newest status of the previous owner. Missing with
+   * `backup.readOnly`, so that such a cluster never takes the archive, even if the option is removed later.
+   */
+  readonly claim?: { readonly timeline: number; readonly afterStatus: number };
+}
+
+/** Returns the mark of the snapshot with which the log of a restored shard begins. No entry has this index or this term. */
+export function restoredMark({ points, term }: RestoredStart, shard: number): SnapshotMark {
+  return { index: (points[shard]?.index ?? 0) + 1, term };
+}

@@ -1,0 +1,51 @@
+/** The rows of the option `backup`. */
+import type { BackupOptions } from '../archive/options.js';
+import type { RowsOf } from './rows.js';
+import * as kind from './value-kinds.js';
+
+const DAY_MS = 86_400_000;
+
+export const BACKUP_OPTIONS = {
+  to: {
+    kind: kind.archiveLocation,
+    required: true,
+    flag: '--backup-to',
+    help: 'the archive: `s3://bucket/prefix`, or an existing directory that all peers share',
+  },
+  endpoint: {
+    kind: kind.httpUrl,
+    defaultText: 'that of Amazon',
+    flag: '--backup-endpoint',
+    help: 'URL of another S3 server, such as R2 or SeaweedFS',
+  },
+  region: {
+    kind: kind.text('region'),
+    defaultText: '`AWS_REGION`',
+    flag: '--backup-region',
+    help: 'region of the bucket',
+  },
+  intervalMs: {
+    kind: kind.milliseconds(100, DAY_MS),
+    default: 10_000,
+    flag: '--backup-interval-ms',
+    help: 'milliseconds between two uploads of the log; a disaster loses the writes of up to two intervals',
+  },
+  retentionMs: {
+    kind: kind.milliseconds(1_000, 3_650 * DAY_MS),
+    default: 7 * DAY_MS,
+    flag: '--backup-retention-ms',
+    help: 'milliseconds for which each moment can be restored',
+  },
+  mustExist: {
+    kind: kind.boolean,
+    default: false,
+    flag: { name: '--backup-must-exist', isSwitch: true },
+    help: 'refuse to start from an empty archive, which is what a mistyped prefix looks like',
+  },
+  readOnly: {
+    kind: kind.boolean,
+    default: false,
+    flag: { name: '--backup-read-only', isSwitch: true },
+    help: 'start from the archive without writing to it and without waiting for its owner, as a staging system does',
+  },
+} satisfies RowsOf<BackupOptions>;

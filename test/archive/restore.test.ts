@@ -1,0 +1,213 @@
+/** A store that starts without data comes back from its archive, or says why it does not. */
+import { appendFileSync, copyFileSync, existsSync, mkdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { open, type Store } from 'holdfast';
+import { describe, expect, test } from 'vitest';
+import { freePeers, TestCluster, temporaryDirectory } from '../support/cluster.js';
+import { ProcessCluster } from '../support/processes.js';
+import { archived, PATIENT, TestArchive } from './support.js';
+
+/** Writes whose effects depend on the time and the seed of their entries, and on the order of the tables. */
+async function write(store: Store, round: number): Promise<void> {
+  await store.sadd(
+    'set',
+    Array.from({ length: 600 }, (_, n) => `${round}:${n}`),
+  );
+  await store.spop('set', 100);
+  await store.xadd('stream', { round });
+  await store.set(`lasting:${round}`, 'v', { px: 3_600_000 });
+  await store.set(`long:${round}`, Buffer.alloc(300_000, round));
+  await store.eval("return redis.call('INCR', KEYS[1])", { keys: ['counter'] });
+}
+
+/** Leaves an archive with three log objects or more, and returns the digest of its data. */
+async function fill(archive: TestArchive): Promise<string> {
+  await using store = await archive.open();
+  for (let round = 0; round < 3; round++) {
+    await write(store, round);
+    await archived(store);
+  }
+  return await store.digest();
+}
+
+describe('a restore', () => {
+  test.each([false, true])(
+    'brings a single store back, through several timelines; with dir: %s',
+    async (durable) => {
+      using archive = new TestArchive();
+      let digest: string | undefined;
+      for (let round = 0; round < 3; round++) {
+        using dir = temporaryDirectory();
+        await using store = await archive.open(durable ? { dir: dir.path } : {}, { intervalMs: 60_000 });
+        if (digest !== undefined) expect(await store.digest()).toBe(digest);
+        await write(store, round);
+        digest = await store.digest();
+      }
+      expect(archive.events.emptyArchive).toHaveLength(1);
+      expect(archive.events.restore.filter(({ isDone }) => isDone).map(({ timeline }) => timeline)).toEqual([
+        1, 2,
+      ]);
+      expect([...archive.events.backupFailed, ...archive.events.unsafeClose]).toEqual([]);
+    },
+  );
+
+  test.each([{ shards: 3 }, { shards: 3, durable: true }, { shards: 4, durable: true, copies: 2 }])(
+    'brings a cluster back that has closed: %o',
+    async (options) => {
+      using archive = new TestArchive();
+      let digest: string | undefined;
+      for (let round = 0; round < 2; round++) {
+        await using cluster = await TestCluster.open({
+          ...options,
+          ...archive.options({ intervalMs: 60_000 }),
+        });
+        for (const store of digest === undefined ? [] : cluster.stores)
+          expect(await store.digest()).toBe(digest);
+        await write(cluster.store('b'), round);
+        digest = await cluster.store('b').digest();
+      }
+      expect([...archive.events.backupFailed, ...archive.events.unsafeClose]).toEqual([]);
+    },
+  );
+
+  test('brings back what was archived when all processes are killed, and survives a restart', async () => {
+    using archive = new TestArchive();
+    const { backup } = archive.options();
+    await using killed = await ProcessCluster.open({ shards: 2, durable: false, ...(backup && { backup }) });
+    for (const key of ['a', 'b', 'c', 'd']) await killed.peer('a').ask('call', 'SET', key, key);
+    await archived({ status: () => killed.peer('b').ask('status') });
+    await Promise.all(killed.names.map((name) => killed.peer(name).kill()));
+    await using cluster = await TestCluster.open({ shards: 2, durable: true, ...archive.options() });
+    await Promise.all(cluster.names.map((name) => cluster.stop(name)));
+    rmSync(join(archive.path, 'history'), { recursive: true });
+    await Promise.all(['a', 'b', 'c'].map((name) => cluster.start(name)));
+    for (const key of ['a', 'b', 'c', 'd']) expect(await cluster.store('c').get(key)).toBe(key);
+  });
+
+  test('leaves a later process to the leader, even if it cannot read the archive', async () => {
+    using archive = new TestArchive();
+    const digest = await fill(archive);
+    await using cluster = await TestCluster.open(archive.options());
+    await cluster.stop('c');
+    const store = await cluster.start('c', archive.options({ to: join(archive.path, 'missing') }));
+    expect(await store.digest()).toBe(digest);
+    await expect.poll(() => archive.events.backupFailed[0]?.message, PATIENT).toContain('missing');
+  });
+
+  test('gives no lock token twice, and begins a new generation of terms', async () => {
+    using archive = new TestArchive();
+    await fill(archive);
+    using before = archive.copy();
+    await using lost = await archive.open();
+    const { token } = await lost.lock('lock', { ttlMs: 60_000 });
+    const lostTerm = (await lost.status()).shards[0]?.term ?? 0;
+    await lost.close();
+    await using store = await before.open();
+    expect((await store.lock('lock', { ttlMs: 60_000 })).token).toBeGreaterThan(token);
+    await using next = await archive.open();
+    expect((await next.status()).shards[0]?.term).toBeGreaterThan(lostTerm + 1_000_000);
+  });
+});
+
+describe('an archive that cannot be restored', () => {
+  const logs = (archive: TestArchive) => archive.names(/\/log\//).map((name) => join(archive.path, name));
+  const damages: [string, (archive: TestArchive, other: TestArchive) => void, RegExp][] = [
+    ['a damaged object', (one) => appendFileSync(logs(one).at(-2) ?? '', 'x'), /log\/.* is damaged/],
+    ['a missing object', (one) => rmSync(logs(one).at(-2) ?? ''), /complete only until 20.*rewind --latest/],
+    [
+      'a missing last object',
+      (one) => rmSync(logs(one).at(-1) ?? ''),
+      /lacks writes that its cluster has reported/,
+    ],
+    [
+      'a foreign object',
+      (one, other) => copyFileSync(logs(other)[0] ?? '', logs(one)[0] ?? ''),
+      /another archive/,
+    ],
+    ['a missing id', (one) => rmSync(join(one.path, 'archive')), /archive is missing/],
+  ];
+
+  test.each(damages)('rejects open() and stays as it is: %s', async (_, damage, message) => {
+    using archive = new TestArchive();
+    using other = new TestArchive();
+    await Promise.all([fill(archive), fill(other)]);
+    damage(archive, other);
+    const content = archive.content();
+    await expect(archive.open()).rejects.toMatchObject({
+      code: 'ARCHIVE',
+      message: expect.stringMatching(message),
+    });
+    expect(archive.content()).toEqual(content);
+  });
+
+  test('is refused for other shards or limits', async () => {
+    using archive = new TestArchive();
+    await fill(archive);
+    await expect(archive.open({ shards: 2 })).rejects.toThrow(/shards: 1, not 2.*backups export/);
+    await expect(archive.open({ limits: { setMaxIntsetEntries: 7 } })).rejects.toThrow(
+      /limits.setMaxIntsetEntries/,
+    );
+  });
+});
+
+describe('a founding', () => {
+  test('refuses a missing directory, and an empty archive that must exist', async () => {
+    using archive = new TestArchive();
+    const to = join(archive.path, 'mistyped');
+    await expect(archive.open({}, { to })).rejects.toMatchObject({ code: 'ARCHIVE' });
+    expect(existsSync(to)).toBe(false);
+    await expect(archive.open({}, { mustExist: true })).rejects.toThrow('contains no backups');
+    expect(archive.names()).toEqual([]);
+  });
+
+  test.each(['finds another archive', 'lacks the option backup'])(
+    'is refused if a peer %s',
+    async (reason) => {
+      using archive = new TestArchive();
+      const peers = await freePeers(['a', 'b']);
+      const own = join(archive.path, 'own');
+      mkdirSync(own);
+      const ending = new AbortController();
+      const options = reason.includes('lacks') ? {} : archive.options({ to: own });
+      const other = open({ name: 'b', peers, signal: ending.signal, ...options });
+      other.catch(() => {});
+      const opening = archive.open({ name: 'a', peers, signal: ending.signal });
+      await expect(Promise.race([opening, other])).rejects.toThrow(reason);
+      ending.abort();
+      expect((await Promise.allSettled([opening, other])).map(({ status }) => status)).toEqual([
+        'rejected',
+        'rejected',
+      ]);
+    },
+  );
+
+  test('does not take the archive of a running cluster, and names its owner', async () => {
+    using archive = new TestArchive();
+    await using production = await archive.open({ name: 'production' }, { intervalMs: 500 });
+    await production.set('k', 'v');
+    await archived(production);
+    await expect(archive.open({ openTimeoutMs: 3_000 })).rejects.toThrow(/peer production, which still runs/);
+    expect(archive.names(/^timelines/)).toHaveLength(1);
+    expect((await production.status()).backup).toMatchObject({ timeline: 1, problem: undefined });
+  });
+
+  test('with readOnly starts from the archive of a running cluster, and never writes to it', async () => {
+    using archive = new TestArchive();
+    using dir = temporaryDirectory();
+    await using production = await archive.open();
+    await production.set('k', 'v');
+    await archived(production);
+    await using staging = await archive.open({ dir: dir.path }, { readOnly: true });
+    expect(await staging.get('k')).toBe('v');
+    await production.close();
+    const content = archive.content();
+    await staging.set('k', 'staged');
+    await staging.close();
+    await using careless = await archive.open({ dir: dir.path });
+    await expect
+      .poll(async () => (await careless.status()).backup?.problem?.message, PATIENT)
+      .toContain('take-over');
+    await careless.close();
+    expect(archive.content()).toEqual(content);
+  });
+});
