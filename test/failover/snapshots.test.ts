@@ -18,8 +18,9 @@ test('a cluster without directories shortens its logs and writes no file', async
   const stores = await Promise.all(['a', 'b', 'c'].map(openPeer));
   try {
     for (let i = 0; i < 40; i++) await stores[0]?.set('k', 'x'.repeat(1_000));
-    const { shards = [] } = (await stores[0]?.status()) ?? {};
-    expect(shards[0]?.logBytes).toBeLessThan(20_000);
+    // The writes can be faster than the next maintenance of the shard.
+    const logBytes = async () => (await stores[0]?.status())?.shards[0]?.logBytes;
+    await expect.poll(logBytes, { timeout: 10_000 }).toBeLessThan(20_000);
     expect(failures).toEqual([]);
   } finally {
     vi.unstubAllEnvs();

@@ -114,6 +114,10 @@ describe('with the option cluster', () => {
     expect(await repliesOf(portOf(a), 'READONLY; EXISTS c; DEL c; READWRITE; ASKING; EXISTS c')).toEqual([
       ...['+OK', ':0', moved, '+OK', '+OK', moved, '+OK', ''],
     ]);
+    // A client whose slots still list this peer as a replica repeats its read here, and must not get `MOVED` for ever.
+    expect(await repliesOf(portOf(a), 'READONLY; READWRITE; EXISTS c; EXISTS c; DEL c')).toEqual([
+      ...['+OK', '+OK', moved, ':0', moved, '+OK', ''],
+    ]);
     expect([await a.get('b'), await a.get('c')]).toEqual(['2', null]);
   });
 
