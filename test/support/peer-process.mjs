@@ -51,6 +51,7 @@ const answers = {
     const on = { failover: (event) => failovers.push(event), disk: (event) => diskEvents.push(event) };
     on.peer = ({ name, up }) => up || disconnects.push(name);
     on.unsafeClose = ({ message }) => unsafeCloses.push(message);
+    on.emptyArchive = () => {};
     on.rollCall = (event) => rollCalls.push(event);
     on.directory = (event) => ({ hasLock } = event);
     on.takeOverFailed = (event) => failedTakeOvers.push(event);

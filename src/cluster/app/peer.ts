@@ -8,7 +8,7 @@ import { heldSlotsOf } from '../../engine/held-slots.js';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import type { ShardId } from '../../engine/router.js';
 import { shardOfSlot } from '../../engine/router.js';
-import { copyError, HoldfastError } from '../../errors.js';
+import { HoldfastError } from '../../errors.js';
 import type { RespPort } from '../../events.js';
 import { newDurations } from '../../histogram.js';
 import { messageOf } from '../../kinds.js';
@@ -43,10 +43,8 @@ import type { ShardClient } from './client.js';
 import { deferred } from './deferred.js';
 import { hasSuccessor, joined, type LifeCycleDeps, leave } from './life-cycle.js';
 import { Mailbox } from './mailbox.js';
+import { Queries, STOP_MS, unlessHung } from './queries.js';
 import { nameAmong } from './store-status.js';
-
-/** How long the worker may take to stop. */
-const STOP_MS = 5_000;
 
 /** The options of the store, and what a {@link Peer} needs beyond them. */
 export interface PeerDeps {
@@ -63,12 +61,6 @@ export interface PeerDeps {
   readonly onAbandoned: () => void;
   /** The store is faulted, and all pending calls are rejected. */
   readonly onFault: (error: HoldfastError) => void;
-}
-
-/** A query to the worker that has no reply yet. */
-interface PendingQuery {
-  resolve(value: unknown): void;
-  reject(error: HoldfastError): void;
 }
 
 /** The threads of one peer. */
@@ -92,14 +84,12 @@ export class Peer {
   readonly #localShards: readonly ShardId[];
   readonly #leaders: MemberId[];
   readonly #notReady: Set<ShardId>;
-  /** The queries to the worker that have no reply yet, by their ids. */
-  readonly #queries = new Map<number, PendingQuery>();
+  readonly #queries = new Queries();
   #peers: readonly PeerInfo[] = [];
   readonly #ready = deferred();
   #runId = newId();
   /** Set when this process belongs to a cluster. */
   #cluster: Founded | undefined;
-  #lastQueryId = 0;
   readonly #directory: DirectoryAccess | undefined;
   /** The name by which the cluster knows this process, while another one has the lock of its directory. */
   #replicaName: string | undefined;
@@ -168,7 +158,7 @@ export class Peer {
   /** W3: this process has got the lock, and continues as the member. Resolves to the reason if it remains a replica. */
   async #takeOver(): Promise<Failure | undefined> {
     const runId = newId();
-    const failure = await this.#query<Failure | undefined>((id) => {
+    const failure = await this.#queries.ask<Failure | undefined>((id) => {
       const setup = this.#newSetup(runId);
       this.#worker?.postMessage({ type: 'takeOver', id, setup } satisfies ToWorker, portsOf(setup));
     });
@@ -275,12 +265,12 @@ export class Peer {
         new HoldfastError('ERR', `${text}; call recover() there, or stop all and run \`holdfast recover\``),
       );
     }
-    return this.#query((id) => this.#post({ type: 'members', id, request: own }));
+    return this.#queries.ask((id) => this.#post({ type: 'members', id, request: own }));
   }
 
   /** Returns the status of all shards. */
   status(): Promise<readonly HostStatus[]> {
-    return this.#query((id) => this.#post({ type: 'status', id }));
+    return this.#queries.ask((id) => this.#post({ type: 'status', id }));
   }
 
   /**
@@ -288,7 +278,7 @@ export class Peer {
    * over.
    */
   transfer(shard: ShardId, to: MemberId | undefined): Promise<boolean> {
-    return this.#query((id) => this.#post({ type: 'transfer', id, shard, to }));
+    return this.#queries.ask((id) => this.#post({ type: 'transfer', id, shard, to }));
   }
 
   /** Reports the port for Redis clients to the other peers. */
@@ -436,16 +426,16 @@ export class Peer {
         break;
       case 'status':
         this.sendQueueBytes = message.sendQueueBytes;
-        this.#resolve(message.id, message.shards);
+        this.#queries.resolve(message.id, message.shards);
         break;
       case 'transferred':
-        this.#resolve(message.id, message.begun);
+        this.#queries.resolve(message.id, message.begun);
         break;
       case 'tookOver':
-        this.#resolve(message.id, message.failure);
+        this.#queries.resolve(message.id, message.failure);
         break;
       case 'flushed':
-        this.#resolve(message.id, message.reason);
+        this.#queries.resolve(message.id, message.reason);
         break;
       case 'members':
         this.#membersChanged(message.id, message.reply);
@@ -475,11 +465,8 @@ export class Peer {
   }
 
   #membersChanged(id: number, reply: MemberReply | Failure): void {
-    if ('done' in reply) this.#resolve(id, reply);
-    else {
-      this.#queries.get(id)?.reject(errorOf(reply));
-      this.#queries.delete(id);
-    }
+    if ('done' in reply) this.#queries.resolve(id, reply);
+    else this.#queries.reject(id, errorOf(reply));
   }
 
   /** Events during `close()` are not reported. */
@@ -512,8 +499,7 @@ export class Peer {
 
   #refuse(error: HoldfastError): void {
     this.#mailbox.refuse(error);
-    for (const query of this.#queries.values()) query.reject(error);
-    this.#queries.clear();
+    this.#queries.refuse(error);
     this.#ready.reject(error);
     this.#onDrained?.();
   }
@@ -550,7 +536,7 @@ export class Peer {
     if (backup === undefined || this.#cluster === undefined) return undefined;
     const timeoutMs = Math.round(Math.max(leftMs, Math.min(closeTimeoutMs, limits.closeDrainMs)));
     return unlessHung(
-      this.#query((id) => this.#post({ type: 'flush', id, timeoutMs })),
+      this.#queries.ask((id) => this.#post({ type: 'flush', id, timeoutMs })),
       timeoutMs,
     );
   }
@@ -569,32 +555,6 @@ export class Peer {
       }
     });
   }
-
-  #resolve(id: number, value: unknown): void {
-    this.#queries.get(id)?.resolve(value);
-    this.#queries.delete(id);
-  }
-
-  #query<T>(post: (id: number) => void): Promise<T> {
-    const refusal = this.#failure ?? this.#ended;
-    if (refusal !== undefined) return Promise.reject(copyError(refusal));
-    const id = ++this.#lastQueryId;
-    return new Promise<T>((resolve, reject) => {
-      this.#queries.set(id, { resolve, reject });
-      post(id);
-    });
-  }
-}
-
-/** Waits for a step of `close()` that ends after `timeoutMs` by itself, and resolves to why it has failed. */
-function unlessHung(step: Promise<string | undefined>, timeoutMs: number): Promise<string | undefined> {
-  let timer: NodeJS.Timeout | undefined;
-  const hung = new Promise<string>((resolve) => {
-    const giveUp = () => resolve('its worker threads do not reply');
-    timer = setTimeout(giveUp, Math.min(timeoutMs + STOP_MS, limits.timerMsMax));
-  });
-  // A faulted store has closed its connections, and has reported the fault. For the others it has crashed.
-  return Promise.race([step.catch(() => undefined), hung]).finally(() => clearTimeout(timer));
 }
 
 /** Returns the ports that have to be transferred with `setup`. */

@@ -84,16 +84,27 @@ export class Restore {
    * that, its log is still empty, and it begins again. All other processes get a snapshot from the leader.
    */
   async prepare(empty: EmptyShard): Promise<Restored> {
-    const { shard, founding, self, store, machine } = empty;
+    const { shard, founding, self } = empty;
     const restored = founding.origin?.restored;
     if (restored === undefined) return { stored: empty.stored, state: undefined };
     const stored = await this.fence(empty.stored, restored);
-    const configuration = firstConfiguration(founding, shard);
-    const loaded = hasVote(configuration, self) ? await this.#loadUnlessLed(empty, restored) : undefined;
+    if (!hasVote(firstConfiguration(founding, shard), self)) return { stored, state: undefined };
+    this.#set(shard, undefined);
+    try {
+      return await this.#restore({ ...empty, stored }, restored);
+    } finally {
+      this.#running.delete(shard);
+      this.#deps.onChange();
+    }
+  }
+
+  async #restore(empty: EmptyShard, restored: RestoredStart): Promise<Restored> {
+    const { shard, founding, stored, store, machine } = empty;
+    const loaded = await this.#loadUnlessLed(empty, restored);
     if (loaded === undefined) return { stored, state: undefined };
     const mark = restoredMark(restored, shard);
     machine.restore(mark, loaded);
-    const state = { ...machine.save(), configuration };
+    const state = { ...machine.save(), configuration: firstConfiguration(founding, shard) };
     if (store.isDurable) await store.save(machine.id, () => ({ mark, state }), this.#deps.signal);
     await stored.log.setMark(mark);
     return { stored: { ...stored, mark }, state };
@@ -114,7 +125,6 @@ export class Restore {
    */
   async #loadUnlessLed(empty: EmptyShard, restored: RestoredStart): Promise<MachineState | undefined> {
     const { shard, machine, hasLeader } = empty;
-    this.#set(shard, undefined);
     try {
       return await this.#load(empty, restored);
     } catch (error) {
@@ -123,9 +133,6 @@ export class Restore {
       if (!hasLeader()) throw refusalOf(error, shard);
       machine.drop();
       return undefined;
-    } finally {
-      this.#running.delete(shard);
-      this.#deps.onChange();
     }
   }
 

@@ -217,10 +217,10 @@ export class Uploader {
     if (completeAtMs !== undefined) this.#completeAtMs = Math.max(completeAtMs, this.#completeAtMs ?? 0);
   }
 
-  /** Returns the present time if this process has applied every acknowledged write, and otherwise undefined. */
+  /** This process has applied every write that was acknowledged before this time (section 2.6.4). Undefined if unknown. */
   get #currentAtMs(): Milliseconds | undefined {
-    const { host, clock, machine } = this.#shard;
-    return host.leads && machine.appliedTerm === host.raft.term ? clock.now() : undefined;
+    const { freshAt } = this.#shard.host.raft;
+    return freshAt > 0 ? freshAt : undefined;
   }
 
   #continue(chain: OwnChain): void {
@@ -358,8 +358,9 @@ export class Uploader {
 
   /** A leader has all committed entries, so a newer one in the archive comes from a later leader, or from a lost directory. */
   #problemOf({ links, parts, state }: OwnChain): Failure | undefined {
-    const isBehind =
-      state !== undefined && this.#currentAtMs !== undefined && compareMarks(this.#applied, state.tip) < 0;
+    const { raft } = this.#shard.host;
+    const hasAllEntries = raft.leads && this.#applied.term === raft.term;
+    const isBehind = state !== undefined && hasAllEntries && compareMarks(this.#applied, state.tip) < 0;
     if (!isBehind) return links.problem ?? parts.problem;
     const text = `${this.#deps.options.to} has newer writes in shard ${this.#shard.shard} than this store, which may run on an old copy of its directory`;
     const remedy = 'Start it with an empty directory to restore them, or run `holdfast backups take-over`';

@@ -87,9 +87,10 @@ export class Uploads {
         duty.statusAtMs = now + periodMs;
       });
     if (now >= duty.pruneAtMs && this.#shards.get(0)?.leads())
-      this.#pruning.start(() => {
+      this.#pruning.start(async () => {
+        duty.pruneAtMs = now + periodMs;
+        await this.#deps.archive.prune(target, options.retentionMs);
         duty.pruneAtMs = now + Math.max(periodMs, Math.min(options.retentionMs / 8, PRUNE_MS_MAX));
-        return this.#deps.archive.prune(target, options.retentionMs);
       });
   }
 

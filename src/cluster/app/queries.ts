@@ -1,0 +1,57 @@
+/** The questions of the application's thread to the shard worker that have no reply yet. */
+import { copyError, type HoldfastError } from '../../errors.js';
+import { limits } from '../../limits.js';
+import { clearTimeout, setTimeout } from '../../timers.js';
+
+/** How long the worker may take to stop, or to reply after the time limit of a step. */
+export const STOP_MS = 5_000;
+
+/** Matches replies to their queries by an id. */
+export class Queries {
+  readonly #pending = new Map<
+    number,
+    { resolve(value: unknown): void; reject(error: HoldfastError): void }
+  >();
+  #lastId = 0;
+  #refusal: HoldfastError | undefined;
+
+  /** Calls `post` with a new id, and resolves to the reply that has this id. */
+  ask<T>(post: (id: number) => void): Promise<T> {
+    if (this.#refusal !== undefined) return Promise.reject(copyError(this.#refusal));
+    const id = ++this.#lastId;
+    return new Promise<T>((resolve, reject) => {
+      this.#pending.set(id, { resolve, reject });
+      post(id);
+    });
+  }
+
+  resolve(id: number, value: unknown): void {
+    this.#pending.get(id)?.resolve(value);
+    this.#pending.delete(id);
+  }
+
+  reject(id: number, error: HoldfastError): void {
+    this.#pending.get(id)?.reject(error);
+    this.#pending.delete(id);
+  }
+
+  /** Rejects all pending and further queries. The first error stays, so a fault is still reported after `close()`. */
+  refuse(error: HoldfastError): void {
+    this.#refusal ??= error;
+    for (const id of [...this.#pending.keys()]) this.reject(id, error);
+  }
+}
+
+/** Waits for a step of `close()` that ends after `timeoutMs` by itself, and resolves to why it has failed. */
+export function unlessHung(
+  step: Promise<string | undefined>,
+  timeoutMs: number,
+): Promise<string | undefined> {
+  let timer: NodeJS.Timeout | undefined;
+  const hung = new Promise<string>((resolve) => {
+    const giveUp = () => resolve('its worker threads do not reply');
+    timer = setTimeout(giveUp, Math.min(timeoutMs + STOP_MS, limits.timerMsMax));
+  });
+  // A faulted store has closed its connections, and has reported the fault. For the others it has crashed.
+  return Promise.race([step.catch(() => undefined), hung]).finally(() => clearTimeout(timer));
+}

@@ -1,0 +1,222 @@
+/** What a running cluster sends to its archive, and what it does when the archive or its peers fail. */
+import { cpSync, existsSync, renameSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { open, type Store, type StoreStatus } from 'holdfast';
+import { describe, expect, test } from 'vitest';
+import { TestCluster, temporaryDirectory } from '../support/cluster.js';
+import { ProcessCluster } from '../support/processes.js';
+import { archived, PATIENT, TestArchive } from './support.js';
+
+const MiB = 1024 * 1024;
+const backupOf = async (store: Pick<Store, 'status'>) => (await store.status()).backup;
+const remote = (cluster: ProcessCluster, name: string) => ({
+  status: () => cluster.peer(name).ask<StoreStatus>('status'),
+});
+
+/** Returns the digest of what a new cluster would restore now. */
+async function restoredDigest(archive: TestArchive, shards = 1): Promise<string> {
+  await using store = await archive.open({ shards }, { readOnly: true });
+  return await store.digest();
+}
+
+/** Makes the archive unreachable until the result is disposed of. */
+function takeAway({ path }: TestArchive): Disposable {
+  renameSync(path, `${path}-away`);
+  return { [Symbol.dispose]: () => existsSync(path) || renameSync(`${path}-away`, path) };
+}
+
+describe('an archive that is away', () => {
+  test('stops no write, is reported by all peers, and then receives the log, also from a new leader', async () => {
+    using archive = new TestArchive();
+    await using cluster = await TestCluster.open({ snapshotLogBytes: 10_000, ...archive.options() });
+    const first = await cluster.leader();
+    await archived(first);
+    {
+      using _ = takeAway(archive);
+      for (let n = 0; n < 100; n++) await first.set(`key:${n}`, 'x'.repeat(1_000));
+      for (const store of cluster.stores) {
+        await expect
+          .poll(async () => (await backupOf(store))?.problem?.message, PATIENT)
+          .toContain(archive.path);
+        await expect
+          .poll(async () => (await store.status()).shards[0]?.snapshotIndex, PATIENT)
+          .toBeGreaterThan(50);
+        await expect.poll(async () => (await backupOf(store))?.ageMs, PATIENT).toBeGreaterThan(500);
+      }
+      await cluster.stop(first.name);
+    }
+    const second = await cluster.leader();
+    await archived(second);
+    await expect.poll(async () => (await backupOf(second))?.problem, PATIENT).toBeUndefined();
+    expect(archive.names(/snapshots/)).toEqual([]);
+    expect(await restoredDigest(archive)).toBe(await second.digest());
+  });
+
+  test('keeps a bounded log, and continues with a snapshot after the gap', { timeout: 120_000 }, async () => {
+    using archive = new TestArchive();
+    await using store = await archive.open({ snapshotLogBytes: 8 * MiB });
+    await archived(store);
+    {
+      using _ = takeAway(archive);
+      for (let n = 0; n < 300; n++) await store.set(`key:${n % 20}`, Buffer.alloc(MiB, n));
+    }
+    await archived(store);
+    await store.set('after', 'the gap');
+    await archived(store);
+    expect(archive.names(/snapshots/)).toHaveLength(1);
+    expect(archive.names(/\/log\//).length).toBeLessThan(10);
+    expect(await restoredDigest(archive)).toBe(await store.digest());
+  });
+
+  test('makes close() report the missing writes, and a store with data still starts', async () => {
+    using archive = new TestArchive();
+    using dir = temporaryDirectory();
+    const options = { dir: dir.path, closeTimeoutMs: 300 };
+    const store = await archive.open(options);
+    await archived(store);
+    using away = takeAway(archive);
+    await store.set('k', 'v');
+    await store.close();
+    expect(archive.events.unsafeClose).toEqual([
+      { message: expect.stringContaining('without sending its last writes') },
+    ]);
+    await using again = await archive.open(options);
+    expect(await again.get('k')).toBe('v');
+    away[Symbol.dispose]();
+    await archived(again);
+    expect(await restoredDigest(archive)).toBe(await again.digest());
+  });
+});
+
+test('the retention deletes old objects, also of earlier timelines, but never the newest state', async () => {
+  using archive = new TestArchive();
+  const retention = { retentionMs: 1_000 };
+  await using first = await archive.open({ shards: 2 }, retention);
+  await first.set('a', 'never written again');
+  await first.set('b', 'in the other shard');
+  await first.close();
+  await using store = await archive.open({ shards: 2 }, retention);
+  const oldObjects = async () => {
+    await store.incr('b:{b}');
+    return archive.names(/^history\/0+1\/shard/);
+  };
+  await expect.poll(oldObjects, PATIENT).toEqual([]);
+  await archived(store);
+  const digest = await store.digest();
+  await expect.poll(() => archive.names(/snapshots/).length, PATIENT).toBeLessThanOrEqual(4);
+  await store.close();
+  expect(await restoredDigest(archive, 2)).toBe(digest);
+});
+
+describe('a cluster that already has data', () => {
+  test('begins with snapshots when all voters have the option, and continues if one loses it', async () => {
+    using archive = new TestArchive();
+    await using cluster = await TestCluster.open({ durable: true });
+    await cluster.store('a').set('before', 'the option');
+    for (const name of ['a', 'b', 'c']) {
+      if (name === 'c')
+        await expect
+          .poll(() => archive.events.backupFailed.at(-1)?.message, PATIENT)
+          .toContain('lacks the option');
+      expect(archive.names(/timelines/)).toEqual([]);
+      await cluster.stop(name);
+      await cluster.start(name, archive.options());
+    }
+    await archived(cluster.store('a'));
+    await cluster.stop('c');
+    const lacking = await cluster.start('c', { on: archive.options().on ?? {} });
+    await expect
+      .poll(() => archive.events.backupFailed.at(-1)?.message, PATIENT)
+      .toContain('this process lacks it');
+    const nextLeader = async () => {
+      const leader = await cluster.leader();
+      if (leader !== lacking) await leader.transfer(0, 'c');
+      return leader.name;
+    };
+    await expect.poll(nextLeader, PATIENT).toBe('c');
+    await lacking.set('after', 'the transfer');
+    const digest = await lacking.digest();
+    await expect.poll(() => restoredDigest(archive), PATIENT).toBe(digest);
+  });
+
+  test('on an old copy of its directory says that the archive has more', async () => {
+    using archive = new TestArchive();
+    using root = temporaryDirectory();
+    const [dir, copy] = [join(root.path, 'data'), join(root.path, 'copy')];
+    await (await archive.open({ dir })).close();
+    cpSync(dir, copy, { recursive: true });
+    for (let n = 0; n < 3; n++) await (await archive.open({ dir })).close();
+    const logs = archive.names(/shard/);
+    await using reverted = await archive.open({ dir: copy });
+    await expect
+      .poll(async () => (await backupOf(reverted))?.problem?.message, PATIENT)
+      .toContain('has newer writes');
+    expect(archive.names(/shard/)).toEqual(logs);
+  });
+
+  test('replaces a missing object by a snapshot at its next start', async () => {
+    using archive = new TestArchive();
+    using dir = temporaryDirectory();
+    await using first = await archive.open({ dir: dir.path });
+    await archived(first);
+    await first.set('k', 'v');
+    await first.close();
+    rmSync(join(archive.path, archive.names(/\/log\//)[0] ?? ''));
+    await using store = await open({ ...archive.options(), dir: dir.path });
+    await archived(store);
+    expect(await restoredDigest(archive)).toBe(await store.digest());
+  });
+});
+
+describe('after the loss of the majority', { timeout: 90_000 }, () => {
+  test('the survivor uploads what it has, and its recovery begins the next timeline', async () => {
+    using archive = new TestArchive();
+    const { backup = { to: '' } } = archive.options({ intervalMs: 1_500 });
+    await using cluster = await ProcessCluster.open({ backup });
+    const leader = await cluster.leader('a');
+    const survivor = cluster.names.find((name) => name !== leader) ?? '';
+    await cluster.peer(leader).ask('call', 'SET', 'first', 1);
+    await archived(remote(cluster, leader));
+    await cluster.peer(survivor).ask('call', 'SET', 'last', 1);
+    await Promise.all(
+      cluster.names.filter((name) => name !== survivor).map((name) => cluster.peer(name).kill()),
+    );
+    const digest = await cluster.peer(survivor).ask('digest');
+    await expect.poll(() => restoredDigest(archive), PATIENT).toBe(digest);
+    await cluster.peer(survivor).ask('changeMembers', 'recover');
+    await expect.poll(async () => (await backupOf(remote(cluster, survivor)))?.timeline, PATIENT).toBe(2);
+    await cluster.peer(survivor).ask('call', 'SET', 'recovered', 1);
+    await archived(remote(cluster, survivor));
+    expect(await restoredDigest(archive)).toBe(await cluster.peer(survivor).ask('digest'));
+  });
+
+  test('a roll call does not continue with a survivor that is older than the archive', async () => {
+    using archive = new TestArchive();
+    const { backup = { to: '' } } = archive.options();
+    await using cluster = await ProcessCluster.open({ backup, durable: false, replaceAfterMs: 600_000 });
+    const leader = await cluster.leader('a');
+    const stale = cluster.names.find((name) => name !== leader) ?? '';
+    const others = cluster.names.filter((name) => name !== stale);
+    cluster.peer(stale).signal('SIGSTOP');
+    // The frames that wait in the socket of the stopped process must not contain the last write.
+    await cluster.peer(leader).ask('setLong', 'filler', 24 * MiB);
+    await cluster.peer(leader).ask('call', 'SET', 'k', 'archived');
+    await archived(remote(cluster, leader));
+    const statusNumber = () =>
+      Number(
+        archive
+          .names(/status\/\d+$/)
+          .at(-1)
+          ?.slice(-16) ?? 0,
+      );
+    const before = statusNumber();
+    await expect.poll(statusNumber, PATIENT).toBeGreaterThan(before + 2);
+    await Promise.all(others.map((name) => cluster.peer(name).kill()));
+    cluster.peer(stale).signal('SIGCONT');
+    const opening = Promise.all(others.map((name) => cluster.start(name)));
+    await expect.poll(() => cluster.peer(stale).ask('fault'), PATIENT).toMatchObject({ code: 'ARCHIVE' });
+    await cluster.peer(stale).kill();
+    await Promise.all([opening, cluster.start(stale)]);
+    expect(await cluster.peer(stale).ask('call', 'GET', 'k')).toBe('archived');
+  });
+});
