@@ -272,7 +272,8 @@ export class Store extends ServerCommands implements AsyncDisposable {
    * synced.
    *
    * With `copies`, the file also contains all shards, but each at its own point in time: see `consistency` in the result.
-   * This process copies the shards that it lacks one after another. It rejects with `NO_QUORUM` if one has no majority.
+   * This process copies the shards that it lacks one after another. It rejects with `NO_QUORUM` if one has no majority,
+   * unless `stale` is set.
    *
    * @throws TypeError or RangeError at once, if the path is invalid, or for an unknown option or version.
    * @throws HoldfastError `IO`; `CLOSED`, also if the store is closed meanwhile; `ERR` for a key that the RDB

@@ -164,6 +164,8 @@ export interface Spread {
    * its data in milliseconds, or `undefined` without calling `work` if this process lacks the shard.
    */
   ifHeld(shard: number, work: () => Promise<unknown>): Promise<number | undefined>;
+  /** Whether this process is connected to the leader of a shard, or to a majority of its voters. */
+  hasMajority(shard: number): Promise<boolean>;
 }
 
 /**

@@ -10,7 +10,8 @@ import { ShardVisits } from './shard-visits.js';
 export interface StoreSaveOptions extends Omit<SaveOptions, 'aux' | 'exact'> {
   /**
    * Only with `copies`: saves the shards that this process holds as they are, also without a majority. They can lack the
-   * last writes. The other shards still need their leaders. Default: false.
+   * last writes. It copies the other shards from their leaders, and leaves out those without a majority: see
+   * `missingShards` in the result. Default: false.
    */
   stale?: boolean | undefined;
 }

@@ -1,7 +1,8 @@
 /** Saves a cluster with spread data: writes a temporary file for each shard, and joins them. */
 import { resolve } from 'node:path';
+import { codeOf } from '../kinds.js';
 import { native } from '../native/addon.js';
-import { consistencyOf, PER_SHARD_FIELD } from '../rdb/consistency.js';
+import { consistencyOf, missingShardsField, PER_SHARD_FIELD } from '../rdb/consistency.js';
 import { fileFailure, Output } from '../rdb/output.js';
 import { DEFAULT_RDB_VERSION, saveSnapshot, takeSnapshot } from '../rdb/save.js';
 import { joinFiles } from '../rdb-tools/join.js';
@@ -12,7 +13,8 @@ import { checkCopyIsComplete } from './upstream-status.js';
 /**
  * Writes all shards to one RDB file. It appears at `path` when it is complete and synced. A failure leaves no file.
  *
- * @throws HoldfastError as `Store.save`; `NO_QUORUM` or `TIMEOUT` with the shard that cannot be copied.
+ * @throws HoldfastError as `Store.save`; `NO_QUORUM` or `TIMEOUT` with the shard that cannot be copied. With `stale`, the
+ * file lacks a shard without a majority instead, and names it.
  */
 export async function saveInTurn(
   visits: ShardVisits,
@@ -27,6 +29,7 @@ export async function saveInTurn(
   const parts: Output[] = [];
   try {
     let stalenessMs = 0;
+    const missing: number[] = [];
     // The join counts as much as one shard.
     const steps = keyspaces.length + 1;
     for (const [shard, keyspace] of keyspaces.entries()) {
@@ -34,12 +37,14 @@ export async function saveInTurn(
       parts.push(file);
       const part = { shard, keyspace, path: file.temporary };
       const onShard = (done: number) => onProgress?.((shard + done) / steps, 1);
-      stalenessMs = Math.max(stalenessMs, await saveShard(visits, part, { ...options, onProgress: onShard }));
+      const ageMs = await saveShard(visits, part, { ...options, onProgress: onShard });
+      if (ageMs === undefined) missing.push(shard);
+      else stalenessMs = Math.max(stalenessMs, ageMs);
     }
-    const aux = [PER_SHARD_FIELD];
+    const aux = [PER_SHARD_FIELD, ...(missing.length > 0 ? [missingShardsField(missing)] : [])];
     const formats = [{ format: 'REDIS', version }] as const;
     const joining = { aux, areShards: true, ...(signal && { signal }) };
-    const paths = parts.map(({ temporary }) => temporary);
+    const paths = parts.filter((_, shard) => !missing.includes(shard)).map(({ temporary }) => temporary);
     const { keys, bytes } = await joinFiles(paths, formats, output.temporary, joining).catch((error) => {
       signal?.throwIfAborted();
       throw fileFailure(error, path);
@@ -61,8 +66,15 @@ interface Part {
   readonly path: string;
 }
 
-/** Writes the file of one shard. Returns the greatest possible age of its data in milliseconds. */
-async function saveShard(visits: ShardVisits, part: Part, options: StoreSaveOptions): Promise<number> {
+/**
+ * Writes the file of one shard. Returns the greatest possible age of its data in milliseconds, or undefined if a stale save
+ * cannot get the shard.
+ */
+async function saveShard(
+  visits: ShardVisits,
+  part: Part,
+  options: StoreSaveOptions,
+): Promise<number | undefined> {
   const { shard, keyspace, path } = part;
   const { onProgress, signal, stale, version = DEFAULT_RDB_VERSION, compress = true } = options;
   const take = () => {
@@ -80,6 +92,14 @@ async function saveShard(visits: ShardVisits, part: Part, options: StoreSaveOpti
   const write = () =>
     saveSnapshot([keyspace], take, { ...(onProgress && { onProgress }), ...(signal && { signal }) });
   const ageMs = stale ? await visits.spread.ifHeld(shard, write) : undefined;
-  if (ageMs === undefined) await visits.borrow(shard, write, signal);
-  return Math.ceil(ageMs ?? 0);
+  if (ageMs !== undefined) return Math.ceil(ageMs);
+  // The attempt to borrow such a shard would fail only after `timeoutMs`, and many shards can be lost together.
+  if (stale && !(await visits.spread.hasMajority(shard))) return undefined;
+  try {
+    await visits.borrow(shard, write, signal);
+    return 0;
+  } catch (error) {
+    if (stale && codeOf(error) === 'NO_QUORUM') return undefined;
+    throw error;
+  }
 }

@@ -1,7 +1,15 @@
-/** Marks backups in which each shard has its own point in time. */
+/** Marks backups in which each shard has its own point in time, or which lack shards. */
 
 /** The AUX field of such a file, with its value. */
 export const PER_SHARD_FIELD = ['holdfast-consistency', 'per-shard'] as const;
+
+/** The name of the AUX field that lists the shards which a file lacks. */
+export const MISSING_SHARDS = 'holdfast-missing-shards';
+
+/** Returns the AUX field of a file that lacks these shards. Without it, the file could be taken for a complete backup. */
+export function missingShardsField(shards: readonly number[]): readonly [string, string] {
+  return [MISSING_SHARDS, shards.join()];
+}
 
 /** The part of a result that describes at which points in time a backup was taken. */
 export interface Consistency {
@@ -10,10 +18,20 @@ export interface Consistency {
    * contain a later write to one shard and lack an earlier write to another one. Missing for other stores.
    */
   readonly consistency?: 'per-shard';
+  /**
+   * Only with `copies` and the option `stale`: the shards whose keys are **not in the file**, because the process lacks them
+   * and they have no majority. Missing if the file has all shards.
+   */
+  readonly missingShards?: readonly number[];
 }
 
 /** Returns what the AUX fields of a file state about its consistency. */
 export function consistencyOf(aux: readonly (readonly [string, string])[]): Consistency {
   const [name, consistency] = PER_SHARD_FIELD;
-  return aux.some(([other, value]) => other === name && value === consistency) ? { consistency } : {};
+  const fields = new Map(aux);
+  const missingShards = fields.get(MISSING_SHARDS)?.split(',').map(Number);
+  return {
+    ...(fields.get(name) === consistency && { consistency }),
+    ...(missingShards && { missingShards }),
+  };
 }

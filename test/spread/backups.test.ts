@@ -15,6 +15,7 @@ import {
   heldShards,
   openGuest,
   openSpread,
+  shardOf,
   startSpare,
   tagOf,
 } from '../support/spread.js';
@@ -117,18 +118,18 @@ describe('backups with spread data, during failures and moves', { timeout: 120_0
     await closing;
   });
 
-  it('names a shard without a majority, and saves it with stale where it is held', async () => {
+  it('names a shard without a majority, and saves with stale what a process holds', async () => {
     using dir = temporaryDirectory();
     const options = { ...SMALL, shards: 2, copies: 2, resp: { port: 0 } };
     await using cluster = await openSpread(options);
     await fill(cluster.store('a'));
     const [survivor = '', lost = ''] = (await cluster.store('a').status()).shards[1]?.copies ?? [];
-    await using guest = await openGuest(cluster, { timeoutMs: 3_000 });
+    await using guest = await openGuest(cluster, { timeoutMs: 3_000, resp: { port: 0 } });
     await cluster.store(survivor).digest();
     await cluster.stop(lost);
     await vi.waitFor(async () => expect((await guest.status()).shards[1]?.leader).toBeUndefined(), LONG);
     const path = join(dir.path, 'all.rdb');
-    await expect(guest.save(path, { stale: true })).rejects.toMatchObject({
+    await expect(guest.save(path)).rejects.toMatchObject({
       code: 'NO_QUORUM',
       message: expect.stringContaining('shard 1 (on '),
     });
@@ -136,6 +137,15 @@ describe('backups with spread data, during failures and moves', { timeout: 120_0
     const report = await backupRdb(cluster.respAddress(survivor), path, { stale: true });
     expect(report).toMatchObject({ keys: KEYS.length, consistency: 'per-shard' });
     expect(report.stalenessMs).toBeGreaterThan(0);
+    expect(report).not.toHaveProperty('missingShards');
+
+    const held = KEYS.filter((key) => shardOf(key, 2) === 0);
+    expect(await guest.save(path, { stale: true })).toMatchObject({ keys: held.length, missingShards: [1] });
+    await using single = await open();
+    expect(await single.load(path)).toMatchObject({ keys: held.length });
+    const from = `127.0.0.1:${guest.respAddress?.port}`;
+    const { stdout } = await run(['rdb', 'backup', path, '--stale', '--from', from]);
+    expect(stdout).toMatch(/NOT in the file\W+1\b/);
   });
 });
 

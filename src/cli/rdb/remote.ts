@@ -239,13 +239,14 @@ function renderRestore(report: RestoreReport): string {
 }
 
 function renderBackup(report: BackupReport): string {
-  const { keys, bytes, sources, checksum, consistency, stalenessMs, durationMs } = report;
+  const { keys, bytes, sources, checksum, consistency, missingShards, stalenessMs, durationMs } = report;
   const rows = [
     ['keys', keys],
     ['bytes', bytes],
     ['checksum', checksum],
     ...(sources > 1 ? [['masters', sources]] : []),
     ...(consistency === undefined ? [] : [['consistent', 'for each shard, not across shards']]),
+    ...(missingShards === undefined ? [] : [['shards that are NOT in the file', missingShards.join(', ')]]),
     ...(stalenessMs === undefined ? [] : [['greatest age', `${(stalenessMs / 1000).toFixed(1)} s`]]),
   ];
   return `${tableOf(rows)}\nin ${(durationMs / 1000).toFixed(1)} s`;

@@ -57,6 +57,7 @@ export function spreadOf(
         peer.borrow(shard, -1);
       }
     },
+    hasMajority: async (shard) => (await peer.status())[shard]?.hasMajority === true,
     async ifHeld(shard, work) {
       peer.borrow(shard, 1);
       try {

@@ -104,6 +104,7 @@ export interface BackupRdbOptions extends RemoteOptions {
   version?: number;
   /**
    * Saves the data that the peer has, also without a majority. It can lack the last writes: see `stalenessMs` in the result.
+   * With `copies`, it can also lack shards: see `missingShards`.
    * Only for stores. Default: false, so the backup has every write that was acknowledged before the call.
    */
   stale?: boolean | undefined;

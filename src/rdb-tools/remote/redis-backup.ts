@@ -1,6 +1,6 @@
 /** Takes a backup of a holdfast peer, of a Redis server, or of all masters of a Redis Cluster as a single file. */
 import { HoldfastError } from '../../errors.js';
-import { PER_SHARD_FIELD } from '../../rdb/consistency.js';
+import { MISSING_SHARDS, PER_SHARD_FIELD } from '../../rdb/consistency.js';
 import type { Output } from '../../rdb/output.js';
 import type { ReachOptions } from '../../redis-client/byte-source.js';
 import { type RedisAddress, redisLabel, serverAt } from '../../redis-client/redis-address.js';
@@ -107,6 +107,7 @@ const KEPT_AUX: ReadonlySet<string> = new Set([
   'redis-bits',
   'aof-base',
   PER_SHARD_FIELD[0],
+  MISSING_SHARDS,
 ]);
 
 /** Throws if slots have moved during the backup. Their keys could be in two files or in none. */
