@@ -40,6 +40,19 @@ export function isBase({ kind }: Step): boolean {
   return kind === 'snapshot' || kind === 'empty';
 }
 
+/** A part of the history in which the state after each entry can be restored. */
+export interface Span {
+  /** The oldest first, which is a snapshot or an empty start. */
+  readonly steps: readonly Step[];
+  /** The state after the last step. */
+  readonly tip: RestorePoint;
+}
+
+/** Returns a limit that no state of a timeline passes. */
+function endOf(timeline: number): RestorePoint {
+  return { timeline, end: { term: Number.MAX_VALUE, index: 0 }, index: Number.MAX_VALUE };
+}
+
 const keyOf = ({ term, index }: SnapshotMark): string => `${term}-${index}`;
 
 /** What has been listed of one timeline. */
@@ -123,16 +136,54 @@ export class ShardHistory {
   }
 
   /** Returns the newest state of a timeline that has all of its objects, or undefined if there is none. */
-  async newestRestorable(number: number): Promise<RestorePoint | undefined> {
+  newestRestorable(number: number): Promise<RestorePoint | undefined> {
+    return this.#restorableUpTo(endOf(number));
+  }
+
+  /**
+   * Yields all that can be restored up to the end of a timeline, the newest span first. A span begins at a snapshot whose
+   * predecessor is missing. Before that gap, the history continues with the best object that has a lower mark, or else in
+   * the parent. A timeline that begins with snapshots has no parent.
+   */
+  async *spans(number: number): AsyncGenerator<Span> {
+    for (let limit: RestorePoint | undefined = endOf(number); limit !== undefined; ) {
+      const tip: RestorePoint | undefined = await this.#restorableUpTo(limit);
+      if (tip === undefined) {
+        const { start }: Timeline = (await this.#list(limit.timeline)).timeline;
+        limit = typeof start === 'string' ? undefined : start.points[this.shard];
+        continue;
+      }
+      const chain: Step[] = [];
+      for await (const step of this.backwards(tip)) chain.push(step);
+      const steps = chain.slice(0, chain.findLastIndex(isBase) + 1).reverse();
+      yield { steps, tip };
+      const [base] = steps;
+      if (base?.kind !== 'snapshot') return;
+      limit = { ...endOf(base.timeline), end: { term: base.end.term, index: base.end.index - 1 } };
+    }
+  }
+
+  /** Returns the log objects of a timeline whose predecessor is missing. An outage of the archive leaves none of these. */
+  async orphans(number: number): Promise<LogObject[]> {
+    const ends = new Set((await this.#ends(number)).map(keyOf));
+    return (await this.#list(number)).logs.filter(({ from }) => !ends.has(keyOf(from)));
+  }
+
+  /** Returns the start of a timeline and the ends of its objects, in their order. */
+  async #ends(number: number): Promise<SnapshotMark[]> {
     const first = startOf((await this.#list(number)).timeline, this.shard);
-    const ends = [...(first === undefined ? [] : [first]), ...(await this.all(number)).map(({ end }) => end)];
+    return [...(first === undefined ? [] : [first]), ...(await this.all(number)).map(({ end }) => end)];
+  }
+
+  async #restorableUpTo(limit: RestorePoint): Promise<RestorePoint | undefined> {
+    const { timeline } = limit;
     const broken = new Set<string>();
-    for (const end of ends.reverse()) {
-      if (broken.has(keyOf(end))) continue;
-      const point = { timeline: number, end, index: end.index };
+    for (const end of (await this.#ends(timeline)).reverse()) {
+      if (broken.has(keyOf(end)) || compareMarks(end, limit.end) > 0) continue;
+      const point = { timeline, end, index: Math.min(end.index, limit.index) };
       for await (const step of this.backwards(point)) {
         if (isBase(step)) return point;
-        if (step.kind === 'log' && step.timeline === number) broken.add(keyOf(step.end));
+        if (step.kind === 'log' && step.timeline === timeline) broken.add(keyOf(step.end));
       }
     }
     return undefined;

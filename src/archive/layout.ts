@@ -122,6 +122,7 @@ const shardOf = ({ timeline, shard }: Place): string => `${historyOf(timeline)}s
 export const folders = {
   timelines: 'timelines/',
   probes: 'probes/',
+  history: historyOf,
   status: (timeline: number) => `${historyOf(timeline)}status/`,
   log: (place: Place) => `${shardOf(place)}log/`,
   snapshots: (place: Place) => `${shardOf(place)}snapshots/`,

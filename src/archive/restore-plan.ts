@@ -33,14 +33,23 @@ export async function newestState(
   const points: RestorePoint[] = [];
   for (let shard = 0; shard < timeline.shards; shard++) {
     const history = new ShardHistory(objects, shard);
-    const tip = await history.tip(timeline.number);
-    const { archived, due } = status?.shards[shard] ?? {};
-    const reaches = tip !== undefined && compareMarks(tip.end, newestMark(archived, due)) >= 0;
-    if (!reaches || (await history.stepsTo(tip)) === undefined)
-      throw await incomplete(objects, history, timeline);
+    const tip = await completeTip(history, timeline.number, status);
+    if (tip === undefined) throw await incomplete(objects, history, timeline);
     points.push(tip);
   }
   return startAt(points, status);
+}
+
+/** B6: returns the newest state of a shard, or undefined if it lacks an object or an entry that `status` demands. */
+export async function completeTip(
+  history: ShardHistory,
+  timeline: number,
+  status: OwnerStatus | undefined,
+): Promise<RestorePoint | undefined> {
+  const tip = await history.tip(timeline);
+  const { archived, due } = status?.shards[history.shard] ?? {};
+  const reaches = tip !== undefined && compareMarks(tip.end, newestMark(archived, due)) >= 0;
+  return reaches && (await history.stepsTo(tip)) !== undefined ? tip : undefined;
 }
 
 /**

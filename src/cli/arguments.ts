@@ -30,9 +30,13 @@ export function wordList(text: string): string[] {
   return text.split(',').flatMap((word) => word.trim() || []);
 }
 
-/** Log entries as `shard:index,...`, at most one for each shard. A single `index` belongs to shard 0. */
-export function entryList(text: string): Map<number, number> {
-  const indexes = new Map<number, number>();
+/**
+ * Log entries as `shard:index,...`, at most one for each shard. A single `index` belongs to shard 0.
+ *
+ * @param previous - The result for the same flag, if that is repeated.
+ */
+export function entryList(text: string, previous?: ReadonlyMap<number, number>): Map<number, number> {
+  const indexes = new Map(previous);
   for (const part of text.split(',')) {
     const [, shard = '0', index] = /^(?:(\d{1,4}):)?([1-9]\d{0,14})$/.exec(part) ?? [];
     if (index === undefined)
@@ -41,6 +45,18 @@ export function entryList(text: string): Map<number, number> {
     indexes.set(Number(shard), Number(index));
   }
   return indexes;
+}
+
+/** A time of ISO 8601, as Unix milliseconds. The zone is required, because the shell of a server seldom has that of its user. */
+export function time(text: string): number {
+  const [, day, clock, zone] =
+    /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(Z|[+-]\d\d:\d\d)$/.exec(text) ?? [];
+  const ms = Date.parse(`${day}T${clock}${zone}`);
+  // `Date` turns February 30 into a day of March.
+  if (!Number.isNaN(ms) && new Date(`${day}T00:00Z`).toISOString().startsWith(`${day}`)) return ms;
+  throw new InvalidArgumentError(
+    'It must be a time with its zone, such as 2026-03-01T14:30:00Z or 2026-03-01T15:30:00+01:00.',
+  );
 }
 
 /** A number of seconds, which may have a fraction. */

@@ -5,6 +5,7 @@ import { withoutCredentials } from '../errors.js';
 import { limits } from '../limits.js';
 import { limitList, peerList } from '../options/syntax.js';
 import { address, addresses, entryList, parserOf, port, seconds, wholeNumber } from './arguments.js';
+import { backups } from './backups/program.js';
 import { withCredentials } from './credentials.js';
 import type { DemoCommandOptions } from './demo/command.js';
 import { dev } from './dev/program.js';
@@ -299,7 +300,7 @@ export function program(finish: Finish): Command {
       'after',
       `${examples('holdfast demo', 'holdfast dev')}\n\nExit codes: 0 fine, 1 failed, 2 wrong usage, 128 + n ended by signal n.`,
     );
-  for (const command of [demo, dev, serve, exec, status, members, upgrade, recover, rdb])
+  for (const command of [demo, dev, serve, exec, status, members, upgrade, recover, backups, rdb])
     root.addCommand(command(finish));
   const all = [root, ...root.commands, ...root.commands.flatMap((command) => command.commands)];
   for (const command of all) {

@@ -1,7 +1,7 @@
 /** `holdfast recover`: makes a new cluster of one surviving peer, or of a backup. */
 import { renameSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { type ListedEntry, lastEntries } from '../cluster/members/log-listing.js';
+import { lastEntries } from '../cluster/members/log-listing.js';
 import { type RecoverOptions, recoverCluster, refuseMajority } from '../cluster/members/recover.js';
 import { HoldfastError } from '../errors.js';
 import { DirectoryLock } from '../log/directory-lock.js';
@@ -12,7 +12,7 @@ import { open } from '../open/open.js';
 import { mkdirPrivateSync } from '../private-files.js';
 import { type CredentialFlags, readCredentials } from './credentials.js';
 import { printLine } from './output.js';
-import { tableOf } from './table.js';
+import { entryTable, tableOf } from './table.js';
 
 /** Options of `holdfast recover`. */
 export interface RecoverCommandOptions extends CredentialFlags {
@@ -57,13 +57,6 @@ async function ofSurvivor(peer: RecoverOptions): Promise<string> {
   });
   const table = tableOf(rows, { head: ['shard', 'last entry', 'written'] });
   return `${table}\nWrites that ${peer.name} did not receive before it stopped are lost.`;
-}
-
-function entryTable(entries: readonly ListedEntry[]): string {
-  const rows = entries.map(({ shard, index, writtenAt, requests, examples }) => {
-    return [`${shard}:${index}`, writtenAt.toISOString(), requests, examples.join('\n')];
-  });
-  return tableOf(rows, { head: ['shard:index', 'written', 'requests', 'for example'] });
 }
 
 async function ofBackup(

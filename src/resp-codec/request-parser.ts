@@ -33,12 +33,18 @@ const ANY_SIZE: SizeLimits = { respBulkBytesMax: Infinity, respRequestBytesMax: 
  * for a large collection in an RDB file can exceed them.
  */
 export function decodeArguments(resp: Buffer): Buffer[] {
+  const [all = [], ...others] = decodeCommands(resp);
+  for (const argv of others) for (const argument of argv) all.push(argument);
+  return all;
+}
+
+/** Like {@link decodeArguments}, but returns the arguments of each command separately. */
+export function decodeCommands(resp: Buffer): Buffer[][] {
   const parser = new RequestParser(ANY_SIZE);
   parser.push(resp);
-  const all = parser.next() ?? [];
-  for (let argv = parser.next(); argv !== undefined; argv = parser.next())
-    for (const argument of argv) all.push(argument);
-  return all;
+  const commands: Buffer[][] = [];
+  for (let argv = parser.next(); argv !== undefined; argv = parser.next()) commands.push(argv);
+  return commands;
 }
 
 /** The parser of a connection. */

@@ -19,6 +19,8 @@ describe('help', () => {
     ['serve'],
     ['exec'],
     ['status'],
+    ['backups'],
+    ['backups rewind'],
     ['rdb'],
     ['rdb json'],
     ['rdb inspect'],
@@ -58,6 +60,15 @@ describe('help', () => {
 describe('wrong usage', () => {
   it.each<[string, string[], string]>([
     ['an unknown command', ['restore'], "unknown command 'restore'"],
+    ['backups without an archive', ['backups', 'list'], 'or in HOLDFAST_BACKUP_TO'],
+    ['a rewind without a moment', ['backups', 'rewind', '.'], '--at, --before or --latest'],
+    ['a time without a zone', ['backups', 'rewind', '.', '--at', '2026-03-01T14:30:00'], 'with its zone'],
+    ['a day that does not exist', ['backups', 'rewind', '.', '--at', '2026-02-30T14:30Z'], 'must be a time'],
+    [
+      'two entries of a shard',
+      ['backups', 'rewind', '.', '--before', '1:5', '--before', '1:6'],
+      'given twice',
+    ],
     ['an unknown option', ['demo', '--shard', '3'], "unknown option '--shard' (Did you mean --shards?)"],
     ['an argument too many', ['rdb', 'inspect', 'one', 'two'], 'too many arguments'],
     ['a missing argument', ['rdb', 'json'], "missing required argument 'file'"],

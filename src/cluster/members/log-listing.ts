@@ -8,7 +8,7 @@ import { readFounding, shardDirectory } from '../../log/identity.js';
 import { recoverLog } from '../../log/log-recovery.js';
 import { readWatermark } from '../../log/log-watermark.js';
 import type { Entry } from '../../raft/types.js';
-import { decodeArguments } from '../../resp-codec/request-parser.js';
+import { decodeArguments, decodeCommands } from '../../resp-codec/request-parser.js';
 import { requestsOf, timeOf } from '../entry-payload.js';
 
 /** Number of different commands that are shown for an entry, and characters for each of them. */
@@ -58,11 +58,32 @@ export function lastEntries(dir: string, count: number): ListedEntry[] {
 /** Describes those of `entries` that contain requests of callers. */
 export function listEntries(shard: number, entries: readonly Entry[]): ListedEntry[] {
   return entries.flatMap(({ index, kind, data }) => {
-    const requests = kind === 'configuration' ? [] : requestsOf(data);
-    if (requests.length === 0) return [];
-    const writtenAt = new Date(timeOf(data)?.wallMs ?? 0);
-    return [{ shard, index, writtenAt, requests: requests.length, examples: examplesOf(requests) }];
+    return (kind === 'configuration' ? undefined : listEntry(shard, index, data)) ?? [];
   });
+}
+
+/**
+ * Describes the entry with this payload. Returns undefined if it has no request of a caller.
+ *
+ * @param command - Only requests with this command count as a match and as an example, also if it is in a transaction.
+ */
+export function listEntry(
+  shard: number,
+  index: number,
+  payload: Uint8Array,
+  command?: string,
+): ListedEntry | undefined {
+  const requests = requestsOf(payload);
+  const wanted = command?.toUpperCase();
+  const hasCommand = (request: Buffer) => decodeCommands(request).some((argv) => nameOf(argv) === wanted);
+  const matches = wanted === undefined ? requests : requests.filter(hasCommand);
+  if (matches.length === 0) return undefined;
+  const writtenAt = new Date(timeOf(payload)?.wallMs ?? 0);
+  return { shard, index, writtenAt, requests: requests.length, examples: examplesOf(matches) };
+}
+
+function nameOf(argv: readonly Buffer[]): string {
+  return textOf(argv.slice(0, 1)).toUpperCase();
 }
 
 /**
@@ -73,7 +94,7 @@ function examplesOf(requests: readonly Buffer[]): string[] {
   const byName = new Map<string, { readonly argv: readonly Buffer[]; count: number }>();
   for (const request of requests) {
     const argv = decodeArguments(request);
-    const name = textOf(argv.slice(0, 1)).toUpperCase();
+    const name = nameOf(argv);
     const found = byName.get(name) ?? { argv, count: 0 };
     found.count++;
     byName.set(name, found);

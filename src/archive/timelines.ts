@@ -1,0 +1,90 @@
+/** The timelines of an archive as an operator sees them, and the two changes that an operator can make (rules B4 and B5). */
+import type { RestorePoint } from '../log/archive-origin.js';
+import { ShardHistory } from './history.js';
+import { folders, names, newestMark, numbered, type Timeline } from './layout.js';
+import { archiveError, type Objects, type StoredStatus } from './objects.js';
+import { startAt } from './restore-plan.js';
+
+/** A timeline with the time at which it began, by the clock of the storage, and the last sign of life of its owner. */
+export interface StoredTimeline {
+  readonly timeline: Timeline;
+  readonly storedAtMs: number;
+  readonly status: StoredStatus | undefined;
+}
+
+/** All timelines of an archive, as they were when it was read. */
+export class Timelines {
+  readonly objects: Objects;
+  /** The oldest first. */
+  readonly all: readonly StoredTimeline[];
+  readonly present: StoredTimeline;
+
+  private constructor(objects: Objects, all: readonly StoredTimeline[], present: StoredTimeline) {
+    this.objects = objects;
+    this.all = all;
+    this.present = present;
+  }
+
+  /** @throws HoldfastError `ARCHIVE` if the archive has no timeline. */
+  static async read(objects: Objects): Promise<Timelines> {
+    const all: StoredTimeline[] = [];
+    for (const { number, storedAtMs } of numbered(await objects.storage.list(folders.timelines))) {
+      // A running owner can replace its status between the listing and the download, but not twice in a row.
+      const status = await objects.newestStatus(number).catch(() => objects.newestStatus(number));
+      all.push({ timeline: await objects.timeline(number), storedAtMs, status });
+    }
+    const present = all.at(-1);
+    if (present === undefined)
+      throw archiveError(`${objects.to} contains no backups yet. Check its spelling`);
+    return new Timelines(objects, all, present);
+  }
+
+  /** Returns the timeline with this number, or the present one for undefined. */
+  get(number = this.present.timeline.number): StoredTimeline {
+    const found = this.all.find(({ timeline }) => timeline.number === number);
+    if (found !== undefined) return found;
+    throw archiveError(`${this.objects.to} has no timeline ${number}. See \`holdfast backups list\``);
+  }
+
+  /** Returns a new history for each shard of a timeline. */
+  historiesOf({ shards }: Timeline): ShardHistory[] {
+    return Array.from({ length: shards }, (_, shard) => new ShardHistory(this.objects, shard));
+  }
+
+  /**
+   * Stores the next timeline, which begins at `points` and has no owner, so that the next empty cluster restores it at once.
+   * The previous owner stops its uploads when it sees that.
+   *
+   * @param points - A restorable state of each shard, all from the history of one timeline.
+   */
+  async rewind(points: readonly RestorePoint[]): Promise<Timeline> {
+    const { timeline, status } = this.get(Math.max(...points.map((point) => point.timeline)));
+    const { shards, limits, version, hashSecret, logId } = timeline;
+    const number = this.present.timeline.number + 1;
+    const start = startAt(points, status, await this.#highestTerm());
+    const next = { number, start, version, shards, limits, hashSecret, logId };
+    if (await this.objects.putJson(names.timeline(number), next)) return next;
+    throw archiveError(
+      `somebody else has just begun timeline ${number} of ${this.objects.to}, so nothing was changed. See \`holdfast backups list\``,
+    );
+  }
+
+  /** Clients may remember positions from any timeline, also from one that was given up (rule P5). */
+  async #highestTerm(): Promise<number> {
+    let highest = newestMark();
+    for (const { timeline, status } of this.all) {
+      for (const history of this.historiesOf(timeline)) {
+        const tip = await history.tip(timeline.number);
+        highest = newestMark(highest, tip?.end, status?.shards[history.shard]?.applied);
+      }
+    }
+    return highest.term;
+  }
+
+  /** Allows a cluster to begin the next timeline with snapshots of its own data. Returns the number of that timeline. */
+  async grant(clusterId: string): Promise<number> {
+    const number = this.present.timeline.number + 1;
+    await this.objects.putJson(names.grant(number, clusterId), {});
+    return number;
+  }
+}

@@ -1,0 +1,122 @@
+/** `holdfast backups export`, `verify`, `rewind` and `take-over`. Each resolves to its exit code. */
+import { ArchivedShard } from '../../cluster/backup/tools/archived-shard.js';
+import { exportFile } from '../../cluster/backup/tools/export.js';
+import { type Moment, type Position, positionsAt, timeText } from '../../cluster/backup/tools/moments.js';
+import { Verification } from '../../cluster/backup/tools/verify.js';
+import { systemIo } from '../../cluster/worker/platform.js';
+import { EXIT } from '../failure.js';
+import { printLine } from '../output.js';
+import { printable } from '../printable.js';
+import { counted } from '../rdb/run.js';
+import { tableOf } from '../table.js';
+import { type ArchiveFlags, mayRun, withArchive } from './run.js';
+
+/** The flags that name a moment. */
+export interface MomentFlags extends ArchiveFlags {
+  at?: number;
+  before?: ReadonlyMap<number, number>;
+}
+
+function momentOf({ at, before }: MomentFlags): Moment | undefined {
+  return at === undefined ? before && { before } : { atMs: at };
+}
+
+/** Shows where each shard ends, and the next write, so that the operator can check the moment. */
+async function positionTable(positions: readonly Position[]): Promise<string> {
+  const rows: (string | number)[][] = [];
+  for (const { shard, point, wallMs } of positions) {
+    const next = await shard.firstAfter(point);
+    const nextText = next && [
+      `${next.shard}:${next.index} at ${next.writtenAt.toISOString()}`,
+      ...next.examples,
+    ];
+    const written = wallMs === undefined ? '' : timeText(wallMs);
+    rows.push([shard.shard, point.timeline, point.index, written, nextText?.join('\n') ?? '']);
+  }
+  return tableOf(rows, {
+    head: ['shard', 'timeline', 'last entry', 'written', 'first entry that is left out'],
+  });
+}
+
+/** Writes a moment as an RDB file. */
+export async function exportCommand(
+  archive: string | undefined,
+  file: string,
+  flags: MomentFlags,
+): Promise<number> {
+  const lines = await withArchive('exporting', archive, flags, async (timelines, watched) => {
+    const positions = await positionsAt(
+      ArchivedShard.allOf(timelines, flags.timeline),
+      momentOf(flags) ?? 'newest',
+    );
+    const table = await positionTable(positions);
+    const get = (name: string) => timelines.objects.get(name);
+    const { keys, bytes, version } = await exportFile(positions, file, { io: systemIo, get }, watched);
+    return [
+      table,
+      `Wrote ${counted(keys, 'key')} to ${file}: ${counted(bytes, 'byte')} of RDB version ${version}.`,
+    ];
+  });
+  printLine(lines.join('\n'));
+  return EXIT.fine;
+}
+
+/** Prints each problem of the archive on a line of its own. */
+export async function verifyCommand(archive: string | undefined, flags: ArchiveFlags): Promise<number> {
+  const { objects, snapshots, problems } = await withArchive(
+    'verifying',
+    archive,
+    flags,
+    (timelines, watched) =>
+      new Verification(timelines, systemIo, watched).run(ArchivedShard.allOf(timelines, flags.timeline)),
+  );
+  for (const problem of problems) printLine(printable(problem));
+  const verdict = problems.length === 0 ? 'sound' : `damaged, with ${counted(problems.length, 'problem')}`;
+  printLine(
+    `${verdict}: ${counted(objects, 'object')} with a right checksum, ${counted(snapshots, 'snapshot')} equal to the replay`,
+  );
+  return problems.length === 0 ? EXIT.fine : EXIT.failed;
+}
+
+/** Begins a timeline at a moment, and prints what is given up. */
+export async function rewindCommand(archive: string | undefined, flags: MomentFlags): Promise<number> {
+  const lines = await withArchive('rewinding', archive, flags, async (timelines, { signal }) => {
+    const positions = await positionsAt(
+      ArchivedShard.allOf(timelines, flags.timeline),
+      momentOf(flags) ?? 'latest',
+    );
+    const table = await positionTable(positions);
+    signal.throwIfAborted();
+    const { number } = await timelines.rewind(positions.map(({ point }) => point));
+    const running =
+      'The cluster that has owned the archive may still run. From now on, its writes are not archived.';
+    return [
+      table,
+      `Timeline ${number} begins with this state. All later writes are given up.`,
+      `To undo that within the retention, run: holdfast backups rewind ${timelines.objects.to} --timeline ${number - 1} --latest`,
+      ...(mayRun(timelines.present) ? [running] : []),
+      'Now stop all peers, and then start them with empty directories. They restore this state.',
+    ];
+  });
+  printLine(lines.join('\n'));
+  return EXIT.fine;
+}
+
+/** Allows a cluster to begin the next timeline. */
+export async function takeOverCommand(
+  archive: string | undefined,
+  flags: ArchiveFlags & { cluster: string },
+): Promise<number> {
+  const lines = await withArchive('reading', archive, flags, async (timelines) => {
+    const number = await timelines.grant(flags.cluster);
+    const { clusterId = flags.cluster } = timelines.present.timeline.owner ?? {};
+    const isDisplaced = clusterId !== flags.cluster && mayRun(timelines.present);
+    return [
+      `Cluster ${flags.cluster} may now begin timeline ${number}, with snapshots of its data.`,
+      ...(isDisplaced ? [`Cluster ${clusterId} may still run. Its writes are then no longer archived.`] : []),
+      'A running cluster does so within three upload intervals. Check that with `holdfast backups list`.',
+    ];
+  });
+  printLine(lines.join('\n'));
+  return EXIT.fine;
+}

@@ -1,0 +1,91 @@
+/** `holdfast backups list`: shows what an archive can restore, or searches its log. */
+import { folders } from '../../archive/layout.js';
+import type { StoredTimeline, Timelines } from '../../archive/timelines.js';
+import { ArchivedShard, type EntrySearch } from '../../cluster/backup/tools/archived-shard.js';
+import { timeText } from '../../cluster/backup/tools/moments.js';
+import type { ListedEntry } from '../../cluster/members/log-listing.js';
+import { EXIT } from '../failure.js';
+import { printLine } from '../output.js';
+import { printable } from '../printable.js';
+import { entryTable, tableOf } from '../table.js';
+import { type ArchiveFlags, mayRun, withArchive } from './run.js';
+
+/** The number of entries without `--count`. A search for a command ends at the first match, because it can read a week of log. */
+const COUNT = { withCommand: 1, otherwise: 5 } as const;
+
+/** Options of `holdfast backups list`. */
+export interface ListOptions extends ArchiveFlags {
+  command?: string;
+  around?: number;
+  count?: number;
+}
+
+/** Resolves to the exit code. */
+export async function listCommand(archive: string | undefined, options: ListOptions): Promise<number> {
+  const { command, around: aroundMs, timeline } = options;
+  const isSearch = (command ?? aroundMs ?? options.count) !== undefined;
+  const { count = command === undefined ? COUNT.otherwise : COUNT.withCommand } = options;
+  const text = await withArchive('reading', archive, options, (timelines) => {
+    const shards = ArchivedShard.allOf(timelines, timeline);
+    return isSearch ? searchText(shards, { command, aroundMs, count }) : overviewText(timelines, shards);
+  });
+  printLine(text);
+  return EXIT.fine;
+}
+
+async function searchText(shards: readonly ArchivedShard[], search: EntrySearch): Promise<string> {
+  const byShard: ListedEntry[][] = [];
+  for (const shard of shards) byShard.push(await shard.search(search));
+  const entries = byShard.flat().sort((left, right) => left.writtenAt.getTime() - right.writtenAt.getTime());
+  if (entries.length === 0) return 'No entry was found. An earlier timeline may have one: see --timeline.';
+  if (search.command === undefined) return entryTable(entries);
+  const last = byShard.flatMap((found) => found.slice(-1)).map(({ shard, index }) => `${shard}:${index}`);
+  return `${entryTable(entries)}\nThe state before the last of these entries in each shard is: --before ${last.join(',')}`;
+}
+
+async function overviewText(timelines: Timelines, shards: readonly ArchivedShard[]): Promise<string> {
+  const rows: (string | number)[][] = [];
+  for (const stored of timelines.all) {
+    const { number, shards: count } = stored.timeline;
+    const objects = await timelines.objects.storage.list(folders.history(number));
+    const bytes = objects.reduce((sum, object) => sum + object.bytes, 0);
+    const owner = ownerText(stored, stored === timelines.present);
+    rows.push([number, timeText(stored.storedAtMs), startText(stored), owner, count, bytes]);
+  }
+  const spans: (string | number)[][] = [];
+  for (const shard of shards) spans.push(...(await spanRows(shard)));
+  return [
+    tableOf(rows, { head: ['timeline', 'begun', 'with', 'owner', 'shards', 'bytes'] }),
+    `The history of timeline ${shards[0]?.end.timeline.number}:`,
+    tableOf(spans, { head: ['shard', 'from', 'until', 'state', 'last entry', 'snapshots'] }),
+  ].join('\n');
+}
+
+function startText({ timeline: { start, owner } }: StoredTimeline): string {
+  if (typeof start === 'string') return start === 'empty' ? 'no data' : 'snapshots';
+  const parent = Math.max(...start.points.map(({ timeline }) => timeline));
+  return `${owner === undefined ? 'rewind into' : 'restore of'} ${parent}`;
+}
+
+function ownerText(stored: StoredTimeline, isPresent: boolean): string {
+  const { timeline, status, storedAtMs } = stored;
+  if (timeline.owner === undefined) return 'none';
+  const state = status?.isClosed ? 'closed' : isPresent && mayRun(stored) ? 'running' : 'silent';
+  const peer = printable(status?.name ?? timeline.owner.name);
+  return `cluster ${timeline.owner.clusterId}\npeer ${peer}, ${state}\nlast seen ${timeText(status?.storedAtMs ?? storedAtMs)}`;
+}
+
+/** Returns the spans of a shard and the gaps between them, the oldest first. */
+async function spanRows(archived: ArchivedShard): Promise<(string | number)[][]> {
+  const { shard } = archived;
+  const text = (ms: number | undefined) => (ms === undefined ? '' : timeText(ms));
+  const spans = (await archived.spans()).toReversed();
+  const rows = spans.flatMap(({ steps, tip, fromMs, untilMs }, at) => {
+    const snapshots = steps.filter(({ kind }) => kind === 'snapshot').length;
+    const row = [shard, text(fromMs), text(untilMs), 'can be restored', `${shard}:${tip.index}`, snapshots];
+    const next = spans[at + 1];
+    return next === undefined ? [row] : [row, [shard, text(untilMs), text(next.fromMs), 'gap', '', '']];
+  });
+  if (await archived.isComplete()) return rows;
+  return [...rows, [shard, text(spans.at(-1)?.untilMs), '', 'writes are missing', '', '']];
+}

@@ -1,0 +1,155 @@
+/** Defines the commands of `holdfast backups`. */
+import { Command, InvalidArgumentError, Option } from 'commander';
+import { FLAGS, variableOf } from '../../options/flags.js';
+import { entryList, time, wholeNumber } from '../arguments.js';
+import { withFlags } from '../flags.js';
+import { examples, type Finish } from '../help.js';
+
+const TIMELINE_MAX = 99_999_999;
+const LISTED_MAX = 10_000;
+
+const ARCHIVE = `s3://bucket/prefix, or a directory (default: ${variableOf('--backup-to')})`;
+/** The flags of `serve` that select the server, with shorter names. They keep their variables. */
+const SERVER_FLAGS = FLAGS.filter(({ option }) => ['backup.endpoint', 'backup.region'].includes(option)).map(
+  (flag) => ({ ...flag, name: flag.name.replace('backup-', '') }),
+);
+
+const CONSISTENCY = `
+Each shard ends between two of its entries, so a command, a transaction or a
+script is there completely or not at all. Shards have no common order. Each is
+cut by the times in its own entries, which come from the clock of its leader
+and can be up to a second away from it. So the result can have a write to one
+shard and lack an earlier one to another shard, if they are closer than the
+difference of those clocks. The newest states of two shards can be two upload
+intervals apart.
+
+FLUSHALL is one entry in each shard, and each has its own time, so name all of
+them. "holdfast backups list --command FLUSHALL" prints that value of --before.
+`;
+
+function onArchive(name: string, description: string): Command {
+  return withFlags(new Command(name), SERVER_FLAGS).description(description).argument('[archive]', ARCHIVE);
+}
+
+function onTimeline(name: string, description: string): Command {
+  return onArchive(name, description).option(
+    '--timeline <n>',
+    'use the history up to the end of this timeline, as it was before a later rewind or restore (default: the present one)',
+    wholeNumber(1, TIMELINE_MAX),
+  );
+}
+
+function withMoment(command: Command): Command {
+  return command
+    .addOption(
+      new Option(
+        '--at <time>',
+        'in each shard, the state before the first entry with a later time; written with its zone, as 2026-03-01T14:30:00Z',
+      )
+        .argParser(time)
+        .conflicts('before'),
+    )
+    .option(
+      '--before <entries>',
+      'the state before these log entries, written as index or shard:index,...; other shards end before the time of the earliest one',
+      entryList,
+    )
+    .addHelpText('after', CONSISTENCY.trimEnd());
+}
+
+// Commands are imported when they run, so that `--help` does not load the addon.
+function list(finish: Finish): Command {
+  return onTimeline('list', 'show the timelines and the times that can be restored, or find log entries')
+    .option(
+      '--command <name>',
+      'show the last entries with this command; the calls inside a script are not seen',
+    )
+    .option('--around <time>', 'show the entries before and after this time', time)
+    .option(
+      '--count <n>',
+      'number of entries to show for each shard, and for each side of --around (default: 1 with --command, otherwise 5)',
+      wholeNumber(1, LISTED_MAX),
+    )
+    .addHelpText(
+      'after',
+      examples(
+        'holdfast backups list s3://orders-backups/production',
+        'holdfast backups list --command FLUSHALL',
+      ),
+    )
+    .action(async (archive, options) =>
+      finish(await (await import('./list.js')).listCommand(archive, options)),
+    );
+}
+
+function exportFile(finish: Finish): Command {
+  const description = 'write the newest state or an earlier one as an RDB file, for Redis or store.load';
+  return withMoment(onTimeline('export', description))
+    .argument('[file]', 'path of the new RDB file')
+    .usage('[options] [archive] <file>')
+    .addHelpText(
+      'after',
+      examples('holdfast backups export s3://orders-backups/production dump.rdb --at 2026-03-01T14:30:00Z'),
+    )
+    .action(async (first: string | undefined, second: string | undefined, options, command: Command) => {
+      const [archive, file] = second === undefined ? [undefined, first] : [first, second];
+      if (file === undefined) return command.error("error: missing required argument 'file'");
+      finish(await (await import('./commands.js')).exportCommand(archive, file, options));
+    });
+}
+
+function verify(finish: Finish): Command {
+  const description =
+    'check all checksums, and compare each snapshot with the replay of the log before it; exit with 1 if anything is damaged or missing';
+  return onTimeline('verify', description)
+    .addHelpText('after', examples('holdfast backups verify s3://orders-backups/production'))
+    .action(async (archive, options) =>
+      finish(await (await import('./commands.js')).verifyCommand(archive, options)),
+    );
+}
+
+function rewind(finish: Finish): Command {
+  const description = 'make an earlier state the one that the next empty cluster restores; deletes nothing';
+  return withMoment(onTimeline('rewind', description))
+    .addOption(
+      new Option(
+        '--latest',
+        'the newest state that can be restored, even if later writes are lost',
+      ).conflicts(['at', 'before']),
+    )
+    .addHelpText(
+      'after',
+      examples(
+        'holdfast backups rewind --before 0:5120,1:4877',
+        'holdfast backups rewind --timeline 1 --latest',
+      ),
+    )
+    .action(async (archive, options, command: Command) => {
+      if ((options.at ?? options.before ?? options.latest) === undefined)
+        command.error('error: name the state with --at, --before or --latest');
+      finish(await (await import('./commands.js')).rewindCommand(archive, options));
+    });
+}
+
+function takeOver(finish: Finish): Command {
+  return onArchive('take-over', 'let a cluster that has data upload to an archive which it does not own')
+    .requiredOption('--cluster <id>', 'id of that cluster, as its error message shows it', clusterId)
+    .addHelpText('after', examples('holdfast backups take-over --cluster 5f0c1d6e8a7b49c2b3d4e5f60718293a'))
+    .action(async (archive, options) =>
+      finish(await (await import('./commands.js')).takeOverCommand(archive, options)),
+    );
+}
+
+function clusterId(text: string): string {
+  if (/^[\da-f]{32}$/.test(text)) return text;
+  throw new InvalidArgumentError('It must be 32 hexadecimal digits.');
+}
+
+/** Defines `holdfast backups`. */
+export function backups(finish: Finish): Command {
+  const command = new Command('backups').description(
+    'list, export, verify and rewind the archive to which a cluster sends its backups',
+  );
+  for (const sub of [list, exportFile, verify, rewind, takeOver]) command.addCommand(sub(finish));
+  return command.addHelpText('after', examples('holdfast backups list s3://orders-backups/production'));
+}

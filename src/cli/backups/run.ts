@@ -1,0 +1,56 @@
+/** Common code of the commands for an archive. */
+import { Archive } from '../../archive/archive.js';
+import { silenceLeftMs } from '../../archive/restore-plan.js';
+import { openStorage } from '../../archive/storage/index.js';
+import type { StorageOptions } from '../../archive/storage/storage.js';
+import { type StoredTimeline, Timelines } from '../../archive/timelines.js';
+import { native } from '../../native/addon.js';
+import { BACKUP_OPTIONS } from '../../options/backup-rows.js';
+import { variableOf } from '../../options/flags.js';
+import { asUsage, UsageError } from '../failure.js';
+import { runTool, type WorkOptions } from '../rdb/run.js';
+
+/** The flags that select the server of an archive, and the timeline in it. */
+export interface ArchiveFlags {
+  endpoint?: string | undefined;
+  region?: string | undefined;
+  timeline?: number;
+}
+
+/** Checks the location as `open()` does. An empty variable counts as missing. */
+function storageOptionsOf(archive: string | undefined, { endpoint, region }: ArchiveFlags): StorageOptions {
+  const variable = variableOf(BACKUP_OPTIONS.to.flag);
+  const to = archive ?? (process.env[variable] || undefined);
+  if (to === undefined) throw new UsageError(`name the archive as the first argument, or in ${variable}`);
+  return {
+    to: BACKUP_OPTIONS.to.kind.check(to, 'the archive', 'data'),
+    endpoint: endpoint ? BACKUP_OPTIONS.endpoint.kind.check(endpoint, '--endpoint', 'data') : undefined,
+    region: region ? BACKUP_OPTIONS.region.kind.check(region, '--region', 'data') : undefined,
+  };
+}
+
+/** Runs a command on an archive that must exist. A signal also ends the requests that are under way. */
+export async function withArchive<T>(
+  verb: string,
+  archive: string | undefined,
+  flags: ArchiveFlags,
+  work: (timelines: Timelines, watched: WorkOptions) => Promise<T>,
+): Promise<T> {
+  const options = await asUsage(() => storageOptionsOf(archive, flags));
+  return runTool({ verb, path: options.to }, async (watched) => {
+    const storage = await openStorage(options);
+    watched.signal.addEventListener('abort', () => storage.close());
+    try {
+      watched.signal.throwIfAborted();
+      const objects = await new Archive(storage, { ...options, mustExist: true, readOnly: false }).open();
+      return await work(await Timelines.read(objects), watched);
+    } finally {
+      storage.close();
+    }
+  });
+}
+
+/** Whether the owner has stored a status lately. It is judged by the local clock, because reading that of the archive is a write. */
+export function mayRun(stored: StoredTimeline): boolean {
+  return silenceLeftMs(stored, stored.status, native.wallMs()) > 0;
+}

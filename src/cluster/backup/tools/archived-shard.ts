@@ -1,0 +1,178 @@
+/** Reads the entries of one shard from an archive, without executing them. */
+import type { ShardHistory, Span, Step } from '../../../archive/history.js';
+import { compareMarks } from '../../../archive/layout.js';
+import { completeTip } from '../../../archive/restore-plan.js';
+import type { StoredTimeline, Timelines } from '../../../archive/timelines.js';
+import { codeOf } from '../../../kinds.js';
+import type { RestorePoint } from '../../../log/archive-origin.js';
+import { timeOf } from '../../entry-payload.js';
+import { type ListedEntry, listEntry } from '../../members/log-listing.js';
+import { type ArchivedEntry, entriesOf } from '../replay.js';
+
+/** The most log objects that a search downloads at the same time. */
+const DOWNLOADS_MAX = 8;
+
+/** A log object as a part of a history. */
+export type LogStep = Step & { readonly kind: 'log' };
+
+/** An entry with the wall clock of its leader, which is 0 for a configuration. */
+export interface TimedEntry extends ArchivedEntry {
+  readonly wallMs: number;
+}
+
+/** A span with the times of its oldest state and of its last entry. Both are undefined if it has no entry. */
+export interface TimedSpan extends Span {
+  readonly fromMs: number | undefined;
+  readonly untilMs: number | undefined;
+}
+
+/** Which entries {@link ArchivedShard.search} returns. */
+export interface EntrySearch {
+  /** Only the entries with this command. */
+  readonly command?: string | undefined;
+  /** Also returns the first entries after this time. Default: the end of the history. */
+  readonly aroundMs?: number | undefined;
+  /** The number of entries on each side of that time. */
+  readonly count: number;
+}
+
+/** The history of one shard up to the end of one timeline. */
+export class ArchivedShard {
+  readonly timelines: Timelines;
+  readonly end: StoredTimeline;
+  readonly history: ShardHistory;
+  #spans: Promise<TimedSpan[]> | undefined;
+
+  constructor(timelines: Timelines, end: StoredTimeline, history: ShardHistory) {
+    this.timelines = timelines;
+    this.end = end;
+    this.history = history;
+  }
+
+  /** Returns all shards of the timeline with this number, or of the present one. */
+  static allOf(timelines: Timelines, number: number | undefined): ArchivedShard[] {
+    const end = timelines.get(number);
+    return timelines.historiesOf(end.timeline).map((history) => new ArchivedShard(timelines, end, history));
+  }
+
+  get shard(): number {
+    return this.history.shard;
+  }
+
+  /** The name of this shard in errors. */
+  get where(): string {
+    return `shard ${this.shard} in timeline ${this.end.timeline.number} of ${this.timelines.objects.to}`;
+  }
+
+  /** Whether a new cluster would accept the newest state (rule B6). */
+  async isComplete(): Promise<boolean> {
+    return (await completeTip(this.history, this.end.timeline.number, this.end.status)) !== undefined;
+  }
+
+  /** Returns what can be restored, the newest span first. */
+  spans(): Promise<TimedSpan[]> {
+    this.#spans ??= this.#readSpans();
+    return this.#spans;
+  }
+
+  async #readSpans(): Promise<TimedSpan[]> {
+    const spans: TimedSpan[] = [];
+    for await (const span of this.history.spans(this.end.timeline.number)) {
+      const untilMs = await this.timeAfter(span.steps);
+      // The empty start of the first timeline remains when the retention has deleted all that followed it.
+      if (untilMs === undefined && spans.length > 0) continue;
+      spans.push({ ...span, fromMs: await this.#timeOfBase(span.steps), untilMs });
+    }
+    return spans;
+  }
+
+  async #timeOfBase(steps: readonly Step[]): Promise<number | undefined> {
+    const first = steps.filter((step) => 'wallMs' in step).find(({ wallMs }) => wallMs > 0);
+    if (first?.kind !== 'log') return first?.wallMs;
+    return (await this.#timesOf(first)).at(0);
+  }
+
+  /** Returns the time of the last entry that these steps apply, or undefined if there is none. */
+  async timeAfter(steps: readonly Step[]): Promise<number | undefined> {
+    for (const step of steps.toReversed()) {
+      if (!('wallMs' in step)) continue;
+      const isCut = step.kind === 'log' && step.untilIndex < step.end.index;
+      const wallMs = isCut ? (await this.#timesOf(step)).at(-1) : step.wallMs;
+      if (wallMs) return wallMs;
+    }
+    return undefined;
+  }
+
+  /** A damaged object must not hide the rest of the history, so the time in its name stands for its entries. */
+  async #timesOf(log: LogStep): Promise<number[]> {
+    const entries = await this.entriesOf(log).catch(unlessDamaged([log]));
+    return entries.map(({ wallMs }) => wallMs).filter((wallMs) => wallMs > 0);
+  }
+
+  /** Returns the log objects of all spans, the oldest first. */
+  async logs(): Promise<LogStep[]> {
+    return (await this.spans()).toReversed().flatMap(({ steps }) => logsIn(steps));
+  }
+
+  /** Returns those entries of an object that belong to the history. */
+  async entriesOf(log: LogStep): Promise<TimedEntry[]> {
+    const entries = [...entriesOf(await this.timelines.objects.get(log.name), log.from)];
+    return entries
+      .filter(({ index }) => index <= log.untilIndex)
+      .map((entry) => ({ ...entry, wallMs: timeOf(entry.payload)?.wallMs ?? 0 }));
+  }
+
+  /** Returns entries with requests, the oldest first. It downloads the log until it has found enough of them. */
+  async search({ command, aroundMs = Number.MAX_VALUE, count }: EntrySearch): Promise<ListedEntry[]> {
+    const logs = await this.logs();
+    const later = logs.findIndex(({ wallMs }) => wallMs > aroundMs);
+    const split = later < 0 ? logs.length : later;
+    const before = await this.#collect(logs.slice(0, split + 1).reverse(), count, command, (entries) =>
+      entries.filter(({ wallMs }) => wallMs <= aroundMs).reverse(),
+    );
+    const after = await this.#collect(logs.slice(split), count, command, (entries) =>
+      entries.filter(({ wallMs }) => wallMs > aroundMs),
+    );
+    return [...before.reverse(), ...after];
+  }
+
+  /** Returns the first entry with requests that the state at `point` lacks. Undefined if there is none, or it is unreadable. */
+  async firstAfter({ timeline, end, index }: RestorePoint): Promise<ListedEntry | undefined> {
+    const logs = (await this.logs()).filter(
+      (log) => log.untilIndex > index && (log.timeline - timeline || compareMarks(log.end, end)) >= 0,
+    );
+    const select = (entries: TimedEntry[]) => entries.filter((entry) => entry.index > index);
+    return (await this.#collect(logs, 1, undefined, select).catch(unlessDamaged([]))).at(0);
+  }
+
+  /** The downloads begin with one object and then double, because most searches end in the first one. */
+  async #collect(
+    logs: readonly LogStep[],
+    count: number,
+    command: string | undefined,
+    select: (entries: TimedEntry[]) => TimedEntry[],
+  ): Promise<ListedEntry[]> {
+    const found: ListedEntry[] = [];
+    for (let at = 0, width = 1; at < logs.length; at += width, width = Math.min(2 * width, DOWNLOADS_MAX)) {
+      const objects = await Promise.all(logs.slice(at, at + width).map((log) => this.entriesOf(log)));
+      for (const { index, payload } of objects.flatMap(select)) {
+        const listed = listEntry(this.shard, index, payload, command);
+        if (listed !== undefined && found.push(listed) === count) return found;
+      }
+    }
+    return found;
+  }
+}
+
+/** Returns the log objects among these steps. */
+export function logsIn(steps: readonly Step[]): LogStep[] {
+  return steps.filter((step) => step.kind === 'log');
+}
+
+/** Returns a handler that turns the error for a damaged or missing object into `fallback`. */
+function unlessDamaged<T>(fallback: T): (error: unknown) => T {
+  return (error) => {
+    if (codeOf(error) === 'ARCHIVE') return fallback;
+    throw error;
+  };
+}

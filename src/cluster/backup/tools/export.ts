@@ -1,0 +1,92 @@
+/** Writes a moment of an archive as an RDB file. */
+import { resolve } from 'node:path';
+import { fileFailure, Output } from '../../../rdb/output.js';
+import { DEFAULT_RDB_VERSION, needsNewerVersion, saveSnapshot, takeSnapshot } from '../../../rdb/save.js';
+import type { Watched } from '../../../rdb/watched.js';
+import { joinFiles } from '../../../rdb-tools/join.js';
+import { bytesOf } from '../replay.js';
+import type { Position } from './moments.js';
+import { type OfflineDeps, OfflineReplica } from './offline-replica.js';
+
+/** The first RDB version with hash fields that expire. */
+const FIELD_EXPIRY_VERSION = 12;
+
+/** The result of {@link exportFile}. */
+export interface Exported {
+  readonly keys: number;
+  readonly bytes: number;
+  /** The RDB version: that of Redis 7.0, unless a value needs a newer one. */
+  readonly version: number;
+}
+
+/**
+ * Replays one shard at a time, and joins their files. The file appears at `path` when it is complete and synced. A failure
+ * leaves no file.
+ *
+ * A replica has the clocks of its last entry. So the file has the keys that were alive then, and their expiry times refer
+ * to the wall clock in that entry (rule D3).
+ */
+export async function exportFile(
+  positions: readonly Position[],
+  path: string,
+  { io, get }: Pick<OfflineDeps, 'io' | 'get'>,
+  { signal, onProgress }: Required<Watched>,
+): Promise<Exported> {
+  const totalBytes = bytesOf(positions.flatMap(({ steps }) => steps));
+  let doneBytes = 0;
+  const count = (bytes: number) => {
+    signal.throwIfAborted();
+    doneBytes += bytes;
+    onProgress(doneBytes, totalBytes);
+  };
+  const output = await Output.for(resolve(path));
+  // These files are never committed. As temporary files of `path`, the next export removes them if this process is killed.
+  const parts: Output[] = [];
+  try {
+    let version = DEFAULT_RDB_VERSION;
+    for (const position of positions) {
+      const part = await Output.for(resolve(path));
+      parts.push(part);
+      const deps = { io, get, onProgress: count };
+      version = Math.max(version, await saveShard(position, part.temporary, deps, signal));
+    }
+    const paths = parts.map(({ temporary }) => temporary);
+    const joining = joinFiles(paths, [{ format: 'REDIS', version }], output.temporary, {
+      areShards: true,
+      signal,
+    });
+    const { keys, bytes } = await joining.catch((error) => Promise.reject(fileFailure(error, path)));
+    signal.throwIfAborted();
+    await output.commit();
+    return { keys, bytes, version };
+  } finally {
+    await Promise.all([output, ...parts].map((file) => file.discard()));
+  }
+}
+
+/** Returns the RDB version of the file. */
+async function saveShard(
+  { shard, steps }: Position,
+  path: string,
+  deps: OfflineDeps,
+  signal: AbortSignal,
+): Promise<number> {
+  const replica = new OfflineReplica(shard, deps);
+  const save = async (version: number) => {
+    const take = () => {
+      const snapshot = takeSnapshot([replica.id], { version });
+      return snapshot && { snapshot, path, inPlace: true };
+    };
+    await saveSnapshot([replica.id], take, { signal });
+    return version;
+  };
+  try {
+    await replica.replay(steps);
+    return await save(DEFAULT_RDB_VERSION).catch((error) => {
+      if (!needsNewerVersion(error)) throw error;
+      return save(FIELD_EXPIRY_VERSION);
+    });
+  } finally {
+    replica.close();
+  }
+}

@@ -1,0 +1,181 @@
+/** Finds the state of each shard at the moment that an operator has named. */
+import type { Step } from '../../../archive/history.js';
+import { archiveError } from '../../../archive/objects.js';
+import { HoldfastError } from '../../../errors.js';
+import type { RestorePoint } from '../../../log/archive-origin.js';
+import { native } from '../../../native/addon.js';
+import type { LogIndex } from '../../../raft/types.js';
+import { ArchivedShard, type LogStep, logsIn, type TimedSpan } from './archived-shard.js';
+
+const SEE_LIST = 'See `holdfast backups list`';
+
+/** A moment in the history of all shards. */
+export type Moment =
+  /** In each shard, the state before the first entry with a later wall clock. */
+  | { readonly atMs: number }
+  /** The state before these entries, by shard. The other shards end before the time of the earliest of them. */
+  | { readonly before: ReadonlyMap<number, LogIndex> }
+  /** The state that a new cluster would restore. It is refused if the archive lacks writes (rule B6). */
+  | 'newest'
+  /** The newest state that has all of its objects. */
+  | 'latest';
+
+/** A state of one shard that can be restored. */
+export interface Position {
+  readonly shard: ArchivedShard;
+  readonly point: RestorePoint;
+  /** The steps that lead to it, from the newest snapshot on. */
+  readonly steps: readonly Step[];
+  /** The time of its last entry. Undefined if it has none. */
+  readonly wallMs: number | undefined;
+}
+
+/** Formats Unix milliseconds as `--at` takes them. */
+export const timeText = (ms: number): string => new Date(ms).toISOString();
+
+/**
+ * Returns the position of each shard at `moment`.
+ *
+ * @throws HoldfastError `ARCHIVE` if a shard cannot be restored to it; `ERR` for a time in the future or an unknown shard.
+ */
+export async function positionsAt(shards: readonly ArchivedShard[], moment: Moment): Promise<Position[]> {
+  const pointOf = await locatorOf(shards, moment);
+  const positions: Position[] = [];
+  for (const shard of shards) {
+    const point = await pointOf(shard);
+    const steps = await shard.history.stepsTo(point);
+    if (steps === undefined) throw archiveError(`${shard.where} lacks an object before entry ${point.index}`);
+    positions.push({ shard, point, steps, wallMs: await shard.timeAfter(steps) });
+  }
+  return positions;
+}
+
+type Locator = (shard: ArchivedShard) => Promise<RestorePoint>;
+
+async function locatorOf(shards: readonly ArchivedShard[], moment: Moment): Promise<Locator> {
+  if (moment === 'latest') return async (shard) => (await newestSpan(shard)).tip;
+  if (moment === 'newest') return newestPoint;
+  if ('before' in moment) return locatorBefore(shards, moment.before);
+  const nowMs = native.wallMs();
+  if (moment.atMs <= nowMs) return (shard) => pointAt(shard, moment.atMs);
+  throw new HoldfastError(
+    'ERR',
+    `${timeText(moment.atMs)} is in the future, because it is now ${timeText(nowMs)}. Check the zone of the time`,
+  );
+}
+
+async function newestSpan(shard: ArchivedShard): Promise<TimedSpan> {
+  const [newest] = await shard.spans();
+  if (newest !== undefined) return newest;
+  throw archiveError(
+    `${shard.where} has no complete snapshot. Choose an earlier one with --timeline. ${SEE_LIST}`,
+  );
+}
+
+async function newestPoint(shard: ArchivedShard): Promise<RestorePoint> {
+  const newest = await newestSpan(shard);
+  if (await shard.isComplete()) return newest.tip;
+  throw archiveError(`${incompleteText(shard, newest)}. Name an earlier moment with --at`);
+}
+
+/** Describes a shard that is not complete. `newest` is its newest span. */
+export function incompleteText({ where }: ArchivedShard, newest: TimedSpan | undefined): string {
+  const until =
+    newest?.untilMs === undefined ? 'has none of them' : `is complete only until ${timeText(newest.untilMs)}`;
+  return `${where} lacks writes that its cluster has reported, and ${until}`;
+}
+
+async function locatorBefore(
+  shards: readonly ArchivedShard[],
+  before: ReadonlyMap<number, LogIndex>,
+): Promise<Locator> {
+  const points = new Map<ArchivedShard, RestorePoint>();
+  let earliestMs = Number.POSITIVE_INFINITY;
+  for (const [number, index] of before) {
+    const shard = shards[number];
+    if (shard === undefined)
+      throw new HoldfastError('ERR', `the timeline has no shard ${number}: check --before`);
+    // After a shard has lost writes, two spans can have this index. The operator has most likely seen the newer one.
+    const log = (await shard.logs()).findLast(
+      ({ from, untilIndex }) => from.index < index && index <= untilIndex,
+    );
+    if (log === undefined) {
+      const { index: last } = (await newestSpan(shard)).tip;
+      throw archiveError(`${shard.where} does not have entry ${index}; its last one is ${last}. ${SEE_LIST}`);
+    }
+    points.set(shard, pointBefore(log, index));
+    if (before.size === shards.length) continue;
+    const timed = (await shard.entriesOf(log)).find((entry) => entry.index === index && entry.wallMs > 0);
+    if (timed === undefined)
+      throw new HoldfastError(
+        'ERR',
+        `entry ${number}:${index} has no time for the other shards: name one with requests`,
+      );
+    earliestMs = Math.min(earliestMs, timed.wallMs);
+  }
+  return async (shard) => points.get(shard) ?? pointAt(shard, earliestMs - 1);
+}
+
+/** The state before the first entry of an object does not depend on that object, which may be damaged. */
+function pointBefore({ timeline, from, end }: LogStep, index: LogIndex): RestorePoint {
+  return { timeline, end: index - 1 === from.index ? from : end, index: index - 1 };
+}
+
+async function pointAt(shard: ArchivedShard, atMs: number): Promise<RestorePoint> {
+  const newest = await newestSpan(shard);
+  const spans = await shard.spans();
+  const span = spans.find(({ fromMs = 0 }) => fromMs <= atMs);
+  if (span === undefined) {
+    const oldest = timeText(spans.at(-1)?.fromMs ?? 0);
+    throw archiveError(
+      `${timeText(atMs)} is before ${oldest}, the oldest state of ${shard.where}. ${SEE_LIST}`,
+    );
+  }
+  await refuseGivenUp(shard, span, atMs);
+  const point = await pointBeforeLater(shard, span, atMs);
+  if (point !== undefined) return point;
+  // An idle shard has no later entry, and its last state holds until now. Before a gap, nobody knows how long it held.
+  if (atMs === span.untilMs || (span === newest && (await shard.isComplete()))) return span.tip;
+  const next = spans[spans.indexOf(span) - 1];
+  if (next === undefined)
+    throw archiveError(`${incompleteText(shard, span)}. Name that time or an earlier one`);
+  const gap = `from ${timeText(span.untilMs ?? 0)} to ${timeText(next.fromMs ?? 0)}`;
+  throw archiveError(`${timeText(atMs)} is in a gap of ${shard.where}, ${gap}. Name a time outside of it`);
+}
+
+/** Returns the state before the first entry of `span` that is later than `atMs`, or undefined if there is no such entry. */
+async function pointBeforeLater(
+  shard: ArchivedShard,
+  { steps }: TimedSpan,
+  atMs: number,
+): Promise<RestorePoint | undefined> {
+  for (const log of logsIn(steps).filter(({ wallMs }) => wallMs > atMs)) {
+    const later = (await shard.entriesOf(log)).find(({ wallMs }) => wallMs > atMs);
+    if (later !== undefined) return pointBefore(log, later.index);
+  }
+  return undefined;
+}
+
+/**
+ * Suppose that an operator has rewound to 10:00, finds that too early, and now asks for 10:30. The present timeline has no
+ * entry between the two, so it would silently give 10:00 again. The writes of 10:30 are in the timeline that was given up.
+ */
+async function refuseGivenUp(shard: ArchivedShard, { steps }: TimedSpan, atMs: number): Promise<void> {
+  const { timelines, history } = shard;
+  for (const [at, step] of steps.entries()) {
+    if (step.kind !== 'start') continue;
+    const { timeline, storedAtMs } = timelines.get(step.timeline);
+    if (timeline.owner !== undefined || atMs >= storedAtMs || typeof timeline.start === 'string') continue;
+    const parent = timeline.start.points[shard.shard];
+    if (parent === undefined || atMs < ((await shard.timeAfter(steps.slice(0, at))) ?? 0)) continue;
+    for (const end of timelines.all) {
+      const { number } = end.timeline;
+      if (number < parent.timeline || number >= timeline.number) continue;
+      const first = await new ArchivedShard(timelines, end, history).firstAfter(parent);
+      if (first === undefined || first.writtenAt.getTime() > atMs) continue;
+      throw archiveError(
+        `a rewind has given up the writes of ${timeText(atMs)} in ${shard.where}. Add --timeline ${number} to get them`,
+      );
+    }
+  }
+}
