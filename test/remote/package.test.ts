@@ -30,7 +30,10 @@ const node = (...args: string[]) => spawnSync(process.execPath, args, { encoding
 const rdb = (...args: string[]) => node('dist/cli/main.js', 'rdb', ...args);
 
 it('is asked for the package by its name, and only where it is needed', { timeout: 60_000 }, () => {
-  expect(peerDependenciesMeta).toEqual({ ioredis: { optional: true } });
+  expect(peerDependenciesMeta).toEqual({
+    '@aws-sdk/client-s3': { optional: true },
+    ioredis: { optional: true },
+  });
   const opening = `import('holdfast')
     .then(({ open }) => open({ redis: 'redis://localhost:1' }))
     .catch(({ code, message }) => console.log(code, message))`;

@@ -6,6 +6,7 @@ import { spawnSync } from 'node:child_process';
 import { LINES, nodeOf } from '../lines/lines.js';
 import { chromiumPath } from './chromium.js';
 import { missingServers } from './redis.js';
+import { hasS3, S3_MISSING } from './s3.js';
 
 /** Each command line succeeds if its tool is installed. */
 const PROBES = [
@@ -29,6 +30,7 @@ const PROBES = [
 const missing = [
   ...missingServers(),
   ...(chromiumPath() === undefined ? ['chromium, on the PATH or in HOLDFAST_TEST_CHROMIUM'] : []),
+  ...(hasS3() ? [] : [S3_MISSING]),
   ...LINES.filter((line) => nodeOf(line) === undefined).map((line) => `Node.js ${line}`),
   ...PROBES.filter((probe) => spawnSync(probe, { shell: true }).status !== 0).map(
     (probe) => `"${probe}" fails`,

@@ -1,7 +1,7 @@
 /** Selects the storage of an archive. */
-import { HoldfastError } from '../../errors.js';
 import { DirectoryStorage } from './directory.js';
 import { bucketOf } from './location.js';
+import { openBucket } from './s3.js';
 import type { ObjectStorage, StorageOptions } from './storage.js';
 
 /** The time limit of a request without data. A transfer gets more time, in proportion to its size. */
@@ -11,10 +11,11 @@ const TIMEOUT_MS = 20_000;
  * Returns the storage at `options.to`, which is a result of `parseLocation`. It makes no request, so only the first
  * call shows whether the storage can be used.
  *
- * @throws HoldfastError `ARCHIVE` with the command that installs the SDK, if a bucket needs it.
+ * @throws HoldfastError `ARCHIVE` with the command that installs the SDK, if a bucket needs it, or for a
+ *   malformed `endpoint`.
  */
 export async function openStorage(options: StorageOptions, timeoutMs = TIMEOUT_MS): Promise<ObjectStorage> {
   const location = bucketOf(options.to);
   if (location === undefined) return new DirectoryStorage(options.to, timeoutMs);
-  throw new HoldfastError('ARCHIVE', `the archive ${options.to} must be a directory`);
+  return openBucket(location, options, timeoutMs);
 }

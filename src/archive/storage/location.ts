@@ -1,5 +1,6 @@
 /** The syntax of `backup.to`. The table of options imports this file, so it loads neither the addon nor the SDK. */
 import { resolve } from 'node:path';
+import { unescape as unescapeUrl } from 'node:querystring';
 import { fileURLToPath } from 'node:url';
 import { withoutCredentials } from '../../errors.js';
 
@@ -26,7 +27,8 @@ export function parseLocation(to: string | URL): string {
   if (scheme === undefined && text.trim() !== '' && !text.includes('\0')) return resolve(text);
   if (scheme === 'file' && URL.canParse(text) && new URL(text).host === '')
     return resolve(fileURLToPath(text));
-  const location = bucketOf(text);
+  // A `URL` has percent-encoded its path, but must name the same archive as the string that it was made from.
+  const location = bucketOf(typeof to === 'string' ? to : unescapeUrl(text));
   if (location !== undefined) return `s3://${location.bucket}/${location.prefix}`.slice(0, -1);
   const shown = JSON.stringify(withoutCredentials(text).replace(/\?.*/s, '?...'));
   throw new TypeError(

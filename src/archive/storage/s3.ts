@@ -1,0 +1,261 @@
+/** An archive in a bucket of S3, or of a server with the same protocol. */
+import { createHash, getFips } from 'node:crypto';
+import type * as Sdk from '@aws-sdk/client-s3';
+import { HoldfastError, REDACTED } from '../../errors.js';
+import { messageOf } from '../../kinds.js';
+import { shortageOf } from '../../shortage.js';
+import { type Call, Calls } from './calls.js';
+import type { BucketLocation } from './location.js';
+import { CHECK_ENDPOINT, isMissingObject, reasonOf, regionOf, remedyOf, statusOf } from './s3-errors.js';
+import { checkSdk } from './sdk.js';
+import type { ObjectStorage, StorageOptions, StoredObject } from './storage.js';
+
+/** S3 redirects from this region to that of the bucket. R2, MinIO and SeaweedFS accept it. */
+const DEFAULT_REGION = 'us-east-1';
+/** The second attempt covers a kept connection that the server has just closed. For outages, the callers repeat. */
+const SDK_ATTEMPTS = 2;
+/** How often a put is sent while other requests write or delete the same object. */
+const PUT_ATTEMPTS = 4;
+const DELETES_AT_ONCE = 8;
+const VERSION_WARNING_OFF = 'AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED';
+
+/**
+ * Loads the SDK, which is an optional package. It makes no request.
+ *
+ * @throws HoldfastError `ARCHIVE` if the SDK is missing, or `endpoint` is no plain URL.
+ */
+export async function openBucket(
+  location: BucketLocation,
+  options: StorageOptions,
+  timeoutMs: number,
+): Promise<ObjectStorage> {
+  if (options.endpoint !== undefined && !isPlainUrl(options.endpoint)) {
+    // The endpoint is not quoted, because a password can be anywhere in a malformed URL.
+    const form = 'a URL such as https://host:port, without user, password or query';
+    throw new HoldfastError('ARCHIVE', `the endpoint of the archive ${options.to} must be ${form}`);
+  }
+  checkSdk(options.to);
+  const sdk = await import('@aws-sdk/client-s3').catch((cause: unknown) => {
+    const text = `the archive ${options.to} cannot load the package @aws-sdk/client-s3 (${messageOf(cause)})`;
+    if (shortageOf(cause) !== undefined) throw new HoldfastError('IO', text, { cause });
+    throw new HoldfastError('ARCHIVE', `${text}: npm install @aws-sdk/client-s3`, { cause });
+  });
+  return new S3Storage(sdk, location, options, timeoutMs);
+}
+
+function isPlainUrl(text: string): boolean {
+  return /^https?:\/\/[^@?#]+$/i.test(text) && URL.canParse(text);
+}
+
+class S3Storage implements ObjectStorage {
+  readonly #sdk: typeof Sdk;
+  readonly #location: BucketLocation;
+  readonly #calls: Calls;
+  readonly #client: Sdk.S3Client;
+  /** The region that the server or the option has named. Without one, the configuration of the SDK applies. */
+  #region: string | undefined;
+  #hadCredentials = false;
+
+  constructor(sdk: typeof Sdk, location: BucketLocation, options: StorageOptions, timeoutMs: number) {
+    const { to, endpoint, region } = options;
+    this.#sdk = sdk;
+    this.#location = location;
+    this.#region = region;
+    this.#calls = new Calls(endpoint === undefined ? to : `${to} at ${endpoint}`, timeoutMs);
+    let configured: Promise<string> | undefined;
+    this.#client = createClient(sdk, {
+      ...(endpoint !== undefined && { endpoint, forcePathStyle: true }),
+      region: async () => {
+        if (this.#region !== undefined) return this.#region;
+        configured ??= configuredRegion(sdk);
+        return configured;
+      },
+      maxAttempts: SDK_ATTEMPTS,
+      // Many other servers refuse the CRC headers that the SDK sends by default. `put` sends an MD5 digest instead.
+      requestChecksumCalculation: 'WHEN_REQUIRED',
+      responseChecksumValidation: 'WHEN_REQUIRED',
+      // `Calls` ends our own requests earlier. This limit is for those that fetch credentials: all later requests wait
+      // for the same fetch, so one that never ends would stop the archive for good.
+      requestHandler: { connectionTimeout: 2 * timeoutMs, socketTimeout: 2 * timeoutMs },
+    });
+  }
+
+  async put(name: string, bytes: Uint8Array): Promise<boolean> {
+    for (let attempt = 1; attempt <= PUT_ATTEMPTS; attempt++) {
+      if (await this.#create(name, bytes)) return true;
+      // The object can be missing: it has been deleted since, or the competing put has failed or is still running.
+      const existing = await this.get(name);
+      if (existing !== undefined) return existing.equals(bytes);
+    }
+    throw this.#calls.error('IO', `write ${name}`, 'other requests are changing this object');
+  }
+
+  get(name: string): Promise<Buffer | undefined> {
+    return this.#request(`read ${name}`, async (call) => {
+      const command = new this.#sdk.GetObjectCommand(this.#address(name));
+      const reply = await this.#client.send(command, { abortSignal: call.signal }).catch(ignoreMissing);
+      if (reply?.Body === undefined) return undefined;
+      call.allowTimeFor(reply.ContentLength ?? 0);
+      const bytes = await reply.Body.transformToByteArray();
+      return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+    });
+  }
+
+  async list(folder: string, after = ''): Promise<StoredObject[]> {
+    const objects: StoredObject[] = [];
+    let token: string | undefined;
+    do {
+      const page = await this.#listPage(folder, after, token);
+      for (const { Key = '', Size = 0, LastModified } of page.Contents ?? []) {
+        const name = Key.slice(this.#location.prefix.length);
+        // Consoles create an empty object that ends with a slash for each folder.
+        if (name > after && !name.endsWith('/'))
+          objects.push({ name, bytes: Size, storedAtMs: LastModified?.getTime() ?? 0 });
+      }
+      token = page.IsTruncated ? page.NextContinuationToken : undefined;
+    } while (token !== undefined);
+    // Servers that keep real folders list `a/b` before `a-b`.
+    return objects.sort((a, b) => (a.name < b.name ? -1 : 1));
+  }
+
+  /** `DeleteObjects` would need fewer requests, but the servers do not agree on the checksum that it requires. */
+  async delete(names: readonly string[]): Promise<void> {
+    const deleteOne = (name: string) =>
+      this.#request(`delete ${name}`, ({ signal }) => {
+        const command = new this.#sdk.DeleteObjectCommand(this.#address(name));
+        return this.#client.send(command, { abortSignal: signal }).catch(ignoreMissing);
+      });
+    for (let start = 0; start < names.length; start += DELETES_AT_ONCE)
+      await Promise.all(names.slice(start, start + DELETES_AT_ONCE).map(deleteOne));
+  }
+
+  close(): void {
+    this.#calls.close();
+    this.#client.destroy();
+  }
+
+  /** Resolves to false if the object exists (status 412), or another request is writing it (409). */
+  #create(name: string, bytes: Uint8Array): Promise<boolean> {
+    return this.#request(`write ${name}`, async (call) => {
+      call.allowTimeFor(bytes.length);
+      const command = new this.#sdk.PutObjectCommand({
+        ...this.#address(name),
+        Body: bytes,
+        IfNoneMatch: '*',
+        // A bucket with Object Lock refuses a put without a digest. In the mode FIPS, Node.js has no MD5.
+        ...(getFips() ? { ChecksumAlgorithm: 'SHA256' } : { ContentMD5: md5(bytes) }),
+      });
+      try {
+        await this.#client.send(command, { abortSignal: call.signal });
+        return true;
+      } catch (error) {
+        if (statusOf(error) === 412 || statusOf(error) === 409) return false;
+        throw error;
+      }
+    });
+  }
+
+  async #listPage(folder: string, after: string, token?: string): Promise<Sdk.ListObjectsV2CommandOutput> {
+    const { bucket, prefix } = this.#location;
+    const start = safeStart(folder, after);
+    const command = new this.#sdk.ListObjectsV2Command({
+      Bucket: bucket,
+      Prefix: prefix + folder,
+      ...(token === undefined
+        ? start > folder && { StartAfter: prefix + start }
+        : { ContinuationToken: token }),
+    });
+    const action = `list ${folder}`;
+    const page = await this.#request(action, ({ signal }) =>
+      this.#client.send(command, { abortSignal: signal }),
+    );
+    // The SDK takes any reply with the status 200 for a listing, so a web server would look like an empty archive.
+    if (page.IsTruncated === undefined || (page.IsTruncated && !page.NextContinuationToken))
+      throw this.#calls.error('ARCHIVE', action, `the reply is no listing of S3. ${CHECK_ENDPOINT}`);
+    return page;
+  }
+
+  #address(name: string): { Bucket: string; Key: string } {
+    return { Bucket: this.#location.bucket, Key: this.#location.prefix + name };
+  }
+
+  /** Runs one request within the time limit, and translates its errors. */
+  #request<T>(action: string, send: (call: Call) => Promise<T>): Promise<T> {
+    return this.#calls.run(action, async (call) => {
+      let secrets: (string | undefined)[] = [];
+      try {
+        const { accessKeyId, secretAccessKey, sessionToken } = await this.#client.config.credentials();
+        secrets = [sessionToken, secretAccessKey, accessKeyId];
+        this.#hadCredentials = true;
+        return await this.#inRegionOfBucket(() => send(call));
+      } catch (error) {
+        // The error of the SDK is not kept as the cause, because its properties can contain the signed request.
+        const reason = reasonOf(error, (text) => redact(text, secrets));
+        const remedy = remedyOf(error, this.#hadCredentials);
+        if (remedy === undefined) throw this.#calls.error('IO', action, reason);
+        throw this.#calls.error('ARCHIVE', action, `${reason}. ${remedy}`);
+      }
+    });
+  }
+
+  /** The option `followRegionRedirects` of the SDK does not remember the region, so it would send each object twice. */
+  async #inRegionOfBucket<T>(send: () => Promise<T>): Promise<T> {
+    const tried = this.#region;
+    try {
+      return await send();
+    } catch (error) {
+      const region = regionOf(error);
+      if (region === undefined || region === tried) throw error;
+      this.#region = region;
+      return send();
+    }
+  }
+}
+
+/**
+ * Creates a client without the warning that later releases of the SDK will need a newer Node.js. An application that
+ * does not use the SDK itself would print it at each start. The SDK reads the variable in the constructor.
+ */
+function createClient(sdk: typeof Sdk, config: Sdk.S3ClientConfig): Sdk.S3Client {
+  if (process.env[VERSION_WARNING_OFF] !== undefined) return new sdk.S3Client(config);
+  process.env[VERSION_WARNING_OFF] = 'true';
+  try {
+    return new sdk.S3Client(config);
+  } finally {
+    delete process.env[VERSION_WARNING_OFF];
+  }
+}
+
+/** Returns the region of the environment or the profile. The SDK has no default, and offers its search only in a client. */
+async function configuredRegion(sdk: typeof Sdk): Promise<string> {
+  const client = createClient(sdk, {});
+  try {
+    return await client.config.region();
+  } catch {
+    return DEFAULT_REGION;
+  } finally {
+    client.destroy();
+  }
+}
+
+/**
+ * Returns a name shortly before `after`, from which the server lists. SeaweedFS compares the name of a subfolder without
+ * its slash, so a listing after `b-1` would lack `b/1`. The result therefore ends before each name that such a folder
+ * can have, and `list` drops the surplus objects.
+ */
+function safeStart(folder: string, after: string): string {
+  if (!after.startsWith(folder)) return after;
+  return folder + after.slice(folder.length).replace(/[^/](?:[ -.].*|\/?)$/su, '');
+}
+
+function ignoreMissing(error: unknown): undefined {
+  if (!isMissingObject(error)) throw error;
+}
+
+function md5(bytes: Uint8Array): string {
+  return createHash('md5').update(bytes).digest('base64');
+}
+
+function redact(text: string, secrets: readonly (string | undefined)[]): string {
+  return secrets.reduce<string>((rest, secret) => (secret ? rest.replaceAll(secret, REDACTED) : rest), text);
+}
