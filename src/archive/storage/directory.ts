@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import type { HoldfastError } from '../../errors.js';
 import { codeOf, isError, messageOf } from '../../kinds.js';
 import { mkdirPrivate, openPrivate } from '../../private-files.js';
-import { performance } from '../../timers.js';
 import { type Call, Calls } from './calls.js';
 import type { ObjectStorage, StoredObject } from './storage.js';
 
@@ -17,8 +16,9 @@ const THREADS_MAX = 2;
 
 /** Temporary files are directly in the archive's directory, so that one short listing finds those of killed processes. */
 const TEMPORARY = '.holdfast-temporary-';
-/** A younger temporary file may belong to a running put on another host, whose clock can also differ. */
+/** A younger temporary file may belong to a running put on another host. */
 const TEMPORARY_AGE_MS_MAX = 3_600_000;
+const PUTS_PER_SWEEP = 100;
 /** How often a put starts again because a concurrent delete has removed its folder. */
 const LINK_ATTEMPTS = 10;
 
@@ -47,7 +47,7 @@ export class DirectoryStorage implements ObjectStorage {
   /** Starts the steps that wait for a thread, the oldest first. */
   readonly #waiting = new Set<() => void>();
   #busyThreads = 0;
-  #nextSweepMs = 0;
+  #puts = 0;
 
   constructor(root: string, timeoutMs: number) {
     this.#root = root;
@@ -139,8 +139,9 @@ export class DirectoryStorage implements ObjectStorage {
 
   /** Removes the old temporary files of killed processes. Only puts do this, so that a reader changes nothing. */
   async #removeLeftFiles(): Promise<void> {
-    const nowMs = performance.timeOrigin + performance.now();
-    if (nowMs < this.#nextSweepMs) return;
+    if (this.#puts++ % PUTS_PER_SWEEP !== 0) return;
+    // Each put changes the directory, so this is a recent time by the same clock that has dated the files.
+    const nowMs = (await stat(this.#root)).mtimeMs;
     for (const name of await readdir(this.#root)) {
       if (!name.startsWith(TEMPORARY)) continue;
       const path = join(this.#root, name);
@@ -150,7 +151,6 @@ export class DirectoryStorage implements ObjectStorage {
         // Another process has removed the file, or it belongs to another user. Neither prevents the put.
       }
     }
-    this.#nextSweepMs = nowMs + TEMPORARY_AGE_MS_MAX;
   }
 
   /** Resolves to undefined if the path that `work` uses is missing, but rejects if the whole directory is. */
