@@ -5,9 +5,12 @@ import { HoldfastError } from '../../../errors.js';
 import type { RestorePoint } from '../../../log/archive-origin.js';
 import { native } from '../../../native/addon.js';
 import type { LogIndex } from '../../../raft/types.js';
+import { listEntry } from '../../members/log-listing.js';
 import { ArchivedShard, type LogStep, logsIn, type TimedSpan } from './archived-shard.js';
 
 const SEE_LIST = 'See `holdfast backups list`';
+/** The commands that delete keys in all shards, each by an entry of its own. */
+const IN_EACH_SHARD = ['FLUSHALL', 'FLUSHDB'];
 
 /** A moment in the history of all shards. */
 export type Moment =
@@ -104,16 +107,24 @@ async function locatorBefore(
       throw archiveError(`${shard.where} does not have entry ${index}; its last one is ${last}. ${SEE_LIST}`);
     }
     points.set(shard, pointBefore(log, index));
-    if (before.size === shards.length) continue;
-    const timed = (await shard.entriesOf(log)).find((entry) => entry.index === index && entry.wallMs > 0);
-    if (timed === undefined)
-      throw new HoldfastError(
-        'ERR',
-        `entry ${number}:${index} has no time for the other shards: name one with requests`,
-      );
-    earliestMs = Math.min(earliestMs, timed.wallMs);
+    if (before.size < shards.length) earliestMs = Math.min(earliestMs, await timeForOthers(shard, log, index));
   }
   return async (shard) => points.get(shard) ?? pointAt(shard, earliestMs - 1);
+}
+
+/**
+ * Returns the time of an entry that `--before` names. A flush is refused, because its entries in the other shards can be a
+ * moment older, and those shards would then come back empty.
+ */
+async function timeForOthers(shard: ArchivedShard, log: LogStep, index: LogIndex): Promise<number> {
+  const name = `entry ${shard.shard}:${index}`;
+  const entry = (await shard.entriesOf(log)).find((one) => one.index === index && one.wallMs > 0);
+  if (entry === undefined)
+    throw new HoldfastError('ERR', `${name} has no time for the other shards. Name an entry with requests`);
+  const command = IN_EACH_SHARD.find((one) => listEntry(shard.shard, index, entry.payload, one));
+  if (command === undefined) return entry.wallMs;
+  const remedy = `Name all of them, as \`holdfast backups list --command ${command}\` prints them, or use --at`;
+  throw new HoldfastError('ERR', `${name} has a ${command}, which is one entry in each shard. ${remedy}`);
 }
 
 /** The state before the first entry of an object does not depend on that object, which may be damaged. */
