@@ -5,7 +5,7 @@ import { withoutCredentials } from '../errors.js';
 import { limits } from '../limits.js';
 import { limitList, peerList } from '../options/syntax.js';
 import { address, addresses, entryList, parserOf, port, seconds, wholeNumber } from './arguments.js';
-import { backups } from './backups/program.js';
+import { backups, SURVIVOR_ARCHIVE_FLAGS } from './backups/program.js';
 import { withCredentials } from './credentials.js';
 import type { DemoCommandOptions } from './demo/command.js';
 import { dev } from './dev/program.js';
@@ -222,7 +222,7 @@ function recover(finish: Finish): Command {
       'drop a log entry that crashes or blocks the peers, and all later entries; written as index or shard:index,...',
       entryList,
     );
-  return withBackupOptions(command)
+  return withFlags(withBackupOptions(command), SURVIVOR_ARCHIVE_FLAGS)
     .option(
       '--timeout-ms <n>',
       'milliseconds to wait for each other member, to check that it is really gone',

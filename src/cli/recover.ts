@@ -10,12 +10,13 @@ import { RECOVERY_STAGING, readName, storeFiles } from '../log/identity.js';
 import type { CollectionLimits } from '../native/collection-limits.js';
 import { open } from '../open/open.js';
 import { mkdirPrivateSync } from '../private-files.js';
+import { type SurvivorArchiveFlags, survivorCheck } from './backups/survivor.js';
 import { type CredentialFlags, readCredentials } from './credentials.js';
 import { printLine } from './output.js';
 import { entryTable, tableOf } from './table.js';
 
 /** Options of `holdfast recover`. */
-export interface RecoverCommandOptions extends CredentialFlags {
+export interface RecoverCommandOptions extends CredentialFlags, SurvivorArchiveFlags {
   name?: string;
   timeoutMs: number;
   backup?: string;
@@ -37,7 +38,13 @@ export async function recoverCommand(dir: string, options: RecoverCommandOptions
   const name = options.name ?? readName(dir);
   if (name === undefined) throw noStore(dir);
   const peer = { dir, name, timeoutMs, before, ...(await readCredentials(options)) };
-  printLine(backup === undefined ? await ofSurvivor(peer) : await ofBackup(peer, backup, options));
+  // An operator who drops entries goes back on purpose.
+  const check = before === undefined ? survivorCheck(options) : undefined;
+  printLine(
+    backup === undefined
+      ? await ofSurvivor({ ...peer, ...(check && { check }) })
+      : await ofBackup(peer, backup, options),
+  );
   printLine(`Start ${name} now: it is the only voter.`);
   printLine('Then start the other members with empty directories. They copy the data and vote again.');
   return 0;

@@ -1,5 +1,5 @@
 /** `holdfast backups` finds a moment in an archive, exports it, rewinds to it, and names what is damaged. */
-import { appendFileSync, readdirSync, readFileSync, rmSync, watch } from 'node:fs';
+import { appendFileSync, cpSync, readdirSync, readFileSync, rmSync, watch } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { open, type Store } from 'holdfast';
@@ -117,7 +117,10 @@ describe('the moment before a FLUSHALL', () => {
     await writeAllTypes(store);
     const { digest, before } = await flush(archive, store);
     const onlyOne = await attempt(archive, 'rewind', ...before.map((word) => word.replace(/,.*/, '')));
-    expect(onlyOne).toMatchObject({ exitCode: 1, stderr: expect.stringContaining('one entry in each shard') });
+    expect(onlyOne).toMatchObject({
+      exitCode: 1,
+      stderr: expect.stringContaining('one entry in each shard'),
+    });
     expect((await backups(archive, 'rewind', ...before)).match(/FLUSHALL/g)).toHaveLength(3);
     const problem = async () => (await store.status()).backup?.problem?.message ?? '';
     await expect.poll(problem, PATIENT).toContain('it was rewound');
@@ -290,4 +293,34 @@ describe('an archive with a snapshot', () => {
 test('an empty location is refused, and stays empty', async () => {
   using archive = new TestArchive();
   expect(await refused(archive, 'take-over', '--cluster', '0'.repeat(32))).toContain('contains no backups');
+});
+
+test('holdfast recover refuses a survivor that is older than the archive, unless the loss is accepted', async () => {
+  using archive = new TestArchive();
+  using dir = temporaryDirectory();
+  const [current = '', old = ''] = ['current', 'old'].map((name) => join(dir.path, name));
+  const statusNumber = () =>
+    Number(
+      archive
+        .names(/status\/\d+$/)
+        .at(-1)
+        ?.slice(-16) ?? 0,
+    );
+  for (const value of ['old', 'new']) {
+    await using store = await archive.open({ dir: current });
+    await step(store, value);
+    // A write is due in the second status after it.
+    const before = statusNumber();
+    await expect.poll(statusNumber, PATIENT).toBeGreaterThan(before + 2);
+    await store.close();
+    if (value === 'old') cpSync(current, old, { recursive: true });
+  }
+  const recover = (...args: string[]) => run(['recover', ...args], { HOLDFAST_BACKUP_TO: archive.path });
+  const refusal = {
+    exitCode: 1,
+    stderr: expect.stringMatching(/shard 0 .* complete until 2.*--backup-to ''/),
+  };
+  expect(await recover(old)).toMatchObject(refusal);
+  expect(await recover(old, '--backup-to', '')).toMatchObject({ exitCode: 0 });
+  expect(await recover(current)).toMatchObject({ exitCode: 0 });
 });

@@ -1,6 +1,6 @@
 /** Defines the commands of `holdfast backups`. */
 import { Command, InvalidArgumentError, Option } from 'commander';
-import { FLAGS, variableOf } from '../../options/flags.js';
+import { FLAGS, type Flag, variableOf } from '../../options/flags.js';
 import { entryList, time, wholeNumber } from '../arguments.js';
 import { withFlags } from '../flags.js';
 import { examples, type Finish } from '../help.js';
@@ -9,10 +9,18 @@ const TIMELINE_MAX = 99_999_999;
 const LISTED_MAX = 10_000;
 
 const ARCHIVE = `s3://bucket/prefix, or a directory (default: ${variableOf('--backup-to')})`;
-/** The flags of `serve` that select the server, with shorter names. They keep their variables. */
-const SERVER_FLAGS = FLAGS.filter(({ option }) => ['backup.endpoint', 'backup.region'].includes(option)).map(
-  (flag) => ({ ...flag, name: flag.name.replace('backup-', '') }),
-);
+/** The flags of `serve` that select the server of an archive. */
+const SERVER_FLAGS = FLAGS.filter(({ option }) => ['backup.endpoint', 'backup.region'].includes(option));
+
+/** The flags with which `holdfast recover` compares a survivor with its archive. */
+export const SURVIVOR_ARCHIVE_FLAGS: readonly Flag[] = [
+  ...FLAGS.filter(({ option }) => option === 'backup.to').map((flag) => ({
+    ...flag,
+    help: () =>
+      "the archive of the cluster; refuse a <dir> that lacks writes which it has, unless this is ''",
+  })),
+  ...SERVER_FLAGS,
+];
 
 const CONSISTENCY = `
 Each shard ends between two of its entries, so a command, a transaction or a
@@ -28,7 +36,8 @@ them. "holdfast backups list --command FLUSHALL" prints that value of --before.
 `;
 
 function onArchive(name: string, description: string): Command {
-  return withFlags(new Command(name), SERVER_FLAGS).description(description).argument('[archive]', ARCHIVE);
+  const flags = SERVER_FLAGS.map((flag) => ({ ...flag, name: flag.name.replace('backup-', '') }));
+  return withFlags(new Command(name), flags).description(description).argument('[archive]', ARCHIVE);
 }
 
 function onTimeline(name: string, description: string): Command {

@@ -39,12 +39,15 @@ export interface RecoverOptions extends PeerCredentials {
    * ones of its shard are dropped.
    */
   readonly before?: ReadonlyMap<number, number> | undefined;
+  /** Called before anything changes. It rejects if the cluster must not continue from these logs. */
+  readonly check?: (founding: FoundingRecord, shards: readonly RecoveredShard[]) => Promise<void>;
 }
 
 /** The end of a shard's log. */
 export interface RecoveredShard {
   readonly shard: number;
   readonly lastIndex: number;
+  readonly lastTerm: number;
   /** When the leader appended the newest entry, or undefined if the log contains only a snapshot. */
   readonly newestAt: Date | undefined;
   /** The entries with requests that `before` has dropped. */
@@ -78,6 +81,7 @@ export async function recoverCluster(options: RecoverOptions): Promise<readonly 
       readEnd(dir, shard, founding, options.before?.get(shard)),
     );
     const tables = await tablesOf(options, founding, members, id);
+    await options.check?.(founding, shards);
     // The new cluster id is stored first. After a crash in the other order, the peer would start as the only
     // voter of the previous cluster. It could then accept writes while it is connected to the previous
     // members.
@@ -169,9 +173,11 @@ function readEnd(
         : `it ends at ${log.lastIndex}`;
     throw new HoldfastError('ERR', `${text}, because ${reason}. See its entries with --list`);
   }
-  const time = newestTime(entries.slice(0, lastIndex - mark.index));
+  const kept = entries.slice(0, lastIndex - mark.index);
+  const time = newestTime(kept);
   const dropped = listEntries(shard, entries.slice(lastIndex - mark.index));
-  return { shard, lastIndex, newestAt: time === undefined ? undefined : new Date(time.wallMs), dropped };
+  const newestAt = time === undefined ? undefined : new Date(time.wallMs);
+  return { shard, lastIndex, lastTerm: (kept.at(-1) ?? mark).term, newestAt, dropped };
 }
 
 /** Writes the new members after `lastIndex`. This removes all later entries in the same step (rule R1). */

@@ -107,7 +107,8 @@ async function locatorBefore(
       throw archiveError(`${shard.where} does not have entry ${index}; its last one is ${last}. ${SEE_LIST}`);
     }
     points.set(shard, pointBefore(log, index));
-    if (before.size < shards.length) earliestMs = Math.min(earliestMs, await timeForOthers(shard, log, index));
+    if (before.size < shards.length)
+      earliestMs = Math.min(earliestMs, await timeForOthers(shard, log, index));
   }
   return async (shard) => points.get(shard) ?? pointAt(shard, earliestMs - 1);
 }

@@ -1,0 +1,51 @@
+/** Keeps `holdfast recover` from silently going back behind the archive (rule B6). */
+import { compareMarks } from '../../archive/layout.js';
+import type { Timelines } from '../../archive/timelines.js';
+import { ArchivedShard } from '../../cluster/backup/tools/archived-shard.js';
+import { timeText } from '../../cluster/backup/tools/moments.js';
+import type { RecoveredShard, RecoverOptions } from '../../cluster/members/recover.js';
+import { HoldfastError } from '../../errors.js';
+import type { FoundingRecord } from '../../log/identity.js';
+import { withArchive } from './run.js';
+
+/** The flags of `holdfast recover` that name the archive. */
+export interface SurvivorArchiveFlags {
+  backupTo?: string;
+  backupEndpoint?: string;
+  backupRegion?: string;
+}
+
+/** Returns the check of a survivor, or undefined without an archive. An archive that cannot be read also fails it. */
+export function survivorCheck(flags: SurvivorArchiveFlags): RecoverOptions['check'] {
+  const { backupTo, backupEndpoint: endpoint, backupRegion: region } = flags;
+  if (!backupTo) return undefined;
+  return (founding, shards) =>
+    withArchive('reading', backupTo, { endpoint, region }, (timelines) =>
+      refuseOlder(timelines, founding, shards),
+    ).catch((error) => {
+      if (!(error instanceof HoldfastError)) throw error;
+      const remedy = "To recover this peer regardless of the archive, repeat with --backup-to ''";
+      throw new HoldfastError(error.code, `${error.message}. ${remedy}`, { cause: error });
+    });
+}
+
+async function refuseOlder(
+  timelines: Timelines,
+  { clusterId }: FoundingRecord,
+  ends: readonly RecoveredShard[],
+): Promise<void> {
+  const { timeline, status } = timelines.present;
+  if (timeline.owner?.clusterId !== clusterId) return;
+  for (const { shard, lastIndex: index, lastTerm: term } of ends) {
+    const due = status?.shards[shard]?.due;
+    if (due === undefined || compareMarks({ index, term }, due) >= 0) continue;
+    const [newest] = (await ArchivedShard.allOf(timelines, undefined)[shard]?.spans()) ?? [];
+    const text = `the log of shard ${shard} ends at entry ${index}, but its cluster has committed entry ${due.index}`;
+    const until =
+      newest?.untilMs === undefined
+        ? 'has none of its writes'
+        : `is complete until ${timeText(newest.untilMs)}`;
+    const remedy = 'To restore the archive instead, start all peers with empty directories';
+    throw new HoldfastError('ARCHIVE', `${text}, and ${timelines.objects.to} ${until}. ${remedy}`);
+  }
+}
