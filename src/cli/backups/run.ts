@@ -21,7 +21,10 @@ export interface ArchiveFlags {
 function storageOptionsOf(archive: string | undefined, { endpoint, region }: ArchiveFlags): StorageOptions {
   const variable = variableOf(BACKUP_OPTIONS.to.flag);
   const to = archive ?? (process.env[variable] || undefined);
-  if (to === undefined) throw new UsageError(`name the archive as the first argument, or in ${variable}`);
+  if (to === undefined)
+    throw new UsageError(
+      `name the archive as the first argument, or in ${variable} (see holdfast backups --help)`,
+    );
   return {
     to: BACKUP_OPTIONS.to.kind.check(to, 'the archive', 'data'),
     endpoint: endpoint ? BACKUP_OPTIONS.endpoint.kind.check(endpoint, '--endpoint', 'data') : undefined,
