@@ -444,7 +444,7 @@ describe('the SDK', () => {
     const code = `await (await openStorage({ to: '${copy}' })).list('a/');
       await openStorage({ to: 's3://backups' }).catch(({ code, message }) => console.log(code, message));`;
     const { stdout } = await runProgram(code, copy);
-    expect(stdout).toMatch(/^ARCHIVE .* is not installed: npm install @aws-sdk\/client-s3\n$/);
+    expect(stdout).toMatch(/^NEEDS_PACKAGE .* is not installed: npm install @aws-sdk\/client-s3\n$/);
   });
 });
 

@@ -4,7 +4,7 @@ import { HoldfastError } from '../../errors.js';
 import { bucketOf } from './location.js';
 
 /**
- * Throws `ARCHIVE` if the location `to` needs the SDK, and that is not installed. It does not load the SDK, which takes
+ * Throws `NEEDS_PACKAGE` if the location `to` needs the SDK, and that is not installed. It does not load the SDK, which takes
  * long. A process with data starts without its archive, so it would otherwise only report the missing package later.
  */
 export function checkSdk(to: string): void {
@@ -13,6 +13,6 @@ export function checkSdk(to: string): void {
     createRequire(import.meta.url).resolve('@aws-sdk/client-s3');
   } catch (cause) {
     const text = `the archive ${to} needs the package @aws-sdk/client-s3, which is not installed`;
-    throw new HoldfastError('ARCHIVE', `${text}: npm install @aws-sdk/client-s3`, { cause });
+    throw new HoldfastError('NEEDS_PACKAGE', `${text}: npm install @aws-sdk/client-s3`, { cause });
   }
 }

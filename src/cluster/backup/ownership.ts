@@ -105,7 +105,10 @@ export class Ownership {
       owner: { clusterId, name, intervalMs: options.intervalMs },
       start: claim.start,
       version: members === undefined ? founding.version : versionOf(members),
-      ...{ shards, limits, hashSecret, logId },
+      shards,
+      limits,
+      hashSecret,
+      logId,
     };
     await archive.begin(look.archiveId, timeline, claim.afterStatus);
     await this.#read();

@@ -12,7 +12,7 @@ import { type FoundingLimits, type FoundingRecord, Identity } from '../../log/id
 import { native } from '../../native/addon.js';
 import { listenForWakeUps } from '../../native/wake-up-socket.js';
 import { retryWhileInUse } from '../../net/address-in-use.js';
-import { type Configuration, memberIdOf, versionOf } from '../../raft/configuration.js';
+import { type Configuration, type Member, memberIdOf, versionOf } from '../../raft/configuration.js';
 import { queueMicrotask } from '../../timers.js';
 import { type Caller, Callers, isShardReply } from '../callers.js';
 import { processClock } from '../clock.js';
@@ -196,7 +196,7 @@ async function stop(): Promise<void> {
  * already does, `begun` resolves when they are open.
  */
 function start(previous?: Suspended): { worker: ShardWorker; network: Sockets; begun: Promise<void> } {
-  const { self, dir, shards, timers, copies, zone } = settings;
+  const { self, dir, zone } = settings;
   const limits: FoundingLimits = { ...settings.limits };
   if (!setup.lostData) identity ??= openIdentity(limits);
   const restarted = identity?.founding !== undefined;
@@ -217,10 +217,7 @@ function start(previous?: Suspended): { worker: ShardWorker; network: Sockets; b
     // The fault closes the connections. It is deferred, so that the other process still receives the reason
     // for its refusal.
     fail: (error) => queueMicrotask(() => worker.fault(failureOf(error))),
-    found: (members, version) =>
-      worker.backups.completeFounding(
-        foundingOf(members, { shards, timers, limits, version, isDurable: dir !== undefined }, copies),
-      ),
+    found: newFounding,
     store: (founding) => {
       storeFounding(founding, incarnation);
       network.known.founded(founding.members);
@@ -257,6 +254,13 @@ function start(previous?: Suspended): { worker: ShardWorker; network: Sockets; b
     })
     .catch((error) => worker.fault(failureOf(error)));
   return { worker, network, begun };
+}
+
+/** Returns the record of a cluster that this process founds. */
+function newFounding(members: readonly Member[], version: number): FoundingRecord {
+  const { shards, timers, copies, dir } = settings;
+  const fixed = { shards, timers, limits: { ...settings.limits }, version, isDurable: dir !== undefined };
+  return worker.backups.completeFounding(foundingOf(members, fixed, copies));
 }
 
 /** A faulted store closes its connections, so that the other peers notice it at once. */
