@@ -271,9 +271,9 @@ export class Store extends ServerCommands implements AsyncDisposable {
    * applied, which can be as old as `local.staleness()`. The file appears at `path` when it is complete and
    * synced.
    *
-   * With `copies`, the file also contains all shards, but each at its own point in time: see `consistency` in the result.
-   * This process copies the shards that it lacks one after another. It rejects with `NO_QUORUM` if one has no majority,
-   * unless `stale` is set.
+   * With `copies`, the leaders send their shards as they were at one moment during the call, and writes pause for about a
+   * round trip. Unless `stale` is set, it rejects with `NO_QUORUM` if a shard has no majority, and with `TIMEOUT` if
+   * failures interrupt five attempts.
    *
    * @throws TypeError or RangeError at once, if the path is invalid, or for an unknown option or version.
    * @throws HoldfastError `IO`; `CLOSED`, also if the store is closed meanwhile; `ERR` for a key that the RDB

@@ -4,6 +4,7 @@ import type { MessagePort } from 'node:worker_threads';
 import type { Target } from '../archive/archive.js';
 import type { BackupStatus } from '../archive/options.js';
 import type { MoveStatus, SnapshotCounts, VersionStatus } from '../engine/cluster-status.js';
+import type { SaveFormat } from '../engine/engine.js';
 import type { LogEnd, MemberReply, MemberRequest } from '../engine/member-requests.js';
 import type { MoveProgress } from '../engine/moves.js';
 import type { ShardId } from '../engine/router.js';
@@ -48,6 +49,8 @@ export type ToShard =
   | { readonly type: 'barrier'; readonly shard: ShardId }
   /** With spread data: a caller begins or ceases to need this shard in the memory of this process. */
   | { readonly type: 'borrow'; readonly shard: ShardId; readonly change: 1 | -1 }
+  /** With spread data: saves all shards, and posts each {@link SaveNotice} to `port`. Closing the port aborts the save. */
+  | { readonly type: 'save'; readonly shard: 0; readonly job: SaveJob; readonly port: MessagePort }
   | { readonly type: 'compact'; readonly shard: ShardId }
   | {
       readonly type: 'transfer';
@@ -55,6 +58,18 @@ export type ToShard =
       readonly shard: ShardId;
       readonly to: MemberId | undefined;
     };
+
+/** A save of all shards at the same moment (rule H12). */
+export interface SaveJob {
+  /** For each shard, the existing file that receives its keys. */
+  readonly paths: readonly string[];
+  readonly format: SaveFormat;
+}
+
+/** The progress of a {@link SaveJob} as a fraction of 1, or its result. */
+export type SaveNotice =
+  | { readonly type: 'progress'; readonly done: number }
+  | { readonly type: 'end'; readonly failure: Failure | undefined };
 
 /** From the application's thread to the shard worker. */
 export type ToWorker =

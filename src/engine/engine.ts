@@ -16,6 +16,7 @@ import type { ReadHandle } from '../native/read-handle.js';
 import type { PeerRole } from '../net/handshake.js';
 import type { PeerCredentials } from '../net/tls.js';
 import type { Role } from '../raft/types.js';
+import type { Watched } from '../rdb/watched.js';
 import type { ClusterMetrics, MoveStatus, SnapshotCounts, VersionStatus } from './cluster-status.js';
 import type { StoreLoadOptions, StoreLoadResult } from './load.js';
 import type { MemberReply, MemberRequest } from './member-requests.js';
@@ -151,9 +152,22 @@ export interface Attachment {
   readonly status: StoreStatus;
 }
 
+/** How the RDB file of a shard is written. */
+export interface SaveFormat {
+  readonly version: number;
+  readonly compress: boolean;
+}
+
 /** The part of a cluster that exists only with the option `copies`. */
 export interface Spread {
   readonly copies: number;
+  /**
+   * Writes each shard to the existing file at its position in `paths`, all as they were at one moment during this call
+   * (rule H12). The leaders send their keys, so this process needs no memory for them. The progress is a fraction of 1.
+   *
+   * @throws HoldfastError `NO_QUORUM` if a shard has no leader; `TIMEOUT` if failures have interrupted each attempt; `IO`.
+   */
+  saveShards(paths: readonly string[], format: SaveFormat, watched: Watched): Promise<void>;
   /**
    * Follows a shard without a vote until `work` has ended. Calls `work` when the keyspace of the shard contains all
    * writes that were acknowledged before this call. Rejects with `NO_QUORUM` if the shard has no leader.

@@ -1,4 +1,4 @@
-/** Saves and digests of a store. Both need all shards, which a process with spread data has only in turn. */
+/** Saves and digests of a store. Both need all shards, which a process with spread data does not hold. */
 import { digestOf } from '../digest.js';
 import type { Consistency } from '../rdb/consistency.js';
 import { digest, Jobs, type SaveOptions, type SaveResult, saveFile } from '../rdb/index.js';
@@ -53,8 +53,8 @@ export class Saves {
     checkVersion(options.version);
     return this.#jobs.run(options, async (watched) => {
       if (visits === undefined) return saveFile(keyspaces, path, watched);
-      const { saveInTurn } = await import('./spread-save.js');
-      return saveInTurn(visits, keyspaces, path, { ...watched, stale });
+      const { saveSpread } = await import('./spread-save.js');
+      return saveSpread(visits, keyspaces, path, { ...watched, stale });
     });
   }
 

@@ -12,39 +12,36 @@ import { checkCopyIsComplete } from './upstream-status.js';
 
 /**
  * Writes all shards to one RDB file. It appears at `path` when it is complete and synced. A failure leaves no file.
+ * All shards are from the same moment (rule H12). That needs their leaders, so a stale save visits them in turn instead.
  *
  * @throws HoldfastError as `Store.save`; `NO_QUORUM` or `TIMEOUT` with the shard that cannot be copied. With `stale`, the
  * file lacks a shard without a majority instead, and names it.
  */
-export async function saveInTurn(
+export async function saveSpread(
   visits: ShardVisits,
   keyspaces: readonly number[],
   path: string,
   options: StoreSaveOptions,
 ): Promise<StoreSaveResult> {
-  const { signal, onProgress, stale, version = DEFAULT_RDB_VERSION } = options;
+  const { signal, onProgress, stale, version = DEFAULT_RDB_VERSION, compress = true } = options;
   const startMs = native.boottimeMs();
   const output = await Output.for(resolve(path));
   // These files are never committed. As temporary files of `path`, the next save removes them if this process is killed.
   const parts: Output[] = [];
   try {
-    let stalenessMs = 0;
-    const missing: number[] = [];
+    for (const _ of keyspaces) parts.push(await Output.for(resolve(path)));
+    const all = parts.map(({ temporary }) => temporary);
     // The join counts as much as one shard.
-    const steps = keyspaces.length + 1;
-    for (const [shard, keyspace] of keyspaces.entries()) {
-      const file = await Output.for(resolve(path));
-      parts.push(file);
-      const part = { shard, keyspace, path: file.temporary };
-      const onShard = (done: number) => onProgress?.((shard + done) / steps, 1);
-      const ageMs = await saveShard(visits, part, { ...options, onProgress: onShard });
-      if (ageMs === undefined) missing.push(shard);
-      else stalenessMs = Math.max(stalenessMs, ageMs);
-    }
-    const aux = [PER_SHARD_FIELD, ...(missing.length > 0 ? [missingShardsField(missing)] : [])];
+    const share = keyspaces.length / (keyspaces.length + 1);
+    const watched = {
+      ...(signal && { signal }),
+      onProgress: (done: number) => onProgress?.(done * share, 1),
+    };
+    const { paths, aux, ...staleness } = stale
+      ? await saveInTurn(visits, keyspaces, all, { ...options, ...watched })
+      : await visits.saveShards(all, { version, compress }, watched).then(() => ({ paths: all, aux: [] }));
     const formats = [{ format: 'REDIS', version }] as const;
     const joining = { aux, areShards: true, ...(signal && { signal }) };
-    const paths = parts.filter((_, shard) => !missing.includes(shard)).map(({ temporary }) => temporary);
     const { keys, bytes } = await joinFiles(paths, formats, output.temporary, joining).catch((error) => {
       signal?.throwIfAborted();
       throw fileFailure(error, path);
@@ -53,10 +50,33 @@ export async function saveInTurn(
     signal?.throwIfAborted();
     await output.commit();
     const durationMs = native.boottimeMs() - startMs;
-    return { bytes, keys, durationMs, ...consistencyOf(aux), ...(stale && { stalenessMs }) };
+    return { bytes, keys, durationMs, ...consistencyOf(aux), ...staleness };
   } finally {
     await Promise.all([output, ...parts].map((file) => file.discard()));
   }
+}
+
+/**
+ * Writes the shards of a stale save to `paths`, one after the other. Returns the files that were written, the AUX fields
+ * for the joined file, and the greatest possible age of a shard.
+ */
+async function saveInTurn(
+  visits: ShardVisits,
+  keyspaces: readonly number[],
+  paths: readonly string[],
+  options: StoreSaveOptions,
+) {
+  let stalenessMs = 0;
+  const missing: number[] = [];
+  for (const [shard, keyspace] of keyspaces.entries()) {
+    const part = { shard, keyspace, path: paths[shard] ?? '' };
+    const onProgress = (done: number) => options.onProgress?.((shard + done) / keyspaces.length, 1);
+    const ageMs = await saveShard(visits, part, { ...options, onProgress });
+    if (ageMs === undefined) missing.push(shard);
+    else stalenessMs = Math.max(stalenessMs, ageMs);
+  }
+  const aux = [PER_SHARD_FIELD, ...(missing.length > 0 ? [missingShardsField(missing)] : [])];
+  return { paths: paths.filter((_, shard) => !missing.includes(shard)), aux, stalenessMs };
 }
 
 /** A shard, and the temporary file for its keys. */
@@ -76,7 +96,7 @@ async function saveShard(
   options: StoreSaveOptions,
 ): Promise<number | undefined> {
   const { shard, keyspace, path } = part;
-  const { onProgress, signal, stale, version = DEFAULT_RDB_VERSION, compress = true } = options;
+  const { onProgress, signal, version = DEFAULT_RDB_VERSION, compress = true } = options;
   const take = () => {
     // A full copy from a followed server can begin or end at any time, because another thread applies the entries.
     checkCopyIsComplete([keyspace]);
@@ -91,15 +111,15 @@ async function saveShard(
   };
   const write = () =>
     saveSnapshot([keyspace], take, { ...(onProgress && { onProgress }), ...(signal && { signal }) });
-  const ageMs = stale ? await visits.spread.ifHeld(shard, write) : undefined;
+  const ageMs = await visits.spread.ifHeld(shard, write);
   if (ageMs !== undefined) return Math.ceil(ageMs);
   // The attempt to borrow such a shard would fail only after `timeoutMs`, and many shards can be lost together.
-  if (stale && !(await visits.spread.hasMajority(shard))) return undefined;
+  if (!(await visits.spread.hasMajority(shard))) return undefined;
   try {
     await visits.borrow(shard, write, signal);
     return 0;
   } catch (error) {
-    if (stale && codeOf(error) === 'NO_QUORUM') return undefined;
+    if (codeOf(error) === 'NO_QUORUM') return undefined;
     throw error;
   }
 }

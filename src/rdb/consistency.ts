@@ -14,8 +14,8 @@ export function missingShardsField(shards: readonly number[]): readonly [string,
 /** The part of a result that describes at which points in time a backup was taken. */
 export interface Consistency {
   /**
-   * Set for a cluster with `copies`, which saves its shards one after another. Each shard is consistent, but the file can
-   * contain a later write to one shard and lack an earlier write to another one. Missing for other stores.
+   * Set for a stale save of a cluster with `copies`, which takes the shards one after another. Each shard is consistent, but
+   * the file can contain a later write to one shard and lack an earlier write to another one. Missing for all other saves.
    */
   readonly consistency?: 'per-shard';
   /**

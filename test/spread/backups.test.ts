@@ -1,4 +1,5 @@
 /** With spread data, every way to save or to compare the data covers all shards, from any process. */
+import { randomBytes } from 'node:crypto';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { open, type Store } from 'holdfast';
@@ -30,6 +31,8 @@ const SMALL = {
   closeTimeoutMs: 100,
   on: { unsafeClose: () => {} },
 };
+/** Only such a save copies the shards that its process lacks. */
+const STALE = { stale: true };
 const KEYS = Array.from({ length: 200 }, (_, n) => `key:${n}`);
 const hasRedis = redisVersion() !== undefined;
 const library = (reply: number) =>
@@ -59,9 +62,9 @@ describe('backups with spread data, during failures and moves', { timeout: 120_0
     await borrowAndDrop(guest);
     const unblock = blockDrafts(join(dir.path, 'guest'), await cluster.store('a').status());
     const message = expect.stringMatching(/cannot copy shard 1 to this process: .*EISDIR/);
-    await expect(guest.save(path)).rejects.toMatchObject({ code: 'IO', message });
+    await expect(guest.save(path, STALE)).rejects.toMatchObject({ code: 'IO', message });
     unblock();
-    expect(await guest.save(path)).toMatchObject({ keys: KEYS.length });
+    expect(await guest.save(path, STALE)).toMatchObject({ keys: KEYS.length });
   });
 
   it('rejects a save if the leader cannot take a snapshot of a shard that the process lacks', async () => {
@@ -73,7 +76,11 @@ describe('backups with spread data, during failures and moves', { timeout: 120_0
     await borrowAndDrop(guest);
     blockDrafts(cluster.dir('a'), await cluster.store('a').status());
     const message = expect.stringMatching(/cannot copy shard 1 .*the leader cannot take a snapshot.* of a,/);
-    await expect(guest.save(path)).rejects.toMatchObject({ code: 'IO', message });
+    await expect(guest.save(path, STALE)).rejects.toMatchObject({ code: 'IO', message });
+    await expect(guest.save(path)).rejects.toMatchObject({
+      code: 'IO',
+      message: expect.stringMatching(/cannot save shard 1 .*led by a: .*Check the free space of a/),
+    });
   });
 
   it('completes a save after a single failed snapshot of the leader', async () => {
@@ -85,8 +92,54 @@ describe('backups with spread data, during failures and moves', { timeout: 120_0
     const leader = cluster.store('a');
     const unblock = vi.fn(blockDrafts(cluster.dir('a'), await leader.status()));
     leader.on('snapshotFailed', unblock);
-    expect(await guest.save(join(dir.path, 'all.rdb'))).toMatchObject({ keys: KEYS.length });
+    expect(await guest.save(join(dir.path, 'all.rdb'), STALE)).toMatchObject({ keys: KEYS.length });
     expect(unblock).toHaveBeenCalledOnce();
+  });
+
+  it('saves one moment of all shards, also on two processes at once and while a leader restarts', async () => {
+    using dir = temporaryDirectory();
+    await using cluster = await openSpread({ ...SMALL, names: ['a', 'b', 'c', 'd'], copies: 3 });
+    const counters = [0, 1, 2, 3].map((shard) => tagOf(shard));
+    // The file of this shard has several chunks.
+    const large = randomBytes(500_000).toString('hex');
+    await cluster.store('a').set(`${tagOf(1)}large`, large);
+    const leader = await cluster.leader(1);
+    const restarted = cluster.names.find((name) => cluster.store(name) === leader) ?? '';
+    const [writer, ...savers] = cluster.stores.filter((store) => store !== leader) as [Store, ...Store[]];
+    const acknowledged = counters.map(() => 0);
+    let isOver = false;
+    const write = async () => {
+      while (!isOver) for (const [at, key] of counters.entries()) acknowledged[at] = await writer.incr(key);
+    };
+    const saveUntilOver = async (saver: Store, at: number) => {
+      const path = join(dir.path, `${at}.rdb`);
+      await using loaded = await open();
+      for (let saves = 0; saves < 3 || !isOver; saves++) {
+        const before = acknowledged[3] ?? 0;
+        await saver.save(path);
+        await loaded.flushall();
+        await loaded.load(path);
+        const counts = (await loaded.mget(counters)).map(Number);
+        // At any moment, the writer has incremented the first counters once more than the others.
+        const sum = counts.reduce((total, count) => total + count);
+        expect(counts).toEqual(counters.map((_, shard) => Math.floor((sum + 3 - shard) / 4)));
+        expect(counts[3]).toBeGreaterThanOrEqual(before);
+        expect((await loaded.get(`${tagOf(1)}large`)) === large).toBe(true);
+      }
+    };
+    const restart = async () => {
+      await cluster.stop(restarted);
+      await cluster.start(restarted);
+    };
+    const end = () => {
+      isOver = true;
+    };
+    const running = [write(), ...savers.map(saveUntilOver), restart()].map((work) => work.finally(end));
+    await Promise.allSettled(running);
+    await Promise.all(running);
+    const drafts = (name: string) =>
+      readdirSync(cluster.dir(name), { recursive: true }).filter((file) => String(file).endsWith('.tmp'));
+    await vi.waitFor(() => expect(cluster.names.flatMap(drafts)).toEqual([]), LONG);
   });
 
   it('keeps a shard that moves away while it is saved, and leaves no file after an abort or close()', async () => {
@@ -145,6 +198,7 @@ describe('backups with spread data, during failures and moves', { timeout: 120_0
     expect(await single.load(path)).toMatchObject({ keys: held.length });
     const from = `127.0.0.1:${guest.respAddress?.port}`;
     const { stdout } = await run(['rdb', 'backup', path, '--stale', '--from', from]);
+    expect(stdout).toContain('for each shard, not across shards');
     expect(stdout).toMatch(/NOT in the file\W+1\b/);
   });
 });
@@ -166,18 +220,19 @@ describe('backups of a healthy cluster with spread data', { timeout: 120_000 }, 
     await using guest = await openGuest(cluster);
     await fill(guest);
     const path = join(dir.path, 'all.rdb');
-    // A deployment replaces the library after shard 0 was saved.
+    // A deployment replaces the library while the shards are collected.
     let replacing: Promise<unknown> | undefined;
     const onProgress = () => {
       replacing ??= guest.call('FUNCTION', 'LOAD', 'REPLACE', library(2));
     };
     const saved = await guest.save(path, { onProgress });
     await replacing;
-    expect(saved).toMatchObject({ keys: KEYS.length, consistency: 'per-shard' });
+    expect(saved).toEqual({ keys: KEYS.length, bytes: expect.any(Number), durationMs: expect.any(Number) });
+    expect(await heldShards(guest)).toEqual([0]);
     expect(await inspectRdb(path)).toMatchObject({
       bytes: saved.bytes,
       checksum: 'right',
-      aux: [['holdfast-consistency', 'per-shard']],
+      aux: [],
     });
     expect(readdirSync(dir.path)).toEqual(['all.rdb']);
 
@@ -202,7 +257,8 @@ describe('backups of a healthy cluster with spread data', { timeout: 120_000 }, 
     await cluster.store('a').call('HEXPIRE', `${tagOf(3)}hash`, 3_600, 'FIELDS', 1, 'field');
     const path = join(dir.path, 'cli.rdb');
     const { stdout } = await run(['rdb', 'backup', path, '--from', cluster.respAddress('b')]);
-    expect(stdout).toMatch(/keys\W+201\b[\s\S]*for each shard, not across shards/);
+    expect(stdout).toMatch(/keys\W+201\b/);
+    expect(stdout).not.toContain('for each shard');
 
     const client = new Redis(cluster.respAddress('c'));
     try {
@@ -246,6 +302,8 @@ describe('backups of a healthy cluster with spread data', { timeout: 120_000 }, 
       await primary.client.pipeline().set(tagOf(2), 1).move(tagOf(2), 17).exec();
       expect(await failure).toMatchObject({ code: 'DIVERGED' });
       expect(guest.upstream.status()).toMatchObject({ isComplete: false });
+      using dir = temporaryDirectory();
+      await expect(a.save(join(dir.path, 'all.rdb'))).rejects.toThrow('its copy is incomplete');
 
       await primary.client.multi().select(17).flushdb().select(0).exec();
       await guest.upstream.follow(primary.url);

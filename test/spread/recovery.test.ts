@@ -123,8 +123,6 @@ describe('the recovery of a shard', { timeout: 180_000 }, () => {
     const [store] = cluster.stores.filter(({ name }) => name !== lost) as [Store];
     const backup = join(dir.path, 'all.rdb');
     await store.save(backup);
-    // The copies that the backup has made would otherwise be survivors.
-    await vi.waitFor(async () => expect(await heldShards(store)).not.toContain(2), LONG);
     await lose(cluster, lost);
     await expect(store.members.recover()).rejects.toThrow(`no copy is left of shard 2 (on ${lost})`);
     await expect(store.members.recover({ emptyShards: [1, 2] })).rejects.toThrow(

@@ -1,4 +1,4 @@
-/** A save that visits the shards in turn, while they change between the visits. */
+/** A stale save visits the shards in turn, while they change between the visits. */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
@@ -21,9 +21,13 @@ describe('a save of one shard after the other', () => {
       if (shard === 1) second.call('HOLDFAST.FOLLOW', positionOf(true), positionOf(false), 'REPLACE');
       return work();
     };
+    const ifHeld: Spread['ifHeld'] = async () => undefined;
+    const hasMajority: Spread['hasMajority'] = async () => true;
     const data = { keyspaces: [first.id, second.id] } as Partial<LocalData> as LocalData;
-    const saves = new Saves(() => data, { borrow } as Spread);
-    await expect(saves.saveInAnyVersion(join(dir.path, 'all.rdb'))).rejects.toThrow('its copy is incomplete');
+    const saves = new Saves(() => data, { borrow, ifHeld, hasMajority } as Spread);
+    await expect(saves.saveInAnyVersion(join(dir.path, 'all.rdb'), { stale: true })).rejects.toThrow(
+      'its copy is incomplete',
+    );
     expect([visited, readdirSync(dir.path)]).toEqual([[0, 1], []]);
   });
 });

@@ -8,6 +8,7 @@ import { HoldfastError } from '../../errors.js';
 import { sleep } from '../../timers.js';
 import { decodeText } from './client.js';
 import type { Peer } from './peer.js';
+import { saveShards } from './save-shards.js';
 
 const ASK_EVERY_MS = 50;
 
@@ -32,14 +33,15 @@ async function attemptLimit(
 
 /** Returns the part of a cluster for spread data. */
 export function spreadOf(
-  peer: Pick<Peer, 'borrow' | 'client' | 'nameOf' | 'status' | 'stalenessOf'>,
+  peer: Pick<Peer, 'client' | 'nameOf' | 'status' | 'stalenessOf' | 'tell'>,
   copies: number,
 ): Spread {
   return {
     copies,
+    saveShards: (paths, format, watched) => saveShards(peer, { paths, format }, watched),
     async borrow(shard, work, signal) {
       const client = peer.client(shard);
-      peer.borrow(shard, 1);
+      peer.tell({ type: 'borrow', shard, change: 1 });
       try {
         const checkAttempts = await attemptLimit(peer, shard);
         // Copying can take minutes, so there is no time limit. Instead, the read fails if the shard has no leader or the store
@@ -54,12 +56,12 @@ export function spreadOf(
         await untilAborted(client.barrier(), signal);
         return await work();
       } finally {
-        peer.borrow(shard, -1);
+        peer.tell({ type: 'borrow', shard, change: -1 });
       }
     },
     hasMajority: async (shard) => (await peer.status())[shard]?.hasMajority === true,
     async ifHeld(shard, work) {
-      peer.borrow(shard, 1);
+      peer.tell({ type: 'borrow', shard, change: 1 });
       try {
         // The worker handles this query after the line above, so it cannot drop the shard after its reply.
         const isHeld = (await peer.status())[shard]?.isHeld;
@@ -68,7 +70,7 @@ export function spreadOf(
         await work();
         return stalenessMs;
       } finally {
-        peer.borrow(shard, -1);
+        peer.tell({ type: 'borrow', shard, change: -1 });
       }
     },
   };

@@ -286,9 +286,9 @@ export class Peer {
     this.#post({ type: 'resp', resp });
   }
 
-  /** Begins or ends to follow a shard for a caller. See `Spread.borrow`. */
-  borrow(shard: ShardId, change: 1 | -1): void {
-    if (this.#ended === undefined) this.#post({ type: 'borrow', shard, change });
+  /** Sends a message of `Spread` to the worker, unless the threads are stopped. */
+  tell(message: Extract<ToWorker, { type: 'borrow' | 'save' }>, transfer?: Transferable[]): void {
+    if (this.#ended === undefined) this.#post(message, transfer);
   }
 
   /** Starts a snapshot of each shard. */
@@ -412,7 +412,7 @@ export class Peer {
     return port2;
   }
 
-  #post(message: ToWorker, transfer: ArrayBuffer[] = []): void {
+  #post(message: ToWorker, transfer: Transferable[] = []): void {
     this.#worker?.postMessage(message, transfer);
   }
 

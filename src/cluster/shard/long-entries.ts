@@ -15,6 +15,7 @@ export class LongEntries {
   readonly #deps: Deps;
   /** When the entry that is being executed counts as slow. Infinite after it was reported, undefined without one. */
   #slowAtMs: Milliseconds | undefined;
+  #beganAtMs: Milliseconds = 0;
   #holds = 0;
   /** Callers of {@link hold} that wait for the end of the entry. */
   #holders: (() => void)[] = [];
@@ -26,6 +27,11 @@ export class LongEntries {
   /** Whether the state machine executes an entry on another thread. */
   get executing(): boolean {
     return this.#slowAtMs !== undefined;
+  }
+
+  /** For how long the entry has been executed, or 0 without one. */
+  get executingMs(): Milliseconds {
+    return this.executing ? this.#deps.clock.now() - this.#beganAtMs : 0;
   }
 
   /** Returns the index of the entry that is being executed, once, if it has run for more than 5 s. */
@@ -41,7 +47,8 @@ export class LongEntries {
    */
   await(onApplied: () => void): void {
     const { clock, machine, guard } = this.#deps;
-    this.#slowAtMs = clock.now() + SLOW_MS;
+    this.#beganAtMs = clock.now();
+    this.#slowAtMs = this.#beganAtMs + SLOW_MS;
     machine.awaitEntry(() => {
       this.#slowAtMs = undefined;
       for (const resolve of this.#holders.splice(0)) resolve();

@@ -296,6 +296,11 @@ export class ShardHost {
     return this.#longEntries.executing;
   }
 
+  /** For how long that entry has been executed, or 0 without one. */
+  get applyingMs(): Milliseconds {
+    return this.#longEntries.executingMs;
+  }
+
   /**
    * The snapshot of a leader is loaded into the keyspace. The caller has held {@link holdApply} since before
    * it accepted the snapshot.

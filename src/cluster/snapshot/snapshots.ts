@@ -46,6 +46,8 @@ const NO_TRANSFER = 0;
 /** The snapshots of one shard. */
 export class Snapshots {
   readonly statistics: SnapshotStatistics;
+  /** H12: until this time, the size of the log causes no snapshot, because a save of all shards is about to take one. */
+  postponedUntilMs = 0;
   readonly #deps: SnapshotsDeps;
   readonly #streams: StreamQueue;
   readonly #receiver: SnapshotReceiver;
@@ -178,6 +180,7 @@ export class Snapshots {
   #isDue(): boolean {
     const { shard, log, host, machine, budget, isOutdated } = this.#deps;
     if ((this.#isRequested || isOutdated(log.mark)) && budget.mayBeginSave) return true;
+    if (this.#deps.clock.now() < this.postponedUntilMs) return false;
     if (budget.total('bytes') <= budget.bytesMax * (1 - LIMIT_SPREAD)) return false;
     // A restarted peer has a long log, but has applied little of it. If all entries counted, it would take a
     // snapshot near the start of its log, which frees almost nothing.

@@ -74,7 +74,8 @@ export function decodePiece(body: Buffer): Piece {
   });
 }
 
-function decoded<T>(body: Buffer, what: string, read: (reader: ByteReader) => T): T {
+/** Returns what `read` finds in the body of a frame. Throws `PROTOCOL` if that fails. */
+export function decoded<T>(body: Buffer, what: string, read: (reader: ByteReader) => T): T {
   try {
     return read(new ByteReader(body));
   } catch {

@@ -31,6 +31,7 @@ import { Outbox } from './outbox.js';
 import { OwnReads } from './own-reads.js';
 import { membersOfRow, rowOf } from './placement-table.js';
 import { countsPredecessor, replacesLostVote } from './row-members.js';
+import { SaveRequests, type SaveRequestsDeps } from './save-requests.js';
 import type { SurvivorShard } from './survivor-shard.js';
 
 /** How soon outcomes are sent that wait for a connection. Free space in it causes no event. */
@@ -47,7 +48,8 @@ export interface SpreadShardDeps {
   readonly host: ShardHost;
   readonly machine: Replica;
   readonly replicated: ReplicatedLog;
-  readonly snapshots: Pick<Snapshots, 'drop'>;
+  readonly snapshots: Pick<Snapshots, 'drop'> & SaveRequestsDeps['snapshots'];
+  readonly store: SaveRequestsDeps['store'];
   readonly survivor: Pick<SurvivorShard, 'maintain'>;
   readonly network: Network;
   readonly reports: LeaderReports;
@@ -65,6 +67,7 @@ export class SpreadShard implements ShardRole {
   readonly seesEntries = true;
   /** Missing for shard 0, which every process holds. */
   readonly events: ShardEvents | undefined;
+  readonly saves: SaveRequests;
   readonly #deps: SpreadShardDeps;
   readonly #outbox: Outbox;
   readonly #leaderReads: LeaderReads;
@@ -105,6 +108,7 @@ export class SpreadShard implements ShardRole {
       send: (to, outcomes) => this.#sendOutcomes(to, outcomes),
       guard: (work) => this.#guard(work),
     });
+    this.saves = new SaveRequests(deps);
     this.#divideLimit();
     const { wakeUps } = deps.platform;
     if (shard !== 0 && wakeUps !== undefined)
@@ -139,7 +143,7 @@ export class SpreadShard implements ShardRole {
       post({ type: 'ready', shard });
       this.#isReadyReported = true;
     }
-    if (host.raft.holding.mayDrop && !this.#leaderReads.isBusy) snapshots.drop();
+    if (host.raft.holding.mayDrop && !this.#leaderReads.isBusy && !this.saves.isBusy) snapshots.drop();
   }
 
   /** A caller begins or ceases to need the shard in the memory of this process. */
@@ -158,7 +162,7 @@ export class SpreadShard implements ShardRole {
 
   /** Handles a frame. Returns false if the host or the snapshots have to do that. */
   frame(from: MemberId, kind: FrameKind, body: Buffer): boolean {
-    if (this.events?.frame(from, kind, body)) return true;
+    if (this.events?.frame(from, kind, body) || this.saves.frame(from, kind, body)) return true;
     if (kind === FrameKind.propose) this.#setGuest(from, undefined);
     if (kind === FrameKind.guestPropose) this.#proposal(from, body);
     else if (kind === FrameKind.reads) this.#leaderReads.add(from, decodeReads(body));
@@ -180,6 +184,7 @@ export class SpreadShard implements ShardRole {
     this.#outbox.clear(peer);
     this.#pieces.delete(peer);
     this.events?.peerDown(peer);
+    this.saves.peerDown(peer);
     this.#failIfIsolated();
   }
 
@@ -224,6 +229,7 @@ export class SpreadShard implements ShardRole {
   advanced(reads: readonly ReadState[]): void {
     this.#chooseOutcomes();
     this.#leaderReads.advance(reads);
+    this.saves.advanced(reads);
     this.#retryLater();
   }
 
@@ -308,9 +314,9 @@ export class SpreadShard implements ShardRole {
   }
 
   /** Resolves when no other thread reads the keys. */
-  close(): Promise<void> {
+  async close(): Promise<void> {
     this.events?.close();
-    return this.#leaderReads.close();
+    await Promise.all([this.#leaderReads.close(), this.saves.close()]);
   }
 
   /**

@@ -36,6 +36,7 @@ import { LogBudget } from '../snapshot/log-budget.js';
 import { LeaderReports } from '../spread/leader-reports.js';
 import { MoveEvents } from '../spread/move-events.js';
 import type { Moves } from '../spread/moves.js';
+import { runSave } from '../spread/saver.js';
 import { logEndOf } from '../spread/survivor-shard.js';
 import type { Network } from '../transport.js';
 import { Alarm } from './alarm.js';
@@ -208,6 +209,7 @@ export class ShardWorker {
     if (host === undefined) return;
     this.#guard(() => {
       if (message.type === 'borrow') spread?.borrow(message.change);
+      else if (message.type === 'save') runSave([...this.#shards.values()], message.job, message.port);
       else if (message.type === 'reads') spread?.read(message.count, message.requests);
       // A blocking pop with a timeout of 1 ms must still find an element that is there, so it is sent if it can be.
       else if (message.type === 'withdraw')

@@ -67,6 +67,9 @@ export const FrameKind = {
   eventsEnd: 32,
   /** A question, an answer or a vote of a roll call. */
   rollCall: 33,
+  /** Asks the leader of a shard for a step of a save of all shards. */
+  saveRequest: 34,
+  saveReply: 35,
 } as const;
 export type FrameKind = (typeof FrameKind)[keyof typeof FrameKind];
 

@@ -117,7 +117,7 @@ const SILENCE_MS = 60_000;
 
 /**
  * Saves the data of a running store or of Redis as an RDB file. The file contains the state at a single point
- * in time. A Redis Cluster has one for each master, and a store with `copies` one for each shard. The file appears at `path`
+ * in time. A Redis Cluster has one for each master, and a stale backup with `copies` one for each shard. The file appears at `path`
  * when it is complete, verified and synced.
  *
  * @param from - An address like `to` of {@link restoreRdb}. The server sends its data as to a replica (`PSYNC`). With a

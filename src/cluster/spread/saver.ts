@@ -1,0 +1,192 @@
+/**
+ * Saves all shards of a cluster with spread data at the same moment, with one file for each shard (rule H12). It runs on the
+ * shard worker, because all writes of the cluster would otherwise wait for a busy event loop of the application.
+ */
+import { randomInt } from 'node:crypto';
+import { open } from 'node:fs/promises';
+import type { MessagePort } from 'node:worker_threads';
+import type { SaveFormat } from '../../engine/engine.js';
+import { HoldfastError } from '../../errors.js';
+import type { MemberId, Milliseconds } from '../../raft/types.js';
+import { writeAll } from '../../rdb/new-file.js';
+import { fileFailure } from '../../rdb/output.js';
+import { sleep } from '../../timers.js';
+import { processClock } from '../clock.js';
+import type { SaveJob, SaveNotice } from '../protocol.js';
+import type { SaveReply, SaveRequest } from './save-frames.js';
+import type { SpreadShard } from './spread-shard.js';
+
+/** How often a save begins before it gives up. Each attempt can pause the writes. */
+const ATTEMPTS_MAX = 5;
+/** The time between two attempts, in which the writes that have waited are applied. */
+const RETRY_MS = 250;
+/** How soon a request is repeated after the reply `wait`. */
+const POLL_MS = 20;
+/** The progress is reported when it has grown by this fraction. */
+const PROGRESS_STEP = 0.01;
+const ADVICE = 'Try again, or use the option stale, with which each shard has its own point in time';
+
+type Shard = Pick<SpreadShard, 'saves' | 'describe' | 'isIsolated'>;
+
+/** Ends an attempt for a reason that may be gone in the next one. */
+class Interruption extends Error {}
+
+/** Runs a job until it has ended, or the application has closed `port`. Reports the progress and the result there. */
+export function runSave(
+  opened: readonly { spread: Shard | undefined }[],
+  job: SaveJob,
+  port: MessagePort,
+): void {
+  const shards = opened.flatMap(({ spread }) => spread ?? []);
+  const ending = new AbortController();
+  const notify = (notice: SaveNotice) => port.postMessage(notice);
+  // A port without a listener for messages does not learn that the other end was closed.
+  port.on('message', () => {}).once('close', () => ending.abort());
+  let reported = 0;
+  const onProgress = (done: number) => {
+    if (done < reported + PROGRESS_STEP) return;
+    reported = done;
+    notify({ type: 'progress', done });
+  };
+  save(shards, job, ending.signal, onProgress).then(
+    () => notify({ type: 'end', failure: undefined }),
+    (error: unknown) => {
+      const { code, message } = fileFailure(error, 'a temporary file of the save');
+      notify({ type: 'end', failure: { code, message } });
+    },
+  );
+}
+
+async function save(
+  shards: readonly Shard[],
+  job: SaveJob,
+  signal: AbortSignal,
+  onProgress: (done: number) => void,
+): Promise<void> {
+  for (let attempts = 1; ; attempts++) {
+    try {
+      return await new Attempt(shards, job, signal).run(onProgress);
+    } catch (error) {
+      if (!(error instanceof Interruption)) throw error;
+      const text = `the save was interrupted ${attempts} times, last at ${error.message}. ${ADVICE}`;
+      if (attempts === ATTEMPTS_MAX) throw new HoldfastError('TIMEOUT', text);
+      await sleep(RETRY_MS);
+    }
+  }
+}
+
+/** One shard in an attempt. */
+interface Part {
+  readonly shard: Shard;
+  readonly path: string;
+  /** The process that was last asked as the leader. */
+  leader: MemberId;
+  /** When a leader has last answered `prepare`. */
+  ledAtMs: Milliseconds;
+  /** The received fraction of the file. */
+  done: number;
+}
+
+/** Returns the error for a shard whose leader cannot take part in a save. */
+function unavailable({ shard, leader }: Part, last: Interruption): HoldfastError {
+  if (leader !== 0 && !shard.isIsolated)
+    return new HoldfastError('TIMEOUT', `cannot save ${last.message}. ${ADVICE}`);
+  const advice = 'Start its members, or use the option stale to save the data that is left';
+  return new HoldfastError('NO_QUORUM', `cannot save ${shard.describe()}: it has no leader. ${advice}`);
+}
+
+/** One pass through the steps of {@link SaveRequest}. Each step begins when all shards have completed the previous one. */
+class Attempt {
+  readonly #request: SaveFormat & Pick<SaveRequest, 'save'>;
+  readonly #parts: readonly Part[];
+  readonly #failing = new AbortController();
+  readonly #signal: AbortSignal;
+
+  constructor(shards: readonly Shard[], { paths, format }: SaveJob, signal: AbortSignal) {
+    this.#request = { ...format, save: randomInt(2 ** 47) };
+    const start = { leader: 0, ledAtMs: processClock.now(), done: 0 };
+    this.#parts = shards.map((shard, at) => ({ ...start, shard, path: paths[at] ?? '' }));
+    this.#signal = AbortSignal.any([signal, this.#failing.signal]);
+  }
+
+  async run(onProgress: (done: number) => void): Promise<void> {
+    const parts = this.#parts;
+    const report = () => onProgress(parts.reduce((sum, { done }) => sum + done, 0) / parts.length);
+    while ((await this.#all((part) => this.#prepare(part))).includes(false)) await sleep(POLL_MS);
+    await this.#all((part) => this.#ask(part, 'pause'));
+    // This is the moment of the save, if each leader confirms that it has paused until now.
+    await this.#all((part) => this.#ask(part, 'resume'));
+    await this.#all((part) => this.#receive(part, report));
+  }
+
+  /**
+   * Runs `step` for all shards. The first failure ends the pauses of all leaders at once. It is thrown only when all steps
+   * have ended, because the next attempt writes to the same files.
+   */
+  async #all<T>(step: (part: Part) => Promise<T>): Promise<T[]> {
+    const steps = this.#parts.map(step);
+    try {
+      return await Promise.all(steps);
+    } catch (error) {
+      this.#failing.abort(error);
+      for (const part of this.#parts) this.#end(part);
+      await Promise.allSettled(steps);
+      throw error;
+    }
+  }
+
+  /** Returns whether the present leader is ready. No write has paused yet, so an election only delays this attempt. */
+  async #prepare(part: Part): Promise<boolean> {
+    const { saves } = part.shard;
+    if (part.leader !== saves.leader) this.#end(part);
+    part.leader = saves.leader;
+    try {
+      const { state } = await this.#ask(part, 'prepare');
+      part.ledAtMs = processClock.now();
+      return state === 'done';
+    } catch (error) {
+      if (!(error instanceof Interruption)) throw error;
+      const isOverdue = processClock.now() - part.ledAtMs >= saves.settings.timeoutMs;
+      if (isOverdue || (saves.settings.failFast && part.shard.isIsolated)) throw unavailable(part, error);
+      return false;
+    }
+  }
+
+  async #receive(part: Part, onChunk: () => void): Promise<void> {
+    // The application removes the file when it aborts the save. It must not be created again.
+    const file = await open(part.path, 'r+');
+    try {
+      await file.truncate();
+      for (let receivedBytes = 0; part.done < 1; ) {
+        const { state, sizeBytes, bytes } = await this.#ask(part, 'read');
+        if (state === 'wait') await sleep(POLL_MS);
+        else {
+          await writeAll(file, bytes);
+          receivedBytes += bytes.length;
+          part.done = receivedBytes / sizeBytes;
+          onChunk();
+        }
+      }
+      this.#end(part);
+    } finally {
+      await file.close();
+    }
+  }
+
+  /** Returns a reply with the state `done` or `wait`, and throws for the others. */
+  async #ask({ shard, leader }: Part, step: SaveRequest['step']): Promise<SaveReply> {
+    this.#signal.throwIfAborted();
+    const name = shard.saves.nameOf(leader);
+    const reply = await shard.saves.ask(leader, { ...this.#request, step });
+    if (reply.state === 'done' || reply.state === 'wait') return reply;
+    const where = `${shard.describe()}, led by ${name}`;
+    if (reply.state === 'refused') throw new Interruption(`${where}: ${reply.bytes}`);
+    const [code = 'IO', ...words] = String(reply.bytes).split(' ');
+    const advice = code === 'IO' ? `. Check the free space of ${name}, or use the option stale` : '';
+    throw new HoldfastError(code, `cannot save ${where}: ${words.join(' ')}${advice}`);
+  }
+
+  #end({ shard, leader }: Part): void {
+    shard.saves.tell(leader, { ...this.#request, step: 'end', serial: 0 });
+  }
+}

@@ -1,0 +1,150 @@
+/** The steps of a save of all shards at one moment (rule H12). The test is the saver of a real leader, or the reverse. */
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, it, vi } from 'vitest';
+import { saveShards } from '../../src/cluster/app/save-shards.js';
+import {
+  decodeSaveReply,
+  decodeSaveRequest,
+  encodeSaveReply,
+  encodeSaveRequest,
+  replyOf,
+  type SaveReply,
+  type SaveRequest,
+} from '../../src/cluster/spread/save-frames.js';
+import { FrameKind } from '../../src/net/codec/frame.js';
+import { TIMERS } from '../../src/raft/limits.js';
+import { ENVELOPE, TestPeer } from '../cluster/test-peer.js';
+import { temporaryDirectory } from '../support/cluster.js';
+
+const WAIT = { timeout: 10_000, interval: 5 };
+const FORMAT = { version: 10, compress: true };
+const SAVER = 2;
+
+describe('the leader of a shard in a save', () => {
+  /** Returns a leader that has prepared save 1. `ask` sends a step, and resolves to the state of its reply so far. */
+  async function prepared(voters: number) {
+    const peer = await TestPeer.leader({ voters, copies: voters });
+    const timers = new Set<{ ms: number; work: () => void }>();
+    vi.spyOn(peer.clock, 'after').mockImplementation((ms, work) => {
+      const timer = { ms, work };
+      timers.add(timer);
+      return () => void timers.delete(timer);
+    });
+    let serial = 0;
+    const lastState = async () => {
+      await new Promise(setImmediate);
+      peer.run();
+      const replies = peer.sent(FrameKind.saveReply).map(decodeSaveReply);
+      return replies.find((reply) => reply.serial === serial)?.state;
+    };
+    const ask = (step: SaveRequest['step'], save = 1) => {
+      peer.receive(SAVER, encodeSaveRequest(0, { ...FORMAT, serial: ++serial, save, step }));
+      return lastState();
+    };
+    const passSecond = () => {
+      for (const { ms, work } of [...timers]) if (ms <= 1_000) work();
+    };
+    expect(await ask('prepare')).toBe('done');
+    return { peer, ask, lastState, passSecond };
+  }
+  type Leader = Awaited<ReturnType<typeof prepared>>;
+
+  it.each([
+    ['the saver resumes it', ({ ask }: Leader) => ask('resume').then((state) => expect(state).toBe('done'))],
+    ['the saver gives up', ({ ask }: Leader) => ask('end')],
+    ['the saver is disconnected', ({ peer }: Leader) => peer.worker.down(SAVER)],
+    ['the saver has been silent for a second', ({ passSecond }: Leader) => passSecond()],
+  ])('acknowledges no write after its snapshot until %s', async (_, end) => {
+    const leader = await prepared(1);
+    const { peer, ask } = leader;
+    expect(await ask('pause')).toBe('done');
+    await peer.submit(['SET', 'key', 'later']);
+    await peer.turn();
+    expect(peer.replies).toEqual([undefined]);
+    await end(leader);
+    await peer.turn();
+    expect(peer.replies).toEqual(['OK']);
+    expect(await ask('resume')).toBe('refused');
+  });
+
+  it('does not confirm its pause if it was cut off and replaced meanwhile', async () => {
+    const { peer, ask, lastState } = await prepared(3);
+    expect(await ask('pause')).toBe('done');
+    peer.tick(TIMERS.leaseMs);
+    expect(await ask('resume')).toBeUndefined();
+    peer.message({ ...peer.acknowledgement(), ...ENVELOPE, term: 2 });
+    expect(await lastState()).toBe('refused');
+  });
+
+  it('lets a second save wait until the first one has its snapshot', async () => {
+    const { ask } = await prepared(1);
+    expect(await ask('prepare', 2)).toBe('wait');
+    await ask('pause');
+    await vi.waitFor(async () => expect(await ask('prepare', 2)).toBe('done'), WAIT);
+  });
+
+  it('refuses to begin during a long command, for which all shards would pause', async () => {
+    const { peer, ask } = await prepared(1);
+    peer.machine.slow = true;
+    await peer.submit(['SET', 'key', 'slow']);
+    peer.tick(2_000);
+    expect(await ask('prepare')).toBe('refused');
+  });
+});
+
+describe('the process that saves', () => {
+  const chunk = (text: string, sizeBytes: number): SaveReply => ({ ...replyOf('done', text), sizeBytes });
+
+  /** Saves one shard to `path`. Its leader completes all steps, unless `answer` returns another reply or disconnects. */
+  async function save(path: string, answer: (step: string) => SaveReply | 'down' | undefined): Promise<void> {
+    const peer = await TestPeer.follower({ copies: 3 });
+    peer.network.onSend = () =>
+      queueMicrotask(() => {
+        const requests = peer.sent(FrameKind.saveRequest).map(decodeSaveRequest);
+        peer.network.writes.length = 0;
+        for (const { step, serial } of requests) {
+          const reply = answer(step) ?? replyOf('done');
+          if (reply !== 'down') peer.receive(2, encodeSaveReply(0, serial, reply));
+          else {
+            peer.worker.down(2);
+            peer.worker.up(2);
+            peer.heartbeat();
+          }
+        }
+      });
+    writeFileSync(path, '');
+    const worker: Parameters<typeof saveShards>[0] = {
+      status: async () => peer.worker.status(),
+      tell: (message) => peer.worker.application(message),
+    };
+    await saveShards(worker, { paths: [path], format: FORMAT }, {});
+  }
+
+  it('starts again if a leader fails while it sends its file', async () => {
+    using dir = temporaryDirectory();
+    const path = join(dir.path, 'part');
+    const reads = [
+      chunk('first attempt', 100),
+      'down',
+      replyOf('wait'),
+      chunk('sec', 6),
+      chunk('ond', 6),
+    ] as const;
+    let next = 0;
+    await save(path, (step) => (step === 'read' ? reads[next++] : undefined));
+    expect(readFileSync(path, 'utf8')).toBe('second');
+  });
+
+  it('reads no snapshot whose pause is not confirmed, and gives up after five attempts', async () => {
+    using dir = temporaryDirectory();
+    const steps: string[] = [];
+    const saving = save(join(dir.path, 'part'), (step) => {
+      steps.push(step);
+      return step === 'resume' ? replyOf('refused', 'too late') : undefined;
+    });
+    const message = expect.stringMatching(/interrupted 5 times, last at shard 0 .*: too late\. Try again/);
+    await expect(saving).rejects.toMatchObject({ code: 'TIMEOUT', message });
+    expect(steps.filter((step) => step !== 'end').join()).toBe(Array(5).fill('prepare,pause,resume').join());
+  });
+});
