@@ -1,7 +1,7 @@
 /** Real stores with the default timers, on connections that are too slow for a lease (rule E13). */
 import { open } from 'holdfast';
 import { expect, test } from 'vitest';
-import { TcpProxy } from '../net/tcp-proxy.js';
+import { openProxy } from '../net/proxies.js';
 import { freePeers } from '../support/cluster.js';
 
 const ROUND_TRIP_MS = 200;
@@ -12,7 +12,7 @@ test('a cluster without a lease opens, writes, reads and removes a member', {
   const listen = await freePeers(['a', 'b', 'c']);
   const peers: Record<string, string> = {};
   for (const [name, address] of Object.entries(listen)) {
-    const proxy = await TcpProxy.open(address);
+    const proxy = await openProxy(address);
     proxy.delayMs = ROUND_TRIP_MS;
     peers[name] = proxy.address;
   }

@@ -4,8 +4,9 @@ import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { describe, expect, it, vi } from 'vitest';
 import type { LinkPeer } from '../../src/net/link.js';
+import type { TcpProxy } from '../support/tcp-proxy.js';
 import { makePeer, members, type Peer, until } from './links.js';
-import { TcpProxy } from './tcp-proxy.js';
+import { openProxy } from './proxies.js';
 
 interface Pair {
   readonly a: Peer;
@@ -22,7 +23,7 @@ async function startPair(): Promise<Pair> {
   const peers = (await members(2)) as [LinkPeer, LinkPeer];
   const [a, b] = [makePeer(peers, 1, { peers: [] }), makePeer(peers, 2, { peers: [] })];
   await Promise.all([a.link.start(), b.link.start()]);
-  const [toA, toB] = await Promise.all([TcpProxy.open(peers[0].address), TcpProxy.open(peers[1].address)]);
+  const [toA, toB] = await Promise.all([openProxy(peers[0].address), openProxy(peers[1].address)]);
   return { a, b, toA, toB, peers };
 }
 

@@ -4,14 +4,14 @@ import { type AddressInfo, createServer, Socket } from 'node:net';
 import { expect, it, vi } from 'vitest';
 import { PathProbe } from '../../src/net/path-probe.js';
 import { makePeer, members, until } from './links.js';
-import { TcpProxy } from './tcp-proxy.js';
+import { openProxy } from './proxies.js';
 
 it('peers connect if the whole handshake takes longer than the limit for one step', async () => {
   const peers = await members(2);
   const limits = { linkHandshakeMs: 1_000 };
   const [a, b] = [makePeer(peers, 1, { peers: [], limits }), makePeer(peers, 2, { peers: [], limits })];
   await Promise.all([a.link.start(), b.link.start()]);
-  const proxy = await TcpProxy.open(peers[1]?.address ?? '');
+  const proxy = await openProxy(peers[1]?.address ?? '');
   proxy.delayMs = 550;
   a.link.setPeers([{ name: 'b', address: proxy.address }]);
   await until(() => a.link.isUp(2) && b.link.isUp(1));

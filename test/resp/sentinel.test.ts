@@ -7,7 +7,7 @@ import { Redis } from 'ioredis';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { checkOpenOptions } from '../../dist/options/open.js';
 import { start } from '../cli/run-cli.js';
-import { TcpProxy } from '../net/tcp-proxy.js';
+import { openProxy } from '../net/proxies.js';
 import { Authority, LOCAL_NAMES, pemOf } from '../support/certificates.js';
 import { freePeers, TestCluster, temporaryDirectory } from '../support/cluster.js';
 import { nodesOf, PATIENT, shapeOf } from '../support/discovery.js';
@@ -115,7 +115,7 @@ test('a leader without a majority names no master', async () => {
 test('ioredis leaves a leader that is cut off from the other peers, but not from its clients', async () => {
   using dir = temporaryDirectory();
   const listen = await freePeers(['a', 'b', 'c']);
-  const proxyOf = (name: string) => TcpProxy.open(listen[name] ?? '');
+  const proxyOf = (name: string) => openProxy(listen[name] ?? '');
   const [toA, toB, toC] = await Promise.all([proxyOf('a'), proxyOf('b'), proxyOf('c')]);
   const peers = { a: toA.address, b: toB.address, c: toC.address };
   const start = (name: string) => {

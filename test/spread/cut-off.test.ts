@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { open } from 'holdfast';
 import { it } from 'vitest';
 import { eventually } from '../console/support.js';
-import { TcpProxy } from '../net/tcp-proxy.js';
+import { openProxy } from '../net/proxies.js';
 import { freeAddress, temporaryDirectory } from '../support/cluster.js';
 
 it('is not ready while it has lost a shard that works for the others', { timeout: 180_000 }, async () => {
@@ -11,7 +11,7 @@ it('is not ready while it has lost a shard that works for the others', { timeout
   const members = [];
   for (const name of 'ab') {
     const listen = await freeAddress();
-    members.push({ name, listen, proxy: await TcpProxy.open(listen) });
+    members.push({ name, listen, proxy: await openProxy(listen) });
   }
   const peers = Object.fromEntries(members.map(({ name, proxy }) => [name, proxy.address]));
   const options = { peers, shards: 3, copies: 1, openTimeoutMs: 120_000 };

@@ -1,14 +1,6 @@
 /** A TCP proxy in front of a link, for tests that delay or cut its connections. */
 import { connect, createServer, type Server, type Socket } from 'node:net';
-import { afterEach } from 'vitest';
 import { parseAddress } from '../../src/net/address.js';
-
-let proxies: TcpProxy[] = [];
-afterEach(async () => {
-  const open = proxies;
-  proxies = [];
-  await Promise.all(open.map((proxy) => proxy.close()));
-});
 
 /** Forwards connections to `target`. */
 export class TcpProxy {
@@ -32,7 +24,6 @@ export class TcpProxy {
 
   static async open(target: string): Promise<TcpProxy> {
     const proxy = new TcpProxy(target);
-    proxies.push(proxy);
     await new Promise<void>((resolve) => proxy.#server.listen(0, '127.0.0.1', resolve));
     return proxy;
   }
@@ -69,6 +60,11 @@ export class TcpProxy {
   block(text: string): void {
     this.#blocked = text;
     for (const client of this.#clients) if (this.#greetings.get(client)?.includes(text)) client.destroy();
+  }
+
+  /** Ends the effect of {@link block}. */
+  unblock(): void {
+    this.#blocked = undefined;
   }
 
   async close(): Promise<void> {
