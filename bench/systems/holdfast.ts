@@ -5,7 +5,7 @@ import { holdfastVersion } from '../harness/machine.js';
 import { type Contender, majorityOf, type Servers } from './contender.js';
 import type { Site } from './site.js';
 
-async function configure(site: Site, onDisk: boolean, shards: number): Promise<Servers> {
+async function configure(site: Site, onDisk: boolean, shared: OpenOptions): Promise<Servers> {
   const [peerAddress, address] = [await site.newAddresses(), await site.newAddresses()];
   const peers = Object.fromEntries(
     site.names.map((name) => [name, `${peerAddress(name).host}:${peerAddress(name).port}`]),
@@ -17,7 +17,7 @@ async function configure(site: Site, onDisk: boolean, shards: number): Promise<S
       const options: OpenOptions = {
         name,
         peers,
-        shards,
+        ...shared,
         insecure: true,
         ...(dir !== undefined && { dir }),
         ...(site.needs.port && { resp: address(name) }),
@@ -44,6 +44,19 @@ export function holdfast(onDisk: boolean, shards = 1): Contender {
       acknowledged: `${onDisk ? 'synced to disk' : 'in memory'} on ${majorityOf(machines)} of ${machines} peers`,
     }),
     unavailable: () => undefined,
-    start: (site) => configure(site, onDisk, shards),
+    start: (site) => configure(site, onDisk, { shards }),
+  };
+}
+
+/** Returns holdfast in memory, with a directory as its archive. */
+export function holdfastWithBackup(): Contender {
+  const plain = holdfast(false);
+  return {
+    ...plain,
+    describe(machines) {
+      const { name, setup, ...rest } = plain.describe(machines);
+      return { ...rest, name: `${name}, with backup`, setup: `${setup} and backup.to, which is a directory` };
+    },
+    start: (site) => configure(site, false, { backup: { to: site.newDirectory() } }),
   };
 }

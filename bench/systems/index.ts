@@ -1,6 +1,6 @@
 /** The systems that the cluster questions compare. */
 import { etcd } from './etcd.js';
-import { holdfast } from './holdfast.js';
+import { holdfast, holdfastWithBackup } from './holdfast.js';
 import { redisCluster } from './redis-cluster.js';
 import { withSentinel } from './sentinel.js';
 
@@ -10,6 +10,7 @@ export const CONTENDERS = {
   holdfastOnDisk: holdfast(true),
   holdfastWith4Shards: holdfast(false, 4),
   holdfastWith16Shards: holdfast(false, 16),
+  holdfastWithBackup: holdfastWithBackup(),
   redis: withSentinel('Redis', 'primary'),
   redisWithWait: withSentinel('Redis', 'replicas'),
   redisOnDisk: withSentinel('Redis', 'disk'),

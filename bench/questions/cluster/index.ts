@@ -2,6 +2,7 @@
 import type { Question } from '../../harness/question.js';
 import { applications, typicalRequest, ycsb } from './applications.js';
 import { availability } from './availability.js';
+import { backup } from './backup.js';
 import { peers } from './peers.js';
 import { readsBesideScripts, writesBesideReaders } from './reads-and-writes.js';
 import { port, queueThroughput } from './redis-clients.js';
@@ -26,4 +27,5 @@ export const clusterQuestions: readonly Question[] = [
   peers,
   start,
   sharedDirectory,
+  backup,
 ];

@@ -1,0 +1,138 @@
+/** The question about the option `backup`: what the uploads cost, and how long a restore takes. */
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { hasS3, S3_ENV, S3_MISSING, S3Server } from '../../../test/support/s3.js';
+import { holdfastVersion } from '../../harness/machine.js';
+import { Script } from '../../harness/processes.js';
+import type { Context, Question } from '../../harness/question.js';
+import type { Size, System } from '../../harness/result.js';
+import { median } from '../../harness/statistics.js';
+import type { Deployment } from '../../systems/deployment.js';
+import { CONTENDERS } from '../../systems/index.js';
+import { until } from '../../systems/until.js';
+import type { WorkerFunctions } from './backup-worker.js';
+import { takeTurns } from './contenders.js';
+import { bars, cost, rate, table } from './figures.js';
+import { DURATIONS, MANY_CALLERS, writeCosts } from './measure-writes.js';
+import { totalRate, Workload } from './workload.js';
+
+/** What a run of one size measures. A sample of the writes is long enough to contain several uploads. */
+interface Extent {
+  /** How often each system runs, and how often the data is restored. */
+  readonly rounds: number;
+  readonly writeSeconds: number;
+  /** Each key has a value of 1,000 bytes. */
+  readonly keys: number;
+}
+
+const EXTENTS: Readonly<Record<Size, Extent>> = {
+  tiny: { rounds: 1, writeSeconds: 0.1, keys: 2_000 },
+  quick: { rounds: 1, writeSeconds: 5, keys: 50_000 },
+  default: { rounds: 2, writeSeconds: 10, keys: 200_000 },
+  full: { rounds: 3, writeSeconds: 20, keys: 1_000_000 },
+};
+
+/** A cluster whose uploads fail would look as fast as one without any. */
+async function checkUploads({ servers, site }: Deployment): Promise<void> {
+  const connection = servers.connection(site.names[0] ?? '');
+  const to = connection.kind === 'holdfast' ? connection.options.backup?.to : undefined;
+  if (to === undefined) return;
+  await until('the archive has a log object', async () =>
+    readdirSync(to, { recursive: true, encoding: 'utf8' }).some((name) => /log.\d/.test(name)),
+  );
+}
+
+/** Returns the rate with the option as a part of that without it, or undefined if a measurement has failed. */
+async function measureWrites(context: Context): Promise<number | undefined> {
+  const { rounds, writeSeconds } = EXTENTS[context.size];
+  const addRate = bars(context, {
+    id: 'writes',
+    title: 'Writes per second of all processes',
+    note: 'The archive is a directory, because an S3 server on this computer would take processor time from the peers. So the figure lacks the cost of signing and sending the requests.',
+    quantity: rate('writes'),
+  });
+  const addCosts = writeCosts(context);
+  const [plain, archiving]: [number[], number[]] = [[], []];
+  const measureInto = (rates: number[]) => async (deployment: Deployment) => {
+    const workload = await Workload.start(deployment, 'sets');
+    await workload.run({ inFlight: MANY_CALLERS, seconds: DURATIONS[context.size].warmUpSeconds });
+    const phase = await workload.run({ inFlight: MANY_CALLERS, seconds: writeSeconds });
+    await workload.check();
+    await checkUploads(deployment);
+    rates.push(totalRate(phase));
+    addRate(deployment.system, undefined, totalRate(phase));
+    addCosts(deployment.system, undefined, [phase]);
+  };
+  const turns = [
+    { contender: CONTENDERS.holdfast, measure: measureInto(plain) },
+    { contender: CONTENDERS.holdfastWithBackup, measure: measureInto(archiving) },
+  ];
+  await takeTurns(context, turns, rounds);
+  return plain.length > 0 && archiving.length > 0 ? median(archiving) / median(plain) : undefined;
+}
+
+async function inNewProcess<T>(work: (worker: Script<WorkerFunctions>) => Promise<T>): Promise<T> {
+  const env = { ...S3_ENV, AWS_SESSION_TOKEN: undefined, AWS_PROFILE: undefined };
+  const worker = new Script<WorkerFunctions>(new URL('./backup-worker.ts', import.meta.url), { env });
+  return await work(worker).finally(() => worker.stop());
+}
+
+/** Returns the time of a restore as a multiple of that of a download and `load`. */
+async function measureRestore(context: Context): Promise<number> {
+  const { rounds, keys } = EXTENTS[context.size];
+  await using s3 = hasS3() ? await S3Server.start() : undefined;
+  if (s3 === undefined) context.missing('a restore from S3', `${S3_MISSING}, so the archive is a directory`);
+  const location = s3?.archive('bench') ?? { to: mkdtempSync(join(context.scratch, 'archive-')) };
+  const system = (name: string): System => ({
+    name,
+    version: holdfastVersion(),
+    setup: `a single store in memory; the archive is ${s3 ? 'in SeaweedFS' : 'a directory'} on this computer`,
+    acknowledged: 'in the memory of one process',
+  });
+  const add = table(context, {
+    id: 'restore',
+    title: 'Until a new process has all data',
+    note: 'A restore reads the last snapshot and executes the log after it.',
+    columns: [cost('time', 'ms'), cost('of which the download', 'ms'), cost('downloaded', 'MB')],
+  });
+  const file = join(context.scratch, 'dump.rdb');
+  context.progress('writing the archive');
+  const fileBytes = await inNewProcess((worker) => worker.call('fill', location, keys, file));
+  const ratios: number[] = [];
+  while (ratios.length < rounds) {
+    context.progress(`restore ${ratios.length + 1} of ${rounds}`);
+    rmSync(file);
+    const [downloadMs, loadMs] = await inNewProcess(
+      async (worker) =>
+        [await worker.call('download', location, file), await worker.call('load', file, keys)] as const,
+    );
+    const { ms, bytes } = await inNewProcess((worker) => worker.call('restore', location, keys));
+    add(system('download and store.load'), undefined, [downloadMs + loadMs, downloadMs, fileBytes / 1e6]);
+    add(system('open() with backup'), undefined, [ms, null, bytes / 1e6]);
+    ratios.push(ms / (downloadMs + loadMs));
+  }
+  return median(ratios);
+}
+
+/** The rate of writes with and without an archive, and the time of a restore. */
+export const backup: Question = {
+  id: 'backup',
+  title: 'What do continuous backups cost, and how long does a restore take?',
+  method:
+    `Three processes each keep ${MANY_CALLERS} calls of SET pending, in turns with and without the option backup. Then a ` +
+    'single store writes values of 1,000 bytes, 1 GB in a full run, and closes. A new process restores its archive. Another ' +
+    'one downloads an RDB file of the same data from the same storage, and loads it.',
+  seconds: { full: 330 },
+  async run(context) {
+    const part = await measureWrites(context);
+    const multiple = await context.attempt('the restore', () => measureRestore(context));
+    const add = table(context, {
+      id: 'aims',
+      title: 'The cost of the option',
+      note: 'The aims are at most 5 % fewer writes, and a restore within twice the time of a download and load.',
+      columns: [cost('fewer writes', '%'), cost('restore / download and load')],
+    });
+    const fewer = part === undefined ? null : 100 * (1 - part);
+    add(CONTENDERS.holdfastWithBackup.describe(3), undefined, [fewer, multiple ?? null]);
+  },
+};
