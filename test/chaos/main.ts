@@ -9,6 +9,7 @@ import { formatNumber } from '../../bench/report/format.js';
 import { HAS_DNSMASQ } from '../discovery/name-server.js';
 import { REDIS_MISSING, redisVersion } from '../support/redis.js';
 import { DEPLOYMENT_KINDS, runDeployments } from './deployments.js';
+import { runDisasters } from './disasters/run.js';
 import { DISCOVERY_PARTS, type DiscoveryPart, runDiscovery } from './discovery/parts.js';
 import { buildPorcupine, worstOf } from './judge.js';
 import { Machines } from './machines.js';
@@ -75,23 +76,38 @@ const command = new Command('npm run torture --')
       .choices(Object.keys(DISCOVERY_PARTS))
       .conflicts(['seconds', 'localReads', 'harmless', 'starved', 'moves', 'deployments']),
   )
+  .addOption(
+    new Option(
+      '--disasters <n>',
+      'no page: lose all processes and directories n times, and restore the archive',
+    )
+      .argParser(positive)
+      .conflicts(['seconds', 'localReads', 'harmless', 'starved', 'moves', 'deployments', 'discovery']),
+  )
   .option('--steps <n>', 'with --discovery: the number of rollouts, scalings or kills in each part', positive)
   .parse();
-const { report, deployments, discovery, steps, ...options } = command.opts<
+const { report, deployments, disasters, discovery, steps, ...options } = command.opts<
   Omit<RoundOptions, 'seed'> & {
     seed?: number;
     report: string;
     deployments?: number;
+    disasters?: number;
     discovery?: true | DiscoveryPart[];
     steps?: number;
   }
 >();
 if (
   options.target !== 'holdfast' &&
-  (options.localReads || options.harmless || options.starved || options.moves || deployments || discovery)
+  (options.localReads ||
+    options.harmless ||
+    options.starved ||
+    options.moves ||
+    deployments ||
+    discovery ||
+    disasters)
 )
   command.error(
-    'error: --local-reads, --harmless, --starved, --moves, --deployments and --discovery need --target holdfast',
+    'error: --local-reads, --harmless, --starved, --moves, --deployments, --discovery and --disasters need --target holdfast',
   );
 if (steps !== undefined && !discovery) command.error('error: --steps needs --discovery');
 if (discovery && !Machines.areSupported()) command.error(`--discovery cannot run. ${MACHINES_MISSING}`);
@@ -199,9 +215,11 @@ async function torture(signal: AbortSignal, hasMachines: boolean): Promise<numbe
   return interrupted ? INTERRUPTED : verdict === 'passed' ? 0 : 1;
 }
 
-const hasMachines = deployments === undefined && checkTools();
-console.log('Building the checker. The first time, this takes about a minute.');
-buildPorcupine();
+const hasMachines = deployments === undefined && disasters === undefined && checkTools();
+if (disasters === undefined) {
+  console.log('Building the checker. The first time, this takes about a minute.');
+  buildPorcupine();
+}
 
 const interruption = new AbortController();
 let interruptedAtMs: number | undefined;
@@ -215,11 +233,13 @@ for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(name, interrupt);
 // With `npm run torture | tee`, Ctrl-C also ends the reader of the output. The page must still be written.
 process.stdout.on('error', () => {});
 if (deployments !== undefined) process.exit(await deploy(deployments, interruption.signal));
-if (discovery) {
+if (discovery || disasters !== undefined) {
   const { signal } = interruption;
   const { seed = randomInt(1_000_000) } = options;
   const parts = discovery === true ? undefined : discovery;
-  const hasPassed = await runDiscovery({ parts, steps, seed, report, signal });
+  const hasPassed = await (disasters === undefined
+    ? runDiscovery({ parts, steps, seed, report, signal })
+    : runDisasters({ rounds: disasters, seed, report, signal }));
   process.exit(signal.aborted ? INTERRUPTED : Number(!hasPassed));
 }
 // The timers of interrupted faults would keep the process alive.

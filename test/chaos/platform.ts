@@ -36,13 +36,14 @@ export class Platform implements AsyncDisposable {
   readonly journal: string[] = [];
   /** While this is false, calls are not added to {@link history}. */
   isRecording = true;
-  readonly #load: Load;
+  readonly #load: Load | undefined;
   readonly #dir = temporaryDirectory();
   readonly #all: PeerProcess[] = [];
   #longestCloseMs = 0;
   #isDisposed = false;
 
-  constructor(load: Load) {
+  /** @param load - Only {@link open} uses it. */
+  constructor(load?: Load) {
     this.#load = load;
   }
 

@@ -64,6 +64,11 @@ export class S3Server implements AsyncDisposable {
     return server;
   }
 
+  /** Undefined while the server is stopped. */
+  get pid(): number | undefined {
+    return this.#child?.pid;
+  }
+
   get endpoint(): string {
     return this.#url('s3.port');
   }
