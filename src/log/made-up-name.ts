@@ -2,13 +2,8 @@
 import { randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
 
-/** The longest part of a host name in a made-up name, which appears in tables and in the names of backups. */
+/** The longest part of a host name in a made-up name, which appears in tables and in events. */
 const HOST_LENGTH_MAX = 40;
-
-/** Whether a name has the form of those of {@link makeUpName}. */
-export function isMadeUp(name: string): boolean {
-  return /^[\w-]+-[0-9a-f]{8}$/.test(name);
-}
 
 /** Returns a name such as `orders-7d9f-x2k4-3fa9c1d2`. Its random part tells apart the processes of one host. */
 export function makeUpName(): string {

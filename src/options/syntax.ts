@@ -24,8 +24,6 @@ export interface Syntax<T> {
   format?(value: T): string;
 }
 
-const MS_PER_SECOND = 1_000;
-
 /** The text is the value. It is checked later, with all other options. */
 export function verbatim(placeholder: string): Syntax<string> {
   return { placeholder, parse: (text) => text };
@@ -40,18 +38,16 @@ export function digits(placeholder: string, min: number, max: number): Syntax<nu
   return { placeholder, parse };
 }
 
-/** A duration with a unit, such as `30s`, or a bare number of `bareUnit`. The value is in milliseconds. */
-export function duration(minMs: number, maxMs: number, bareUnit: 'ms' | 'seconds' = 'ms'): Syntax<number> {
-  const factor = bareUnit === 'ms' ? 1 : MS_PER_SECOND;
+/** A duration with a unit, such as `30s`, or a bare number of milliseconds. The value is in milliseconds. */
+export function duration(minMs: number, maxMs: number): Syntax<number> {
   const parse = (text: string): number => {
-    const ms = /^\d+$/.test(text) ? Number(text) * factor : (parseDuration(text) ?? Number.NaN);
+    const ms = /^\d+$/.test(text) ? Number(text) : (parseDuration(text) ?? Number.NaN);
     if (isWhole(ms, minMs, maxMs)) return ms;
-    const range = `from ${Math.ceil(minMs / factor)} to ${Math.floor(maxMs / factor)}`;
     throw new RangeError(
-      `It must be an integer ${range}. A duration in this range can have a unit, as 30s (ms, s, m, h, d, w).`,
+      `It must be an integer from ${minMs} to ${maxMs}. A duration in this range can have a unit, as 30s (ms, s, m, h, d, w).`,
     );
   };
-  return { placeholder: bareUnit, parse, format: (ms) => String(ms / factor) };
+  return { placeholder: 'ms', parse };
 }
 
 /** A number of bytes with an optional unit as in `redis.conf`, such as `512mb`. */

@@ -145,15 +145,13 @@ async function run(module: string, job: Job): Promise<void> {
   try {
     await runner.run(job, { transferList: [job.port], filename: module });
   } catch (error) {
-    throw new PoolError(failures.get(runner) ?? error);
+    throw poolError(failures.get(runner) ?? error);
   }
 }
 
 /** The pool or its thread has failed, which proves nothing about the file of the job. */
-export class PoolError extends HoldfastError {
-  constructor(cause: unknown) {
-    super('IO', `a worker thread for RDB files failed: ${messageOf(cause)}`, { cause });
-  }
+function poolError(cause: unknown): HoldfastError {
+  return new HoldfastError('IO', `a worker thread for RDB files failed: ${messageOf(cause)}`, { cause });
 }
 
 /**
@@ -177,7 +175,7 @@ function loadPiscina(): { Piscina: typeof Piscina } {
   try {
     return require(piscinaPath);
   } catch (cause) {
-    throw new PoolError(cause);
+    throw poolError(cause);
   }
 }
 

@@ -249,7 +249,7 @@ describe('backups of a healthy cluster with spread data', { timeout: 120_000 }, 
     await vi.waitFor(async () => expect(await heldShards(guest)).toEqual([0]), LONG);
   });
 
-  it('serves SAVE, scheduled backups and the command line, and refuses Redis replicas', async () => {
+  it('serves SAVE and the command line, and refuses Redis replicas', async () => {
     using dir = temporaryDirectory();
     await fill(cluster.store('a'));
     // Only version 12 can store this.
