@@ -117,12 +117,20 @@ groups:
           runbook: docs/operations/alerts.md#holdfastsnapshotfailed
 
       - alert: HoldfastBackupOverdue
-        expr: time() - holdfast_backup_timestamp_seconds > 2 * holdfast_backup_interval_seconds
+        expr: holdfast_backup_age_seconds > 3 * holdfast_backup_interval_seconds
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Peer {{ $labels.peer }} reports that the archive lacks the writes of {{ $value | humanizeDuration }}.
+          runbook: docs/operations/alerts.md#holdfastbackupoverdue
+
+      - alert: HoldfastBackupFailing
+        expr: holdfast_backup_failing == 1
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: Peer {{ $labels.peer }} has made no backup for two intervals.
-          runbook: docs/operations/alerts.md#holdfastbackupoverdue
+          summary: Peer {{ $labels.peer }} cannot use the archive.
+          runbook: docs/operations/alerts.md#holdfastbackupfailing
 
       - alert: HoldfastCertificateExpiring
         expr: holdfast_certificate_expiry_timestamp_seconds - time() < 14 * 86400

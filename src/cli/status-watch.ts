@@ -56,7 +56,8 @@ export async function watchStatus({ ask, render, everyMs }: WatchDeps): Promise<
     const answers = await ask(earlier);
     if (answers.some(({ status }) => status !== undefined)) earlier = answers;
     const picture = pictureWithNames(answers);
-    const state = JSON.stringify(picture);
+    // The age of the archive differs in each reply, so a log would otherwise receive every repetition.
+    const state = JSON.stringify(picture, (name, value) => (name === 'ageMs' ? value !== undefined : value));
     const time = new Date().toISOString();
     const text = render === undefined ? JSON.stringify({ time, ...picture }) : `${time}\n${render(picture)}`;
     if (redraw !== undefined) redraw(text);

@@ -124,6 +124,22 @@ function silentLines({ peers }: ClusterPicture): string[] {
   ];
 }
 
+/** Returns a line for each archive, and one for each problem with the peers that report it. */
+function archiveLines({ backups = [] }: ClusterPicture): string[] {
+  const states = backups
+    .filter((backup) => backup === backups.find(({ to }) => to === backup.to))
+    .map(({ to, timeline, ageMs }) => {
+      const owned = timeline === undefined ? 'this cluster has no timeline' : `timeline ${timeline}`;
+      const age = ageMs === undefined ? 'unknown' : `${(ageMs / 1000).toFixed(1)} s`;
+      return `archive ${to}; ${owned}; age ${age}`;
+    });
+  const warnings = [...new Set(backups.flatMap(({ problem }) => problem?.message ?? []))].map((message) => {
+    const names = backups.filter(({ problem }) => problem?.message === message).map(({ peer }) => peer);
+    return `warning from ${names.sort().join(', ')}: ${message}`;
+  });
+  return [...states, ...warnings].map((line) => printable(line));
+}
+
 function render(picture: ClusterPicture): string {
   const { spread, version } = picture;
   return [
@@ -131,6 +147,7 @@ function render(picture: ClusterPicture): string {
     shardsTable(picture),
     ...(spread === undefined ? [] : spreadLines(spread, picture)),
     ...silentLines(picture),
+    ...archiveLines(picture),
     ...(version === undefined ? [] : [versionLine(version)]),
   ].join('\n');
 }

@@ -339,6 +339,8 @@ export interface ClusterView {
     readonly blockedBy: readonly { readonly name: string; readonly reason: string }[];
     readonly rollbackUntilMs?: number;
   };
+  /** With the option `backup`: the timeline of the cluster and the age of the archive, as far as they are known. */
+  readonly backup?: { readonly timeline?: number | undefined; readonly ageMs?: number | undefined };
   /** With spread data: the option `copies`, and the running and the planned moves. */
   readonly spread?: { readonly copies: number; readonly moves: readonly MoveRow[] };
 }

@@ -1,4 +1,5 @@
 /** Combines the status of several peers, for `holdfast status` and the console. */
+import type { BackupStatus } from '../archive/options.js';
 import type { VersionStatus } from '../engine/cluster-status.js';
 import type { StoreStatus } from '../engine/engine.js';
 import { HoldfastError } from '../errors.js';
@@ -39,6 +40,8 @@ export interface PeerStatus {
   version?: VersionStatus | undefined;
   /** Missing without spread data. */
   spread?: SpreadView | undefined;
+  /** Missing without the option `backup`. */
+  backup?: BackupStatus | undefined;
   /** With spread data, until the peer has caught up in shard 0: the newest placement table in its log. */
   storedTable?: { readonly revision: number; readonly rows: readonly (readonly string[])[] } | undefined;
 }
@@ -73,6 +76,11 @@ export interface ClusterPicture {
     reason: string | undefined;
   }[];
   version: VersionStatus | undefined;
+  /**
+   * The uploads as each peer with the option `backup` sees them, with the leader of shard 0 first. They differ if a single
+   * peer has another archive or wrong credentials. Missing if no peer has the option.
+   */
+  backups?: (BackupStatus & { peer: string })[];
   /** Missing without spread data. */
   spread?: SpreadView & { warnings: PlacementWarning[] };
 }
@@ -88,8 +96,7 @@ const numberOrNone = (value: unknown) => (typeof value === 'number' ? value : un
 
 /** Checks a status that was received from a peer. */
 export function parseAnswer(address: string, value: unknown): PeerStatus {
-  const bad = (): HoldfastError =>
-    new HoldfastError('IO', `the peer at ${address} answered something that is no status`);
+  const bad = () => new HoldfastError('IO', `the peer at ${address} answered something that is no status`);
   const text = (of: Json, name: string) => {
     const field = of[name];
     if (typeof field !== 'string') throw bad();
@@ -123,17 +130,18 @@ export function parseAnswer(address: string, value: unknown): PeerStatus {
     if (amount(shard, 'silentMs') > LEADER_SILENT_MS_MAX) return undefined;
     return peers.find(({ id }) => id === leader)?.name;
   };
-  const { version } = list(value, 'shards')[0] ?? {};
+  const [first = {}] = list(value, 'shards');
   return {
     links: peers,
     ...(typeof value.waitsFor === 'string' && { waitsFor: value.waitsFor }),
-    appliedVersion: isObject(version) ? Number(version.current) : undefined,
+    appliedVersion: isObject(first.version) ? Number(first.version.current) : undefined,
     name: text(value, 'name'),
-    address: peers.find(({ id }) => id === list(value, 'shards')[0]?.id)?.address,
-    version: parseVersion(list(value, 'shards')[0]),
-    spread: parseSpread(list(value, 'shards')[0], list(value, 'peers')),
+    address: peers.find(({ id }) => id === first.id)?.address,
+    version: parseVersion(first),
+    spread: parseSpread(first, list(value, 'peers')),
+    backup: parseBackup(first),
     unstarted: unstartedOf(list(value, 'peers')),
-    storedTable: parseTable(list(value, 'shards')[0]),
+    storedTable: parseTable(first),
     shards: list(value, 'shards').map((shard) => ({
       shard: whole(shard, 'shard'),
       role: text(shard, 'role'),
@@ -150,10 +158,11 @@ export function parseAnswer(address: string, value: unknown): PeerStatus {
 
 /** Converts the result of `Store.status` to the form in which other peers reply. */
 export function ownAnswer(status: StoreStatus): PeerStatus {
-  const { name, shards, peers, version, moves = [] } = status;
+  const { name, shards, peers, version, backup, moves = [] } = status;
   return {
     name,
     version,
+    backup,
     spread:
       status.copies === undefined ? undefined : { copies: status.copies, members: membersOf(peers), moves },
     links: peers,
@@ -200,7 +209,7 @@ function parseHolding({
   return { isHeld, copies: namesOf(copies), connectedCopies: namesOf(connectedCopies) };
 }
 
-function parseSpread({ copiesWanted, moves }: Json = {}, peers: readonly Json[]): SpreadView | undefined {
+function parseSpread({ copiesWanted, moves }: Json, peers: readonly Json[]): SpreadView | undefined {
   if (typeof copiesWanted !== 'number' || !Array.isArray(moves)) return undefined;
   return {
     copies: copiesWanted,
@@ -217,13 +226,25 @@ function parseSpread({ copiesWanted, moves }: Json = {}, peers: readonly Json[])
   };
 }
 
-function parseTable({ storedTable }: Json = {}): PeerStatus['storedTable'] {
+function parseTable({ storedTable }: Json): PeerStatus['storedTable'] {
   if (!isObject(storedTable) || !Array.isArray(storedTable.rows)) return undefined;
   const rows = storedTable.rows.map((row) => (Array.isArray(row) ? row.map(String) : []));
   return { revision: Number(storedTable.revision), rows };
 }
 
-function parseVersion({ shard, role, version }: Json = {}): VersionStatus | undefined {
+function parseBackup({ backups }: Json): BackupStatus | undefined {
+  if (!isObject(backups)) return undefined;
+  const { to, intervalMs, timeline, ageMs, problem } = backups;
+  return {
+    to: String(to),
+    intervalMs: Number(intervalMs),
+    timeline: numberOrNone(timeline),
+    ageMs: numberOrNone(ageMs),
+    problem: isObject(problem) ? { code: String(problem.code), message: String(problem.message) } : undefined,
+  };
+}
+
+function parseVersion({ shard, role, version }: Json): VersionStatus | undefined {
   if (shard !== 0 || role !== 'leader' || !isObject(version)) return undefined;
   const { current, available, blockedBy, rollbackUntilMs } = version;
   const peers = Array.isArray(blockedBy) ? blockedBy.filter(isObject) : [];
@@ -241,7 +262,10 @@ export function pictureOf(answers: readonly Answer[]): ClusterPicture {
   const shards = withStoredRows(shardsOf(answers), statuses);
   const ofLeader = statuses.filter(({ name }) => name === shards[0]?.leader);
   const version = ofLeader.find((status) => status.version)?.version;
-  const picture = { shards, peers: peersOf(answers), version };
+  const backups = [...new Set([...ofLeader, ...statuses])].flatMap(({ name, backup }) =>
+    backup === undefined ? [] : { peer: name, ...backup },
+  );
+  const picture = { shards, peers: peersOf(answers), version, ...(backups.length > 0 && { backups }) };
   const caughtUp = statuses.filter(({ storedTable }) => storedTable === undefined);
   const spread = [...ofLeader, ...caughtUp, ...statuses].find((status) => status.spread)?.spread;
   if (spread === undefined) return picture;

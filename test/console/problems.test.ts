@@ -6,6 +6,7 @@ import { problemsOf } from '../../dist/console/cluster/problems.js';
 import { Survey } from '../../dist/console/cluster/survey.js';
 import { clusterViewOf } from '../../dist/console/cluster/view.js';
 import type { ClusterView } from '../../dist/console/protocol.js';
+import { archived, TestArchive } from '../archive/support.js';
 import { DAY_MS } from '../support/certificates.js';
 import { TestCluster } from '../support/cluster.js';
 
@@ -45,9 +46,9 @@ function problemsAfter(change: Change): string[] {
 const snapshots = (failures: number): Change => ({
   cluster: { shards: metrics.cluster?.shards.map((shard) => ({ ...shard, snapshots: { failures } })) },
 });
-const backup = (ageMs: number | undefined, uptimeMs: number): Change => ({
+const backup = (ageMs: number | undefined, uptimeMs: number, problem?: object): Change => ({
   metrics: { uptimeMs },
-  cluster: { backup: { to: '/backups', intervalMs: MINUTE_MS, timeline: 1, ageMs, problem: undefined } },
+  cluster: { backup: { to: '/backups', intervalMs: MINUTE_MS, timeline: 1, ageMs, problem } },
 });
 const certificate = (days: number): Change => ({
   metrics: { certificates: [{ option: 'tls', path: 'peer.crt', expiresAtMs: Date.now() + days * DAY_MS }] },
@@ -81,7 +82,8 @@ const CASES: Record<string, () => [Change, ...Change[]]> = {
     { cluster: { stalenessMs: 6_000 }, view: { shards: [{ shard: 0, term: 2, replicas: [] }] } },
   ],
   'help/snapshot: Snapshots fail': () => [snapshots(1), snapshots(0)],
-  'help/backup: The backup is overdue': () => [
+  'help/backup: Uploads to the archive fail': () => [backup(0, DAY_MS, { code: 'IO', message: 'away' })],
+  'help/backup: The archive is behind': () => [
     backup(4 * MINUTE_MS, DAY_MS),
     backup(2 * MINUTE_MS, DAY_MS),
     backup(undefined, MINUTE_MS),
@@ -100,4 +102,14 @@ test.each(Object.entries(CASES))('%s', (problem, changesOf) => {
   const [cause, ...harmless] = changesOf();
   expect(problemsAfter(cause)).toEqual([problem]);
   expect(harmless.flatMap(problemsAfter)).toEqual([]);
+});
+
+test('the view has the timeline and the age of the archive', async () => {
+  using archive = new TestArchive();
+  await using store = await archive.open();
+  await archived(store);
+  const survey = new Survey(insideOf(store.health) as Inside);
+  await survey.refresh();
+  await survey.close();
+  expect(clusterViewOf(store.health, survey).backup).toEqual({ timeline: 1, ageMs: expect.any(Number) });
 });

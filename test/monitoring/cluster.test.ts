@@ -56,7 +56,11 @@ describe('the text for Prometheus', () => {
     });
     await cluster.start('copy', { role: 'replica' });
     await using single = await open({ name: 'a "b"\n\\', resp: { port: 0 } });
-    await using saved = await open({ backup: { to: dir.path }, on: { emptyArchive: () => {} } });
+    await using saved = await open({
+      name: 'saved',
+      backup: { to: dir.path },
+      on: { emptyArchive: () => {} },
+    });
     await using client = await open({ connect: `127.0.0.1:${single.respAddress?.port}` });
     using spreadDir = temporaryDirectory();
     await using spread = await open({
@@ -77,7 +81,8 @@ describe('the text for Prometheus', () => {
     expect(text).not.toMatch(/NaN|Infinity|undefined| -\d/);
     expect(text).toContain('holdfast_keys{peer="copy"} 1');
     expect(text).toContain('holdfast_peer_up{peer="a",remote="c",role="member"} 1');
-    expect(text).toMatch(/^holdfast_backup_timestamp_seconds\S+ \d{10}\b/m);
+    expect(text).toMatch(/^holdfast_backup_age_seconds\{peer="saved"\} \d/m);
+    expect(text).toContain('holdfast_backup_failing{peer="saved"} 0');
   });
 
   test.each(['alerts.yml', 'grafana-dashboard.json'])('has each metric and label that %s uses', (file) => {
@@ -104,6 +109,12 @@ describe('the text for Prometheus', () => {
     const query = panels.find(({ title }) => title === panel)?.targets[0]?.expr ?? '';
     return query.replaceAll('$__rate_interval', '1m').replaceAll('$job', 'a').replaceAll('$peer', '.+');
   }
+
+  const firing = (alert: string, labels: string, value: number) => ({
+    expr: new RegExp(`alert: ${alert}\n.*?expr: (.*?)\n`, 's').exec(read('alerts.yml'))?.[1],
+    eval_time: '40m',
+    exp_samples: [{ labels, value }],
+  });
 
   function checkQueries(tests: readonly object[]): void {
     using dir = temporaryDirectory();
@@ -167,15 +178,25 @@ describe('the text for Prometheus', () => {
         ],
       ];
     });
-    const firing = (alert: string, labels: string, value: number) => ({
-      expr: new RegExp(`alert: ${alert}\n.*?expr: (.*?)\n`, 's').exec(read('alerts.yml'))?.[1],
-      eval_time: '40m',
-      exp_samples: [{ labels, value }],
-    });
     const promql_expr_test = [
       firing('HoldfastShardUnavailable', '{job="a",shard="2"}', 0),
       firing('HoldfastTooFewCopies', '{job="a",shard="2"}', 1),
       firing('HoldfastMovesStuck', '{job="a"}', 2),
+    ];
+    checkQueries([{ input_series, promql_expr_test }]);
+  });
+
+  withPromtool('lets the alerts find an old archive, and a single peer that cannot upload', LONG, () => {
+    const peers = { a: [20, 0], b: [31, 0], c: [5, 1] };
+    const input_series = Object.entries(peers).flatMap(([peer, [age, failing]]) =>
+      Object.entries({ interval_seconds: 10, age_seconds: age, failing }).map(([name, value]) => ({
+        series: `holdfast_backup_${name}{job="a",peer="${peer}"}`,
+        values: `${value}x200`,
+      })),
+    );
+    const promql_expr_test = [
+      firing('HoldfastBackupOverdue', 'holdfast_backup_age_seconds{job="a",peer="b"}', 31),
+      firing('HoldfastBackupFailing', 'holdfast_backup_failing{job="a",peer="c"}', 1),
     ];
     checkQueries([{ input_series, promql_expr_test }]);
   });

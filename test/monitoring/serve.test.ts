@@ -1,6 +1,6 @@
 /** The probes, the notifications and `status --watch` of real processes. */
 import { once } from 'node:events';
-import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
@@ -101,6 +101,34 @@ test('operators see a cluster start, fail over and lose its majority', LONG, asy
   await eventually(shown).toEqual(withDown(leader, second, last));
   watch.child.kill('SIGINT');
   expect(await watch.ended).toMatchObject({ exitCode: 130, stderr: '' });
+});
+
+test('operators see that the archive is empty, goes away and returns', LONG, async () => {
+  using temporary = temporaryDirectory();
+  const to = join(temporary.path, 'archive');
+  mkdirSync(to);
+  const { port, received } = await webhook();
+  const { a: address = '' } = await freePeers(['a']);
+  const flags = ['--backup-to', to, '--backup-interval-ms', '100', '--notify', `http://127.0.0.1:${port}`];
+  const peer = started(['serve', '--name', 'a', '--peers', `a=${address}`, ...flags]);
+  await eventually(peer.stdout).toContain(' backup to=');
+  await eventually(() => received).toContainEqual(expect.objectContaining({ event: 'emptyArchive' }));
+  const watch = started(['status', '--watch', '0.1', '--peer', address]);
+  const shown = () => watch.stdout().slice(watch.stdout().lastIndexOf(`archive ${to};`));
+  await eventually(shown).toMatch(/^archive \S+; timeline 1; age \d+\.\d s\ncluster version/);
+
+  renameSync(to, `${to}.away`);
+  await eventually(shown).toMatch(/\nwarning from a: .*the directory does not exist/);
+  await eventually(() => received).toContainEqual(expect.objectContaining({ event: 'backupFailed' }));
+  renameSync(`${to}.away`, to);
+  await eventually(shown).toMatch(/ s\ncluster version/);
+
+  // Each update is printed because of another change than that of the age.
+  const updates = watch
+    .stdout()
+    .replaceAll(/age \S+ s/g, '')
+    .split(/^\S+Z\n/m);
+  expect(updates.filter((update, index) => update === updates[index - 1])).toEqual([]);
 });
 
 test('a command receives a fault before the process exits, and no shell interprets it', LONG, async () => {

@@ -21,6 +21,7 @@ const NOTIFIED: readonly string[] = [
   'takeOverFailed',
   'listFailed',
   'backupFailed',
+  'emptyArchive',
   'certificateFailed',
 ] satisfies (keyof StoreEvents)[];
 

@@ -181,7 +181,12 @@ function* ofProcess({ keyspace, cluster, certificates, uptimeMs }: StoreMetrics)
   const { problem: failure, ageMs = uptimeMs, intervalMs = Number.POSITIVE_INFINITY } = cluster?.backup ?? {};
   if (failure !== undefined || ageMs > OVERDUE_INTERVALS * intervalMs) {
     const detail = failure?.message ?? 'The archive is slower than the writes, or a shard has no leader.';
-    yield problem('warning', 'backup', `The archive is ${Math.round(ageMs / 1000)} s behind`, detail);
+    yield problem(
+      'warning',
+      'backup',
+      failure ? 'Uploads to the archive fail' : 'The archive is behind',
+      detail,
+    );
   }
   for (const { option, path, expiresAtMs } of certificates) {
     if (expiresAtMs - nowMs >= CERTIFICATE_MS_MIN) continue;

@@ -71,7 +71,7 @@ export class Survey {
   /** The status of this peer, or of the peer of a light client. Its shards are missing early in `open()`. */
   get status(): Omit<StoreStatus, 'version'> & Partial<StoreStatus> {
     const { store, engine } = this.inside;
-    const { peers = [], shards = [], version, spread } = this.metrics?.cluster ?? {};
+    const { peers = [], shards = [], version, spread, backup } = this.metrics?.cluster ?? {};
     // A call of a light client without a connection waits, so its last status would stay on the screen.
     const status = engine.remote?.connections === 0 ? undefined : this.#status.value;
     return (
@@ -80,6 +80,7 @@ export class Survey {
         peers,
         shards,
         ...(version && { version }),
+        ...(backup && { backup }),
         ...(spread?.moves && { copies: spread.copies, moves: spread.moves }),
       }
     );

@@ -85,7 +85,7 @@ export function clusterViewOf(health: Health, survey: Survey | undefined): Clust
     return status === undefined ? [] : { address: peer.address, status };
   });
   const picture = pictureOf(answers);
-  const { spread } = picture;
+  const { spread, backups: [backup] = [] } = picture;
   const version = picture.version ?? survey?.status.version;
   const view = {
     name: survey?.inside.store.name ?? '',
@@ -99,6 +99,7 @@ export function clusterViewOf(health: Health, survey: Survey | undefined): Clust
       ...(leader !== undefined && { leader }),
     })),
     ...(version && { version }),
+    ...(backup && { backup: { timeline: backup.timeline, ageMs: backup.ageMs } }),
     ...(spread && { spread: { copies: spread.copies, moves: spread.moves.map(moveRowOf) } }),
   } as const;
   return { ...view, problems: problemsOf(view, health, survey, spread?.warnings) };

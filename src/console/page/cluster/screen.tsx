@@ -82,7 +82,7 @@ function versionNote({
   return `version ${available} ${rollbackUntilMs === undefined ? 'is available' : `follows at ${date(rollbackUntilMs)}`}`;
 }
 
-function Figures({ peers, voters, shards, version, uptimeMs, spread }: ClusterView) {
+function Figures({ peers, voters, shards, version, uptimeMs, spread, backup }: ClusterView) {
   const up = peers.filter(({ isUp }) => isUp).length;
   const led = shards.filter(({ leader }) => leader !== undefined).length;
   return (
@@ -111,6 +111,14 @@ function Figures({ peers, voters, shards, version, uptimeMs, spread }: ClusterVi
           note={spread.moves.length === 0 ? 'no shard moves' : `${counted(spread.moves.length, 'move')} left`}
         >
           {spread.copies}
+        </Stat>
+      )}
+      {backup && (
+        <Stat
+          label="Age of the archive"
+          note={backup.timeline === undefined ? 'no timeline' : `timeline ${backup.timeline}`}
+        >
+          {backup.ageMs === undefined ? 'unknown' : period(backup.ageMs)}
         </Stat>
       )}
       {version && (
