@@ -8,12 +8,13 @@ COPY --from=rust /usr/local/cargo /usr/local/cargo
 WORKDIR /holdfast
 COPY . .
 RUN npm ci --ignore-scripts && npm run package
-RUN npm install --prefix /opt/holdfast --ignore-scripts ./build/npm/*.tgz
+# Only an archive in S3 needs the SDK.
+RUN npm install --prefix /opt/holdfast --ignore-scripts ./build/npm/*.tgz @aws-sdk/client-s3@3
 
 FROM node:22-bookworm-slim
 COPY --from=build /opt/holdfast /opt/holdfast
-# A new Docker volume receives the owner of this directory.
-RUN install -d -o 1000 -g 1000 /data
+# A new Docker volume receives the owner of its directory.
+RUN install -d -o 1000 -g 1000 /data /archive
 USER 1000:1000
 WORKDIR /data
 # The peer listens on all addresses, because its own DNS name may not exist yet.

@@ -5,7 +5,8 @@ x-environment: &environment
   HOLDFAST_PEERS: a=a:7600,b=b:7600,c=c:7600
   HOLDFAST_SECRET_FILE: /run/secrets/secret
   HOLDFAST_RESP_PASSWORD_FILE: /run/secrets/password
-  HOLDFAST_BACKUP_DIR: /data/backups
+  # All peers must share the archive. A volume is lost with this machine, so use s3://bucket/prefix in production.
+  HOLDFAST_BACKUP_TO: /archive
   HOLDFAST_MAX_MEMORY: 1gb
   # Sentinel and cluster clients are sent to the published ports. For clients in containers of this network,
   # remove this variable and HOLDFAST_RESP_ANNOUNCE_PORT.
@@ -27,17 +28,17 @@ services:
   a:
     <<: *peer
     environment: { <<: *environment, HOLDFAST_NAME: a, HOLDFAST_RESP_ANNOUNCE_PORT: 6381 }
-    volumes: ['data-a:/data']
+    volumes: ['data-a:/data', 'archive:/archive']
     ports: ['127.0.0.1:6381:6379', '127.0.0.1:9601:9600']
   b:
     <<: *peer
     environment: { <<: *environment, HOLDFAST_NAME: b, HOLDFAST_RESP_ANNOUNCE_PORT: 6382 }
-    volumes: ['data-b:/data']
+    volumes: ['data-b:/data', 'archive:/archive']
     ports: ['127.0.0.1:6382:6379', '127.0.0.1:9602:9600']
   c:
     <<: *peer
     environment: { <<: *environment, HOLDFAST_NAME: c, HOLDFAST_RESP_ANNOUNCE_PORT: 6383 }
-    volumes: ['data-c:/data']
+    volumes: ['data-c:/data', 'archive:/archive']
     ports: ['127.0.0.1:6383:6379', '127.0.0.1:9603:9600']
 
 # Compose would read a name of one letter as a drive of Windows.
@@ -45,6 +46,7 @@ volumes:
   data-a: {}
   data-b: {}
   data-c: {}
+  archive: {}
 
 secrets:
   secret: { file: secrets/secret }

@@ -1,5 +1,5 @@
 # Identical peers without volumes, which find each other by DNS. See "A Deployment with an autoscaler" in
-# docs/operations/deployment.md. The data is only in memory, and ends when all pods end.
+# docs/operations/deployment.md. The data is only in memory, and without an archive it ends when all pods end.
 apiVersion: v1
 kind: Service
 metadata:
@@ -104,6 +104,10 @@ spec:
             - { name: HOLDFAST_SECRET_FILE, value: /etc/holdfast/secret }
             - { name: HOLDFAST_RESP_PASSWORD_FILE, value: /etc/holdfast/password }
             - { name: HOLDFAST_MAX_MEMORY, value: 1gb }
+            # Enable the archive before production: see docs/operations/recovery.md. The SDK takes its credentials from
+            # the role of the service account, or from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+            # - { name: HOLDFAST_BACKUP_TO, value: 's3://holdfast-backups/$(NAMESPACE)' }
+            # - { name: HOLDFAST_BACKUP_REGION, value: eu-west-1 }
           ports:
             - { name: redis, containerPort: 6379 }
             - { name: peers, containerPort: 7600 }

@@ -1,4 +1,4 @@
-# Makes a new cluster of the volume of holdfast-0. See "Disaster recovery" in docs/operations/recovery.md.
+# Makes a new cluster of the volume of holdfast-0. See "Recover from a survivor" in docs/operations/recovery.md.
 # For another survivor, change the name in `args` and in `claimName`.
 apiVersion: batch/v1
 kind: Job

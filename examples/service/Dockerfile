@@ -7,7 +7,8 @@ WORKDIR /app
 COPY --from=holdfast /holdfast/build/npm /packages
 COPY .npmrc package.json package-lock.json ./
 # The package replaces the link to the checkout. The other dependencies keep the versions of the lock file.
-RUN npm install /packages/*.tgz
+# Only an archive in S3 needs the SDK.
+RUN npm install /packages/*.tgz @aws-sdk/client-s3@3
 
 FROM node:22-bookworm-slim
 WORKDIR /app

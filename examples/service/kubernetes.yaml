@@ -81,9 +81,12 @@ spec:
             - { name: HOLDFAST_STATEFUL_SET_MEMBERS, value: '3' }
             - { name: HOLDFAST_SECRET_FILE, value: /etc/orders/secret }
             - { name: HOLDFAST_DIR, value: /data/store }
-            - { name: HOLDFAST_BACKUP_DIR, value: /data/backups }
             - { name: HOLDFAST_MAX_MEMORY, value: 512mb }
             - { name: HOLDFAST_OPEN_TIMEOUT_MS, value: 15m }
+            # Enable the archive before production: see docs/operations/recovery.md. The SDK takes its credentials from
+            # the role of the service account, or from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+            # - { name: HOLDFAST_BACKUP_TO, value: 's3://orders-backups/$(NAMESPACE)' }
+            # - { name: HOLDFAST_BACKUP_REGION, value: eu-west-1 }
           ports:
             - { name: http, containerPort: 3000 }
             - { name: peers, containerPort: 7600 }
