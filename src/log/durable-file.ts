@@ -72,7 +72,7 @@ export function fileError(doing: string, path: string, cause: unknown): Holdfast
 }
 
 const GO_ON =
-  'continue with a majority of the other peers. A store without peers can load its latest backup into a new directory';
+  'continue with a majority of the other peers. A store without peers can restore its archive or load a backup into a new directory';
 const ADVICE = `no file was changed. Restore this file, or ${GO_ON}`;
 
 /** Creates the error for a damaged or missing file of a data directory. Acknowledged data may be lost. */

@@ -88,7 +88,7 @@ export class Guide implements AsyncDisposable {
   }
 
   #local(line: string): string {
-    return line.replaceAll(/[\d.]+:\d+|\d+/g, (found) => {
+    return line.replaceAll(/[\d.]+:\d+|\d+|\b[A-Z]+_ID\b/g, (found) => {
       return this.replaced.get(found) ?? found.replace(/\d+$/, (port) => this.replaced.get(port) ?? port);
     });
   }

@@ -112,7 +112,7 @@ describe('without a majority that has its data', () => {
       const outcomes = await openDamaged(cluster, names);
       for (const [i, name] of names.entries()) {
         const log = join(cluster.dir(name), 'shard-0', 'watermark');
-        const message = expect.stringMatching(`CORRUPT: ${log}, offset 0: .* docs/operations/failures.md`);
+        const message = expect.stringMatching(`CORRUPT: ${log}, offset 0: .* docs/operations/recovery.md`);
         expect(outcomes[i]).toMatchObject({ reason: { code: 'NO_QUORUM', message } });
         expect(filesOf(cluster.dir(name))).toEqual(before[i]);
       }

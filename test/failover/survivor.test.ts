@@ -1,4 +1,4 @@
-/** The procedures of docs/operations/failures.md for a cluster without directories, after two of its three processes were killed. */
+/** The procedures of docs/operations/recovery.md for a cluster without directories, after two of its three processes were killed. */
 import { join } from 'node:path';
 import { Keyspace } from 'holdfast';
 import { expect, test, vi } from 'vitest';

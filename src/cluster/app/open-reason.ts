@@ -43,7 +43,7 @@ export interface Opening {
   readonly lost: HoldfastError | undefined;
 }
 
-const GUIDE = 'see "Start a new cluster" in docs/operations/failures.md';
+const GUIDE = 'see "Recover from a survivor" in docs/operations/recovery.md';
 /** The advice for a shard of a cluster with spread data that has lost most of its copies. */
 export const RECOVER_A_SHARD = 'see "Recover a shard" in docs/operations/failures.md';
 
