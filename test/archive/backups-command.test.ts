@@ -167,8 +167,8 @@ describe('a moment', () => {
     await backups(archive, 'rewind', '--at', second, '--timeline', '1');
     await using store = await archive.open();
     expect(await store.get('step')).toBe('2');
-    // The second rewind must not use the terms of the first one, with which a cluster may have run.
-    expect((await store.status()).shards[0]?.term).toBeGreaterThan(2_000_000_000);
+    // Each rewind and the restore begin a generation. The second rewind must not repeat that of the first one.
+    expect((await store.status()).shards[0]?.term).toBeGreaterThan(3_000_000_000);
   });
 
   test('is exported in the RDB version that its values need', async () => {

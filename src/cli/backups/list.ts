@@ -57,7 +57,7 @@ async function overviewText(timelines: Timelines, shards: readonly ArchivedShard
   return [
     tableOf(rows, { head: ['timeline', 'begun', 'with', 'owner', 'shards', 'bytes'] }),
     `The history of timeline ${shards[0]?.end.timeline.number}:`,
-    tableOf(spans, { head: ['shard', 'from', 'until', 'state', 'last entry', 'snapshots'] }),
+    tableOf(spans, { head: ['shard', 'from', 'until', 'state', 'snapshots'] }),
   ].join('\n');
 }
 
@@ -80,12 +80,12 @@ async function spanRows(archived: ArchivedShard): Promise<(string | number)[][]>
   const { shard } = archived;
   const text = (ms: number | undefined) => (ms === undefined ? '' : timeText(ms));
   const spans = (await archived.spans()).toReversed();
-  const rows = spans.flatMap(({ steps, tip, fromMs, untilMs }, at) => {
+  const rows = spans.flatMap(({ steps, fromMs, untilMs }, at) => {
     const snapshots = steps.filter(({ kind }) => kind === 'snapshot').length;
-    const row = [shard, text(fromMs), text(untilMs), 'can be restored', `${shard}:${tip.index}`, snapshots];
+    const row = [shard, text(fromMs), text(untilMs), 'can be restored', snapshots];
     const next = spans[at + 1];
-    return next === undefined ? [row] : [row, [shard, text(untilMs), text(next.fromMs), 'gap', '', '']];
+    return next === undefined ? [row] : [row, [shard, text(untilMs), text(next.fromMs), 'gap', '']];
   });
   if (await archived.isComplete()) return rows;
-  return [...rows, [shard, text(spans.at(-1)?.untilMs), '', 'writes are missing', '', '']];
+  return [...rows, [shard, text(spans.at(-1)?.untilMs), '', 'writes are missing', '']];
 }
