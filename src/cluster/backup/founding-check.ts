@@ -20,6 +20,17 @@ import { Task } from './task.js';
 const FRESH_MS = 5_000;
 /** How often a founder looks whether the owner has closed. */
 const ASK_OWNER_MS = 1_000;
+const NEVER = Number.NEGATIVE_INFINITY;
+
+/** The entry that a log has to reach in a roll call. */
+interface Floor {
+  readonly task: Task;
+  /** Undefined while the archive is asked, and if it has not replied. */
+  mark?: SnapshotMark | undefined;
+  /** When the last attempt to read it has begun, and when one has ended last. */
+  askedAtMs: Milliseconds;
+  atMs: Milliseconds;
+}
 
 /** Dependencies of a {@link FoundingCheck}. */
 export interface FoundingCheckDeps {
@@ -43,9 +54,9 @@ export class FoundingCheck implements RollCallArchive {
   #plan: (Plan & { readonly atMs: Milliseconds }) | undefined;
   /** The status of the owner when this process first waited for it. A later one proves that the owner lives. */
   #firstStatus: number | undefined;
-  #askedAtMs: Milliseconds = Number.NEGATIVE_INFINITY;
-  /** For each shard in a roll call, the entry that a log has to reach. */
-  readonly #floors = new Map<ShardId, { readonly task: Task; mark?: SnapshotMark; atMs: Milliseconds }>();
+  #askedAtMs: Milliseconds = NEVER;
+  /** For each shard in a roll call. An empty log has its own, because more is required of it. */
+  readonly #floors = new Map<string, Floor>();
 
   constructor(deps: FoundingCheckDeps) {
     this.#deps = deps;
@@ -146,19 +157,32 @@ export class FoundingCheck implements RollCallArchive {
    */
   mayContinue(shard: ShardId, last: SnapshotMark): boolean {
     const { clock, options, fail } = this.#deps;
-    const floor = this.#floors.get(shard) ?? { task: this.#newTask(), atMs: Number.NEGATIVE_INFINITY };
-    this.#floors.set(shard, floor);
-    if (floor.mark === undefined || clock.now() - floor.atMs > FRESH_MS) {
-      floor.task.start(async () => {
-        floor.mark = await this.#readFloor(shard, last.index === 0);
-        floor.atMs = clock.now();
-      });
-      return floor.task.failure !== undefined && last.index > 0;
+    const isEmpty = last.index === 0;
+    const key = `${shard}/${isEmpty}`;
+    const floor = this.#floors.get(key) ?? { task: this.#newTask(), askedAtMs: NEVER, atMs: NEVER };
+    this.#floors.set(key, floor);
+    const isFresh = clock.now() - floor.atMs <= FRESH_MS;
+    if (floor.mark === undefined || !isFresh) {
+      floor.task.start(() => this.#refresh(floor, shard, isEmpty));
+      // Only a recent failure counts. The one of an earlier roll call says nothing about the archive now.
+      const hangs = floor.task.isRunning && clock.now() - floor.askedAtMs > FRESH_MS;
+      return !isEmpty && (isFresh || hangs);
     }
     if (compareMarks(last, floor.mark) >= 0) return true;
     const text = `shard ${shard} has lost its majority, and ${options.to} has newer writes than any surviving process`;
     fail(archiveError(`${text}. Start all processes again, and they restore the archive`), true);
     return false;
+  }
+
+  async #refresh(floor: Floor, shard: ShardId, isEmpty: boolean): Promise<void> {
+    const { clock } = this.#deps;
+    floor.askedAtMs = clock.now();
+    floor.mark = undefined;
+    try {
+      floor.mark = await this.#readFloor(shard, isEmpty);
+    } finally {
+      floor.atMs = clock.now();
+    }
   }
 
   /** The newest uploads do not count against a log with data, because each follower lags by a moment. */

@@ -1,0 +1,76 @@
+/** What a roll call learns from the archive (rule B6). The clock is manual, because these rules are about seconds and hours. */
+import { describe, expect, it } from 'vitest';
+import { Archive } from '../../src/archive/archive.js';
+import { NO_ENTRY, names } from '../../src/archive/layout.js';
+import { openStorage } from '../../src/archive/storage/index.js';
+import { FoundingCheck } from '../../src/cluster/backup/founding-check.js';
+import { BackupPeers } from '../../src/cluster/backup/peers.js';
+import { foundingOf } from '../../src/cluster/members/founding.js';
+import { HoldfastError } from '../../src/errors.js';
+import { checkOpenOptions, workerSettingsOf } from '../../src/options/open.js';
+import { TIMERS } from '../../src/raft/limits.js';
+import { temporaryDirectory } from '../support/cluster.js';
+
+const SOME = { index: 3, term: 1 };
+const PATIENT = { timeout: 30_000 };
+
+/** Returns the check of a cluster whose archive has five entries, of which none is due yet. */
+async function survivor(to: string) {
+  const options = { to, intervalMs: 10_000, retentionMs: 60_000, mustExist: false, readOnly: false };
+  const archive = new Archive(await openStorage(options), options);
+  const founding = foundingOf([], { shards: 1, timers: TIMERS, limits: {}, version: 1, isDurable: false });
+  const { archiveId } = await archive.look(undefined);
+  const owner = { clusterId: founding.clusterId, name: 'a', intervalMs: options.intervalMs };
+  await archive.begin(archiveId, { ...founding, number: 1, owner, start: 'empty' });
+  const facts = { from: NO_ENTRY, end: { index: 5, term: 1 }, wallMs: 1 };
+  await archive.put(archiveId, names.log({ timeline: 1, shard: 0 }, facts), new Uint8Array());
+  const seen = { nowMs: 0, failure: '', outage: undefined as (() => Promise<never>) | undefined };
+  const look = archive.look.bind(archive);
+  archive.look = (clusterId) => seen.outage?.() ?? look(clusterId);
+  const check = new FoundingCheck({
+    archive,
+    options,
+    settings: workerSettingsOf(checkOpenOptions({})),
+    versions: { oldest: 1, newest: 1 },
+    clock: { now: () => seen.nowMs },
+    network: { founding },
+    peers: new BackupPeers({ connected: new Map(), members: undefined }),
+    ownership: { archiveId, failure: undefined },
+    onChange: () => {},
+    fail: ({ message }) => {
+      seen.failure = message;
+    },
+  });
+  return { check, seen };
+}
+
+describe('a roll call with an archive', () => {
+  it('asks again although the archive was away during an earlier one', async () => {
+    using dir = temporaryDirectory();
+    const { check, seen } = await survivor(dir.path);
+    seen.outage = () => Promise.reject(new HoldfastError('IO', 'away'));
+    await expect.poll(() => check.mayContinue(0, SOME), PATIENT).toBe(true);
+    seen.outage = undefined;
+    seen.nowMs += 3_600_000;
+    expect(check.mayContinue(0, SOME)).toBe(false);
+    await expect.poll(() => check.mayContinue(0, SOME), PATIENT).toBe(true);
+  });
+
+  it('does not wait for the time limit of a request that hangs, unless the log is empty', async () => {
+    using dir = temporaryDirectory();
+    const { check, seen } = await survivor(dir.path);
+    const decisions = () => [SOME, NO_ENTRY].map((last) => check.mayContinue(0, last));
+    seen.outage = () => new Promise(() => {});
+    expect(decisions()).toEqual([false, false]);
+    seen.nowMs += 6_000;
+    expect(decisions()).toEqual([true, false]);
+  });
+
+  it('refuses an empty log right after it has allowed one with data', async () => {
+    using dir = temporaryDirectory();
+    const { check, seen } = await survivor(dir.path);
+    await expect.poll(() => check.mayContinue(0, SOME), PATIENT).toBe(true);
+    await expect.poll(() => check.mayContinue(0, NO_ENTRY) || seen.failure, PATIENT).toBeTruthy();
+    expect(seen.failure).toContain('has newer writes than any surviving process');
+  });
+});
