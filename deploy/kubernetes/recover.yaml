@@ -20,6 +20,10 @@ spec:
         - name: recover
           image: holdfast:0.1.0
           args: [recover, /data/store, --name, holdfast-0, --secret-file, /etc/holdfast/secret]
+          # With the archive of holdfast.yaml, the job refuses a survivor that is far behind it.
+          # env:
+          #   - { name: HOLDFAST_BACKUP_TO, value: 's3://holdfast-backups/NAMESPACE' }
+          #   - { name: HOLDFAST_BACKUP_REGION, value: eu-west-1 }
           securityContext:
             allowPrivilegeEscalation: false
             capabilities: { drop: [ALL] }
