@@ -309,7 +309,25 @@ export class LogFile {
    */
   compact(index: LogIndex): void {
     this.#checkOpen();
-    const upTo = Math.min(index, this.#state.mark.index);
+    this.#removeSegments(Math.min(index, this.#state.mark.index));
+  }
+
+  /**
+   * Removes all entries from the files, unless one follows the mark (rule H7). {@link compact} keeps the newest segment
+   * until it is full, which never happens in a log that receives no further entries.
+   */
+  erase(): void {
+    this.#checkOpen();
+    if (this.#state.lastIndex > this.#state.mark.index) return;
+    // A segment can also contain truncated entries after the mark. The older ones go first, in case the disk is full.
+    this.#removeSegments(Number.POSITIVE_INFINITY);
+    if (this.#active().maxIndex === 0) return;
+    this.#startSegment();
+    this.#removeSegments(Number.POSITIVE_INFINITY);
+  }
+
+  /** Removes the oldest segments that have no entry after `upTo`, but never the newest one. */
+  #removeSegments(upTo: LogIndex): void {
     if (this.#segments.length === 1 || (this.#segments[0]?.maxIndex ?? 0) > upTo) return;
     // Recovery needs the segment of the watermark, and all entries after the mark. If a power failure kept
     // the removal but lost the newest mark or watermark, the log would be refused as damaged. So both are
@@ -373,12 +391,14 @@ export class LogFile {
 
   /** Starts a new segment if the last one is full. */
   #startSegmentIfFull(): void {
-    const full = this.#active();
-    if (full.bytes < (this.#options.segmentBytes ?? limits.logSegmentBytes)) return;
+    if (this.#active().bytes >= (this.#options.segmentBytes ?? limits.logSegmentBytes)) this.#startSegment();
+  }
+
+  #startSegment(): void {
     // The new header records where this segment ends. Recovery accepts an incomplete write only in the last
     // segment, so this one must be durable before the next one exists.
     this.sync();
-    const { sequence, bytes } = full;
+    const { sequence, bytes } = this.#active();
     const salt = newSalt();
     const header = newHeader(this.#options, this.#state, salt, { sequence, bytes, crc: this.#crc });
     const path = segmentPath(this.#dir, sequence + 1);

@@ -119,6 +119,11 @@ export class LogWriter {
     if (this.#failure === undefined && this.#closing === undefined) this.#send({ type: 'compact', index });
   }
 
+  /** Calls `LogFile.erase` after all queued records are durable. */
+  erase(): void {
+    if (this.#failure === undefined && this.#closing === undefined) this.#send({ type: 'erase' });
+  }
+
   /**
    * Resolves when all queued records are durable and the log is closed, or when that has failed. Idempotent.
    */

@@ -20,8 +20,8 @@ export class Holding {
   /** Whether the host wants the log. Undefined while it does not know yet, so that nothing is copied or dropped. */
   isWanted: boolean | undefined;
   #isDropped = false;
-  /** The end of the log at the start. */
-  readonly #recoveredIndex: LogIndex;
+  /** The process follows the log until it knows whether the entries up to this index are committed. */
+  #openIndex: LogIndex;
   #usedAt: Milliseconds;
 
   constructor(core: Core, { isSpread = false, isDropped = false, now }: RaftOptions) {
@@ -29,7 +29,7 @@ export class Holding {
     this.isSpread = isSpread;
     this.isWanted = isSpread ? undefined : true;
     this.isDropped = isDropped;
-    this.#recoveredIndex = core.log.lastIndex;
+    this.#openIndex = core.log.lastIndex;
     this.#usedAt = now;
   }
 
@@ -44,13 +44,13 @@ export class Holding {
   }
 
   /**
-   * Whether this process requests the log. A voter does so until it knows that its removal is committed. After a restart, a
-   * process also follows until its entries are applied, because a drop cannot remove entries that may be uncommitted.
+   * Whether this process requests the log. A voter does so until it knows that its removal is committed. After a restart or
+   * {@link settle}, a process also follows until its entries are applied, because a drop cannot remove entries that may be uncommitted.
    */
   get needsLog(): boolean {
     const { commit, log } = this.#core;
     if (this.isWanted === true || this.mayVote) return true;
-    return !this.isDropped && commit < Math.min(this.#recoveredIndex, log.lastIndex);
+    return !this.isDropped && commit < Math.min(this.#openIndex, log.lastIndex);
   }
 
   /** Whether this process is a voter, or may still be one. */
@@ -66,10 +66,23 @@ export class Holding {
 
   /** Whether this process has data that it does not need, and is at rest. */
   get mayDrop(): boolean {
-    const { role, installing, applied, commit, now } = this.#core;
+    const { role, installing, applied, log } = this.#core;
     if (this.isWanted !== false || this.isDropped || this.needsLog) return false;
-    const isAtRest = role === 'follower' && installing === undefined && applied === commit;
-    return isAtRest && applied > 0 && now - this.#usedAt >= QUIET_MS;
+    const isAtRest = role === 'follower' && installing === undefined && applied === log.lastIndex;
+    return isAtRest && applied > 0 && this.#isQuiet;
+  }
+
+  get #isQuiet(): boolean {
+    return this.#core.now - this.#usedAt >= QUIET_MS;
+  }
+
+  /**
+   * Requests the log again if its last entries prevent the drop. A process that has ceased to follow learns of their commit
+   * from the heartbeats of the leader that has sent them. If that leader fails first, only an `append` of the next one can
+   * confirm or replace these entries. Without it, their values would stay in the files for ever.
+   */
+  settle(): void {
+    if (this.#isQuiet) this.#openIndex = this.#core.log.lastIndex;
   }
 
   /** This process has asked for the log, or has received entries or a part of a snapshot. */

@@ -129,7 +129,13 @@ class Peer {
 
   #deps(id: number): SnapshotsDeps {
     const peer = this;
-    const log = { bytes: 0, mark: { index: 0, term: 0 }, drained: async () => {}, compact: () => {} };
+    const log = {
+      bytes: 0,
+      mark: { index: 0, term: 0 },
+      drained: async () => {},
+      compact: () => {},
+      erase: () => {},
+    };
     const machine = {
       id: this.keyspace.id,
       get applied() {

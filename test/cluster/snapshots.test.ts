@@ -140,6 +140,7 @@ const setUp = (overrides: Overrides = {}) => {
         state.mark = mark;
       },
       compact: () => {},
+      erase: () => {},
     },
     store: {
       io: systemIo,

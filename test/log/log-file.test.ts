@@ -214,6 +214,7 @@ type Step =
   | { readonly type: 'vote'; readonly candidate: number }
   | { readonly type: 'mark'; readonly place: number; readonly conflict: boolean; readonly ahead: number }
   | { readonly type: 'compact' }
+  | { readonly type: 'erase' }
   | { readonly type: 'reopen' };
 
 const step: fc.Arbitrary<Step> = fc.oneof(
@@ -241,6 +242,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
     }),
   },
   { weight: 1, arbitrary: fc.constant({ type: 'compact' as const }) },
+  { weight: 2, arbitrary: fc.constant({ type: 'erase' as const }) },
   { weight: 2, arbitrary: fc.constant({ type: 'reopen' as const }) },
 );
 
@@ -252,6 +254,7 @@ class Model {
 
   play(doStep: Exclude<Step, { type: 'reopen' }>, log: LogFile): void {
     if (doStep.type === 'compact') log.compact(this.#mark.index);
+    if (doStep.type === 'erase') log.erase();
     if (doStep.type === 'vote') {
       this.#hardState = { term: this.#hardState.term + 1, vote: doStep.candidate };
       log.append([{ type: 'hardState', hardState: this.#hardState }]);

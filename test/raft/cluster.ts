@@ -70,6 +70,8 @@ interface ClusterOptions {
   /** Whether a lease stands for a round of heartbeats. Default here: no, so that the rounds can be seen. */
   readonly leaseReads?: boolean;
   readonly unsynced?: boolean;
+  /** Whether processes without a vote get the log only on request (rule H1). */
+  readonly isSpread?: boolean;
 }
 
 /**
@@ -144,6 +146,7 @@ export class Cluster {
       leaseReads,
       unsynced,
       incomplete,
+      isSpread: this.#options.isSpread ?? false,
       hardState: disk.hardState,
       restarted: disk.restarted,
     });

@@ -41,6 +41,25 @@ describe('a replica', () => {
     expect(cluster.raft(4).status().term).toBe(1);
   });
 
+  it('drops a shard only when a leader has settled its last entries (H7)', () => {
+    const cluster = new Cluster({ peers: 3, replicas: 1, isSpread: true });
+    const { holding } = cluster.raft(4);
+    holding.isWanted = true;
+    cluster.elect(1);
+    cluster.run(200);
+    cluster.propose(1, 'only on 4');
+    cluster.deliver(to(4));
+    holding.isWanted = false;
+    cluster.crash(1);
+    cluster.disconnect(1);
+    cluster.elect(2);
+    cluster.run(2_000);
+    expect([cluster.log(4), holding.mayDrop]).toEqual(['1 1', false]);
+    holding.settle();
+    cluster.run(2_000);
+    expect([cluster.log(4), holding.mayDrop]).toEqual([cluster.log(2), true]);
+  });
+
   it('is forgotten when it disconnects', () => {
     const cluster = new Cluster({ peers: 1, replicas: 2 });
     cluster.elect(1);

@@ -1,7 +1,8 @@
-import { readdirSync, rmSync, statSync } from 'node:fs';
+import { cpSync, linkSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Store } from 'holdfast';
 import { describe, expect, it, vi } from 'vitest';
+import { temporaryDirectory } from '../support/cluster.js';
 import {
   blockDrafts,
   borrowAndDrop,
@@ -46,6 +47,11 @@ function bytesIn(dir: string): number {
   );
 }
 
+/** Returns the names of the files in `dir` that contain `text`. Throws if one is removed meanwhile. */
+function filesWith(dir: string, text: string): string[] {
+  return readdirSync(dir).filter((name) => readFileSync(join(dir, name)).includes(text));
+}
+
 describe('moves', { timeout: 120_000 }, () => {
   it('grows and shrinks under load', async () => {
     await using cluster = await openSpread({ names: ['a', 'b'], copies: 2, timeoutMs: 60_000 });
@@ -85,6 +91,26 @@ describe('moves', { timeout: 120_000 }, () => {
     await b.members.remove('a');
     await cluster.stop('a');
     expect((await b.bytes.get(`${TAGS[3]}19`))?.equals(values[3] as Buffer)).toBe(true);
+  });
+
+  it('leaves no value of a shard in the files of its previous member, also after a crash', async () => {
+    using before = temporaryDirectory();
+    await using cluster = await openSpread({ names: ['a', 'b'], shards: 2, copies: 2, timeoutMs: 60_000 });
+    const dir = join(cluster.dir('b'), 'shard-1');
+    await cluster.store('a').set(tagOf(1, 2), 'a secret');
+    await vi.waitFor(() => expect(filesWith(dir, 'a secret')).toHaveLength(1), LONG);
+    const [segment = ''] = filesWith(dir, 'a secret');
+    // The link keeps the segment with all later writes.
+    linkSync(join(dir, segment), join(before.path, segment));
+    await cluster.store('a').members.remove('b');
+    await vi.waitFor(() => expect(filesWith(dir, 'a secret')).toEqual([]), LONG);
+
+    // The state after a crash before the removal of the older files.
+    await cluster.stop('b');
+    cpSync(before.path, dir, { recursive: true });
+    writeFileSync(join(dir, 'snapshot-1-1.rdb'), 'a secret');
+    await cluster.start('b');
+    await vi.waitFor(() => expect(filesWith(dir, 'a secret')).toEqual([]), LONG);
   });
 
   it('moves nothing when peers restart', async () => {

@@ -28,6 +28,8 @@ export interface ShardLog {
   setMark(mark: SnapshotMark): Promise<void>;
   /** Entries up to `index` are no longer needed. */
   compact(index: LogIndex): void;
+  /** H7: removes all entries from the files, unless one follows the mark. {@link compact} leaves those in the newest file. */
+  erase(): void;
   close(): Promise<void>;
 }
 
@@ -65,6 +67,8 @@ export class MemoryLog implements ShardLog {
   }
 
   compact(): void {}
+
+  erase(): void {}
 
   async close(): Promise<void> {}
 }
@@ -144,6 +148,10 @@ export class DiskLog implements ShardLog {
 
   compact(index: LogIndex): void {
     this.#writer.compact(index);
+  }
+
+  erase(): void {
+    this.#writer.erase();
   }
 
   close(): Promise<void> {

@@ -43,7 +43,7 @@ export interface SnapshotsDeps {
     Replica,
     'id' | 'applied' | 'appliedTerm' | 'receivedBytes' | 'save' | 'restore' | 'drop'
   >;
-  readonly log: Pick<ShardLog, 'bytes' | 'mark' | 'drained' | 'setMark' | 'compact'>;
+  readonly log: Pick<ShardLog, 'bytes' | 'mark' | 'drained' | 'setMark' | 'compact' | 'erase'>;
   readonly store: Pick<
     SnapshotStore,
     | 'io'

@@ -93,6 +93,10 @@ export class Snapshots {
       taking: () => this.#taking,
     });
     this.#dueFraction = this.#randomDueFraction();
+    if (!deps.host.raft.holding.isDropped) return;
+    // H7: the last run may have ended after it had stored the snapshot without keys, and before it removed the older files.
+    deps.log.erase();
+    this.#runReporting(deps.store.keepOnly(deps.log.mark));
   }
 
   /**
@@ -341,12 +345,13 @@ export class Snapshots {
 
   /** Records `mark` in the log, and removes the entries that no follower needs. */
   async #compact(mark: SnapshotMark): Promise<void> {
-    const { shard, log, budget } = this.#deps;
+    const { shard, log, budget, host } = this.#deps;
     const { bytes } = log;
     await log.setMark(mark);
     budget.compacted(shard, bytes);
     this.#trim(mark);
-    log.compact(mark.index);
+    if (host.raft.holding.isDropped) log.erase();
+    else log.compact(mark.index);
     this.#isDropUnsaved = false;
   }
 

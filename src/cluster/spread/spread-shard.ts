@@ -135,6 +135,7 @@ export class SpreadShard implements ShardRole {
     const isRequired = this.#isPinned || rowOf(network.members, shard).includes(settings.self.name);
     const isRecovering = this.#deps.survivor.maintain();
     host.raft.holding.isWanted = isRequired || isRecovering || this.#borrowers > 0;
+    host.raft.holding.settle();
     host.flush();
     this.#chooseOutcomes();
     this.events?.maintain();
