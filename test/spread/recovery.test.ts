@@ -154,8 +154,8 @@ describe('the recovery of a whole cluster with spread data', { timeout: 180_000 
     await cluster.stop('a');
     expect((await run(['recover', cluster.dir('a'), '--name', 'a'])).stderr).toMatch(reason);
 
-    const peers = await freePeers(['x', 'y']);
-    const flags = ['--shards', '4', '--copies', '1', '--peers', `x=${peers.x},y=${peers.y}`];
+    const peers = await freePeers(['x', 'y', 'z']);
+    const flags = ['--shards', '4', '--copies', '2', '--peers', `x=${peers.x},y=${peers.y},z=${peers.z}`];
     const recovered = await run([
       'recover',
       join(dir.path, 'x'),
@@ -166,9 +166,16 @@ describe('the recovery of a whole cluster with spread data', { timeout: 180_000 
       ...flags,
     ]);
     expect(recovered).toMatchObject({ exitCode: 0 });
-    const options = { ...PATIENT, peers, shards: 4, copies: 1, closeTimeoutMs: 100 };
+    const options = { ...PATIENT, peers, shards: 4, copies: 2, closeTimeoutMs: 100 };
     await using x = await open({ ...options, name: 'x', dir: join(dir.path, 'x') });
     await using y = await open({ ...options, name: 'y', dir: join(dir.path, 'y') });
+    expect(await heldShards(y)).toHaveLength(3);
+    await using z = await open({ ...options, name: 'z', dir: join(dir.path, 'z') });
+    // Each member is open only when it votes in its shards.
+    for (const store of [y, z]) {
+      const held = (await store.status()).shards.filter(({ isHeld }) => isHeld);
+      expect(held.filter(({ copies }) => copies?.includes(store.name))).toHaveLength(3);
+    }
     await vi.waitFor(async () => expect((await heldShards(x)).length).toBeLessThan(4), LONG);
     expect(await valuesOf(y)).toEqual(TAGS);
   });

@@ -68,7 +68,7 @@ export async function recoverCluster(options: RecoverOptions): Promise<readonly 
     const identity = Identity.open(dir, { name, isLossy: true });
     const { founding } = identity;
     if (founding === undefined) throw new HoldfastError('ERR', `${dir} belongs to no cluster`);
-    const previous = options.members ?? identity.members;
+    const previous = awaitedMembers(options) ?? identity.members;
     await refuseMajority(previous, options);
     const id = memberIdOf(identity.incarnation);
     // A survivor that was no member has no address in the list. It reports one when it starts.
@@ -93,6 +93,17 @@ export async function recoverCluster(options: RecoverOptions): Promise<readonly 
   } finally {
     lock.release();
   }
+}
+
+/**
+ * Returns the members of a cluster that is made of a backup, or undefined for a survivor.
+ *
+ * The placement table gives no shard to a new member until it votes (rule H4). Such a member would be open as soon as it has
+ * shard 0, while all other shards have their only copy on the first member. So with `copies`, the members count as ones that
+ * return. They are in the first table, and `open()` waits for their shards (rule C13).
+ */
+function awaitedMembers({ members, copies }: RecoverOptions): readonly Member[] | undefined {
+  return copies === undefined ? members : members?.map((member) => ({ ...member, hasLeft: true }));
 }
 
 /**
