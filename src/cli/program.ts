@@ -195,7 +195,7 @@ function upgrade(finish: Finish): Command {
 function recover(finish: Finish): Command {
   const command = withCredentials(new Command('recover'))
     .description(
-      'create a new cluster from one surviving peer or from a backup, after a majority of the members is lost; with --peer, also recover single shards',
+      'create a new cluster from one surviving peer or from a backup, after a majority of the members is lost; with --peer and the option copies, recover each shard from its newest copy',
     )
     .argument('[dir]', 'data directory of the surviving peer, which must be stopped')
     .option('--name <name>', 'name of the peer that owns <dir> (default: the name that <dir> has stored)')

@@ -24,14 +24,20 @@ export interface LeaveRequest extends Departure {
 /**
  * Makes the peer that receives it the only voter of a new cluster (section 2.17). It needs no leader.
  *
- * If the cluster has spread data and shard 0 has its majority, the request changes nothing. Its reply then contains the
- * `plan` for a {@link RecoverShardsRequest}.
+ * With spread data, the request changes nothing if shard 0 has its majority. Its reply contains the `plan` for a
+ * {@link RecoverShardsRequest}. Otherwise it recovers only shard 0 (rule H13). Its reply then has that recovery as the `plan`,
+ * and the `survivors` for a second request, which returns the plan for the other shards.
  */
 export interface RecoverRequest {
   readonly action: 'recover';
   /** The shards without a copy that may start again without keys. */
   readonly emptyShards?: readonly number[] | undefined;
+  /** The processes that were connected before the recovery of shard 0. The request waits until they are connected again. */
+  readonly survivors?: readonly Connections[];
 }
+
+/** A process, and those to which it is connected. */
+export type Connections = Pick<Survey, 'id' | 'name' | 'connected'>;
 
 /** Asks a process what it has of each shard (rule H11). It needs no leader. */
 interface SurveyRequest {
@@ -126,6 +132,7 @@ export type MemberReply =
       readonly revision?: number;
       readonly stalenessMs?: number;
       readonly plan?: readonly PlannedRecovery[];
+      readonly survivors?: readonly Connections[];
       readonly recorded?: readonly ShardRecovery[];
       readonly survey?: Survey;
     }

@@ -87,7 +87,7 @@ export interface Recovery {
    * since the survivor was last known to be current. Infinity if it is unknown.
    */
   readonly stalenessMs: number;
-  /** With `copies`: the shards that were recovered by themselves. Missing if the whole cluster was recovered. */
+  /** With `copies`: the shards that were recovered. Missing for other clusters. */
   readonly shards?: readonly RecoveredShard[];
 }
 
@@ -105,24 +105,27 @@ export interface RecoveredShard {
 }
 
 /**
- * Makes the peer `name`, which `complete` asks, the only voter of a new cluster. With spread data, it may recover only
- * single shards instead. Resolves when all of them have leaders.
+ * Makes the peer `name`, which `complete` asks, the only voter of a new cluster. With spread data, it recovers the shards
+ * without a majority instead. Resolves when all of them have leaders.
  */
 export async function recoverOn(
   name: string,
   complete: (request: MemberRequest) => ReturnType<typeof untilDone>,
   { emptyShards }: RecoverOptions = {},
 ): Promise<Recovery> {
-  const { stalenessMs, plan } = await complete({ action: 'recover', emptyShards });
-  if (plan === undefined) {
+  const { stalenessMs, plan: planned, survivors } = await complete({ action: 'recover', emptyShards });
+  if (planned === undefined) {
     // The survivor is a voter already, so this request only waits until all shards have committed that.
     await complete({ action: 'add', name });
     return { stalenessMs: stalenessMs ?? Number.POSITIVE_INFINITY };
   }
+  // H13: with `survivors`, only shard 0 was planned, and its recovery has begun.
+  const first = survivors === undefined ? [] : planned;
+  const { plan = planned } = survivors ? await complete({ action: 'recover', emptyShards, survivors }) : {};
   const { recorded = [] } = await complete({ action: 'recoverShards', plan });
-  const shards = recorded.map(({ shard, id, name: survivor, isEmpty }) => {
+  const shards = [...first, ...recorded].map(({ shard, id, name: survivor, isEmpty }) => {
     const { stalenessMs = Number.POSITIVE_INFINITY, warning } =
-      plan.find((one) => one.shard === shard && one.id === id) ?? {};
+      [...first, ...plan].find((one) => one.shard === shard && one.id === id) ?? {};
     return { shard, survivor, isEmpty, stalenessMs, ...(warning && { warning }) };
   });
   shards.sort((a, b) => a.shard - b.shard);
@@ -230,11 +233,11 @@ export class Members {
    * **The last acknowledged writes can be lost.** If the other voters are only cut off, both sides accept writes until they
    * meet again. The writes of the other side are then lost. So an operator decides this, never a timer.
    *
-   * With `copies`, a new cluster needs a peer that holds all shards. But while a majority of all members runs, any process can
-   * call this to recover only the shards that have lost their majority. Each continues from its newest reachable copy.
+   * With `copies`, any process can call this, once all survivors run. It recovers only the shards that have lost their majority,
+   * each from its newest reachable copy. No survivor is faulted, and each keeps its other shards.
    *
    * @throws TypeError at once, for an unknown or invalid option.
-   * @throws HoldfastError `ERR` if a majority is connected, for a replica, and with the names of missing shards.
+   * @throws HoldfastError `ERR` if a majority is connected, for a replica without `copies`, and with the shards that have no copy left.
    * @example
    * const { stalenessMs } = await store.members.recover();
    * console.log(`writes of the last ${stalenessMs} ms may be lost`);

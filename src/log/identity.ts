@@ -13,6 +13,7 @@ import { native } from '../native/addon.js';
 import { checkLimits } from '../native/collection-limits.js';
 import { mkdirPrivateSync } from '../private-files.js';
 import { type Member, memberIdOf, type PlacementTable } from '../raft/configuration.js';
+import type { FirstShardRecovery } from '../raft/generation.js';
 import type { Timers } from '../raft/types.js';
 import { shortageOf } from '../shortage.js';
 import { clearTimeout, setTimeout } from '../timers.js';
@@ -59,6 +60,8 @@ export interface FoundingRecord {
   readonly recoveredFrom?: string;
   /** With the option `backup`: what the cluster has started with. */
   readonly origin?: ArchiveOrigin;
+  /** H13: set if that recovery concerned only shard 0, so that the processes of the previous cluster join with their data. */
+  readonly recovery?: FirstShardRecovery;
 }
 
 /** Options of {@link Identity.open}. */

@@ -59,6 +59,8 @@ export interface ClusterFacts {
   readonly foundedAtMs: number;
   /** The id of the cluster that a recovery has replaced by this one, or {@link zeroId}. */
   readonly recoveredFrom: string;
+  /** H13: set if the processes of that cluster join this one with their data: the survivor of shard 0, and its generation. */
+  readonly recovery?: { readonly id: number; readonly generation: number };
   /** Whether the process is connected to a working majority. */
   readonly isServing: boolean;
   /** Whether the process has a vote, as far as it knows. */
@@ -273,7 +275,11 @@ function readHello(value: unknown): Hello {
 }
 
 function readClusterFacts(fields: Record<string, unknown>): ClusterFacts {
+  const recovery = fields.recovery === undefined ? undefined : fieldsOf(fields.recovery);
   return {
+    ...(recovery && {
+      recovery: { id: integer(recovery, 'id'), generation: integer(recovery, 'generation') },
+    }),
     foundedAtMs: integer(fields, 'foundedAtMs'),
     recoveredFrom: id(fields, 'recoveredFrom'),
     isServing: fields.isServing === true,

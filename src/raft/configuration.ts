@@ -45,6 +45,15 @@ export function withoutVote(member: Member): Member {
   return member.id === 0 ? member : { ...member, id: 0, hasLeft: true };
 }
 
+/**
+ * Returns the members after a recovery, in which only `survivor` votes. If it was a replica or a spare, it becomes a
+ * member.
+ */
+export function withOnlyVoter(previous: readonly Member[], survivor: Member): Member[] {
+  const members = previous.map((member) => (member.name === survivor.name ? survivor : withoutVote(member)));
+  return members.includes(survivor) ? members : [...members, survivor];
+}
+
 /** The cluster version of a group (rules V1 and V4). */
 export interface ClusterVersion {
   /** The version of the following entries. */

@@ -14,6 +14,30 @@ import type { MemberId, SnapshotMark, Term } from './types.js';
  */
 const SPAN = 10_000_000_000_000;
 
+/**
+ * The generations that one cluster id can use in each shard. A recovery of shard 0 creates a new cluster id, and begins the
+ * next block of this size. The lost members can continue the previous cluster meanwhile, and even recover shards there. If
+ * both clusters could give out the same generation, two different logs would have the same terms and indexes.
+ */
+export const GENERATIONS_PER_CLUSTER = 30;
+
+/**
+ * Returns the generation that the next recovery of a shard begins, or undefined if none is left.
+ *
+ * @param newest - The highest known generation of that shard.
+ * @param ofFirstShard - That of shard 0.
+ */
+export function nextGeneration(shard: number, newest: number, ofFirstShard: number): number | undefined {
+  const nextBlock = (Math.floor(ofFirstShard / GENERATIONS_PER_CLUSTER) + 1) * GENERATIONS_PER_CLUSTER;
+  if (shard === 0)
+    return Number.isSafeInteger((nextBlock + GENERATIONS_PER_CLUSTER) * SPAN) ? nextBlock : undefined;
+  const next = Math.max(newest, ofFirstShard) + 1;
+  return next < nextBlock ? next : undefined;
+}
+
+/** H13: the decision that a process continues shard 0. It is part of the founding record, because no log could commit it. */
+export type FirstShardRecovery = Pick<ShardRecovery, 'generation' | 'id'>;
+
 /** The decision of shard 0 that a process continues a shard as its only voter. */
 export interface ShardRecovery {
   readonly shard: number;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { foundingOf, recoveredFounding } from '../../src/cluster/members/founding.js';
+import { continuedFounding, foundingOf, recoveredFounding } from '../../src/cluster/members/founding.js';
 import { Membership } from '../../src/cluster/members/membership.js';
 import type { FoundingRecord } from '../../src/log/identity.js';
 import type { Hello, PeerRole } from '../../src/net/handshake.js';
@@ -58,6 +58,7 @@ const peer = (name: string, incarnation: string, options: PeerOptions = {}): Pee
     disconnect: (id) => membership.down(id),
     found: (members, version) => foundingOf(members, { shards: 1, timers: TIMERS, limits, version }),
     store: (record) => stored.push(record),
+    storeContinued: (record) => stored.push(record),
     send: (to, record) => {
       expect([...stored, founding]).toContain(record);
       sent.push([to, record]);
@@ -236,6 +237,26 @@ describe('of two clusters that meet (C16)', () => {
   it('the one that a recovery has replaced stops', () => {
     const recovered = recoveredFounding(older, older.members);
     expect(meet({ founding: recovered }, { founding: older })).toEqual([[], ['LOST_STATE']]);
+  });
+
+  it('the one whose shard 0 was recovered joins with its data (H13)', () => {
+    const founding = continuedFounding(older, { id: 1, generation: 30 });
+    const [a, b] = [peer('a', hex('1'), { founding }), peer('b', hex('2'), { founding: older })];
+    const refusals = [a.membership.checkPeer(hello(b)), b.membership.checkPeer(hello(a))];
+    expect(refusals).toMatchObject([{ code: 'IO' }, { code: 'IO' }]);
+    expect([a.stored, b.stored, a.failures, b.failures]).toEqual([[], [founding], [], []]);
+    expect(a.membership.checkPeer(hello(b))).toBeUndefined();
+  });
+
+  it('one of two recoveries of shard 0 with different survivors stops (H13)', () => {
+    const [first, second] = [1, 2].map((id) => continuedFounding(older, { id, generation: 30 }));
+    expect(meet({ founding: first }, { founding: second }).flat()).toEqual(['LOST_STATE']);
+  });
+
+  it('a later recovery of all shards admits no data (H13)', () => {
+    const founding = continuedFounding(older, { id: 1, generation: 30 });
+    const recovered = recoveredFounding(founding, older.members);
+    expect(meet({ founding: recovered }, { founding })).toEqual([[], ['LOST_STATE']]);
   });
 });
 

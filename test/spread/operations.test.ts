@@ -188,7 +188,7 @@ it('asks for only the missing part of a majority, and for no recovery from a mem
     lost: undefined,
   };
   const reasonWith = (copies?: number) => reasonOfWaiting({ name: 'a', id: 1, peers, copies, ...state });
-  expect(reasonWith(3)).toMatch(/Start at least 3 of b, c, d, e, f .* restore a backup/);
-  expect(reasonWith(3)).not.toContain('holdfast recover');
+  expect(reasonWith(3)).toMatch(/Start at least 3 of b, c, d, e, f .* start all survivors.*recover --peer/);
+  expect(reasonWith(3)).not.toContain('on the directory');
   expect(reasonWith()).toContain('`holdfast recover` on the directory');
 });

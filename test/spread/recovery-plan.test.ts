@@ -1,6 +1,12 @@
 /** The choice of survivors (rule H11). */
 import { describe, expect, it } from 'vitest';
-import { gapOf, planRecoveries, withRecoveries } from '../../src/cluster/spread/recovery-plan.js';
+import {
+  gapOf,
+  lateSurvivor,
+  planFirstShard,
+  planRecoveries,
+  withRecoveries,
+} from '../../src/cluster/spread/recovery-plan.js';
 import type { ShardCopy, Survey } from '../../src/engine/member-requests.js';
 import type { Configuration } from '../../src/raft/configuration.js';
 import { startOf } from '../../src/raft/generation.js';
@@ -34,6 +40,40 @@ function survey(id: number, connected: number[], copy: Partial<ShardCopy> = {}):
 function recordedOn(id: number, isEmpty = false): Configuration {
   return { ...DECIDED, recoveries: [{ shard: 1, generation: 1, id, name: nameOf(id), isEmpty }] };
 }
+
+describe('the plan of a recovery of shard 0', () => {
+  const ofFirst = (id: number, connected: number[], copy: Partial<ShardCopy> = {}) =>
+    survey(id, connected, { shard: 0, voters: [1, 2, 3, 4, 5], ...copy });
+
+  it('chooses the newest log, and the same one on each process', () => {
+    const surveys = [ofFirst(1, [2]), ofFirst(2, [1])];
+    for (const order of [surveys, surveys.toReversed()])
+      expect(planFirstShard(DECIDED, order, undefined)).toMatchObject({ id: 1, generation: 30 });
+    expect(planFirstShard(DECIDED, [ofFirst(1, [2]), ofFirst(2, [1], at(11))], undefined)?.id).toBe(2);
+  });
+
+  it('waits for its survivor, and chooses another one if that has failed', () => {
+    const begun = { id: 1, generation: 30 };
+    expect(planFirstShard(DECIDED, [ofFirst(1, [])], begun)).toMatchObject({ ...begun, replaces: 30 });
+    const fenced = [ofFirst(2, [3, 4]), ofFirst(3, [2, 4]), ofFirst(4, [2, 3])];
+    expect(planFirstShard(DECIDED, fenced, undefined)).toBeUndefined();
+    expect(planFirstShard(DECIDED, fenced, begun)).toMatchObject({ id: 2, generation: 60 });
+  });
+
+  it('gives the other shards no generation that the previous or the next cluster can use', () => {
+    const shards = [...ofFirst(1, [], at(1, 30)).shards, ...survey(1, []).shards];
+    const [planned] = planRecoveries(DECIDED, [{ ...survey(1, []), shards }], []);
+    expect([planned?.generation, planned?.warning]).toEqual([31, undefined]);
+    expect(() => planRecoveries(DECIDED, [survey(1, [], at(1, 29))], [])).toThrow('too often');
+  });
+
+  it('is complete when the survivors have all their connections again', () => {
+    const before = [survey(1, [2, 3]), survey(2, [1, 3]), survey(3, [1, 2])];
+    expect(lateSurvivor(before, [survey(1, [2]), survey(2, [1])])).toBe('p3');
+    expect(lateSurvivor(before, [survey(1, [2, 3]), survey(2, [1]), survey(3, [1])])).toBe('p2');
+    expect(lateSurvivor(before, before)).toBeUndefined();
+  });
+});
 
 describe('the plan of a recovery', () => {
   it('resumes a record only until its survivor has reached the generation', () => {

@@ -138,7 +138,7 @@ describe('the recovery of a shard', { timeout: 180_000 }, () => {
 });
 
 describe('the recovery of a whole cluster with spread data', { timeout: 180_000 }, () => {
-  it('refuses a survivor that lacks a shard, running or stopped, and continues from a backup', async () => {
+  it('refuses the only survivor if it lacks a shard, running or stopped, and continues from a backup', async () => {
     using dir = temporaryDirectory();
     await using cluster = await openSpread({ ...SMALL, copies: 2 });
     const a = cluster.store('a');
@@ -150,7 +150,7 @@ describe('the recovery of a whole cluster with spread data', { timeout: 180_000 
     await vi.waitFor(async () => expect(await heldShards(a)).toEqual(held), LONG);
     await lose(cluster, 'b', 'c');
     const reason = new RegExp(`it lacks shard ${lacked} \\(on (b, c|c, b)\\)\\.`);
-    await expect(a.members.recover()).rejects.toThrow(reason);
+    await expect(a.members.recover()).rejects.toThrow(`no copy is left of shard ${lacked}`);
     await cluster.stop('a');
     expect((await run(['recover', cluster.dir('a'), '--name', 'a'])).stderr).toMatch(reason);
 
@@ -180,12 +180,72 @@ describe('the recovery of a whole cluster with spread data', { timeout: 180_000 
     expect(await valuesOf(y)).toEqual(TAGS);
   });
 
+  it('continues with the shards of two survivors, and the lost members return with or without data', async () => {
+    await using cluster = await openSpread({ ...SMALL, names: ['a', 'b', 'c', 'd'], shards: 8 });
+    const tags = Array.from({ length: 8 }, (_, shard) => tagOf(shard, 8));
+    const increment = (store: Store) => Promise.all(tags.map((tag) => store.incr(tag)));
+    const [a, b] = [cluster.store('a'), cluster.store('b')];
+    for (const store of [a, b]) await increment(store);
+    // A majority without a and b can commit a write. This read waits until their copies have it.
+    for (const store of [a, b]) await store.digest();
+    await vi.waitFor(async () => {
+      for (const store of [a, b]) expect((await heldShards(store)).length).toBeLessThan(8);
+    }, LONG);
+    const { shards: before } = await a.status();
+    const lost = before.filter(({ copies = [] }) => copies.includes('c') && copies.includes('d'));
+    await lose(cluster, 'c', 'd');
+
+    const { shards } = await a.members.recover();
+    expect(shards?.map(({ shard }) => shard)).toEqual(lost.map(({ shard }) => shard));
+    expect(await increment(a)).toEqual(Array(8).fill(3));
+    expect(await increment(b)).toEqual(Array(8).fill(4));
+    await expect(b.members.recover()).rejects.toThrow('needs no recovery');
+
+    rmSync(cluster.dir('c'), { recursive: true });
+    const repair = vi.fn();
+    const [c, d] = await Promise.all([cluster.start('c'), cluster.start('d', { on: { repair } })]);
+    await lose(cluster, 'a');
+    expect(await increment(c)).toEqual(Array(8).fill(5));
+    expect(await increment(d)).toEqual(Array(8).fill(6));
+    expect(repair).not.toHaveBeenCalled();
+  });
+
+  it('continues from survivors that wait in open(), and ends the cluster that the others have continued', async () => {
+    await using cluster = await openSpread({ ...SMALL, names: ['a', 'b', 'c', 'd', 'e'], copies: 4 });
+    await fill(cluster.store('a'));
+    for (const name of ['a', 'b']) await cluster.store(name).digest();
+    await lose(cluster, 'a', 'b');
+    // These three are a majority, and even recover shards.
+    await cluster.store('c').members.recover();
+    for (const tag of TAGS) await cluster.store('c').set(tag, 'lost');
+    await lose(cluster, 'c', 'd', 'e');
+
+    const opening = Promise.all([cluster.start('a'), cluster.start('b')]);
+    await vi.waitFor(async () => {
+      const { stdout } = await run(['members', 'list', '--peer', cluster.address('a')]);
+      expect(stdout).toMatch(/\bb\b.*\bup\b/);
+    }, LONG);
+    const { stdout } = await run(['recover', '--peer', cluster.address('a')]);
+    expect(stdout.match(/\d\W+[ab]\W+writes/g)).toHaveLength(4);
+    await opening;
+    await lose(cluster, 'a', 'b');
+
+    // The previous cluster works until it meets the new one.
+    const returned = await Promise.all(['c', 'd', 'e'].map((name) => cluster.start(name)));
+    expect(await valuesOf(cluster.store('c'))).toEqual(TAGS.map(() => 'lost'));
+    await Promise.all([cluster.start('a'), cluster.start('b')]);
+    for (const store of returned)
+      await vi.waitFor(async () => expect(await valuesOf(store)).toEqual(TAGS), LONG);
+    await cluster.store('c').set(TAGS[0] as string, 'new');
+    expect(await cluster.store('a').get(TAGS[0] as string)).toBe('new');
+  });
+
   it.each(['running', 'stopped'])('continues from a %s survivor that holds all shards', async (state) => {
     await using cluster = await openSpread({ ...SMALL, names: ['a', 'b'], copies: 2 });
     await fill(cluster.store('a'));
     await lose(cluster, 'b');
     rmSync(cluster.dir('b'), { recursive: true });
-    if (state === 'running') expect(await cluster.store('a').members.recover()).not.toHaveProperty('shards');
+    if (state === 'running') expect((await cluster.store('a').members.recover()).shards).toHaveLength(4);
     else {
       await cluster.stop('a');
       expect(await run(['recover', cluster.dir('a'), '--name', 'a'])).toMatchObject({ exitCode: 0 });

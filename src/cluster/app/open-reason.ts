@@ -175,10 +175,10 @@ function diagnoseMinority(opening: Opening, voters: readonly PeerInfo[]): [reaso
   const command = isRunning
     ? `\`holdfast recover --peer ${survivor.address}\``
     : '`holdfast recover` on the directory';
-  // With more members than copies, a survivor usually lacks shards, and `holdfast recover` refuses it.
+  // With more members than copies, a survivor usually lacks shards, so its directory is not enough.
   const lacksShards = peers.filter(({ isMember }) => isMember).length > copies;
   const recover = lacksShards
-    ? `restore a backup, unless one member holds all shards: ${GUIDE}`
+    ? `start all survivors, and run \`holdfast recover --peer\` with one of them: ${RECOVER_A_SHARD}`
     : `continue with the data of ${survivor?.name ?? 'a survivor'}: run ${command}, ${GUIDE}`;
   if (voters.length - restarted.length < needed) {
     const reason = `the majority of the cluster is lost, because ${namesOf(restarted)} started again without the previous data`;

@@ -1,10 +1,12 @@
 /** Creates founding records, and checks those that other peers send. */
 import { randomBytes } from 'node:crypto';
+import { digestOf } from '../../digest.js';
 import type { ShardId } from '../../engine/router.js';
 import { HoldfastError, protocolError } from '../../errors.js';
 import type { FoundingLimits, FoundingRecord } from '../../log/identity.js';
 import { parseAddress } from '../../net/address.js';
-import { type Configuration, type Member, votersOf, withoutVote } from '../../raft/configuration.js';
+import { type Configuration, type Member, votersOf } from '../../raft/configuration.js';
+import type { FirstShardRecovery } from '../../raft/generation.js';
 import type { MemberId, Timers } from '../../raft/types.js';
 import { processClock } from '../clock.js';
 import { firstPlacement, membersOfRow } from '../spread/placement-table.js';
@@ -31,16 +33,20 @@ export function foundingOf(
 
 /** Returns the record of the cluster that continues with the logs of a survivor (section 2.17). */
 export function recoveredFounding(previous: FoundingRecord, members: readonly Member[]): FoundingRecord {
-  return { ...previous, clusterId: newId(), recoveredFrom: previous.clusterId, members };
+  const { recovery: _, ...kept } = previous;
+  return { ...kept, clusterId: newId(), recoveredFrom: previous.clusterId, members };
 }
 
 /**
- * Returns the members after a recovery, in which only `survivor` votes. If it was a replica or a spare, it becomes a
- * member.
+ * H13: returns the record of the cluster that continues all logs, after a recovery of shard 0. The first members stay, because
+ * the logs begin with them. The id is not random, so two operators who choose the same survivor create one cluster.
  */
-export function withOnlyVoter(previous: readonly Member[], survivor: Member): Member[] {
-  const members = previous.map((member) => (member.name === survivor.name ? survivor : withoutVote(member)));
-  return members.includes(survivor) ? members : [...members, survivor];
+export function continuedFounding(
+  previous: FoundingRecord,
+  { id, generation }: FirstShardRecovery,
+): FoundingRecord {
+  const clusterId = digestOf([previous.clusterId, id, generation]);
+  return { ...previous, clusterId, recoveredFrom: previous.clusterId, recovery: { id, generation } };
 }
 
 /** Returns the configuration with which the log of a shard begins. */

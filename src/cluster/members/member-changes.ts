@@ -23,6 +23,7 @@ import {
   quorumOf,
   revisionOf,
   votersOf,
+  withOnlyVoter,
   withoutTables,
   withoutVote,
 } from '../../raft/configuration.js';
@@ -38,7 +39,6 @@ import { rowOf } from '../spread/placement-table.js';
 import { withRecoveries } from '../spread/recovery-plan.js';
 import { awaitsVoter, nextOfRow } from '../spread/row-members.js';
 import type { Network } from '../transport.js';
-import { withOnlyVoter } from './founding.js';
 import { remedyOf } from './remedy.js';
 import { type RunningProcess, Succession } from './succession.js';
 
@@ -130,7 +130,7 @@ export class MemberChanges {
 
   /** Section 2.17: replaces the members without a majority. */
   recover(configuration: Configuration): void {
-    this.#recovered = this.#deps.shard === 0 ? configuration : withoutTables(configuration);
+    this.#recovered = configuration;
     this.tick();
   }
 

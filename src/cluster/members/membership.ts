@@ -14,11 +14,13 @@ import { copiesText, differingLimit, type FoundingLimits, type FoundingRecord } 
 import { type ClusterFacts, type Hello, type PeerRole, zeroId } from '../../net/handshake.js';
 import type { LinkPeer, Refusal } from '../../net/link.js';
 import { isNew, type Member, memberIdOf } from '../../raft/configuration.js';
+import type { FirstShardRecovery } from '../../raft/generation.js';
 import { majority } from '../../raft/quorum.js';
 import type { MemberId } from '../../raft/types.js';
 import type { RollCallFounding } from '../roll-call/roll-call.js';
 import { filledUp } from './diversity.js';
-import { hasListed, leftBehindError, memberDigest, reasonToYield } from './rival-clusters.js';
+import { continuedFounding } from './founding.js';
+import { hasListed, leftBehindError, memberDigest, reasonToYield, recoveryToJoin } from './rival-clusters.js';
 
 const SAME_OPTION = 'Start each process with the value that the cluster had at its first start';
 const SAME_STORAGE =
@@ -65,6 +67,8 @@ export interface MembershipDeps {
   readonly found: (members: readonly Member[], version: number) => FoundingRecord;
   /** Makes the record durable. Throws if it cannot. */
   readonly store: (founding: FoundingRecord) => void;
+  /** H13: makes the record durable instead of the previous one, and ends the generation of shard 0. Throws if it cannot. */
+  readonly storeContinued: (founding: FoundingRecord) => void;
   readonly send: (to: MemberId, founding: FoundingRecord) => void;
   /** Closes the connections to a process, with this reason. */
   readonly disconnect: (id: MemberId, error: HoldfastError) => void;
@@ -145,7 +149,7 @@ export class Membership implements RollCallFounding {
     };
   }
 
-  #facts({ foundedAtMs = 0, recoveredFrom = zeroId }: FoundingRecord): ClusterFacts {
+  #facts({ foundedAtMs = 0, recoveredFrom = zeroId, recovery }: FoundingRecord): ClusterFacts {
     const { incarnation, isServing } = this.#deps;
     const members = this.#deps.members();
     const isVoter = members.some(({ id }) => id === memberIdOf(incarnation));
@@ -154,6 +158,7 @@ export class Membership implements RollCallFounding {
       ...(rivals.length > 0 && { rivals }),
       foundedAtMs,
       recoveredFrom,
+      ...(recovery && { recovery }),
       isServing: isServing(),
       isVoter,
       members: members.filter((member) => !isNew(member)).map(memberDigest),
@@ -244,6 +249,16 @@ export class Membership implements RollCallFounding {
   /** C16: refuses a process of another cluster, and ends this process if that cluster has taken the place of its own. */
   #meetRival(rival: Hello): Refusal {
     const own = this.hello();
+    const recovery = recoveryToJoin(own, rival);
+    if (recovery !== undefined || recoveryToJoin(rival, own) !== undefined) {
+      try {
+        if (recovery !== undefined) this.continueAfter(recovery);
+      } catch (error) {
+        this.#deps.fail(error as HoldfastError);
+      }
+      // One of the two has sent the previous cluster id. With the code `IO`, they soon connect again.
+      return { code: 'IO', message: 'the cluster was recovered', isMutual: true };
+    }
     // This counts from the next handshake on, so that this process has reported the rival before either one yields.
     this.#rivals.set(memberIdOf(rival.incarnation), { hello: rival, isReported: hasListed(own, rival) });
     const reason = reasonToYield(own, rival) ?? this.#leftBehind(own, rival);
@@ -369,6 +384,14 @@ export class Membership implements RollCallFounding {
     if (this.#founding !== undefined) return;
     if (!knowsOther) this.#setFounding(founding);
     else this.#deps.disconnect(from, new HoldfastError('FOREIGN', 'a voter of another cluster is connected'));
+  }
+
+  /** H13: continues with all data in the cluster that this recovery of shard 0 creates. */
+  continueAfter(recovery: FirstShardRecovery): void {
+    if (this.#founding === undefined) return;
+    const founding = continuedFounding(this.#founding, recovery);
+    this.#deps.storeContinued(founding);
+    this.refound(founding);
   }
 
   /** Continues as a new cluster after a recovery, and ends all contact with the previous one. The record is stored. */

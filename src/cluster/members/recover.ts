@@ -14,12 +14,13 @@ import {
   encodeConfiguration,
   type Member,
   memberIdOf,
+  withOnlyVoter,
 } from '../../raft/configuration.js';
 import { majority } from '../../raft/quorum.js';
 import { newestTime } from '../entry-payload.js';
 import { firstPlacement } from '../spread/placement-table.js';
 import { missingShardsError } from '../spread/recovery-plan.js';
-import { recoveredFounding, withOnlyVoter } from './founding.js';
+import { recoveredFounding } from './founding.js';
 import { type ListedEntry, listEntries } from './log-listing.js';
 import { storedConfiguration } from './stored-configuration.js';
 

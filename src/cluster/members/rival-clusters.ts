@@ -14,6 +14,11 @@ export function memberDigest({ name, address }: LinkPeer): string {
   return digestOf([name, address]).slice(0, 12);
 }
 
+/** H13: returns the recovery with which `process` joins the cluster of `rival` and keeps its data, or undefined. */
+export function recoveryToJoin(process: Hello, { cluster }: Hello): ClusterFacts['recovery'] {
+  return cluster?.recoveredFrom === process.clusterId ? cluster.recovery : undefined;
+}
+
 /** Returns why `process` must stop after it has met `rival`, or undefined if it may continue. Both sides compute this alike. */
 export function reasonToYield(process: Hello, rival: Hello): HoldfastError | undefined {
   const [own, other] = [process.cluster, rival.cluster];

@@ -1,9 +1,16 @@
-/** Decides which shards have lost their majority, and which process continues each of them (rule H11). */
-import type { PlannedRecovery, ShardCopy, Survey } from '../../engine/member-requests.js';
+/** Decides which shards have lost their majority, and which process continues each of them (rules H11 and H13). */
+import type { Connections, PlannedRecovery, ShardCopy, Survey } from '../../engine/member-requests.js';
 import type { ShardId } from '../../engine/router.js';
 import { HoldfastError } from '../../errors.js';
 import { type Configuration, revisionOf } from '../../raft/configuration.js';
-import { generationOf, type ShardRecovery, startOf } from '../../raft/generation.js';
+import {
+  type FirstShardRecovery,
+  GENERATIONS_PER_CLUSTER,
+  generationOf,
+  nextGeneration,
+  type ShardRecovery,
+  startOf,
+} from '../../raft/generation.js';
 import { hasQuorum } from '../../raft/quorum.js';
 import type { MemberId } from '../../raft/types.js';
 import { rowOf } from './placement-table.js';
@@ -12,47 +19,93 @@ import { rowOf } from './placement-table.js';
 type Found = ShardCopy & Omit<Survey, 'shards'>;
 
 /**
- * Returns the recoveries of all shards that cannot elect a leader, including those that have begun. `decided` must have
+ * Returns the recoveries of all shards after shard 0 that cannot elect a leader, including those that have begun. `decided` must have
  * been read before the surveys were taken. If another operator starts a recovery meanwhile, both replace the same record, and
  * only one of them counts.
  *
+ * @param includesFirst - Whether the same command recovers shard 0. It is then no error if no other shard needs a recovery.
  * @throws HoldfastError `ERR` if no shard needs a recovery, or if `emptyShards` are not those without a copy.
  */
 export function planRecoveries(
   decided: Configuration,
   surveys: readonly Survey[],
   emptyShards: readonly ShardId[],
+  includesFirst = false,
 ): PlannedRecovery[] {
   const shards = [...(decided.placement ?? []).keys()].slice(1);
-  const foundIn = (shard: ShardId): Found[] =>
-    surveys.flatMap(({ shards: copies, ...process }) => {
-      return copies.filter((copy) => copy.shard === shard).map((copy) => ({ ...process, ...copy }));
-    });
-  const plan = shards.flatMap((shard) => planShard(decided, shard, foundIn(shard)) ?? []);
+  const plan = shards.flatMap((shard) => planShard(decided, shard, surveys) ?? []);
   const empty = plan.filter(({ isEmpty }) => isEmpty).map(({ shard }) => shard);
   const kept = emptyShards.find((shard) => !empty.includes(shard));
   if (kept !== undefined)
     throw refused(`shard ${kept} cannot be given up, because it is no shard without a reachable copy`);
-  if (plan.length === 0)
+  if (plan.length === 0 && !includesFirst)
     throw refused('all shards reach a majority of their voters, so the cluster needs no recovery');
   const isRecorded = (shard: ShardId) =>
     plan.some((one) => one.shard === shard && one.generation === recordOf(decided, shard)?.generation);
   const unconfirmed = empty.filter((shard) => !emptyShards.includes(shard) && !isRecorded(shard));
-  if (unconfirmed.length > 0) throw noCopyError(decided, unconfirmed, foundIn);
+  if (unconfirmed.length > 0) throw noCopyError(decided, unconfirmed, surveys);
   return plan;
+}
+
+/**
+ * H13: returns the recovery of shard 0, or undefined if it can elect a leader. If `begun`, the one in the founding record, can
+ * still complete, that one is returned, and `replaces` equals its generation.
+ *
+ * @throws HoldfastError `ERR` if no process that may vote has a copy of shard 0.
+ */
+export function planFirstShard(
+  newest: Configuration,
+  surveys: readonly Survey[],
+  begun: FirstShardRecovery | undefined,
+): PlannedRecovery | undefined {
+  const name = surveys.find(({ id }) => id === begun?.id)?.name ?? '';
+  const recoveries = begun === undefined ? [] : [{ ...begun, shard: 0, name, isEmpty: false }];
+  const planned = planShard({ ...newest, recoveries }, 0, surveys);
+  if (planned?.isEmpty)
+    throw refused('no member with the data of shard 0 is connected. Start one with its directory');
+  return planned;
+}
+
+/**
+ * H13: returns the name of a process that does not have all connections again which it had `before` the recovery of shard 0.
+ * Without them, a working shard could be taken for lost, or continue from an older copy.
+ */
+export function lateSurvivor(before: readonly Connections[], surveys: readonly Survey[]): string | undefined {
+  const isBack = ({ id, connected }: Connections) =>
+    surveys.some(
+      (survey) => survey.id === id && connected.every((other) => survey.connected.includes(other)),
+    );
+  const absent = before.find(({ id }) => surveys.every((survey) => survey.id !== id));
+  return (absent ?? before.find((process) => !isBack(process)))?.name;
+}
+
+function foundIn(shard: ShardId, surveys: readonly Survey[]): Found[] {
+  return surveys.flatMap(({ shards: copies, ...process }) => {
+    return copies.filter((copy) => copy.shard === shard).map((copy) => ({ ...process, ...copy }));
+  });
+}
+
+/** Returns the highest generation of a shard that was decided, or that a process has reached. */
+function newestGeneration(decided: Configuration, shard: ShardId, surveys: readonly Survey[]): number {
+  const reached = foundIn(shard, surveys).map(({ term }) => generationOf(term));
+  return Math.max(recordOf(decided, shard)?.generation ?? 0, ...reached);
 }
 
 function planShard(
   decided: Configuration,
   shard: ShardId,
-  found: readonly Found[],
+  surveys: readonly Survey[],
 ): PlannedRecovery | undefined {
+  const found = foundIn(shard, surveys);
   const recorded = recordOf(decided, shard);
-  const generation = Math.max(recorded?.generation ?? 0, ...found.map(({ term }) => generationOf(term)));
-  // Any copy may have the last acknowledged write, and the newest log contains the most of them (rule E2).
+  const generation = newestGeneration(decided, shard, surveys);
+  // Any copy may have the last acknowledged write, and the newest log contains the most of them (rule E2). The ids decide a
+  // tie, so that each process chooses the same survivor (rule H13).
   const copies = found
     .filter((copy) => copy.hasCopy && copy.mayVote && !isOutdone(copy, found))
-    .sort((a, b) => newestFirst(a, b) || isVoter(b) - isVoter(a) || +b.isComplete - +a.isComplete);
+    .sort(
+      (a, b) => newestFirst(a, b) || isVoter(b) - isVoter(a) || +b.isComplete - +a.isComplete || a.id - b.id,
+    );
   const [best] = copies;
   const isCurrent = ({ last }: Found) => generationOf(last.term) === generation;
   // The surveys are taken at different times, so the log of a leader can look older than that of its follower.
@@ -62,12 +115,20 @@ function planShard(
   // A survivor acts on its record only until its log has reached the generation.
   const named = found.find(({ id, last }) => id === recorded?.id && last.index < startOf(generation).index);
   const isPending = recorded?.generation === generation && !copies.some(isCurrent);
-  if (isPending && named && (named.hasCopy || recorded.isEmpty))
-    return { ...recorded, replaces, ...lossOf(recorded, named) };
+  if (isPending && named && (named.hasCopy || recorded.isEmpty)) {
+    // The first recovery of a shard in a new cluster skips generations, and its record does not name the previous one.
+    const previous = generation % GENERATIONS_PER_CLUSTER > 1 ? generation - 1 : 0;
+    return { ...recorded, replaces, ...lossOf(recorded, named, previous) };
+  }
+  const next = nextGeneration(shard, generation, newestGeneration(decided, 0, surveys));
+  if (next === undefined)
+    throw refused(
+      `shard ${shard} was recovered too often. Save the data with stale (--stale), and restore it into a new cluster`,
+    );
   const survivor = best ?? firstVoter(decided, shard, found);
   const { id, name } = survivor;
-  const recovery = { shard, generation: generation + 1, id, name, isEmpty: best === undefined };
-  return { ...recovery, replaces, ...lossOf(recovery, survivor) };
+  const recovery = { shard, generation: next, id, name, isEmpty: best === undefined };
+  return { ...recovery, replaces, ...lossOf(recovery, survivor, generation) };
 }
 
 /**
@@ -79,13 +140,14 @@ function isOutdone(copy: Found, found: readonly Found[]): boolean {
   return !copy.isComplete && found.some((other) => !other.mayVote && isBetter(other));
 }
 
-/** Returns what the operator has to know about the data with which a shard continues. */
+/** Returns what the operator has to know about the data with which a shard continues after the generation `previous`. */
 function lossOf(
-  { generation, isEmpty }: ShardRecovery,
+  { isEmpty }: ShardRecovery,
   { name, last, isComplete, stalenessMs }: Found,
+  previous: number,
 ): Pick<PlannedRecovery, 'stalenessMs' | 'warning'> {
   if (isEmpty) return {};
-  if (generationOf(last.term) < generation - 1)
+  if (generationOf(last.term) < previous)
     return {
       warning: `the copy of ${name} is from before an earlier recovery, and lacks all writes since then`,
     };
@@ -144,9 +206,11 @@ function firstVoter(decided: Configuration, shard: ShardId, found: readonly Foun
 function noCopyError(
   decided: Configuration,
   shards: readonly ShardId[],
-  foundIn: (shard: ShardId) => readonly Found[],
+  surveys: readonly Survey[],
 ): HoldfastError {
-  const replica = shards.flatMap(foundIn).find(({ hasCopy, isComplete }) => hasCopy && isComplete);
+  const replica = shards
+    .flatMap((shard) => foundIn(shard, surveys))
+    .find(({ hasCopy, isComplete }) => hasCopy && isComplete);
   const rescue =
     replica === undefined
       ? ''
@@ -163,15 +227,15 @@ function describeShards(decided: Configuration, shards: readonly ShardId[]): str
   return shards.map((shard) => `shard ${shard} (on ${rowOf(decided, shard).join(', ')})`).join(', ');
 }
 
-/** Returns the refusal to start a new cluster from the process `name`, which lacks these shards. */
+/** Returns the refusal to start a new cluster from the directory of `name`, which lacks these shards. */
 export function missingShardsError(
   name: string,
   decided: Configuration,
   shards: readonly ShardId[],
 ): HoldfastError {
   return refused(
-    `${name} cannot start a new cluster, because it lacks ${describeShards(decided, shards)}. Start a majority of all ` +
-      'members, and run `holdfast recover --peer` for the shards that then have no leader. Otherwise use a backup',
+    `${name} cannot start a new cluster, because it lacks ${describeShards(decided, shards)}. Start all surviving members ` +
+      'with their directories, and run `holdfast recover --peer` with the address of one of them while they wait for a majority',
   );
 }
 

@@ -131,9 +131,9 @@ export class SpreadShard implements ShardRole {
   maintain(): void {
     const { shard, settings, host, network, snapshots, post } = this.#deps;
     this.#divideLimit();
+    const isRecovering = this.#deps.survivor.maintain();
     if (shard === 0 || network.members === undefined) return;
     const isRequired = this.#isPinned || rowOf(network.members, shard).includes(settings.self.name);
-    const isRecovering = this.#deps.survivor.maintain();
     host.raft.holding.isWanted = isRequired || isRecovering || this.#borrowers > 0;
     host.raft.holding.settle();
     host.flush();

@@ -1,6 +1,6 @@
-/** Carries out the recovery of one shard that shard 0 has decided (rule H11). */
+/** Carries out the recovery of one shard (rules H11 and H13). */
 import type { LogEnd } from '../../engine/member-requests.js';
-import { type Configuration, type Member, votersOf } from '../../raft/configuration.js';
+import { type Configuration, type Member, votersOf, withOnlyVoter } from '../../raft/configuration.js';
 import { generationOf, type ShardRecovery, startOf } from '../../raft/generation.js';
 import type { SnapshotMark } from '../../raft/types.js';
 import type { ShardHost } from '../shard/shard-host.js';
@@ -15,8 +15,11 @@ export interface SurvivorShardDeps
   readonly member: Member;
   readonly host: ShardHost;
   readonly snapshots: Pick<Snapshots, 'runAlone'>;
-  readonly network: Pick<Network, 'members'>;
+  readonly network: Pick<Network, 'members' | 'founding'>;
 }
+
+/** What a process needs to know of a recovery. */
+type Decision = Pick<ShardRecovery, 'generation' | 'id' | 'isEmpty'>;
 
 /**
  * Ends the previous generation of a shard in this process, and begins the next one if this process is the survivor. Each
@@ -31,9 +34,9 @@ export class SurvivorShard {
 
   /** Makes the next step. Returns whether this process has to keep its data for a recovery. */
   maintain(): boolean {
-    const { shard, member, host, machine, network, clock, snapshots } = this.#deps;
+    const { member, host, machine, clock, snapshots } = this.#deps;
     const { raft } = host;
-    const recovery = network.members?.recoveries?.find((one) => one.shard === shard);
+    const recovery = this.#recovery();
     if (recovery === undefined) return false;
     // All processes do this, not only the survivor. Otherwise the lost voters could return while the survivor is down, and
     // serve the shard for days. At its next start, the survivor would replace all of these writes by its old copy.
@@ -52,8 +55,21 @@ export class SurvivorShard {
     return true;
   }
 
+  /** Returns the decision that applies to this shard, or undefined. */
+  #recovery(): Decision | undefined {
+    const { shard, network } = this.#deps;
+    const { members, founding } = network;
+    const first = founding?.recovery;
+    if (shard === 0) return first && { ...first, isEmpty: false };
+    // H13: the decisions of the previous cluster are void. The survivor of shard 0 commits its whole log, which can end with a
+    // decision that the lost members have replaced by another one with the same generation.
+    return members?.recoveries?.find(
+      (one) => one.shard === shard && one.generation > (first?.generation ?? 0),
+    );
+  }
+
   /** Installs the present state as the snapshot at `start`. This process is then the only voter, and elects itself. */
-  async #begin({ isEmpty }: ShardRecovery, start: SnapshotMark, signal: AbortSignal): Promise<void> {
+  async #begin({ isEmpty }: Decision, start: SnapshotMark, signal: AbortSignal): Promise<void> {
     const { host, machine, log, store, clock, guard } = this.#deps;
     const { raft } = host;
     if (raft.installSnapshot(clock.now(), start) === 'refused') return;
@@ -62,7 +78,7 @@ export class SurvivorShard {
       raft.holding.isDropped = true;
       machine.drop();
     }
-    const state = { ...machine.save(), configuration: this.#configuration() };
+    const state = { ...machine.save(), configuration: this.#configuration(start) };
     try {
       // The new term must be on the disk first, because no log may end with a higher term than the stored one.
       await log.drained();
@@ -81,10 +97,17 @@ export class SurvivorShard {
     await store.keepOnly(start);
   }
 
-  /** Without a revision, the shard follows its row again at once (rule H6). */
-  #configuration(): Configuration {
-    const { version } = this.#deps.host.raft.members.configuration;
-    return { members: [this.#deps.member], outgoing: [], ...(version && { version }) };
+  /**
+   * Shard 0 keeps its members and its table, with a revision above each one that the other shards can have followed (rule C7).
+   * Any other shard has no revision, so it follows its row again at once (rule H6).
+   */
+  #configuration(start: SnapshotMark): Configuration {
+    const { shard, host, member } = this.#deps;
+    const { recoveries: _, ...kept } = host.raft.members.configuration;
+    const { members, version } = kept;
+    if (shard === 0)
+      return { ...kept, members: withOnlyVoter(members, member), outgoing: [], revision: start.term };
+    return { members: [member], outgoing: [], ...(version && { version }) };
   }
 }
 

@@ -7,13 +7,14 @@ import type { LeaderlessRequest, MemberReply, RecoverRequest, Survey } from '../
 import { HoldfastError } from '../../errors.js';
 import type { Identity } from '../../log/identity.js';
 import { native } from '../../native/addon.js';
-import { type Configuration, type Member, revisionOf } from '../../raft/configuration.js';
+import { type Configuration, type Member, revisionOf, withOnlyVoter } from '../../raft/configuration.js';
+import { startOf } from '../../raft/generation.js';
 import { hasQuorum } from '../../raft/quorum.js';
 import type { MemberId } from '../../raft/types.js';
-import { recoveredFounding, withOnlyVoter } from '../members/founding.js';
+import { recoveredFounding } from '../members/founding.js';
 import type { Membership } from '../members/membership.js';
 import type { HostStatus, WorkerSetup } from '../protocol.js';
-import { gapOf, missingShardsError, planRecoveries } from '../spread/recovery-plan.js';
+import { gapOf, lateSurvivor, planFirstShard, planRecoveries } from '../spread/recovery-plan.js';
 import type { ShardWorker } from './shard-worker.js';
 import type { Sockets } from './sockets.js';
 
@@ -28,26 +29,54 @@ export interface Survivor {
   readonly worker: ShardWorker;
 }
 
-/** Handles a request. With spread data, single shards are recovered as long as shard 0 has its majority (rule H11). */
+/** Handles a request. With spread data, each shard without a majority is recovered by itself (rules H11 and H13). */
 export function handleRecovery(
   survivor: Survivor,
   request: LeaderlessRequest,
 ): MemberReply | Promise<MemberReply> {
   if (request.action === 'survey') return { done: true, survey: surveyOf(survivor) };
-  const { members } = survivor.network;
-  const first = survivor.worker.status().find(({ shard }) => shard === 0);
-  if (members?.placement !== undefined && first?.hasMajority) return planShards(survivor, members, request);
-  if (request.emptyShards?.length)
-    throw new HoldfastError('ERR', 'emptyShards needs the option copies, and a majority of all members');
+  if (survivor.membership.founding?.copies !== undefined) return recoverSpread(survivor, request);
+  if (request.emptyShards?.length) throw new HoldfastError('ERR', 'emptyShards needs the option copies');
   return recoverSurvivor(survivor);
 }
 
-/** Asks all connected processes what they have, because any of them may have the newest copy. Changes nothing. */
-async function planShards(
-  survivor: Survivor,
-  decided: Configuration,
-  { emptyShards = [] }: RecoverRequest,
-): Promise<MemberReply> {
+/** Begins the recovery of shard 0 if it needs one. Otherwise plans those of the other shards, and changes nothing. */
+async function recoverSpread(survivor: Survivor, request: RecoverRequest): Promise<MemberReply> {
+  const { self, membership, network, worker } = survivor;
+  const { emptyShards = [], survivors } = request;
+  const { founding } = membership;
+  const begun = founding?.recovery;
+  const decided = network.members;
+  // A process that waits in `open()` knows no committed members.
+  const newest = decided ?? worker.host(0)?.raft.members.configuration;
+  if (newest === undefined) return waiting(`${self.name} has not opened its shards yet`);
+  const surveys = await surveyAll(survivor, newest);
+  if (typeof surveys === 'string') return waiting(surveys);
+  if (membership.founding !== founding) return waiting('another recovery has begun');
+  const late = lateSurvivor(survivors ?? [], surveys);
+  if (late !== undefined)
+    return waiting(`shard 0 is recovered, but ${late} has not connected to all others again`);
+  const first = planFirstShard(newest, surveys, begun);
+  if (first === undefined) {
+    if (decided === undefined || revisionOf(decided) < startOf(begun?.generation ?? 0).term)
+      return waiting(`${self.name} has not caught up with shard 0 yet`);
+    return { done: true, plan: planRecoveries(decided, surveys, emptyShards, survivors !== undefined) };
+  }
+  if (first.generation === first.replaces || survivors !== undefined)
+    return waiting('shard 0 has no leader yet');
+  // This throws if a shard has no copy, so that the operator can still start another survivor before anything has changed.
+  planRecoveries(newest, surveys, emptyShards, true);
+  membership.continueAfter(first);
+  const voting = surveys.filter(({ mayVote }) => mayVote);
+  return {
+    done: true,
+    plan: [first],
+    survivors: voting.map(({ id, name, connected }) => ({ id, name, connected })),
+  };
+}
+
+/** Asks all connected processes what they have, because any of them may have the newest copy. Returns a reason if one is missing. */
+async function surveyAll(survivor: Survivor, members: Configuration): Promise<Survey[] | string> {
   const { network, membership, setup } = survivor;
   const others = [...network.connected.values()].filter(({ id }) => membership.sharesCluster(id));
   const replies = await Promise.all(
@@ -55,13 +84,12 @@ async function planShards(
   );
   const surveys = [...replies.map((reply) => (reply.done ? reply.survey : undefined)), surveyOf(survivor)];
   const silent = surveys.findIndex((survey) => survey?.shards.length !== setup.settings.shards);
-  if (silent >= 0)
-    return { done: false, reason: `${(others[silent] ?? survivor.self).name} has not reported its shards` };
+  if (silent >= 0) return `${(others[silent] ?? survivor.self).name} has not reported its shards`;
   const complete = surveys.filter((survey) => survey !== undefined);
-  const gap = gapOf(decided, complete, survivor.self.name);
-  if (gap !== undefined) return { done: false, reason: gap };
-  return { done: true, plan: planRecoveries(decided, complete, emptyShards) };
+  return gapOf(members, complete, survivor.self.name) ?? complete;
 }
+
+const waiting = (reason: string): MemberReply => ({ done: false, reason });
 
 function surveyOf({ self, setup, membership, network, worker }: Survivor): Survey {
   const shards = worker.status().flatMap(({ shard, term, logEnd }) => {
@@ -100,7 +128,7 @@ export function refuseIfWorking(
 ): void {
   if (!hasMajorities(shards, isUp)) return;
   const text = `${name} is connected to a majority of the voters, so the cluster needs no recovery`;
-  const leaderless = shards.find(({ ready, leader, isHeld }) => ready && leader === 0 && isHeld !== false);
+  const leaderless = shards.find(({ ready, leader }) => ready && leader === 0);
   const hint =
     leaderless &&
     `. If shard ${leaderless.shard} stays without a leader, recover a peer that is connected to this one: it may have a newer log`;
@@ -128,16 +156,12 @@ function recoverSurvivor({ setup, self, identity, membership, network, worker }:
         : `Stop it, and run \`holdfast recover ${setup.settings.dir}\``;
     throw new HoldfastError('ERR', `${self.name} has not caught up since its start. ${step}`);
   }
-  const missing = shards.filter(({ isHeld }) => isHeld === false).map(({ shard }) => shard);
-  if (missing.length > 0) throw missingShardsError(self.name, previous, missing);
   const members = withOnlyVoter(previous.members, self);
   const recovered = recoveredFounding(founding, members);
   // The new cluster id is stored first. After a crash in the other order, this peer would restart as the only
   // voter of the previous cluster, beside its other members.
   identity?.refound(recovered, members);
-  // The survivors of earlier recoveries of single shards belong to the previous cluster.
-  const { recoveries: _, ...kept } = previous;
-  const configuration = { ...kept, members, revision: revisionOf(previous) + 1 };
+  const configuration = { ...previous, members, revision: revisionOf(previous) + 1 };
   const freshMs = Math.min(...setup.freshness);
   network.recovered(recovered, configuration);
   worker.recover(configuration);

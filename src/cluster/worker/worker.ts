@@ -13,6 +13,7 @@ import { native } from '../../native/addon.js';
 import { listenForWakeUps } from '../../native/wake-up-socket.js';
 import { retryWhileInUse } from '../../net/address-in-use.js';
 import { type Configuration, type Member, memberIdOf, versionOf } from '../../raft/configuration.js';
+import { startOf } from '../../raft/generation.js';
 import { queueMicrotask } from '../../timers.js';
 import { type Caller, Callers, isShardReply } from '../callers.js';
 import { processClock } from '../clock.js';
@@ -212,7 +213,6 @@ function start(previous?: Suspended): { worker: ShardWorker; network: Sockets; b
     incarnation,
     founding: (identity ?? setup.joined?.identity)?.founding,
     reportRival: reportRefusal,
-    lostData: setup.lostData,
     members: () => network.known.members ?? [],
     // The fault closes the connections. It is deferred, so that the other process still receives the reason
     // for its refusal.
@@ -222,6 +222,7 @@ function start(previous?: Suspended): { worker: ShardWorker; network: Sockets; b
       storeFounding(founding, incarnation);
       network.known.founded(founding.members);
     },
+    storeContinued,
     disconnect: (peer, error) => network.disconnect(peer, error),
     send: (to, founding) => network.sendFounding(to, founding),
     isServing: () => network.service.isServing(),
@@ -272,7 +273,7 @@ function onFault({ code, message }: Failure): void {
 /** Returns what this process states about its options and its release in a handshake. */
 function describeProcess() {
   const { role, peers, shards, copies, zone, voters, dir } = settings;
-  const { runId } = setup;
+  const { runId, lostData } = setup;
   return {
     role,
     voters,
@@ -282,6 +283,7 @@ function describeProcess() {
     zone,
     syncsFirst: syncsFirst(settings),
     runId,
+    lostData,
     peersDigest: digestOf(settings.isDiscovered ? { voters } : peers),
     versions: native.clusterVersions,
   };
@@ -368,6 +370,13 @@ function openIdentity(limits: FoundingLimits): Identity | undefined {
 function reportRefusal(name: string | undefined, error: unknown): void {
   const { code, message } = failureOf(error);
   post({ type: 'event', event: { event: 'refused', name, code, message } });
+}
+
+/** H13: this process continues with its data in the cluster that a recovery of shard 0 has created. */
+function storeContinued(founding: FoundingRecord): void {
+  identity?.refound(founding, identity.members);
+  // A leader must resign at once, as at a vote in a roll call. A shard that is not open yet enters the term with its first tick.
+  worker.rollCallShard(0)?.vote(startOf(founding.recovery?.generation ?? 0).term);
 }
 
 /** This process belongs to a cluster now. If it has lost data, its old files are moved away. */
