@@ -198,8 +198,8 @@ export interface StoreEvents {
    */
   backupFailed: [{ readonly code: string; readonly message: string }];
   /**
-   * The cluster was founded without data, because its archive is empty. That is right for a first start, but a mistyped
-   * `backup.to` looks the same. Without a listener and without `logger`, the process gets a warning with the code `HOLDFAST_EMPTY_ARCHIVE`.
+   * The cluster has found its archive empty, and begins a new one. That is right the first time, but a mistyped `backup.to` or
+   * an unmounted volume looks the same. Without a listener and without `logger`, the process gets a warning with the code `HOLDFAST_EMPTY_ARCHIVE`.
    */
   emptyArchive: [{ readonly message: string }];
   /**

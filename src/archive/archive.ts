@@ -5,9 +5,11 @@
 import { randomBytes } from 'node:crypto';
 import { HoldfastError } from '../errors.js';
 import type { ArchiveOrigin, RestorePoint } from '../log/archive-origin.js';
+import type { FoundingRecord } from '../log/identity.js';
 import type { SnapshotMark } from '../raft/types.js';
 import { ShardHistory, type Step } from './history.js';
 import {
+  compareMarks,
   folders,
   NO_ENTRY,
   names,
@@ -15,7 +17,9 @@ import {
   numbered,
   type OwnerStatus,
   type Place,
+  partsOf,
   type ShardMarks,
+  type SnapshotObject,
   STATUS_INTERVALS,
   type Timeline,
 } from './layout.js';
@@ -40,6 +44,8 @@ export interface Look {
   readonly newest: Timeline | undefined;
   /** Whether an operator has allowed the cluster to begin the next timeline. */
   readonly isGranted: boolean;
+  /** Whether the owner is the cluster from which the caller was recovered, and has no leader or is silent. */
+  readonly isInherited: boolean;
 }
 
 /** The result of {@link Archive.plan}: the origin of a new cluster, or the owner for which it has to wait. */
@@ -56,6 +62,8 @@ export type Plan =
 export interface Chain {
   /** The newest entry in the timeline. */
   readonly tip: SnapshotMark;
+  /** The CRC-32 of that entry. 0 if it is unknown, or need not be compared. */
+  readonly tipCrc: number;
   /** Whether all objects are there that the state at `tip` needs. */
   readonly isRestorable: boolean;
   /** The size of the snapshot with which a restore would begin, and the log objects after it. */
@@ -124,12 +132,23 @@ export class Archive {
     return new Objects(this.#storage, this.#options.to, archiveId);
   }
 
-  /** Finds out who owns the archive. `clusterId` is that of the caller, if it has one. */
-  async look(clusterId: string | undefined): Promise<Look> {
+  /** Finds out who owns the archive. `caller` is the cluster of the caller, if it has one. */
+  async look(caller: Pick<FoundingRecord, 'clusterId' | 'recoveredFrom'> | undefined): Promise<Look> {
     const objects = await this.open();
-    const newest = (await objects.newestTimeline())?.timeline;
-    const grant = newest && clusterId && (await objects.find(names.grant(newest.number + 1, clusterId)));
-    return { archiveId: objects.id, newest, isGranted: Boolean(grant) };
+    const found = await objects.newestTimeline();
+    const look = { archiveId: objects.id, newest: found?.timeline, isGranted: false, isInherited: false };
+    if (found === undefined || caller === undefined) return look;
+    const { number, owner } = found.timeline;
+    const isGranted = (await objects.find(names.grant(number + 1, caller.clusterId))) !== undefined;
+    if (owner === undefined || owner.clusterId !== caller.recoveredFrom) return { ...look, isGranted };
+    // A drill can recover the copy of a directory while the original cluster works.
+    const nowMs = await this.#probe();
+    const status = await objects.newestStatus(number);
+    return {
+      ...look,
+      isGranted,
+      isInherited: status?.isLed === false || silenceLeftMs(found, status, nowMs) === 0,
+    };
   }
 
   /** B5: returns what a cluster that is founded now starts with. Leaves the archive as it is. */
@@ -182,8 +201,8 @@ export class Archive {
   async begin(archiveId: string, timeline: Timeline, afterStatus?: number): Promise<void> {
     const objects = this.#objects(archiveId);
     await this.#probe();
-    const mayLive = afterStatus !== undefined && timeline.number > 1;
-    if (mayLive && ((await objects.newestStatus(timeline.number - 1))?.number ?? 0) > afterStatus) return;
+    const status = afterStatus === undefined ? undefined : await objects.newestStatus(timeline.number - 1);
+    if (status !== undefined && status.number > (afterStatus ?? 0) && !endsAt(status, timeline.start)) return;
     await objects.putJson(names.timeline(timeline.number), timeline);
   }
 
@@ -194,14 +213,21 @@ export class Archive {
     const steps = tip && (await history.stepsTo(tip));
     const logs = steps?.filter((step) => step.kind === 'log') ?? [];
     const snapshot = steps?.find((step) => step.kind === 'snapshot');
+    const last = steps?.at(-1);
     return {
       tip: tip?.end ?? NO_ENTRY,
-      isRestorable: steps !== undefined,
+      tipCrc: last !== undefined && 'endCrc' in last ? last.endCrc : 0,
+      isRestorable: steps !== undefined && (snapshot === undefined || (await this.#hasParts(snapshot))),
       snapshotBytes: snapshot?.sizeBytes ?? 0,
       logBytes: logs.reduce((sum, { bytes }) => sum + bytes, 0),
       logCount: logs.length,
       sinceMs: (snapshot ?? logs[0])?.wallMs,
     };
+  }
+
+  async #hasParts(snapshot: SnapshotObject): Promise<boolean> {
+    const stored = new Set((await this.#storage.list(folders.parts(snapshot))).map(({ name }) => name));
+    return partsOf(snapshot).every((name) => stored.has(name));
   }
 
   /** Returns the steps that lead to the state of a shard at `point`. */
@@ -250,6 +276,14 @@ export class Archive {
   prune({ archiveId, timeline }: Target, retentionMs: number): Promise<void> {
     return prune(this.#objects(archiveId), timeline, retentionMs);
   }
+}
+
+/** Whether a cluster has closed, and `start` has all of its entries. Each of its peers stores such a status, some of them late. */
+function endsAt({ isClosed, shards }: OwnerStatus, start: Timeline['start']): boolean {
+  if (!isClosed || typeof start === 'string') return false;
+  return shards.every(
+    ({ archived }, shard) => compareMarks(archived, start.points[shard]?.end ?? NO_ENTRY) <= 0,
+  );
 }
 
 /**

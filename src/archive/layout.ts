@@ -5,7 +5,7 @@
  *     timelines/N                                  a Timeline
  *     grants/N-CLUSTER                             the operator allows this cluster to begin timeline N
  *     history/N/status/NUMBER                      an OwnerStatus
- *     history/N/shard-S/log/END-FROM-TIME          the entries after FROM up to END
+ *     history/N/shard-S/log/END-FROM-TIME-…        the entries after FROM up to END
  *     history/N/shard-S/snapshots/END-TIME-…       a snapshot at END, stored after its parts
  *     history/N/shard-S/parts/ID-NUMBER            8 MiB of the RDB file of a snapshot
  */
@@ -51,6 +51,8 @@ export interface OwnerStatus {
   readonly name: string;
   readonly atMs: number;
   readonly intervalMs: number;
+  /** Whether that peer has known a leader of shard 0. */
+  readonly isLed: boolean;
   /** Whether the whole cluster has closed, so that a successor need not wait. */
   readonly isClosed: boolean;
   readonly shards: readonly ShardMarks[];
@@ -69,6 +71,8 @@ export interface LogFacts {
   readonly end: SnapshotMark;
   /** The latest wall clock in its entries. */
   readonly wallMs: number;
+  /** The CRC-32 of its last entry (rule B3). */
+  readonly endCrc: number;
 }
 
 /** What the name of a snapshot says. */
@@ -76,6 +80,8 @@ export interface SnapshotFacts {
   /** Its last entry, and the wall clock in that entry. */
   readonly end: SnapshotMark;
   readonly wallMs: number;
+  /** The CRC-32 of that entry, or 0 if the log no longer had it (rule B3). */
+  readonly endCrc: number;
   /** Random, because two attempts at the same entry can have different bytes. */
   readonly id: number;
   readonly parts: number;
@@ -137,10 +143,10 @@ export const names = {
   status: (timeline: number, number: number) => `${folders.status(timeline)}${padded(number)}`,
   /** Sorts just before the log objects that end at `mark`. */
   beforeLog: (place: Place, mark: SnapshotMark) => `${folders.log(place)}${markText(mark)}`,
-  log: (place: Place, { from, end, wallMs }: LogFacts) =>
-    `${folders.log(place)}${markText(end)}-${from.term}-${from.index}-${wallMs}`,
-  snapshot: (place: Place, { end, wallMs, id, parts, sizeBytes }: SnapshotFacts) =>
-    `${folders.snapshots(place)}${markText(end)}-${wallMs}-${id}-${parts}-${sizeBytes}`,
+  log: (place: Place, { from, end, wallMs, endCrc }: LogFacts) =>
+    `${folders.log(place)}${markText(end)}-${from.term}-${from.index}-${wallMs}-${endCrc}`,
+  snapshot: (place: Place, { end, wallMs, endCrc, id, parts, sizeBytes }: SnapshotFacts) =>
+    `${folders.snapshots(place)}${markText(end)}-${wallMs}-${endCrc}-${id}-${parts}-${sizeBytes}`,
   part: (place: Place, id: number, number: number) => `${folders.parts(place)}${id}-${padded(number, 8)}`,
 } as const;
 
@@ -165,21 +171,21 @@ export function numbered(listing: readonly StoredObject[]): (StoredObject & { re
 /** Returns the log objects in a listing. */
 export function logsIn(listing: readonly StoredObject[], { timeline, shard }: Place): LogObject[] {
   return listing.flatMap((object) => {
-    const numbers = numbersOf(object, 5);
-    const [term = 0, index = 0, fromTerm = 0, fromIndex = 0, wallMs = 0] = numbers ?? [];
+    const numbers = numbersOf(object, 6);
+    const [term = 0, index = 0, fromTerm = 0, fromIndex = 0, wallMs = 0, endCrc = 0] = numbers ?? [];
     // An object without entries would be its own predecessor.
     if (numbers === undefined || fromIndex >= index) return [];
     const from = { term: fromTerm, index: fromIndex };
-    return { ...object, kind: 'log', timeline, shard, from, end: { term, index }, wallMs };
+    return { ...object, kind: 'log', timeline, shard, from, end: { term, index }, wallMs, endCrc };
   });
 }
 
 /** Returns the snapshots in a listing. */
 export function snapshotsIn(listing: readonly StoredObject[], { timeline, shard }: Place): SnapshotObject[] {
   return listing.flatMap((object) => {
-    const numbers = numbersOf(object, 6);
+    const numbers = numbersOf(object, 7);
     if (numbers === undefined) return [];
-    const [term = 0, index = 0, wallMs = 0, id = 0, parts = 0, sizeBytes = 0] = numbers;
+    const [term = 0, index = 0, wallMs = 0, endCrc = 0, id = 0, parts = 0, sizeBytes = 0] = numbers;
     return {
       ...object,
       kind: 'snapshot',
@@ -187,6 +193,7 @@ export function snapshotsIn(listing: readonly StoredObject[], { timeline, shard 
       shard,
       end: { term, index },
       wallMs,
+      endCrc,
       id,
       parts,
       sizeBytes,

@@ -1,6 +1,8 @@
 /** The entry point of the thread that executes the calls of an archive. */
 import { parentPort, workerData } from 'node:worker_threads';
+import { codeOf } from '../kinds.js';
 import { ThreadLink } from '../native/thread-link.js';
+import { queueMicrotask } from '../timers.js';
 import { Archive } from './archive.js';
 import type { CheckedBackupOptions } from './options.js';
 import { openStorage } from './storage/index.js';
@@ -13,7 +15,14 @@ let opening: Promise<Archive> | undefined;
 new ThreadLink<ArchiveThread, object>(parentPort, {
   call: async (name, args) => {
     opening ??= openStorage(options).then((storage) => new Archive(storage, options));
-    const archive = await opening;
+    const archive = await opening.catch((error: unknown) => {
+      // A thread remembers a failed import, even if it has only lacked a descriptor. The next call gets a new thread.
+      if (codeOf(error) === 'IO')
+        queueMicrotask(() => {
+          throw error;
+        });
+      throw error;
+    });
     return Reflect.apply(archive[name], archive, args);
   },
 });

@@ -202,9 +202,12 @@ export interface BackupReport {
   readonly archiveId: string | undefined;
   /** The timeline that its cluster owns there. */
   readonly timeline: number | undefined;
-  /** Whether its restore makes progress, so that the others keep waiting. */
-  readonly isRestoring: boolean;
-  readonly isClosing: boolean;
+  /** Why it waits for the archive, if that makes progress. The others then keep waiting, too. */
+  readonly progress: string | undefined;
+  /** Set when it closes. With `uploaded`, the archive has all that it has acknowledged. */
+  readonly closing: 'begun' | 'uploaded' | undefined;
+  /** Set when it gives its cluster up, because the archive has more (rule B6). */
+  readonly outdated: (Failure & { readonly clusterId: string }) | undefined;
 }
 
 /** Why `open()` waits for the archive. */

@@ -1,5 +1,5 @@
 /** What a running cluster sends to its archive, and what it does when the archive or its peers fail. */
-import { cpSync, existsSync, renameSync, rmSync } from 'node:fs';
+import { cpSync, existsSync, renameSync, rmSync, symlinkSync, unlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { open, type Store, type StoreStatus } from 'holdfast';
 import { describe, expect, test } from 'vitest';
@@ -154,6 +154,39 @@ describe('a cluster that already has data', () => {
     expect(archive.names(/shard/)).toEqual(logs);
   });
 
+  test('on an old copy of its directory never continues the other history, even in the same term', async () => {
+    using archive = new TestArchive();
+    using root = temporaryDirectory();
+    const [dir, copy] = [join(root.path, 'data'), join(root.path, 'copy')];
+    await (await archive.open({ dir })).close();
+    cpSync(dir, copy, { recursive: true });
+    await using lost = await archive.open({ dir });
+    for (let n = 0; n < 5; n++) await lost.incr('lost');
+    await lost.close();
+    await using reverted = await archive.open({ dir: copy });
+    for (let n = 0; n < 20; n++) await reverted.incr('reverted');
+    await archived(reverted);
+    expect(await restoredDigest(archive)).toBe(await reverted.digest());
+    expect(archive.events.backupFailed.at(-1)?.message).toContain('continue without writes');
+  });
+
+  test('uploads through its followers while the leader cannot reach the archive', async () => {
+    using archive = new TestArchive();
+    using links = temporaryDirectory();
+    await using cluster = await TestCluster.open({ durable: true });
+    for (const name of ['a', 'b', 'c']) {
+      symlinkSync(archive.path, join(links.path, name));
+      await cluster.stop(name);
+      await cluster.start(name, { closeTimeoutMs: 500, ...archive.options({ to: join(links.path, name) }) });
+    }
+    const leader = await cluster.leader();
+    await archived(leader);
+    unlinkSync(join(links.path, leader.name));
+    await leader.set('k', 'v');
+    const digest = await leader.digest();
+    await expect.poll(() => restoredDigest(archive), PATIENT).toBe(digest);
+  });
+
   test('replaces a missing object by a snapshot at its next start', async () => {
     using archive = new TestArchive();
     using dir = temporaryDirectory();
@@ -188,6 +221,21 @@ describe('after the loss of the majority', { timeout: 90_000 }, () => {
     await cluster.peer(survivor).ask('call', 'SET', 'recovered', 1);
     await archived(remote(cluster, survivor));
     expect(await restoredDigest(archive)).toBe(await cluster.peer(survivor).ask('digest'));
+  });
+
+  test('a listed replica that survives alone does not keep the new members from restoring', async () => {
+    using archive = new TestArchive();
+    const { backup = { to: '' } } = archive.options();
+    const own = { a: { backup }, b: { role: 'replica' } } as const;
+    await using cluster = await ProcessCluster.open({ names: ['a', 'b'], durable: false, own });
+    await cluster.peer('a').ask('call', 'SET', 'k', 'archived');
+    await archived(remote(cluster, 'a'));
+    await cluster.peer('a').kill();
+    const opening = cluster.start('a');
+    await expect.poll(() => cluster.peer('b').ask('fault'), PATIENT).toMatchObject({ code: 'ARCHIVE' });
+    await cluster.peer('b').kill();
+    await Promise.all([opening, cluster.start('b')]);
+    expect(await cluster.peer('b').ask('call', 'GET', 'k')).toBe('archived');
   });
 
   test('a roll call does not continue with a survivor that is older than the archive', async () => {

@@ -31,6 +31,9 @@ const TICK_MS_MAX = 250;
 /** How often a process that closes checks whether its uploads are complete. */
 const FLUSH_POLL_MS = 5;
 
+/** How long a process that gives its cluster up stays connected, so that its report arrives, and how long it may upload. */
+const GIVE_UP_MS = { min: 200, max: 10_000 } as const;
+
 /** Dependencies of {@link Backups}. */
 export interface BackupsDeps {
   readonly settings: WorkerSettings;
@@ -57,7 +60,8 @@ export class Backups {
   /** Undefined with `backup.readOnly`. */
   readonly #uploads: Uploads | undefined;
   #cancelTimer: (() => void) | undefined;
-  #isClosing = false;
+  #closing: BackupReport['closing'];
+  #outdated: BackupReport['outdated'];
   /** What the application and the other processes have been told. */
   readonly #told: { wait?: ArchiveWait | undefined; report?: BackupReport | undefined; state?: string } = {};
 
@@ -79,7 +83,11 @@ export class Backups {
       peers: this.#peers,
       onChange,
     };
-    const ownership = new Ownership({ ...shared, isRestored: () => this.#uploads?.haveBeenLed ?? false });
+    const ownership = new Ownership({
+      ...shared,
+      isRestored: () => this.#uploads?.haveBeenLed ?? false,
+      onEmpty: () => this.#warnOfEmpty('the cluster begins a new archive there. If it has had one'),
+    });
     if (role === 'member') {
       this.#ownership = ownership;
       this.#check = new FoundingCheck({ ...shared, ownership, fail: (...args) => this.#fail(...args) });
@@ -112,17 +120,16 @@ export class Backups {
   /** This process belongs to a cluster. A mistyped location looks like a first start, so the founders warn of one. */
   founded({ founding: { origin, members }, restarted, self }: Founded): void {
     this.#peers.self = self;
-    if (
-      origin === undefined ||
-      origin.restored !== undefined ||
-      restarted ||
-      !members.some(({ id }) => id === self)
-    )
-      return;
-    const text = `${this.#deps.settings.backup?.to} contains no backups, so the cluster starts without data`;
+    const isFounder = !restarted && members.some(({ id }) => id === self);
+    if (isFounder && origin !== undefined && origin.restored === undefined)
+      this.#warnOfEmpty('the cluster starts without data. If this is not its first start');
+  }
+
+  #warnOfEmpty(effect: string): void {
+    const text = `${this.#deps.settings.backup?.to} contains no backups, so ${effect}`;
     this.#deps.emit({
       event: 'emptyArchive',
-      message: `${text}. If this is not its first start, check backup.to. Afterwards, set backup.mustExist`,
+      message: `${text}, check backup.to. Afterwards, set backup.mustExist`,
     });
   }
 
@@ -153,59 +160,113 @@ export class Backups {
   get report(): BackupReport | undefined {
     if (this.#archive === undefined) return undefined;
     const { archiveId, target } = this.#ownership ?? {};
-    const isRestoring = this.restore.wait?.endsByItself ?? false;
-    return { archiveId, timeline: target?.timeline, isRestoring, isClosing: this.#isClosing };
+    const wait = this.#ownWait;
+    const progress = wait?.endsByItself ? wait.reason : undefined;
+    return {
+      archiveId,
+      timeline: target?.timeline,
+      progress,
+      closing: this.#closing,
+      outdated: this.#outdated,
+    };
   }
 
   /** Another process has reported. */
   heard(from: MemberId, report: BackupReport | undefined): void {
-    const { settings, emit } = this.#deps;
+    const { settings, network, emit } = this.#deps;
     this.#peers.heard(from, report);
+    this.#tellWait();
+    // A process that does not ask the archive itself would pass the record of the abandoned cluster to each new one.
+    const { outdated } = report ?? {};
+    if (outdated !== undefined && outdated.clusterId === network.founding?.clusterId)
+      void this.#giveUp(outdated);
     if (this.#archive !== undefined || settings.role !== 'member' || this.#told.state !== undefined) return;
-    const name = this.#peers.find(({ timeline }) => timeline !== undefined);
-    if (name === undefined) return;
+    const other = this.#peers.find(({ timeline }) => timeline !== undefined);
+    if (other === undefined) return;
     this.#told.state = 'lacking';
-    const text = `peer ${name} has the option backup, but this process lacks it, and could not restore the cluster`;
+    const text = `peer ${other.name} has the option backup, but this process lacks it, and could not restore the cluster`;
     emit({ event: 'backupFailed', code: 'ARCHIVE', message: `${text}. Give all peers the same option` });
   }
 
   /** The application has begun to close the store. */
   beginClose(): void {
-    this.#isClosing = true;
+    this.#closing ??= 'begun';
     this.#tick();
   }
 
   /** B8: uploads what no other process would. Resolves to the reason if that is not done after `timeoutMs`. */
   async flush(timeoutMs: Milliseconds): Promise<string | undefined> {
-    const { clock, guard } = this.#deps;
-    const [uploads, ownership] = [this.#uploads, this.#ownership];
-    if (ownership === undefined || !uploads?.haveBeenLed) return undefined;
-    const deadlineMs = clock.now() + timeoutMs;
-    for (let isDone = false; !this.#ending.signal.aborted; ) {
-      guard(() => {
-        isDone = uploads.flush(this.#peers.areAllClosing);
-        ownership.tick();
-      });
-      // A cluster that does not own its archive has been reporting that all the time.
-      if (isDone || (ownership.target === undefined && ownership.problem?.code === 'ARCHIVE')) break;
-      const failure = uploads.failure ?? ownership.failure;
-      if (clock.now() >= deadlineMs)
-        return failure?.message ?? `the upload has not ended within ${timeoutMs} ms`;
-      await new Promise<void>((resolve) => clock.after(FLUSH_POLL_MS, resolve));
+    const deadlineMs = this.#deps.clock.now() + timeoutMs;
+    const peers = this.#peers;
+    if (this.#ownership === undefined) return undefined;
+    if (!(await this.#flushUntil(deadlineMs, () => peers.areAllClosing))) {
+      const failure = this.#uploads?.status().problem ?? this.#ownership.failure;
+      return failure?.message ?? `the upload has not ended within ${timeoutMs} ms`;
     }
+    this.#closing = 'uploaded';
+    this.#tick();
+    // A successor starts as soon as it reads the last status, so that must not come before the last upload of another peer.
+    await this.#until(deadlineMs, () => !peers.areAllClosing || !peers.isAnyUploading);
+    if (!peers.areAllClosing || peers.isAnyUploading) return undefined;
+    let isStored = this.#uploads === undefined;
+    void this.#uploads?.putLastStatus().then(() => {
+      isStored = true;
+    });
+    await this.#until(deadlineMs, () => isStored);
     return undefined;
   }
 
-  /** Ends all work at once. Resolves when no thread uses a keyspace or the archive. Idempotent. */
+  /** Resolves to whether the archive has all that this process has to give it. */
+  #flushUntil(deadlineMs: Milliseconds, isLast: () => boolean): Promise<boolean> {
+    const [uploads, ownership] = [this.#uploads, this.#ownership];
+    return this.#until(deadlineMs, () => {
+      if (ownership === undefined || !uploads?.haveBeenLed) return true;
+      ownership.tick();
+      // A cluster that does not own its archive has been reporting that all the time.
+      return (
+        uploads.flush(isLast()) || (ownership.target === undefined && ownership.problem?.code === 'ARCHIVE')
+      );
+    });
+  }
+
+  /** Polls until `isDone` or the end of the store, and resolves to false at the deadline. */
+  async #until(deadlineMs: Milliseconds, isDone: () => boolean): Promise<boolean> {
+    const { clock, guard } = this.#deps;
+    for (let result = false; !this.#ending.signal.aborted; ) {
+      guard(() => {
+        result = isDone();
+      });
+      if (result || clock.now() >= deadlineMs) return result;
+      await new Promise<void>((resolve) => clock.after(FLUSH_POLL_MS, resolve));
+    }
+    return true;
+  }
+
+  /** Ends all work at once. Resolves when no thread uses a keyspace. Idempotent. */
   async close(): Promise<void> {
     this.#ending.abort(new HoldfastError('CLOSED', 'the store is closed'));
     this.#cancelTimer?.();
-    await Promise.all([this.#uploads?.stop(), this.#archive?.close()]);
+    // The logs must be closed even if the thread of the archive hangs in a mount. The worker ends only after that thread.
+    void this.#archive?.close();
+    await this.#uploads?.stop();
   }
 
-  #fail({ code, message }: Failure, isOutdated = false): void {
-    if (isOutdated) this.#deps.emit({ event: 'outdated' });
-    this.#deps.fault({ code, message });
+  #fail(failure: Failure, isOutdated = false): void {
+    if (isOutdated) void this.#giveUp(failure);
+    else this.#deps.fault({ code: failure.code, message: failure.message });
+  }
+
+  /** B6: ends this process, after it has told the others. Its other shards can have writes that the archive still lacks. */
+  async #giveUp({ code, message }: Failure): Promise<void> {
+    const { clock, network, emit, fault } = this.#deps;
+    if (this.#outdated !== undefined) return;
+    this.#outdated = { code, message, clusterId: network.founding?.clusterId ?? '' };
+    this.#tick();
+    await this.#until(clock.now() + GIVE_UP_MS.min, () => false);
+    await this.#flushUntil(clock.now() + GIVE_UP_MS.max, () => true);
+    if (this.#ending.signal.aborted) return;
+    emit({ event: 'outdated' });
+    fault({ code, message });
   }
 
   #tick(): void {
@@ -224,27 +285,28 @@ export class Backups {
     });
   }
 
-  /** A process that is done with its own restore, or has none, still has no leader until a majority is done. */
+  get #ownWait(): ArchiveWait | undefined {
+    return this.restore.wait ?? this.#check?.wait;
+  }
+
+  /** A replica, or a founder that is done with its own restore, has no leader until a majority of the founders is done. */
   #tellWait(): void {
-    const restoring = this.#peers.find(({ isRestoring }) => isRestoring);
-    const ofPeer =
-      restoring === undefined
-        ? undefined
-        : { reason: `peer ${restoring} restores the data from the archive`, endsByItself: true };
-    const wait = this.restore.wait ?? ofPeer ?? this.#check?.wait;
+    const other = this.#peers.find(({ progress }) => progress !== undefined);
+    const ofOther = other && {
+      reason: `peer ${other.name} reports that ${other.progress}`,
+      endsByItself: true,
+    };
+    const wait = this.#ownWait ?? ofOther;
     if (!isDeepStrictEqual(wait, this.#told.wait)) this.#deps.emit({ event: 'archiveWait', wait });
     this.#told.wait = wait;
   }
 
-  /** Emits an event when the uploads begin to work or to fail. The text of an outage varies, so only its start is news. */
+  /** Emits an event when the uploads begin to work or to fail. The object that a message names is no news, nor is the kind of an outage. */
   #tellState(): void {
     const { to, timeline, problem, ageMs } = this.#uploads?.status() ?? {};
     const isWorking = to !== undefined && timeline !== undefined && ageMs !== undefined;
-    const state = problem
-      ? problem.code === 'IO'
-        ? problem.code
-        : problem.message
-      : isWorking && `timeline ${timeline}`;
+    const failure = problem?.code === 'ARCHIVE' ? problem.message.replace(/\S*\d\S*/g, '') : problem?.code;
+    const state = failure ?? (isWorking && `timeline ${timeline}`);
     if (state === false || state === this.#told.state) return;
     this.#told.state = state;
     if (problem !== undefined) this.#deps.emit({ event: 'backupFailed', ...problem });

@@ -22,6 +22,8 @@ export interface OwnershipDeps {
   readonly peers: BackupPeers;
   /** Whether each shard has had a leader. Until then the restore can fail, and must have changed nothing in the archive. */
   readonly isRestored: () => boolean;
+  /** A cluster with data has begun in an empty archive. A mistyped prefix or an unmounted volume looks like that. */
+  readonly onEmpty: () => void;
   readonly onChange: () => void;
 }
 
@@ -112,11 +114,15 @@ export class Ownership {
     };
     await archive.begin(look.archiveId, timeline, claim.afterStatus);
     await this.#read();
+    if (look.newest === undefined && claim.start === 'snapshots') this.#deps.onEmpty();
   }
 
   async #read(): Promise<Look> {
     const { archive, network, clock } = this.#deps;
-    const look = await archive.look(network.founding?.clusterId);
+    const { founding } = network;
+    const look = await archive.look(
+      founding && { clusterId: founding.clusterId, recoveredFrom: founding.recoveredFrom ?? '' },
+    );
     this.#look = look;
     this.#lookedAtMs = clock.now();
     const { archiveId, newest } = look;
@@ -138,14 +144,13 @@ export class Ownership {
 
   /** The rule for beginning a timeline. It is a method, so that the simulator can break it. */
   claimOf(
-    { archiveId, newest, isGranted }: Look,
-    { origin, recoveredFrom }: FoundingRecord,
+    { archiveId, newest, isGranted, isInherited }: Look,
+    { origin }: FoundingRecord,
   ): Claim | undefined {
+    if (isGranted || isInherited) return { start: 'snapshots' };
     if (origin?.archiveId === archiveId && origin.claim?.timeline === (newest?.number ?? 0) + 1)
       return { start: origin.restored ?? 'empty', afterStatus: origin.claim.afterStatus };
-    const isHeir = recoveredFrom !== undefined && recoveredFrom === newest?.owner?.clusterId;
-    const isFirst = newest === undefined && this.#agreement(archiveId) === true;
-    return isGranted || isHeir || isFirst ? { start: 'snapshots' } : undefined;
+    return newest === undefined && this.#agreement(archiveId) === true ? { start: 'snapshots' } : undefined;
   }
 
   #agreement(archiveId: string): boolean | string {
@@ -165,6 +170,8 @@ export class Ownership {
       const agreement = this.#agreement(archiveId);
       return typeof agreement === 'string' ? `${text}, because ${agreement}. ${SAME_ARCHIVE}` : undefined;
     }
+    if (newest.owner !== undefined && newest.owner.clusterId === network.founding?.recoveredFrom)
+      return `${text} until the cluster from which this one was recovered has been silent for six intervals`;
     const takeOver = `run \`holdfast backups take-over ${options.to} --cluster ${clusterId}\``;
     return newest.owner === undefined
       ? `${text}, because it was rewound. To get that state, stop all peers and start them with empty directories. To keep the present data, ${takeOver}`

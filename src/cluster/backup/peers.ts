@@ -20,7 +20,7 @@ export class BackupPeers {
   heard(from: MemberId, report: BackupReport | undefined): void {
     this.#reports.set(from, report);
     for (const [id, known] of this.#reports)
-      if (!this.#network.connected.has(id) && !(known?.isClosing && this.otherVoters?.includes(id)))
+      if (!this.#network.connected.has(id) && !(known?.closing && this.otherVoters?.includes(id)))
         this.#reports.delete(id);
   }
 
@@ -32,14 +32,21 @@ export class BackupPeers {
 
   /** Whether no voter continues after this process. */
   get areAllClosing(): boolean {
-    return this.otherVoters?.every((id) => this.#reports.get(id)?.isClosing) ?? false;
+    return this.otherVoters?.every((id) => this.#reports.get(id)?.closing) ?? false;
   }
 
-  /** Returns the name of a connected process whose report passes `test`. */
-  find(test: (report: BackupReport) => boolean): string | undefined {
+  /** Whether another voter still completes its calls or its uploads. */
+  get isAnyUploading(): boolean {
+    const isUploading = (id: MemberId) =>
+      this.#network.connected.has(id) && this.#reports.get(id)?.closing === 'begun';
+    return this.otherVoters?.some(isUploading) ?? false;
+  }
+
+  /** Returns the report of a connected process that passes `test`, with its name. */
+  find(test: (report: BackupReport) => boolean): (BackupReport & { readonly name: string }) | undefined {
     for (const [id, report] of this.#reports) {
       const peer = this.#network.connected.get(id);
-      if (peer !== undefined && report !== undefined && test(report)) return peer.name;
+      if (peer !== undefined && report !== undefined && test(report)) return { ...report, name: peer.name };
     }
     return undefined;
   }

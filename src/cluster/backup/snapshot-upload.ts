@@ -1,6 +1,7 @@
 /** Streams a snapshot of a shard to the archive, without a file and without a second copy in memory (rule B2). */
 import { OBJECT_BYTES, type SnapshotFacts } from '../../archive/layout.js';
-import type { SnapshotMark } from '../../raft/types.js';
+import { codeOf } from '../../kinds.js';
+import type { LogIndex, SnapshotMark } from '../../raft/types.js';
 import type { SaveStream } from '../../rdb/streams.js';
 import { ApplyPause } from '../snapshot/apply-pause.js';
 import type { TakenSnapshot } from '../snapshot/shared-stream.js';
@@ -10,23 +11,33 @@ import { describeApplied, type SnapshotsDeps } from '../snapshot/snapshot-deps.j
 const READ_BYTES = 2 * 1024 * 1024;
 /** How many parts are uploaded at the same time. */
 const PARTS_IN_FLIGHT = 2;
+/** How often a part is sent before the snapshot fails. */
+const PART_ATTEMPTS = 3;
 /** The old values of changed keys wait in memory until they are uploaded. Above this size, the snapshot is given up. */
 const BUFFERED_BYTES_MAX = 256 * 1024 * 1024;
 /** How often to check whether the snapshot can be taken. */
 const POLL_MS = 5;
 
+/** Dependencies of a {@link SnapshotUpload}. */
+export interface SnapshotUploadDeps extends SnapshotsDeps {
+  /** Returns false while the snapshot of a leader is installed, so that the keys belong to no known index. */
+  readonly mayTake: () => boolean;
+  /** Returns the CRC-32 of an entry, or 0. */
+  readonly crcAt: (index: LogIndex) => number;
+}
+
+type Taken = TakenSnapshot & Pick<SnapshotFacts, 'wallMs' | 'endCrc'>;
+type PutPart = (id: number, number: number, bytes: Uint8Array) => Promise<void>;
+
 /** The parts of one snapshot, from the moment in which it is taken. */
 export class SnapshotUpload {
-  readonly #deps: SnapshotsDeps;
-  readonly #mayTake: () => boolean;
-  #taken: (TakenSnapshot & { readonly wallMs: number }) | undefined;
+  readonly #deps: SnapshotUploadDeps;
+  #taken: Taken | undefined;
   #isCancelled = false;
   #isEncoded = false;
 
-  /** @param mayTake - Returns false while the snapshot of a leader is installed, so that the keys belong to no known index. */
-  constructor(deps: SnapshotsDeps, mayTake: () => boolean) {
+  constructor(deps: SnapshotUploadDeps) {
     this.#deps = deps;
-    this.#mayTake = mayTake;
   }
 
   /** The last entry of the snapshot, once it is taken. */
@@ -51,9 +62,7 @@ export class SnapshotUpload {
   }
 
   /** Takes the snapshot and stores its parts. Resolves to undefined after {@link cancel}. */
-  async run(
-    putPart: (id: number, number: number, bytes: Uint8Array) => Promise<void>,
-  ): Promise<SnapshotFacts | undefined> {
+  async run(putPart: PutPart): Promise<SnapshotFacts | undefined> {
     const { clock } = this.#deps;
     const taken = await this.#take();
     if (taken === undefined) return undefined;
@@ -65,7 +74,8 @@ export class SnapshotUpload {
       for (let part = await readPart(taken.stream); part.length > 0; part = await readPart(taken.stream)) {
         if (inFlight.length === PARTS_IN_FLIGHT) await inFlight.shift();
         if (this.#isCancelled) return undefined;
-        const put = putPart(id, parts++, part);
+        const number = parts++;
+        const put = this.#persist(() => putPart(id, number, part));
         put.catch(() => {});
         inFlight.push(put);
         sizeBytes += part.length;
@@ -74,7 +84,7 @@ export class SnapshotUpload {
       if (this.#isCancelled) return undefined;
       this.#isEncoded = true;
       await Promise.all(inFlight);
-      return { end: taken.mark, wallMs: taken.wallMs, id, parts, sizeBytes };
+      return { end: taken.mark, wallMs: taken.wallMs, endCrc: taken.endCrc, id, parts, sizeBytes };
     } catch (error) {
       if (this.#isCancelled) return undefined;
       throw error;
@@ -83,8 +93,19 @@ export class SnapshotUpload {
     }
   }
 
+  /** Repeats a failed request. Otherwise a large snapshot would never be complete on a link that loses one now and then. */
+  async #persist(put: () => Promise<void>): Promise<void> {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await put();
+      } catch (error) {
+        if (codeOf(error) !== 'IO' || attempt === PART_ATTEMPTS || this.#isCancelled) throw error;
+      }
+    }
+  }
+
   /** Waits for a moment between two entries in which no other snapshot exists (rule S1). */
-  async #take(): Promise<(TakenSnapshot & { readonly wallMs: number }) | undefined> {
+  async #take(): Promise<Taken | undefined> {
     const { store, machine, clock, guard } = this.#deps;
     let pause: ApplyPause | undefined;
     try {
@@ -108,10 +129,10 @@ export class SnapshotUpload {
 
   #start(): void {
     const { store, machine, host } = this.#deps;
-    if (!this.#mayTake() || host.raft.holding.isDropped) return;
+    if (!this.#deps.mayTake() || host.raft.holding.isDropped) return;
     const { mark, state } = describeApplied(this.#deps);
     const taken = store.stream(machine.id, mark, state);
-    this.#taken = taken && { ...taken, wallMs: state.time.wallMs };
+    this.#taken = taken && { ...taken, wallMs: state.time.wallMs, endCrc: this.#deps.crcAt(mark.index) };
   }
 }
 

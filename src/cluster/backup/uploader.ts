@@ -1,7 +1,9 @@
 /** Sends the committed entries and the snapshots of one shard to the archive (rules B2 and B3). */
+import { crc32 } from 'node:zlib';
 import type { ArchiveCalls, Chain, Target } from '../../archive/archive.js';
 import { compareMarks, NO_ENTRY, names, OBJECT_BYTES, type SnapshotFacts } from '../../archive/layout.js';
 import type { CheckedBackupOptions } from '../../archive/options.js';
+import { generationOf } from '../../raft/generation.js';
 import type { LogIndex, Milliseconds, SnapshotMark, Term } from '../../raft/types.js';
 import type { Failure, ShardBackup, ShardReport } from '../protocol.js';
 import type { ReplicatedLog } from '../shard/replicated-log.js';
@@ -18,6 +20,9 @@ import { Task } from './task.js';
  */
 const SNAPSHOT_AFTER = { bytes: 64 * 1024 * 1024, objects: 2_000 } as const;
 
+/** A log object above this size counts as large. Copying it takes the shard worker some milliseconds. */
+const LARGE_BYTES = OBJECT_BYTES / 8;
+
 /** The open shard. */
 export interface UploadedShard extends SnapshotsDeps {
   readonly host: ShardHost;
@@ -26,10 +31,15 @@ export interface UploadedShard extends SnapshotsDeps {
   readonly reports: Pick<LeaderReports, 'get'>;
 }
 
+/** The uploads that need much memory or time, so that a process runs only a few of them at once. */
+export type Heavy = 'snapshot' | 'largeLog';
+
 /** What all shards of a process share. */
 export interface UploaderDeps {
   readonly archive: ArchiveCalls;
   readonly options: CheckedBackupOptions;
+  /** Whether the process can afford one more upload of this kind now. */
+  readonly hasRoomFor: (kind: Heavy) => boolean;
   /** The archive has entries that this shard has lost. */
   readonly onFork: (message: string) => void;
   /** An upload has ended, so the next step may be possible. */
@@ -45,6 +55,8 @@ interface OwnChain {
   /** Stores the parts of a snapshot meanwhile. */
   readonly parts: Task;
   state: Chain | undefined;
+  /** Whether a large log object is being stored. */
+  isLarge?: boolean;
   snapshot: SnapshotUpload | undefined;
   /** A snapshot whose parts are stored, and when it was begun. It is published when the log has reached it. */
   stored: { readonly facts: SnapshotFacts; readonly beganAtMs: Milliseconds } | undefined;
@@ -53,7 +65,7 @@ interface OwnChain {
 /**
  * The uploads of one shard in one process.
  *
- * The leader uploads. If there is none, or it does not upload to the same timeline, each voter uploads what it has applied.
+ * The leader uploads. If there is none, or its uploads fail or go to another timeline, each voter uploads what it has applied.
  * Otherwise the last writes before the loss of a majority would never arrive. Several uploaders do no harm, because each
  * sends only committed entries, and continues an object whose last entry is in its own log.
  */
@@ -106,6 +118,11 @@ export class Uploader {
   /** Whether this process uploads now. */
   get isUploading(): boolean {
     return this.#chain !== undefined;
+  }
+
+  /** Whether an upload of this kind runs. */
+  runs(kind: Heavy): boolean {
+    return kind === 'snapshot' ? this.#chain?.snapshot !== undefined : this.#chain?.isLarge === true;
   }
 
   /** Whether the shard has had a leader, and so has been restored. */
@@ -203,7 +220,8 @@ export class Uploader {
   get #isLed(): boolean {
     const { raft } = this.#shard.host;
     if (raft.leader === 0) return false;
-    return raft.leads || this.#report?.term !== raft.term || this.#ofLeader?.target !== undefined;
+    const { target, problem } = this.#ofLeader ?? {};
+    return raft.leads || this.#report?.term !== raft.term || (target !== undefined && problem === undefined);
   }
 
   #hear(): void {
@@ -232,7 +250,7 @@ export class Uploader {
       return;
     }
     const order = compareMarks(this.#applied, state.tip);
-    const continues = state.isRestorable && this.contains(state.tip);
+    const continues = state.isRestorable && this.contains(state.tip) && this.#hasSameTip(state);
     if (order === 0 && continues) this.#note(state.tip, this.#currentAtMs);
     if (stored !== undefined && (!continues || state.tip.index >= stored.facts.end.index))
       chain.links.start(() => this.#publish(chain, state, stored));
@@ -247,12 +265,28 @@ export class Uploader {
     return index <= this.#applied.index && this.#shard.host.raft.termAt(index) === term;
   }
 
+  /**
+   * Index and term identify an entry only as long as no directory goes back. A single store that starts on an old copy of its
+   * volume uses the same terms and indexes again, and would append its entries to those of the other history.
+   */
+  #hasSameTip({ tip, tipCrc }: Chain): boolean {
+    const own = tipCrc === 0 ? 0 : this.#crcAt(tip.index);
+    return own === 0 || own === tipCrc;
+  }
+
+  /** Returns 0 if the log no longer has the entry. */
+  #crcAt(index: LogIndex): number {
+    const entry = this.#shard.replicated.native.entry(index);
+    return entry === null ? 0 : crc32(entry.data);
+  }
+
   #isLogDue({ tip }: Chain): boolean {
     const { clock, host } = this.#shard;
     const isAwaited = [this.#flushed, this.#boundary].some(
       (mark) => mark !== undefined && tip.index < mark.index,
     );
     const bytes = host.raft.bytesAfter(tip.index) - host.raft.bytesAfter(this.#applied.index);
+    if (bytes > LARGE_BYTES && !this.#deps.hasRoomFor('largeLog')) return false;
     return isAwaited || bytes >= OBJECT_BYTES || clock.now() - this.#cutAtMs >= this.#deps.options.intervalMs;
   }
 
@@ -269,7 +303,7 @@ export class Uploader {
   #maySnapshot({ snapshot, stored }: OwnChain): boolean {
     const { clock, snapshots } = this.#shard;
     if (snapshot !== undefined || stored !== undefined || this.#applied.index === 0) return false;
-    return !snapshots.needsKeyspace && clock.now() >= this.#snapshotAtMs;
+    return !snapshots.needsKeyspace && clock.now() >= this.#snapshotAtMs && this.#deps.hasRoomFor('snapshot');
   }
 
   async #readChain(chain: OwnChain): Promise<void> {
@@ -297,9 +331,20 @@ export class Uploader {
     const { bytes, lastIndex, wallMs } = excerpt;
     const end = { index: lastIndex, term: host.raft.termAt(lastIndex) ?? 0 };
     const [cutAtMs, currentAtMs] = [clock.now(), this.#currentAtMs];
-    await this.#put(chain, names.log({ ...chain.target, shard }, { from, end, wallMs }), bytes);
+    const name = names.log({ ...chain.target, shard }, { from, end, wallMs, endCrc: this.#crcAt(lastIndex) });
+    chain.isLarge = bytes.length > LARGE_BYTES;
+    await this.#put(chain, name, bytes).finally(() => {
+      chain.isLarge = false;
+    });
     const { logBytes, logCount, sinceMs = wallMs || undefined } = state;
-    chain.state = { ...state, tip: end, logBytes: logBytes + bytes.length, logCount: logCount + 1, sinceMs };
+    chain.state = {
+      ...state,
+      tip: end,
+      tipCrc: 0,
+      logBytes: logBytes + bytes.length,
+      logCount: logCount + 1,
+      sinceMs,
+    };
     if (chain !== this.#chain) return;
     if (lastIndex === applied) this.#cutAtMs = cutAtMs;
     this.#note(end, lastIndex === applied ? currentAtMs : undefined);
@@ -309,7 +354,11 @@ export class Uploader {
     const { shard, clock } = this.#shard;
     const place = { ...chain.target, shard };
     const beganAtMs = this.#currentAtMs ?? 0;
-    chain.snapshot = new SnapshotUpload(this.#shard, () => !this.#shard.snapshots.needsKeyspace);
+    chain.snapshot = new SnapshotUpload({
+      ...this.#shard,
+      mayTake: () => !this.#shard.snapshots.needsKeyspace,
+      crcAt: (index) => this.#crcAt(index),
+    });
     try {
       const facts = await chain.snapshot.run((id, number, bytes) =>
         this.#put(chain, names.part(place, id, number), bytes),
@@ -334,11 +383,12 @@ export class Uploader {
       names.snapshot({ ...chain.target, shard }, facts),
       Buffer.from(JSON.stringify(facts)),
     );
-    this.#reportFork(state.tip, facts.end);
+    this.#reportFork(state, facts.end);
     const tip = compareMarks(facts.end, state.tip) > 0 ? facts.end : state.tip;
     chain.stored = undefined;
     chain.state = {
       tip,
+      tipCrc: 0,
       isRestorable: true,
       snapshotBytes: facts.sizeBytes,
       logBytes: 0,
@@ -348,11 +398,16 @@ export class Uploader {
     if (chain === this.#chain) this.#note(tip, beganAtMs || undefined);
   }
 
-  /** A log that only begins after the tip has a gap. One that has other entries there has lost some, and that must be said. */
-  #reportFork(tip: SnapshotMark, snapshot: SnapshotMark): void {
+  /**
+   * A log that only begins after the tip has a gap. One that has other entries there has lost some, and that must be said. The
+   * recovery of a shard (rule H11) skips indexes, so nobody can tell afterwards whether its survivor had the tip.
+   */
+  #reportFork(state: Chain, snapshot: SnapshotMark): void {
     const { shard, host } = this.#shard;
-    if (tip.term === snapshot.term || tip.index < host.raft.base.index || this.contains(tip)) return;
-    const text = `shard ${shard} continues without writes that ${this.#deps.options.to} has, up to entry ${tip.index} of term ${tip.term}`;
+    const { tip } = state;
+    const isGap = tip.index < host.raft.base.index && generationOf(tip.term) === generationOf(snapshot.term);
+    if (tip.index === 0 || isGap || (this.contains(tip) && this.#hasSameTip(state))) return;
+    const text = `shard ${shard} may continue without writes that ${this.#deps.options.to} has, up to entry ${tip.index} of term ${tip.term}`;
     this.#deps.onFork(`${text}. They stay there for backup.retentionMs; see \`holdfast backups list\``);
   }
 

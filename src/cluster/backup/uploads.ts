@@ -5,13 +5,15 @@ import type { BackupStatus, CheckedBackupOptions } from '../../archive/options.j
 import type { ShardId } from '../../engine/router.js';
 import type { LogIndex, Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
-import type { Failure, ShardBackup } from '../protocol.js';
+import type { ShardBackup } from '../protocol.js';
 import type { Ownership } from './ownership.js';
 import { Task } from './task.js';
-import { type UploadedShard, Uploader } from './uploader.js';
+import { type Heavy, type UploadedShard, Uploader } from './uploader.js';
 
 /** The most that the logs of all shards keep for the archive. After a longer outage, the next upload is a snapshot. */
 const KEPT_BYTES_MAX = 256 * 1024 * 1024;
+/** How many shards may run an upload of each kind at once. After an outage, all of them would begin in the same turn. */
+const AT_ONCE: Readonly<Record<Heavy, number>> = { snapshot: 2, largeLog: 4 };
 /** The longest time between two searches for expired objects. */
 const PRUNE_MS_MAX = 3_600_000;
 
@@ -32,15 +34,17 @@ export interface UploadsDeps {
 /** The work of an owner. Whoever uploads shard 0 also stores the statuses, and its leader deletes the expired objects. */
 export class Uploads {
   readonly #deps: UploadsDeps;
-  readonly #shards = new Map<ShardId, { readonly uploader: Uploader; readonly leads: () => boolean }>();
+  readonly #shards = new Map<
+    ShardId,
+    { readonly uploader: Uploader; readonly host: UploadedShard['host'] }
+  >();
   /** In the order of the shards. Empty until all are open. */
   #uploaders: readonly Uploader[] = [];
   readonly #status: Task;
   readonly #pruning: Task;
   /** The timeline for which this process stores the statuses now, and when the next one and the next deletion are due. */
   #duty: { readonly target: Target; statusAtMs: Milliseconds; pruneAtMs: Milliseconds } | undefined;
-  /** The state of the last status, while this process closes. */
-  #closing: 'uploading' | 'stored' | undefined;
+  #isClosing = false;
 
   constructor(deps: UploadsDeps) {
     this.#deps = deps;
@@ -49,9 +53,11 @@ export class Uploads {
   }
 
   add(shard: UploadedShard): void {
+    const hasRoomFor = (kind: Heavy) =>
+      this.#uploaders.filter((one) => one.runs(kind)).length < AT_ONCE[kind];
     this.#shards.set(shard.shard, {
-      uploader: new Uploader(shard, this.#deps),
-      leads: () => shard.host.leads,
+      uploader: new Uploader(shard, { ...this.#deps, hasRoomFor }),
+      host: shard.host,
     });
   }
 
@@ -73,7 +79,7 @@ export class Uploads {
     const target = ownership?.target;
     const uploaders = this.#uploaders;
     for (const uploader of uploaders) uploader.tick(target);
-    if (target === undefined || !uploaders[0]?.isUploading || this.#closing !== undefined) {
+    if (target === undefined || !uploaders[0]?.isUploading || this.#isClosing) {
       this.#duty = undefined;
       return;
     }
@@ -86,7 +92,7 @@ export class Uploads {
         await this.#putStatus(target, false);
         duty.statusAtMs = now + periodMs;
       });
-    if (now >= duty.pruneAtMs && this.#shards.get(0)?.leads())
+    if (now >= duty.pruneAtMs && this.#shards.get(0)?.host.leads)
       this.#pruning.start(async () => {
         duty.pruneAtMs = now + periodMs;
         await this.#deps.archive.prune(target, options.retentionMs);
@@ -103,27 +109,30 @@ export class Uploads {
       name,
       atMs: Math.floor(clock.wall()),
       intervalMs: options.intervalMs,
+      isLed: this.#shards.get(0)?.host.raft.leader !== 0,
       isClosed,
       shards,
     });
   }
 
   /**
-   * B8: makes the next step of a process that closes. Returns whether the archive has all that only this process can give it.
+   * B8: makes the next step of a process that ends. Returns whether the archive has all that only this process can give it.
    *
-   * @param isLast - Whether no voter continues. The last status then tells a successor that it need not wait.
+   * @param isLast - Whether no voter continues.
    */
   flush(isLast: boolean): boolean {
-    const target = this.#deps.ownership?.target;
-    this.#closing ??= 'uploading';
+    this.#isClosing = true;
     const areFlushed = this.#uploaders.map((uploader) => uploader.flush(isLast)).every(Boolean);
     this.tick();
-    if (!areFlushed || !isLast || this.#closing === 'stored') return areFlushed;
-    if (target !== undefined)
-      this.#status.start(async () => {
-        if (await this.#putStatus(target, true)) this.#closing = 'stored';
-      });
-    return false;
+    return areFlushed && !this.#status.isRunning;
+  }
+
+  /** Stores the status that tells a successor that it need not wait. Without it, a successor only starts later. Never rejects. */
+  async putLastStatus(): Promise<void> {
+    const target = this.#deps.ownership?.target;
+    if (target === undefined) return;
+    // Another peer can take the same number, but each one only once.
+    for (let isDone = false; !isDone; ) isDone = await this.#putStatus(target, true).catch(() => true);
   }
 
   /** Resolves when no snapshot uses a keyspace any more. */
@@ -147,11 +156,6 @@ export class Uploads {
     const status = this.#shards.get(shard)?.uploader.status();
     const ofDuty = shard === 0 && this.#duty ? (this.#status.problem ?? this.#pruning.problem) : undefined;
     return status && { ...status, problem: this.#deps.ownership?.problem ?? status.problem ?? ofDuty };
-  }
-
-  /** Why the last step of {@link flush} has failed. */
-  get failure(): Failure | undefined {
-    return this.status().problem ?? this.#status.failure;
   }
 
   status(): BackupStatus {

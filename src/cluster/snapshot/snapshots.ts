@@ -218,14 +218,12 @@ export class Snapshots {
   }
 
   /**
-   * Whether an upload to the archive has to give way, because a keyspace has one snapshot at a time (rule S4): a member waits
+   * Whether an upload to the archive has to give way, because a keyspace has one snapshot at a time (rule S4): a follower waits
    * for a snapshot, this peer receives one, or the logs have grown far beyond their budget while the next file waits.
    */
   get needsKeyspace(): boolean {
-    const { transport, budget } = this.#deps;
-    const isAwaited = [...this.#outgoing.keys()].some(
-      (to) => !this.#sent.has(to) && !transport.isReplica(to),
-    );
+    const { budget } = this.#deps;
+    const isAwaited = [...this.#outgoing.keys()].some((to) => !this.#sent.has(to));
     const isOverdue = this.#taking !== undefined && budget.total('bytes') > OVERDUE_BYTES + budget.bytesMax;
     return isAwaited || isOverdue || this.#receiver.isReceiving;
   }
