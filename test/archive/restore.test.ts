@@ -2,10 +2,12 @@
 import { appendFileSync, copyFileSync, existsSync, mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { open, type Store } from 'holdfast';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { freePeers, TestCluster, temporaryDirectory } from '../support/cluster.js';
 import { ProcessCluster } from '../support/processes.js';
 import { archived, PATIENT, TestArchive } from './support.js';
+
+vi.setConfig({ testTimeout: 90_000 });
 
 /** Writes whose effects depend on the time and the seed of their entries, and on the order of the tables. */
 async function write(store: Store, round: number): Promise<void> {

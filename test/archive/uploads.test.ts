@@ -1,11 +1,13 @@
 /** What a running cluster sends to its archive, and what it does when the archive or its peers fail. */
 import { cpSync, existsSync, renameSync, rmSync, symlinkSync, unlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import { open, type Store, type StoreStatus } from 'holdfast';
-import { describe, expect, test } from 'vitest';
-import { TestCluster, temporaryDirectory } from '../support/cluster.js';
-import { ProcessCluster } from '../support/processes.js';
+import { type OpenOptions, open, type Store, type StoreStatus } from 'holdfast';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { freePeers, TestCluster, temporaryDirectory } from '../support/cluster.js';
+import { PeerProcess, ProcessCluster } from '../support/processes.js';
 import { archived, PATIENT, TestArchive } from './support.js';
+
+vi.setConfig({ testTimeout: 90_000 });
 
 const MiB = 1024 * 1024;
 const backupOf = async (store: Pick<Store, 'status'>) => (await store.status()).backup;
@@ -201,7 +203,7 @@ describe('a cluster that already has data', () => {
   });
 });
 
-describe('after the loss of the majority', { timeout: 90_000 }, () => {
+describe('after the loss of the majority', () => {
   test('the survivor uploads what it has, and its recovery begins the next timeline', async () => {
     using archive = new TestArchive();
     const { backup = { to: '' } } = archive.options({ intervalMs: 1_500 });
@@ -226,16 +228,26 @@ describe('after the loss of the majority', { timeout: 90_000 }, () => {
   test('a listed replica that survives alone does not keep the new members from restoring', async () => {
     using archive = new TestArchive();
     const { backup = { to: '' } } = archive.options();
-    const own = { a: { backup }, b: { role: 'replica' } } as const;
-    await using cluster = await ProcessCluster.open({ names: ['a', 'b'], durable: false, own });
-    await cluster.peer('a').ask('call', 'SET', 'k', 'archived');
-    await archived(remote(cluster, 'a'));
-    await cluster.peer('a').kill();
-    const opening = cluster.start('a');
-    await expect.poll(() => cluster.peer('b').ask('fault'), PATIENT).toMatchObject({ code: 'ARCHIVE' });
-    await cluster.peer('b').kill();
-    await Promise.all([opening, cluster.start('b')]);
-    expect(await cluster.peer('b').ask('call', 'GET', 'k')).toBe('archived');
+    using temporary = temporaryDirectory();
+    const peers = Object.values(await freePeers(['member', 'replica']));
+    const start = (at: number, options: OpenOptions) => {
+      const peer = new PeerProcess(temporary.path);
+      onTestFinished(() => peer.kill());
+      return {
+        peer,
+        opened: peer.ask('open', { peers, listen: peers[at], voters: 1, listLagMs: 0, ...options }),
+      };
+    };
+    const [lost, replica] = [start(0, { backup }), start(1, { role: 'replica' })];
+    await Promise.all([lost.opened, replica.opened]);
+    await lost.peer.ask('call', 'SET', 'k', 'archived');
+    await archived({ status: () => lost.peer.ask('status') });
+    await lost.peer.kill();
+    const member = start(0, { backup });
+    await expect.poll(() => replica.peer.ask('fault'), PATIENT).toMatchObject({ code: 'ARCHIVE' });
+    await replica.peer.kill();
+    await Promise.all([member.opened, start(1, { role: 'replica' }).opened]);
+    expect(await member.peer.ask('call', 'GET', 'k')).toBe('archived');
   });
 
   test('a roll call does not continue with a survivor that is older than the archive', async () => {

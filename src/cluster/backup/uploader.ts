@@ -418,7 +418,8 @@ export class Uploader {
     const isBehind = state !== undefined && hasAllEntries && compareMarks(this.#applied, state.tip) < 0;
     if (!isBehind) return links.problem ?? parts.problem;
     const text = `${this.#deps.options.to} has newer writes in shard ${this.#shard.shard} than this store, which may run on an old copy of its directory`;
-    const remedy = 'Start it with an empty directory to restore them, or run `holdfast backups take-over`';
+    const remedy =
+      'Start it with an empty directory to restore them, or give it another archive to keep its present data';
     return { code: 'ARCHIVE', message: `${text}. ${remedy}` };
   }
 
