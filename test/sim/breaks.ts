@@ -16,6 +16,7 @@ import { quorumValue } from '../../src/raft/quorum.js';
 import { Raft } from '../../src/raft/raft.js';
 import { type LeaseState, Rules } from '../../src/raft/rules.js';
 import type { Milliseconds, SnapshotMark, Timers } from '../../src/raft/types.js';
+import { ARCHIVE_DEFECTS } from './archive/breaks.js';
 import { type Defect, receives, replace, replaceGetter, rules } from './defect.js';
 import { EVENT_DEFECTS } from './events/breaks.js';
 import { LIST_DEFECTS } from './lists/breaks.js';
@@ -306,6 +307,7 @@ const defects = {
   ...SPREAD_DEFECTS,
   ...EVENT_DEFECTS,
   ...LIST_DEFECTS,
+  ...ARCHIVE_DEFECTS,
 } as const satisfies Readonly<Record<string, Defect>>;
 
 export type Break = keyof typeof defects;

@@ -1,27 +1,33 @@
 import { EventEmitter } from 'node:events';
 import type { MessagePort } from 'node:worker_threads';
-import type { DiskReply, DiskRequest } from '../../src/log/disk-protocol.js';
-import { LogFile } from '../../src/log/log-file.js';
+import { limits } from '../../src/limits.js';
+import type { DiskReply, DiskRequest, FsyncMode } from '../../src/log/disk-protocol.js';
+import { LogFile, type LogFileOptions } from '../../src/log/log-file.js';
 import { check } from './checkers/violation.js';
 import type { Disk } from './disk.js';
 import type { DurableLog } from './durable-log.js';
+import type { Peer } from './peer.js';
 import type { Process } from './process.js';
+
+type PortOptions = Required<Pick<LogFileOptions, 'disk' | 'fsync' | 'bootId'>>;
 
 /** The log of one shard, and the port that the process uses for it. */
 class Port extends EventEmitter {
   readonly #durable: DurableLog;
-  readonly #disk: Disk;
+  readonly #options: PortOptions;
   readonly #serve: () => void;
   #requests: DiskRequest[] = [];
   #records: Uint8Array[] = [];
   log: LogFile | undefined;
   /** Replies that are sent after the next sync. */
   #replies: DiskReply[] = [];
+  /** P1: whether a written request has to be synced before its reply, even with `everysec`. */
+  #mustSync = false;
 
-  constructor(disk: Disk, durable: DurableLog, serve: () => void) {
+  constructor(options: PortOptions, durable: DurableLog, serve: () => void) {
     super();
     this.#durable = durable;
-    this.#disk = disk;
+    this.#options = options;
     this.#serve = serve;
   }
 
@@ -43,17 +49,23 @@ class Port extends EventEmitter {
     return Math.max(0, (this.log?.bytes ?? 0) - before);
   }
 
-  /** Syncs the log and sends the replies. */
+  /** Sends the replies, after a sync if they need one. */
   settle(): void {
+    if (this.#options.fsync === 'always' || this.#mustSync) this.sync();
+    for (const reply of this.#replies.splice(0)) this.emit('message', reply);
+  }
+
+  sync(): void {
+    this.#mustSync = false;
     this.log?.sync();
     this.#durable.synced();
     const { lastIndex } = this.#durable;
     const found = this.log?.lastIndex ?? lastIndex;
     check(found === lastIndex, 'log on disk', () => `it ends at ${found}, not at ${lastIndex}`);
-    for (const reply of this.#replies.splice(0)) this.emit('message', reply);
   }
 
   #handle(request: DiskRequest): void {
+    this.#mustSync ||= request.type === 'mark' || (request.type === 'append' && request.sync);
     if (request.type === 'append') {
       this.#records.push(request.records);
       this.#replies.push({ type: 'durable', seq: request.seq, logBytes: 0 });
@@ -76,7 +88,7 @@ class Port extends EventEmitter {
   }
 
   #open({ dir, shard, clusterId, versions }: Extract<DiskRequest, { type: 'open' }>): void {
-    const { log, ...recovered } = LogFile.open(dir, { shard, clusterId, versions, disk: this.#disk });
+    const { log, ...recovered } = LogFile.open(dir, { shard, clusterId, versions, ...this.#options });
     this.log = log;
     this.#durable.recover(recovered);
     this.#replies.push({ type: 'opened', recovered });
@@ -86,7 +98,7 @@ class Port extends EventEmitter {
     if (this.#records.length === 0) return;
     // A block is written only when the previous one is durable. Recovery can then distinguish an incomplete
     // write from damage.
-    this.log?.sync();
+    if (this.#options.fsync === 'always') this.log?.sync();
     this.log?.appendEncoded(this.#records);
     for (const records of this.#records) this.#durable.append(records);
     this.#records = [];
@@ -97,17 +109,27 @@ class Port extends EventEmitter {
 export class DiskThread {
   readonly #process: Process;
   readonly #disk: Disk;
+  readonly #options: PortOptions;
   readonly #ports: Port[] = [];
   #isBusy = false;
 
-  constructor(process: Process, disk: Disk) {
+  constructor(process: Process, { disk, clocks }: Peer, fsync: FsyncMode = 'always') {
     this.#process = process;
     this.#disk = disk;
+    this.#options = { disk, fsync, bootId: clocks.bootId };
+    if (fsync === 'everysec') this.#syncEachSecond();
+  }
+
+  #syncEachSecond(): void {
+    this.#process.after(limits.everysecSyncMs, 'io', () => {
+      for (const port of this.#ports) port.sync();
+      this.#syncEachSecond();
+    });
   }
 
   /** Returns the port for the log of a shard. */
   connect(durable: DurableLog): MessagePort {
-    const port = new Port(this.#disk, durable, () => this.#serve());
+    const port = new Port(this.#options, durable, () => this.#serve());
     this.#ports.push(port);
     return port as unknown as MessagePort;
   }

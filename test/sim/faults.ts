@@ -129,12 +129,7 @@ export class Faults {
 
   #draw(): FaultKind {
     const { random, swarm } = this.#world;
-    let left = random.next() * FAULTS.reduce((sum, kind) => sum + swarm.weights[kind], 0);
-    for (const kind of FAULTS) {
-      left -= swarm.weights[kind];
-      if (left < 0) return kind;
-    }
-    return 'heal';
+    return random.weighted(FAULTS, swarm.weights) ?? 'heal';
   }
 
   /** The middle of a rare action is where trouble is most likely to matter. */

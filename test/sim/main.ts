@@ -60,6 +60,7 @@ const total = {
   replaced: 0,
   moves: 0,
   rollCalls: 0,
+  restores: 0,
 };
 let saidAt = began;
 
@@ -71,6 +72,7 @@ function add(report: Report): void {
   total.calls += report.calls;
   total.leaseReads += report.leaseReads;
   total.rollCalls += report.rollCalls;
+  total.restores += report.restores;
   total.moves += report.moves;
   total.replaced += report.replaced;
 }
@@ -90,6 +92,7 @@ function status(): string {
     `${total.replaced} replaced peers`,
     `${total.moves} moves`,
     `${total.rollCalls} roll calls`,
+    `${total.restores} restores`,
     `${seconds.toFixed(1)} s`,
     `${(hours / coreHours).toFixed(0)} simulated hours a core-hour`,
   ].join(', ');

@@ -73,7 +73,7 @@ export class Process {
     this.startedAt = world.scheduler.now;
     const shards = Array.from({ length: world.swarm.shards }, (_, shard) => shard);
     this.freshness = new Float64Array(shards.length);
-    this.#disk = new DiskThread(this, peer.disk);
+    this.#disk = new DiskThread(this, peer, world.swarm.fsync);
     this.#files = new VirtualSnapshotFiles(this, peer.disk);
     this.events = world.messages && new ProcessEvents(world, world.messages, peer, this);
     this.replicas = shards.map((shard) => this.#newReplica(shard));
@@ -105,8 +105,10 @@ export class Process {
         clock: this.clock,
         io: this.#files,
         openArchive: () => {
-          throw new Error('no simulated process has the option backup');
+          if (world.archive === undefined) throw new Error('this schedule has no archive');
+          return world.archive.open(peer, this);
         },
+        archiveKeptBytesMax: world.swarm.archive?.keptBytesMax,
         wakeUps: this.events?.wakeUps,
         readsWaitForSyncs: peer.id % 3 !== 0,
         versions: { oldest: 1, newest: peer.newest },
@@ -166,7 +168,7 @@ export class Process {
     const founded = adopt();
     this.#files.end();
     this.#peer = member;
-    this.#disk = new DiskThread(this, member.disk);
+    this.#disk = new DiskThread(this, member, this.#world.swarm.fsync);
     this.#files = new VirtualSnapshotFiles(this, member.disk);
     this.network = this.#network();
     this.worker = new ShardWorker(
@@ -194,6 +196,7 @@ export class Process {
       this.#checkAlarm();
       if (!this.#hasEnded) this.#mailbox.takeReplies();
       if (!this.#hasEnded) this.events?.stepped();
+      if (!this.#hasEnded) this.#world.archive?.stepped(this.#peer, this);
     } else this.#waiting[phase].push(work);
   }
 
@@ -268,8 +271,9 @@ export class Process {
     const term = () => this.worker.host(shard)?.raft.status().term ?? 0;
     return new VirtualReplica(this.events?.createReplica() ?? native.replicaCreate(), {
       onApplied: (entry, replica) => this.#world.applied(this.#peer, shard, entry, replica),
-      onRestored: (index) => {
-        this.events?.restored(shard, index);
+      onRestored: (mark, replica) => {
+        this.events?.restored(shard, mark.index);
+        this.#world.checked(() => this.#world.archive?.restored(this.#peer, shard, mark, replica));
         this.#world.onRare(this.#peer);
       },
       onDropped: () => this.#world.spread?.dropped(this.#peer, shard),
@@ -348,6 +352,8 @@ export class Process {
         readLeases: swarm.readers !== undefined,
         failFast: swarm.failFast ?? false,
         rollbackWindowMs: swarm.rollbackWindowMs ?? 0,
+        fsync: swarm.fsync ?? 'always',
+        backup: this.#world.archive?.options,
         ...this.#world.deployment?.settingsOf(this.#peer),
       },
       runId: this.#peer.runId,

@@ -53,6 +53,18 @@ export class Random {
     return item;
   }
 
+  /** Returns one of `kinds`, each with a chance in proportion to its weight. Undefined if all weights are 0. */
+  weighted<T extends string>(
+    kinds: readonly T[],
+    weights: Readonly<Partial<Record<T, number>>>,
+  ): T | undefined {
+    let left = this.next() * kinds.reduce((sum, kind) => sum + (weights[kind] ?? 0), 0);
+    return kinds.find((kind) => {
+      left -= weights[kind] ?? 0;
+      return left < 0;
+    });
+  }
+
   shuffle<T>(items: readonly T[]): T[] {
     const left = [...items];
     const mixed: T[] = [];

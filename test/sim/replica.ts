@@ -1,17 +1,16 @@
 import type { ReplicatedLog } from '../../src/cluster/shard/replicated-log.js';
 import { type MachineState, Replica } from '../../src/cluster/shard/state-machine.js';
-import { entryVersion } from '../../src/log/entry-version.js';
 import { native } from '../../src/native/addon.js';
 import type { ShardMemory } from '../../src/native/addon-spread.js';
 import { Field } from '../../src/raft/native-log.js';
-import type { Entry, SnapshotMark } from '../../src/raft/types.js';
+import type { Entry, LogIndex, SnapshotMark } from '../../src/raft/types.js';
 
 /** What a {@link VirtualReplica} reports, and how long entries take. */
 export interface ReplicaOptions {
   /** Called after each entry. */
   readonly onApplied: (entry: Entry, replica: VirtualReplica) => void;
   /** Called when the keys of a snapshot are in the keyspace. */
-  readonly onRestored: (index: number) => void;
+  readonly onRestored: (mark: SnapshotMark, replica: VirtualReplica) => void;
   /** Called when the process frees the keys of the shard. */
   readonly onDropped: () => void;
   /** Returns the size and the limit of the shard. */
@@ -33,12 +32,10 @@ const WAIT_MS = 60_000;
 const NEVER_MS = 1e12;
 
 /** The simulated releases have the same commands, so the addon executes all entries by its own rules. */
-function withNativeVersion(entry: Entry): Entry {
-  const { newest } = native.clusterVersions;
-  if (entry.kind === 'configuration' || (entryVersion(entry) ?? newest) === newest) return entry;
-  const data = Buffer.from(entry.data);
-  data.writeUInt16LE(newest);
-  return { ...entry, data };
+function withNativeVersion(payload: Uint8Array): Uint8Array {
+  const data = Buffer.from(payload);
+  if (data.length > 0) data.writeUInt16LE(native.clusterVersions.newest);
+  return data;
 }
 
 /** The native replica, in virtual time. */
@@ -67,7 +64,7 @@ export class VirtualReplica extends Replica {
   override finishEntry(now: number): void {
     const log = this.log as ReplicatedLog;
     const entry = log.entry(log.applied + 1);
-    const payload = entry.kind === 'configuration' ? null : withNativeVersion(entry).data;
+    const payload = entry.kind === 'configuration' ? null : withNativeVersion(entry.data);
     const outcomes = native.replicaApply(this.id, entry.index, payload, log.get(Field.executing), WAIT_MS);
     log.native.finishEntry(now, outcomes || undefined);
     this.#options.onApplied(entry, this);
@@ -76,9 +73,18 @@ export class VirtualReplica extends Replica {
     if (key !== undefined) log.native.evictNext(key);
   }
 
+  override replay(index: LogIndex, payload: Uint8Array): Promise<unknown> | undefined {
+    super.replay(index, withNativeVersion(payload));
+    let finished = (): void => {};
+    if (!this.#options.execute(() => finished())) return undefined;
+    return new Promise<void>((resolve) => {
+      finished = resolve;
+    });
+  }
+
   override restore(mark: SnapshotMark, state: MachineState): void {
     super.restore(mark, state);
-    this.#options.onRestored(mark.index);
+    this.#options.onRestored(mark, this);
   }
 
   override drop(): void {

@@ -1,6 +1,7 @@
 import { decodeText } from '../../src/cluster/app/client.js';
 import { codeOf } from '../../src/kinds.js';
 import type { MemberId } from '../../src/raft/types.js';
+import { runArchived } from './archive/run.js';
 import { check } from './checkers/violation.js';
 import { Faults } from './faults.js';
 import { LifeCycles, type Storage } from './life-cycles.js';
@@ -35,6 +36,8 @@ export interface Report {
   readonly recoveries: number;
   /** Roll calls that were won, in all shards. */
   readonly rollCalls: number;
+  /** Clusters that were founded with the data of an archive. */
+  readonly restores: number;
   /** Messages that subscribers have received from shards that their process lacked. */
   readonly forwarded: number;
   /** Equal for equal seeds. */
@@ -52,7 +55,9 @@ export function runSchedule(seed: number, options: WorldOptions = {}): Promise<R
   if (replayDuring !== undefined)
     return reportOf(seed, world, async () => checkFaultless(world, await runReplay(world, replayDuring)));
   if (storage !== undefined) return reportOf(seed, world, () => runLifeCycles(world, storage));
-  const { deployment } = world;
+  const { deployment, archive } = world;
+  if (deployment !== undefined && archive !== undefined)
+    return reportOf(seed, world, () => runArchived(world, deployment, archive));
   if (deployment !== undefined) return reportOf(seed, world, () => runListed(world, deployment));
   const faults = new Faults(world);
   return reportOf(seed, world, async () => {
@@ -169,7 +174,8 @@ export async function reportOf(seed: number, world: World, schedule: () => Promi
     takeOvers: world.sharing?.takeOvers ?? 0,
     moves: world.spread?.moves ?? 0,
     recoveries: world.recoveries?.count ?? 0,
-    rollCalls: world.deployment?.lineage.rollCalls ?? 0,
+    rollCalls: (world.archive ?? world.deployment?.lineage)?.rollCalls ?? 0,
+    restores: world.archive?.restores ?? 0,
     forwarded: world.messages?.forwarded ?? 0,
     hash: world.hash,
     failure,

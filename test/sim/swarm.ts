@@ -1,5 +1,7 @@
+import type { FsyncMode } from '../../src/log/disk-protocol.js';
 import { TIMERS } from '../../src/raft/limits.js';
 import type { Limits, Timers } from '../../src/raft/types.js';
+import { type ArchiveSwarm, archive } from './archive/swarm.js';
 import type { Storage } from './life-cycles.js';
 import { LIST_FLAVOURS, type ListSwarm } from './lists/swarm.js';
 import type { Random } from './random.js';
@@ -75,6 +77,10 @@ export interface Swarm {
   readonly spread?: SpreadSwarm | undefined;
   /** If it is set, a platform starts processes that find each other by a list of peers. See `lists/`. */
   readonly lists?: ListSwarm;
+  /** If it is set, those processes have the option `backup`. See `archive/`. */
+  readonly archive?: ArchiveSwarm;
+  /** Default: `always`. Only the checkers of `archive/` allow that a power failure loses committed entries. */
+  readonly fsync?: FsyncMode;
 }
 
 export const FAULTS = [
@@ -463,6 +469,7 @@ const ALL_FLAVOURS = {
     lifeCycles: MEMBER_FLAVOURS.lifeCycles,
     anyFaults: (random): Swarm => addHostFaults(drawOrdinary(random), random),
   }),
+  archive,
   busyUsurpers,
   sharing: (random: Random): Partial<Swarm> => ({ ...brisk(random), ...sharing(random, only) }),
   slowNetwork,

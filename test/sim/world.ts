@@ -17,6 +17,7 @@ import type { Raft } from '../../src/raft/raft.js';
 import { Rules } from '../../src/raft/rules.js';
 import type { Entry, MemberId, Message } from '../../src/raft/types.js';
 import { ENTRY_BYTES, unpackMessage } from '../support/log-messages.js';
+import { ArchiveWatch } from './archive/watch.js';
 import { BREAKS, type Break } from './breaks.js';
 import { Elections } from './checkers/elections.js';
 import { ListHistory } from './checkers/lists.js';
@@ -77,6 +78,7 @@ export class World {
   readonly recoveries: Recoveries | undefined;
   readonly messages: Messages | undefined;
   readonly deployment: Deployment | undefined;
+  readonly archive: ArchiveWatch | undefined;
   readonly sharing: Sharing | undefined;
   /** Also those that have lost their data. The next one has the next id. */
   readonly peers: Peer[] = [];
@@ -130,6 +132,7 @@ export class World {
     this.recoveries = this.swarm.spread?.losesMajority ? new Recoveries(this) : undefined;
     this.messages = this.swarm.spread?.hasEvents ? new Messages(this) : undefined;
     this.deployment = this.swarm.lists && new Deployment(this, this.swarm.lists);
+    this.archive = this.swarm.archive && new ArchiveWatch(this, this.swarm.archive);
     this.sharing = this.swarm.sharing && new Sharing(this, this.swarm.sharing);
     this.truths = Array.from({ length: this.swarm.shards }, () => ({
       elections: new Elections(),
@@ -392,7 +395,8 @@ export class World {
   }
 
   event(peer: Peer, event: HostEvent): void {
-    if (event.event !== 'role') return;
+    this.archive?.event(peer, event);
+    if (event.event !== 'role' || this.archive !== undefined) return;
     const { shard, role, term } = event;
     this.trace(() => `${peer.id}/${shard} is ${role} in term ${term}`);
     const truth = this.truths[shard];
@@ -404,9 +408,10 @@ export class World {
   }
 
   applied(peer: Peer, shard: number, entry: Entry, replica: VirtualReplica): void {
+    this.checked(() => this.archive?.applied(peer, shard, entry, replica));
     const { index, term, data } = entry;
     const truth = this.truths[shard];
-    if (truth === undefined) return;
+    if (truth === undefined || this.archive !== undefined) return;
     const digest = native.replicaDigestSlice(replica.id, index);
     const applied = { index, term, bytes: ENTRY_BYTES + data.length, checksum: crc32(data), digest };
     const current = peer.host(shard)?.raft.status().term ?? 0;

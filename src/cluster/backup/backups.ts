@@ -41,6 +41,7 @@ export interface BackupsDeps {
   readonly versions: VersionRange;
   readonly network: Network;
   readonly openArchive: (options: CheckedBackupOptions) => OpenArchive;
+  readonly archiveKeptBytesMax?: number | undefined;
   readonly emit: (event: HostEvent) => void;
   readonly fault: (failure: Failure) => void;
   /** Runs a callback. An exception faults the store. */

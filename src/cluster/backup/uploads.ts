@@ -25,6 +25,8 @@ export interface UploadsDeps {
   readonly name: string;
   readonly shardCount: number;
   readonly clock: Clock;
+  /** Replaces {@link KEPT_BYTES_MAX}, so that the simulator has gaps. */
+  readonly archiveKeptBytesMax?: number | undefined;
   /** Undefined for a replica, which only repeats what the leaders report. */
   readonly ownership: Pick<Ownership, 'target' | 'problem'> | undefined;
   readonly onFork: (message: string) => void;
@@ -142,12 +144,12 @@ export class Uploads {
 
   /** Returns the index after which the log of a shard is kept. Above the limit, the shards with more than their part give up. */
   neededAfter(shard: ShardId): LogIndex | undefined {
-    const { ownership, shardCount } = this.#deps;
+    const { ownership, shardCount, archiveKeptBytesMax: bytesMax = KEPT_BYTES_MAX } = this.#deps;
     const uploader = this.#shards.get(shard)?.uploader;
     const isRefused = ownership?.target === undefined && ownership?.problem?.code === 'ARCHIVE';
     if (ownership === undefined || uploader === undefined || isRefused) return undefined;
     const allBytes = this.#uploaders.reduce((sum, { backlogBytes }) => sum + backlogBytes, 0);
-    const isTooLong = allBytes > KEPT_BYTES_MAX && uploader.backlogBytes > KEPT_BYTES_MAX / shardCount;
+    const isTooLong = allBytes > bytesMax && uploader.backlogBytes > bytesMax / shardCount;
     return isTooLong ? undefined : uploader.neededAfter;
   }
 

@@ -63,6 +63,8 @@ export interface Platform {
   readonly wakeUps?: WakeUps | undefined;
   /** Returns the archive of the option `backup`. It makes no request before the first call. */
   readonly openArchive: typeof openArchive;
+  /** The most that the logs of all shards keep for the archive (rule B2). Default: 256 MiB. */
+  readonly archiveKeptBytesMax?: number | undefined;
   /** Returns the logs of the store that has `replica` as its first shard. */
   logs(replica: number | undefined): NativeLogs;
   /** Returns the state machine of a native replica. */

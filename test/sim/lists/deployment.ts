@@ -30,6 +30,8 @@ export class Deployment {
   readonly lineage: Lineage;
   /** Called after a vote, a win or a founding, when a fault is most likely to matter. */
   onRare: (peer: Peer) => void = () => {};
+  /** If it is set, it checks and handles each fault of a store. */
+  onFault: ((peer: Peer, failure: Failure) => void) | undefined;
   readonly #world: World;
   readonly #specs = new Map<Peer, Spec>();
   /** Of the running processes that listen. */
@@ -160,6 +162,8 @@ export class Deployment {
 
   /** Handles the fault of a store. If the process had to be faulted, its application exits, and this returns true. */
   faulted(peer: Peer, failure: Failure): boolean {
+    this.onFault?.(peer, failure);
+    if (this.onFault !== undefined) return true;
     if (!this.lineage.expects(peer, failure)) return false;
     this.#world.trace(() => `${peer.id} is faulted: ${failure.code}`);
     const { process } = peer;

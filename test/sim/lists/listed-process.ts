@@ -68,10 +68,14 @@ export class ListedProcess {
   /** Resolves to true when the store is open. Resolves to false if it closes before, or if its cluster has ended. */
   async open(): Promise<boolean> {
     await this.sockets.start();
+    this.#process.worker.backups.start();
     const { founding } = this.membership;
     if (founding === undefined) this.sockets.foundAfter(FOUND_AFTER_MS);
     else this.#begin(founding);
-    const hasJoined = this.#ready().then((isReady) => isReady && joined(this.#lifeCycle).then(() => true));
+    const hasJoined = this.#ready().then((isReady) => {
+      if (isReady) this.#identity?.caughtUp();
+      return isReady && joined(this.#lifeCycle).then(() => true);
+    });
     this.isOpen = await Promise.race([hasJoined, this.#process.closing.then(() => false)]);
     return this.isOpen;
   }
@@ -85,7 +89,9 @@ export class ListedProcess {
     if (!this.membership.hasRecord || this.#settings.role === 'replica') return undefined;
     const isolatedMs = this.#world.swarm.timers.electionTimeoutMs;
     const { closeTimeoutMs: timeoutMs = TIMEOUT_MS } = this.#deployment.swarm;
-    return leave(this.#lifeCycle, { id, runId, isDurable }, { timeoutMs, isolatedMs });
+    const unsafe = await leave(this.#lifeCycle, { id, runId, isDurable }, { timeoutMs, isolatedMs });
+    await this.#process.worker.backups.flush(timeoutMs);
+    return unsafe;
   }
 
   #sleep(ms: number): Promise<void> {
@@ -163,18 +169,21 @@ export class ListedProcess {
 
   /** Returns a founding record that follows from the seed. */
   #found(members: readonly Member[], version: number): FoundingRecord {
-    const { random, swarm } = this.#world;
+    const { random, swarm, archive } = this.#world;
     const { shards, timers } = swarm;
     const clusterId = random.hex32();
-    this.#world.checked(() => this.#deployment.lineage.founds(this.#peer, clusterId));
+    if (archive === undefined)
+      this.#world.checked(() => this.#deployment.lineage.founds(this.#peer, clusterId));
     this.#deployment.onRare(this.#peer);
-    return {
+    const founding = this.#process.worker.backups.completeFounding({
       ...foundingOf(members, { shards, timers, limits: {}, version, isDurable: this.#peer.hasDirectory }),
       clusterId,
       logId: clusterId,
       hashSecret: random.hex32(),
       foundedAtMs: Math.floor(this.#process.clock.wall()),
-    };
+    });
+    this.#world.checked(() => archive?.founds(this.#peer, founding));
+    return founding;
   }
 
   #owner(): SocketsOwner {
@@ -209,7 +218,7 @@ export class ListedProcess {
   #watched(shard: number): RollCallShard | undefined {
     const real = this.#process.worker.rollCallShard(shard);
     if (real === undefined) return undefined;
-    const { lineage } = this.#deployment;
+    const lineage = this.#world.archive ?? this.#deployment.lineage;
     return {
       ...real,
       vote: (term) => {

@@ -1,7 +1,7 @@
 /** The flavours in which processes start without a founding record, and find each other by a list of peers. */
 import { TIMERS } from '../../../src/raft/limits.js';
 import type { Random } from '../random.js';
-import type { Swarm } from '../swarm.js';
+import type { Flavour, Swarm } from '../swarm.js';
 import { ROLLOUTS } from './rollouts.js';
 import type { Play } from './script.js';
 import { TROUBLES, type Trouble } from './troubles.js';
@@ -41,7 +41,8 @@ export interface ListSwarm {
 /** Short timers, because a roll call waits for ten election timeouts. */
 export const QUICK = { heartbeatMs: 40, leaseMs: 120, electionTimeoutMs: 150, stepDownMs: 200, drift: 0.1 };
 
-function platform(random: Random, excluded: readonly Trouble[]): ListSwarm {
+/** Draws a deployment in which the `excluded` troubles never occur. */
+export function platform(random: Random, excluded: readonly Trouble[]): ListSwarm {
   const voters = random.pick([1, 2, 3, 3, 3, 3, 5]);
   const drawn = TROUBLES.map((kind) => [
     kind,
@@ -71,7 +72,7 @@ function platform(random: Random, excluded: readonly Trouble[]): ListSwarm {
 }
 
 /** Connections are TCP here: the reports and the roll call rely on their order, and lose frames only when they close. */
-function cluster(random: Random, lists: ListSwarm): Partial<Swarm> {
+export function cluster(random: Random, lists: ListSwarm): Partial<Swarm> {
   return {
     lists,
     peers: 0,
@@ -131,7 +132,14 @@ export const LIST_FLAVOURS = {
 } as const;
 
 /** Returns the flavour that a seed has in a search without a given flavour. Each eighth seed has one with a list. */
-export function listFlavourOf(seed: number): keyof typeof LIST_FLAVOURS | undefined {
-  const all = ['fixedList', 'discovery', 'rollouts', 'discovery', 'discoveredDirectories'] as const;
+export function listFlavourOf(seed: number): Flavour | undefined {
+  const all = [
+    'fixedList',
+    'discovery',
+    'rollouts',
+    'discovery',
+    'discoveredDirectories',
+    'archive',
+  ] as const;
   return seed % 8 === 7 ? all[Math.floor(seed / 8) % all.length] : undefined;
 }

@@ -1,5 +1,6 @@
 /** The random faults of a deployment. The platform replaces each process that ends. */
 import { limits } from '../../../src/limits.js';
+import type { Death } from '../disk.js';
 import type { Peer } from '../peer.js';
 import type { World } from '../world.js';
 import type { Deployment } from './deployment.js';
@@ -35,15 +36,15 @@ export class Troubles {
   readonly #deployment: Deployment;
 
   readonly #acts: Readonly<Record<Trouble, (peer: Peer) => void>> = {
-    crash: (peer) => this.#crash(peer),
-    crashTwo: () => this.#crash(...this.#voters.slice(0, 2)),
-    crashVoters: () => this.#crash(...this.#voters),
-    crashAll: () => this.#crash(...this.#deployment.listed),
+    crash: (peer) => this.crash([peer]),
+    crashTwo: () => this.crash(this.#voters.slice(0, 2)),
+    crashVoters: () => this.crash(this.#voters),
+    crashAll: () => this.crash(this.#deployment.listed),
     crashAhead: (survivor) => this.#crashAhead(survivor),
-    close: (peer) => this.#close(peer, true),
+    close: (peer) => this.close(peer, true),
     closeAndCrash: (peer) => {
-      this.#close(peer, true);
-      this.#soon(30, () => this.#crash(...this.#voters.slice(0, 1)));
+      this.close(peer, true);
+      this.#soon(30, () => this.crash(this.#voters.slice(0, 1)));
     },
     pause: (peer) => this.#pause(peer),
     isolate: (peer) => this.#deployment.isolate(peer),
@@ -62,11 +63,11 @@ export class Troubles {
     },
     shrink: (peer) => {
       const staying = this.#deployment.listed.filter(({ process }) => !process?.isClosing);
-      if (staying.length > this.#deployment.swarm.voters && staying.includes(peer)) this.#close(peer, false);
+      if (staying.length > this.#deployment.swarm.voters && staying.includes(peer)) this.close(peer, false);
     },
     destroy: (peer) => {
       if (!this.#mayAdd || !this.#world.isSettled || !this.#world.canLose(peer) || this.missing > 0) return;
-      this.#crash(peer);
+      this.crash([peer]);
       peer.isGone = true;
     },
   };
@@ -85,11 +86,7 @@ export class Troubles {
     const { random, swarm } = this.#world;
     const { weights } = this.#deployment.swarm;
     this.#soon(swarm.faultEveryMs, () => {
-      let left = random.next() * TROUBLES.reduce((sum, kind) => sum + (weights[kind] ?? 0), 0);
-      const kind = TROUBLES.find((one) => {
-        left -= weights[one] ?? 0;
-        return left < 0;
-      });
+      const kind = random.weighted(TROUBLES, weights);
       const peer = (random.chance(0.3) ? this.#world.leader(0) : undefined) ?? this.#anyOrder[0];
       this.#world.trace(() => `fault ${kind} at ${peer?.id}`);
       if (kind !== undefined && peer !== undefined) this.#acts[kind](peer);
@@ -130,11 +127,12 @@ export class Troubles {
     });
   }
 
-  #crash(...peers: Peer[]): void {
+  /** Ends those of `peers` that run, and replaces them. Without `death`, each one has its own. */
+  crash(peers: readonly Peer[], death?: Death): void {
     for (const peer of peers.filter(({ isAlive }) => isAlive)) {
       // A process that closes is replaced already.
       const isClosing = peer.process?.isClosing;
-      this.#deployment.crash(peer, this.#world.random.pick(['kill', 'powerFailure'] as const));
+      this.#deployment.crash(peer, death ?? this.#world.random.pick(['kill', 'powerFailure'] as const));
       if (!isClosing) this.#replace(peer);
     }
   }
@@ -145,10 +143,11 @@ export class Troubles {
     const others = this.#voters.filter((peer) => peer !== survivor);
     const ms = random.between(0, limits.linkSilenceMs);
     for (const { id } of others) network.stall(id, survivor.id, ms);
-    this.#soon(300, () => this.#crash(...others));
+    this.#soon(300, () => this.crash(others));
   }
 
-  #close(peer: Peer, isReplaced: boolean): void {
+  /** Closes a process in an orderly way. */
+  close(peer: Peer, isReplaced: boolean): void {
     const { process } = peer;
     if (process === undefined || process.isClosing) return;
     process.enter('io', () => {

@@ -1,0 +1,21 @@
+import { describe, expect, it } from 'vitest';
+import { repetitions } from '../../support/effort.js';
+import { runSchedule } from '../schedule.js';
+import { explain, UNTIMED } from '../search.js';
+
+const flavour = 'archive';
+
+describe('simulated clusters with an archive', UNTIMED, () => {
+  it('restore only histories that have existed', async () => {
+    for (let seed = 1; seed <= repetitions(2, 40); seed++) {
+      const report = await runSchedule(seed, { flavour });
+      expect(explain(report.failure && report, flavour)).toBe('nothing');
+      expect(report.restores).toBeGreaterThan(0);
+    }
+  });
+
+  it('repeat exactly with the same seed', async () => {
+    const run = () => runSchedule(1, { flavour, faultsMsMax: 2_000 });
+    expect(await run()).toEqual(await run());
+  });
+});

@@ -1,0 +1,185 @@
+/** Looks into the archive after each change, and checks what a restore would give at that moment (rules B3, B6 and B9). */
+import { Archive } from '../../../src/archive/archive.js';
+import { isBase, ShardHistory } from '../../../src/archive/history.js';
+import {
+  compareMarks,
+  folders,
+  type LogObject,
+  logsIn,
+  NO_ENTRY,
+  newestMark,
+  type OwnerStatus,
+  partsOf,
+  type Timeline,
+} from '../../../src/archive/layout.js';
+import type { Objects, StoredStatus } from '../../../src/archive/objects.js';
+import type { CheckedBackupOptions } from '../../../src/archive/options.js';
+import { newestState } from '../../../src/archive/restore-plan.js';
+import { entriesOf } from '../../../src/cluster/backup/replay.js';
+import type { RestorePoint } from '../../../src/log/archive-origin.js';
+import type { FoundingRecord } from '../../../src/log/identity.js';
+import type { SnapshotMark } from '../../../src/raft/types.js';
+import { check } from '../checkers/violation.js';
+import type { World } from '../world.js';
+import type { Bucket } from './bucket.js';
+import { Histories, textOf } from './histories.js';
+
+/** The clock of the storage has whole seconds, so the retention can end this much earlier. */
+const CLOCK_STEP_MS = 1_000;
+
+/** The present timeline at one moment. */
+export interface Finding {
+  readonly atMs: number;
+  readonly timeline: Timeline;
+  readonly status: StoredStatus | undefined;
+  /** By shard: the newest state. Undefined while a timeline lacks its first snapshot. */
+  readonly tips: readonly (RestorePoint | undefined)[];
+  /** B6: whether a founding has to be refused, because committed writes have not arrived. */
+  readonly isShort: boolean;
+}
+
+/** What the checkers know of the archive, and of the clusters that write to it. */
+export class Audit {
+  /** One for each change of the archive, the newest last. */
+  readonly findings: Finding[] = [];
+  readonly #world: World;
+  readonly #bucket: Bucket;
+  readonly #options: CheckedBackupOptions;
+  /** By cluster id and shard. */
+  readonly #histories = new Map<string, readonly Histories[]>();
+  readonly #timelines = new Map<number, Timeline>();
+  /** The states that have been the newest one of their shard, and since when. */
+  #retained: { readonly atMs: number; readonly shard: number; readonly point: RestorePoint }[] = [];
+
+  constructor(world: World, bucket: Bucket, options: CheckedBackupOptions) {
+    this.#world = world;
+    this.#bucket = bucket;
+    this.#options = options;
+  }
+
+  /** Undefined while the archive is empty. */
+  get newest(): Finding | undefined {
+    return this.findings.at(-1);
+  }
+
+  /** Returns the objects of the archive, which must have its id already. */
+  open(): Promise<Objects> {
+    return new Archive(this.#bucket.direct, this.#options).open();
+  }
+
+  historiesOf(clusterId: string | undefined, shard: number): Histories {
+    const histories = this.#histories.get(clusterId ?? '')?.[shard];
+    if (histories === undefined) throw new RangeError(`no shard ${shard} of cluster ${clusterId}`);
+    return histories;
+  }
+
+  /** Returns the cluster that has begun a timeline. */
+  ownerOf(timeline: number): string | undefined {
+    return this.#timelines.get(timeline)?.owner?.clusterId;
+  }
+
+  /** A cluster is founded. Its shards have to begin with the states that its record names. */
+  founded(founding: FoundingRecord): void {
+    const histories = Array.from({ length: founding.shards }, (_, shard) => {
+      const point = founding.origin?.restored?.points[shard];
+      return new Histories(founding, shard, point && this.#digestAt(shard, point));
+    });
+    this.#histories.set(founding.clusterId, histories);
+  }
+
+  /** A rewound timeline has no owner, and no other state than its start. */
+  #digestAt(shard: number, { timeline, end }: RestorePoint): string {
+    const { owner, start } = this.#timelines.get(timeline) as Timeline;
+    const parent = owner === undefined && typeof start !== 'string' ? start.points[shard] : undefined;
+    return parent ? this.#digestAt(shard, parent) : this.historiesOf(owner?.clusterId, shard).digestAt(end);
+  }
+
+  /** A process of the cluster `clusterId` has stored an object. */
+  async stored(name: string, clusterId: string | undefined): Promise<void> {
+    const [, timeline, shard, kind] = /^history\/(\d+)\/(?:shard-(\d+)\/)?(\w+)\//.exec(name) ?? [];
+    if (timeline === undefined && !name.startsWith(folders.timelines)) return;
+    const isOwn = timeline === undefined || this.ownerOf(Number(timeline)) === clusterId;
+    check(isOwn, 'one owner', () => `cluster ${clusterId?.slice(0, 6)} stores ${name} for another one`);
+    const place = { timeline: Number(timeline), shard: Number(shard) };
+    const [log] = kind === 'log' ? logsIn([{ name, bytes: 0, storedAtMs: 0 }], place) : [];
+    if (log !== undefined) await this.#checkEntries(log);
+    if (kind !== 'parts') await this.#inspect();
+  }
+
+  /** B9: objects were deleted. Each state that was reached within the retention must still have all of its objects. */
+  async deleted(): Promise<void> {
+    await this.#inspect();
+    const objects = await this.open();
+    const sinceMs = this.#world.scheduler.now - this.#options.retentionMs + CLOCK_STEP_MS;
+    this.#retained = this.#retained.filter(({ atMs }) => atMs > sinceMs);
+    const histories = this.#world.truths.map((_, shard) => new ShardHistory(objects, shard));
+    for (const { shard, point } of this.#retained)
+      await this.#checkChain(histories[shard] as ShardHistory, point);
+  }
+
+  /** B3: a log object is a piece of one history. So any objects that are linked by their marks are one, too. */
+  async #checkEntries({ name, timeline, shard, from, end }: LogObject): Promise<void> {
+    const histories = this.historiesOf(this.ownerOf(timeline), shard);
+    let last = from;
+    for (const entry of entriesOf(await (await this.open()).get(name), from)) {
+      const text = () => `${name} has ${textOf(entry)} after ${textOf(last)}, which no process has applied`;
+      check(histories.follows(last, entry), 'real history', text);
+      last = entry;
+    }
+    check(compareMarks(last, end) === 0, 'real history', () => `${name} ends with ${textOf(last)}`);
+  }
+
+  async #inspect(): Promise<void> {
+    const objects = await this.open();
+    const { timeline } = (await objects.newestTimeline()) ?? {};
+    if (timeline === undefined) return;
+    this.#timelines.set(timeline.number, timeline);
+    const status = await objects.newestStatus(timeline.number);
+    const tips: (RestorePoint | undefined)[] = [];
+    for (let shard = 0; shard < timeline.shards; shard++)
+      tips.push(await this.#checkTip(new ShardHistory(objects, shard), timeline, status));
+    const isShort = tips.some(
+      (tip, shard) => tip === undefined || compareMarks(tip.end, newestMark(status?.shards[shard]?.due)) < 0,
+    );
+    const refusal = await newestState(objects, timeline, status).then(() => undefined, String);
+    check((refusal !== undefined) === isShort, 'right refusal', () => refusal ?? 'due writes are given up');
+    this.findings.push({ atMs: this.#world.scheduler.now, timeline, status, tips, isShort });
+  }
+
+  /** The newest state is complete, never goes back, and has all that the status calls archived. */
+  async #checkTip(history: ShardHistory, { number }: Timeline, status: OwnerStatus | undefined) {
+    const { shard } = history;
+    const tip = await history.tip(number);
+    const before = this.newest?.timeline.number === number ? this.newest.tips[shard] : undefined;
+    const [end, promised] = [tip?.end ?? NO_ENTRY, newestMark(before?.end, status?.shards[shard]?.archived)];
+    const text = () =>
+      `shard ${shard} of timeline ${number} ends with ${textOf(end)}, not ${textOf(promised)}`;
+    check(compareMarks(end, promised) >= 0, 'archived writes', text);
+    if (tip === undefined) return undefined;
+    await this.#checkChain(history, tip);
+    if (before === undefined || compareMarks(end, before.end) > 0)
+      this.#retained.push({ atMs: this.#world.scheduler.now, shard, point: tip });
+    return tip;
+  }
+
+  /** Follows the steps of a restore, and requires that each begins with the keys with which the previous one has ended. */
+  async #checkChain(history: ShardHistory, point: RestorePoint): Promise<void> {
+    const { shard } = history;
+    const where = `${textOf(point.end)} in shard ${shard} of timeline ${point.timeline}`;
+    const steps = (await history.stepsTo(point)) ?? [];
+    const parts = steps.flatMap((step) => (step.kind === 'snapshot' ? partsOf(step) : []));
+    const isComplete = steps.length > 0 && parts.every((name) => this.#bucket.has(name));
+    check(isComplete, 'complete archive', () => `an object is missing before ${where}`);
+    const digestAt = (timeline: number, end: SnapshotMark) =>
+      this.#digestAt(shard, { timeline, end, index: end.index });
+    let digest: string | undefined;
+    for (const step of steps) {
+      const end = step.kind === 'empty' ? NO_ENTRY : step.end;
+      const from = step.kind === 'log' ? step.from : end;
+      const fits = isBase(step) || digest === digestAt(step.timeline, from);
+      check(fits, 'real history', () => `the steps to ${where} do not fit at ${textOf(from)}`);
+      digest = digestAt(step.timeline, end);
+    }
+    check(digest === this.#digestAt(shard, point), 'real history', () => `no steps lead to ${where}`);
+  }
+}

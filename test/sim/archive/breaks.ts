@@ -1,0 +1,148 @@
+/** Deliberate defects in the uploads, the ownership, the restore and the retention. */
+import { Archive } from '../../../src/archive/archive.js';
+import { ShardHistory } from '../../../src/archive/history.js';
+import { Objects } from '../../../src/archive/objects.js';
+import { FoundingCheck } from '../../../src/cluster/backup/founding-check.js';
+import { Ownership } from '../../../src/cluster/backup/ownership.js';
+import { Restore } from '../../../src/cluster/backup/restore.js';
+import { Uploader } from '../../../src/cluster/backup/uploader.js';
+import { type Defect, replace } from '../defect.js';
+import { Random } from '../random.js';
+import type { Swarm } from '../swarm.js';
+import { type ArchiveSwarm, archive } from './swarm.js';
+
+/** Returns schedules with these disasters and hardly any other fault, which find a defect soon. */
+function narrowed(own: Partial<ArchiveSwarm>, shape: Parameters<typeof archive>[1]): Partial<Swarm> {
+  const usual = { intervalMs: 300, retentionMs: 1e9, keptBytesMax: 1e9, latencyMs: 10, sites: 1 };
+  return {
+    ...archive(new Random(1), shape),
+    archive: { ...usual, disasterEveryMs: 1_500, weights: {}, ...own },
+    shards: 1,
+    thinkMs: 50,
+    snapshotLogBytes: 1e9,
+    faultsMs: 15_000,
+    faultEveryMs: 1e9,
+    buggify: 0,
+  };
+}
+
+const SINGLE = { hasDirectories: true, processes: 1 } as const;
+const VOLATILE = { hasDirectories: false, processes: 3 } as const;
+const BLACKOUTS = narrowed({ intervalMs: 200, weights: { blackout: 1, outage: 1 } }, SINGLE);
+const LOSSES = narrowed({ disasterEveryMs: 5_000, weights: { loseSite: 1 } }, VOLATILE);
+const RIVALS = narrowed({ sites: 2, weights: { siteOutage: 1 } }, SINGLE);
+
+/** Returns an `install` with which the retention also deletes the old objects in some timelines, whoever needs them. */
+function prunesAll(isAffected: (timeline: number, owned: number) => boolean) {
+  return () =>
+    replace(Archive.prototype, 'prune', (original) => {
+      return async function (this: Archive, target, retentionMs) {
+        await original.call(this, target, retentionMs);
+        const objects = await this.open();
+        const cutoffMs = ((await objects.newestStatus(target.timeline))?.storedAtMs ?? 0) - retentionMs;
+        const old = (await objects.storage.list('history/')).filter(({ name, storedAtMs }) => {
+          const isChosen =
+            name.includes('/shard-') && isAffected(Number(name.split('/')[1]), target.timeline);
+          return isChosen && storedAtMs < cutoffMs;
+        });
+        await objects.storage.delete(old.map(({ name }) => name));
+      };
+    });
+}
+
+export const ARCHIVE_DEFECTS = {
+  'chain-continued-by-index': {
+    text: 'B3: a process continues the newest object if its log has that index, whatever the term',
+    symptom: /real history/,
+    install: () =>
+      replace(Uploader.prototype, 'contains', () => {
+        return function (this: Uploader, { index }) {
+          return index <= this.status().applied.index;
+        };
+      }),
+    swarm: BLACKOUTS,
+  },
+  'chain-with-highest-index': {
+    text: 'B3: the history is the chain that ends at the highest index',
+    symptom: /archived writes/,
+    install: () =>
+      replace(ShardHistory.prototype, 'tip', (original) => {
+        return async function (this: ShardHistory, timeline) {
+          const ends = (await this.all(timeline)).map(({ end }) => end);
+          const end = ends.sort((left, right) => left.index - right.index).at(-1);
+          return end ? { timeline, end, index: end.index } : original.call(this, timeline);
+        };
+      }),
+    swarm: BLACKOUTS,
+  },
+  'claim-without-right': {
+    text: 'B4: a cluster that has lost its archive begins the next timeline by itself',
+    symptom: /living owner/,
+    install: () =>
+      replace(Ownership.prototype, 'claimOf', (original) => {
+        return function (this: Ownership, look, founding) {
+          const isGranted = look.newest?.owner?.clusterId !== founding.clusterId;
+          return original.call(this, { ...look, isGranted }, founding);
+        };
+      }),
+    swarm: RIVALS,
+  },
+  'claim-after-new-status': {
+    text: 'B4: a restored cluster begins its timeline although the owner has stored a status since the founding',
+    symptom: /living owner/,
+    install: () =>
+      replace(Archive.prototype, 'begin', (original) => {
+        return function (this: Archive, archiveId, timeline) {
+          return original.call(this, archiveId, timeline);
+        };
+      }),
+    // The restore has to take long enough for the owner to return.
+    swarm: { ...RIVALS, apply: { slowChance: 1, slowMs: 20 } },
+  },
+  'no-wait-for-silence': {
+    text: 'B5: a founding takes each owner for closed',
+    symptom: /living owner/,
+    install: () =>
+      replace(Objects.prototype, 'newestStatus', (original) => {
+        return async function (this: Objects, timeline) {
+          const status = await original.call(this, timeline);
+          return status && { ...status, isClosed: true };
+        };
+      }),
+    swarm: narrowed({ sites: 2, disasterEveryMs: 4_000, weights: { loseSite: 1 } }, SINGLE),
+  },
+  'roll-call-ignores-archive': {
+    text: 'B6: a roll call continues with any log',
+    symptom: /never back/,
+    install: () => replace(FoundingCheck.prototype, 'mayContinue', () => () => true),
+    swarm: narrowed({ disasterEveryMs: 6_000, weights: { strand: 1 } }, VOLATILE),
+  },
+  'restore-without-fence': {
+    text: 'B7: the processes of a restored cluster do not enter a new generation',
+    symptom: /no log entry has a higher term than the stored term/,
+    install: () => replace(Restore.prototype, 'fence', () => async (stored) => stored),
+    swarm: LOSSES,
+  },
+  'empty-start': {
+    text: 'B7: the founders open their shards without loading the archive',
+    symptom: /restored state/,
+    install: () =>
+      replace(Restore.prototype, 'prepare', () => async (empty) => ({
+        stored: empty.stored,
+        state: undefined,
+      })),
+    swarm: LOSSES,
+  },
+  'retention-ignores-chain': {
+    text: 'B9: the retention deletes each old object',
+    symptom: /complete archive/,
+    install: prunesAll(() => true),
+    swarm: narrowed({ retentionMs: 1_500, weights: { outage: 1 } }, SINGLE),
+  },
+  'retention-ignores-parents': {
+    text: 'B9: the retention deletes each old object of the earlier timelines',
+    symptom: /complete archive/,
+    install: prunesAll((timeline, owned) => timeline < owned),
+    swarm: narrowed({ retentionMs: 3_000, disasterEveryMs: 5_000, weights: { loseSite: 1 } }, SINGLE),
+  },
+} as const satisfies Readonly<Record<string, Defect>>;

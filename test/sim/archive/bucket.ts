@@ -1,0 +1,145 @@
+/** The storage of an archive in virtual time, with its outages. */
+import type { ObjectStorage, StoredObject } from '../../../src/archive/storage/storage.js';
+import { HoldfastError } from '../../../src/errors.js';
+import type { Peer } from '../peer.js';
+import type { Process } from '../process.js';
+import type { World } from '../world.js';
+
+/** The clock of the storage at the start of a schedule. It differs from those of the hosts, and has whole seconds. */
+const CLOCK_MS = 1_600_000_000_400;
+/** The longest time that a slow request takes, and by which a failed one can take effect late. */
+const LATE_MS = 5_000;
+
+/** What becomes of a request. With `lostReply` and `late`, its caller gets an error although it takes effect. */
+type Fate = 'served' | 'slow' | 'refused' | 'lostReply' | 'late';
+
+/** For each kind of outage, the fates from which each request draws one. */
+export const OUTAGES = {
+  away: ['refused'],
+  flaky: ['served', 'served', 'served', 'served', 'served', 'refused', 'lostReply', 'late'],
+  slow: ['served', 'served', 'served', 'slow'],
+  /** Only the objects of the shards are affected, so the statuses still arrive. */
+  full: ['refused', 'late'],
+} as const satisfies Record<string, readonly Fate[]>;
+
+/** A time in which the requests of some processes go wrong. */
+export interface Outage {
+  readonly kind: keyof typeof OUTAGES;
+  readonly affects: (peer: Peer) => boolean;
+  readonly untilMs: number;
+}
+
+/** What a {@link Bucket} reports to the checkers. */
+export interface BucketObserver {
+  /** A new object exists. `clusterId` is that of the process which has sent it. */
+  stored(name: string, clusterId: string | undefined): void;
+  deleted(): void;
+  /** A request of this peer goes wrong, and its caller waits until `untilMs`. */
+  disturbed(peer: Peer, untilMs: number): void;
+}
+
+/** The objects of the archive that all clusters of a schedule share. */
+export class Bucket {
+  readonly #world: World;
+  readonly #latencyMs: number;
+  readonly #observer: BucketObserver;
+  readonly #objects = new Map<string, StoredObject & { readonly content: Buffer }>();
+  #outages: Outage[] = [];
+
+  /** Takes no time and never fails, so that a checker sees one state of the archive in all of its requests. */
+  readonly direct: ObjectStorage = {
+    put: async (name, bytes) => this.#put(name, bytes, undefined),
+    get: async (name) => this.#objects.get(name)?.content,
+    list: async (folder, after) => this.#list(folder, after),
+    delete: async (names) => this.#delete(names),
+    close: () => {},
+  };
+
+  constructor(world: World, latencyMs: number, observer: BucketObserver) {
+    this.#world = world;
+    this.#latencyMs = latencyMs;
+    this.#observer = observer;
+  }
+
+  has(name: string): boolean {
+    return this.#objects.has(name);
+  }
+
+  /** Adds an outage. All of them end when the world is calm. */
+  disturb(outage: Outage): void {
+    const { now } = this.#world.scheduler;
+    this.#outages = [outage, ...this.#outages.filter(({ untilMs }) => untilMs > now)];
+  }
+
+  /** Returns the storage as one process reaches it. A request that has left also arrives after the end of that process. */
+  connect(peer: Peer, process: Process): ObjectStorage {
+    let isClosed = false;
+    const request = <T>(action: string, effect: () => T): Promise<T> =>
+      isClosed
+        ? Promise.reject(new HoldfastError('CLOSED', 'the archive is closed'))
+        : this.#request(peer, process, action, effect);
+    return {
+      put: (name, bytes) => {
+        const clusterId = process.network.founding?.clusterId;
+        return request(`put ${name}`, () => this.#put(name, bytes, clusterId));
+      },
+      get: (name) => request(`get ${name}`, () => this.#objects.get(name)?.content),
+      list: (folder, after) => request(`list ${folder}`, () => this.#list(folder, after)),
+      delete: (names) => request(`delete ${names.join(' ')}`, () => this.#delete(names)),
+      close: () => {
+        isClosed = true;
+      },
+    };
+  }
+
+  #request<T>(peer: Peer, process: Process, action: string, effect: () => T): Promise<T> {
+    const { random, scheduler } = this.#world;
+    const fate = this.#fateOf(peer, action);
+    const delayMs = (isLong: boolean) => random.between(0, isLong ? LATE_MS : this.#latencyMs);
+    const arrivalMs = delayMs(fate === 'late' || (fate === 'slow' && random.chance(0.5)));
+    const replyMs = fate === 'late' ? delayMs(false) : arrivalMs + delayMs(fate === 'slow');
+    if (fate !== 'served') this.#observer.disturbed(peer, scheduler.now + replyMs);
+    let result: T;
+    if (fate !== 'refused')
+      scheduler.after(arrivalMs, () => {
+        this.#world.trace(() => `archive <- ${peer.id}: ${action.replaceAll(/\b0+(?=\d)/g, '')} (${fate})`);
+        result = effect();
+      });
+    return new Promise((resolve, reject) => {
+      process.after(replyMs, 'io', () => {
+        if (fate === 'served' || fate === 'slow') resolve(result);
+        else reject(new HoldfastError('IO', `cannot ${action}: the simulated archive is away`));
+      });
+    });
+  }
+
+  #fateOf(peer: Peer, action: string): Fate {
+    const { random, scheduler, isCalm } = this.#world;
+    const isData = action.startsWith('put') && action.includes('/shard-');
+    const outage = this.#outages.find(
+      ({ kind, affects, untilMs }) => scheduler.now < untilMs && affects(peer) && (kind !== 'full' || isData),
+    );
+    return isCalm || outage === undefined ? 'served' : random.pick<Fate>(OUTAGES[outage.kind]);
+  }
+
+  #put(name: string, bytes: Uint8Array, clusterId: string | undefined): boolean {
+    const existing = this.#objects.get(name);
+    if (existing !== undefined) return existing.content.equals(bytes);
+    const storedAtMs = Math.floor((CLOCK_MS + this.#world.scheduler.now) / 1_000) * 1_000;
+    this.#objects.set(name, { name, bytes: bytes.length, storedAtMs, content: Buffer.from(bytes) });
+    this.#observer.stored(name, clusterId);
+    return true;
+  }
+
+  #list(folder: string, after = ''): StoredObject[] {
+    const found: StoredObject[] = [];
+    for (const { name, bytes, storedAtMs } of this.#objects.values())
+      if (name.startsWith(folder) && name > after) found.push({ name, bytes, storedAtMs });
+    return found.sort((left, right) => (left.name < right.name ? -1 : 1));
+  }
+
+  #delete(names: readonly string[]): void {
+    for (const name of names) this.#objects.delete(name);
+    if (names.some((name) => name.includes('/shard-'))) this.#observer.deleted();
+  }
+}

@@ -1,0 +1,159 @@
+/** What happens to whole sites and to the archive, and what their operator does about it. */
+import { Timelines } from '../../../src/archive/timelines.js';
+import type { Failure } from '../../../src/cluster/protocol.js';
+import { check } from '../checkers/violation.js';
+import type { Deployment } from '../lists/deployment.js';
+import type { Troubles } from '../lists/troubles.js';
+import type { Peer } from '../peer.js';
+import type { World } from '../world.js';
+import { OUTAGES, type Outage } from './bucket.js';
+import type { ArchiveWatch } from './watch.js';
+
+/** The slots of the fixed list of the second site begin after this number. */
+const SLOTS_PER_SITE = 10;
+
+export const DISASTERS = [
+  'outage',
+  'siteOutage',
+  'processOutage',
+  'blackout',
+  'loseSite',
+  'closeSite',
+  'strand',
+] as const;
+export type Disaster = (typeof DISASTERS)[number];
+
+/** The faults that only matter with an archive. `Troubles` replaces the processes that they end. */
+export class Disasters {
+  readonly #world: World;
+  readonly #deployment: Deployment;
+  readonly #watch: ArchiveWatch;
+  readonly #troubles: Troubles;
+  /** The sites in which a directory was replaced since their last loss. */
+  readonly #repaired = new Set<number>();
+
+  readonly #acts: Readonly<Record<Disaster, (peer: Peer) => void>> = {
+    outage: () => this.#disturb(() => true),
+    siteOutage: (peer) => this.#disturb((other) => this.siteOf(other) === this.siteOf(peer)),
+    processOutage: (peer) => this.#disturb((other) => other === peer),
+    blackout: (peer) => this.#troubles.crash(this.#runningWith(peer), 'powerFailure'),
+    loseSite: (peer) => this.lose(this.siteOf(peer)),
+    closeSite: (peer) => {
+      for (const other of this.#runningWith(peer)) this.#troubles.close(other, true);
+    },
+    strand: (peer) => this.#strand(peer),
+  };
+
+  constructor(world: World, deployment: Deployment, watch: ArchiveWatch, troubles: Troubles) {
+    this.#world = world;
+    this.#deployment = deployment;
+    this.#watch = watch;
+    this.#troubles = troubles;
+    deployment.onFault = (peer, failure) => this.#faulted(peer, failure);
+  }
+
+  /** Starts the processes of a site. */
+  deploy(site: number): Peer[] {
+    const { processes } = this.#deployment.swarm;
+    const slots = Array.from({ length: processes }, (_, at) => site * SLOTS_PER_SITE + at + 1);
+    return slots.map((slot) => this.#deployment.add({ slot, slots }));
+  }
+
+  siteOf(peer: Peer): number {
+    return Math.floor((this.#deployment.specOf(peer).slot ?? 0) / SLOTS_PER_SITE);
+  }
+
+  /** Causes disasters until the world is calm. */
+  start(): void {
+    const { random, scheduler } = this.#world;
+    const { disasterEveryMs, weights } = this.#watch.swarm;
+    scheduler.after(random.around(disasterEveryMs), () => {
+      if (this.#world.isCalm) return;
+      const kind = random.weighted(DISASTERS, weights);
+      const [peer] = random.shuffle(this.#deployment.running);
+      this.#world.trace(() => `disaster ${kind} at ${peer?.id}`);
+      if (kind !== undefined && peer !== undefined) this.#acts[kind](peer);
+      this.start();
+    });
+  }
+
+  /** All processes and directories of a site are lost, and the platform starts the same program again. */
+  lose(site: number): void {
+    const peers = this.#world.peers.filter((peer) => this.siteOf(peer) === site);
+    this.#world.trace(() => `site ${site} is lost`);
+    this.#troubles.crash(peers, 'kill');
+    for (const peer of peers) peer.isGone = true;
+    this.#repaired.delete(site);
+  }
+
+  /** `holdfast backups take-over`. */
+  async grant(clusterId: string): Promise<void> {
+    await (await Timelines.read(await this.#watch.audit.open())).grant(clusterId);
+  }
+
+  #runningWith(peer: Peer): Peer[] {
+    return this.#deployment.running.filter((other) => this.siteOf(other) === this.siteOf(peer));
+  }
+
+  #disturb(affects: Outage['affects']): void {
+    const { random, scheduler } = this.#world;
+    const kind = random.pick(['away', ...Object.keys(OUTAGES)] as Outage['kind'][]);
+    const ms = random.between(0, random.pick([1_000, 4_000, 10_000]));
+    this.#world.trace(() => `the archive is ${kind} for ${Math.round(ms)} ms`);
+    this.#watch.bucket.disturb({ kind, affects, untilMs: scheduler.now + ms });
+  }
+
+  /** B6: the others continue without `survivor` for a while, and then die. */
+  #strand(survivor: Peer): void {
+    const { random, scheduler } = this.#world;
+    this.#deployment.isolate(survivor);
+    scheduler.after(random.pick([500, 3_000, 9_000]), () => {
+      if (this.#world.isCalm) return;
+      const others = this.#runningWith(survivor).filter((peer) => peer !== survivor);
+      this.#troubles.crash(others, 'kill');
+      this.#deployment.heal();
+    });
+  }
+
+  /** The application exits after a fault, and the operator follows the advice of the error. Any other fault is a violation. */
+  #faulted(peer: Peer, { code, message }: Failure): void {
+    const { process } = peer;
+    const site = this.siteOf(peer);
+    this.#world.trace(() => `${peer.id} is faulted: ${code}: ${message}`);
+    const isOutdated = /has newer writes than any surviving process|has just taken/.test(message);
+    const isRefused = /backups rewind/.test(message) && process?.network.founding === undefined;
+    const isOvertaken = /cannot be restored/.test(message) && this.#isOvertaken(peer);
+    const isExpected = code === 'LOST_STATE' || isOutdated || isRefused || isOvertaken;
+    check(isExpected, 'no fault', () => `${peer.id}: ${code}: ${message}`);
+    this.#world.scheduler.after(0, () => {
+      if (isRefused) this.#rewind().catch((error) => this.#world.failed(error));
+      if (process?.hasEnded) return;
+      this.#troubles.crash([peer], 'kill');
+      if (!peer.hasDirectory || process?.network.founding === undefined) return;
+      // The repair of C10 is not simulated, but an empty directory has the same effect. A second one could cost the majority.
+      peer.isGone = true;
+      if (isOvertaken || this.#repaired.has(site)) this.lose(site);
+      else this.#repaired.add(site);
+    });
+  }
+
+  /** Whether an owner has continued since the founding. It need not keep the restore point for longer than the retention. */
+  #isOvertaken({ process }: Peer): boolean {
+    const { timeline = 0, afterStatus = 0 } = process?.network.founding?.origin?.claim ?? {};
+    const { newest } = this.#watch.audit;
+    return (newest?.timeline.number ?? 0) >= timeline || (newest?.status?.number ?? 0) > afterStatus;
+  }
+
+  /** `holdfast backups rewind --latest`. */
+  async #rewind(): Promise<void> {
+    const { audit } = this.#watch;
+    const { timeline, isShort } = audit.newest ?? {};
+    if (timeline === undefined || !isShort) return;
+    this.#world.trace(() => `the operator rewinds timeline ${timeline.number}`);
+    const timelines = await Timelines.read(await audit.open());
+    const points = timelines
+      .historiesOf(timeline)
+      .map((history) => history.newestRestorable(timeline.number));
+    await timelines.rewind((await Promise.all(points)).filter((point) => point !== undefined));
+  }
+}

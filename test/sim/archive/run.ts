@@ -1,0 +1,101 @@
+/** Runs sites with one archive through their disasters. At the end all of them are lost, and have to come back. */
+import { compareMarks, newestMark } from '../../../src/archive/layout.js';
+import { decodeText } from '../../../src/cluster/app/client.js';
+import type { Argument } from '../../../src/native/addon.js';
+import { check } from '../checkers/violation.js';
+import type { Deployment } from '../lists/deployment.js';
+import { Script } from '../lists/script.js';
+import { Troubles } from '../lists/troubles.js';
+import type { Peer } from '../peer.js';
+import type { World } from '../world.js';
+import { Disasters } from './disasters.js';
+import { textOf } from './histories.js';
+import { type ArchiveWatch, clusterOf } from './watch.js';
+
+/** The list shows each lost or repeated entry in the digest. The effect of the others depends on the time of their entry. */
+const WRITES: readonly ((value: string) => Argument[])[] = [
+  (value) => ['RPUSH', 'list', value],
+  (value) => ['RPUSH', 'list', value],
+  (value) => ['SET', 'lock', value, 'NX', 'PX', 300],
+  (value) => ['XADD', 'stream', 'MAXLEN', 3, '*', 'value', value],
+];
+
+/** Requires that the archive catches up after the faults, and that a restore then has everything. */
+export async function runArchived(world: World, deployment: Deployment, watch: ArchiveWatch): Promise<void> {
+  const script = new Script(world, deployment);
+  const troubles = new Troubles(world, deployment);
+  const disasters = new Disasters(world, deployment, watch, troubles);
+  const sites = [...Array(watch.swarm.sites).keys()];
+  const first = disasters.deploy(0);
+  write(world, deployment);
+  // Most schedules should have data before the first fault. In the others, two sites race for an empty archive.
+  if (world.random.chance(0.75)) await script.opened(first);
+  for (const site of sites.slice(1)) disasters.deploy(site);
+  troubles.start();
+  disasters.start();
+  await script.wait(world.swarm.faultsMs);
+  world.trace(() => 'heal');
+  world.isCalm = true;
+  deployment.heal();
+  const unsettled = () =>
+    troubles.missing > 0 ? 'a process does not close' : unarchived(world, deployment, watch, disasters);
+  await script.require(unsettled);
+  const tips = watch.audit.newest?.tips ?? [];
+  for (const site of sites) disasters.lose(site);
+  await script.require(unsettled);
+  const { points = [] } = ownersOf(deployment, watch)[0]?.process?.network.founding?.origin?.restored ?? {};
+  for (const [shard, tip] of tips.entries()) {
+    const [end, wanted] = [newestMark(points[shard]?.end), newestMark(tip?.end)];
+    const text = () => `shard ${shard} comes back with ${textOf(end)}, not ${textOf(wanted)}`;
+    check(compareMarks(end, wanted) >= 0, 'archived writes', text);
+  }
+}
+
+/** Lets any open process write, until the world is calm. The checkers look at the entries, and not at the replies. */
+function write(world: World, deployment: Deployment): void {
+  const { random, scheduler, swarm } = world;
+  scheduler.after(random.around(swarm.thinkMs), () => {
+    if (world.isCalm) return;
+    write(world, deployment);
+    const { process } = random.shuffle(deployment.running).find((peer) => peer.process?.listed?.isOpen) ?? {};
+    const request = random.pick(WRITES)(String(Math.floor(scheduler.now)));
+    const client = process?.isClosing ? undefined : process?.clients[random.int(0, swarm.shards - 1)];
+    process?.enter('io', () => void client?.request(request, decodeText).catch(() => {}));
+  });
+}
+
+/** Returns the running processes of the cluster that owns the archive. */
+function ownersOf(deployment: Deployment, { audit }: ArchiveWatch): Peer[] {
+  const clusterId = audit.newest?.timeline.owner?.clusterId;
+  return deployment.running.filter((peer) => clusterId !== undefined && clusterOf(peer) === clusterId);
+}
+
+/**
+ * Returns what is not as it should be yet. One cluster has to own the archive and have all of its entries there. Another
+ * site waits for that one, or reports that it uploads nothing. If the owner is dead, the operator lets such a cluster take over.
+ */
+function unarchived(world: World, deployment: Deployment, watch: ArchiveWatch, disasters: Disasters) {
+  const owners = ownersOf(deployment, watch);
+  const [owner] = owners;
+  for (const peer of deployment.running) {
+    const { id, process } = peer;
+    const clusterId = clusterOf(peer);
+    if (process?.isClosing || process?.isPaused) return `${id} is closing or paused`;
+    if (clusterId === undefined && owner && disasters.siteOf(owner) !== disasters.siteOf(peer)) continue;
+    if (clusterId === undefined || !process?.listed?.isOpen) return `${id} does not open`;
+    const { problem, ageMs = Number.POSITIVE_INFINITY } = process.worker.backups.statusOf(0)?.backups ?? {};
+    if (owners.includes(peer)) {
+      // A follower adds the time since the last report of the leader.
+      if (problem !== undefined || ageMs > 2 * watch.swarm.intervalMs + 500)
+        return `${id} reports an age of ${ageMs} ms: ${problem?.message}`;
+    } else if (problem?.code !== 'ARCHIVE') return `${id} does not report that it uploads nothing`;
+    else if (owner === undefined) disasters.grant(clusterId).catch((error) => world.failed(error));
+  }
+  const { tips = [], isShort = true } = watch.audit.newest ?? {};
+  if (owner === undefined || isShort) return 'the archive has no owner, or lacks writes that are due';
+  const shard = tips.findIndex((tip, at) => {
+    const leader = owners.find((peer) => peer.host(at)?.ready && peer.host(at)?.leads);
+    return leader === undefined || leader.host(at)?.applied !== tip?.index;
+  });
+  return shard < 0 ? undefined : `shard ${shard} has no leader, or the archive does not catch up with it`;
+}

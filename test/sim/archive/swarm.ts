@@ -1,0 +1,54 @@
+/** The flavour in which clusters have the option `backup`. */
+import { cluster, platform } from '../lists/swarm.js';
+import type { Random } from '../random.js';
+import type { Swarm } from '../swarm.js';
+import { DISASTERS, type Disaster } from './disasters.js';
+
+/** What the archive of one schedule is like, and what happens to those who use it. */
+export interface ArchiveSwarm {
+  /** The options of `backup`. */
+  readonly intervalMs: number;
+  readonly retentionMs: number;
+  /** The most that the logs of a process keep for the archive. After a longer outage, the archive has a gap. */
+  readonly keptBytesMax: number;
+  /** The longest time that a request or a reply takes without an outage. */
+  readonly latencyMs: number;
+  /** The number of deployments with the same options. They share nothing but the archive. */
+  readonly sites: number;
+  /** The mean time between two disasters, and the weight of each kind. The troubles of `lists/` come on top. */
+  readonly disasterEveryMs: number;
+  readonly weights: Readonly<Partial<Record<Disaster, number>>>;
+}
+
+function drawShape(random: Random): { readonly hasDirectories: boolean; readonly processes: number } {
+  const hasDirectories = random.chance(0.5);
+  return { hasDirectories, processes: random.pick(hasDirectories ? [1, 3, 3] : [1, 2, 3, 3, 3]) };
+}
+
+/** Named processes, without directories or with `fsync: 'everysec'`, so that both kinds of lossy recovery occur. */
+export function archive(random: Random, { hasDirectories, processes } = drawShape(random)): Partial<Swarm> {
+  const drawn = platform(random, ['failDns', 'grow', 'shrink', 'destroy']);
+  const lists = { ...drawn, isFixed: true, processes, voters: processes, replicas: 0, lagMs: 0 };
+  const weights = DISASTERS.map((kind) => [kind, random.chance(0.7) ? random.next() : 0]);
+  return {
+    ...cluster(random, { ...lists, closeTimeoutMs: 3_000 }),
+    archive: {
+      intervalMs: random.pick([200, 300, 500]),
+      retentionMs: random.pick([1_500, 4_000, 4_000, 1e9]),
+      keptBytesMax: random.pick([500, 3_000, 1e9]),
+      latencyMs: random.pick([2, 10, 30]),
+      sites: random.pick([1, 1, 2]),
+      disasterEveryMs: random.pick([1_500, 3_000]),
+      weights: Object.fromEntries(weights),
+    },
+    withoutDirectory: hasDirectories ? 0 : 1,
+    ...(hasDirectories && { fsync: 'everysec' }),
+    clients: 0,
+    readers: undefined,
+    clockSpread: 0,
+    snapshotLogBytes: random.pick([1_000, 3_000, 1e9]),
+    thinkMs: random.pick([30, 100, 300]),
+    faultsMs: random.pick([10_000, 25_000]),
+    faultEveryMs: random.pick([1_500, 4_000, 10_000]),
+  };
+}

@@ -1,0 +1,209 @@
+/**
+ * Checks what the processes do with their archive, and what they say about it. It takes the place of the usual checkers,
+ * which know only one cluster with one history.
+ */
+import { Archive, type Plan } from '../../../src/archive/archive.js';
+import {
+  compareMarks,
+  names,
+  newestMark,
+  SILENT_INTERVALS,
+  type Timeline,
+} from '../../../src/archive/layout.js';
+import type { OpenArchive } from '../../../src/archive/thread.js';
+import type { HostEvent } from '../../../src/cluster/protocol.js';
+import { codeOf, messageOf } from '../../../src/kinds.js';
+import type { FoundingRecord } from '../../../src/log/identity.js';
+import type { WorkerSettings } from '../../../src/options/open.js';
+import type { Entry, SnapshotMark } from '../../../src/raft/types.js';
+import { check } from '../checkers/violation.js';
+import type { Peer } from '../peer.js';
+import type { Process } from '../process.js';
+import type { VirtualReplica } from '../replica.js';
+import type { World } from '../world.js';
+import { Audit } from './audit.js';
+import { Bucket } from './bucket.js';
+import { textOf } from './histories.js';
+import type { ArchiveSwarm } from './swarm.js';
+
+/** How often the processes are looked at. */
+const LOOK_MS = 50;
+/** A roll call may use what it has read from the archive for 5 s. The rest is the time of the requests. */
+const KNOWN_MS = 6_000;
+
+/** Returns the cluster of a running process. */
+export const clusterOf = ({ process }: Peer): string | undefined => process?.network.founding?.clusterId;
+
+/** The archive of one schedule, with its checkers. */
+export class ArchiveWatch {
+  readonly swarm: ArchiveSwarm;
+  readonly options: NonNullable<WorkerSettings['backup']>;
+  readonly bucket: Bucket;
+  readonly audit: Audit;
+  /** The number of clusters that were founded with data. */
+  restores = 0;
+  /** The number of roll calls that were won, in all shards. */
+  rollCalls = 0;
+  readonly #world: World;
+  /** By cluster id: until when one of its processes was paused, or could not reach the archive. */
+  readonly #disturbedUntilMs = new Map<string | undefined, number>();
+  /** Since when each process has been an open voter without a break. */
+  readonly #votesSinceMs = new WeakMap<Process, number>();
+  /** By `peer/shard`: the time of the last vote in a roll call, and of the last change of the role. */
+  readonly #votedAtMs = new Map<string, number>();
+  readonly #roleSinceMs = new Map<string, number>();
+
+  constructor(world: World, swarm: ArchiveSwarm) {
+    const { intervalMs, retentionMs } = swarm;
+    const failed = (error: unknown) => world.failed(error);
+    this.#world = world;
+    this.swarm = swarm;
+    const location = { to: 's3://simulated', endpoint: undefined, region: undefined };
+    this.options = { ...location, intervalMs, retentionMs, mustExist: false, readOnly: false };
+    this.bucket = new Bucket(world, swarm.latencyMs, {
+      stored: (name, clusterId) => void this.audit.stored(name, clusterId).catch(failed),
+      deleted: () => void this.audit.deleted().catch(failed),
+      disturbed: (peer, untilMs) => this.#disturbed(peer, untilMs),
+    });
+    this.audit = new Audit(world, this.bucket, this.options);
+    this.#look();
+  }
+
+  /** Returns the real `Archive` of a process. Its decisions about the owner are checked. */
+  open(peer: Peer, process: Process): OpenArchive {
+    const storage = this.bucket.connect(peer, process);
+    const calls = new Archive(storage, this.options, () => this.#world.random.hex32());
+    const [plan, begin] = [calls.plan.bind(calls), calls.begin.bind(calls)];
+    calls.plan = () => this.#checkPlan(peer, plan);
+    calls.begin = (...args) => this.#checkClaim(peer, args[1], () => begin(...args));
+    return { calls, close: async () => storage.close() };
+  }
+
+  /** B5 and B6: a founding waits for an owner that lives, and is refused only for writes that have not arrived. */
+  async #checkPlan(peer: Peer, plan: () => Promise<Plan>): Promise<Plan> {
+    const { findings } = this.audit;
+    const [seen, owner] = [Math.max(0, findings.length - 1), this.#livingOwner];
+    const result = await plan().catch((error) => {
+      const isRight = codeOf(error) !== 'ARCHIVE' || findings.slice(seen).some(({ isShort }) => isShort);
+      this.#check(isRight, 'right refusal', () => `${peer.id}: ${messageOf(error)}`);
+      throw error;
+    });
+    const isTaken = 'origin' in result && result.timeline?.number === findings[seen]?.timeline.number;
+    const text = () => `${peer.id} may found a cluster, while ${owner?.id} has the archive`;
+    this.#check(owner === undefined || owner !== this.#livingOwner || !isTaken, 'living owner', text);
+    return result;
+  }
+
+  /** B4: a cluster takes the archive only from an owner that has stayed silent since the founding, or with a grant. */
+  async #checkClaim(peer: Peer, { number }: Timeline, begin: () => Promise<void>): Promise<void> {
+    const { clusterId = '', origin } = peer.process?.network.founding ?? {};
+    const { timeline, status } = this.audit.newest ?? {};
+    const { claim } = origin ?? {};
+    const isSilent = claim?.timeline === number && (status?.number ?? 0) <= claim.afterStatus;
+    const isAllowed =
+      isSilent || timeline?.number !== number - 1 || this.bucket.has(names.grant(number, clusterId));
+    await begin();
+    const text = () => `${peer.id} takes the archive from ${status?.name}, and begins timeline ${number}`;
+    this.#check(isAllowed || this.audit.ownerOf(number) !== clusterId, 'living owner', text);
+  }
+
+  /** Returns a voter of the owner, if that cluster has been able to store statuses during the whole time of silence. */
+  get #livingOwner(): Peer | undefined {
+    const clusterId = this.audit.newest?.timeline.owner?.clusterId;
+    const sinceMs = this.#world.scheduler.now - SILENT_INTERVALS * this.swarm.intervalMs;
+    if (clusterId === undefined || (this.#disturbedUntilMs.get(clusterId) ?? 0) > sinceMs) return undefined;
+    const votedThen = ({ process }: Peer) =>
+      process && (this.#votesSinceMs.get(process) ?? sinceMs) < sinceMs;
+    return this.#world.peers.find((peer) => clusterOf(peer) === clusterId && votedThen(peer));
+  }
+
+  #disturbed(peer: Peer, untilMs: number): void {
+    const clusterId = clusterOf(peer);
+    this.#disturbedUntilMs.set(clusterId, Math.max(untilMs, this.#disturbedUntilMs.get(clusterId) ?? 0));
+  }
+
+  #look(): void {
+    const { scheduler, peers } = this.#world;
+    for (const peer of peers) {
+      const { process } = peer;
+      if (process === undefined) continue;
+      if (process.isPaused) this.#disturbed(peer, scheduler.now + LOOK_MS);
+      if (!process.listed?.isOpen || process.isClosing || !peer.votes(0)) this.#votesSinceMs.delete(process);
+      else if (!this.#votesSinceMs.has(process)) this.#votesSinceMs.set(process, scheduler.now);
+    }
+    scheduler.after(LOOK_MS, () => this.#look());
+  }
+
+  /** A process creates a founding record. */
+  founds(founder: Peer, founding: FoundingRecord): void {
+    const { clusterId, origin } = founding;
+    this.#world.trace(() => `${founder.id} founds ${clusterId.slice(0, 6)} from ${JSON.stringify(origin)}`);
+    this.audit.founded(founding);
+    if (origin?.restored !== undefined) this.restores++;
+  }
+
+  applied(peer: Peer, shard: number, entry: Entry, replica: VirtualReplica): void {
+    this.audit.historiesOf(clusterOf(peer), shard).applied(replica, entry, this.#world.scheduler.now);
+  }
+
+  restored(peer: Peer, shard: number, mark: SnapshotMark, replica: VirtualReplica): void {
+    this.audit.historiesOf(clusterOf(peer), shard).restored(replica, mark);
+  }
+
+  event(peer: Peer, event: HostEvent): void {
+    this.#world.trace(() => `${peer.id} reports ${JSON.stringify(event)}`);
+    if (event.event === 'role') this.#roleSinceMs.set(`${peer.id}/${event.shard}`, this.#world.scheduler.now);
+  }
+
+  /** A process is about to vote in a roll call. The candidate does so right after it has asked the archive. */
+  votes(voter: Peer, shard: number): void {
+    this.#votedAtMs.set(`${voter.id}/${shard}`, this.#world.scheduler.now);
+  }
+
+  /** B6: the log that has won a roll call does not end before what is due, unless the archive was away. */
+  continues(winner: Peer, shard: number): void {
+    this.rollCalls++;
+    const raft = winner.host(shard)?.raft;
+    const index = raft?.status().lastIndex ?? 0;
+    const last = { index, term: raft?.termAt(index) ?? 0 };
+    const knownAtMs = (this.#votedAtMs.get(`${winner.id}/${shard}`) ?? 0) - KNOWN_MS;
+    const { timeline, status, tips } = this.audit.findings.findLast(({ atMs }) => atMs <= knownAtMs) ?? {};
+    const clusterId = clusterOf(winner);
+    const isOwner = [timeline, this.audit.newest?.timeline].every(
+      (one) => one?.owner?.clusterId === clusterId,
+    );
+    if (!isOwner || (this.#disturbedUntilMs.get(clusterId) ?? 0) > knownAtMs) return;
+    const floor = newestMark(status?.shards[shard]?.due, index === 0 ? tips?.[shard]?.end : undefined);
+    const text = () => `${winner.id} continues shard ${shard} after ${textOf(last)}, not ${textOf(floor)}`;
+    check(compareMarks(last, floor) >= 0, 'never back', text);
+  }
+
+  /** Checks the status of a process after each of its steps, because the application can ask for it at any time. */
+  stepped(peer: Peer, process: Process): void {
+    const { timeline, tips = [] } = this.audit.newest ?? {};
+    for (const [shard, tip] of tips.entries()) {
+      const { target, archived, ageMs } = process.worker.backups.statusOf(shard)?.backup ?? {};
+      if (target === undefined || target.timeline !== timeline?.number) continue;
+      const who = `${peer.id}/${shard}`;
+      const isOwner = timeline.owner?.clusterId === clusterOf(peer);
+      this.#check(
+        isOwner,
+        'one owner',
+        () => `${who} reports timeline ${timeline.number} of another cluster`,
+      );
+      const has = (mark?: SnapshotMark) => compareMarks(newestMark(tip?.end), newestMark(mark)) >= 0;
+      this.#check(has(archived), 'archived writes', () => `${who} reports ${textOf(newestMark(archived))}`);
+      // Any other process repeats the age in a report, and cannot know for how long that has been under way.
+      const completeAtMs = this.#world.scheduler.now - (ageMs ?? Number.POSITIVE_INFINITY) - 1;
+      if (!peer.host(shard)?.leads || completeAtMs < (this.#roleSinceMs.get(who) ?? 0)) continue;
+      const promised = this.audit.historiesOf(clusterOf(peer), shard).newestAt(completeAtMs);
+      const text = () => `${who} reports ${ageMs} ms, but the archive lacks ${textOf(promised)}`;
+      this.#check(has(promised), 'age of the archive', text);
+    }
+  }
+
+  /** The code under test may catch the error, so the world has to learn of it first. */
+  #check(holds: boolean, rule: string, message: () => string): void {
+    if (!holds) this.#world.checked(() => check(holds, rule, message));
+  }
+}
