@@ -6,6 +6,7 @@
  *     from then on            Ownership        begins a timeline, and notices when another cluster has begun one
  *                             Uploads          sends entries, snapshots and statuses
  */
+import { setMaxListeners } from 'node:events';
 import { isDeepStrictEqual } from 'node:util';
 import type { CheckedBackupOptions } from '../../archive/options.js';
 import type { OpenArchive } from '../../archive/thread.js';
@@ -71,6 +72,8 @@ export class Backups {
     const { backup: options, self, role, shards: shardCount } = settings;
     const onChange = () => this.#tick();
     this.#deps = deps;
+    // During an outage, each download of a restore waits with this signal. Node would warn of a leak above ten of them.
+    setMaxListeners(0, this.#ending.signal);
     this.#peers = new BackupPeers(network);
     this.#archive = options && deps.openArchive(options);
     const archive = options && this.#archive && { calls: this.#archive.calls, to: options.to };
