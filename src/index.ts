@@ -186,6 +186,7 @@ export type { ClientTlsOptions, PeerTlsOptions, RespTlsOptions } from './options
 export type { Role, Timers } from './raft/types.js';
 export type { Consistency } from './rdb/consistency.js';
 export type { KeyFilter, LoadOptions, LoadResult, SaveOptions, SaveResult } from './rdb/index.js';
+export type { SkipUnsupported, UnsupportedKey, UnsupportedKeys } from './rdb/unsupported.js';
 export type { RespAddress } from './resp/server/endpoint.js';
 export type { SyncedCopies, WaitaofOptions } from './server-commands.js';
 export { openShared } from './shared-store.js';

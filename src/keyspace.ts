@@ -13,6 +13,7 @@ import { localSources } from './feeds/local-sources.js';
 import { type Bytes, type NativeStatistics, native } from './native/addon.js';
 import type { CollectionLimits } from './native/collection-limits.js';
 import { attachPlain, KeyspaceClock } from './native/keyspace-clock.js';
+import { trueOrFalse } from './option-checks.js';
 import {
   type ClockOptions,
   type MemoryOptions,
@@ -204,14 +205,16 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
    * see the old content until the file is loaded completely, or if loading fails. Expired keys are skipped.
    *
    * @throws TypeError at once, if the path is invalid or an option is unknown.
-   * @throws HoldfastError `CORRUPT` with the file, the reason and the offset; `IO`; `CLOSED`, also if the
+   * @throws HoldfastError `CORRUPT` with the file, the reason and the offset; `NOT_SUPPORTED` for a key that
+   * holdfast cannot store, unless `skipUnsupported` is set; `IO`; `CLOSED`, also if the
    * keyspace is closed meanwhile. An aborted `signal` rejects with its reason.
    * @example
    * await keyspace.load('dump.rdb');
    */
   load(path: string | URL, options: LoadOptions = {}): Promise<LoadResult> {
     const file = checkPath(path);
-    checkNames('load', options, ['onProgress', 'signal', 'db']);
+    checkNames('load', options, ['onProgress', 'signal', 'db', 'skipUnsupported']);
+    trueOrFalse(options.skipUnsupported ?? false, 'skipUnsupported');
     if (this.#closed) return Promise.reject(closed());
     this.#clock?.update();
     return this.#jobs.run(options, (watched) => loadFile(file, this.id, watched));

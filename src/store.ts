@@ -27,7 +27,7 @@ import { dataMetrics, type StoreMetrics } from './monitoring/metrics.js';
 import { type Bytes, native } from './native/addon.js';
 import { trackConnect } from './native/keyspace-clock.js';
 import type { TlsSource } from './net/tls-files.js';
-import { unknownName } from './option-checks.js';
+import { trueOrFalse, unknownName } from './option-checks.js';
 import type { Discovery } from './options/resp.js';
 import type { AclSetup } from './resp/acl/setup.js';
 import type { StoreServices } from './resp/client.js';
@@ -251,17 +251,18 @@ export class Store extends ServerCommands implements AsyncDisposable {
 
   /**
    * Loads an RDB file on all peers. Existing keys are replaced, other keys are kept. The file is checked
-   * first: if it is damaged or contains keys of databases above 15, nothing changes.
+   * first: if it is damaged, or contains unsupported keys or keys of databases above 15, nothing changes.
    *
    * @throws TypeError at once, if the path is invalid or an option is unknown.
    * @throws HoldfastError `CORRUPT` with the file, the reason and the offset; `ERR` for such databases;
-   * `IO`; the errors of a write.
+   * `NOT_SUPPORTED` for a key that holdfast cannot store, unless `skipUnsupported` is set; `IO`; the errors of a write.
    * @example
    * await store.load('dump.rdb');
    */
   load(path: string | URL, options: StoreLoadOptions = {}): Promise<StoreLoadResult> {
     const file = checkPath(path);
-    checkNames('load', options, ['onProgress', 'signal']);
+    checkNames('load', options, ['onProgress', 'signal', 'skipUnsupported']);
+    trueOrFalse(options.skipUnsupported ?? false, 'skipUnsupported');
     return this.#unlessClosed(() => this.#parts.load(resolve(file), options));
   }
 

@@ -13,6 +13,7 @@ import { flagsWithoutVariables, flagValuesOf, withFlags } from './flags.js';
 import { examples, type Finish } from './help.js';
 import type { MembersOptions } from './members.js';
 import { rdb } from './rdb/program.js';
+import { skipUnsupportedFlag } from './rdb/unsupported.js';
 import type { RecoverCommandOptions } from './recover.js';
 import { serve } from './serve/program.js';
 import type { StatusOptions } from './status.js';
@@ -244,6 +245,7 @@ function recover(finish: Finish): Command {
 function withBackupOptions(command: Command): Command {
   return command
     .option('--backup <file>', 'RDB file with the data of the new cluster; <dir> must be empty')
+    .addOption(skipUnsupportedFlag('with --backup: '))
     .option(
       '--peers <list>',
       'with --backup: all members of the new cluster, as a=host:port,b=host:port,...',
@@ -280,6 +282,8 @@ async function runRecover(
   if (dir === undefined) command.error('error: name a stopped peer by <dir>, or a running one by --peer');
   if (backup === undefined && (peers ?? shards ?? copies ?? limits) !== undefined)
     command.error('error: --peers, --shards, --copies and --limits need --backup');
+  if (backup === undefined && options.skipUnsupported)
+    command.error('error: --skip-unsupported needs --backup');
   if (options.emptyShards !== undefined) command.error('error: --empty-shards needs --peer');
   if ([backup, options.before, options.list].filter((given) => given !== undefined).length > 1)
     command.error('error: use only one of --backup, --before and --list');

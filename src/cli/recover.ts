@@ -13,6 +13,7 @@ import { mkdirPrivateSync } from '../private-files.js';
 import { type SurvivorArchiveFlags, survivorCheck } from './backups/survivor.js';
 import { type CredentialFlags, readCredentials } from './credentials.js';
 import { printLine } from './output.js';
+import { unsupportedLines } from './rdb/unsupported.js';
 import { entryTable, tableOf } from './table.js';
 
 /** Options of `holdfast recover`. */
@@ -20,6 +21,7 @@ export interface RecoverCommandOptions extends CredentialFlags, SurvivorArchiveF
   name?: string;
   timeoutMs: number;
   backup?: string;
+  skipUnsupported?: true;
   before?: ReadonlyMap<number, number>;
   list?: number;
   peers?: Record<string, string>;
@@ -71,7 +73,7 @@ async function ofBackup(
   backup: string,
   options: RecoverCommandOptions,
 ): Promise<string> {
-  const { peers = {}, shards = 1, limits = {}, copies } = options;
+  const { peers = {}, shards = 1, limits = {}, copies, skipUnsupported } = options;
   const members = Object.entries(peers).map(([name, address]) => ({ name, address, id: 0 }));
   const dir = join(peer.dir, RECOVERY_STAGING);
   const removeStaging = () => rmSync(dir, { recursive: true, force: true });
@@ -91,7 +93,10 @@ async function ofBackup(
     });
     printLine(`Loading ${backup}`);
     const store = await open({ name: peer.name, dir, shards, limits });
-    const { keys, moduleData } = await store.load(backup).finally(() => store.close());
+    const { keys, moduleData, unsupported } = await store
+      .load(backup, { skipUnsupported })
+      .finally(() => store.close());
+    for (const line of unsupportedLines(unsupported)) printLine(line);
     await recoverCluster({ ...peer, dir, members, copies });
     for (const name of storeFiles(dir)) renameSync(join(dir, name), join(peer.dir, name));
     syncDirectory(peer.dir);

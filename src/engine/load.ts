@@ -5,6 +5,7 @@ import { limits } from '../limits.js';
 import { native } from '../native/addon.js';
 import { checkRdb, LIBRARY_SLOT, type RequestStats, records, requests } from '../rdb/index.js';
 import { readableTwice } from '../rdb/twice.js';
+import type { SkipUnsupported, UnsupportedKeys } from '../rdb/unsupported.js';
 import { performance } from '../timers.js';
 import type { ShardId } from './router.js';
 import { shardOfSlot } from './router.js';
@@ -21,7 +22,7 @@ export interface LoadProgress {
 }
 
 /** Options of `Store.load`. */
-export interface StoreLoadOptions {
+export interface StoreLoadOptions extends SkipUnsupported {
   /** Called repeatedly and at the end. An exception ends the load. */
   onProgress?: (progress: LoadProgress) => void;
   /** Stops the load. Acknowledged keys remain. */
@@ -34,6 +35,8 @@ export interface StoreLoadResult {
   readonly keys: number;
   /** Number of records that modules of Redis keep outside of values, such as search indexes. They are skipped. */
   readonly moduleData: number;
+  /** The keys that `skipUnsupported` has left out. */
+  readonly unsupported: UnsupportedKeys;
   /** Size of the file. */
   readonly bytes: number;
   /** Duration in milliseconds. */
@@ -49,24 +52,28 @@ export async function loadKeys(
   path: string,
   shards: number,
   send: (shard: ShardId, resp: Buffer) => Promise<unknown>,
-  { onProgress, signal }: StoreLoadOptions,
+  { onProgress, signal, skipUnsupported = false }: StoreLoadOptions,
   nowMs = native.wallMs(),
 ): Promise<StoreLoadResult> {
   const startedMs = performance.now();
   const watched = signal === undefined ? {} : { signal };
   await readableTwice(path);
-  const { keys: totalKeys, lastDatabase } = await checkRdb(path, watched);
+  const { keys: totalKeys, lastDatabase, unsupported } = await checkRdb(path, watched);
   if (lastDatabase >= limits.databases) {
     const text = `${path}: it has keys in database ${lastDatabase}, and a store has 0 to 15: select one with restoreRdb()`;
     throw new HoldfastError('ERR', text);
   }
+  const reading = { ...watched, nowMs, skipUnsupported, withLibraries: true };
+  // `requests` refuses such keys at the end of the file, when the other keys would already have been sent. So it reads
+  // the file once without sending. The count alone cannot decide, because it includes keys that have expired.
+  if (unsupported.count > 0 && !skipUnsupported) for await (const _ of requests(path, reading));
   const { size: bytes } = await stat(path);
   const pending = new PendingRequests();
-  let moduleData = 0;
+  let skipped = { moduleData: 0, unsupported };
   const onRead = (_done: number, _total: number, stats: RequestStats): void => {
-    moduleData = stats.moduleData;
+    skipped = { moduleData: stats.moduleData, unsupported: stats.unsupported };
   };
-  for await (const piece of requests(path, { ...watched, nowMs, withLibraries: true, onProgress: onRead })) {
+  for await (const piece of requests(path, { ...reading, onProgress: onRead })) {
     for (const { slot, resp } of records(piece)) {
       if (slot === LIBRARY_SLOT)
         await Promise.all(Array.from({ length: shards }, (_, shard) => send(shard, resp)));
@@ -77,7 +84,7 @@ export async function loadKeys(
   }
   await pending.empty();
   onProgress?.({ keys: pending.done, totalKeys });
-  return { keys: pending.done, moduleData, bytes, durationMs: performance.now() - startedMs };
+  return { keys: pending.done, ...skipped, bytes, durationMs: performance.now() - startedMs };
 }
 
 /**

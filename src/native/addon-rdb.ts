@@ -32,15 +32,22 @@ export interface NativeRdbRequestOptions {
   /** The newest RDB version that the receiver can read. Newer values are converted. */
   version?: number;
   /**
-   * Return a record with slot 65535 for each key that cannot be sent. Its content is the key and the reason.
+   * Return a record with slot 65535 for each key that cannot be sent. Its content is the key, a code and the reason.
    */
   namesRefused?: boolean;
-  /** Whether the receiver may have the modules for module values in the file. */
-  hasModules?: boolean;
+  /** Whether the receiver is Redis or Valkey, which may support more values than holdfast. */
+  isRedis?: boolean;
+  skipUnsupported?: boolean | undefined;
   /** Whether function libraries become records with the slot `LIBRARY_SLOT`. */
   withLibraries?: boolean;
   /** Keys that have expired at this Unix time in milliseconds are skipped. Default: the wall clock. */
   nowMs?: number;
+}
+
+/** The number of keys that a keyspace cannot store, and the first ones. */
+export interface NativeRdbUnsupported {
+  count: number;
+  keys: { db: number; key: string; reason: string }[];
 }
 
 /** Numbers of processed keys. */
@@ -52,6 +59,7 @@ export interface NativeRdbRequestStats {
   refused: number;
   functions: number;
   moduleData: number;
+  unsupported: NativeRdbUnsupported;
 }
 
 /**
@@ -89,7 +97,7 @@ export interface NativeRdbJoin {
   readonly keys: number;
 }
 
-/** A tool for RDB files. Its functions throw errors with the code `CORRUPT`, `IO` or `ERR`. */
+/** A tool for RDB files. Its functions throw errors with the code `CORRUPT`, `NOT_SUPPORTED`, `IO` or `ERR`. */
 interface NativeRdbTool {
   /** The defect of the file, if a function failed because of one. */
   readonly fault: { offset: number; reason: string } | null;
@@ -132,6 +140,7 @@ export interface NativeRdbCheck extends NativeRdbReader {
     otherDatabases: number;
     lastDatabase: number;
     functions: number;
+    unsupported: NativeRdbUnsupported;
   };
 }
 
@@ -155,6 +164,7 @@ export interface NativeRdbConvertOptions {
   prefix?: Uint8Array;
   stripTtl: boolean;
   dropFunctions: boolean;
+  skipUnsupported: boolean;
 }
 
 /** Converts an RDB file to another one. */
@@ -163,6 +173,7 @@ export interface NativeRdbConvert extends NativeRdbReader {
   read(target: Uint8Array): number;
   /** Throws if the file is incomplete. Returns the last bytes of the new file. */
   finish(): Buffer;
+  readonly unsupported: NativeRdbUnsupported;
   /** Number of keys written, keys skipped, and bytes written. */
   readonly counts: number[];
 }
@@ -170,6 +181,7 @@ export interface NativeRdbConvert extends NativeRdbReader {
 /** Converts an RDB file to the facts that `rdb-tools/facts.ts` parses. */
 export interface NativeRdbFacts extends NativeRdbReader {
   take(): Buffer;
+  readonly unsupported: NativeRdbUnsupported;
   /** Throws if the file is incomplete. */
   finish(): void;
 }

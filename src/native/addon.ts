@@ -27,6 +27,7 @@ import type {
   NativeRdbPipe,
   NativeRdbRequestOptions,
   NativeRdbRequests,
+  NativeRdbUnsupported,
 } from './addon-rdb.js';
 import type { NativeReadLease } from './addon-read-lease.js';
 import type { NativeSpread } from './addon-spread.js';
@@ -275,6 +276,7 @@ export interface NativeLoaded {
   empty: number;
   otherDatabases: number;
   moduleData: number;
+  unsupported: NativeRdbUnsupported;
   /** Metadata, in the order of the file. */
   aux: [string, string][];
   /** Size of the file up to the end of its checksum. */
@@ -480,7 +482,7 @@ export interface Native
    * Starts a job that replaces the content of a keyspace by that of an RDB file, or of its database `db`. The
    * progress is in bytes.
    */
-  loadJob(keyspace: number, path: string, db?: number): NativeJob<NativeLoaded>;
+  loadJob(keyspace: number, path: string, db?: number, skipUnsupported?: boolean): NativeJob<NativeLoaded>;
   /** The same for a pipe with about `bytes` bytes. The keyspace changes only after the end of the pipe. */
   loadPipeJob(keyspace: number, pipe: NativeRdbPipe, bytes: number): NativeJob<NativeLoaded>;
   /** Starts a job that returns the same as `digest`. */
@@ -508,7 +510,7 @@ export interface Native
   RdbCheck: new (folder: string) => NativeRdbCheck;
   RdbDiff: new (folder: string) => NativeRdbDiff;
   RdbConvert: new (options: NativeRdbConvertOptions) => NativeRdbConvert;
-  RdbFacts: new (moduleBytesMax: number) => NativeRdbFacts;
+  RdbFacts: new (moduleBytesMax: number, skipUnsupported: boolean) => NativeRdbFacts;
   RdbCompose: new (options: {
     version: number;
     compress: boolean;

@@ -3,6 +3,7 @@ import type { RdbType } from '../rdb/filter.js';
 import { checkOptions, listenerOf } from '../rdb/options.js';
 import { RDB_VERSIONS } from '../rdb/save.js';
 import { openSource, pathOf, type RdbSource } from '../rdb/source.js';
+import type { SkipUnsupported, UnsupportedKeys } from '../rdb/unsupported.js';
 import { runWatched, type Watched } from '../rdb/watched.js';
 import { checkSelection } from './selection.js';
 import { openTarget, type RdbTarget } from './target.js';
@@ -12,7 +13,7 @@ import { convertFrom } from './tools.js';
 const VERSION_DEFAULT = 10;
 
 /** Options of {@link convertRdb}. */
-export interface ConvertOptions extends Watched {
+export interface ConvertOptions extends Watched, SkipUnsupported {
   /**
    * RDB version of the new file. 9: Redis 5 and later, 10: Redis 7.0, 11: Redis 7.2 and Valkey, 12: Redis
    * 7.4. Default: 10.
@@ -43,6 +44,8 @@ export interface Converted {
   keys: number;
   /** Number of keys that were not selected, and of empty collections. */
   keysLeftOut: number;
+  /** The keys that `skipUnsupported` has left out. */
+  unsupported: UnsupportedKeys;
   /** Size of the new file. */
   bytes: number;
 }
@@ -55,6 +58,7 @@ const OPTIONS = [
   'prefix',
   'stripTtl',
   'dropFunctions',
+  'skipUnsupported',
   'compress',
   'onProgress',
   'signal',
@@ -68,7 +72,8 @@ const OPTIONS = [
  * O(bytes). Holds at most one value in memory.
  *
  * @throws HoldfastError `ERR` for a key that the version cannot store (hash fields with an expiry need 12) or
- * a function library (needs 10); `CORRUPT` (a `CorruptRdbError` with `offset` and `reason`); `IO`. RangeError
+ * a function library (needs 10); `NOT_SUPPORTED` for a selected key that holdfast cannot store, except for values of
+ * modules, which are copied; `CORRUPT` (a `CorruptRdbError` with `offset` and `reason`); `IO`. RangeError
  * or TypeError for an invalid option.
  */
 export async function convertRdb(
@@ -101,6 +106,7 @@ function toolOptionsOf(options: ConvertOptions): NativeRdbConvertOptions {
     compress: options.compress ?? true,
     stripTtl: options.stripTtl ?? false,
     dropFunctions: options.dropFunctions ?? false,
+    skipUnsupported: options.skipUnsupported ?? false,
   };
 }
 

@@ -1,7 +1,6 @@
 /** Builds keys from the facts of a file. */
 
 import { HoldfastError } from '../errors.js';
-import type { RdbType } from '../rdb/filter.js';
 import { FACT, FactReader, KEY_FLAG } from './facts.js';
 import type {
   RdbBytes,
@@ -16,6 +15,7 @@ import type {
   RdbStorage,
   RdbStream,
   RdbStreamEntry,
+  RdbTyped,
 } from './shapes.js';
 
 /** What to do with a value that exceeds `valueBytesMax`. */
@@ -39,7 +39,7 @@ export interface FileFacts {
 
 /** The key that is being read. */
 interface Current<B extends RdbBytes> {
-  head: RdbKeyHead<B> & RdbStorage & { type: RdbType };
+  head: RdbKeyHead<B> & RdbStorage & { type: RdbTyped['type'] };
   /** The elements since the last part. */
   value: Collected<B>;
   bytes: number;
@@ -117,6 +117,9 @@ export class Decoder<B extends RdbBytes> {
       case FACT.end:
         this.file.checksum = CHECKSUMS[reader.u8()];
         return;
+      case FACT.unsupported:
+        this.#current = undefined;
+        return;
       case FACT.key:
         this.#current = this.#beginKey(reader);
         return;
@@ -131,7 +134,8 @@ export class Decoder<B extends RdbBytes> {
     const offset = Number(reader.count());
     const [expireAtMs, idleS] = [reader.instant(), reader.count()];
     const key = this.#options.bytesOf(reader.bytes());
-    const type = reader.text() as RdbType;
+    // An array has no facts for its elements, and `FACT.unsupported` discards it before it can be returned.
+    const type = reader.text() as RdbTyped['type'];
     const encoding = reader.text();
     const head = {
       db,

@@ -2,12 +2,11 @@
 
 import { isMap, isUint8Array } from 'node:util/types';
 import { whole } from '../option-checks.js';
-import type { RdbType } from '../rdb/filter.js';
 import { FACT, type FactWriter, KEY_FLAG } from './facts.js';
 import type { RdbCount, RdbGroup, RdbStream, RdbWritten, RdbWrittenField, RdbWrittenKey } from './shapes.js';
 
 /** An RDB type for each type of value. The native writer selects the encoding for the version. */
-const TYPE_BYTES: Readonly<Record<RdbType, number>> = {
+const TYPE_BYTES: Readonly<Record<RdbWrittenKey['type'], number>> = {
   string: 0,
   list: 1,
   set: 2,

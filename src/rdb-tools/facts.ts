@@ -24,6 +24,7 @@ export const FACT = {
   module: 17,
   endKey: 18,
   end: 19,
+  unsupported: 20,
 } as const;
 
 export const KEY_FLAG = { expiry: 1, idle: 2, freq: 4 } as const;

@@ -9,6 +9,7 @@ export type { RdbType } from '../rdb/filter.js';
 export { closePool } from '../rdb/pool.js';
 export { RDB_VERSIONS } from '../rdb/save.js';
 export type { RdbSource } from '../rdb/source.js';
+export type { SkipUnsupported, UnsupportedKey, UnsupportedKeys } from '../rdb/unsupported.js';
 export type { Watched } from '../rdb/watched.js';
 export { type Converted, type ConvertOptions, convertRdb } from './convert.js';
 export {

@@ -3,6 +3,7 @@ import { whole } from '../option-checks.js';
 import { asFailure } from '../rdb/corrupt.js';
 import { checkOptions, listenerOf } from '../rdb/options.js';
 import { type OpenSource, openFile, openSource, pathOf, type RdbSource } from '../rdb/source.js';
+import type { SkipUnsupported, UnsupportedKeys } from '../rdb/unsupported.js';
 import type { Watched } from '../rdb/watched.js';
 import { type DecodeOptions, Decoder, type Oversized } from './decode.js';
 import type { RdbBytes, RdbKey, RdbOmittedKey } from './shapes.js';
@@ -10,7 +11,7 @@ import type { RdbBytes, RdbKey, RdbOmittedKey } from './shapes.js';
 export type { Oversized } from './decode.js';
 
 /** Options of {@link readRdb}. */
-export interface ReadOptions extends Watched {
+export interface ReadOptions extends Watched, SkipUnsupported {
   /** Return strings (UTF-8, with replacement characters) instead of Buffers. Default: false. */
   strings?: boolean;
   /** Maximum size of a value in memory, including 64 bytes for each element. Default: 512 MiB. */
@@ -31,7 +32,7 @@ const VALUE_BYTES_MAX_DEFAULT = 512 * 1024 * 1024;
  * Number of bytes to parse before keys are returned. Compressed data can need much more memory than the file.
  */
 const PUSH_BYTES = 64 * 1024;
-const OPTIONS = ['strings', 'valueBytesMax', 'oversized', 'onProgress', 'signal'];
+const OPTIONS = ['strings', 'valueBytesMax', 'oversized', 'skipUnsupported', 'onProgress', 'signal'];
 
 /**
  * An RDB file that is being read. Iterate over it to get its keys, in the order of the file. The other
@@ -45,6 +46,7 @@ export class RdbReading<K> implements AsyncIterable<K> {
   #isBegun = false;
   #isComplete = false;
   #bytes = 0;
+  #unsupported: UnsupportedKeys = { count: 0, keys: [] };
   #rest: Uint8Array = new Uint8Array();
   #opened: OpenSource | undefined;
   /** The first chunk after the file. */
@@ -82,6 +84,11 @@ export class RdbReading<K> implements AsyncIterable<K> {
     return this.#decoder.file.checksum;
   }
 
+  /** The keys that `skipUnsupported` has left out. Set when the iteration ends. */
+  get unsupported(): UnsupportedKeys {
+    return this.#unsupported;
+  }
+
   /** Number of bytes of the file that were read. */
   get bytes(): number {
     return this.#bytes;
@@ -95,7 +102,8 @@ export class RdbReading<K> implements AsyncIterable<K> {
     const opened = await openSource(this.#source, this.#options.signal);
     this.#opened = opened;
     const listener = listenerOf(this.#options);
-    const tool = new native.RdbFacts(this.#options.valueBytesMax ?? VALUE_BYTES_MAX_DEFAULT);
+    const { valueBytesMax = VALUE_BYTES_MAX_DEFAULT, skipUnsupported = false } = this.#options;
+    const tool = new native.RdbFacts(valueBytesMax, skipUnsupported);
     try {
       // `for await` would close the stream at the end of the file, but `rest` needs it.
       while (!this.#isComplete) {
@@ -109,6 +117,7 @@ export class RdbReading<K> implements AsyncIterable<K> {
     } catch (error) {
       throw asFailure(error, opened.name, tool);
     } finally {
+      this.#unsupported = tool.unsupported;
       const isFile = pathOf(this.#source) !== undefined;
       if (!this.#isComplete || isFile) await opened.chunks.return();
       else this.#lookBehind(opened);
@@ -168,7 +177,8 @@ export class RdbReading<K> implements AsyncIterable<K> {
  * ```
  *
  * @throws HoldfastError `CORRUPT` (a `CorruptRdbError` with `offset` and `reason`), `TOO_LARGE` or `IO`
- * during the iteration. TypeError or RangeError for an invalid option, at once.
+ * during the iteration; `NOT_SUPPORTED` at its end, for an array or a stream that holdfast cannot store. Values of modules
+ * are returned. TypeError or RangeError for an invalid option, at once.
  */
 export function readRdb(
   source: RdbSource,

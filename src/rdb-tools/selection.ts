@@ -5,7 +5,16 @@ import { whole } from '../option-checks.js';
 import type { RdbType } from '../rdb/filter.js';
 
 /** All types, as `TYPE` returns them, and `module`. */
-export const RDB_TYPES: readonly RdbType[] = ['string', 'list', 'set', 'zset', 'hash', 'stream', 'module'];
+export const RDB_TYPES: readonly RdbType[] = [
+  'string',
+  'list',
+  'set',
+  'zset',
+  'hash',
+  'stream',
+  'array',
+  'module',
+];
 /** The highest database number. */
 const DATABASE_MAX = 2 ** 31 - 1;
 

@@ -92,7 +92,7 @@ export async function convertFrom(
     throw error;
   }
   const [keys = 0, keysLeftOut = 0, bytes = 0] = tool.counts;
-  return { keys, keysLeftOut, bytes };
+  return { keys, keysLeftOut, unsupported: tool.unsupported, bytes };
 }
 
 /** Converts a file to JSON text. */

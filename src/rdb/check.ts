@@ -4,6 +4,7 @@ import { step } from './corrupt.js';
 import { rdbWork } from './jobs.js';
 import { checkOptions, listenerOf } from './options.js';
 import { feed, type Listener, type OpenSource, openSource, pathOf, type RdbSource } from './source.js';
+import type { UnsupportedKeys } from './unsupported.js';
 import { runWatched, type Watched } from './watched.js';
 
 /** Options of {@link checkRdb}. */
@@ -28,6 +29,8 @@ export interface Checked {
   lastDatabase: number;
   /** Number of function libraries. */
   functions: number;
+  /** The keys that are intact, but that holdfast cannot store. They are included in `keys`. */
+  unsupported: UnsupportedKeys;
 }
 
 /**
@@ -37,7 +40,7 @@ export interface Checked {
  * O(bytes) with constant memory. Above a million keys, it writes 24 bytes for each key to temporary files.
  *
  * @throws HoldfastError `CORRUPT` (a `CorruptRdbError` with `offset` and `reason`) for the first defect;
- * `IO`.
+ * `NOT_SUPPORTED` for a later RDB version; `IO`.
  */
 export async function checkRdb(source: RdbSource, options: CheckOptions = {}): Promise<Checked> {
   checkOptions(options, ['tmpDir', 'onProgress', 'signal']);

@@ -23,7 +23,7 @@ export interface Faulty {
   readonly fault: { offset: number; reason: string } | null;
 }
 
-const OWN_CODES = new Set(['CORRUPT', 'CLOSED', 'FAULTED', 'ERR', 'IO', 'OOM', 'VERSION']);
+const OWN_CODES = new Set(['CORRUPT', 'NOT_SUPPORTED', 'CLOSED', 'FAULTED', 'ERR', 'IO', 'OOM', 'VERSION']);
 
 /** Returns the stable code of a native error, or `undefined` for other codes. */
 export function ownCode({ code, message }: { code?: unknown; message: string }): string | undefined {

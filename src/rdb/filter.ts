@@ -1,7 +1,7 @@
 import type { Bytes, NativeRdbFilter } from '../native/addon.js';
 
 /** Type names as `TYPE` returns them. `module` stands for all module types. */
-export type RdbType = 'string' | 'list' | 'set' | 'zset' | 'hash' | 'stream' | 'module';
+export type RdbType = 'string' | 'list' | 'set' | 'zset' | 'hash' | 'stream' | 'array' | 'module';
 
 /** Selects keys of a file. All conditions must hold. */
 export interface KeyFilter {

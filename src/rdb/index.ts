@@ -8,6 +8,7 @@ import { type KeyFilter, nativeFilter } from './filter.js';
 import { rdbWork } from './jobs.js';
 import { resultOf, translated, whenFree } from './native-jobs.js';
 import { pieces } from './pieces.js';
+import type { SkipUnsupported, UnsupportedKeys } from './unsupported.js';
 import type { Watched } from './watched.js';
 
 export { checkRdb } from './check.js';
@@ -18,7 +19,7 @@ export { type SaveOptions, type SaveResult, saveFile, saveSnapshot, takeSnapshot
 export type { Watched } from './watched.js';
 
 /** Options for loading an RDB file. */
-export interface LoadOptions extends Watched {
+export interface LoadOptions extends Watched, SkipUnsupported {
   /** Load only the keys of this database, as database 0. Default: databases 0 to 15 keep their numbers. */
   db?: number;
 }
@@ -35,6 +36,8 @@ export interface LoadResult {
   otherDatabases: number;
   /** Number of records that modules of Redis keep outside of values, such as search indexes. They are skipped. */
   moduleData: number;
+  /** The keys that `skipUnsupported` has left out. */
+  unsupported: UnsupportedKeys;
   /** Metadata of the file, in its order. */
   aux: [string, string][];
   /** Size of the file up to the end of its checksum. */
@@ -48,13 +51,13 @@ export interface LoadResult {
  * or loading is aborted, the keyspace does not change.
  *
  * @param keyspaceId - `keyspace.id`
- * @throws HoldfastError `CORRUPT` with the file, the reason and the offset; `IO`; `CLOSED`.
+ * @throws HoldfastError `CORRUPT` with the file, the reason and the offset; `NOT_SUPPORTED`; `IO`; `CLOSED`.
  */
 export function loadFile(path: string, keyspaceId: number, options: LoadOptions = {}): Promise<LoadResult> {
   const file = resolve(path);
   return whenFree(options.signal, async () => {
     const startMs = native.boottimeMs();
-    const job = translated(() => native.loadJob(keyspaceId, file, options.db));
+    const job = translated(() => native.loadJob(keyspaceId, file, options.db, options.skipUnsupported));
     const loaded = await resultOf(job, file, options);
     return { ...loaded, durationMs: native.boottimeMs() - startMs };
   });
@@ -71,7 +74,7 @@ export function digest(keyspaceId: number): Promise<string> {
 }
 
 /** Options of {@link requests}. */
-export interface RequestsOptions {
+export interface RequestsOptions extends SkipUnsupported {
   /**
    * The keys to convert. Without `db`, requests name their database, and databases above 15 are refused.
    * Default: all.
@@ -82,12 +85,12 @@ export interface RequestsOptions {
   /** The newest RDB version that the receiver can read. Newer values are converted. Default: any. */
   version?: number;
   /**
-   * Return a record with {@link REFUSED_SLOT} for each key that cannot be sent, with the key and the reason.
+   * Return a record with {@link REFUSED_SLOT} for each key that cannot be sent, with the key, a code and the reason.
    * Default: false, such a key is an error.
    */
   namesRefused?: boolean;
-  /** Whether the receiver may have the modules for module values in the file. Default: false. */
-  hasModules?: boolean;
+  /** Whether the receiver is Redis or Valkey, which may support more values than holdfast. Default: false. */
+  isRedis?: boolean;
   /** Whether function libraries become records with the slot {@link LIBRARY_SLOT}. */
   withLibraries?: boolean;
   /** Keys that have expired at this Unix time in milliseconds are skipped, so 0 skips none. Default: the wall clock. */
@@ -111,7 +114,7 @@ export const LIBRARY_SLOT = 0xfffe;
  * length (four bytes, both little endian), and the request in RESP. The checksum of the file is only verified
  * at the end.
  *
- * @throws HoldfastError `CORRUPT` with the file, the reason and the offset; `IO`.
+ * @throws HoldfastError `CORRUPT` with the file, the reason and the offset; `NOT_SUPPORTED`, at the end; `IO`.
  */
 export async function* requests(
   path: string,

@@ -22,6 +22,7 @@ const KINDS: Readonly<Record<string, 'boolean' | 'function' | 'string'>> = {
   canonical: 'boolean',
   compress: 'boolean',
   dropFunctions: 'boolean',
+  skipUnsupported: 'boolean',
   slots: 'boolean',
   stripTtl: 'boolean',
   stale: 'boolean',

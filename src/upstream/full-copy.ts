@@ -3,7 +3,7 @@
 import { shardOfSlot } from '../engine/router.js';
 import type { StreamPosition } from '../engine/upstream-status.js';
 import { HoldfastError } from '../errors.js';
-import { LIBRARY_SLOT, type RequestsOptions, records, requests } from '../rdb/index.js';
+import { LIBRARY_SLOT, type RequestStats, type RequestsOptions, records, requests } from '../rdb/index.js';
 import { readRdb } from '../rdb-tools/read.js';
 import { BATCH_BYTES, REQUEST_BYTES_MAX, type RoutedRequest, type ShardWriter } from './shards.js';
 
@@ -40,14 +40,29 @@ export async function loadCopy(
   return position;
 }
 
-/** Converts the whole file without using the requests. */
+/**
+ * Converts the whole file without using the requests. A key that holdfast cannot store is always an error. If it were
+ * skipped, the next `XADD` of the server would create the stream again without its earlier entries.
+ */
 async function verify(path: string, options: RequestsOptions): Promise<void> {
-  for await (const piece of requests(path, options)) {
+  let unsupported: RequestStats['unsupported'] | undefined;
+  const onProgress: RequestsOptions['onProgress'] = (_done, _total, stats) => {
+    unsupported = stats.unsupported;
+  };
+  // The error of `requests` would recommend `skipUnsupported`, which `follow` does not have.
+  for await (const piece of requests(path, { ...options, skipUnsupported: true, onProgress })) {
     for (const { resp } of records(piece)) {
       if (resp.length > REQUEST_BYTES_MAX)
         throw new HoldfastError('TOO_LARGE', `a key exceeds ${REQUEST_BYTES_MAX} bytes`);
     }
   }
+  const first = unsupported?.keys[0];
+  if (first === undefined) return;
+  const what = `key ${JSON.stringify(first.key)} in database ${first.db} is ${first.reason}`;
+  throw new HoldfastError(
+    'NOT_SUPPORTED',
+    `${what}, which holdfast cannot store (such keys: ${unsupported?.count})`,
+  );
 }
 
 /** A server that is a replica itself does not begin its stream with `SELECT`. The file names the database. */

@@ -85,7 +85,10 @@ test('a library that cannot be loaded refuses its file', async () => {
   using keyspace = new Keyspace();
   const path = temporary.path('library.rdb');
   await writeRdb(path, [{ key: 'k', type: 'string', value: 'v' }], { functions: ['#!lua name=l\nnot Lua'] });
-  await expect(keyspace.load(path)).rejects.toMatchObject(refusal('--drop-functions'));
+  await expect(keyspace.load(path)).rejects.toMatchObject({
+    ...refusal('--drop-functions'),
+    code: 'NOT_SUPPORTED',
+  });
   expect(keyspace.dbsize()).toBe(0);
 });
 

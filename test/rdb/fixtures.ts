@@ -43,6 +43,11 @@ export function brokenFiles(): string[] {
   return [...pathsIn('synthetic/invalid', /\.rdb$/), ...others.map((name) => join(foreign, name))];
 }
 
+/** Whether a file of {@link brokenFiles} counts as unsupported, because another server could have written it. */
+export function mayBeValid(path: string): boolean {
+  return /\/(version|version-9999|future_v19)\.rdb$/.test(path);
+}
+
 /** A file with records that only the server that wrote them can use. */
 export function enterpriseFile(): string {
   return join(foreign, 'librdb', 'redis_ent_opcode_ram_lru.rdb');

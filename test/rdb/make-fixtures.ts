@@ -41,12 +41,20 @@ const FIELD_EXPIRY = `HSET some a 1 b 2; HPEXPIREAT some ${FAR_MS} FIELDS 1 a; H
   HSET large a 1 b 2 c 3 d 4 e ${LONG}; HPEXPIREAT large ${FAR_MS} FIELDS 1 a; HPEXPIREAT large ${FAR_MS + 5} FIELDS 1 b
   HSET none a 1`;
 
+/** Two strings, and one key of each kind that holdfast cannot store. The vector set is a value of a module. */
+const UNSUPPORTED = `SET session:1 a; SET session:2 b; VADD vectors VALUES 2 1 2 element
+  XADD idempotent IDMP p i * f 1; XADD idempotent IDMP p j * f 2; XADD idempotent IDMP q 7 * f 3
+  XADD released 1-1 f v; XADD released 2-1 f w; XGROUP CREATE released g 0; XGROUP CREATE released h 0
+  XREADGROUP GROUP g ann STREAMS released >; XNACK released g FAIL IDS 1 1-1
+  ARSET array 0 short 12 1.5 ${LONG}; ARSET array 100000 far; SELECT 1; ARINSERT inserted a b`;
+
 const FILES = [
   ['redis-7.0', 'redis-server', ALL_TYPES],
   ['redis-8.8', 'redis-server-8', ALL_TYPES],
   ['valkey-9', 'valkey-server', ALL_TYPES],
   ['redis-8.8-field-expiry', 'redis-server-8', FIELD_EXPIRY],
   ['valkey-9-field-expiry', 'valkey-server', FIELD_EXPIRY],
+  ['redis-8.8-unsupported', 'redis-server-8', UNSUPPORTED],
 ] as const;
 
 /** The requests that read a value of each type. `@` stands for the key. */
@@ -112,6 +120,10 @@ for (const [name, program, commands] of FILES) {
   await client.save();
   const file = readFileSync(join(dir.path, 'dump.rdb'));
   write(`${name}.rdb`, file);
+  if (commands === UNSUPPORTED) {
+    client.disconnect();
+    continue;
+  }
   write(`replies/${name}.json`, await recordReplies(client, commands === FIELD_EXPIRY));
   let json = '';
   for await (const piece of rdbJson(file, { canonical: true })) json += piece;

@@ -15,6 +15,7 @@ import {
   enterpriseFile,
   hasForeignFixtures,
   listed,
+  mayBeValid,
   OWN_FIXTURES,
   validFiles,
 } from './fixtures.js';
@@ -86,7 +87,9 @@ describe('files of real servers', () => {
   });
 
   test.each(brokenFiles())('%s is refused', async (path) => {
-    const refused = { code: 'CORRUPT', message: expect.stringMatching(/ at offset \d+$/) };
+    const refused = mayBeValid(path)
+      ? { code: 'NOT_SUPPORTED' }
+      : { code: 'CORRUPT', message: expect.stringMatching(/ at offset \d+$/) };
     await expect(inspectOrJson(path)).rejects.toMatchObject(refused);
     await expect(inspectOrJson(path)).rejects.toThrow(basename(path));
     using keyspace = new Local();

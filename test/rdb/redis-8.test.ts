@@ -1,6 +1,6 @@
 /** The streams of Redis 8.6 and 8.8, as `DUMP` has returned them. Each has one entry. */
 import { writeFileSync } from 'node:fs';
-import { Keyspace, open } from 'holdfast';
+import { open } from 'holdfast';
 import { convertRdb, diffRdb } from 'holdfast/rdb';
 import { expect, test } from 'vitest';
 import { sealed, text } from './build.js';
@@ -13,11 +13,6 @@ const PAYLOADS = {
   '8.8': `GwEQAAAAAAAAAAEAAAAAAAAAAR0dAAAACgABAQABAQGBZgIAAQIBAAEAAYF2AgQB/wEBAQEBAAABAgFnAQEBAQAA
     AAAAAAABAAAAAAAAAAFkmHyuogEAAAEBAWNkmHyuogEAAGSYfK6iAQAAAQAAAAAAAAABAAAAAAAAAAEAAWgAAIH/
     /////////wAAAEBkQGQAAAAOADyS+dagpUga`,
-  XNACK: `GwEQAAAAAAAAAAEAAAAAAAAAAR0dAAAACgABAQABAQGBZgIAAQIBAAEAAYF2AgQB/wEBAQEBAAABAgFnAQEBAQAA
-    AAAAAAABAAAAAAAAAAEAAAAAAAAAAAEBAWNkmHyuogEAAGSYfK6iAQAAAAEAAAAAAAAAAQAAAAAAAAABAWgAAIH/
-    /////////wAAAEBkQGQAAAAOAD4CILU0FUh3`,
-  IDMP: `GwEQAAABoq58mGsAAAAAAAAAAB0dAAAACgABAQABAQGBZgIAAQIBAAEAAYF2AgQB/wGBAAABoq58mGsAgQAAAaKu
-    fJhrAAAAAQBAZEBkAQFwAcABgQAAAaKufJhrAAEADgDYNHkcZygUhw==`,
 };
 
 /** Writes a file with the version of the payload and two such streams, and returns its path. */
@@ -39,10 +34,4 @@ test.for(['8.6', '8.8'] as const)('a stream of Redis %s is loaded and converted'
   expect(await store.call('XGROUP', 'DESTROY', 't', 'h')).toBe(1);
   await convertRdb(path, older, { version: 11 });
   for await (const difference of diffRdb(path, older)) expect.unreachable(JSON.stringify(difference));
-});
-
-test.for(['XNACK', 'IDMP'] as const)('a stream that has the state of %s is refused', async (name) => {
-  using temporary = new Temporary();
-  using keyspace = new Keyspace();
-  await expect(keyspace.load(fileOf(temporary, name))).rejects.toThrow(`${name} is not supported`);
 });

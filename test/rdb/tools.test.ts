@@ -32,7 +32,7 @@ import {
   writeRdb,
 } from '../../dist/rdb-tools/index.js';
 import { file, smallFile, stringKey, text } from './build.js';
-import { brokenFiles, validFiles } from './fixtures.js';
+import { brokenFiles, mayBeValid, validFiles } from './fixtures.js';
 import { Temporary } from './temporary.js';
 
 afterAll(closePool);
@@ -104,7 +104,7 @@ describe('files of real servers', () => {
     expect(await all(diffRdb(bytes, made))).toEqual([]);
   });
 
-  test.each(brokenFiles())('%s is refused', async (path) => {
+  test.each(brokenFiles().filter((path) => !mayBeValid(path)))('%s is refused', async (path) => {
     for (const source of [path, readFileSync(path)]) {
       const refusal = await checkRdb(source).catch((error: unknown) => error);
       expect(refusal).toBeInstanceOf(CorruptRdbError);

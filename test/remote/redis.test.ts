@@ -48,6 +48,8 @@ describe('which payloads a server reads', () => {
     ['redis_version:7.2.4', 11],
     ['redis_version:7.4.0', 12],
     ['redis_version:8.2.1', 12],
+    ['redis_version:8.6.0', 13],
+    ['redis_version:8.10.0', 14],
     ['redis_version:7.2.4\r\nserver_name:valkey\r\nvalkey_version:8.1.0', 11],
     ['redis_version:7.2.4\r\nserver_name:valkey\r\nvalkey_version:9.0.0', 80],
   ])('%j: %d', (info, format) => {

@@ -277,8 +277,7 @@ impl<'a> Cursor<'a> {
 }
 
 pub fn bad_at<T>(offset: u64, reason: impl Into<String>) -> Parsed<T> {
-    let reason = reason.into();
-    Err(Stop::Bad(RdbError { offset, reason }))
+    Err(Stop::Bad(RdbError::damaged(offset, reason.into())))
 }
 
 fn within_limit(length: u64, offset: u64) -> Parsed<usize> {

@@ -2,6 +2,7 @@
 
 use super::RdbError;
 use super::format::Magic;
+use super::unsupported::Feature;
 use crate::value::Element;
 pub use crate::value::stream::StreamId;
 
@@ -46,7 +47,7 @@ pub struct StreamCounters {
     pub entries_added: u64,
 }
 
-/// A part of a stream. The order is: entries with their fields, head, groups.
+/// A part of a stream. The order is: entries with their fields, head, groups, producers.
 #[derive(Clone, Copy, Debug)]
 pub enum StreamEvent<'a> {
     /// A live entry; its fields follow as [`Event::Pair`].
@@ -84,6 +85,12 @@ pub enum StreamEvent<'a> {
     },
     /// A pending entry that belongs to the consumer.
     Owned(StreamId),
+    /// A pending entry that `XNACK` has released, so it belongs to no consumer. Follows the consumers of its group.
+    Released(StreamId),
+    /// The name of an idempotent producer; its requests follow as [`StreamEvent::Produced`].
+    Producer(Element<'a>),
+    /// The id that the producer gave to a request, and the entry that this request has added.
+    Produced(Element<'a>, StreamId),
 }
 
 /// A part of a module's value.
@@ -179,6 +186,23 @@ pub enum Event<'a> {
     Stream(StreamEvent<'a>),
     /// A part of a module's value.
     Module(ModuleEvent<'a>),
+    /// The beginning of an array. Its elements follow as [`Event::Indexed`].
+    ArrayHead {
+        /// The position of the last `ARINSERT`, if there was one.
+        insert_index: Option<u64>,
+    },
+    /// An element of an array, after its index.
+    Indexed(u64, Element<'a>),
+    /// The value is complete and valid, but a keyspace cannot store it. This comes directly before [`Event::EndKey`],
+    /// because the features of a stream are only known at its end. Sinks also receive it for unparsed values.
+    Unsupported {
+        /// Database number.
+        db: u64,
+        /// The key.
+        key: &'a [u8],
+        /// Why the value cannot be stored.
+        feature: Feature,
+    },
     /// End of the value. Redis drops a collection without elements, except a stream.
     EndKey,
     /// End of the file, with a valid checksum.
@@ -238,6 +262,12 @@ pub trait Sink {
     /// Returns a fault in an unparsed value. The reader calls it when it finds a fault itself, to report the
     /// first fault of the file. The sink has then received the bytes after the last complete record.
     fn earlier_fault(&mut self) -> Option<RdbError> {
+        None
+    }
+
+    /// Returns why the sink refuses the file although it is valid. The reader asks after it has verified the
+    /// checksum, and then fails instead of emitting [`Event::End`].
+    fn refusal(&self) -> Option<String> {
         None
     }
 

@@ -90,6 +90,8 @@ pub const HASH_LISTPACK_EX: u8 = 25;
 pub const STREAM_4: u8 = 26;
 /// Redis 8.8: each group ends with the entries that `XNACK` has released.
 pub const STREAM_5: u8 = 27;
+/// Redis 8.8: a sparse array.
+pub const ARRAY: u8 = 28;
 
 /// In an exact snapshot: a hash table with expiring fields.
 pub const EXACT_TIMED_TABLE: u8 = HASH_METADATA;
@@ -102,7 +104,7 @@ pub const EXACT_TIMED_PACK: u8 = HASH_METADATA_PRE_GA;
 pub fn is_known_to(rdb_type: u8, version: u32) -> bool {
     match rdb_type {
         HASH_METADATA_PRE_GA | HASH_LISTPACK_EX_PRE_GA => false,
-        STREAM_4 | STREAM_5 => version >= oldest_version(rdb_type),
+        STREAM_4 | STREAM_5 | ARRAY => version >= oldest_version(rdb_type),
         HASH_METADATA | HASH_LISTPACK_EX => version >= OLDEST_FIELD_EXPIRY_VERSION,
         SET_LISTPACK | STREAM_3 => version >= OLDEST_SET_LISTPACK_VERSION,
         HASH_LISTPACK | ZSET_LISTPACK | LIST_QUICKLIST_2 | STREAM_2 => version >= OLDEST_LISTPACK_VERSION,
@@ -119,6 +121,7 @@ pub fn type_name(rdb_type: u8) -> Option<&'static str> {
         ZSET | ZSET_2 | ZSET_ZIPLIST | ZSET_LISTPACK => "zset",
         HASH | HASH_ZIPMAP | HASH_ZIPLIST | HASH_LISTPACK | HASH_METADATA_PRE_GA..=HASH_LISTPACK_EX => "hash",
         STREAM | STREAM_2 | STREAM_3 | STREAM_4 | STREAM_5 => "stream",
+        ARRAY => "array",
         MODULE_2 => "module",
         _ => return None,
     })
@@ -133,7 +136,7 @@ pub fn oldest_version(rdb_type: u8) -> u32 {
         SET_LISTPACK | STREAM_3 => OLDEST_SET_LISTPACK_VERSION,
         HASH_METADATA | HASH_LISTPACK_EX => OLDEST_FIELD_EXPIRY_VERSION,
         STREAM_4 => 13,
-        STREAM_5 => 14,
+        STREAM_5 | ARRAY => 14,
         _ => u32::MAX,
     }
 }
@@ -142,7 +145,7 @@ pub fn oldest_version(rdb_type: u8) -> u32 {
 pub fn layout_name(rdb_type: u8) -> &'static str {
     match rdb_type {
         STRING => "plain",
-        LIST | SET | HASH => "plain",
+        LIST | SET | HASH | ARRAY => "plain",
         ZSET => "plain, scores as text",
         ZSET_2 => "plain, scores in binary",
         HASH_ZIPMAP => "zipmap",

@@ -4,8 +4,8 @@
 //! zipmaps), [`event`] (the content of a file as events) and [`reader`] (the push parser that emits them).
 //!
 //! The sinks receive the events: [`load`] (into a keyspace), [`requests`] (`RESTORE` requests), [`join`]
-//! (several files into one), [`json`], [`inspect`] and [`tools`]. [`filter`] selects keys. [`write`]
-//! encodes a keyspace, [`payload`] a single value.
+//! (several files into one), [`json`], [`inspect`] and [`tools`]. [`filter`] selects keys, and
+//! [`unsupported`] lists those that cannot be stored. [`write`] encodes a keyspace, [`payload`] a single value.
 //!
 //! The reader trusts no declared size: it never allocates memory for one, and it checks embedded structures
 //! before it uses their elements. Every error contains the offset. The checksum comes last, so a sink must
@@ -30,6 +30,7 @@ pub mod scripts;
 #[cfg(test)]
 mod tests;
 pub mod tools;
+pub mod unsupported;
 pub mod write;
 
 pub use checksum::Checksum;
@@ -41,6 +42,7 @@ pub use json::Json;
 pub use load::{LoadOptions, LoadStats, Loader};
 pub use reader::{Options, Reader};
 pub use requests::{RequestOptions, RequestStats, Requests};
+pub use unsupported::{Feature, UnsupportedKeys};
 pub use write::{Snapshot, Unwritable, WriteOptions};
 
 /// Why a file cannot be read, and where.
@@ -50,10 +52,35 @@ pub struct RdbError {
     pub offset: u64,
     /// Without a full stop.
     pub reason: String,
+    /// Whether the file has something that holdfast does not support. Otherwise the file is damaged.
+    pub is_unsupported: bool,
+}
+
+impl RdbError {
+    /// Creates the error for a damaged file.
+    pub fn damaged(offset: u64, reason: String) -> Self {
+        RdbError {
+            offset,
+            reason,
+            is_unsupported: false,
+        }
+    }
+
+    /// Creates the error for a file that is not supported. `reason` must say what the user can do.
+    pub fn unsupported(offset: u64, reason: String) -> Self {
+        RdbError {
+            offset,
+            reason,
+            is_unsupported: true,
+        }
+    }
 }
 
 impl std::fmt::Display for RdbError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        if self.is_unsupported {
+            return f.write_str(&self.reason);
+        }
         write!(f, "{} at offset {}", self.reason, self.offset)
     }
 }

@@ -18,7 +18,7 @@ const FOOTER_BYTES: usize = 10;
 pub enum PayloadError {
     /// The payload is too short or too new, or its checksum is wrong.
     Footer,
-    /// The value is damaged, or its type is not supported.
+    /// The value is damaged, or [is not supported](RdbError::is_unsupported).
     Value(RdbError),
 }
 
@@ -77,10 +77,9 @@ pub fn dump_as(content: EntryView<'_>, offset: WallOffset, version: u32) -> Vec<
 /// # Errors
 /// If that version cannot represent the value.
 pub fn rewrite(body: &[u8], magic: Magic, version: u32) -> Result<Vec<u8>, String> {
-    let built = read_value(body, magic, LimitsRef::default(), WallOffset::default(), &mut {
-        usize::MAX
-    })
-    .map_err(|error| error.to_string())?;
+    let (limits, offset) = (LimitsRef::default(), WallOffset::default());
+    let built = read_value(body, (magic, version), limits, offset, &mut { usize::MAX })
+        .map_err(|error| error.to_string())?;
     let mut encoder = Encoder::new(EncodeOptions {
         version,
         exact: false,
@@ -134,7 +133,12 @@ pub fn restore_within(
     inflatable: &mut usize,
 ) -> Result<Built, PayloadError> {
     let (body, magic) = unseal(payload)?;
-    read_value(body, magic, limits, offset, inflatable).map_err(PayloadError::Value)
+    let version = version_of(&payload[body.len()..]);
+    read_value(body, (magic, version), limits, offset, inflatable).map_err(PayloadError::Value)
+}
+
+fn version_of(footer: &[u8]) -> u32 {
+    u32::from(u16::from_le_bytes([footer[0], footer[1]]))
 }
 
 /// Checks version and checksum, and returns the bytes before them.
@@ -144,7 +148,7 @@ pub(super) fn unseal(payload: &[u8]) -> Result<(&[u8], Magic), PayloadError> {
         .checked_sub(FOOTER_BYTES)
         .map(|at| payload.split_at(at))
         .ok_or(PayloadError::Footer)?;
-    let version = u32::from(u16::from_le_bytes([footer[0], footer[1]]));
+    let version = version_of(footer);
     // Redis restores payloads with version 0.
     let is_redis = version == 0 || is_known_version(Magic::Redis, version);
     let known = is_redis || is_known_version(Magic::Valkey, version);
@@ -179,15 +183,12 @@ impl Sink for TimeConverter {
 
 fn read_value(
     body: &[u8],
-    magic: Magic,
+    (magic, version): (Magic, u32),
     limits: LimitsRef,
     offset: WallOffset,
     inflatable: &mut usize,
 ) -> Result<Built, RdbError> {
-    let fail = |offset: usize, reason: String| RdbError {
-        offset: offset as u64,
-        reason,
-    };
+    let fail = |offset: usize, reason: String| RdbError::damaged(offset as u64, reason);
     let cut = || fail(body.len(), "payload ends inside of its value".into());
     let type_at = match body {
         [format::KEY_META_OR_SLOT_IMPORT, meta @ ..] if magic == Magic::Redis => {
@@ -203,11 +204,11 @@ fn read_value(
     let Some((&rdb_type, value)) = body[type_at..].split_first() else {
         return Err(fail(type_at, "payload has no value".into()));
     };
-    if let Some(reason) = reader::refusal_of_type(magic, rdb_type) {
-        return Err(fail(type_at, reason));
+    if !reader::is_readable(magic, rdb_type) {
+        return Err(reader::refusal_of_type(magic, version, rdb_type, type_at as u64));
     }
     let value_at = type_at + 1;
-    let builder = Builder::new(rdb_type, Fidelity::Limits, limits).map_err(|reason| fail(type_at, reason))?;
+    let builder = Builder::new(rdb_type, Fidelity::Limits, limits);
     let (mut sink, mut reading) = (TimeConverter(builder, offset), ValueBody::new(rdb_type, magic));
     let mut read = 0;
     loop {
@@ -228,7 +229,10 @@ fn read_value(
     if read < value.len() {
         return Err(fail(value_at + read, "bytes follow the value".into()));
     }
-    Ok(sink.0.finish())
+    match reading.unsupported() {
+        Some(feature) => Err(RdbError::unsupported(type_at as u64, feature.refusal())),
+        None => Ok(sink.0.finish()),
+    }
 }
 
 #[cfg(test)]

@@ -4,8 +4,10 @@
 use super::event::{Event, KeyHead, Sink};
 use super::filter::Filter;
 use super::format::{self, HASH_METADATA_PRE_GA, Magic, type_name};
-use super::load::{database_of, refusal};
+use super::load::database_of;
 use super::payload::{self, seal};
+use super::unsupported::NOT_SUPPORTED;
+use super::{Feature, UnsupportedKeys};
 use crate::keyspace::slot::slot_of;
 use crate::keyspace::{DATABASE_PREFIX, Database};
 use crate::resp::encode_request;
@@ -13,7 +15,7 @@ use crate::resp::encode_request;
 /// The version in payloads from a `VALKEY` file: its types are those of version 11. The exception is a hash
 /// with expiring fields, which needs the version of the file.
 const SHARED_PAYLOAD_VERSION: u16 = 11;
-/// Used instead of a slot if the record contains a key that cannot be sent, and the reason.
+/// Used instead of a slot if the record contains a key that cannot be sent, an error code and the reason.
 pub const REFUSED: u16 = u16::MAX;
 /// Used instead of a slot if the record contains `FUNCTION LOAD`, which is for all shards.
 pub const LIBRARY: u16 = u16::MAX - 1;
@@ -32,8 +34,10 @@ pub struct RequestOptions {
     pub version: Option<u32>,
     /// Whether a key that cannot be sent becomes a [`REFUSED`] record. Otherwise it is an error.
     pub names_refused: bool,
-    /// Whether the receiver may support the modules in the file.
-    pub has_modules: bool,
+    /// Whether the receiver is Redis or Valkey, which may support values that a keyspace cannot store.
+    pub is_redis: bool,
+    /// Whether keys that a keyspace cannot store are left out and listed, for any receiver.
+    pub skip_unsupported: bool,
     /// Whether function libraries become [`LIBRARY`] records.
     pub with_libraries: bool,
 }
@@ -59,7 +63,7 @@ pub struct RequestStats {
 
 /// A sink that creates the requests. A record is `slot:u16 length:u32` in little endian, and `length` bytes
 /// of RESP: `RESTORE key ttl payload ABSTTL REPLACE`, with `IDLETIME` or `FREQ` if the file has it. A
-/// [`REFUSED`] record has the key and the reason instead.
+/// [`REFUSED`] record has the key, an error code and the reason instead.
 #[derive(Debug)]
 pub struct Requests {
     options: RequestOptions,
@@ -74,6 +78,9 @@ pub struct Requests {
     skipped: bool,
     /// Whether the current value has elements.
     has_elements: bool,
+    /// Why a keyspace could not store the current value, which is sent to Redis.
+    feature: Option<Feature>,
+    unsupported: UnsupportedKeys,
     out: Vec<u8>,
     stats: RequestStats,
 }
@@ -90,6 +97,7 @@ impl Requests {
     /// Creates a sink.
     pub fn with(options: RequestOptions) -> Self {
         Requests {
+            unsupported: UnsupportedKeys::new(options.skip_unsupported),
             options,
             version: 0,
             magic: Magic::Redis,
@@ -100,6 +108,7 @@ impl Requests {
             payload: Vec::new(),
             skipped: false,
             has_elements: false,
+            feature: None,
             out: Vec::new(),
             stats: RequestStats::default(),
         }
@@ -120,6 +129,11 @@ impl Requests {
         self.stats
     }
 
+    /// The keys that were left out because a keyspace cannot store them.
+    pub fn unsupported(&self) -> &UnsupportedKeys {
+        &self.unsupported
+    }
+
     fn begin_key(&mut self, head: &KeyHead<'_>) -> Result<(), String> {
         self.skipped = true;
         self.payload.clear();
@@ -128,11 +142,14 @@ impl Requests {
             self.stats.unwanted += 1;
             return Ok(());
         }
-        self.database = if filter.db.is_some() {
-            0
-        } else {
-            database_of(head)?
+        let database = match filter.db {
+            Some(_) => Some(0),
+            None => database_of(head, &mut self.unsupported),
         };
+        let Some(database) = database else {
+            return Ok(());
+        };
+        self.database = database;
         if head.expire_at_ms.is_some_and(|ms| ms <= self.options.now_ms) {
             self.stats.expired += 1;
             return Ok(());
@@ -140,23 +157,36 @@ impl Requests {
         self.key.clear();
         self.key.extend_from_slice(&self.options.prefix);
         self.key.extend_from_slice(head.key);
-        if let Some(reason) = refusal(head.rdb_type).filter(|_| !self.options.has_modules) {
-            return self.refuse(reason.into());
-        }
+        self.feature = None;
         self.skipped = false;
-        self.has_elements = matches!(type_name(head.rdb_type), Some("string" | "module"));
+        self.has_elements = matches!(type_name(head.rdb_type), Some("string" | "module" | "array"));
         self.expire_at_ms = head.expire_at_ms.unwrap_or(0);
         self.usage = usage_of(head);
         self.payload.push(head.rdb_type);
         Ok(())
     }
 
-    fn refuse(&mut self, reason: String) -> Result<(), String> {
+    /// Decides about a value that a keyspace cannot store. `key` has no prefix.
+    fn end_unsupported(&mut self, db: u64, key: &[u8], feature: Feature) -> Result<(), String> {
+        let options = &self.options;
+        if options.is_redis && !options.skip_unsupported {
+            self.feature = Some(feature);
+            return Ok(());
+        }
+        self.skipped = true;
+        if options.names_refused && !options.skip_unsupported {
+            return self.refuse(NOT_SUPPORTED, feature.refusal());
+        }
+        self.unsupported.add(db, key, feature);
+        Ok(())
+    }
+
+    fn refuse(&mut self, code: &str, reason: String) -> Result<(), String> {
         if !self.options.names_refused {
             return Err(reason);
         }
         self.stats.refused += 1;
-        let args: [&[u8]; 2] = [&self.key, reason.as_bytes()];
+        let args: [&[u8]; 3] = [&self.key, code.as_bytes(), reason.as_bytes()];
         put_record(&mut self.out, REFUSED, &args);
         Ok(())
     }
@@ -170,9 +200,13 @@ impl Requests {
             return Ok(());
         }
         let body = std::mem::take(&mut self.payload);
-        let payload = match self.payload_of(body) {
-            Ok(payload) => payload,
-            Err(reason) => return self.refuse(reason),
+        let payload = match (self.payload_of(body), self.feature) {
+            (Ok(payload), _) => payload,
+            (Err(_), Some(feature)) => {
+                let reason = format!("the server cannot store {}", feature.description());
+                return self.refuse(NOT_SUPPORTED, reason);
+            }
+            (Err(reason), None) => return self.refuse("ERR", reason),
         };
         let (mut ttl, mut usage) = (itoa::Buffer::new(), itoa::Buffer::new());
         let mut args: Vec<&[u8]> = vec![
@@ -220,7 +254,12 @@ impl Requests {
         if !needs_file_version && format::oldest_version(rdb_type) <= readable {
             return Ok(seal(body, written.min(readable as u16)));
         }
-        payload::rewrite(&body, self.magic, readable)
+        // The encoder has no forms that are newer than those of expiring fields.
+        payload::rewrite(
+            &body,
+            self.magic,
+            readable.min(format::OLDEST_FIELD_EXPIRY_VERSION),
+        )
     }
 }
 
@@ -249,10 +288,17 @@ impl Sink for Requests {
             | Event::Stream(_) => {
                 self.has_elements = true;
             }
+            Event::Unsupported { db, key, feature } if !self.skipped => {
+                self.end_unsupported(db, key, feature)?
+            }
             Event::EndKey => self.end_key()?,
             _ => {}
         }
         Ok(())
+    }
+
+    fn refusal(&self) -> Option<String> {
+        self.unsupported.refusal()
     }
 
     fn raw(&mut self, bytes: &[u8]) {

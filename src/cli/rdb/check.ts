@@ -4,6 +4,7 @@ import { checkRdb } from '../../rdb/index.js';
 import { EXIT } from '../failure.js';
 import { printLine } from '../output.js';
 import { counted, runTool, sourceOf } from './run.js';
+import { unsupportedLines } from './unsupported.js';
 
 /** `holdfast rdb check`: verifies a file. Resolves to the exit code. */
 export async function checkCommand(path: string, { json = false }: { json?: boolean }): Promise<number> {
@@ -23,11 +24,12 @@ function jsonOf(result: object): string {
   return JSON.stringify(result, null, 2);
 }
 
-function sentencesOf({ format, version, keys, bytes, checksum }: Checked): string {
+function sentencesOf({ format, version, keys, bytes, checksum, unsupported }: Checked): string {
   const sum = {
     right: 'checksum right',
     disabled: 'written without a checksum',
     none: 'too old for a checksum',
   };
-  return `sound: ${format} version ${version}, ${counted(keys, 'key')}, ${counted(bytes, 'byte')}, ${sum[checksum]}`;
+  const summary = `sound: ${format} version ${version}, ${counted(keys, 'key')}, ${counted(bytes, 'byte')}, ${sum[checksum]}`;
+  return [summary, ...unsupportedLines(unsupported, 'not supported')].join('\n');
 }

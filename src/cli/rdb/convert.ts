@@ -3,6 +3,7 @@ import { type ConvertOptions, convertRdb } from '../../rdb-tools/convert.js';
 import { EXIT, UsageError } from '../failure.js';
 import { isClosedPipe, printLine } from '../output.js';
 import { counted, runTool, sourceOf } from './run.js';
+import { unsupportedLines } from './unsupported.js';
 
 /** Options of `holdfast rdb convert`. */
 export interface ConvertCommandOptions {
@@ -13,6 +14,7 @@ export interface ConvertCommandOptions {
   prefix?: string;
   stripTtl?: true;
   dropFunctions?: true;
+  skipUnsupported?: true;
   json?: true;
 }
 
@@ -33,21 +35,24 @@ export async function convertCommand(
     throw error;
   });
   if (converted === undefined) return EXIT.fine;
-  const { keys, keysLeftOut, bytes } = converted;
+  const { keys, keysLeftOut, unsupported, bytes } = converted;
+  const summary = `${counted(keys, 'key')} written, ${keysLeftOut} left out, ${counted(bytes, 'byte')} of version ${options.rdbVersion}`;
   const told =
     options.json === true
       ? JSON.stringify(converted, null, 2)
-      : `${counted(keys, 'key')} written, ${keysLeftOut} left out, ${counted(bytes, 'byte')} of version ${options.rdbVersion}`;
+      : [summary, ...unsupportedLines(unsupported)].join('\n');
   if (isPrinted) process.stderr.write(`${told}\n`);
   else printLine(told);
   return EXIT.fine;
 }
 
-function chosenBy({ rdbVersion, match, type, db, prefix, stripTtl, dropFunctions }: ConvertCommandOptions) {
+function chosenBy(options: ConvertCommandOptions) {
+  const { rdbVersion, match, type, db, prefix, stripTtl, dropFunctions, skipUnsupported } = options;
   return {
     version: rdbVersion,
     stripTtl: stripTtl === true,
     dropFunctions: dropFunctions === true,
+    skipUnsupported,
     ...(match !== undefined && { match }),
     ...(type !== undefined && { types: type }),
     ...(db !== undefined && { db }),

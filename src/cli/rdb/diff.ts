@@ -23,7 +23,7 @@ export async function diffCommand(
     });
   } catch (error) {
     // Use another exit code than 1, which means that the files differ.
-    if (!(error instanceof HoldfastError) || error.code !== 'CORRUPT') throw error;
+    if (!(error instanceof HoldfastError) || !['CORRUPT', 'NOT_SUPPORTED'].includes(error.code)) throw error;
     throw new FileError(error.code, error.message, { cause: error });
   }
   return isEqual(counts) ? EXIT.fine : EXIT.failed;

@@ -4,6 +4,7 @@ import { serverAddresses, wholeNumber } from '../arguments.js';
 import { examples, type Finish } from '../help.js';
 import type { ConvertCommandOptions } from './convert.js';
 import type { BackupOptions, RestoreOptions } from './remote.js';
+import { skipUnsupportedFlag } from './unsupported.js';
 
 const FILE = 'path of an RDB file, or - for stdin';
 const BIGGEST_MAX = 10_000;
@@ -11,7 +12,7 @@ const TIMEOUT_MS_MAX = 600_000;
 const DATABASE_MAX = 2 ** 31 - 1;
 const PREFIX_MEANS =
   "text to put before the name of every key; to select keys by their prefix, use --match 'text*'";
-const TYPES = ['string', 'list', 'set', 'zset', 'hash', 'stream', 'module'];
+const TYPES = ['string', 'list', 'set', 'zset', 'hash', 'stream', 'array', 'module'];
 const VERSIONS = [9, 10, 11, 12];
 
 // Commands are imported when they run, so that `--help` does not load the addon.
@@ -101,6 +102,7 @@ function convert(finish: Finish): Command {
     )
     .option('--db <n>', 'include only the keys of this database (default: all)', wholeNumber(0, DATABASE_MAX))
     .option('--prefix <text>', PREFIX_MEANS)
+    .addOption(skipUnsupportedFlag())
     .option('--strip-ttl', 'remove the expiry times of keys and of hash fields')
     .option('--drop-functions', 'omit the libraries of functions, which RDB version 9 cannot store')
     .option('--json', 'print the summary as JSON')
@@ -134,6 +136,7 @@ function restore(finish: Finish): Command {
     )
     .option('--db <n>', 'include only the keys of this database (default: all)', wholeNumber(0, DATABASE_MAX))
     .option('--prefix <text>', PREFIX_MEANS)
+    .addOption(skipUnsupportedFlag())
     .addOption(
       new Option('--on-conflict <mode>', 'what happens if a key exists in the target')
         .choices(['skip', 'replace', 'fail'])

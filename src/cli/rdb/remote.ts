@@ -25,6 +25,7 @@ import { printLine } from '../output.js';
 import { printable } from '../printable.js';
 import { tableOf } from '../table.js';
 import { progressOn } from './progress.js';
+import { unsupportedLines } from './unsupported.js';
 
 interface RemoteOptions extends TlsFiles {
   timeoutMs: number;
@@ -47,6 +48,7 @@ export interface RestoreOptions extends RemoteOptions {
   type?: readonly RdbType[];
   db?: number;
   onConflict: Conflict;
+  skipUnsupported?: true;
 }
 
 /** Options of `holdfast rdb backup`. */
@@ -75,6 +77,7 @@ export async function rdbRestoreCommand(path: string, options: RestoreOptions): 
           password: readPassword(),
           tls,
           onConflict,
+          skipUnsupported: options.skipUnsupported,
           timeoutMs,
           retryMs,
           signal,
@@ -220,6 +223,7 @@ function renderRestore(report: RestoreReport): string {
     ['left out: expired', report.expired],
     ['left out: empty', report.empty],
     ['left out: not asked for', report.unwanted],
+    ['left out: not supported', report.unsupported.count],
     ['sent, without an answer', report.unanswered],
     ['not sent', report.unsent],
     ['libraries of functions, restored', report.restoredFunctions],
@@ -235,7 +239,7 @@ function renderRestore(report: RestoreReport): string {
     );
   }
   if (report.refused > REFUSALS_SHOWN) lines.push(`and ${report.refused - REFUSALS_SHOWN} more`);
-  return lines.join('\n');
+  return [...lines, ...unsupportedLines(report.unsupported)].join('\n');
 }
 
 function renderBackup(report: BackupReport): string {

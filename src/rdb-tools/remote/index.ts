@@ -5,6 +5,7 @@ import type { ClientTlsOptions } from '../../options/tls.js';
 import { consistencyOf } from '../../rdb/consistency.js';
 import type { KeyFilter } from '../../rdb/index.js';
 import { fileFailure, Output } from '../../rdb/output.js';
+import type { SkipUnsupported } from '../../rdb/unsupported.js';
 import { performance } from '../../timers.js';
 import { addressesOf } from './first-contact.js';
 import { checkBackupOptions, checkRestoreOptions, type TimeLimits } from './options.js';
@@ -38,7 +39,7 @@ export interface RemoteOptions {
 }
 
 /** Options of {@link restoreRdb}. */
-export interface RestoreRdbOptions extends RemoteOptions, KeyFilter {
+export interface RestoreRdbOptions extends RemoteOptions, KeyFilter, SkipUnsupported {
   /** Prepended to each key. Default: nothing. */
   prefix?: string | Uint8Array;
   /**
@@ -55,6 +56,7 @@ export interface RestoreRdbOptions extends RemoteOptions, KeyFilter {
  * Restores an RDB file to a running store or to Redis. It sends a `RESTORE` for each key, with its expiry.
  * The file is checked first, so a damaged one changes nothing. A restore can be repeated with `'skip'` or
  * `'replace'`. Function libraries are restored first, unless `match`, `types` or `prefix` is set.
+ * A key that the target cannot store does not end the restore: it is in `refusals`, with the code `NOT_SUPPORTED`.
  *
  * @param path - The file.
  * @param to - `redis[s]://[user:password@]host[:port][/db]` of a peer, a Redis server or a node of a Redis Cluster. A peer

@@ -24,17 +24,18 @@ export interface CheckedRestoreOptions extends TimeLimits {
   readonly filter: KeyFilter;
   readonly prefix: Uint8Array;
   readonly onConflict: Conflict;
+  readonly skipUnsupported: boolean;
 }
 
 /** @throws TypeError or RangeError for an invalid option. */
 export function checkRestoreOptions(options: RestoreRdbOptions): CheckedRestoreOptions {
-  checkOptions(options, ['match', 'types', 'db', 'prefix', 'onConflict', ...REMOTE]);
-  const { onConflict = 'fail' } = options;
+  checkOptions(options, ['match', 'types', 'db', 'prefix', 'onConflict', 'skipUnsupported', ...REMOTE]);
+  const { onConflict = 'fail', skipUnsupported = false } = options;
   if (!CONFLICTS.includes(onConflict))
     throw new TypeError(`onConflict must be one of ${CONFLICTS.join(', ')}`);
   const { pattern, prefix = new Uint8Array(), types, db } = checkSelection(options);
   const filter = { types, ...(pattern && { match: pattern }), ...(db !== undefined && { db }) };
-  return { filter, prefix, onConflict, ...checkTimeLimits(options) };
+  return { filter, prefix, onConflict, skipUnsupported, ...checkTimeLimits(options) };
 }
 
 /** @throws TypeError or RangeError for an invalid option. */

@@ -6,7 +6,7 @@ import type { RestoreKey } from './restore-key.js';
 /** A key to send, or one that cannot be sent. */
 export type FileKey =
   | { readonly kind: 'key'; readonly key: RestoreKey }
-  | { readonly kind: 'refused'; readonly key: Buffer; readonly reason: string };
+  | { readonly kind: 'refused'; readonly key: Buffer; readonly code: string; readonly reason: string };
 
 /** Returns the keys in a chunk of `requests`. */
 export function* keysOf(piece: Buffer): Generator<FileKey> {
@@ -17,9 +17,9 @@ export function* keysOf(piece: Buffer): Generator<FileKey> {
   }
 }
 
-function refusedOf([key, reason]: readonly Buffer[]): FileKey {
+function refusedOf([key, code, reason]: readonly Buffer[]): FileKey {
   if (key === undefined || reason === undefined) throw new RangeError('a record is incomplete');
-  return { kind: 'refused', key, reason: reason.toString() };
+  return { kind: 'refused', key, code: String(code), reason: reason.toString() };
 }
 
 function libraryOf([, , , payload]: readonly Buffer[]): RestoreKey {

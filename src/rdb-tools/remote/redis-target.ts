@@ -34,8 +34,8 @@ export class RedisTarget {
   databases = 1;
   /** The newest RDB version that all servers can read, or `undefined` for holdfast, which reads every file. */
   version: number | undefined;
-  /** Whether the target may have Redis modules. */
-  hasModules = true;
+  /** Whether the target is Redis or Valkey, and not holdfast. */
+  isRedis = true;
   readonly #addresses: Addresses;
   /** The address that has replied first. All servers receive its credentials. */
   #seed: RedisAddress;
@@ -73,7 +73,7 @@ export class RedisTarget {
 
   async #openHoldfast(contact: Contact): Promise<void> {
     this.#peers = await HoldfastPeers.discover(contact, this.#addresses);
-    this.hasModules = false;
+    this.isRedis = false;
     // The keys of database 0 go to the database of the address, where they would mix with that database of the file.
     if (!contact.address.db) this.databases = limits.databases;
   }

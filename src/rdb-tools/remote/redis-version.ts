@@ -3,6 +3,8 @@ import { HoldfastError } from '../../errors.js';
 
 /** The first Redis version that reads each RDB version, the newest first. */
 const READERS: readonly (readonly [server: number, format: number])[] = [
+  [8.8, 14],
+  [8.6, 13],
   [7.4, 12],
   [7.2, 11],
   [7, 10],

@@ -1,6 +1,7 @@
 /** The reports of restores and backups. */
 import { HoldfastError } from '../../errors.js';
 import type { Consistency } from '../../rdb/consistency.js';
+import type { UnsupportedKeys } from '../../rdb/unsupported.js';
 
 /** A key that could not be restored. */
 export interface RefusedKey {
@@ -23,7 +24,7 @@ export interface RestoreReport {
    * restored by the first attempt, or existed before. Always 0 if keys are replaced.
    */
   readonly unsure: number;
-  /** Number of keys that the target refused. */
+  /** Number of keys that the target refused, or cannot store. */
   readonly refused: number;
   /** Number of expired keys, which are skipped. */
   readonly expired: number;
@@ -31,6 +32,8 @@ export interface RestoreReport {
   readonly empty: number;
   /** Number of keys that were not selected. */
   readonly unwanted: number;
+  /** The keys that `skipUnsupported` has left out. */
+  readonly unsupported: UnsupportedKeys;
   /** Number of keys without a reply, which may have been restored. Only if the restore ended early. */
   readonly unanswered: number;
   /** Number of keys that were not restored. Only if the restore ended early. */

@@ -32,6 +32,7 @@ export interface RunOptions {
   readonly filter: KeyFilter;
   readonly prefix: string | Uint8Array;
   readonly onConflict: Conflict;
+  readonly skipUnsupported: boolean;
   /** Maximum time without progress. 0: no key is sent again. */
   readonly retryMs: number;
   readonly onProgress: ((progress: RestoreProgress) => void) | undefined;
@@ -176,13 +177,14 @@ export class RestoreRun {
   }
 
   async #read(): Promise<void> {
-    const { filter, prefix } = this.#options;
-    const { version, hasModules } = this.#target;
+    const { filter, prefix, skipUnsupported } = this.#options;
+    const { version, isRedis } = this.#target;
     const isWhole = filter.match === undefined && !filter.types?.length && prefix.length === 0;
     const records = requests(this.#path, {
       filter,
       prefix,
-      hasModules,
+      isRedis,
+      skipUnsupported,
       withLibraries: isWhole && (version === undefined || version >= LIBRARIES_VERSION),
       namesRefused: true,
       signal: this.#ending.signal,
@@ -195,7 +197,7 @@ export class RestoreRun {
     let batch = new Batch();
     for await (const piece of records) {
       for (const each of keysOf(piece)) {
-        if (each.kind === 'refused') this.#refuse(each.key, 'ERR', each.reason);
+        if (each.kind === 'refused') this.#refuse(each.key, each.code, each.reason);
         else if (each.key.isLibrary) await this.#sendLibrary(each.key);
         else if (restoreKeyBytes(each.key) > KEY_BYTES_MAX) this.#refuse(each.key.key, 'ERR', 'too large');
         else if (batch.add(each.key)) {
@@ -365,9 +367,10 @@ export class RestoreRun {
 
   #report(): RestoreReport {
     const { expired = 0, empty = 0, unwanted = 0, moduleData = 0 } = this.#stats ?? {};
+    const unsupported = this.#stats?.unsupported ?? { count: 0, keys: [] };
     const { restored, skipped, unsure, refused } = this.#counts;
     const unanswered = [...this.#underWay].filter(({ key, lost }) => lost && !key.isLibrary).length;
-    const done = restored + skipped + unsure + refused + expired + empty + unwanted;
+    const done = restored + skipped + unsure + refused + expired + empty + unwanted + unsupported.count;
     return {
       keys: this.#keys,
       restored,
@@ -377,6 +380,7 @@ export class RestoreRun {
       expired,
       empty,
       unwanted,
+      unsupported,
       unanswered,
       unsent: Math.max(0, this.#keys - done - unanswered),
       functions: this.#functions,

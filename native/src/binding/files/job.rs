@@ -4,7 +4,7 @@
 //! The caller polls for the end. Thread-safe functions of Node-API would avoid this, but crash Node.js before
 //! 24.14 when a worker ends.
 
-use crate::binding::files::rdb::intact_keyspace;
+use crate::binding::files::rdb::{RdbUnsupported, intact_keyspace};
 use crate::binding::runtime::guard::{Refused, finalize, guarded};
 use napi::bindgen_prelude::Either4;
 use napi_derive::napi;
@@ -115,6 +115,8 @@ pub struct RdbLoaded {
     pub other_databases: f64,
     /// Records of module data, which were skipped.
     pub module_data: f64,
+    /// Keys that cannot be stored, which were skipped.
+    pub unsupported: RdbUnsupported,
     /// Auxiliary fields, in the order of the file.
     pub aux: Vec<(String, String)>,
     /// Size of the file up to the end of its checksum.

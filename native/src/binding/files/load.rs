@@ -2,11 +2,11 @@
 
 use crate::binding::files::job::{self, Failure, Job, Outcome, Progress, RdbLoaded};
 use crate::binding::files::pipe::{Pipe, RdbPipe};
-use crate::binding::files::rdb::{corrupt, intact_keyspace};
+use crate::binding::files::rdb::{intact_keyspace, unreadable};
 use crate::binding::replica::VERSION;
 use crate::binding::runtime::guard::Refused;
 use crate::keyspace::Keyspace;
-use crate::rdb::{LoadOptions, Loader, Options, Reader};
+use crate::rdb::{LoadOptions, Loader, Options, RdbError, Reader};
 use napi::bindgen_prelude::Either4;
 use napi_derive::napi;
 use std::fs::OpenOptions;
@@ -18,14 +18,30 @@ use std::sync::atomic::Ordering;
 /// Number of bytes in a read. The buffer fits into the processor's cache.
 const READ_BYTES: usize = 128 * 1024;
 
+/// The keys of a file that are loaded. The default is all.
+#[derive(Clone, Copy, Default)]
+struct Selection {
+    db: Option<u64>,
+    skip_unsupported: bool,
+}
+
 /// Starts a job that replaces the content of a keyspace by that of a file. Loads only the keys of database
-/// `db`, if it is given.
+/// `db`, if it is given. With `skip_unsupported`, keys that cannot be stored are left out.
 #[napi(catch_unwind)]
-pub fn load_job(keyspace_id: u32, path: String, db: Option<u32>) -> Result<Job, Refused> {
+pub fn load_job(
+    keyspace_id: u32,
+    path: String,
+    db: Option<u32>,
+    skip_unsupported: Option<bool>,
+) -> Result<Job, Refused> {
     let target = intact_keyspace(keyspace_id)?;
     let control = Arc::new(Progress::default());
     let progress = control.clone();
-    let work = move || load(&target.keyspace, &path, db.map(u64::from), &progress);
+    let selection = Selection {
+        db: db.map(u64::from),
+        skip_unsupported: skip_unsupported.unwrap_or(false),
+    };
+    let work = move || load(&target.keyspace, &path, selection, &progress);
     job::start("holdfast-read", control, work)
 }
 
@@ -43,7 +59,7 @@ pub fn load_pipe_job(keyspace_id: u32, pipe: &RdbPipe, bytes: f64) -> Result<Job
 }
 
 fn load_pipe(target: &Keyspace, pipe: &Pipe, bytes: u64, progress: &Progress) -> Outcome {
-    let (loader, loaded) = stage(target, None, bytes, progress, |buffer| {
+    let (loader, loaded) = stage(target, Selection::default(), bytes, progress, |buffer| {
         Ok(pipe.read_or_wait(buffer))
     })?;
     // The reader stops early if it tolerates the bytes after the checksum.
@@ -55,7 +71,7 @@ fn load_pipe(target: &Keyspace, pipe: &Pipe, bytes: u64, progress: &Progress) ->
     Ok(Either4::B(loaded))
 }
 
-fn load(target: &Keyspace, path: &str, db: Option<u64>, progress: &Progress) -> Outcome {
+fn load(target: &Keyspace, path: &str, selection: Selection, progress: &Progress) -> Outcome {
     // Without `O_NONBLOCK`, opening a pipe blocks until there is a writer.
     let mut options = OpenOptions::new();
     let opened = options.read(true).custom_flags(libc::O_NONBLOCK).open(path);
@@ -69,7 +85,7 @@ fn load(target: &Keyspace, path: &str, db: Option<u64>, progress: &Progress) -> 
         Err(error) if error.kind() == ErrorKind::Interrupted => Ok(None),
         Err(error) => Err(Failure::of("read", &error)),
     };
-    let (loader, loaded) = stage(target, db, found.len(), progress, read)?;
+    let (loader, loaded) = stage(target, selection, found.len(), progress, read)?;
     progress.check()?;
     loader.commit(target);
     Ok(Either4::B(loaded))
@@ -79,14 +95,16 @@ fn load(target: &Keyspace, path: &str, db: Option<u64>, progress: &Progress) -> 
 /// must be called again.
 fn stage(
     target: &Keyspace,
-    db: Option<u64>,
+    Selection { db, skip_unsupported }: Selection,
     file_bytes: u64,
     progress: &Progress,
     mut read: impl FnMut(&mut [u8]) -> Result<Option<usize>, Failure>,
 ) -> Result<(Loader, RdbLoaded), Failure> {
     progress.total.store(file_bytes, Ordering::Relaxed);
     let now_ms = target.now_ms();
-    let mut loader = Loader::for_keyspace(LoadOptions { db, now_ms }, target).with_file_bytes(file_bytes);
+    let mut loader = Loader::for_keyspace(LoadOptions { db, now_ms }, target)
+        .with_file_bytes(file_bytes)
+        .skipping_unsupported(skip_unsupported);
     let mut reader = Reader::new(Options {
         refuse_duplicate_keys: false,
     });
@@ -97,10 +115,7 @@ fn stage(
             continue;
         };
         let pushed = reader.push(&buffer[..count], &mut loader);
-        let used = pushed.map_err(|error| match loader.is_unsupported() {
-            true => Failure::Refused(VERSION, error.to_string()),
-            false => corrupt(error).into(),
-        })?;
+        let used = pushed.map_err(|error| refusal(error, &loader, target))?;
         bytes += used as u64;
         progress.done.store(bytes, Ordering::Relaxed);
         // A second read after the end of the RDB data is enough for the reader to name what follows it.
@@ -108,8 +123,8 @@ fn stage(
             break;
         }
     }
-    loader.finish().map_err(corrupt)?;
-    reader.finish().map_err(corrupt)?;
+    loader.finish().map_err(unreadable)?;
+    reader.finish().map_err(unreadable)?;
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     let (stats, aux) = (loader.stats(), loader.aux().iter());
     let loaded = RdbLoaded {
@@ -118,8 +133,20 @@ fn stage(
         empty: stats.empty as f64,
         other_databases: stats.other_databases as f64,
         module_data: stats.module_data as f64,
+        unsupported: loader.unsupported().into(),
         aux: aux.map(|(key, value)| (text(key), text(value))).collect(),
         bytes: bytes as f64,
     };
     Ok((loader, loaded))
+}
+
+/// Gives an error of the reader its code.
+fn refusal(mut error: RdbError, loader: &Loader, target: &Keyspace) -> Refused {
+    if loader.has_unknown_version() {
+        return Refused::new(VERSION, error.to_string());
+    }
+    // The keyspace of a shard loads only snapshots that holdfast wrote. If a changed digit in the header makes one
+    // look like a file of a later Redis, the snapshot is damaged, and the other peers must repair it.
+    error.is_unsupported &= !target.follows_log();
+    unreadable(error)
 }

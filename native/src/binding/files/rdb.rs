@@ -5,6 +5,7 @@ pub(in crate::binding) use crate::binding::runtime::guard::Refused;
 use crate::binding::runtime::guard::{finalize, panicked};
 use crate::clock;
 use crate::keyspace::registry::{self, Registered};
+use crate::rdb::unsupported::{NOT_SUPPORTED, UnsupportedKeys};
 use crate::rdb::{Filter, JoinOptions, Joiner, Magic, RdbError, Reader, RequestOptions, Requests};
 use napi::bindgen_prelude::{Buffer, Either, Uint8Array};
 use napi_derive::napi;
@@ -16,8 +17,14 @@ pub(in crate::binding) const CORRUPT: &str = "CORRUPT";
 pub(in crate::binding) const ERR: &str = "ERR";
 const CLOSED: &str = "CLOSED";
 
-pub(in crate::binding) fn corrupt(error: RdbError) -> Refused {
-    Refused::new(CORRUPT, error.to_string())
+/// Gives an error of the reader its code.
+pub(in crate::binding) fn unreadable(error: RdbError) -> Refused {
+    let code = if error.is_unsupported {
+        NOT_SUPPORTED
+    } else {
+        CORRUPT
+    };
+    Refused::new(code, error.to_string())
 }
 
 pub(in crate::binding) fn closed(what: &str) -> Refused {
@@ -71,6 +78,42 @@ impl From<RdbFilter> for Filter {
     }
 }
 
+/// A key that a keyspace cannot store.
+#[napi(object)]
+#[derive(Clone)]
+pub struct RdbUnsupportedKey {
+    /// Database number in the file.
+    pub db: f64,
+    /// The beginning of the key. Invalid UTF-8 is replaced.
+    pub key: String,
+    /// What the value is.
+    pub reason: String,
+}
+
+/// The keys that a keyspace cannot store. See `UnsupportedKeys`.
+#[napi(object)]
+#[derive(Clone)]
+pub struct RdbUnsupported {
+    /// Number of all such keys.
+    pub count: f64,
+    /// The first ones.
+    pub keys: Vec<RdbUnsupportedKey>,
+}
+
+impl From<&UnsupportedKeys> for RdbUnsupported {
+    fn from(unsupported: &UnsupportedKeys) -> Self {
+        let keys = unsupported.listed().iter().map(|listed| RdbUnsupportedKey {
+            db: listed.db as f64,
+            key: String::from_utf8_lossy(&listed.key).into_owned(),
+            reason: listed.feature.description().into(),
+        });
+        RdbUnsupported {
+            count: unsupported.count() as f64,
+            keys: keys.collect(),
+        }
+    }
+}
+
 /// Options for requests. See `RequestOptions`.
 #[napi(object)]
 #[derive(Default)]
@@ -83,8 +126,10 @@ pub struct RdbRequestOptions {
     pub version: Option<u32>,
     /// Whether the output contains records for keys that cannot be sent.
     pub names_refused: Option<bool>,
-    /// Whether the receiver may have modules.
-    pub has_modules: Option<bool>,
+    /// Whether the receiver is Redis or Valkey.
+    pub is_redis: Option<bool>,
+    /// Whether keys that a keyspace cannot store are skipped.
+    pub skip_unsupported: Option<bool>,
     /// Whether the output contains records for function libraries.
     pub with_libraries: Option<bool>,
     /// Keys that have expired at this Unix time in milliseconds are skipped. Default: the wall clock.
@@ -108,6 +153,8 @@ pub struct RdbRequestStats {
     pub functions: f64,
     /// Records of module data, which are not sent.
     pub module_data: f64,
+    /// Keys that a keyspace cannot store, and which are not sent.
+    pub unsupported: RdbUnsupported,
 }
 
 /// Converts a file to `RESTORE` requests.
@@ -131,7 +178,8 @@ impl RdbRequests {
                 prefix: options.prefix.map(bytes_of).unwrap_or_default(),
                 version: options.version,
                 names_refused: options.names_refused.unwrap_or(false),
-                has_modules: options.has_modules.unwrap_or(false),
+                is_redis: options.is_redis.unwrap_or(false),
+                skip_unsupported: options.skip_unsupported.unwrap_or(false),
                 with_libraries: options.with_libraries.unwrap_or(false),
             }),
         }
@@ -140,7 +188,7 @@ impl RdbRequests {
     /// Parses the next chunk. Returns the completed records.
     #[napi(catch_unwind)]
     pub fn push(&mut self, chunk: &[u8]) -> Result<Buffer, Refused> {
-        self.reader.push(chunk, &mut self.requests).map_err(corrupt)?;
+        self.reader.push(chunk, &mut self.requests).map_err(unreadable)?;
         Ok(self.requests.take().into())
     }
 
@@ -156,13 +204,14 @@ impl RdbRequests {
             refused: stats.refused as f64,
             functions: stats.functions as f64,
             module_data: stats.module_data as f64,
+            unsupported: self.requests.unsupported().into(),
         }
     }
 
     /// Checks that the file is complete. Returns the numbers of keys.
     #[napi(catch_unwind)]
     pub fn finish(&mut self) -> Result<RdbRequestStats, Refused> {
-        self.reader.finish().map_err(corrupt)?;
+        self.reader.finish().map_err(unreadable)?;
         Ok(self.stats())
     }
 }
@@ -217,7 +266,7 @@ impl RdbJoin {
         let pushed = self.reader.push(chunk, &mut self.joiner);
         pushed.map_err(|error| match self.joiner.take_conflict() {
             Some(reason) => Refused::new(ERR, reason),
-            None => corrupt(error),
+            None => unreadable(error),
         })?;
         Ok(self.joiner.take().into())
     }
@@ -225,7 +274,7 @@ impl RdbJoin {
     /// Checks that the current file is complete. The next chunk starts another file.
     #[napi(catch_unwind)]
     pub fn next_file(&mut self) -> Result<(), Refused> {
-        self.reader.finish().map_err(corrupt)?;
+        self.reader.finish().map_err(unreadable)?;
         self.reader = Reader::default();
         Ok(())
     }

@@ -1,7 +1,7 @@
 //! Tools for RDB files, which receive and return data in chunks. Only the thread that created an object uses
 //! it.
 
-use crate::binding::files::rdb::{ERR, Refused, corrupt, field};
+use crate::binding::files::rdb::{ERR, RdbUnsupported, Refused, field, unreadable};
 use crate::binding::runtime::guard::finalize;
 use crate::clock;
 use crate::rdb::inspect::BIGGEST_KEYS_MAX;
@@ -97,8 +97,8 @@ impl<S: Tool> Feed<S> {
             Some(Failure::Io(error)) => io_failure(error),
             Some(Failure::Refused(reason)) => refused(reason),
             None => {
-                self.fault = Some(error.clone());
-                corrupt(error)
+                self.fault = (!error.is_unsupported).then(|| error.clone());
+                unreadable(error)
             }
         }
     }
@@ -228,6 +228,8 @@ pub struct RdbChecked {
     pub last_database: f64,
     /// Function libraries.
     pub functions: f64,
+    /// Valid keys that a keyspace cannot store.
+    pub unsupported: RdbUnsupported,
 }
 
 /// Checks a file.
@@ -270,6 +272,7 @@ impl RdbCheck {
             other_databases: counts.other_databases as f64,
             last_database: counts.last_database as f64,
             functions: counts.functions as f64,
+            unsupported: self.feed.sink.unsupported().into(),
         }
     }
 
@@ -366,6 +369,8 @@ pub struct RdbConvertOptions {
     pub strip_ttl: bool,
     /// Whether to remove function libraries.
     pub drop_functions: bool,
+    /// Whether keys that a keyspace cannot store are skipped.
+    pub skip_unsupported: bool,
 }
 
 fn check_version(version: u32) -> Result<(), Refused> {
@@ -400,6 +405,7 @@ impl RdbConvert {
             prefix: options.prefix.map(|prefix| prefix.to_vec()).unwrap_or_default(),
             strip_ttl: options.strip_ttl,
             drop_functions: options.drop_functions,
+            skip_unsupported: options.skip_unsupported,
         });
         Ok(RdbConvert {
             feed: Feed::with_options(convert, Options::default()),
@@ -437,6 +443,12 @@ impl RdbConvert {
         Ok(self.feed.sink.finish().into())
     }
 
+    /// The skipped keys that a keyspace cannot store.
+    #[napi(getter, catch_unwind)]
+    pub fn unsupported(&self) -> RdbUnsupported {
+        self.feed.sink.unsupported().into()
+    }
+
     /// Written keys, skipped keys, written bytes.
     #[napi(getter, catch_unwind)]
     pub fn counts(&self) -> Vec<f64> {
@@ -460,9 +472,10 @@ pub struct RdbFacts {
 impl RdbFacts {
     /// Starts at the beginning of a file. Module values of more than `module_bytes_max` bytes are skipped.
     #[napi(constructor, catch_unwind)]
-    pub fn new(module_bytes_max: f64) -> Self {
+    pub fn new(module_bytes_max: f64, skip_unsupported: bool) -> Self {
+        let facts = Facts::new(module_bytes_max as u64).skipping_unsupported(skip_unsupported);
         RdbFacts {
-            feed: Feed::with_options(Facts::new(module_bytes_max as u64), Options::default()).allowing_rest(),
+            feed: Feed::with_options(facts, Options::default()).allowing_rest(),
         }
     }
 
@@ -470,6 +483,12 @@ impl RdbFacts {
     #[napi(catch_unwind)]
     pub fn push(&mut self, chunk: &[u8]) -> Result<u32, Refused> {
         self.feed.push(chunk)
+    }
+
+    /// The skipped keys that a keyspace cannot store.
+    #[napi(getter, catch_unwind)]
+    pub fn unsupported(&self) -> RdbUnsupported {
+        self.feed.sink.unsupported().into()
     }
 
     /// Returns the facts since the last call.

@@ -8,6 +8,7 @@ use crate::keyspace::{
 };
 use crate::rdb::load::Built;
 use crate::rdb::payload::{self, PayloadError};
+use crate::rdb::unsupported::NOT_SUPPORTED;
 use crate::reply::Reply;
 use crate::status::Status;
 use std::iter::repeat;
@@ -104,6 +105,9 @@ fn build(db: &mut Db<'_>, payload: &[u8]) -> Result<Built, Status> {
     db.check_room(granted - inflatable)?;
     let built = built.map_err(|refusal| match refusal {
         PayloadError::Footer => Status::Text("ERR DUMP payload version or checksum are wrong"),
+        PayloadError::Value(error) if error.is_unsupported => {
+            Status::Owned(format!("{NOT_SUPPORTED} {error}"))
+        }
         PayloadError::Value(_) => Status::Text("ERR Bad data format"),
     })?;
     let bytes = match &built {

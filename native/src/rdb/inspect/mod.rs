@@ -257,6 +257,7 @@ impl Sink for Inspect {
             | Event::Element(_)
             | Event::Pair(..)
             | Event::ExpiringPair { .. }
+            | Event::Indexed(..)
             | Event::Scored(..) => self.current.elements += 1,
             Event::Key(head) => self.begin_key(&head),
             Event::EndKey => self.end_key(),

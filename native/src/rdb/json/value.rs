@@ -25,6 +25,8 @@ enum Open {
     GroupPending,
     Consumers,
     ConsumerPending,
+    Released,
+    Produced,
 }
 
 /// The elements of the current value.
@@ -79,6 +81,15 @@ impl Collected {
             Event::Scored(member, score) => self.rows.push((member.to_vec(), Companion::Score(score))),
             Event::Stream(event) => self.stream(event, writer),
             Event::Module(event) => module(event, writer),
+            Event::ArrayHead { insert_index } => array_head(insert_index, writer),
+            Event::Indexed(index, element) => {
+                writer.item();
+                writer.open(b'[');
+                writer.item();
+                writer.number(index);
+                item(element, writer);
+                writer.close(b']');
+            }
             _ => {}
         }
     }
@@ -92,7 +103,7 @@ impl Collected {
                 writer.close(b']');
                 writer.close(b'}');
             }
-            Some("module") => {
+            Some("module" | "array") => {
                 writer.close(b']');
                 writer.close(b'}');
             }
@@ -173,7 +184,36 @@ impl Collected {
                 self.consumer(name, seen_at_ms, active_at_ms, writer);
             }
             StreamEvent::Owned(id) => item_id(id, writer),
+            StreamEvent::Released(id) => self.released(id, writer),
+            StreamEvent::Producer(name) => self.producer(name, writer),
+            StreamEvent::Produced(request, id) => produced(request, id, writer),
         }
+    }
+
+    /// Writes a released entry. The first one of a group ends the list of consumers.
+    fn released(&mut self, id: StreamId, writer: &mut Writer) {
+        if self.open != Open::Released {
+            self.close_to(Open::Consumers, writer);
+            next_list("released", writer);
+            self.open = Open::Released;
+        }
+        item_id(id, writer);
+    }
+
+    /// Begins a producer. The first one ends the list of groups.
+    fn producer(&mut self, name: Element<'_>, writer: &mut Writer) {
+        let is_first = self.open != Open::Produced;
+        self.close_to(Open::Groups, writer);
+        if is_first {
+            next_list("producers", writer);
+        }
+        writer.item();
+        writer.open(b'{');
+        writer.name("name");
+        text(name, writer);
+        writer.name("requests");
+        writer.open(b'[');
+        self.open = Open::Produced;
     }
 
     fn group(
@@ -222,9 +262,7 @@ impl Collected {
     /// Closes the brackets inside of `level`. Writes an empty list of consumers if a group has none.
     fn close_to(&mut self, level: Open, writer: &mut Writer) {
         if self.open == Open::GroupPending {
-            writer.close(b']');
-            writer.name("consumers");
-            writer.open(b'[');
+            next_list("consumers", writer);
             self.open = Open::Consumers;
         }
         if self.open == Open::ConsumerPending {
@@ -232,12 +270,37 @@ impl Collected {
             writer.close(b'}');
             self.open = Open::Consumers;
         }
-        if self.open == Open::Consumers && level == Open::Groups {
+        if matches!(self.open, Open::Consumers | Open::Released | Open::Produced) && level == Open::Groups {
             writer.close(b']');
             writer.close(b'}');
             self.open = Open::Groups;
         }
     }
+}
+
+/// Ends the open list, and begins another one in the same object.
+fn next_list(name: &str, writer: &mut Writer) {
+    writer.close(b']');
+    writer.name(name);
+    writer.open(b'[');
+}
+
+fn produced(request: Element<'_>, id: StreamId, writer: &mut Writer) {
+    writer.item();
+    writer.open(b'[');
+    item(request, writer);
+    item_id(id, writer);
+    writer.close(b']');
+}
+
+fn array_head(insert_index: Option<u64>, writer: &mut Writer) {
+    writer.open(b'{');
+    if let Some(index) = insert_index {
+        writer.name("insert_index");
+        writer.number(index);
+    }
+    writer.name("elements");
+    writer.open(b'[');
 }
 
 fn canonical_row((name, companion): &(Vec<u8>, Companion), writer: &mut Writer) {

@@ -43,9 +43,11 @@ enum PartialValue {
     /// A sorted set that is built member by member.
     Members(ZSetBuilder),
     Stream(Box<StreamBuilder>),
+    /// A type that a keyspace cannot store. Its events are ignored.
+    Unsupported,
 }
 
-/// Builds a single value.
+/// Builds a single value. After [`Event::Unsupported`] the value is incomplete, and the caller must drop the builder.
 #[derive(Debug)]
 pub struct Builder {
     partial: PartialValue,
@@ -63,15 +65,8 @@ impl PartialValue {
             PartialValue::ZSet(zset) => PartialValue::ZSet(zset.limited(limits)),
             PartialValue::Members(members) => PartialValue::Members(members),
             PartialValue::Stream(stream) => PartialValue::Stream(Box::new(stream.limited(limits))),
+            PartialValue::Unsupported => PartialValue::Unsupported,
         }
-    }
-}
-
-/// Returns why values of this type are not supported, or `None` if they are.
-pub fn refusal(rdb_type: u8) -> Option<&'static str> {
-    match format::type_name(rdb_type)? {
-        "module" => Some("values of modules cannot be held here"),
-        _ => None,
     }
 }
 
@@ -88,13 +83,7 @@ pub(super) fn check_length(text: &[u8]) -> Result<(), String> {
 
 impl Builder {
     /// Creates a builder for a value of this type.
-    ///
-    /// # Errors
-    /// If the type is not supported.
-    pub fn new(rdb_type: u8, fidelity: Fidelity, limits: LimitsRef) -> Result<Self, String> {
-        if let Some(reason) = refusal(rdb_type) {
-            return Err(reason.into());
-        }
+    pub fn new(rdb_type: u8, fidelity: Fidelity, limits: LimitsRef) -> Self {
         let partial = match fidelity {
             Fidelity::Exact => exact_encoding(rdb_type, LimitsRef::MAX),
             Fidelity::Limits => None,
@@ -110,13 +99,14 @@ impl Builder {
             }
             Some("zset") => PartialValue::ZSet(ZSetValue::default()),
             Some("stream") => PartialValue::Stream(Box::new(StreamBuilder::new(rdb_type))),
+            Some("module" | "array") => PartialValue::Unsupported,
             _ => PartialValue::Str(Vec::new()),
         });
-        Ok(Builder {
+        Builder {
             partial: partial.limited(limits),
             fidelity,
             limits,
-        })
+        }
     }
 
     /// Prepares an empty value for `elements`, as far as `bytes` bytes can contain them.
@@ -179,6 +169,7 @@ impl Builder {
                 members.add(score, member.as_bytes(first))
             }
             (PartialValue::Stream(stream), event) => return stream.event(event),
+            (PartialValue::Unsupported, _) => true,
             _ => return Err("element of another type".into()),
         };
         if is_new {

@@ -13,13 +13,13 @@ mod partition;
 mod stream;
 mod workers;
 
-pub use build::{Builder, Built, Fidelity, refusal};
+pub use build::{Builder, Built, Fidelity};
 
-use super::RdbError;
 use super::event::{Event, KeyHead, Sink};
 use super::format::Magic;
 use super::scripts::SCRIPT_FIELD;
 use super::write::{EXACT_FIELD, SETTING_PREFIX, VERSION_FIELD};
+use super::{RdbError, UnsupportedKeys};
 use crate::keyspace::{DATABASES, Database, Expiry, Keyspace, Scope, StagingPlan, Usage, check_settings};
 use crate::script::{Catalog, LibraryLoader, Script};
 use crate::version;
@@ -81,7 +81,8 @@ pub struct Loader {
     pool: Option<WorkerPool>,
     /// Whether the current key is loaded.
     is_wanted: bool,
-    is_unsupported: bool,
+    unsupported: UnsupportedKeys,
+    has_unknown_version: bool,
     complete: bool,
 }
 
@@ -107,7 +108,8 @@ impl Loader {
             declared_keys: 0,
             pool: None,
             is_wanted: false,
-            is_unsupported: false,
+            unsupported: UnsupportedKeys::default(),
+            has_unknown_version: false,
             complete: false,
         }
     }
@@ -121,14 +123,27 @@ impl Loader {
         }
     }
 
+    /// Sets whether keys that cannot be stored are left out. By default, they refuse the file.
+    pub fn skipping_unsupported(self, is_skipping: bool) -> Self {
+        Loader {
+            unsupported: UnsupportedKeys::new(is_skipping),
+            ..self
+        }
+    }
+
+    /// The keys that were left out because they cannot be stored.
+    pub fn unsupported(&self) -> &UnsupportedKeys {
+        &self.unsupported
+    }
+
     /// Metadata in the order of the file.
     pub fn aux(&self) -> &[(Vec<u8>, Vec<u8>)] {
         &self.aux
     }
 
     /// Whether the file was refused because this release does not support its cluster version (rule V3).
-    pub fn is_unsupported(&self) -> bool {
-        self.is_unsupported
+    pub fn has_unknown_version(&self) -> bool {
+        self.has_unknown_version
     }
 
     /// Returns the results. Call it after the end of the file.
@@ -201,8 +216,8 @@ impl Loader {
             let text = String::from_utf8_lossy(value);
             let written = text.split_once('/').filter(|(first, second)| first == second);
             let (version, _) = written.ok_or("the cluster version is damaged")?;
-            self.is_unsupported = !version.parse().is_ok_and(version::is_supported);
-            if self.is_unsupported {
+            self.has_unknown_version = !version.parse().is_ok_and(version::is_supported);
+            if self.has_unknown_version {
                 return Err(format!(
                     "the snapshot has cluster version {}, and this release supports {} to {}; use a later release",
                     version,
@@ -218,36 +233,40 @@ impl Loader {
         Ok(())
     }
 
-    fn library(&mut self, source: &[u8]) -> Result<(), String> {
+    fn library(&mut self, source: &[u8]) {
+        if self.unsupported.is_file_refused() {
+            return;
+        }
         // The libraries of a snapshot were accepted one at a time, so a limit for all of them must not refuse it.
         if self.fidelity == Fidelity::Exact {
             self.libraries = LibraryLoader::default();
         }
         let library = self.libraries.load(source);
         let added = library.and_then(|library| self.catalog.libraries.add(library, false));
-        added.map_err(|status| {
+        if let Err(status) = added {
             let advice = "`holdfast rdb convert --drop-functions` removes all libraries";
-            format!("a function library is refused: {} ({advice})", status.text())
-        })
+            let reason = format!("a function library is refused: {} ({advice})", status.text());
+            self.unsupported.refuse_file(reason);
+        }
     }
 
-    fn begin_key(&mut self, head: &KeyHead<'_>) -> Result<(), String> {
+    fn begin_key(&mut self, head: &KeyHead<'_>) {
         self.is_wanted = false;
         let database = match self.options.db {
             Some(db) if db != head.db => {
                 self.stats.other_databases += 1;
-                return Ok(());
+                return;
             }
-            Some(_) => 0,
-            None => database_of(head)?,
+            Some(_) => Some(0),
+            None => database_of(head, &mut self.unsupported),
+        };
+        let Some(database) = database else {
+            return;
         };
         let is_due = head.expire_at_ms.is_some_and(|ms| ms <= self.options.now_ms);
         if is_due && self.fidelity != Fidelity::Exact {
             self.stats.expired += 1;
-            return Ok(());
-        }
-        if let Some(reason) = refusal(head.rdb_type) {
-            return Err(reason.into());
+            return;
         }
         let key = Key {
             database,
@@ -267,7 +286,6 @@ impl Loader {
             self.declared_keys = 0;
         }
         self.pool().begin(key, head.key);
-        Ok(())
     }
 
     fn pool(&mut self) -> &mut WorkerPool {
@@ -295,15 +313,16 @@ impl Loader {
     }
 }
 
-/// Returns the database of a key, or an error if a keyspace has no such database.
-pub(super) fn database_of(head: &KeyHead<'_>) -> Result<Database, String> {
+/// Returns the database of a key. If a keyspace has no such database, refuses the file and returns `None`.
+pub(super) fn database_of(head: &KeyHead<'_>, unsupported: &mut UnsupportedKeys) -> Option<Database> {
     let known = Database::try_from(head.db).ok().filter(|&db| db < DATABASES);
-    known.ok_or_else(|| {
-        format!(
-            "database {} has keys, and only databases 0 to 15 can be loaded",
+    if known.is_none() && !unsupported.is_file_refused() {
+        unsupported.refuse_file(format!(
+            "database {} has keys, and only databases 0 to 15 can be loaded; select one database of the file",
             head.db
-        )
-    })
+        ));
+    }
+    known
 }
 
 /// Returns the last use of a key. The file contains what the eviction policy of its writer needed.
@@ -319,10 +338,13 @@ impl Sink for Loader {
             Event::Header { magic, .. } => self.magic = magic,
             Event::Aux { key, value } => self.aux_field(key, value)?,
             Event::ResizeDb { keys, .. } => self.declared_keys = self.declared_keys.max(keys),
-            Event::Function(source) => self.library(source)?,
+            Event::Function(source) => self.library(source),
             Event::ModuleAux { .. } | Event::KeyMetadata => self.stats.module_data += 1,
             // By reference, because a copy of the head would stall on recent stores.
-            Event::Key(ref head) => self.begin_key(head)?,
+            Event::Key(ref head) => self.begin_key(head),
+            Event::Unsupported { db, key, feature } if self.is_wanted => {
+                self.unsupported.add(db, key, feature)
+            }
             Event::EndKey => self.end_key()?,
             Event::End(_) => {
                 self.finish().map_err(|error| error.reason)?;
@@ -332,6 +354,10 @@ impl Sink for Loader {
             _ => {}
         }
         Ok(())
+    }
+
+    fn refusal(&self) -> Option<String> {
+        self.unsupported.refusal()
     }
 
     fn wants_unparsed(&mut self) -> bool {

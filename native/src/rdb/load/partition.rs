@@ -109,10 +109,7 @@ impl PartitionBuilder {
         if let Some(key) = task.key {
             let (name, rest) = value.split_at(key.bytes);
             value = rest;
-            let at_key = |reason: String| RdbError {
-                offset: key.offset,
-                reason,
-            };
+            let at_key = |reason: String| RdbError::damaged(key.offset, reason);
             self.sink.staging_table.select(key.database);
             self.sink.check(&key, name).map_err(at_key)?;
             self.sink.key = Some(key);
@@ -128,7 +125,7 @@ impl PartitionBuilder {
                     return Ok(());
                 }
             }
-            self.sink.begin(&key, name).map_err(at_key)?;
+            self.sink.begin(&key, name);
             let offsets = [key.offset, key.value_offset];
             self.reader.begin_value(name, key.rdb_type, key.magic, offsets);
         }
@@ -139,7 +136,7 @@ impl PartitionBuilder {
         if task.ends && !self.reader.is_after_value() {
             // The declared lengths do not match the value.
             let (offset, reason) = (self.reader.offset(), "value does not end where it should".into());
-            return Err(RdbError { offset, reason });
+            return Err(RdbError::damaged(offset, reason));
         }
         Ok(())
     }
@@ -164,9 +161,9 @@ impl ValueSink {
         let Some(filled) = self.long.take() else {
             return Ok(());
         };
-        let filled = filled.finish().map_err(|reason| RdbError {
-            offset: key.value_offset,
-            reason: format!("{}: {reason}", key_and_type(&self.name, key.rdb_type)),
+        let filled = filled.finish().map_err(|reason| {
+            let context = key_and_type(&self.name, key.rdb_type);
+            RdbError::damaged(key.value_offset, format!("{context}: {reason}"))
         })?;
         self.staging_table.put_built(key.hash, filled, key.usage);
         self.counts.keys += 1;
@@ -192,13 +189,12 @@ impl ValueSink {
         self.name.extend_from_slice(name);
     }
 
-    fn begin(&mut self, key: &Key, name: &[u8]) -> Result<(), String> {
+    fn begin(&mut self, key: &Key, name: &[u8]) {
         self.keep_name(name);
         self.builder = None;
         if key.rdb_type != format::STRING {
-            self.builder = Some(Builder::new(key.rdb_type, key.fidelity, self.limits())?);
+            self.builder = Some(Builder::new(key.rdb_type, key.fidelity, self.limits()));
         }
-        Ok(())
     }
 
     fn limits(&self) -> LimitsRef {
@@ -224,6 +220,8 @@ impl Sink for ValueSink {
     fn event(&mut self, event: Event<'_>) -> Result<(), String> {
         match (event, &mut self.builder) {
             (Event::EndKey, _) => self.end(),
+            // The loader receives the same event from its own reader, and lists the key.
+            (Event::Unsupported { .. }, _) => self.builder = None,
             (other, Some(builder)) => builder.event(other)?,
             (Event::String(text), None) => {
                 let (Some(key), name) = (self.key, std::mem::take(&mut self.name)) else {

@@ -108,6 +108,8 @@ impl StreamBuilder {
                 active_at_ms,
             } => self.begin_consumer(name, seen_at_ms, active_at_ms),
             StreamEvent::Owned(id) => return self.own(id),
+            // `Event::Unsupported` follows, and the caller drops this builder.
+            StreamEvent::Released(_) | StreamEvent::Producer(_) | StreamEvent::Produced(..) => {}
         }
         Ok(())
     }

@@ -1,7 +1,8 @@
 //! The first nine bytes of a file: the family of servers that wrote it, and the version.
 
 use super::rest::{APPEND_ONLY_ADVICE, begins_with_command};
-use crate::rdb::cursor::{Cursor, Parsed, bad_at};
+use crate::rdb::RdbError;
+use crate::rdb::cursor::{Cursor, Parsed, Stop, bad_at};
 use crate::rdb::format::{self, Magic};
 
 /// Reads the header, and refuses other files and unknown versions.
@@ -17,9 +18,26 @@ pub(super) fn read_header(cursor: &mut Cursor<'_>) -> Parsed<(Magic, u32)> {
     }
     let version = digits.iter().fold(0, |n, digit| n * 10 + u32::from(digit - b'0'));
     if !is_known_version(magic, version) {
-        return bad_at(0, format!("RDB version {version} is not supported"));
+        return Err(Stop::Bad(refusal_of_version(magic, version)));
     }
     Ok((magic, version))
+}
+
+/// Returns the error for an unknown version. A later release of a server can write a higher version, but no server
+/// writes one below the known range.
+fn refusal_of_version(magic: Magic, version: u32) -> RdbError {
+    let newest = match magic {
+        Magic::Redis => format::NEWEST_REDIS_VERSION,
+        Magic::Valkey => format::NEWEST_VALKEY_VERSION,
+    };
+    if version < newest {
+        return RdbError::damaged(0, format!("RDB version {version} does not exist"));
+    }
+    let reason = format!(
+        "RDB version {version} is not supported, because this release reads versions up to {newest}; \
+         use a later release of holdfast"
+    );
+    RdbError::unsupported(0, reason)
 }
 
 /// Returns the reason for a file that begins with `head` instead of a header.

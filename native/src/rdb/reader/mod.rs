@@ -4,6 +4,7 @@
 //! incomplete record is stored until the rest arrives, so memory contains at most one record. The parser does
 //! not try again before the known minimum of bytes has arrived.
 
+mod array;
 mod details;
 mod header;
 mod module;
@@ -14,7 +15,7 @@ mod value;
 
 pub(in crate::rdb) use details::skip_key_meta;
 pub(in crate::rdb) use header::is_known_version;
-pub(in crate::rdb) use refusal::{key_and_type, quoted, refusal_of_type};
+pub(in crate::rdb) use refusal::{is_readable, key_and_type, quoted, refusal_of_type};
 pub(in crate::rdb) use value::ValueBody;
 
 use super::checksum::Checksum;
@@ -27,6 +28,7 @@ use hashbrown::HashTable;
 use header::{may_be_header, read_header, refusal_of_header};
 use module::ModuleBody;
 use rest::Rest;
+use value::pass_value;
 
 /// The number of keys that are checked for duplicates. A fingerprint of a key needs 16 bytes.
 pub const FINGERPRINTS_MAX: usize = 1 << 20;
@@ -272,18 +274,17 @@ impl Reader {
     /// If the file is incomplete, or if other data follows it.
     pub fn finish(&self) -> Result<(), RdbError> {
         let (offset, pending) = (self.offset + self.pending.len() as u64, self.pending.len());
-        let incomplete = |what: String| Err(RdbError { offset, reason: what });
+        let incomplete = |what: String| Err(RdbError::damaged(offset, what));
         match &self.phase {
             Phase::Done => match self.rest.as_ref().and_then(Rest::refusal) {
-                Some(reason) => Err(RdbError { offset, reason }),
+                Some(reason) => incomplete(reason),
                 None => Ok(()),
             },
             Phase::Failed(error) => Err(error.clone()),
             Phase::Magic if offset == 0 => incomplete("file is empty".into()),
-            Phase::Magic if !may_be_header(&self.pending) => Err(RdbError {
-                offset: 0,
-                reason: refusal_of_header(&self.pending),
-            }),
+            Phase::Magic if !may_be_header(&self.pending) => {
+                Err(RdbError::damaged(0, refusal_of_header(&self.pending)))
+            }
             Phase::Checksum => incomplete("file ends inside of its checksum".into()),
             Phase::Value(_) => incomplete(format!("file ends inside of {}", self.context())),
             _ if pending == 0 => incomplete("file ends before its end mark".into()),
@@ -352,6 +353,10 @@ impl Reader {
                     complete
                 };
                 if complete {
+                    if let Some(feature) = body.unsupported() {
+                        let (db, key) = (self.db, &self.key[..]);
+                        emit(sink, self.key_offset, Event::Unsupported { db, key, feature })?;
+                    }
                     emit(sink, self.key_offset, Event::EndKey)?;
                     self.phase = Phase::Record;
                 }
@@ -397,14 +402,12 @@ impl Reader {
             format::IDLE => self.attributes.idle_s = Some(cursor.length()?),
             format::FREQ => self.attributes.freq = Some(cursor.u8()?),
             format::EOF if self.version < OLDEST_CHECKSUM_VERSION => {
-                self.phase = Phase::Done;
-                emit(sink, from, Event::End(ChecksumState::None))?;
+                self.end(from, ChecksumState::None, sink)?
             }
             format::EOF => self.phase = Phase::Checksum,
             format::ENTERPRISE_LRU | format::ENTERPRISE_SLOT if self.magic == Magic::Redis => {
                 cursor.length()?;
             }
-            format::HASH_TEMPLATES_OR_UPDATE => return bad_at(from, self.refusal_of_templates()),
             opcode @ format::KEY_META_OR_SLOT_IMPORT.. => self.read_opcode(opcode, from, cursor, sink)?,
             rdb_type => self.read_key(rdb_type, from, cursor, sink)?,
         }
@@ -491,8 +494,9 @@ impl Reader {
         cursor: &mut Cursor<'_>,
         sink: &mut S,
     ) -> Parsed<()> {
-        if let Some(reason) = refusal_of_type(self.magic, rdb_type) {
-            return bad_at(from, reason);
+        if !is_readable(self.magic, rdb_type) {
+            let refusal = refusal_of_type(self.magic, self.version, rdb_type, from);
+            return Err(Stop::Bad(refusal));
         }
         let key = cursor.bytes()?;
         if self.options.refuse_duplicate_keys && self.is_duplicate(&key) {
@@ -514,14 +518,6 @@ impl Reader {
         self.key.extend_from_slice(&key);
         self.phase = Phase::Value(ValueBody::new(rdb_type, self.magic));
         Ok(())
-    }
-
-    fn refusal_of_templates(&self) -> String {
-        let what = match self.magic {
-            Magic::Redis => "templates of hashes, of Redis 8.10",
-            Magic::Valkey => "an update, of Valkey 9.2",
-        };
-        format!("opcode 242 ({what}) cannot be read")
     }
 
     fn is_duplicate(&mut self, key: &[u8]) -> bool {
@@ -550,38 +546,27 @@ impl Reader {
                 format!("checksum is {stored:016x}, the bytes give {computed:016x}"),
             );
         }
-        self.phase = Phase::Done;
         let state = if stored == 0 {
             ChecksumState::Disabled
         } else {
             ChecksumState::Right
         };
+        self.end(from, state, sink)
+    }
+
+    /// Ends a valid file, unless the sink refuses its content.
+    fn end<S: Sink + ?Sized>(&mut self, from: u64, state: ChecksumState, sink: &mut S) -> Parsed<()> {
+        if let Some(reason) = sink.refusal() {
+            return Err(Stop::Bad(RdbError::unsupported(from, reason)));
+        }
+        self.phase = Phase::Done;
         emit(sink, from, Event::End(state))
     }
-}
-
-/// Passes the next part of a value to a sink that wants it unparsed. Returns true at the end of the value.
-fn pass_value<S: Sink + ?Sized>(
-    body: &mut ValueBody,
-    passed: &mut usize,
-    cursor: &mut Cursor<'_>,
-    sink: &mut S,
-) -> Parsed<bool> {
-    let from = cursor.offset();
-    let skipped = body.skip(cursor);
-    // All bytes of an incomplete record belong to the value. In a damaged record, the sink finds the first defect.
-    let (bytes, next) = match skipped {
-        Ok(_) => (cursor.consumed(), 0),
-        Err(_) => (cursor.arrived(), cursor.arrived().len()),
-    };
-    sink.unparsed(from + *passed as u64, &bytes[*passed..]);
-    *passed = next;
-    skipped
 }
 
 /// Emits an event. An error of the sink is reported at `offset`.
 #[inline]
 pub(in crate::rdb) fn emit<S: Sink + ?Sized>(sink: &mut S, offset: u64, event: Event<'_>) -> Parsed<()> {
     sink.event(event)
-        .map_err(|reason| Stop::Bad(RdbError { offset, reason }))
+        .map_err(|reason| Stop::Bad(RdbError::damaged(offset, reason)))
 }

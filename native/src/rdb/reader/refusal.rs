@@ -1,26 +1,42 @@
 //! Error messages for unsupported files and types.
 
-use super::{Magic, format};
+use super::{Magic, RdbError, format};
 
 /// Maximum length of a key or member in an error message.
 const QUOTED_BYTES_MAX: usize = 64;
 
-/// Returns why a type byte is not supported, or `None` if it is.
-pub(in crate::rdb) fn refusal_of_type(magic: Magic, rdb_type: u8) -> Option<String> {
-    let what = match rdb_type {
-        format::HASH_LISTPACK_EX_PRE_GA if magic == Magic::Valkey => "a hash of paths, of Valkey 9.2",
-        known if format::type_name(known).is_some() => return None,
-        format::MODULE_PRE_GA => "a module of a Redis 4.0 release candidate",
-        28 => "an array of Redis 8.8",
-        200..=224 => "a record of Dragonfly",
-        29.. => {
-            return Some(format!(
-                "unknown opcode or type {rdb_type}: the file may be newer than this reader"
-            ));
+/// The version in the files of Dragonfly, and the first version of Valkey 9.2.
+const DRAGONFLY_VERSION: u32 = 9;
+const VALKEY_9_2_VERSION: u32 = 81;
+/// The version of Redis 4.0 and its release candidates.
+const REDIS_4_VERSION: u32 = 8;
+
+/// Whether the reader knows the layout of values with this type byte.
+#[inline]
+pub(in crate::rdb) fn is_readable(magic: Magic, rdb_type: u8) -> bool {
+    let has_other_meaning = matches!(rdb_type, format::HASH_LISTPACK_EX_PRE_GA | format::ARRAY);
+    format::type_name(rdb_type).is_some() && !(magic == Magic::Valkey && has_other_meaning)
+}
+
+/// Returns the error for a type byte or opcode at `offset` that the reader cannot parse.
+///
+/// A record has no length, so the reader can neither skip it nor reach the checksum. The byte counts as unsupported
+/// if a server is known to write it into files of this version, and otherwise as damage.
+pub(in crate::rdb) fn refusal_of_type(magic: Magic, version: u32, byte: u8, offset: u64) -> RdbError {
+    let what = match (magic, version, byte) {
+        (Magic::Redis, REDIS_4_VERSION, format::MODULE_PRE_GA) => "a module of a Redis 4.0 release candidate",
+        (Magic::Redis, DRAGONFLY_VERSION, 30..=37 | 200..=224) => "a record of Dragonfly",
+        (Magic::Valkey, VALKEY_9_2_VERSION, format::HASH_LISTPACK_EX_PRE_GA) => {
+            "a hash of paths, of Valkey 9.2"
         }
-        _ => return Some(format!("unknown type {rdb_type}")),
+        (Magic::Valkey, VALKEY_9_2_VERSION, format::HASH_TEMPLATES_OR_UPDATE) => "an update, of Valkey 9.2",
+        _ => return RdbError::damaged(offset, format!("unknown opcode or type {byte}")),
     };
-    Some(format!("type {rdb_type} ({what}) cannot be read"))
+    let reason = format!(
+        "type {byte} ({what}) at offset {offset} can be neither read nor skipped; \
+         remove such data on the server, and save the file again"
+    );
+    RdbError::unsupported(offset, reason)
 }
 
 /// Describes a key in an error message.

@@ -1,11 +1,12 @@
-//! Reads streams: nodes (listpacks of entries), counters, and consumer groups with their pending entries.
+//! Reads streams: nodes (listpacks of entries), counters, consumer groups with their pending entries, and idempotent
+//! producers.
 
 use super::emit;
 use super::value::read_text;
 use crate::rdb::blob::{Entries, Fault, Listpack};
 use crate::rdb::cursor::{Cursor, Parsed, bad_at};
 use crate::rdb::event::{Event, Sink, StreamCounters, StreamEvent, StreamHead, StreamId};
-use crate::rdb::format;
+use crate::rdb::{Feature, format};
 use crate::value::Element;
 use std::collections::{HashMap, HashSet};
 
@@ -22,7 +23,10 @@ enum Stage {
     ConsumerCount,
     Consumers,
     ConsumerPending,
+    ReleasedCount,
     Released,
+    Producers,
+    Produced,
 }
 
 /// The parser of a stream.
@@ -30,16 +34,19 @@ enum Stage {
 pub struct StreamBody {
     rdb_type: u8,
     stage: Stage,
-    /// Remaining nodes, groups, consumers and pending entries.
+    /// Remaining nodes, groups, consumers and producers.
     nodes: u64,
     groups: u64,
     consumers: u64,
+    producers: u64,
+    /// Remaining ids in the current list of pending, released or produced entries.
     pending: u64,
     last_node: Option<StreamId>,
     group_names: HashSet<Vec<u8>>,
     consumer_names: HashSet<Vec<u8>>,
-    /// Pending entries of the current group. The value is true if a consumer owns the entry.
+    /// Pending entries of the current group. The value is true if a consumer owns the entry, or it was released.
     claims: HashMap<StreamId, bool>,
+    unsupported: Option<Feature>,
 }
 
 impl StreamBody {
@@ -50,12 +57,19 @@ impl StreamBody {
             nodes: 0,
             groups: 0,
             consumers: 0,
+            producers: 0,
             pending: 0,
             last_node: None,
             group_names: HashSet::new(),
             consumer_names: HashSet::new(),
             claims: HashMap::new(),
+            unsupported: None,
         }
+    }
+
+    /// The first feature so far that a keyspace cannot store.
+    pub fn unsupported(&self) -> Option<Feature> {
+        self.unsupported
     }
 
     /// Reads the next record. Returns true at the end of the stream.
@@ -67,7 +81,11 @@ impl StreamBody {
             }
             Stage::Nodes => self.node(cursor, sink)?,
             Stage::Head => self.head(cursor, sink)?,
-            Stage::Groups if self.groups == 0 => return skip_producers(cursor).map(|()| true),
+            Stage::Groups if self.groups == 0 => {
+                let (_seconds, _size) = (cursor.length()?, cursor.length()?);
+                self.producers = cursor.length()?;
+                self.stage = Stage::Producers;
+            }
             Stage::Groups => self.group(cursor, sink)?,
             Stage::GroupPending => self.group_pending(cursor, sink)?,
             Stage::ConsumerCount => {
@@ -77,12 +95,17 @@ impl StreamBody {
             }
             Stage::Consumers => self.consumer(cursor, sink)?,
             Stage::ConsumerPending => self.consumer_pending(cursor, sink)?,
-            Stage::Released => {
-                if cursor.length()? != 0 {
-                    return cursor.bad("a released entry is not pending");
-                }
-                self.stage = Stage::Groups;
+            Stage::ReleasedCount => {
+                self.pending = cursor.length()?;
+                self.next_released(cursor)?;
             }
+            Stage::Released => self.released(cursor, sink)?,
+            Stage::Producers if self.producers == 0 => {
+                let (_added, _duplicates) = (cursor.length()?, cursor.length()?);
+                return Ok(true);
+            }
+            Stage::Producers => self.producer(cursor, sink)?,
+            Stage::Produced => self.produced(cursor, sink)?,
         }
         Ok(matches!(self.stage, Stage::Groups) && self.groups == 0 && self.rdb_type < format::STREAM_4)
     }
@@ -252,29 +275,79 @@ impl StreamBody {
             self.stage = Stage::Consumers;
             return Ok(());
         }
+        if self.rdb_type == format::STREAM_5 {
+            self.stage = Stage::ReleasedCount;
+            return Ok(());
+        }
+        self.end_group(cursor)
+    }
+
+    fn released<S: Sink + ?Sized>(&mut self, cursor: &mut Cursor<'_>, sink: &mut S) -> Parsed<()> {
+        let from = cursor.offset();
+        let id = pending_id(cursor)?;
+        match self.claims.get_mut(&id) {
+            None => return bad_at(from, format!("released entry {id} is not pending")),
+            Some(true) => {
+                return bad_at(
+                    from,
+                    format!("released entry {id} has a consumer, or comes twice"),
+                );
+            }
+            Some(claimed) => *claimed = true,
+        }
+        self.pending -= 1;
+        self.unsupported.get_or_insert(Feature::Released);
+        emit(sink, from, Event::Stream(StreamEvent::Released(id)))?;
+        self.next_released(cursor)
+    }
+
+    /// Continues with the next released entry or group.
+    fn next_released(&mut self, cursor: &Cursor<'_>) -> Parsed<()> {
+        if self.pending > 0 {
+            self.stage = Stage::Released;
+            return Ok(());
+        }
+        self.end_group(cursor)
+    }
+
+    fn end_group(&mut self, cursor: &Cursor<'_>) -> Parsed<()> {
         let unclaimed = self.claims.iter().filter(|(_, claimed)| !**claimed);
-        let (hint, next) = match self.rdb_type {
-            format::STREAM_5 => (": XNACK is not supported", Stage::Released),
-            _ => ("", Stage::Groups),
-        };
         // The lowest id, so that the error message does not depend on the order in the hash table.
         if let Some(id) = unclaimed.map(|(id, _)| id).min() {
-            return cursor.bad(format!("pending entry {id} belongs to no consumer{hint}"));
+            return cursor.bad(format!("pending entry {id} belongs to no consumer"));
         }
         self.groups -= 1;
-        self.stage = next;
+        self.stage = Stage::Groups;
         Ok(())
     }
-}
 
-/// Skips the two settings and the two counters of idempotent producers. A stream that has producers is refused.
-fn skip_producers(cursor: &mut Cursor<'_>) -> Parsed<()> {
-    let (_seconds, _size, producers) = (cursor.length()?, cursor.length()?, cursor.length()?);
-    if producers > 0 {
-        return cursor.bad("the stream has idempotent producers: XADD with IDMP is not supported");
+    fn producer<S: Sink + ?Sized>(&mut self, cursor: &mut Cursor<'_>, sink: &mut S) -> Parsed<()> {
+        let from = cursor.offset();
+        let name = cursor.text()?;
+        self.pending = cursor.length()?;
+        self.producers -= 1;
+        // A producer without remembered requests has no state that could be lost.
+        if self.pending == 0 {
+            return Ok(());
+        }
+        self.stage = Stage::Produced;
+        self.unsupported.get_or_insert(Feature::Producers);
+        emit(sink, from, Event::Stream(StreamEvent::Producer(name.element())))
     }
-    let (_added, _duplicates) = (cursor.length()?, cursor.length()?);
-    Ok(())
+
+    fn produced<S: Sink + ?Sized>(&mut self, cursor: &mut Cursor<'_>, sink: &mut S) -> Parsed<()> {
+        let from = cursor.offset();
+        let (request, id) = (cursor.text()?, id(cursor)?);
+        self.pending -= 1;
+        if self.pending == 0 {
+            self.stage = Stage::Producers;
+        }
+        emit(
+            sink,
+            from,
+            Event::Stream(StreamEvent::Produced(request.element(), id)),
+        )
+    }
 }
 
 fn id(cursor: &mut Cursor<'_>) -> Parsed<StreamId> {

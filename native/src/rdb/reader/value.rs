@@ -1,13 +1,14 @@
 //! Reads the value of a key, element by element.
 
+use super::array::ArrayBody;
 use super::emit;
 use super::module::ModuleBody;
 use super::stream::StreamBody;
-use crate::rdb::RdbError;
 use crate::rdb::blob::{Entries, Fault, Intset, Listpack, Ziplist, Zipmap};
 use crate::rdb::cursor::{Cursor, Parsed, Stop, Text, bad_at};
 use crate::rdb::event::{Event, Sink, StreamId};
 use crate::rdb::format::{self, Magic};
+use crate::rdb::{Feature, RdbError};
 use crate::value::Element;
 use crate::value::zset::parse_score;
 
@@ -29,6 +30,7 @@ enum Stage {
     },
     Stream(Box<StreamBody>),
     Module(ModuleBody),
+    Array(ArrayBody),
 }
 
 /// The parser of a value.
@@ -40,7 +42,7 @@ pub struct ValueBody {
 }
 
 impl ValueBody {
-    /// Starts at the first byte of a value. The type must be supported.
+    /// Starts at the first byte of a value. The type must be readable.
     #[inline]
     pub fn new(rdb_type: u8, magic: Magic) -> Self {
         let stage = match rdb_type {
@@ -48,6 +50,7 @@ impl ValueBody {
                 Stage::Stream(Box::new(StreamBody::new(rdb_type)))
             }
             format::MODULE_2 => Stage::Module(ModuleBody::begin()),
+            format::ARRAY => Stage::Array(ArrayBody::default()),
             _ => Stage::Start,
         };
         ValueBody {
@@ -59,6 +62,17 @@ impl ValueBody {
 
     pub fn rdb_type(&self) -> u8 {
         self.rdb_type
+    }
+
+    /// Returns why a keyspace cannot store the value, or `None` if it can. Call it at the end of the value.
+    #[inline]
+    pub fn unsupported(&self) -> Option<Feature> {
+        match &self.stage {
+            Stage::Stream(body) => body.unsupported(),
+            Stage::Module(_) => Some(Feature::Module),
+            Stage::Array(_) => Some(Feature::Array),
+            _ => None,
+        }
     }
 
     /// Reads the next record. Returns true at the end of the value.
@@ -80,6 +94,7 @@ impl ValueBody {
             }
             Stage::Stream(body) => body.step(cursor, sink),
             Stage::Module(body) => body.step(cursor, sink),
+            Stage::Array(body) => body.step(cursor, sink),
         }
     }
 
@@ -140,6 +155,25 @@ impl ValueBody {
         self.stage = Stage::Items(left);
         Ok(left == 0)
     }
+}
+
+/// Passes the next part of a value to a sink that wants it unparsed. Returns true at the end of the value.
+pub(super) fn pass_value<S: Sink + ?Sized>(
+    body: &mut ValueBody,
+    passed: &mut usize,
+    cursor: &mut Cursor<'_>,
+    sink: &mut S,
+) -> Parsed<bool> {
+    let from = cursor.offset();
+    let skipped = body.skip(cursor);
+    // All bytes of an incomplete record belong to the value. In a damaged record, the sink finds the first defect.
+    let (bytes, next) = match skipped {
+        Ok(_) => (cursor.consumed(), 0),
+        Err(_) => (cursor.arrived(), cursor.arrived().len()),
+    };
+    sink.unparsed(from + *passed as u64, &bytes[*passed..]);
+    *passed = next;
+    skipped
 }
 
 /// Accepts values without their content.

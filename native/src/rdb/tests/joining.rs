@@ -196,7 +196,8 @@ fn reports_keys_that_cannot_be_sent() {
     assert_eq!((stats.keys, stats.refused), (0, 1));
     each_record(&records, |slot, words| {
         assert_eq!((slot, words[0]), (REFUSED, b"h".as_slice()));
-        assert!(words[1].starts_with(b"a hash with fields that expire"));
+        assert_eq!(words[1], b"ERR");
+        assert!(words[2].starts_with(b"a hash with fields that expire"));
     });
     let strict = RequestOptions {
         names_refused: false,

@@ -7,9 +7,9 @@ use crate::keyspace::{Expiry, Keyspace, STRING_BYTES_MAX, Scope};
 use crate::random::Rng;
 use crate::rdb::event::{Event, Sink, StreamId};
 use crate::rdb::format;
-use crate::rdb::load::{Builder, Built, Fidelity, refusal};
+use crate::rdb::load::{Builder, Built, Fidelity, database_of};
 use crate::rdb::write::EXACT_FIELD;
-use crate::rdb::{LoadOptions, Loader, Options, RdbError, Reader, WriteOptions};
+use crate::rdb::{LoadOptions, Loader, Options, RdbError, Reader, UnsupportedKeys, WriteOptions};
 
 const ALL: LoadOptions = LoadOptions {
     db: None,
@@ -25,6 +25,7 @@ struct DirectSink {
     key: Vec<u8>,
     expiry: Expiry,
     builder: Option<Builder>,
+    unsupported: UnsupportedKeys,
 }
 
 impl Sink for DirectSink {
@@ -32,10 +33,10 @@ impl Sink for DirectSink {
         match event {
             Event::Aux { key, .. } if key == EXACT_FIELD => self.fidelity = Fidelity::Exact,
             Event::Key(head) => {
-                self.database = crate::rdb::load::database_of(&head)?;
-                if let Some(reason) = refusal(head.rdb_type) {
-                    return Err(reason.into());
-                }
+                let Some(database) = database_of(&head, &mut self.unsupported) else {
+                    return Ok(());
+                };
+                self.database = database;
                 if self
                     .keyspace
                     .db_for(head.key)
@@ -46,7 +47,12 @@ impl Sink for DirectSink {
                 self.key = head.key.to_vec();
                 self.expiry = head.expire_at_ms.map_or(Expiry::Never, Expiry::At);
                 let limits = self.keyspace.limits();
-                self.builder = Some(Builder::new(head.rdb_type, self.fidelity, limits)?);
+                self.builder = Some(Builder::new(head.rdb_type, self.fidelity, limits));
+            }
+            Event::Unsupported { db, key, feature } => {
+                if self.builder.take().is_some() {
+                    self.unsupported.add(db, key, feature);
+                }
             }
             Event::EndKey => {
                 let key = &self.key[..];
@@ -65,6 +71,10 @@ impl Sink for DirectSink {
             }
         }
         Ok(())
+    }
+
+    fn refusal(&self) -> Option<String> {
+        self.unsupported.refusal()
     }
 
     fn pack(&mut self, rdb_type: u8, blob: &[u8]) -> bool {
@@ -98,6 +108,7 @@ fn load_directly(bytes: &[u8]) -> Result<u128, RdbError> {
             key: Vec::new(),
             expiry: Expiry::Never,
             builder: None,
+            unsupported: UnsupportedKeys::default(),
         },
     );
     reader.push(bytes, &mut sink)?;

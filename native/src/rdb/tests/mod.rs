@@ -12,6 +12,7 @@ mod reading;
 mod records;
 mod speed;
 mod streams;
+mod unsupported;
 pub(in crate::rdb) mod writing;
 
 use super::RdbError;

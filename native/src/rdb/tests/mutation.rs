@@ -85,7 +85,7 @@ fn survive(bytes: &[u8], piece: usize) -> bool {
     true
 }
 
-fn run(seeds: &[Vec<u8>]) {
+pub(super) fn run(seeds: &[Vec<u8>]) {
     let mut rng = Rng::new(20_261_123);
     let mut loaded = 0;
     for round in 0..ROUNDS {

@@ -110,24 +110,28 @@ fn types_22_and_23_are_those_of_the_magic() {
 }
 
 #[test]
-fn unsupported_types_are_named() {
-    let cases: [(&[u8], u8, &str); 9] = [
-        (b"REDIS0013", 6, "a module of a Redis 4.0 release candidate"),
-        (b"REDIS0013", 8, "unknown type 8"),
-        (b"REDIS0013", 28, "an array of Redis 8.8"),
-        (b"REDIS0013", 29, "type 29"),
-        (b"REDIS0013", 33, "type 33"),
-        (b"REDIS0013", 200, "a record of Dragonfly"),
-        (b"REDIS0013", 242, "templates of hashes"),
-        (b"VALKEY081", 242, "an update"),
-        (b"VALKEY080", 107, "type 107"),
+fn an_unknown_type_is_damage_unless_a_server_writes_it_in_this_version() {
+    let cases: [(&[u8], u8, Option<&str>); 10] = [
+        (b"REDIS0008", 6, Some("a module of a Redis 4.0 release candidate")),
+        (b"REDIS0009", 30, Some("a record of Dragonfly")),
+        (b"REDIS0009", 200, Some("a record of Dragonfly")),
+        (b"VALKEY081", 242, Some("an update")),
+        (b"REDIS0013", 8, None),
+        (b"REDIS0013", 29, None),
+        (b"REDIS0013", 200, None),
+        (b"REDIS0013", 242, None),
+        (b"VALKEY080", 28, None),
+        (b"VALKEY080", 107, None),
     ];
-    for (header, byte, words) in cases {
-        let (offset, reason) = refusal(&file_of(header, &[&string(), &key(byte, b"\x01v")]));
-        assert!(
-            offset == 14 && reason.contains(words),
-            "{byte}: {reason} at {offset}"
+    for (header, byte, what) in cases {
+        let error = read(&file_of(header, &[&string(), &key(byte, b"\x01v")])).expect_err("was read");
+        assert_eq!(
+            (error.offset, error.is_unsupported),
+            (14, what.is_some()),
+            "{error}"
         );
+        let unknown = format!("unknown opcode or type {byte}");
+        assert!(error.reason.contains(what.unwrap_or(&unknown)), "{error}");
     }
 }
 

@@ -2,6 +2,7 @@
 
 use super::duplicates::Duplicates;
 use super::{Failure, Tool, digest, note};
+use crate::rdb::UnsupportedKeys;
 use crate::rdb::event::{ChecksumState, Event, KeyHead, Sink};
 use crate::rdb::format::{self, Magic};
 use crate::rdb::reader::quoted;
@@ -18,6 +19,7 @@ pub struct Check {
     is_unique: bool,
     offset: u64,
     counts: Counts,
+    unsupported: UnsupportedKeys,
     failure: Option<io::Error>,
 }
 
@@ -49,6 +51,7 @@ impl Check {
             is_unique: false,
             offset: 0,
             counts: Counts::default(),
+            unsupported: UnsupportedKeys::default(),
             failure: None,
         }
     }
@@ -56,6 +59,11 @@ impl Check {
     /// Returns the statistics.
     pub fn counts(&self) -> Counts {
         self.counts
+    }
+
+    /// The valid keys that a keyspace cannot store.
+    pub fn unsupported(&self) -> &UnsupportedKeys {
+        &self.unsupported
     }
 
     fn begin_key(&mut self, head: &KeyHead<'_>) -> Result<(), String> {
@@ -116,6 +124,10 @@ impl Sink for Check {
             Event::Key(head) => self.begin_key(&head),
             Event::Element(member) | Event::Scored(member, _) => self.member(member),
             Event::Pair(field, _) | Event::ExpiringPair { field, .. } => self.member(field),
+            Event::Unsupported { db, key, feature } => {
+                self.unsupported.add(db, key, feature);
+                Ok(())
+            }
             Event::EndKey => self.end_key(),
             Event::End(checksum) => self.end(checksum),
             _ => Ok(()),

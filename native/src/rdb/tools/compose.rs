@@ -169,7 +169,7 @@ impl Compose {
         }
         let value = match rdb_type {
             format::MODULE_2 => CurrentValue::Module(Vec::new()),
-            _ => CurrentValue::Built(Builder::new(rdb_type, Fidelity::Limits, LimitsRef::default())?),
+            _ => CurrentValue::Built(Builder::new(rdb_type, Fidelity::Limits, LimitsRef::default())),
         };
         self.current = Some(Current {
             db,

@@ -10,6 +10,7 @@ use crate::rdb::filter::fits;
 use crate::rdb::format;
 use crate::rdb::load::{Builder, Fidelity};
 use crate::rdb::write::EXACT_FIELD;
+use crate::rdb::{Feature, UnsupportedKeys};
 use crate::value::LimitsRef;
 
 /// Settings of the conversion.
@@ -32,6 +33,9 @@ pub struct ConvertOptions {
     pub strip_ttl: bool,
     /// Whether to remove function libraries.
     pub drop_functions: bool,
+    /// Whether keys that a keyspace cannot store are left out and listed. Otherwise values of modules are copied,
+    /// and the other keys of this kind refuse the file.
+    pub skip_unsupported: bool,
 }
 
 impl ConvertOptions {
@@ -46,6 +50,7 @@ impl ConvertOptions {
             prefix: Vec::new(),
             strip_ttl: false,
             drop_functions: false,
+            skip_unsupported: false,
         }
     }
 }
@@ -95,6 +100,9 @@ pub struct Convert {
     current: Current,
     keys: u64,
     skipped: u64,
+    /// Whether a module has metadata for the next key. The versions that can be written have no form for it.
+    has_metadata: bool,
+    unsupported: UnsupportedKeys,
     refusal: Option<String>,
 }
 
@@ -103,6 +111,8 @@ impl Convert {
     pub fn new(options: ConvertOptions) -> Self {
         Convert {
             file: FileWriter::new(options.version, options.compress),
+            has_metadata: false,
+            unsupported: UnsupportedKeys::new(options.skip_unsupported),
             options,
             head: Head::default(),
             current: Current::Skipped,
@@ -115,6 +125,11 @@ impl Convert {
     /// Number of written keys, removed keys and written bytes.
     pub fn counts(&self) -> [u64; 3] {
         [self.keys, self.skipped, self.file.bytes()]
+    }
+
+    /// The keys that were left out because a keyspace cannot store them.
+    pub fn unsupported(&self) -> &UnsupportedKeys {
+        &self.unsupported
     }
 
     /// Replaces the content of `taken` with the output since the last call.
@@ -158,13 +173,21 @@ impl Convert {
     /// Whether the encoded value can be copied.
     fn is_copied(&self, rdb_type: u8) -> bool {
         let is_timed = (format::HASH_METADATA_PRE_GA..=format::HASH_LISTPACK_EX).contains(&rdb_type);
-        format::is_known_to(rdb_type, self.options.version) && !(is_timed && self.options.strip_ttl)
+        let is_left_out = rdb_type == format::MODULE_2 && self.options.skip_unsupported;
+        format::is_known_to(rdb_type, self.options.version)
+            && !(is_timed && self.options.strip_ttl)
+            && !is_left_out
     }
 
     fn begin_key(&mut self, head: &KeyHead<'_>) -> Result<(), String> {
+        let has_metadata = std::mem::take(&mut self.has_metadata);
+        self.current = Current::Skipped;
         if !self.selects(head)? {
             self.skipped += 1;
-            self.current = Current::Skipped;
+            return Ok(());
+        }
+        if has_metadata {
+            self.unsupported.add(head.db, head.key, Feature::Metadata);
             return Ok(());
         }
         self.head.key.clear();
@@ -180,7 +203,7 @@ impl Convert {
         };
         self.file.select(head.db);
         if !self.is_copied(head.rdb_type) {
-            let builder = Builder::new(head.rdb_type, Fidelity::Limits, LimitsRef::default())?;
+            let builder = Builder::new(head.rdb_type, Fidelity::Limits, LimitsRef::default());
             self.current = Current::Built(builder);
             return Ok(());
         }
@@ -257,9 +280,10 @@ impl Sink for Convert {
             Event::Function(source) => self.function(source)?,
             Event::ResizeDb { keys, expires } if self.selects_all() => self.file.resize(keys, expires),
             Event::SelectDb(db) if self.selects_all() => self.file.select(db),
-            Event::KeyMetadata => {
-                let reason = "metadata that modules keep with a key has no form before RDB version 13";
-                return self.refusable(Err(reason.into()));
+            Event::KeyMetadata => self.has_metadata = true,
+            Event::Unsupported { db, key, feature } if matches!(self.current, Current::Built(_)) => {
+                self.unsupported.add(db, key, feature);
+                self.current = Current::Skipped;
             }
             Event::Key(head) => self.begin_key(&head)?,
             Event::EndKey => self.end_key()?,
@@ -268,6 +292,10 @@ impl Sink for Convert {
             element => self.element(element)?,
         }
         Ok(())
+    }
+
+    fn refusal(&self) -> Option<String> {
+        self.unsupported.refusal()
     }
 
     fn raw(&mut self, bytes: &[u8]) {

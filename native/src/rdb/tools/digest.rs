@@ -55,9 +55,10 @@ pub struct ValueDigest {
     is_ordered: bool,
     /// Number of elements and other events.
     facts: u64,
-    /// The current group and consumer.
+    /// The current group, consumer and producer.
     group: u128,
     consumer: u128,
+    producer: u128,
     /// The number of entries, because old files do not contain the counters of a stream.
     length: u64,
 }
@@ -98,6 +99,8 @@ impl ValueDigest {
             }
             Event::Stream(event) => return self.stream(event),
             Event::Module(event) => of_piece(event),
+            Event::ArrayHead { insert_index } => of_parts(17, [insert_index.map_or(u128::MAX, u128::from)]),
+            Event::Indexed(index, element) => of_parts(18, [u128::from(index), of_element(element)]),
             _ => return,
         };
         self.take(fact);
@@ -157,6 +160,14 @@ impl ValueDigest {
                 of_parts(9, [self.group, self.consumer])
             }
             StreamEvent::Owned(id) => of_parts(10, [self.group, self.consumer, of_id(id)]),
+            StreamEvent::Released(id) => of_parts(19, [self.group, of_id(id)]),
+            StreamEvent::Producer(name) => {
+                self.producer = of_element(name);
+                of_parts(20, [self.producer])
+            }
+            StreamEvent::Produced(request, id) => {
+                of_parts(21, [self.producer, of_element(request), of_id(id)])
+            }
         };
         self.sum = self.sum.wrapping_add(fact);
         self.facts += 1;

@@ -6,6 +6,7 @@
 
 use crate::rdb::event::{ChecksumState, Event, KeyHead, ModuleEvent, Sink, StreamEvent, StreamId};
 use crate::rdb::format::{self, Magic};
+use crate::rdb::{Feature, UnsupportedKeys};
 use crate::value::Element;
 
 pub const HEADER: u8 = 1;
@@ -27,6 +28,8 @@ pub const OWNED: u8 = 16;
 pub const MODULE: u8 = 17;
 pub const END_KEY: u8 = 18;
 pub const END: u8 = 19;
+/// Discards the current key. [`END_KEY`] still follows.
+pub const UNSUPPORTED: u8 = 20;
 
 /// Flags of a key.
 pub const HAS_EXPIRY: u8 = 1;
@@ -42,6 +45,7 @@ pub struct Facts {
     module: Option<(String, u16)>,
     raw: Vec<u8>,
     raw_bytes: u64,
+    unsupported: UnsupportedKeys,
 }
 
 impl Facts {
@@ -53,7 +57,22 @@ impl Facts {
             module: None,
             raw: Vec::new(),
             raw_bytes: 0,
+            unsupported: UnsupportedKeys::default(),
         }
+    }
+
+    /// Sets whether keys that a keyspace cannot store are left out. By default, values of modules are encoded, and
+    /// the other keys of this kind refuse the file.
+    pub fn skipping_unsupported(self, is_skipping: bool) -> Self {
+        Facts {
+            unsupported: UnsupportedKeys::new(is_skipping),
+            ..self
+        }
+    }
+
+    /// The keys that were left out because a keyspace cannot store them.
+    pub fn unsupported(&self) -> &UnsupportedKeys {
+        &self.unsupported
     }
 
     /// Returns the events since the last call.
@@ -148,6 +167,8 @@ impl Facts {
                 self.out.push(OWNED);
                 self.id(id);
             }
+            // `Event::Unsupported` follows, and discards the key.
+            StreamEvent::Released(_) | StreamEvent::Producer(_) | StreamEvent::Produced(..) => {}
         }
     }
 
@@ -189,6 +210,14 @@ impl Facts {
                 self.element(member);
             }
             _ => {}
+        }
+    }
+
+    fn end_unsupported(&mut self, db: u64, key: &[u8], feature: Feature) {
+        if feature != Feature::Module || self.unsupported.is_skipping() {
+            self.unsupported.add(db, key, feature);
+            self.module = None;
+            self.out.push(UNSUPPORTED);
         }
     }
 
@@ -234,6 +263,8 @@ impl Sink for Facts {
             | Event::Scored(..) => self.value(event),
             Event::Stream(event) => self.stream(event),
             Event::Module(event) => self.module(event),
+            Event::ArrayHead { .. } | Event::Indexed(..) => {}
+            Event::Unsupported { db, key, feature } => self.end_unsupported(db, key, feature),
             Event::EndKey => self.end_key(),
             Event::End(checksum) => {
                 let state = match checksum {
@@ -246,6 +277,10 @@ impl Sink for Facts {
             Event::SelectDb(_) | Event::ResizeDb { .. } | Event::ModuleAux { .. } | Event::KeyMetadata => {}
         }
         Ok(())
+    }
+
+    fn refusal(&self) -> Option<String> {
+        self.unsupported.refusal()
     }
 
     fn raw(&mut self, bytes: &[u8]) {
