@@ -115,7 +115,7 @@ export async function recoverPeerCommand(options: MembersOptions & RecoverOption
   try {
     const { name } = (await client.status()) as { name: string };
     const ask = (request: MemberRequest) => complete(client, request, { ...options, timeoutMs: RECOVER_MS });
-    const { stalenessMs, shards } = await recoverOn(name, ask, { emptyShards: options.emptyShards });
+    const { stalenessMs, shards } = await recoverOn(name, ask, options);
     if (shards !== undefined) {
       printRecovered(shards);
       return 0;

@@ -214,6 +214,10 @@ function recover(finish: Finish): Command {
       (list: string) => list.split(',').map((shard) => wholeNumber(1, SHARDS_MAX - 1)(shard)),
     )
     .option(
+      '--ignore-archive',
+      'continue although the archive has newer writes than the survivor, and give them up',
+    )
+    .option(
       '--list <n>',
       'change nothing, and print the last <n> log entries of each shard that contain requests',
       wholeNumber(1, LISTED_MAX),

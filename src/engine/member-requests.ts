@@ -32,6 +32,8 @@ export interface RecoverRequest {
   readonly action: 'recover';
   /** The shards without a copy that may start again without keys. */
   readonly emptyShards?: readonly number[] | undefined;
+  /** Whether to continue although the archive has newer writes (rule B6). */
+  readonly ignoreArchive?: boolean | undefined;
   /** The processes that were connected before the recovery of shard 0. The request waits until they are connected again. */
   readonly survivors?: readonly Connections[];
 }

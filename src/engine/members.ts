@@ -5,7 +5,7 @@ import { HoldfastError } from '../errors.js';
 import type { PeerStatus } from '../events.js';
 import { stopwatchMs } from '../histogram.js';
 import { parseAddress } from '../net/address.js';
-import { text } from '../option-checks.js';
+import { text, trueOrFalse } from '../option-checks.js';
 import { clearTimeout, setTimeout, sleep } from '../timers.js';
 import type { MemberChange, MemberReply, MemberRequest } from './member-requests.js';
 import { memberRows } from './member-rows.js';
@@ -78,6 +78,8 @@ export interface RecoverOptions {
    * discarded. Default: none, so such a shard makes the call reject.
    */
   emptyShards?: readonly number[] | undefined;
+  /** With `backup`: gives up the writes that the archive has and the survivor lacks. Default: false, so they make the call reject. */
+  ignoreArchive?: boolean | undefined;
 }
 
 /** The result of {@link Members.recover}. */
@@ -111,9 +113,10 @@ export interface RecoveredShard {
 export async function recoverOn(
   name: string,
   complete: (request: MemberRequest) => ReturnType<typeof untilDone>,
-  { emptyShards }: RecoverOptions = {},
+  { emptyShards, ignoreArchive }: RecoverOptions = {},
 ): Promise<Recovery> {
-  const { stalenessMs, plan: planned, survivors } = await complete({ action: 'recover', emptyShards });
+  const request = { action: 'recover', emptyShards, ignoreArchive } as const;
+  const { stalenessMs, plan: planned, survivors } = await complete(request);
   if (planned === undefined) {
     // The survivor is a voter already, so this request only waits until all shards have committed that.
     await complete({ action: 'add', name });
@@ -121,7 +124,7 @@ export async function recoverOn(
   }
   // H13: with `survivors`, only shard 0 was planned, and its recovery has begun.
   const first = survivors === undefined ? [] : planned;
-  const { plan = planned } = survivors ? await complete({ action: 'recover', emptyShards, survivors }) : {};
+  const { plan = planned } = survivors ? await complete({ ...request, survivors }) : {};
   const { recorded = [] } = await complete({ action: 'recoverShards', plan });
   const shards = [...first, ...recorded].map(({ shard, id, name: survivor, isEmpty }) => {
     const { stalenessMs = Number.POSITIVE_INFINITY, warning } =
@@ -237,13 +240,15 @@ export class Members {
    * each from its newest reachable copy. No survivor is faulted, and each keeps its other shards.
    *
    * @throws TypeError at once, for an unknown or invalid option.
-   * @throws HoldfastError `ERR` if a majority is connected, for a replica without `copies`, and with the shards that have no copy left.
+   * @throws HoldfastError `ERR` if a majority is connected, for a replica without `copies`, and with the shards that have no copy left;
+   * `ARCHIVE` if the archive of the option `backup` has newer writes.
    * @example
    * const { stalenessMs } = await store.members.recover();
    * console.log(`writes of the last ${stalenessMs} ms may be lost`);
    */
   recover(options: RecoverOptions = {}): Promise<Recovery> {
-    checkNames('recover', options, ['emptyShards']);
+    checkNames('recover', options, ['emptyShards', 'ignoreArchive']);
+    trueOrFalse(options.ignoreArchive ?? false, 'ignoreArchive');
     const { emptyShards = [] } = options;
     if (!Array.isArray(emptyShards) || !emptyShards.every(Number.isInteger))
       throw new TypeError('emptyShards must be an array of shard numbers');

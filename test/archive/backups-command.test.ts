@@ -318,9 +318,9 @@ test('holdfast recover refuses a survivor that is older than the archive, unless
   const recover = (...args: string[]) => run(['recover', ...args], { HOLDFAST_BACKUP_TO: archive.path });
   const refusal = {
     exitCode: 1,
-    stderr: expect.stringMatching(/shard 0 .* complete until 2.*--backup-to ''/),
+    stderr: expect.stringMatching(/shard 0 .* complete until 2.*--ignore-archive/),
   };
   expect(await recover(old)).toMatchObject(refusal);
-  expect(await recover(old, '--backup-to', '')).toMatchObject({ exitCode: 0 });
+  expect(await recover(old, '--ignore-archive')).toMatchObject({ exitCode: 0 });
   expect(await recover(current)).toMatchObject({ exitCode: 0 });
 });

@@ -250,10 +250,8 @@ describe('after the loss of the majority', () => {
     expect(await member.peer.ask('call', 'GET', 'k')).toBe('archived');
   });
 
-  test('a roll call does not continue with a survivor that is older than the archive', async () => {
-    using archive = new TestArchive();
-    const { backup = { to: '' } } = archive.options();
-    await using cluster = await ProcessCluster.open({ backup, durable: false, replaceAfterMs: 600_000 });
+  /** Kills all peers but one that lacks the key `k`, which the archive has had for several statuses. */
+  async function leaveStaleSurvivor(cluster: ProcessCluster, archive: TestArchive) {
     const leader = await cluster.leader('a');
     const stale = cluster.names.find((name) => name !== leader) ?? '';
     const others = cluster.names.filter((name) => name !== stale);
@@ -273,6 +271,26 @@ describe('after the loss of the majority', () => {
     await expect.poll(statusNumber, PATIENT).toBeGreaterThan(before + 2);
     await Promise.all(others.map((name) => cluster.peer(name).kill()));
     cluster.peer(stale).signal('SIGCONT');
+    return { stale, others };
+  }
+
+  test('recover() refuses a survivor that is older than the archive, until the loss is accepted', async () => {
+    using archive = new TestArchive();
+    const { backup = { to: '' } } = archive.options();
+    await using cluster = await ProcessCluster.open({ backup });
+    const survivor = cluster.peer((await leaveStaleSurvivor(cluster, archive)).stale);
+    const refusal = () => survivor.ask('changeMembers', 'recover').catch(({ code }) => code);
+    // The survivor first has to notice that its connections are closed.
+    await expect.poll(refusal, PATIENT).toBe('ARCHIVE');
+    await survivor.ask('changeMembers', 'recover', { ignoreArchive: true });
+    expect(await survivor.ask('call', 'GET', 'k')).toBeNull();
+  });
+
+  test('a roll call does not continue with a survivor that is older than the archive', async () => {
+    using archive = new TestArchive();
+    const { backup = { to: '' } } = archive.options();
+    await using cluster = await ProcessCluster.open({ backup, durable: false, replaceAfterMs: 600_000 });
+    const { stale, others } = await leaveStaleSurvivor(cluster, archive);
     const opening = Promise.all(others.map((name) => cluster.start(name)));
     await expect.poll(() => cluster.peer(stale).ask('fault'), PATIENT).toMatchObject({ code: 'ARCHIVE' });
     await cluster.peer(stale).kill();

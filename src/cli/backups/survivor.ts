@@ -13,18 +13,19 @@ export interface SurvivorArchiveFlags {
   backupTo?: string;
   backupEndpoint?: string;
   backupRegion?: string;
+  ignoreArchive?: boolean;
 }
 
 /** Returns the check of a survivor, or undefined without an archive. An archive that cannot be read also fails it. */
 export function survivorCheck(flags: SurvivorArchiveFlags): RecoverOptions['check'] {
   const { backupTo, backupEndpoint: endpoint, backupRegion: region } = flags;
-  if (!backupTo) return undefined;
+  if (!backupTo || flags.ignoreArchive) return undefined;
   return (founding, shards) =>
     withArchive('reading', backupTo, { endpoint, region }, (timelines) =>
       refuseOlder(timelines, founding, shards),
     ).catch((error) => {
       if (!(error instanceof HoldfastError)) throw error;
-      const remedy = "To recover this peer regardless of the archive, repeat with --backup-to ''";
+      const remedy = 'To recover this peer regardless of the archive, repeat with --ignore-archive';
       throw new HoldfastError(error.code, `${error.message}. ${remedy}`, { cause: error });
     });
 }

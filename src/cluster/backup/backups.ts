@@ -8,6 +8,7 @@
  */
 import { setMaxListeners } from 'node:events';
 import { isDeepStrictEqual } from 'node:util';
+import { archiveError } from '../../archive/objects.js';
 import type { CheckedBackupOptions } from '../../archive/options.js';
 import type { OpenArchive } from '../../archive/thread.js';
 import type { ShardId } from '../../engine/router.js';
@@ -15,7 +16,7 @@ import { HoldfastError } from '../../errors.js';
 import type { VersionRange } from '../../log/entry-version.js';
 import type { FoundingRecord } from '../../log/identity.js';
 import type { WorkerSettings } from '../../options/open.js';
-import type { LogIndex, MemberId, Milliseconds } from '../../raft/types.js';
+import type { LogIndex, MemberId, Milliseconds, SnapshotMark } from '../../raft/types.js';
 import { type Clock, repeat } from '../clock.js';
 import type { ArchiveWait, BackupReport, Failure, Founded, HostEvent, HostStatus } from '../protocol.js';
 import type { RollCallArchive } from '../roll-call/roll-call.js';
@@ -114,6 +115,23 @@ export class Backups {
   /** What a roll call has to ask. Undefined if it needs no archive. */
   get rollCall(): RollCallArchive | undefined {
     return this.#check;
+  }
+
+  /**
+   * B6: checks the logs with which a recovery would continue. Returns false until the archive has replied.
+   *
+   * @throws HoldfastError `ARCHIVE` if it has writes that they lack.
+   */
+  allowsRecovery(ends: readonly { readonly shard: ShardId; readonly last: SnapshotMark }[]): boolean {
+    const results = ends.map(({ shard, last }) =>
+      this.#check === undefined ? false : this.#check.isBehind(shard, last),
+    );
+    const behind = ends[results.indexOf(true)];
+    if (behind === undefined) return !results.includes(undefined);
+    const text = `${this.#deps.settings.backup?.to} has newer writes in shard ${behind.shard} than the surviving copy; \`holdfast backups list\` shows until when`;
+    const remedy =
+      'To restore them, start all peers with empty directories. To give them up, repeat with ignoreArchive (--ignore-archive)';
+    throw archiveError(`${text}. ${remedy}`);
   }
 
   /** Adds the state of the archive to the record of a cluster that this process founds. */

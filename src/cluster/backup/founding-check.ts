@@ -156,7 +156,17 @@ export class FoundingCheck implements RollCallArchive {
    * restores the archive. An archive that is away must not keep a survivor with data from continuing.
    */
   mayContinue(shard: ShardId, last: SnapshotMark): boolean {
-    const { clock, options, fail } = this.#deps;
+    const { options, fail } = this.#deps;
+    const isBehind = this.isBehind(shard, last);
+    const text = `shard ${shard} has lost its majority, and ${options.to} has newer writes than any surviving process`;
+    if (isBehind)
+      fail(archiveError(`${text}. Start all processes again, and they restore the archive`), true);
+    return isBehind === false;
+  }
+
+  /** Whether a log that ends at `last` lacks writes that the archive has demanded. Undefined until the archive has replied. */
+  isBehind(shard: ShardId, last: SnapshotMark): boolean | undefined {
+    const { clock } = this.#deps;
     const isEmpty = last.index === 0;
     const key = `${shard}/${isEmpty}`;
     const floor = this.#floors.get(key) ?? { task: this.#newTask(), askedAtMs: NEVER, atMs: NEVER };
@@ -166,12 +176,9 @@ export class FoundingCheck implements RollCallArchive {
       floor.task.start(() => this.#refresh(floor, shard, isEmpty));
       // Only a recent failure counts. The one of an earlier roll call says nothing about the archive now.
       const hangs = floor.task.isRunning && clock.now() - floor.askedAtMs > FRESH_MS;
-      return !isEmpty && (isFresh || hangs);
+      return !isEmpty && (isFresh || hangs) ? false : undefined;
     }
-    if (compareMarks(last, floor.mark) >= 0) return true;
-    const text = `shard ${shard} has lost its majority, and ${options.to} has newer writes than any surviving process`;
-    fail(archiveError(`${text}. Start all processes again, and they restore the archive`), true);
-    return false;
+    return compareMarks(last, floor.mark) < 0;
   }
 
   async #refresh(floor: Floor, shard: ShardId, isEmpty: boolean): Promise<void> {

@@ -3,6 +3,7 @@
  * It does in memory what `recover.ts` does with the directory of a stopped peer.
  */
 
+import { newestMark } from '../../archive/layout.js';
 import type { LeaderlessRequest, MemberReply, RecoverRequest, Survey } from '../../engine/member-requests.js';
 import { HoldfastError } from '../../errors.js';
 import type { Identity } from '../../log/identity.js';
@@ -10,13 +11,15 @@ import { native } from '../../native/addon.js';
 import { type Configuration, type Member, revisionOf, withOnlyVoter } from '../../raft/configuration.js';
 import { startOf } from '../../raft/generation.js';
 import { hasQuorum } from '../../raft/quorum.js';
-import type { MemberId } from '../../raft/types.js';
+import type { MemberId, SnapshotMark } from '../../raft/types.js';
 import { recoveredFounding } from '../members/founding.js';
 import type { Membership } from '../members/membership.js';
 import type { HostStatus, WorkerSetup } from '../protocol.js';
 import { gapOf, lateSurvivor, planFirstShard, planRecoveries } from '../spread/recovery-plan.js';
 import type { ShardWorker } from './shard-worker.js';
 import type { Sockets } from './sockets.js';
+
+const READING_ARCHIVE = 'the archive has not replied yet';
 
 /** The parts of the surviving process. */
 export interface Survivor {
@@ -37,7 +40,7 @@ export function handleRecovery(
   if (request.action === 'survey') return { done: true, survey: surveyOf(survivor) };
   if (survivor.membership.founding?.copies !== undefined) return recoverSpread(survivor, request);
   if (request.emptyShards?.length) throw new HoldfastError('ERR', 'emptyShards needs the option copies');
-  return recoverSurvivor(survivor);
+  return recoverSurvivor(survivor, request);
 }
 
 /** Begins the recovery of shard 0 if it needs one. Otherwise plans those of the other shards, and changes nothing. */
@@ -56,6 +59,8 @@ async function recoverSpread(survivor: Survivor, request: RecoverRequest): Promi
   const late = lateSurvivor(survivors ?? [], surveys);
   if (late !== undefined)
     return waiting(`shard 0 is recovered, but ${late} has not connected to all others again`);
+  if (!request.ignoreArchive && !worker.backups.allowsRecovery(bestCopies(surveys)))
+    return waiting(READING_ARCHIVE);
   const first = planFirstShard(newest, surveys, begun);
   if (first === undefined) {
     if (decided === undefined || revisionOf(decided) < startOf(begun?.generation ?? 0).term)
@@ -73,6 +78,17 @@ async function recoverSpread(survivor: Survivor, request: RecoverRequest): Promi
     plan: [first],
     survivors: voting.map(({ id, name, connected }) => ({ id, name, connected })),
   };
+}
+
+/** Returns the end of the newest copy of each shard that has no working leader. */
+function bestCopies(surveys: readonly Survey[]): { shard: number; last: SnapshotMark }[] {
+  const copies = surveys.flatMap(({ shards }) => shards).filter(({ hasCopy }) => hasCopy);
+  return [...new Set(copies.map(({ shard }) => shard))].flatMap((shard) => {
+    const own = copies.filter((copy) => copy.shard === shard);
+    return own.some(({ isInContact }) => isInContact)
+      ? []
+      : { shard, last: newestMark(...own.map(({ last }) => last)) };
+  });
 }
 
 /** Asks all connected processes what they have, because any of them may have the newest copy. Returns a reason if one is missing. */
@@ -141,7 +157,8 @@ export function refuseIfWorking(
  * @throws HoldfastError `ERR` if this process has no complete copy, or if the cluster still has a majority; `IO` if the
  * directory cannot be written. Nothing has changed then.
  */
-function recoverSurvivor({ setup, self, identity, membership, network, worker }: Survivor): MemberReply {
+function recoverSurvivor(survivor: Survivor, { ignoreArchive }: RecoverRequest): MemberReply {
+  const { setup, self, identity, membership, network, worker } = survivor;
   const { founding } = membership;
   const previous = network.members;
   const shards = worker.status();
@@ -156,6 +173,10 @@ function recoverSurvivor({ setup, self, identity, membership, network, worker }:
         : `Stop it, and run \`holdfast recover ${setup.settings.dir}\``;
     throw new HoldfastError('ERR', `${self.name} has not caught up since its start. ${step}`);
   }
+  const ends = shards.map(({ shard, lastIndex: index }) => {
+    return { shard, last: { index, term: worker.host(shard)?.raft.termAt(index) ?? 0 } };
+  });
+  if (!ignoreArchive && !worker.backups.allowsRecovery(ends)) return waiting(READING_ARCHIVE);
   const members = withOnlyVoter(previous.members, self);
   const recovered = recoveredFounding(founding, members);
   // The new cluster id is stored first. After a crash in the other order, this peer would restart as the only
