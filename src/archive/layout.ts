@@ -1,7 +1,7 @@
 /**
  * The objects of an archive and their names. A name has all that is needed to follow a chain, so a listing is sufficient.
  *
- *     archive                                      the format and the random id
+ *     archive-id                                   the format and the random id
  *     timelines/N                                  a Timeline
  *     grants/N-CLUSTER                             the operator allows this cluster to begin timeline N
  *     history/N/status/NUMBER                      an OwnerStatus
@@ -137,7 +137,7 @@ export const folders = {
 
 /** The names of the objects. */
 export const names = {
-  archive: 'archive',
+  archive: 'archive-id',
   timeline: (number: number) => `${folders.timelines}${padded(number, 8)}`,
   grant: (timeline: number, clusterId: string) => `grants/${padded(timeline, 8)}-${clusterId}`,
   status: (timeline: number, number: number) => `${folders.status(timeline)}${padded(number)}`,

@@ -123,12 +123,12 @@ export function optionsWithSecrets(
 
 /**
  * Removes what an image or a unit file has set for all of its processes, but this one does not use. An empty
- * `HOLDFAST_DIR` overrides their directory. `HOLDFAST_RESP_HOST` also reaches a peer without Redis clients, and
+ * `HOLDFAST_DIR` or `HOLDFAST_BACKUP_TO` turns that option off. `HOLDFAST_RESP_HOST` also reaches a peer without Redis clients, and
  * `open()` would refuse a part of `resp` without its port or path.
  */
 export function withoutUnusedParts(given: OpenOptions): OpenOptions {
-  const { dir, resp, ...others } = given;
-  const options = dir === '' || dir === undefined ? others : { ...others, dir };
+  const { dir, backup, resp, ...others } = given;
+  const options = { ...others, ...(dir && { dir }), ...(backup && backup.to !== '' && { backup }) };
   if (resp?.port !== undefined) return { ...options, resp };
   if (resp?.path === undefined) return options;
   const { host: _, ...local } = resp;

@@ -261,6 +261,14 @@ describe('an archive with a snapshot', () => {
     expect(await exportedStep(archive, '--at', archive.times[2] ?? '')).toBe('third');
   });
 
+  test('with a damaged object is rewound only to a state before it', async () => {
+    using archive = await prepared();
+    appendFileSync(join(archive.path, logOf(archive, 'fifth')), 'x');
+    await backups(archive, 'rewind', '--latest');
+    await using store = await archive.open();
+    expect(await store.get('step')).toBe('fourth');
+  });
+
   test('names each damaged or missing object', async () => {
     using archive = await prepared();
     const [first, third, part = ''] = [

@@ -126,7 +126,7 @@ describe('an archive that cannot be restored', () => {
       (one, other) => copyFileSync(logs(other)[0] ?? '', logs(one)[0] ?? ''),
       /another archive/,
     ],
-    ['a missing id', (one) => rmSync(join(one.path, 'archive')), /archive is missing/],
+    ['a missing id', (one) => rmSync(join(one.path, 'archive-id')), /archive-id is missing/],
   ];
 
   test.each(damages)('rejects open() and stays as it is: %s', async (_, damage, message) => {

@@ -1,7 +1,13 @@
 /** `holdfast backups export`, `verify`, `rewind` and `take-over`. Each resolves to its exit code. */
 import { ArchivedShard } from '../../cluster/backup/tools/archived-shard.js';
 import { exportFile } from '../../cluster/backup/tools/export.js';
-import { type Moment, type Position, positionsAt, timeText } from '../../cluster/backup/tools/moments.js';
+import {
+  intact,
+  type Moment,
+  type Position,
+  positionsAt,
+  timeText,
+} from '../../cluster/backup/tools/moments.js';
 import { Verification } from '../../cluster/backup/tools/verify.js';
 import { systemIo } from '../../cluster/worker/platform.js';
 import { EXIT } from '../failure.js';
@@ -81,10 +87,10 @@ export async function verifyCommand(archive: string | undefined, flags: ArchiveF
 /** Begins a timeline at a moment, and prints what is given up. */
 export async function rewindCommand(archive: string | undefined, flags: MomentFlags): Promise<number> {
   const lines = await withArchive('rewinding', archive, flags, async (timelines, { signal }) => {
-    const positions = await positionsAt(
-      ArchivedShard.allOf(timelines, flags.timeline),
-      momentOf(flags) ?? 'latest',
-    );
+    const moment = momentOf(flags) ?? 'latest';
+    const positions: Position[] = [];
+    for (const position of await positionsAt(ArchivedShard.allOf(timelines, flags.timeline), moment))
+      positions.push(await intact(position, moment === 'latest', signal));
     const table = await positionTable(positions);
     signal.throwIfAborted();
     const { number } = await timelines.rewind(positions.map(({ point }) => point));

@@ -53,7 +53,8 @@ export function bytesOf(steps: readonly Step[]): number {
   return objectsOf(steps).reduce((sum, { bytes }) => sum + bytes, 0);
 }
 
-function objectsOf(steps: readonly Step[]): { readonly name: string; readonly bytes: number }[] {
+/** Returns the objects that the replay of these steps downloads, in their order. */
+export function objectsOf(steps: readonly Step[]): { readonly name: string; readonly bytes: number }[] {
   return steps.flatMap((step) => {
     if (step.kind !== 'snapshot') return step.kind === 'log' ? [step] : [];
     return partsOf(step).map((name, at) => ({
@@ -61,6 +62,13 @@ function objectsOf(steps: readonly Step[]): { readonly name: string; readonly by
       bytes: Math.min(OBJECT_BYTES, step.sizeBytes - at * OBJECT_BYTES),
     }));
   });
+}
+
+/** Returns the error for a snapshot that cannot be loaded because of `cause`. */
+export function damagedSnapshot({ name }: { readonly name: string }, cause: unknown): Error {
+  return archiveError(
+    `${messageOf(cause)}. Delete ${name} to restore from the previous snapshot and the log`,
+  );
 }
 
 /** One replay of the steps that `ShardHistory.stepsTo` has found. */
@@ -132,9 +140,7 @@ export class Replay {
     } catch (error) {
       // With the code `CORRUPT`, `open()` would take the directory of this process for damaged, and try to repair it.
       if (codeOf(error) !== 'CORRUPT' && codeOf(error) !== 'ARCHIVE') throw error;
-      throw archiveError(
-        `${messageOf(error)}. Delete ${name} to restore from the previous snapshot and the log`,
-      );
+      throw damagedSnapshot(snapshot, error);
     } finally {
       await stream.close();
     }

@@ -208,6 +208,6 @@ export class Restore {
 function refusalOf(error: unknown, shard: ShardId): unknown {
   if (codeOf(error) !== 'ARCHIVE') return error;
   const remedy =
-    'To go back to an earlier time instead, run `holdfast backups rewind`, and start all peers with empty directories';
+    'To accept the loss instead, run `holdfast backups rewind --latest`, and start all peers with empty directories';
   return new HoldfastError('ARCHIVE', `shard ${shard} cannot be restored: ${messageOf(error)}. ${remedy}`);
 }

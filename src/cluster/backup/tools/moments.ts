@@ -2,10 +2,12 @@
 import type { Step } from '../../../archive/history.js';
 import { archiveError } from '../../../archive/objects.js';
 import { HoldfastError } from '../../../errors.js';
+import { codeOf, messageOf } from '../../../kinds.js';
 import type { RestorePoint } from '../../../log/archive-origin.js';
 import { native } from '../../../native/addon.js';
 import type { LogIndex } from '../../../raft/types.js';
 import { listEntry } from '../../members/log-listing.js';
+import { damagedSnapshot, objectsOf } from '../replay.js';
 import { ArchivedShard, type LogStep, logsIn, type TimedSpan } from './archived-shard.js';
 
 const SEE_LIST = 'See `holdfast backups list`';
@@ -51,6 +53,33 @@ export async function positionsAt(shards: readonly ArchivedShard[], moment: Mome
     positions.push({ shard, point, steps, wallMs: await shard.timeAfter(steps) });
   }
   return positions;
+}
+
+/**
+ * Reads all objects that the restore of a position needs, because a listing does not show a damaged one. With `mayGoBack`,
+ * returns the position before the first damaged log object.
+ *
+ * @throws HoldfastError `ARCHIVE` for any other damage.
+ */
+export async function intact(position: Position, mayGoBack: boolean, signal: AbortSignal): Promise<Position> {
+  const { shard, steps } = position;
+  for (const [at, step] of steps.entries()) {
+    try {
+      for (const { name } of objectsOf([step])) {
+        signal.throwIfAborted();
+        await shard.timelines.objects.get(name);
+      }
+    } catch (error) {
+      if (codeOf(error) !== 'ARCHIVE') throw error;
+      if (step.kind === 'snapshot') throw damagedSnapshot(step, error);
+      if (!mayGoBack || step.kind !== 'log')
+        throw archiveError(`${messageOf(error)}. Name an earlier moment, or use --latest`);
+      const before = steps.slice(0, at);
+      const point = { timeline: step.timeline, end: step.from, index: step.from.index };
+      return { shard, point, steps: before, wallMs: await shard.timeAfter(before) };
+    }
+  }
+  return position;
 }
 
 type Locator = (shard: ArchivedShard) => Promise<RestorePoint>;
