@@ -6,7 +6,7 @@ import { FoundingCheck } from '../../../src/cluster/backup/founding-check.js';
 import { Ownership } from '../../../src/cluster/backup/ownership.js';
 import { Restore } from '../../../src/cluster/backup/restore.js';
 import { Uploader } from '../../../src/cluster/backup/uploader.js';
-import { type Defect, replace } from '../defect.js';
+import { type Defect, replace, together } from '../defect.js';
 import { Random } from '../random.js';
 import type { Swarm } from '../swarm.js';
 import { type ArchiveSwarm, archive } from './swarm.js';
@@ -52,14 +52,21 @@ function prunesAll(isAffected: (timeline: number, owned: number) => boolean) {
 
 export const ARCHIVE_DEFECTS = {
   'chain-continued-by-index': {
-    text: 'B3: a process continues the newest object if its log has that index, whatever the term',
+    text: 'B3: a process continues the newest object if its log has that index, whatever the term and the checksum',
     symptom: /real history/,
     install: () =>
-      replace(Uploader.prototype, 'contains', () => {
-        return function (this: Uploader, { index }) {
-          return index <= this.status().applied.index;
-        };
-      }),
+      together(
+        replace(Uploader.prototype, 'contains', () => {
+          return function (this: Uploader, { index }) {
+            return index <= this.status().applied.index;
+          };
+        }),
+        replace(Archive.prototype, 'chain', (original) => {
+          return async function (this: Archive, archiveId, place) {
+            return { ...(await original.call(this, archiveId, place)), tipCrc: 0 };
+          };
+        }),
+      ),
     swarm: BLACKOUTS,
   },
   'chain-with-highest-index': {
