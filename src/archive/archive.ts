@@ -17,9 +17,7 @@ import {
   numbered,
   type OwnerStatus,
   type Place,
-  partsOf,
   type ShardMarks,
-  type SnapshotObject,
   STATUS_INTERVALS,
   type Timeline,
 } from './layout.js';
@@ -217,17 +215,12 @@ export class Archive {
     return {
       tip: tip?.end ?? NO_ENTRY,
       tipCrc: last !== undefined && 'endCrc' in last ? last.endCrc : 0,
-      isRestorable: steps !== undefined && (snapshot === undefined || (await this.#hasParts(snapshot))),
+      isRestorable: steps !== undefined,
       snapshotBytes: snapshot?.sizeBytes ?? 0,
       logBytes: logs.reduce((sum, { bytes }) => sum + bytes, 0),
       logCount: logs.length,
       sinceMs: (snapshot ?? logs[0])?.wallMs,
     };
-  }
-
-  async #hasParts(snapshot: SnapshotObject): Promise<boolean> {
-    const stored = new Set((await this.#storage.list(folders.parts(snapshot))).map(({ name }) => name));
-    return partsOf(snapshot).every((name) => stored.has(name));
   }
 
   /** Returns the steps that lead to the state of a shard at `point`. */

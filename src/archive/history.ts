@@ -18,6 +18,7 @@ import {
   logsIn,
   NO_ENTRY,
   names,
+  partsOf,
   type SnapshotObject,
   snapshotsIn,
   startOf,
@@ -64,6 +65,8 @@ interface Listed {
   logs: readonly LogObject[];
   logsByEnd: ReadonlyMap<string, LogObject>;
   logsFrom: SnapshotMark | undefined;
+  /** The names of the parts of all snapshots. */
+  parts?: ReadonlySet<string>;
 }
 
 /** The objects of one shard. It keeps its listings, so it does not see objects that arrive later. */
@@ -107,7 +110,8 @@ export class ShardHistory {
       const { start, logId } = listed.timeline;
       const isPassed = end.index <= index;
       const snapshot = listed.snapshots.find((one) => compareMarks(one.end, end) === 0);
-      if (snapshot !== undefined && isPassed) yield { ...snapshot, logId };
+      if (snapshot !== undefined && isPassed && (await this.#hasParts(listed, snapshot)))
+        yield { ...snapshot, logId };
       const first = startOf(listed.timeline, this.shard);
       if (first === undefined || compareMarks(first, end) !== 0) {
         const log = await this.#logEndingAt(listed, end);
@@ -198,6 +202,14 @@ export class ShardHistory {
     const listed = { timeline, snapshots, logs: [], logsByEnd: new Map(), logsFrom: undefined };
     this.#listed.set(number, listed);
     return listed;
+  }
+
+  /** A snapshot that lacks a part does not count, so a restore uses the previous one and the log. */
+  async #hasParts(listed: Listed, snapshot: SnapshotObject): Promise<boolean> {
+    listed.parts ??= new Set(
+      (await this.#objects.storage.list(folders.parts(snapshot))).map(({ name }) => name),
+    );
+    return partsOf(snapshot).every((name) => listed.parts?.has(name));
   }
 
   /** A week has tens of thousands of log objects, so only those from the previous snapshot on are listed. */

@@ -332,3 +332,16 @@ test('holdfast recover refuses a survivor that is older than the archive, unless
   expect(await recover(old, '--ignore-archive')).toMatchObject({ exitCode: 0 });
   expect(await recover(current)).toMatchObject({ exitCode: 0 });
 });
+
+test('a time after the last sign of life of the owner is refused, and the owner needs no take-over', async () => {
+  using archive = new TestArchive();
+  await using store = await archive.open({}, { intervalMs: 600_000 });
+  await expect.poll(() => archive.names(/status\/\d+$|\/log\//).length, PATIENT).toBe(2);
+  await store.set('step', 'not uploaded');
+  await sleep(3);
+  expect(await refused(archive, 'rewind', '--at', new Date().toISOString())).toContain('is known only until');
+  const [clusterId = ''] =
+    /(?<="clusterId":")\w+/.exec(readFileSync(join(archive.path, 'timelines/00000001'), 'utf8')) ?? [];
+  expect(await backups(archive, 'take-over', '--cluster', clusterId)).toContain('already owns');
+  expect(archive.names(/grants/)).toEqual([]);
+});

@@ -54,6 +54,20 @@ describe('an archive that is away', () => {
     expect(await restoredDigest(archive)).toBe(await second.digest());
   });
 
+  test('does not make a follower wait or warn when it closes', async () => {
+    using archive = new TestArchive();
+    await using cluster = await TestCluster.open({ durable: true, ...archive.options() });
+    const leader = await cluster.leader();
+    await archived(leader);
+    using _ = takeAway(archive);
+    await leader.set('k', 'v');
+    for (const store of cluster.stores)
+      await expect.poll(async () => (await backupOf(store))?.problem, PATIENT).toBeDefined();
+    const [follower] = await cluster.followers();
+    await follower?.close();
+    expect(archive.events.unsafeClose).toEqual([]);
+  });
+
   test('keeps a bounded log, and continues with a snapshot after the gap', { timeout: 120_000 }, async () => {
     using archive = new TestArchive();
     await using store = await archive.open({ snapshotLogBytes: 8 * MiB });

@@ -114,6 +114,8 @@ export async function takeOverCommand(
   flags: ArchiveFlags & { cluster: string },
 ): Promise<number> {
   const lines = await withArchive('reading', archive, flags, async (timelines) => {
+    if (timelines.present.timeline.owner?.clusterId === flags.cluster)
+      return [`Cluster ${flags.cluster} already owns the archive.`];
     const number = await timelines.grant(flags.cluster);
     const { clusterId = flags.cluster } = timelines.present.timeline.owner ?? {};
     const isDisplaced = clusterId !== flags.cluster && mayRun(timelines.present);

@@ -20,6 +20,9 @@ export interface ListOptions extends ArchiveFlags {
   count?: number;
 }
 
+/** The entries that one call makes in several shards are at most this far apart. */
+const SAME_CALL_MS = 10_000;
+
 /** Resolves to the exit code. */
 export async function listCommand(archive: string | undefined, options: ListOptions): Promise<number> {
   const { command, around: aroundMs, timeline } = options;
@@ -39,8 +42,13 @@ async function searchText(shards: readonly ArchivedShard[], search: EntrySearch)
   const entries = byShard.flat().sort((left, right) => left.writtenAt.getTime() - right.writtenAt.getTime());
   if (entries.length === 0) return 'No entry was found. An earlier timeline may have one: see --timeline.';
   if (search.command === undefined) return entryTable(entries);
-  const last = byShard.flatMap((found) => found.slice(-1)).map(({ shard, index }) => `${shard}:${index}`);
-  return `${entryTable(entries)}\nThe state before the last of these entries in each shard is: --before ${last.join(',')}`;
+  const last = byShard.flatMap((found) => found.slice(-1));
+  const newestMs = entries.at(-1)?.writtenAt.getTime() ?? 0;
+  const older = last.find(({ writtenAt }) => newestMs - writtenAt.getTime() > SAME_CALL_MS);
+  const hint = older
+    ? `The last of these entries in shard ${older.shard} belongs to an earlier call. If the newest call has not been uploaded there yet, repeat this.`
+    : `The state before the last of these entries in each shard is: --before ${last.map(({ shard, index }) => `${shard}:${index}`).join(',')}`;
+  return `${entryTable(entries)}\n${hint}`;
 }
 
 async function overviewText(timelines: Timelines, shards: readonly ArchivedShard[]): Promise<string> {

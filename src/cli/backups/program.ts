@@ -16,8 +16,7 @@ const SERVER_FLAGS = FLAGS.filter(({ option }) => ['backup.endpoint', 'backup.re
 export const SURVIVOR_ARCHIVE_FLAGS: readonly Flag[] = [
   ...FLAGS.filter(({ option }) => option === 'backup.to').map((flag) => ({
     ...flag,
-    help: () =>
-      "the archive of the cluster; refuse a <dir> that lacks writes which it has, unless this is ''",
+    help: () => 'the archive of the cluster; refuse a <dir> that is several intervals behind it',
   })),
   ...SERVER_FLAGS,
 ];

@@ -168,7 +168,7 @@ export class Uploader {
    */
   flush(isLast: boolean): boolean {
     const { host } = this.#shard;
-    if (!this.#mayUpload || (!isLast && !host.leads && this.#isLed)) return true;
+    if (!this.#mayUpload || (!isLast && !host.leads && host.raft.leader !== 0)) return true;
     this.#flushed ??= this.#applied;
     const { tip, isRestorable } = this.#chain?.state ?? {};
     return (

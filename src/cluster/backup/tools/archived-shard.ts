@@ -138,10 +138,14 @@ export class ArchivedShard {
 
   /** Returns the first entry with requests that the state at `point` lacks. Undefined if there is none, or it is unreadable. */
   async firstAfter({ timeline, end, index }: RestorePoint): Promise<ListedEntry | undefined> {
-    const logs = (await this.logs()).filter(
-      (log) => log.untilIndex > index && (log.timeline - timeline || compareMarks(log.end, end)) >= 0,
+    const all = await this.logs();
+    const own = all.filter(
+      (log) => log.timeline === timeline && log.untilIndex > index && compareMarks(log.end, end) >= 0,
     );
-    const select = (entries: TimedEntry[]) => entries.filter((entry) => entry.index > index);
+    // A later timeline can have branched off earlier, so its indexes say nothing.
+    const logs = own.length > 0 ? own : all.filter((log) => log.timeline > timeline);
+    const select = (entries: TimedEntry[]) =>
+      entries.filter((entry) => own.length === 0 || entry.index > index);
     return (await this.#collect(logs, 1, undefined, select).catch(unlessDamaged([]))).at(0);
   }
 

@@ -1,5 +1,6 @@
 /** Finds the state of each shard at the moment that an operator has named. */
 import type { Step } from '../../../archive/history.js';
+import { compareMarks, newestMark } from '../../../archive/layout.js';
 import { archiveError } from '../../../archive/objects.js';
 import { HoldfastError } from '../../../errors.js';
 import { codeOf, messageOf } from '../../../kinds.js';
@@ -89,7 +90,7 @@ async function locatorOf(shards: readonly ArchivedShard[], moment: Moment): Prom
   if (moment === 'newest') return newestPoint;
   if ('before' in moment) return locatorBefore(shards, moment.before);
   const nowMs = native.wallMs();
-  if (moment.atMs <= nowMs) return (shard) => pointAt(shard, moment.atMs);
+  if (moment.atMs <= nowMs) return (shard) => pointAt(shard, moment.atMs, true);
   throw new HoldfastError(
     'ERR',
     `${timeText(moment.atMs)} is in the future, because it is now ${timeText(nowMs)}. Check the zone of the time`,
@@ -139,7 +140,7 @@ async function locatorBefore(
     if (before.size < shards.length)
       earliestMs = Math.min(earliestMs, await timeForOthers(shard, log, index));
   }
-  return async (shard) => points.get(shard) ?? pointAt(shard, earliestMs - 1);
+  return async (shard) => points.get(shard) ?? pointAt(shard, earliestMs - 1, false);
 }
 
 /**
@@ -162,26 +163,46 @@ function pointBefore({ timeline, from, end }: LogStep, index: LogIndex): Restore
   return { timeline, end: index - 1 === from.index ? from : end, index: index - 1 };
 }
 
-async function pointAt(shard: ArchivedShard, atMs: number): Promise<RestorePoint> {
+/** @param isExact - False if the archive may end before `atMs`, as it does when an entry has ended the processes. */
+async function pointAt(shard: ArchivedShard, atMs: number, isExact: boolean): Promise<RestorePoint> {
   const newest = await newestSpan(shard);
   const spans = await shard.spans();
   const span = spans.find(({ fromMs = 0 }) => fromMs <= atMs);
   if (span === undefined) {
     const oldest = timeText(spans.at(-1)?.fromMs ?? 0);
     throw archiveError(
-      `${timeText(atMs)} is before ${oldest}, the oldest state of ${shard.where}. ${SEE_LIST}`,
+      `${timeText(atMs)} is before ${oldest}, the oldest state of ${shard.where}. An earlier --timeline may have it. ${SEE_LIST}`,
     );
   }
   await refuseGivenUp(shard, span, atMs);
   const point = await pointBeforeLater(shard, span, atMs);
   if (point !== undefined) return point;
   // An idle shard has no later entry, and its last state holds until now. Before a gap, nobody knows how long it held.
-  if (atMs === span.untilMs || (span === newest && (await shard.isComplete()))) return span.tip;
+  if (atMs === span.untilMs) return span.tip;
+  if (span === newest && (await shard.isComplete())) {
+    if (isExact) refuseUnknown(shard, span, atMs);
+    return span.tip;
+  }
   const next = spans[spans.indexOf(span) - 1];
   if (next === undefined)
     throw archiveError(`${incompleteText(shard, span)}. Name that time or an earlier one`);
   const gap = `from ${timeText(span.untilMs ?? 0)} to ${timeText(next.fromMs ?? 0)}`;
   throw archiveError(`${timeText(atMs)} is in a gap of ${shard.where}, ${gap}. Name a time outside of it`);
+}
+
+/** A shard without a later entry is idle only if a later status says so. Otherwise its uploads may just have stopped. */
+function refuseUnknown(
+  { end: { timeline, status }, shard, where }: ArchivedShard,
+  span: TimedSpan,
+  atMs: number,
+): void {
+  if (timeline.owner === undefined || status?.isClosed) return;
+  const hasAll = compareMarks(span.tip.end, newestMark(status?.shards[shard]?.applied)) >= 0;
+  const knownMs = Math.max(span.untilMs ?? 0, hasAll ? (status?.atMs ?? 0) : 0);
+  if (atMs <= knownMs) return;
+  const remedy =
+    'If the cluster runs, repeat this after three intervals. Otherwise name that time, or take the newest state';
+  throw archiveError(`${where} is known only until ${timeText(knownMs)}. ${remedy}`);
 }
 
 /** Returns the state before the first entry of `span` that is later than `atMs`, or undefined if there is no such entry. */
