@@ -61,7 +61,7 @@ export async function loadKeys(
   const { keys: totalKeys, lastDatabase, unsupported } = await checkRdb(path, watched);
   if (lastDatabase >= limits.databases) {
     const text = `${path}: it has keys in database ${lastDatabase}, and a store has 0 to 15: select one with restoreRdb()`;
-    throw new HoldfastError('ERR', text);
+    throw new HoldfastError('NOT_SUPPORTED', text);
   }
   const reading = { ...watched, nowMs, skipUnsupported, withLibraries: true };
   // `requests` refuses such keys at the end of the file, when the other keys would already have been sent. So it reads

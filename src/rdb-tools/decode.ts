@@ -229,9 +229,11 @@ export class Decoder<B extends RdbBytes> {
         this.#group?.consumers.push(this.#consumer);
         return;
       }
-      case FACT.owned:
-        this.#consumer?.pending.push(reader.id());
+      case FACT.owned: {
+        const id = reader.id();
+        this.#consumer?.pending.push(id);
         return;
+      }
       default:
         throw new HoldfastError('FAULTED', `the RDB parser returned an unknown fact: ${tag}`);
     }
@@ -242,15 +244,17 @@ export class Decoder<B extends RdbBytes> {
     const current = this.#current;
     if (current === undefined || current.bytes <= this.#options.valueBytesMax) return undefined;
     const { oversized } = this.#options;
-    if (oversized === 'error') throw this.#tooLong(current);
     const { type } = current.head;
+    // Only the end of a stream shows whether it is unsupported, and so is skipped. Until then, its size is no error.
+    const isOmitted = oversized === 'omit' || type === 'stream';
     const hasParts = type === 'list' || type === 'set' || type === 'hash' || type === 'zset';
-    if (oversized === 'parts' && !hasParts) throw this.#tooLong(current);
+    if (!isOmitted && (oversized === 'error' || !hasParts)) throw this.#tooLong(current);
     const key = keyOf(current);
     current.value = collected();
     current.bytes = 0;
-    if (oversized === 'omit') {
+    if (isOmitted) {
       current.isOmitted = true;
+      [this.#entry, this.#group, this.#consumer] = [undefined, undefined, undefined];
       return undefined;
     }
     return { ...key, part: current.parts++, more: true };
@@ -269,6 +273,7 @@ export class Decoder<B extends RdbBytes> {
     const current = this.#current;
     this.#current = undefined;
     if (current === undefined) return undefined;
+    if (current.isOmitted && this.#options.oversized !== 'omit') throw this.#tooLong(current);
     if (current.isOmitted) return { ...current.head, omitted: true };
     const key = keyOf(current);
     return current.parts === 0 ? key : { ...key, part: current.parts, more: false };

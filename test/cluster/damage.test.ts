@@ -3,6 +3,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { dirname, join } from 'node:path';
 import { Keyspace } from 'holdfast';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { storedConfiguration } from '../../dist/cluster/members/stored-configuration.js';
 import { SnapshotStore } from '../../dist/cluster/snapshot/snapshot-store.js';
 import { systemIo } from '../../dist/cluster/worker/platform.js';
 import { Identity, shardDirectory } from '../../dist/log/identity.js';
@@ -130,6 +131,14 @@ describe.each(['crashed', 'closed'] as const)('a directory of a store that %s', 
       }
     }
   }, 120_000);
+
+  test('with a changed RDB version is damaged for a recovery, too', async () => {
+    const [path = '', content = Buffer.alloc(0)] = [...files].find(([name]) => name.endsWith('.rdb')) ?? [];
+    writeFileSync(path, Buffer.concat([Buffer.from('REDIS0034'), content.subarray(9)]));
+    const outcome = await storedConfiguration(dir, 0, founding).catch((error) => error);
+    restore(dir, files);
+    expect(outcome).toMatchObject({ code: 'CORRUPT', message: expect.stringContaining('34') });
+  });
 
   test('with any file cut at any length, or missing', async () => {
     for (const [path, content] of files) {

@@ -252,7 +252,7 @@ describe('an RDB file with a database above 15', () => {
     await using store = await open(kind === 'memory' ? {} : { dir: join(path, 'store') });
     await store.set('held', 'before');
     await expect(store.load(file)).rejects.toMatchObject({
-      code: 'ERR',
+      code: 'NOT_SUPPORTED',
       message: expect.stringContaining('keys in database 16'),
     });
     expect(await store.get('held')).toBe('before');

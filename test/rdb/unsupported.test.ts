@@ -228,6 +228,14 @@ test('a conversion refuses metadata of a module only for a selected key', async 
   });
 });
 
+test.each(['error', 'parts'] as const)('a large stream is skipped with oversized: %s', async (oversized) => {
+  const options = { ...SKIP, oversized, valueBytesMax: 100 };
+  expect(await all(readRdb(PATH, options))).toHaveLength(2);
+  // A stream without entries, with one group whose name exceeds the limit.
+  const stream = Buffer.from([15, ...text('s'), 0, 0, 0, 0, 1, ...text('g'.repeat(60)), 0, 0, 0, 0]);
+  await expect(all(readRdb(file(stream), options))).rejects.toMatchObject({ code: 'TOO_LARGE' });
+});
+
 test('a later RDB version is not supported, but in the snapshot of a shard it is damage', async () => {
   using temporary = new Temporary();
   using keyspace = new Keyspace();

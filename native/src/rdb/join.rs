@@ -21,8 +21,8 @@ pub struct JoinOptions {
     pub aux: Vec<(Vec<u8>, Vec<u8>)>,
     /// Selects the keys.
     pub filter: Filter,
-    /// Whether the function libraries of all files but the first are dropped. The shards of a store are saved one
-    /// after another, and a deployment that replaces a library meanwhile must not make the backup fail.
+    /// Whether the function libraries of all files but the first are dropped. Each shard of a store receives a
+    /// library at its own time, and a deployment that replaces one during a backup must not make the backup fail.
     pub only_first_libraries: bool,
 }
 

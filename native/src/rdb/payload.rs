@@ -205,7 +205,12 @@ fn read_value(
         return Err(fail(type_at, "payload has no value".into()));
     };
     if !reader::is_readable(magic, rdb_type) {
-        return Err(reader::refusal_of_type(magic, version, rdb_type, type_at as u64));
+        return Err(reader::refusal_of_type(
+            (magic, version),
+            true,
+            rdb_type,
+            type_at as u64,
+        ));
     }
     let value_at = type_at + 1;
     let builder = Builder::new(rdb_type, Fidelity::Limits, limits);

@@ -123,8 +123,12 @@ impl UnsupportedKeys {
             1 => String::new(),
             count => format!(" (the first of {count} unsupported keys)"),
         };
+        let problem = match feature {
+            Feature::Metadata => "and a conversion would lose that metadata",
+            _ => "which holdfast cannot store",
+        };
         Some(format!(
-            "key {} in database {db} is {}, which holdfast cannot store{others}; \
+            "key {} in database {db} is {}, {problem}{others}; \
              to leave out such keys, set skipUnsupported or --skip-unsupported",
             quoted(key),
             feature.description()

@@ -1,4 +1,6 @@
 /** Reads the members of a shard from the directory of a stopped peer. */
+import { codeOf, messageOf } from '../../kinds.js';
+import { damaged } from '../../log/durable-file.js';
 import { type FoundingRecord, shardDirectory } from '../../log/identity.js';
 import { LogFile } from '../../log/log-file.js';
 import { SnapshotFiles } from '../../log/snapshot-files.js';
@@ -30,6 +32,11 @@ export async function storedConfiguration(
 /** Returns the AUX fields of an RDB file. They precede its first key. */
 async function fieldsOf(path: string): Promise<Map<string, string>> {
   const reading = readRdb(path, { oversized: 'omit', valueBytesMax: VALUE_BYTES_MAX });
-  for await (const _ of reading) break;
+  try {
+    for await (const _ of reading) break;
+  } catch (error) {
+    // A shard writes nothing that holdfast does not support, so a later RDB version, for example, is a changed byte.
+    throw codeOf(error) === 'NOT_SUPPORTED' ? damaged(messageOf(error)) : error;
+  }
   return new Map(reading.aux);
 }

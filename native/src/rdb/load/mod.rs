@@ -318,7 +318,7 @@ pub(super) fn database_of(head: &KeyHead<'_>, unsupported: &mut UnsupportedKeys)
     let known = Database::try_from(head.db).ok().filter(|&db| db < DATABASES);
     if known.is_none() && !unsupported.is_file_refused() {
         unsupported.refuse_file(format!(
-            "database {} has keys, and only databases 0 to 15 can be loaded; select one database of the file",
+            "database {} has keys, and only databases 0 to 15 can be loaded; move or delete these keys",
             head.db
         ));
     }

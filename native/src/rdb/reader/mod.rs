@@ -102,6 +102,8 @@ pub struct Reader {
     computes_checksum: bool,
     magic: Magic,
     version: u32,
+    /// Whether an auxiliary field has named Dragonfly as the writer.
+    is_dragonfly: bool,
     db: u64,
     attributes: Attributes,
     /// The current key, and its offset.
@@ -134,6 +136,7 @@ impl Reader {
             computes_checksum: true,
             magic: Magic::Redis,
             version: 0,
+            is_dragonfly: false,
             db: 0,
             attributes: Attributes::default(),
             key: Vec::new(),
@@ -439,6 +442,7 @@ impl Reader {
                 if self.rest.is_some() && key == b"aof-base" && value == b"1" {
                     return bad_at(from, rest::REFUSAL_OF_BASE_FILE);
                 }
+                self.is_dragonfly |= key == refusal::DRAGONFLY_FIELD;
                 emit(sink, from, Event::Aux { key, value })
             }
             format::FUNCTION => emit(sink, from, Event::Function(&cursor.bytes()?)),
@@ -495,7 +499,7 @@ impl Reader {
         sink: &mut S,
     ) -> Parsed<()> {
         if !is_readable(self.magic, rdb_type) {
-            let refusal = refusal_of_type(self.magic, self.version, rdb_type, from);
+            let refusal = refusal_of_type((self.magic, self.version), self.is_dragonfly, rdb_type, from);
             return Err(Stop::Bad(refusal));
         }
         let key = cursor.bytes()?;

@@ -11,6 +11,9 @@ const VALKEY_9_2_VERSION: u32 = 81;
 /// The version of Redis 4.0 and its release candidates.
 const REDIS_4_VERSION: u32 = 8;
 
+/// The auxiliary field in which Dragonfly names its release.
+pub(super) const DRAGONFLY_FIELD: &[u8] = b"df-ver";
+
 /// Whether the reader knows the layout of values with this type byte.
 #[inline]
 pub(in crate::rdb) fn is_readable(magic: Magic, rdb_type: u8) -> bool {
@@ -21,11 +24,18 @@ pub(in crate::rdb) fn is_readable(magic: Magic, rdb_type: u8) -> bool {
 /// Returns the error for a type byte or opcode at `offset` that the reader cannot parse.
 ///
 /// A record has no length, so the reader can neither skip it nor reach the checksum. The byte counts as unsupported
-/// if a server is known to write it into files of this version, and otherwise as damage.
-pub(in crate::rdb) fn refusal_of_type(magic: Magic, version: u32, byte: u8, offset: u64) -> RdbError {
+/// if a server is known to write it into files of this version, and otherwise as damage. Redis 5 and 6 write the same
+/// version as Dragonfly, and one changed bit turns their types into those of Dragonfly. So these also need
+/// `may_be_dragonfly`: the file has [`DRAGONFLY_FIELD`], or a checksum has excluded damage.
+pub(in crate::rdb) fn refusal_of_type(
+    (magic, version): (Magic, u32),
+    may_be_dragonfly: bool,
+    byte: u8,
+    offset: u64,
+) -> RdbError {
     let what = match (magic, version, byte) {
         (Magic::Redis, REDIS_4_VERSION, format::MODULE_PRE_GA) => "a module of a Redis 4.0 release candidate",
-        (Magic::Redis, DRAGONFLY_VERSION, 30..=37 | 200..=224) => "a record of Dragonfly",
+        (Magic::Redis, DRAGONFLY_VERSION, 30..=37 | 200..=224) if may_be_dragonfly => "a record of Dragonfly",
         (Magic::Valkey, VALKEY_9_2_VERSION, format::HASH_LISTPACK_EX_PRE_GA) => {
             "a hash of paths, of Valkey 9.2"
         }

@@ -113,8 +113,8 @@ fn types_22_and_23_are_those_of_the_magic() {
 fn an_unknown_type_is_damage_unless_a_server_writes_it_in_this_version() {
     let cases: [(&[u8], u8, Option<&str>); 10] = [
         (b"REDIS0008", 6, Some("a module of a Redis 4.0 release candidate")),
-        (b"REDIS0009", 30, Some("a record of Dragonfly")),
-        (b"REDIS0009", 200, Some("a record of Dragonfly")),
+        (b"REDIS0009", 32, None),
+        (b"REDIS0009", 200, None),
         (b"VALKEY081", 242, Some("an update")),
         (b"REDIS0013", 8, None),
         (b"REDIS0013", 29, None),
@@ -132,6 +132,18 @@ fn an_unknown_type_is_damage_unless_a_server_writes_it_in_this_version() {
         );
         let unknown = format!("unknown opcode or type {byte}");
         assert!(error.reason.contains(what.unwrap_or(&unknown)), "{error}");
+    }
+}
+
+#[test]
+fn the_types_of_dragonfly_are_unsupported_in_a_file_that_names_it() {
+    let writer = b"\xfa\x06df-ver\x07v1.30.0";
+    for byte in [32, 200] {
+        let error = read(&file_of(b"REDIS0009", &[writer, &key(byte, b"\x01v")])).expect_err("was read");
+        assert!(
+            error.is_unsupported && error.reason.contains("a record of Dragonfly"),
+            "{error}"
+        );
     }
 }
 
