@@ -254,8 +254,8 @@ export class Store extends ServerCommands implements AsyncDisposable {
    * first: if it is damaged, or contains unsupported keys or keys of databases above 15, nothing changes.
    *
    * @throws TypeError at once, if the path is invalid or an option is unknown.
-   * @throws HoldfastError `CORRUPT` with the file, the reason and the offset; `ERR` for such databases;
-   * `NOT_SUPPORTED` for a key that holdfast cannot store, unless `skipUnsupported` is set; `IO`; the errors of a write.
+   * @throws HoldfastError `CORRUPT` with the file, the reason and the offset; `NOT_SUPPORTED` for such
+   * databases, and for a key that holdfast cannot store, unless `skipUnsupported` is set; `IO`; the errors of a write.
    * @example
    * await store.load('dump.rdb');
    */
@@ -272,9 +272,9 @@ export class Store extends ServerCommands implements AsyncDisposable {
    * applied, which can be as old as `local.staleness()`. The file appears at `path` when it is complete and
    * synced.
    *
-   * With `copies`, the leaders send their shards as they were at one moment during the call, and writes pause for about a
-   * round trip. Unless `stale` is set, it rejects with `NO_QUORUM` if a shard has no majority, and with `TIMEOUT` if
-   * failures interrupt five attempts.
+   * With `copies`, the leaders send their shards as they were at one moment during the call. Writes pause for about a
+   * round trip, and reads that need a read barrier can wait as long. Unless `stale` is set, it rejects with `NO_QUORUM` if a
+   * shard has no majority, and with `TIMEOUT` if failures or other snapshots interrupt five attempts.
    *
    * @throws TypeError or RangeError at once, if the path is invalid, or for an unknown option or version.
    * @throws HoldfastError `IO`; `CLOSED`, also if the store is closed meanwhile; `ERR` for a key that the RDB

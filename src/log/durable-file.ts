@@ -9,6 +9,7 @@ import {
   openSync,
   renameSync,
   rmSync,
+  statfsSync,
   statSync,
   writevSync,
 } from 'node:fs';
@@ -78,6 +79,12 @@ const ADVICE = `no file was changed. Restore this file, or ${GO_ON}`;
 /** Creates the error for a damaged or missing file of a data directory. Acknowledged data may be lost. */
 export function corrupt(path: string, offset: number, reason: string): HoldfastError {
   return damaged(`${path}, offset ${offset}: ${reason}`);
+}
+
+/** Returns the free space of the disk of `dir`. Some file systems in user space report no size at all, and count as unlimited. */
+export function freeBytesOf(dir: string): number {
+  const { blocks, bavail, bsize } = statfsSync(dir);
+  return blocks === 0 ? Number.POSITIVE_INFINITY : bavail * bsize;
 }
 
 /** As {@link corrupt}, with a description that contains the path. */

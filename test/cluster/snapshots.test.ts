@@ -146,6 +146,7 @@ const setUp = (overrides: Overrides = {}) => {
       io: systemIo,
       isDurable,
       pathOf: () => (leads ? file : undefined),
+      freeBytes: () => Number.POSITIVE_INFINITY,
       draftPath: () => join(dir, 'draft'),
       save: async (_, describe) => {
         if (diskError !== undefined) throw diskError;

@@ -1,13 +1,16 @@
 /** The steps of a save of all shards at one moment (rule H12). The test is the saver of a real leader, or the reverse. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { saveShards } from '../../src/cluster/app/save-shards.js';
+import { processClock } from '../../src/cluster/clock.js';
+import { SnapshotStore } from '../../src/cluster/snapshot/snapshot-store.js';
 import {
   decodeSaveReply,
   decodeSaveRequest,
   encodeSaveReply,
   encodeSaveRequest,
+  POSTPONED_MS_MAX,
   replyOf,
   type SaveReply,
   type SaveRequest,
@@ -84,6 +87,13 @@ describe('the leader of a shard in a save', () => {
     await vi.waitFor(async () => expect(await ask('prepare', 2)).toBe('done'), WAIT);
   });
 
+  it('fails before any pause if its disk has no room for the file', async () => {
+    const { ask } = await prepared(1);
+    const freeBytes = vi.spyOn(SnapshotStore.prototype, 'freeBytes').mockReturnValue(1_000);
+    onTestFinished(() => freeBytes.mockRestore());
+    expect(await ask('prepare')).toBe('failed');
+  });
+
   it('refuses to begin during a long command, for which all shards would pause', async () => {
     const { peer, ask } = await prepared(1);
     peer.machine.slow = true;
@@ -134,6 +144,19 @@ describe('the process that saves', () => {
     let next = 0;
     await save(path, (step) => (step === 'read' ? reads[next++] : undefined));
     expect(readFileSync(path, 'utf8')).toBe('second');
+  });
+
+  it('gives up if a leader is never ready', async () => {
+    using dir = temporaryDirectory();
+    let nowMs = 0;
+    const now = vi.spyOn(processClock, 'now').mockImplementation(() => nowMs);
+    onTestFinished(() => now.mockRestore());
+    const saving = save(join(dir.path, 'part'), () => {
+      nowMs += POSTPONED_MS_MAX / 2;
+      return replyOf('wait');
+    });
+    const message = expect.stringMatching(/interrupted 5 times, last at shard 0 .*not ready after 60 s/);
+    await expect(saving).rejects.toMatchObject({ code: 'TIMEOUT', message });
   });
 
   it('reads no snapshot whose pause is not confirmed, and gives up after five attempts', async () => {

@@ -27,7 +27,7 @@ const LARGE_BYTES = OBJECT_BYTES / 8;
 export interface UploadedShard extends SnapshotsDeps {
   readonly host: ShardHost;
   readonly replicated: ReplicatedLog;
-  readonly snapshots: Pick<Snapshots, 'needsKeyspace'>;
+  readonly snapshots: Pick<Snapshots, 'needsKeyspace' | 'isPostponed'>;
   readonly reports: Pick<LeaderReports, 'get'>;
 }
 

@@ -3,8 +3,8 @@
  * damaged directory, a shortage or a wrong address lets fail. The end of the run as a replica cannot be undone, so a failure
  * after it would fault this process, and then each other one that gets the lock.
  */
-import { statfsSync } from 'node:fs';
 import { HoldfastError } from '../../errors.js';
+import { freeBytesOf } from '../../log/durable-file.js';
 import { Identity, shardDirectory } from '../../log/identity.js';
 import { native } from '../../native/addon.js';
 import { checkCanListen, retryWhileInUse } from '../../net/address-in-use.js';
@@ -98,10 +98,9 @@ function missingBytes(replicated: ReplicatedLog | undefined, stored: StoredLog, 
  */
 function checkSpace(dir: string, neededBytes: number): void {
   if (neededBytes === 0) return;
-  const { blocks, bavail, bsize } = statfsSync(dir);
+  const freeBytes = freeBytesOf(dir);
   const wantedBytes = neededBytes + SPARE_BYTES;
-  // Some file systems in user space report no size at all.
-  if (blocks === 0 || bavail * bsize >= wantedBytes) return;
-  const text = `${dir} has ${bavail * bsize} free bytes, and the data that it lacks needs ${wantedBytes}`;
+  if (freeBytes >= wantedBytes) return;
+  const text = `${dir} has ${freeBytes} free bytes, and the data that it lacks needs ${wantedBytes}`;
   throw new HoldfastError('IO', `${text}; free or enlarge the disk`);
 }

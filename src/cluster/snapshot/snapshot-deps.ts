@@ -50,6 +50,7 @@ export interface SnapshotsDeps {
     | 'isDurable'
     | 'pathOf'
     | 'draftPath'
+    | 'freeBytes'
     | 'save'
     | 'load'
     | 'publish'

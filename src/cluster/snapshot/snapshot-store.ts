@@ -2,7 +2,7 @@
 import { dirname } from 'node:path';
 import { HoldfastError } from '../../errors.js';
 import { codeOf, messageOf } from '../../kinds.js';
-import { damaged } from '../../log/durable-file.js';
+import { damaged, freeBytesOf } from '../../log/durable-file.js';
 import { SnapshotFiles } from '../../log/snapshot-files.js';
 import { retryDuringShortage } from '../../log/waiting-disk.js';
 import type { NativeSnapshot } from '../../native/addon.js';
@@ -76,6 +76,11 @@ export class SnapshotStore {
   get #durableFiles(): SnapshotFiles {
     if (this.#files === undefined) throw new TypeError('a peer without a directory has no snapshot files');
     return this.#files;
+  }
+
+  /** Returns the free space for snapshot files. Without a directory, there is no limit. */
+  freeBytes(): number {
+    return this.#dir === undefined ? Number.POSITIVE_INFINITY : freeBytesOf(this.#dir);
   }
 
   /** Returns the path of the snapshot at `mark`, or undefined. */

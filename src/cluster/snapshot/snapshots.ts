@@ -46,7 +46,7 @@ const NO_TRANSFER = 0;
 /** The snapshots of one shard. */
 export class Snapshots {
   readonly statistics: SnapshotStatistics;
-  /** H12: until this time, the size of the log causes no snapshot, because a save of all shards is about to take one. */
+  /** H12: until this time, neither the size of the log nor an upload starts a snapshot, because a save of all shards is about to take one. */
   postponedUntilMs = 0;
   readonly #deps: SnapshotsDeps;
   readonly #streams: StreamQueue;
@@ -184,7 +184,7 @@ export class Snapshots {
   #isDue(): boolean {
     const { shard, log, host, machine, budget, isOutdated } = this.#deps;
     if ((this.#isRequested || isOutdated(log.mark)) && budget.mayBeginSave) return true;
-    if (this.#deps.clock.now() < this.postponedUntilMs) return false;
+    if (this.isPostponed) return false;
     if (budget.total('bytes') <= budget.bytesMax * (1 - LIMIT_SPREAD)) return false;
     // A restarted peer has a long log, but has applied little of it. If all entries counted, it would take a
     // snapshot near the start of its log, which frees almost nothing.
@@ -210,6 +210,11 @@ export class Snapshots {
   get isCompacting(): boolean {
     const { machine, log } = this.#deps;
     return this.#taking !== undefined || (this.#isRequested && machine.applied > log.mark.index);
+  }
+
+  /** Whether {@link postponedUntilMs} is still ahead. An upload that has already begun continues. */
+  get isPostponed(): boolean {
+    return this.#deps.clock.now() < this.postponedUntilMs;
   }
 
   /** Whether a snapshot is being received or loaded. */

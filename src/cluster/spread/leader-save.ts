@@ -2,7 +2,7 @@ import type { SaveFormat } from '../../engine/engine.js';
 import { checkCopyIsComplete } from '../../engine/upstream-status.js';
 import { HoldfastError } from '../../errors.js';
 import { messageOf } from '../../kinds.js';
-import type { NativeSnapshot } from '../../native/addon.js';
+import { type NativeSnapshot, native } from '../../native/addon.js';
 import type { Milliseconds, ReadState, Term } from '../../raft/types.js';
 import { resultOf, translated } from '../../rdb/native-jobs.js';
 import { takeSnapshot } from '../../rdb/save.js';
@@ -12,16 +12,16 @@ import type { Replica } from '../shard/state-machine.js';
 import { openFileSource, type SnapshotSource } from '../snapshot/snapshot-source.js';
 import type { SnapshotStore } from '../snapshot/snapshot-store.js';
 import type { Snapshots } from '../snapshot/snapshots.js';
-import { pauseMsMax, replyOf, type SaveReply } from './save-frames.js';
+import { POSTPONED_MS_MAX, pauseMsMax, replyOf, type SaveReply } from './save-frames.js';
 
-/** How long a save that waits for another shard keeps this one from compacting its log, which grows meanwhile. */
-const POSTPONED_MS_MAX = 60_000;
+/** The space that the file of a save must leave for the log, which is on the same disk and grows meanwhile. */
+const SPARE_BYTES = 16 * 1024 * 1024;
 
 /** The parts of a shard that a {@link LeaderSave} uses. */
 export interface LeaderSaveDeps {
   readonly host: Pick<ShardHost, 'raft' | 'leads' | 'applyingMs' | 'holdApply' | 'releaseApply' | 'flush'>;
   readonly machine: Pick<Replica, 'id' | 'applied' | 'appliedTerm'>;
-  readonly store: Pick<SnapshotStore, 'io' | 'draftPath' | 'remove'>;
+  readonly store: Pick<SnapshotStore, 'io' | 'freeBytes' | 'draftPath' | 'remove'>;
   readonly snapshots: Pick<Snapshots, 'isCompacting' | 'postponedUntilMs'>;
   readonly clock: Clock;
   /** Runs a callback. An exception faults the store. */
@@ -67,12 +67,14 @@ export class LeaderSave {
   /**
    * Replies whether the snapshot could be taken now. A keyspace has one snapshot at a time, and writes must not pause
    * while a save waits for that. Among many busy shards, one is always compacting its log, so no further one begins.
+   * Throws `IO` if the disk has no room for the file.
    */
   prepare(): SaveReply {
     const { host, machine, store, snapshots, clock } = this.#deps;
     if (!this.leads) return replyOf('refused', 'it does not serve as the leader');
     // All other shards would pause until this entry ends, and probably in vain.
     if (host.applyingMs > pauseMsMax(host.raft)) return replyOf('refused', 'it executes a long command');
+    this.#checkSpace();
     const now = clock.now();
     if (now - this.#beganAtMs < POSTPONED_MS_MAX) snapshots.postponedUntilMs = now + pauseMsMax(host.raft);
     return replyOf(snapshots.isCompacting || store.io.isSaving(machine.id) ? 'wait' : 'done');
@@ -110,7 +112,8 @@ export class LeaderSave {
     this.#endPause();
     if (refusal !== undefined) return refusal;
     const isConfirmed = await new Promise<boolean>((resolve) => {
-      // The other barriers of this shard count upwards from multiples of 2^16.
+      // The other barriers of this shard count upwards from multiples of 2^16. So the id just below such a multiple is
+      // the least likely to be in use, and the reply to an earlier barrier is not taken for this one.
       const id = (clock.random32() + 1) * 2 ** 16 - 1;
       this.#barrier = { id, resolve };
       guard(() => {
@@ -138,11 +141,21 @@ export class LeaderSave {
 
   /** Ends the pause at once. Resolves when the keys are no longer read, and the file is gone. */
   async end(): Promise<void> {
+    // The log may be compacted before the next attempt postpones that again.
+    if (!this.hasSnapshot) this.#deps.snapshots.postponedUntilMs = 0;
     this.#endPause();
     this.#barrier?.resolve(false);
     this.#ending.abort();
     await this.#writing;
     if (this.#file !== undefined && 'close' in this.#file) await this.#file.close().catch(() => {});
+  }
+
+  /** A full disk would stop the writes of the log. The memory of the keys stands for the size of the file. */
+  #checkSpace(): void {
+    const { machine, store } = this.#deps;
+    const [free, needed] = [store.freeBytes(), native.statistics(machine.id).memoryBytes + SPARE_BYTES];
+    if (free >= needed) return;
+    throw new HoldfastError('IO', `its disk has ${free} free bytes, and the save needs ${needed}`);
   }
 
   #refusal(): SaveReply | undefined {
@@ -159,8 +172,9 @@ export class LeaderSave {
   }
 
   /**
-   * Writes the snapshot to the disk of this process, so that a slow saver costs it no memory. The file loses its name as soon
-   * as it is open. Until then it is a draft, which the next start removes after a crash.
+   * Writes the snapshot to the disk of this process, so that a slow saver costs it no memory. The file takes space from
+   * the log until the save ends. It loses its name as soon as it is complete and open. Until then it is a draft, which the
+   * next start removes after a crash.
    */
   async #write(snapshot: NativeSnapshot): Promise<SnapshotSource | SaveReply> {
     const { machine, store } = this.#deps;
@@ -178,7 +192,7 @@ export class LeaderSave {
   }
 }
 
-/** Returns the reply for a step that has thrown. The store continues, because its log and its keys are intact. */
+/** Returns the reply for a step that has thrown. The store continues: its keys are intact, and the file is removed. */
 export function failureReplyOf(error: unknown): SaveReply {
   return replyOf('failed', `${error instanceof HoldfastError ? error.code : 'IO'} ${messageOf(error)}`);
 }

@@ -18,6 +18,9 @@ const REQUEST_BYTES = 19;
 const REPLY_HEADER_BYTES = 17;
 const PAUSE_MS_MIN = 1_000;
 
+/** How long an attempt waits for all leaders to be ready. They do not compact their logs meanwhile, which therefore grow. */
+export const POSTPONED_MS_MAX = 60_000;
+
 /** The steps of a save in their order. The position in this list is the number in a frame. */
 const STEPS = ['prepare', 'pause', 'resume', 'read', 'end'] as const;
 const STATES = ['done', 'wait', 'refused', 'failed'] as const;

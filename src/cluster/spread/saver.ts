@@ -13,7 +13,7 @@ import { fileFailure } from '../../rdb/output.js';
 import { sleep } from '../../timers.js';
 import { processClock } from '../clock.js';
 import type { SaveJob, SaveNotice } from '../protocol.js';
-import type { SaveReply, SaveRequest } from './save-frames.js';
+import { POSTPONED_MS_MAX, type SaveReply, type SaveRequest } from './save-frames.js';
 import type { SpreadShard } from './spread-shard.js';
 
 /** How often a save begins before it gives up. Each attempt can pause the writes. */
@@ -99,12 +99,13 @@ function unavailable({ shard, leader }: Part, last: Interruption): HoldfastError
 class Attempt {
   readonly #request: SaveFormat & Pick<SaveRequest, 'save'>;
   readonly #parts: readonly Part[];
+  readonly #beganAtMs = processClock.now();
   readonly #failing = new AbortController();
   readonly #signal: AbortSignal;
 
   constructor(shards: readonly Shard[], { paths, format }: SaveJob, signal: AbortSignal) {
     this.#request = { ...format, save: randomInt(2 ** 47) };
-    const start = { leader: 0, ledAtMs: processClock.now(), done: 0 };
+    const start = { leader: 0, ledAtMs: this.#beganAtMs, done: 0 };
     this.#parts = shards.map((shard, at) => ({ ...start, shard, path: paths[at] ?? '' }));
     this.#signal = AbortSignal.any([signal, this.#failing.signal]);
   }
@@ -112,7 +113,7 @@ class Attempt {
   async run(onProgress: (done: number) => void): Promise<void> {
     const parts = this.#parts;
     const report = () => onProgress(parts.reduce((sum, { done }) => sum + done, 0) / parts.length);
-    while ((await this.#all((part) => this.#prepare(part))).includes(false)) await sleep(POLL_MS);
+    while ((await this.#all((part) => this.#prepareInTime(part))).includes(false)) await sleep(POLL_MS);
     await this.#all((part) => this.#ask(part, 'pause'));
     // This is the moment of the save, if each leader confirms that it has paused until now.
     await this.#all((part) => this.#ask(part, 'resume'));
@@ -133,6 +134,18 @@ class Attempt {
       await Promise.allSettled(steps);
       throw error;
     }
+  }
+
+  /**
+   * As {@link #prepare}, but ends the attempt if the leaders have not been ready together for too long. A shard without a
+   * leader has its own limit, and its own error.
+   */
+  async #prepareInTime(part: Part): Promise<boolean> {
+    const isReady = await this.#prepare(part);
+    const isLate = processClock.now() - this.#beganAtMs >= POSTPONED_MS_MAX;
+    if (isReady || !isLate || part.leader === 0) return isReady;
+    const reason = `it was not ready after ${POSTPONED_MS_MAX / 1000} s, for example because of an upload to the archive`;
+    throw new Interruption(`${part.shard.describe()}: ${reason}`);
   }
 
   /** Returns whether the present leader is ready. No write has paused yet, so an election only delays this attempt. */
