@@ -13,6 +13,7 @@ import { mkdirPrivateSync } from '../private-files.js';
 import { type SurvivorArchiveFlags, survivorCheck } from './backups/survivor.js';
 import { type CredentialFlags, readCredentials } from './credentials.js';
 import { printLine } from './output.js';
+import { consistencyRows } from './rdb/consistency.js';
 import { unsupportedLines } from './rdb/unsupported.js';
 import { entryTable, tableOf } from './table.js';
 
@@ -93,10 +94,11 @@ async function ofBackup(
     });
     printLine(`Loading ${backup}`);
     const store = await open({ name: peer.name, dir, shards, limits });
-    const { keys, moduleData, unsupported } = await store
+    const { keys, moduleData, unsupported, ...loaded } = await store
       .load(backup, { skipUnsupported })
       .finally(() => store.close());
     for (const line of unsupportedLines(unsupported)) printLine(line);
+    for (const row of consistencyRows(loaded)) printLine(row.join(': '));
     await recoverCluster({ ...peer, dir, members, copies });
     for (const name of storeFiles(dir)) renameSync(join(dir, name), join(peer.dir, name));
     syncDirectory(peer.dir);

@@ -3,9 +3,11 @@ import { stat } from 'node:fs/promises';
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import { native } from '../native/addon.js';
+import type { Consistency } from '../rdb/consistency.js';
 import { checkRdb, LIBRARY_SLOT, type RequestStats, records, requests } from '../rdb/index.js';
 import { readableTwice } from '../rdb/twice.js';
 import type { SkipUnsupported, UnsupportedKeys } from '../rdb/unsupported.js';
+import { consistencyOfFile } from '../rdb-tools/file-consistency.js';
 import { performance } from '../timers.js';
 import type { ShardId } from './router.js';
 import { shardOfSlot } from './router.js';
@@ -30,7 +32,7 @@ export interface StoreLoadOptions extends SkipUnsupported {
 }
 
 /** The result of a load. */
-export interface StoreLoadResult {
+export interface StoreLoadResult extends Consistency {
   /** Number of loaded keys. Existing keys with the same names were replaced. */
   readonly keys: number;
   /** Number of records that modules of Redis keep outside of values, such as search indexes. They are skipped. */
@@ -68,6 +70,7 @@ export async function loadKeys(
   // the file once without sending. The count alone cannot decide, because it includes keys that have expired.
   if (unsupported.count > 0 && !skipUnsupported) for await (const _ of requests(path, reading));
   const { size: bytes } = await stat(path);
+  const consistency = await consistencyOfFile(path);
   const pending = new PendingRequests();
   let skipped = { moduleData: 0, unsupported };
   const onRead = (_done: number, _total: number, stats: RequestStats): void => {
@@ -84,7 +87,7 @@ export async function loadKeys(
   }
   await pending.empty();
   onProgress?.({ keys: pending.done, totalKeys });
-  return { keys: pending.done, ...skipped, bytes, durationMs: performance.now() - startedMs };
+  return { keys: pending.done, ...skipped, ...consistency, bytes, durationMs: performance.now() - startedMs };
 }
 
 /**

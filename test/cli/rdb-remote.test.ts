@@ -2,7 +2,8 @@ import { once } from 'node:events';
 import { existsSync, readdirSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { type AddressInfo, createServer } from 'node:net';
-import type { BackupReport, RestoreReport } from 'holdfast/rdb';
+import { open } from 'holdfast';
+import { type BackupReport, type RestoreReport, writeRdb } from 'holdfast/rdb';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Temporary } from '../rdb/temporary.js';
 import { type Sample, writeSample } from '../remote/files.js';
@@ -28,6 +29,23 @@ afterAll(async () => {
 
 const restore = (...more: string[]) =>
   run(['rdb', 'restore', sample.path, '--to', cluster.respAddress('a'), ...more], env);
+
+describe('a file that lacks shards', () => {
+  it('is reported by each way to restore it', { timeout: WITHIN_MS }, async () => {
+    const path = temporary.path('partial.rdb');
+    const keys = [{ key: 'large', type: 'string', value: 'x'.repeat(100_000) }] as const;
+    await writeRdb(path, keys, { compress: false, aux: [['holdfast-missing-shards', '1,3']] });
+    await using store = await open();
+    expect(await store.load(path)).toMatchObject({ keys: 1, missingShards: [1, 3] });
+    const restored = await run(
+      ['rdb', 'restore', path, '--to', cluster.respAddress('a'), '--match', 'none'],
+      env,
+    );
+    const flags = ['--name', 'a', '--peers', 'a=127.0.0.1:1', '--backup', path];
+    const recovered = await run(['recover', temporary.path('recovered'), ...flags]);
+    for (const { stdout } of [restored, recovered]) expect(stdout).toMatch(/NOT in the file\W+1, 3\b/);
+  });
+});
 
 describe('rdb restore', () => {
   it('prints a report as a table and as JSON', { timeout: WITHIN_MS }, async () => {

@@ -195,9 +195,10 @@ describe('backups with spread data, during failures and moves', { timeout: 120_0
     const held = KEYS.filter((key) => shardOf(key, 2) === 0);
     expect(await guest.save(path, { stale: true })).toMatchObject({ keys: held.length, missingShards: [1] });
     await using single = await open();
-    expect(await single.load(path)).toMatchObject({ keys: held.length });
+    expect(await single.load(path)).toMatchObject({ keys: held.length, missingShards: [1] });
     const from = `127.0.0.1:${guest.respAddress?.port}`;
-    const { stdout } = await run(['rdb', 'backup', path, '--stale', '--from', from]);
+    const { stdout, exitCode } = await run(['rdb', 'backup', path, '--stale', '--from', from]);
+    expect(exitCode).toBe(1);
     expect(stdout).toContain('for each shard, not across shards');
     expect(stdout).toMatch(/NOT in the file\W+1\b/);
   });

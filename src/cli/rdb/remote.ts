@@ -24,6 +24,7 @@ import { type EndSignal, Interrupted, onInterrupt } from '../interrupt.js';
 import { printLine } from '../output.js';
 import { printable } from '../printable.js';
 import { tableOf } from '../table.js';
+import { consistencyRows } from './consistency.js';
 import { progressOn } from './progress.js';
 import { unsupportedLines } from './unsupported.js';
 
@@ -103,7 +104,7 @@ export async function rdbRestoreCommand(path: string, options: RestoreOptions): 
   }
 }
 
-/** Takes a backup. Resolves to the exit code. */
+/** Takes a backup. Resolves to the exit code, which is 1 if the file lacks shards. */
 export async function rdbBackupCommand(path: string, options: BackupOptions): Promise<number> {
   const { from, rdbVersion, timeoutMs, retryMs, json = false } = options;
   if (path === '-')
@@ -130,7 +131,7 @@ export async function rdbBackupCommand(path: string, options: BackupOptions): Pr
     );
     bar.end();
     printLine(json ? JSON.stringify(report, null, 2) : renderBackup(report));
-    return 0;
+    return report.missingShards === undefined ? 0 : 1;
   } catch (error) {
     bar.end();
     throw asOfFile(interruptionOf(error));
@@ -231,7 +232,7 @@ function renderRestore(report: RestoreReport): string {
     ["records of modules' data, not restored", report.moduleData],
   ] as const;
   const [keys, restored, ...others] = rows;
-  const shown = [keys, restored, ...others.filter(([, count]) => count > 0)];
+  const shown = [keys, restored, ...others.filter(([, count]) => count > 0), ...consistencyRows(report)];
   const lines = [tableOf(shown), `in ${(report.durationMs / 1000).toFixed(1)} s`];
   for (const { key, code, message } of report.refusals.slice(0, REFUSALS_SHOWN)) {
     lines.push(
@@ -243,14 +244,13 @@ function renderRestore(report: RestoreReport): string {
 }
 
 function renderBackup(report: BackupReport): string {
-  const { keys, bytes, sources, checksum, consistency, missingShards, stalenessMs, durationMs } = report;
+  const { keys, bytes, sources, checksum, stalenessMs, durationMs } = report;
   const rows = [
     ['keys', keys],
     ['bytes', bytes],
     ['checksum', checksum],
     ...(sources > 1 ? [['masters', sources]] : []),
-    ...(consistency === undefined ? [] : [['consistent', 'for each shard, not across shards']]),
-    ...(missingShards === undefined ? [] : [['shards that are NOT in the file', missingShards.join(', ')]]),
+    ...consistencyRows(report),
     ...(stalenessMs === undefined ? [] : [['greatest age', `${(stalenessMs / 1000).toFixed(1)} s`]]),
   ];
   return `${tableOf(rows)}\nin ${(durationMs / 1000).toFixed(1)} s`;

@@ -12,7 +12,7 @@ export interface RefusedKey {
 }
 
 /** The result of a restore. `keys` is the sum of the counts up to `unsent`. */
-export interface RestoreReport {
+export interface RestoreReport extends Consistency {
   /** Number of keys in the file. */
   readonly keys: number;
   /** Number of restored keys. */

@@ -5,9 +5,11 @@
 import { backoffMs, type PauseRange } from '../../backoff.js';
 import { HoldfastError } from '../../errors.js';
 import { messageOf } from '../../kinds.js';
+import type { Consistency } from '../../rdb/consistency.js';
 import { checkRdb, type KeyFilter, type RequestStats, requests } from '../../rdb/index.js';
 import { readableTwice } from '../../rdb/twice.js';
 import { clearInterval, nextTurn as immediate, performance, setInterval, sleep } from '../../timers.js';
+import { consistencyOfFile } from '../file-consistency.js';
 import { keysOf } from './records.js';
 import type { RedisTarget } from './redis-target.js';
 import { type RefusedKey, RestoreError, type RestoreReport } from './report.js';
@@ -90,6 +92,7 @@ export class RestoreRun {
   readonly #refusals: RefusedKey[] = [];
   readonly #underWay = new Set<Sent>();
   #stats: RequestStats | undefined;
+  #consistency: Consistency = {};
   #keys = 0;
   #functions = 0;
   #restoredFunctions = 0;
@@ -149,6 +152,7 @@ export class RestoreRun {
       this.#keys = keys;
       this.#functions = functions;
       this.#bytes = bytes;
+      this.#consistency = await consistencyOfFile(this.#path);
       if (lastDatabase >= this.#target.databases && this.#options.filter.db === undefined)
         throw this.#manyDatabases(otherDatabases);
     } catch (error) {
@@ -386,6 +390,7 @@ export class RestoreRun {
       functions: this.#functions,
       restoredFunctions: this.#restoredFunctions,
       moduleData,
+      ...this.#consistency,
       refusals: this.#refusals,
       bytes: this.#bytes,
       durationMs: performance.now() - this.#startedMs,
