@@ -131,14 +131,14 @@ export class Archive {
   }
 
   /** Finds out who owns the archive. `caller` is the cluster of the caller, if it has one. */
-  async look(caller: Pick<FoundingRecord, 'clusterId' | 'recoveredFrom'> | undefined): Promise<Look> {
+  async look(caller: Pick<FoundingRecord, 'clusterId' | 'ancestors'> | undefined): Promise<Look> {
     const objects = await this.open();
     const found = await objects.newestTimeline();
     const look = { archiveId: objects.id, newest: found?.timeline, isGranted: false, isInherited: false };
     if (found === undefined || caller === undefined) return look;
     const { number, owner } = found.timeline;
     const isGranted = (await objects.find(names.grant(number + 1, caller.clusterId))) !== undefined;
-    if (owner === undefined || owner.clusterId !== caller.recoveredFrom) return { ...look, isGranted };
+    if (owner === undefined || !caller.ancestors?.includes(owner.clusterId)) return { ...look, isGranted };
     // A drill can recover the copy of a directory while the original cluster works.
     const nowMs = await this.#probe();
     const status = await objects.newestStatus(number);

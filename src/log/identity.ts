@@ -56,11 +56,11 @@ export interface FoundingRecord {
   readonly foundedAtMs?: number;
   /** Whether the voters have directories. Either all of them have one, or none. Default: true. */
   readonly isDurable?: boolean;
-  /** The id of the cluster that a recovery has replaced by this one. */
-  readonly recoveredFrom?: string;
+  /** The ids of the last clusters that recoveries have replaced on the way to this one, the newest first. */
+  readonly ancestors?: readonly string[];
   /** With the option `backup`: what the cluster has started with. */
   readonly origin?: ArchiveOrigin;
-  /** H13: set if that recovery concerned only shard 0, so that the processes of the previous cluster join with their data. */
+  /** H13: set if the last recovery concerned only shard 0, so that the processes of ancestors can join with their data. */
   readonly recovery?: FirstShardRecovery;
 }
 

@@ -15,6 +15,7 @@
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import { HoldfastError, protocolError } from '../errors.js';
 import type { VersionRange } from '../log/entry-version.js';
+import type { FirstShardRecovery } from '../raft/generation.js';
 import { parseAddress } from './address.js';
 import { encodeFrame, type Frame, FrameKind, noShard } from './codec/frame.js';
 import { decodeBye, decodeJson, encodeJson } from './codec/json-body.js';
@@ -57,10 +58,10 @@ export interface Hello {
 export interface ClusterFacts {
   /** Unix time in milliseconds of the founding. */
   readonly foundedAtMs: number;
-  /** The id of the cluster that a recovery has replaced by this one, or {@link zeroId}. */
-  readonly recoveredFrom: string;
-  /** H13: set if the processes of that cluster join this one with their data: the survivor of shard 0, and its generation. */
-  readonly recovery?: { readonly id: number; readonly generation: number };
+  /** The ids of the last clusters that recoveries have replaced on the way to this one, the newest first. */
+  readonly ancestors?: readonly string[];
+  /** H13: set if the processes of ancestors can join this cluster with their data. */
+  readonly recovery?: FirstShardRecovery;
   /** Whether the process is connected to a working majority. */
   readonly isServing: boolean;
   /** Whether the process has a vote, as far as it knows. */
@@ -275,17 +276,26 @@ function readHello(value: unknown): Hello {
 }
 
 function readClusterFacts(fields: Record<string, unknown>): ClusterFacts {
-  const recovery = fields.recovery === undefined ? undefined : fieldsOf(fields.recovery);
   return {
-    ...(recovery && {
-      recovery: { id: integer(recovery, 'id'), generation: integer(recovery, 'generation') },
-    }),
+    ...(fields.recovery !== undefined && { recovery: readRecovery(fieldsOf(fields.recovery)) }),
     foundedAtMs: integer(fields, 'foundedAtMs'),
-    recoveredFrom: id(fields, 'recoveredFrom'),
+    ...(fields.ancestors !== undefined && { ancestors: texts(fields, 'ancestors') }),
     isServing: fields.isServing === true,
     isVoter: fields.isVoter === true,
     members: texts(fields, 'members'),
     ...(fields.rivals !== undefined && { rivals: texts(fields, 'rivals') }),
+  };
+}
+
+function readRecovery(fields: Record<string, unknown>): FirstShardRecovery {
+  const { surveyed } = fields;
+  if (!Array.isArray(surveyed) || !surveyed.every(Number.isSafeInteger))
+    throw protocolError('a hello with an invalid recovery');
+  return {
+    id: integer(fields, 'id'),
+    generation: integer(fields, 'generation'),
+    surveyed,
+    joinable: integer(fields, 'joinable'),
   };
 }
 

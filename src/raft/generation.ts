@@ -36,7 +36,12 @@ export function nextGeneration(shard: number, newest: number, ofFirstShard: numb
 }
 
 /** H13: the decision that a process continues shard 0. It is part of the founding record, because no log could commit it. */
-export type FirstShardRecovery = Pick<ShardRecovery, 'generation' | 'id'>;
+export interface FirstShardRecovery extends Pick<ShardRecovery, 'generation' | 'id'> {
+  /** For each shard, the highest generation that the survivors had reached. A process with a higher one must not join. */
+  readonly surveyed: readonly number[];
+  /** How many of the newest ancestors of the cluster may join with their data. A recovery by section 2.17 excludes all earlier ones. */
+  readonly joinable: number;
+}
 
 /** The decision of shard 0 that a process continues a shard as its only voter. */
 export interface ShardRecovery {

@@ -1,11 +1,13 @@
 /** What a roll call learns from the archive (rule B6). The clock is manual, because these rules are about seconds and hours. */
+import { readdirSync, utimesSync } from 'node:fs';
+import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { Archive } from '../../src/archive/archive.js';
 import { NO_ENTRY, names } from '../../src/archive/layout.js';
 import { openStorage } from '../../src/archive/storage/index.js';
 import { FoundingCheck } from '../../src/cluster/backup/founding-check.js';
 import { BackupPeers } from '../../src/cluster/backup/peers.js';
-import { foundingOf } from '../../src/cluster/members/founding.js';
+import { foundingOf, recoveredFounding } from '../../src/cluster/members/founding.js';
 import { HoldfastError } from '../../src/errors.js';
 import { checkOpenOptions, workerSettingsOf } from '../../src/options/open.js';
 import { TIMERS } from '../../src/raft/limits.js';
@@ -15,7 +17,7 @@ const SOME = { index: 3, term: 1 };
 const PATIENT = { timeout: 30_000 };
 
 /** Returns the check of a cluster whose archive has five entries, of which none is due yet. */
-async function survivor(to: string) {
+async function survivor(to: string, recoveries = 0) {
   const options = { to, intervalMs: 10_000, retentionMs: 60_000, mustExist: false, readOnly: false };
   const archive = new Archive(await openStorage(options), options);
   const founding = foundingOf([], { shards: 1, timers: TIMERS, limits: {}, version: 1, isDurable: false });
@@ -27,13 +29,15 @@ async function survivor(to: string) {
   const seen = { nowMs: 0, failure: '', outage: undefined as (() => Promise<never>) | undefined };
   const look = archive.look.bind(archive);
   archive.look = (clusterId) => seen.outage?.() ?? look(clusterId);
+  let present = founding;
+  for (let i = 0; i < recoveries; i++) present = recoveredFounding(present, []);
   const check = new FoundingCheck({
     archive,
     options,
     settings: workerSettingsOf(checkOpenOptions({})),
     versions: { oldest: 1, newest: 1 },
     clock: { now: () => seen.nowMs },
-    network: { founding },
+    network: { founding: present },
     peers: new BackupPeers({ connected: new Map(), members: undefined }),
     ownership: { archiveId, failure: undefined },
     onChange: () => {},
@@ -41,8 +45,24 @@ async function survivor(to: string) {
       seen.failure = message;
     },
   });
-  return { check, seen };
+  return { check, seen, archive, present };
 }
+
+describe('a cluster that was recovered twice before it has begun a timeline', () => {
+  it('compares its logs with the timeline of its ancestor', async () => {
+    using dir = temporaryDirectory();
+    const { check } = await survivor(dir.path, 2);
+    await expect.poll(() => check.isBehind(0, NO_ENTRY), PATIENT).toBe(true);
+  });
+
+  it('inherits the archive when that ancestor is silent', async () => {
+    using dir = temporaryDirectory();
+    const { archive, present } = await survivor(dir.path, 2);
+    const files = readdirSync(dir.path, { recursive: true, encoding: 'utf8' });
+    for (const file of files) utimesSync(join(dir.path, file), 1, 1);
+    expect(await archive.look(present)).toMatchObject({ isInherited: true });
+  });
+});
 
 describe('a roll call with an archive', () => {
   it('asks again although the archive was away during an earlier one', async () => {

@@ -28,6 +28,8 @@ interface PeerOptions {
   readonly isServing?: () => boolean;
   /** Whether its list has had each other process for longer than the lag. */
   readonly listsOthers?: boolean;
+  readonly generations?: () => number[] | undefined;
+  readonly now?: () => number;
 }
 
 const peer = (name: string, incarnation: string, options: PeerOptions = {}): Peer => {
@@ -59,6 +61,8 @@ const peer = (name: string, incarnation: string, options: PeerOptions = {}): Pee
     found: (members, version) => foundingOf(members, { shards: 1, timers: TIMERS, limits, version }),
     store: (record) => stored.push(record),
     storeContinued: (record) => stored.push(record),
+    generations: options.generations ?? (() => [0, 0]),
+    now: options.now ?? (() => 0),
     send: (to, record) => {
       expect([...stored, founding]).toContain(record);
       sent.push([to, record]);
@@ -177,6 +181,8 @@ describe('joining a cluster', () => {
 describe('of two clusters that meet (C16)', () => {
   const older = { ...foundedRecord(), foundedAtMs: 1 };
   const younger = { ...older, clusterId: hex('d'), foundedAtMs: 2 };
+  const continued = (previous: FoundingRecord, id = 1, surveyed = [0, 0]) =>
+    continuedFounding(previous, { id, generation: (previous.recovery?.generation ?? 0) + 30, surveyed });
   /** Returns the failures of a and of b after they have met. */
   const meet = (ofA: PeerOptions, ofB: PeerOptions) => {
     const [a, b] = [peer('a', hex('1'), ofA), peer('b', hex('2'), ofB)];
@@ -240,7 +246,7 @@ describe('of two clusters that meet (C16)', () => {
   });
 
   it('the one whose shard 0 was recovered joins with its data (H13)', () => {
-    const founding = continuedFounding(older, { id: 1, generation: 30 });
+    const founding = continued(older);
     const [a, b] = [peer('a', hex('1'), { founding }), peer('b', hex('2'), { founding: older })];
     const refusals = [a.membership.checkPeer(hello(b)), b.membership.checkPeer(hello(a))];
     expect(refusals).toMatchObject([{ code: 'IO' }, { code: 'IO' }]);
@@ -249,12 +255,61 @@ describe('of two clusters that meet (C16)', () => {
   });
 
   it('one of two recoveries of shard 0 with different survivors stops (H13)', () => {
-    const [first, second] = [1, 2].map((id) => continuedFounding(older, { id, generation: 30 }));
+    const [first, second] = [1, 2].map((id) => continued(older, id));
     expect(meet({ founding: first }, { founding: second }).flat()).toEqual(['LOST_STATE']);
   });
 
+  it('a process with a generation that the survivors have not seen stops instead of joining (H13)', () => {
+    const ahead = { founding: older, generations: () => [0, 1] };
+    expect(meet({ founding: continued(older) }, ahead)).toEqual([[], ['LOST_STATE']]);
+    expect(meet({ founding: continued(older, 1, [0, 1]) }, ahead)).toEqual([[], []]);
+  });
+
+  it('a process neither joins nor stops before it has read its logs (H13)', () => {
+    const a = peer('a', hex('1'), { founding: continued(older) });
+    const b = peer('b', hex('2'), { founding: older, generations: () => undefined });
+    expect(b.membership.checkPeer(hello(a))).toMatchObject({ code: 'IO' });
+    expect([b.stored, b.failures]).toEqual([[], []]);
+  });
+
+  it('the one that two recoveries have replaced stops, whatever the ids are', () => {
+    const twice = recoveredFounding(recoveredFounding(older, older.members), older.members);
+    for (const clusterId of [`${'0'.repeat(31)}1`, hex('f')])
+      expect(meet({ founding: { ...twice, clusterId } }, { founding: older })).toEqual([[], ['LOST_STATE']]);
+  });
+
+  it('of two with a common ancestor, the one with fewer recoveries stops', () => {
+    const founding = { ...continued(continued(older)), clusterId: hex('f') };
+    expect(meet({ founding }, { founding: continued(older, 2) })).toEqual([[], ['LOST_STATE']]);
+  });
+
+  it('an earlier ancestor joins only if all recoveries since then have kept the logs (H13)', () => {
+    const founding = continued(continued(older));
+    const b = peer('b', hex('2'), { founding: older });
+    b.membership.checkPeer(hello(peer('a', hex('1'), { founding })));
+    expect([b.stored, b.failures]).toEqual([[founding], []]);
+    const mixed = continued(recoveredFounding(older, older.members));
+    expect(meet({ founding: mixed }, { founding: older })).toEqual([[], ['LOST_STATE']]);
+  });
+
+  it('a process plans no recovery just after it has lost a connection or joined one (H13)', () => {
+    let nowMs = 0;
+    const { membership } = peer('b', hex('2'), { founding: older, now: () => nowMs });
+    membership.up(hello(peer('a', hex('1'), { founding: older })));
+    const changes = [
+      () => membership.down(memberIdOf(hex('1'))),
+      () => membership.continueAs(continued(older)),
+    ];
+    for (const change of changes) {
+      expect(membership.isSettled).toBe(true);
+      change();
+      expect(membership.isSettled).toBe(false);
+      nowMs += 3_000;
+    }
+  });
+
   it('a later recovery of all shards admits no data (H13)', () => {
-    const founding = continuedFounding(older, { id: 1, generation: 30 });
+    const founding = continued(older);
     const recovered = recoveredFounding(founding, older.members);
     expect(meet({ founding: recovered }, { founding })).toEqual([[], ['LOST_STATE']]);
   });

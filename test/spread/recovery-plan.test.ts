@@ -1,10 +1,12 @@
 /** The choice of survivors (rule H11). */
 import { describe, expect, it } from 'vitest';
 import {
+  continuedEnds,
   gapOf,
   lateSurvivor,
   planFirstShard,
   planRecoveries,
+  surveyedGenerations,
   withRecoveries,
 } from '../../src/cluster/spread/recovery-plan.js';
 import type { ShardCopy, Survey } from '../../src/engine/member-requests.js';
@@ -67,6 +69,10 @@ describe('the plan of a recovery of shard 0', () => {
     expect(() => planRecoveries(DECIDED, [survey(1, [], at(1, 29))], [])).toThrow('too often');
   });
 
+  it('records the highest generation of each shard that a term has reached', () => {
+    expect(surveyedGenerations(2, [survey(1, []), survey(2, [], { term: FENCE })])).toEqual([0, 1]);
+  });
+
   it('is complete when the survivors have all their connections again', () => {
     const before = [survey(1, [2, 3]), survey(2, [1, 3]), survey(3, [1, 2])];
     expect(lateSurvivor(before, [survey(1, [2]), survey(2, [1])])).toBe('p3');
@@ -76,6 +82,15 @@ describe('the plan of a recovery of shard 0', () => {
 });
 
 describe('the plan of a recovery', () => {
+  it('is compared with the archive by the logs that continue (B6)', () => {
+    const endsOf = (surveys: Survey[], emptyShards: number[]) =>
+      continuedEnds(planRecoveries(DECIDED, surveys, emptyShards), surveys);
+    const replica = { ...survey(6, [], at(20)), mayVote: false };
+    expect(endsOf([survey(1, []), replica], [])).toEqual([{ shard: 1, last: at(10).last }]);
+    const dropped = survey(1, [], { hasCopy: false });
+    expect(endsOf([dropped, replica], [1])).toEqual([{ shard: 1, last: NO_COPY.last }]);
+  });
+
   it('resumes a record only until its survivor has reached the generation', () => {
     const decided = recordedOn(4, true);
     const pending = planRecoveries(decided, [survey(4, [], { ...NO_COPY, term: FENCE })], []);

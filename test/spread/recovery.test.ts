@@ -234,8 +234,11 @@ describe('the recovery of a whole cluster with spread data', { timeout: 180_000 
     const returned = await Promise.all(['c', 'd', 'e'].map((name) => cluster.start(name)));
     expect(await valuesOf(cluster.store('c'))).toEqual(TAGS.map(() => 'lost'));
     await Promise.all([cluster.start('a'), cluster.start('b')]);
+    // They have generations that a and b have never seen, so they must not join with their logs.
     for (const store of returned)
-      await vi.waitFor(async () => expect(await valuesOf(store)).toEqual(TAGS), LONG);
+      await vi.waitFor(() => expect(store.status()).rejects.toMatchObject({ code: 'LOST_STATE' }), LONG);
+    await cluster.stop('c');
+    expect(await valuesOf(await cluster.start('c'))).toEqual(TAGS);
     await cluster.store('c').set(TAGS[0] as string, 'new');
     expect(await cluster.store('a').get(TAGS[0] as string)).toBe('new');
   });

@@ -195,10 +195,12 @@ export class FoundingCheck implements RollCallArchive {
   /** The newest uploads do not count against a log with data, because each follower lags by a moment. */
   async #readFloor(shard: ShardId, isEmpty: boolean): Promise<SnapshotMark> {
     const { archive, network } = this.#deps;
-    const { clusterId, origin } = network.founding ?? {};
+    const { clusterId, ancestors = [], origin } = network.founding ?? {};
     const start = origin?.restored && { index: 0, term: origin.restored.term };
     const { archiveId, newest } = await archive.look(undefined);
-    if (newest === undefined || newest.owner?.clusterId !== clusterId) return newestMark(start);
+    // A recovered cluster begins its timeline only when all shards work. Until then, that of an ancestor has its writes.
+    const isOwn = [clusterId, ...ancestors].includes(newest?.owner?.clusterId ?? '');
+    if (newest === undefined || !isOwn) return newestMark(start);
     const timeline = newest.number;
     const status = await archive.status({ archiveId, timeline });
     const chain = isEmpty ? await archive.chain(archiveId, { timeline, shard }) : undefined;

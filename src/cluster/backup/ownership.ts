@@ -121,7 +121,7 @@ export class Ownership {
     const { archive, network, clock } = this.#deps;
     const { founding } = network;
     const look = await archive.look(
-      founding && { clusterId: founding.clusterId, recoveredFrom: founding.recoveredFrom ?? '' },
+      founding && { clusterId: founding.clusterId, ancestors: founding.ancestors ?? [] },
     );
     this.#look = look;
     this.#lookedAtMs = clock.now();
@@ -170,7 +170,7 @@ export class Ownership {
       const agreement = this.#agreement(archiveId);
       return typeof agreement === 'string' ? `${text}, because ${agreement}. ${SAME_ARCHIVE}` : undefined;
     }
-    if (newest.owner !== undefined && newest.owner.clusterId === network.founding?.recoveredFrom)
+    if (newest.owner !== undefined && network.founding?.ancestors?.includes(newest.owner.clusterId))
       return `${text} until the cluster from which this one was recovered has been silent for six intervals`;
     const takeOver = `run \`holdfast backups take-over ${options.to} --cluster ${clusterId}\``;
     return newest.owner === undefined

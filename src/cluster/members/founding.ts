@@ -11,6 +11,9 @@ import type { MemberId, Timers } from '../../raft/types.js';
 import { processClock } from '../clock.js';
 import { firstPlacement, membersOfRow } from '../spread/placement-table.js';
 
+/** The most ancestors in a founding record. They are part of each hello, whose size is limited. */
+const ANCESTORS_MAX = 8;
+
 /** Returns 128 random bits in hexadecimal digits. */
 export function newId(): string {
   return randomBytes(16).toString('hex');
@@ -34,7 +37,11 @@ export function foundingOf(
 /** Returns the record of the cluster that continues with the logs of a survivor (section 2.17). */
 export function recoveredFounding(previous: FoundingRecord, members: readonly Member[]): FoundingRecord {
   const { recovery: _, ...kept } = previous;
-  return { ...kept, clusterId: newId(), recoveredFrom: previous.clusterId, members };
+  return { ...kept, clusterId: newId(), ancestors: ancestorsAfter(previous), members };
+}
+
+function ancestorsAfter({ clusterId, ancestors = [] }: FoundingRecord): string[] {
+  return [clusterId, ...ancestors].slice(0, ANCESTORS_MAX);
 }
 
 /**
@@ -43,10 +50,11 @@ export function recoveredFounding(previous: FoundingRecord, members: readonly Me
  */
 export function continuedFounding(
   previous: FoundingRecord,
-  { id, generation }: FirstShardRecovery,
+  { id, generation, surveyed }: Omit<FirstShardRecovery, 'joinable'>,
 ): FoundingRecord {
   const clusterId = digestOf([previous.clusterId, id, generation]);
-  return { ...previous, clusterId, recoveredFrom: previous.clusterId, recovery: { id, generation } };
+  const recovery = { id, generation, surveyed, joinable: (previous.recovery?.joinable ?? 0) + 1 };
+  return { ...previous, clusterId, ancestors: ancestorsAfter(previous), recovery };
 }
 
 /** Returns the configuration with which the log of a shard begins. */

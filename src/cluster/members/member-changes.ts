@@ -128,7 +128,10 @@ export class MemberChanges {
     return (member) => !succession.isVacant(member);
   }
 
-  /** Section 2.17: replaces the members without a majority. */
+  /**
+   * Section 2.17: replaces the members without a majority. All shards get the same configuration, which is safe only because it has
+   * no placement table. A running process with `copies` follows rule H13 instead, and never calls this.
+   */
   recover(configuration: Configuration): void {
     this.#recovered = configuration;
     this.tick();

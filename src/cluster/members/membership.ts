@@ -14,19 +14,29 @@ import { copiesText, differingLimit, type FoundingLimits, type FoundingRecord } 
 import { type ClusterFacts, type Hello, type PeerRole, zeroId } from '../../net/handshake.js';
 import type { LinkPeer, Refusal } from '../../net/link.js';
 import { isNew, type Member, memberIdOf } from '../../raft/configuration.js';
-import type { FirstShardRecovery } from '../../raft/generation.js';
 import { majority } from '../../raft/quorum.js';
-import type { MemberId } from '../../raft/types.js';
+import type { MemberId, Milliseconds } from '../../raft/types.js';
 import type { RollCallFounding } from '../roll-call/roll-call.js';
 import { filledUp } from './diversity.js';
-import { continuedFounding } from './founding.js';
-import { hasListed, leftBehindError, memberDigest, reasonToYield, recoveryToJoin } from './rival-clusters.js';
+import {
+  continuationOf,
+  hasListed,
+  isAheadOf,
+  leftBehindError,
+  memberDigest,
+  reasonToYield,
+} from './rival-clusters.js';
 
 const SAME_OPTION = 'Start each process with the value that the cluster had at its first start';
 const SAME_STORAGE =
   "Either all processes that may vote have dir, or none. Only one with role: 'replica' can differ";
 const LISTED_RIVAL =
   ', and peers has listed it for longer than listLagMs. If that is mutual, the younger cluster refuses all calls';
+
+/** One of the two processes has sent the previous cluster id. With the code `IO`, they soon connect again. */
+const RECOVERED: Refusal = { code: 'IO', message: 'the cluster was recovered', isMutual: true };
+/** The time that the processes get to connect again after a recovery of shard 0. */
+const SETTLE_MS = 3_000;
 
 /** Dependencies of a {@link Membership}. */
 export interface MembershipDeps {
@@ -69,6 +79,9 @@ export interface MembershipDeps {
   readonly store: (founding: FoundingRecord) => void;
   /** H13: makes the record durable instead of the previous one, and ends the generation of shard 0. Throws if it cannot. */
   readonly storeContinued: (founding: FoundingRecord) => void;
+  /** H13: returns the generation of this process's term in each shard, or undefined until all shards are open. */
+  readonly generations: () => readonly number[] | undefined;
+  readonly now: () => Milliseconds;
   readonly send: (to: MemberId, founding: FoundingRecord) => void;
   /** Closes the connections to a process, with this reason. */
   readonly disconnect: (id: MemberId, error: HoldfastError) => void;
@@ -92,6 +105,7 @@ export class Membership implements RollCallFounding {
   #hasListened = false;
   #founding: FoundingRecord | undefined;
   #version = 0;
+  #unsettledAtMs: Milliseconds = Number.NEGATIVE_INFINITY;
 
   constructor(deps: MembershipDeps) {
     this.#deps = deps;
@@ -114,6 +128,14 @@ export class Membership implements RollCallFounding {
   get mayFound(): boolean {
     if (this.hasRecord || !this.#hasListened || this.#deps.lostData) return false;
     return [...this.#connected.values()].every(({ cluster }) => !cluster?.isVoter);
+  }
+
+  /**
+   * H13: whether this process has neither changed its cluster nor lost a connection in it during the last seconds. A recovery
+   * of shard 0 closes all connections. A second one that was planned just then would take running survivors for lost.
+   */
+  get isSettled(): boolean {
+    return this.#deps.now() - this.#unsettledAtMs >= SETTLE_MS;
   }
 
   /** The id of the cluster, or {@link zeroId}. */
@@ -149,7 +171,7 @@ export class Membership implements RollCallFounding {
     };
   }
 
-  #facts({ foundedAtMs = 0, recoveredFrom = zeroId, recovery }: FoundingRecord): ClusterFacts {
+  #facts({ foundedAtMs = 0, ancestors, recovery }: FoundingRecord): ClusterFacts {
     const { incarnation, isServing } = this.#deps;
     const members = this.#deps.members();
     const isVoter = members.some(({ id }) => id === memberIdOf(incarnation));
@@ -157,7 +179,7 @@ export class Membership implements RollCallFounding {
     return {
       ...(rivals.length > 0 && { rivals }),
       foundedAtMs,
-      recoveredFrom,
+      ...(ancestors && { ancestors }),
       ...(recovery && { recovery }),
       isServing: isServing(),
       isVoter,
@@ -249,16 +271,7 @@ export class Membership implements RollCallFounding {
   /** C16: refuses a process of another cluster, and ends this process if that cluster has taken the place of its own. */
   #meetRival(rival: Hello): Refusal {
     const own = this.hello();
-    const recovery = recoveryToJoin(own, rival);
-    if (recovery !== undefined || recoveryToJoin(rival, own) !== undefined) {
-      try {
-        if (recovery !== undefined) this.continueAfter(recovery);
-      } catch (error) {
-        this.#deps.fail(error as HoldfastError);
-      }
-      // One of the two has sent the previous cluster id. With the code `IO`, they soon connect again.
-      return { code: 'IO', message: 'the cluster was recovered', isMutual: true };
-    }
+    if (continuationOf(rival, own) !== undefined || this.#tryToJoin(own, rival)) return RECOVERED;
     // This counts from the next handshake on, so that this process has reported the rival before either one yields.
     this.#rivals.set(memberIdOf(rival.incarnation), { hello: rival, isReported: hasListed(own, rival) });
     const reason = reasonToYield(own, rival) ?? this.#leftBehind(own, rival);
@@ -269,6 +282,22 @@ export class Membership implements RollCallFounding {
     const code = reasonToYield(rival, own) === undefined ? 'FOREIGN' : 'IO';
     const isSecond = hasListed(own, rival) ? LISTED_RIVAL : '';
     return { ...foreign(rival, `belongs to another cluster${isSecond}`), code, isMutual: true };
+  }
+
+  /** H13: joins the cluster of `rival` with all data, if that is allowed. Returns false if rule C16 applies instead. */
+  #tryToJoin(own: Hello, rival: Hello): boolean {
+    const continuation = continuationOf(own, rival);
+    if (continuation === undefined || this.#founding === undefined) return false;
+    const generations = this.#deps.generations();
+    // A process connects before it has read its logs. A later handshake decides.
+    if (generations === undefined) return true;
+    if (isAheadOf(continuation, generations)) return false;
+    try {
+      this.continueAs({ ...this.#founding, ...continuation });
+    } catch (error) {
+      this.#deps.fail(error as HoldfastError);
+    }
+    return true;
   }
 
   /**
@@ -364,6 +393,7 @@ export class Membership implements RollCallFounding {
 
   /** A process is no longer connected. */
   down(peer: MemberId): void {
+    if (this.sharesCluster(peer)) this.#unsettledAtMs = this.#deps.now();
     this.#connected.delete(peer);
     this.#admitted.delete(peer);
   }
@@ -378,7 +408,7 @@ export class Membership implements RollCallFounding {
     // The sender may have just founded a cluster because it has not reached an existing one. If this process
     // is connected to a voter of that one, it refuses the record, and waits to be admitted there.
     const knowsOther = [...this.#connected.values()].some(({ clusterId, cluster }) => {
-      return cluster?.isVoter && clusterId !== founding.clusterId && clusterId !== founding.recoveredFrom;
+      return cluster?.isVoter && clusterId !== founding.clusterId && !founding.ancestors?.includes(clusterId);
     });
     this.stated(from, founding.clusterId);
     if (this.#founding !== undefined) return;
@@ -386,10 +416,8 @@ export class Membership implements RollCallFounding {
     else this.#deps.disconnect(from, new HoldfastError('FOREIGN', 'a voter of another cluster is connected'));
   }
 
-  /** H13: continues with all data in the cluster that this recovery of shard 0 creates. */
-  continueAfter(recovery: FirstShardRecovery): void {
-    if (this.#founding === undefined) return;
-    const founding = continuedFounding(this.#founding, recovery);
+  /** H13: continues with all data in the cluster that a recovery of shard 0 has created. */
+  continueAs(founding: FoundingRecord): void {
     this.#deps.storeContinued(founding);
     this.refound(founding);
   }
@@ -397,6 +425,7 @@ export class Membership implements RollCallFounding {
   /** Continues as a new cluster after a recovery, and ends all contact with the previous one. The record is stored. */
   refound(founding: FoundingRecord): void {
     this.#founding = founding;
+    this.#unsettledAtMs = this.#deps.now();
     // A process that was sent the previous record may not have stated it yet, so `#disconnectForeign` would
     // take it for an empty one.
     for (const id of [...this.#admitted])

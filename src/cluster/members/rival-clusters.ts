@@ -6,7 +6,8 @@
 
 import { digestOf } from '../../digest.js';
 import { HoldfastError } from '../../errors.js';
-import { type ClusterFacts, type Hello, zeroId } from '../../net/handshake.js';
+import type { FoundingRecord } from '../../log/identity.js';
+import type { ClusterFacts, Hello } from '../../net/handshake.js';
 import type { LinkPeer } from '../../net/link.js';
 
 /** Returns what a hello contains for each member of its cluster. */
@@ -14,25 +15,47 @@ export function memberDigest({ name, address }: LinkPeer): string {
   return digestOf([name, address]).slice(0, 12);
 }
 
-/** H13: returns the recovery with which `process` joins the cluster of `rival` and keeps its data, or undefined. */
-export function recoveryToJoin(process: Hello, { cluster }: Hello): ClusterFacts['recovery'] {
-  return cluster?.recoveredFrom === process.clusterId ? cluster.recovery : undefined;
+/** The fields in which the founding record of a cluster differs from those of its ancestors, after recoveries by rule H13. */
+type Continuation = Required<Pick<FoundingRecord, 'clusterId' | 'ancestors' | 'recovery'>>;
+
+/** H13: returns the cluster of `rival` if it has continued the logs of the cluster of `process`, and otherwise undefined. */
+export function continuationOf(process: Hello, { clusterId, cluster }: Hello): Continuation | undefined {
+  const { ancestors = [], recovery } = cluster ?? {};
+  if (recovery === undefined) return undefined;
+  const isJoinable = ancestors.slice(0, recovery.joinable).includes(process.clusterId);
+  return isJoinable ? { clusterId, ancestors, recovery } : undefined;
+}
+
+/**
+ * H13: whether a process has reached a generation of which the survivors knew nothing. Suppose that c, d and e recover a shard
+ * of a, b and c, and are then lost. Now a and b return and recover shard 0. They are a majority of the other shard, so it
+ * continues in its previous generation. If c joined weeks later, its higher term would replace all writes since then.
+ *
+ * @param generations - Those of the terms of the process, by shard.
+ */
+export function isAheadOf({ recovery }: Continuation, generations: readonly number[]): boolean {
+  return generations.some((generation, shard) => shard > 0 && generation > (recovery.surveyed[shard] ?? 0));
 }
 
 /** Returns why `process` must stop after it has met `rival`, or undefined if it may continue. Both sides compute this alike. */
 export function reasonToYield(process: Hello, rival: Hello): HoldfastError | undefined {
   const [own, other] = [process.cluster, rival.cluster];
   if (own === undefined || !other?.isServing) return undefined;
-  // If two survivors of one cluster were recovered, neither has the better claim, so the ids decide.
-  const isTwin = own.recoveredFrom !== zeroId && own.recoveredFrom === other.recoveredFrom;
-  if (other.recoveredFrom === process.clusterId || (isTwin && rival.clusterId < process.clusterId)) {
+  const [ownAncestors, otherAncestors] = [own.ancestors ?? [], other.ancestors ?? []];
+  if (ownAncestors.includes(rival.clusterId)) return undefined;
+  // If two survivors of one cluster were recovered, neither has the better claim. The number of recoveries decides before the
+  // ids do. Otherwise a cluster could lose against a twin which itself loses against an ancestor of that cluster.
+  const isTwin = ownAncestors.some((id) => otherAncestors.includes(id));
+  const lead = otherAncestors.length - ownAncestors.length;
+  const isBeaten = isTwin && (lead === 0 ? rival.clusterId < process.clusterId : lead > 0);
+  if (otherAncestors.includes(process.clusterId) || isBeaten) {
     const text = `the cluster was recovered without this peer, and continues on ${rival.name}`;
     return new HoldfastError(
       'LOST_STATE',
       `${text}. When this peer is opened again, it copies the data from there`,
     );
   }
-  if (isTwin || own.recoveredFrom === rival.clusterId) return undefined;
+  if (isTwin) return undefined;
   // A replica takes its cluster for working until the last reports of the leaders are two seconds old. Within that time, all
   // voters can have died and their successors can have founded a cluster. Only a living voter shows that this has not happened.
   if (!other.isVoter) return undefined;

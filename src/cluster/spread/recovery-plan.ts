@@ -1,10 +1,10 @@
 /** Decides which shards have lost their majority, and which process continues each of them (rules H11 and H13). */
+import { NO_ENTRY } from '../../archive/layout.js';
 import type { Connections, PlannedRecovery, ShardCopy, Survey } from '../../engine/member-requests.js';
 import type { ShardId } from '../../engine/router.js';
 import { HoldfastError } from '../../errors.js';
 import { type Configuration, revisionOf } from '../../raft/configuration.js';
 import {
-  type FirstShardRecovery,
   GENERATIONS_PER_CLUSTER,
   generationOf,
   nextGeneration,
@@ -12,7 +12,7 @@ import {
   startOf,
 } from '../../raft/generation.js';
 import { hasQuorum } from '../../raft/quorum.js';
-import type { MemberId } from '../../raft/types.js';
+import type { MemberId, SnapshotMark } from '../../raft/types.js';
 import { rowOf } from './placement-table.js';
 
 /** What one process has of one shard. */
@@ -56,10 +56,13 @@ export function planRecoveries(
 export function planFirstShard(
   newest: Configuration,
   surveys: readonly Survey[],
-  begun: FirstShardRecovery | undefined,
+  begun: Pick<ShardRecovery, 'id' | 'generation'> | undefined,
 ): PlannedRecovery | undefined {
   const name = surveys.find(({ id }) => id === begun?.id)?.name ?? '';
-  const recoveries = begun === undefined ? [] : [{ ...begun, shard: 0, name, isEmpty: false }];
+  const recoveries =
+    begun === undefined
+      ? []
+      : [{ id: begun.id, generation: begun.generation, shard: 0, name, isEmpty: false }];
   const planned = planShard({ ...newest, recoveries }, 0, surveys);
   if (planned?.isEmpty)
     throw refused('no member with the data of shard 0 is connected. Start one with its directory');
@@ -79,6 +82,26 @@ export function lateSurvivor(before: readonly Connections[], surveys: readonly S
   return (absent ?? before.find((process) => !isBack(process)))?.name;
 }
 
+/** B6: returns the end of the log with which each shard of `plan` continues. A shard that is given up continues with none. */
+export function continuedEnds(
+  plan: readonly PlannedRecovery[],
+  surveys: readonly Survey[],
+): { shard: ShardId; last: SnapshotMark }[] {
+  return plan.map(({ shard, id, isEmpty }) => {
+    const survivor = isEmpty ? undefined : foundIn(shard, surveys).find((copy) => copy.id === id);
+    return { shard, last: survivor?.last ?? NO_ENTRY };
+  });
+}
+
+/** H13: returns for each shard the highest generation that a process has reached. A decision that none has acted on is void. */
+export function surveyedGenerations(shards: number, surveys: readonly Survey[]): number[] {
+  return Array.from({ length: shards }, (_, shard) => reachedGeneration(shard, surveys));
+}
+
+function reachedGeneration(shard: ShardId, surveys: readonly Survey[]): number {
+  return Math.max(0, ...foundIn(shard, surveys).map(({ term }) => generationOf(term)));
+}
+
 function foundIn(shard: ShardId, surveys: readonly Survey[]): Found[] {
   return surveys.flatMap(({ shards: copies, ...process }) => {
     return copies.filter((copy) => copy.shard === shard).map((copy) => ({ ...process, ...copy }));
@@ -87,8 +110,7 @@ function foundIn(shard: ShardId, surveys: readonly Survey[]): Found[] {
 
 /** Returns the highest generation of a shard that was decided, or that a process has reached. */
 function newestGeneration(decided: Configuration, shard: ShardId, surveys: readonly Survey[]): number {
-  const reached = foundIn(shard, surveys).map(({ term }) => generationOf(term));
-  return Math.max(recordOf(decided, shard)?.generation ?? 0, ...reached);
+  return Math.max(recordOf(decided, shard)?.generation ?? 0, reachedGeneration(shard, surveys));
 }
 
 function planShard(
@@ -117,6 +139,7 @@ function planShard(
   const isPending = recorded?.generation === generation && !copies.some(isCurrent);
   if (isPending && named && (named.hasCopy || recorded.isEmpty)) {
     // The first recovery of a shard in a new cluster skips generations, and its record does not name the previous one.
+    // No copy is older than generation 0, so that value turns off the warning of a copy from before an earlier recovery.
     const previous = generation % GENERATIONS_PER_CLUSTER > 1 ? generation - 1 : 0;
     return { ...recorded, replaces, ...lossOf(recorded, named, previous) };
   }
@@ -217,7 +240,8 @@ function noCopyError(
       : ` The replica ${replica.name} has shard ${replica.shard}, but cannot vote: first save its data with stale (--stale).`;
   return refused(
     `no copy is left of ${describeShards(decided, shards)}, so nothing was recovered. Start one of these members with ` +
-      `its directory. Otherwise give up the keys with emptyShards: [${shards.join(', ')}] (--empty-shards ${shards.join()}), ` +
+      `its directory. If the cluster has an archive (the option backup), start all peers with empty directories to restore it. ` +
+      `Otherwise give up the keys with emptyShards: [${shards.join(', ')}] (--empty-shards ${shards.join()}), ` +
       `and restore a backup.${rescue}`,
   );
 }

@@ -3,19 +3,31 @@
  * It does in memory what `recover.ts` does with the directory of a stopped peer.
  */
 
-import { newestMark } from '../../archive/layout.js';
-import type { LeaderlessRequest, MemberReply, RecoverRequest, Survey } from '../../engine/member-requests.js';
+import type {
+  LeaderlessRequest,
+  MemberReply,
+  PlannedRecovery,
+  RecoverRequest,
+  Survey,
+} from '../../engine/member-requests.js';
 import { HoldfastError } from '../../errors.js';
 import type { Identity } from '../../log/identity.js';
 import { native } from '../../native/addon.js';
 import { type Configuration, type Member, revisionOf, withOnlyVoter } from '../../raft/configuration.js';
-import { startOf } from '../../raft/generation.js';
+import { generationOf, startOf } from '../../raft/generation.js';
 import { hasQuorum } from '../../raft/quorum.js';
-import type { MemberId, SnapshotMark } from '../../raft/types.js';
-import { recoveredFounding } from '../members/founding.js';
+import type { MemberId } from '../../raft/types.js';
+import { continuedFounding, recoveredFounding } from '../members/founding.js';
 import type { Membership } from '../members/membership.js';
 import type { HostStatus, WorkerSetup } from '../protocol.js';
-import { gapOf, lateSurvivor, planFirstShard, planRecoveries } from '../spread/recovery-plan.js';
+import {
+  continuedEnds,
+  gapOf,
+  lateSurvivor,
+  planFirstShard,
+  planRecoveries,
+  surveyedGenerations,
+} from '../spread/recovery-plan.js';
 import type { ShardWorker } from './shard-worker.js';
 import type { Sockets } from './sockets.js';
 
@@ -52,26 +64,34 @@ async function recoverSpread(survivor: Survivor, request: RecoverRequest): Promi
   const decided = network.members;
   // A process that waits in `open()` knows no committed members.
   const newest = decided ?? worker.host(0)?.raft.members.configuration;
-  if (newest === undefined) return waiting(`${self.name} has not opened its shards yet`);
+  if (founding === undefined || newest === undefined)
+    return waiting(`${self.name} has not opened its shards yet`);
   const surveys = await surveyAll(survivor, newest);
   if (typeof surveys === 'string') return waiting(surveys);
   if (membership.founding !== founding) return waiting('another recovery has begun');
+  if (survivors === undefined && !membership.isSettled)
+    return waiting(
+      `${self.name} has just lost a connection or joined a recovery, and waits for the others to connect again`,
+    );
   const late = lateSurvivor(survivors ?? [], surveys);
   if (late !== undefined)
     return waiting(`shard 0 is recovered, but ${late} has not connected to all others again`);
-  if (!request.ignoreArchive && !worker.backups.allowsRecovery(bestCopies(surveys)))
-    return waiting(READING_ARCHIVE);
+  const isAllowed = (plan: readonly PlannedRecovery[]) =>
+    request.ignoreArchive || worker.backups.allowsRecovery(continuedEnds(plan, surveys));
   const first = planFirstShard(newest, surveys, begun);
   if (first === undefined) {
     if (decided === undefined || revisionOf(decided) < startOf(begun?.generation ?? 0).term)
       return waiting(`${self.name} has not caught up with shard 0 yet`);
-    return { done: true, plan: planRecoveries(decided, surveys, emptyShards, survivors !== undefined) };
+    const plan = planRecoveries(decided, surveys, emptyShards, survivors !== undefined);
+    return isAllowed(plan) ? { done: true, plan } : waiting(READING_ARCHIVE);
   }
   if (first.generation === first.replaces || survivors !== undefined)
     return waiting('shard 0 has no leader yet');
   // This throws if a shard has no copy, so that the operator can still start another survivor before anything has changed.
-  planRecoveries(newest, surveys, emptyShards, true);
-  membership.continueAfter(first);
+  const others = planRecoveries(newest, surveys, emptyShards, true);
+  if (!isAllowed([first, ...others])) return waiting(READING_ARCHIVE);
+  const surveyed = surveyedGenerations(founding.shards, surveys);
+  membership.continueAs(continuedFounding(founding, { ...first, surveyed }));
   const voting = surveys.filter(({ mayVote }) => mayVote);
   return {
     done: true,
@@ -80,15 +100,12 @@ async function recoverSpread(survivor: Survivor, request: RecoverRequest): Promi
   };
 }
 
-/** Returns the end of the newest copy of each shard that has no working leader. */
-function bestCopies(surveys: readonly Survey[]): { shard: number; last: SnapshotMark }[] {
-  const copies = surveys.flatMap(({ shards }) => shards).filter(({ hasCopy }) => hasCopy);
-  return [...new Set(copies.map(({ shard }) => shard))].flatMap((shard) => {
-    const own = copies.filter((copy) => copy.shard === shard);
-    return own.some(({ isInContact }) => isInContact)
-      ? []
-      : { shard, last: newestMark(...own.map(({ last }) => last)) };
-  });
+/** H13: returns the generation of this process's term in each shard, or undefined until all of them are open. */
+export function generationsOf(worker: ShardWorker, shards: number): number[] | undefined {
+  const opened = worker.status().toSorted((a, b) => a.shard - b.shard);
+  // Until a shard can vote, messages that have arrived early can still raise its term.
+  if (opened.length < shards || worker.rollCallShard(0) === undefined) return undefined;
+  return opened.map(({ term }) => generationOf(term));
 }
 
 /** Asks all connected processes what they have, because any of them may have the newest copy. Returns a reason if one is missing. */

@@ -26,7 +26,7 @@ import type { ConnectedPeer } from '../transport.js';
 import { failureOf } from './failure.js';
 import { ShardWorker, type Suspended } from './shard-worker.js';
 import { Sockets, type SocketsOwner } from './sockets.js';
-import { handleRecovery } from './survivor.js';
+import { generationsOf, handleRecovery } from './survivor.js';
 import { syncsFirst } from './synced.js';
 
 /**
@@ -223,6 +223,8 @@ function start(previous?: Suspended): { worker: ShardWorker; network: Sockets; b
       network.known.founded(founding.members);
     },
     storeContinued,
+    generations: () => generationsOf(worker, settings.shards),
+    now: () => processClock.now(),
     disconnect: (peer, error) => network.disconnect(peer, error),
     send: (to, founding) => network.sendFounding(to, founding),
     isServing: () => network.service.isServing(),

@@ -160,6 +160,8 @@ export class ListedProcess {
       storeContinued: () => {
         throw new Error('no schedule recovers shard 0');
       },
+      generations: () => undefined,
+      now: () => this.#process.clock.now(),
       disconnect: (id, error) => this.sockets.disconnect(id, error),
       send: (to, founding) => this.sockets.sendFounding(to, founding),
       isServing: () => this.sockets.service.isServing(),
