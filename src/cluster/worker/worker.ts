@@ -214,9 +214,7 @@ function start(previous?: Suspended): { worker: ShardWorker; network: Sockets; b
     founding: (identity ?? setup.joined?.identity)?.founding,
     reportRival: reportRefusal,
     members: () => network.known.members ?? [],
-    // The fault closes the connections. It is deferred, so that the other process still receives the reason
-    // for its refusal.
-    fail: (error) => queueMicrotask(() => worker.fault(failureOf(error))),
+    fail: (error) => faultSoon(worker, error),
     found: newFounding,
     store: (founding) => {
       storeFounding(founding, incarnation);
@@ -257,6 +255,11 @@ function start(previous?: Suspended): { worker: ShardWorker; network: Sockets; b
     })
     .catch((error) => worker.fault(failureOf(error)));
   return { worker, network, begun };
+}
+
+/** The fault closes the connections. It is deferred, so that the other process still receives the reason for its refusal. */
+function faultSoon(faulted: ShardWorker, error: unknown): void {
+  queueMicrotask(() => faulted.fault(failureOf(error)));
 }
 
 /** Returns the record of a cluster that this process founds. */
