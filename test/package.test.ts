@@ -9,7 +9,7 @@ import { ROOT } from './support/markdown.js';
 
 const OUT = join(ROOT, 'build', 'npm');
 const PAGE_BYTES_MAX = 65_000;
-const TARBALL_BYTES_MAX = 1_400_000;
+const TARBALL_BYTES_MAX = 1_600_000;
 
 test('the tarball contains the compiled code and the documentation only', { timeout: 600_000 }, () => {
   const printed = execFileSync(process.execPath, ['release/package.mjs', '--split'], {

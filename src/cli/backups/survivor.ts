@@ -32,11 +32,11 @@ export function survivorCheck(flags: SurvivorArchiveFlags): RecoverOptions['chec
 
 async function refuseOlder(
   timelines: Timelines,
-  { clusterId }: FoundingRecord,
+  { clusterId, ancestors = [] }: FoundingRecord,
   ends: readonly RecoveredShard[],
 ): Promise<void> {
   const { timeline, status } = timelines.present;
-  if (timeline.owner?.clusterId !== clusterId) return;
+  if (![clusterId, ...ancestors].includes(timeline.owner?.clusterId ?? '')) return;
   for (const { shard, lastIndex: index, lastTerm: term } of ends) {
     const due = status?.shards[shard]?.due;
     if (due === undefined || compareMarks({ index, term }, due) >= 0) continue;
