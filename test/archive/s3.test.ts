@@ -35,7 +35,9 @@ test('a missing SDK rejects open(), even that of a store with data', LONG, async
     await (await open({ dir: 'data' })).close();
     for (const dir of [undefined, 'data'])
       await open({ dir, backup: { to: 's3://backups' } }).catch(({ code, message }) => console.log(code, message));`;
-  const refusal = expect.stringMatching(/^ARCHIVE .* is not installed: npm install @aws-sdk\/client-s3$/);
+  const refusal = expect.stringMatching(
+    /^NEEDS_PACKAGE .* is not installed: npm install @aws-sdk\/client-s3$/,
+  );
   expect((await run(program, copy.path)).split('\n')).toEqual([refusal, refusal]);
 });
 
