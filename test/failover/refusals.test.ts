@@ -26,7 +26,7 @@ describe('options', () => {
     ['no peers at all', { name: 'a', peers: {} }, /peers must not be empty/],
     ['a fraction of a shard', { dir: 'd', shards: 1.5 }, /shards must be an integer/],
     ['too many shards', { dir: 'd', shards: 65 }, /shards must be an integer from 1 to 64/],
-    ['shards without peers or directory', { shards: 3 }, /shards need peers or dir/],
+    ['shards without peers or directory', { shards: 3 }, /shards need peers, dir or backup/],
     ['an unknown fsync', { dir: 'd', fsync: 'never' }, /fsync must be/],
     ['fsync without a directory', { name: 'a', peers, fsync: 'always' }, /fsync needs dir/],
     ['an empty secret', { name: 'a', peers, secret: '' }, /secret must be a non-empty string/],

@@ -14,7 +14,7 @@ test.each<[OpenOptions, string]>([
   [{ shards: 4, copies: 2, clock: new TestClock() }, 'omit shards, and keep copies and hold'],
   [{ name: 'a', peers, shards: 4, copies: 3, openTimeoutMs: 100 }, 'copies needs dir'],
   [{ shards: 4, copies: 3 }, 'Set dir (--dir)'],
-  [{ shards: 4 }, 'shards need peers or dir'],
+  [{ shards: 4 }, 'shards need peers, dir or backup'],
   [{ copies: 0 }, 'copies must be'],
   [{ hold: 'config' }, 'hold must contain hash tags'],
   [{ hold: ['{a}', '{config}:limits'] }, 'hold must contain hash tags'],
