@@ -1,4 +1,4 @@
-/** What `close()` waits for with spread data (rule C12). */
+/** What `close()` waits for, above all with spread data (rule C12). */
 import { describe, expect, it } from 'vitest';
 import { type LifeCycleDeps, leave } from '../../src/cluster/app/life-cycle.js';
 import type { HostStatus, PeerInfo } from '../../src/cluster/protocol.js';
@@ -52,6 +52,23 @@ describe('a process that closes', () => {
     const status = async () => [own, other] as unknown as HostStatus[];
     const ask = () => Promise.reject(new Error('no leader is needed'));
     expect(await leave({ ...deps, status, ask }, SELF, LIMITS)).toBeUndefined();
+  });
+
+  it.each([
+    ['a slow process that has not learned of the end of its vote', {}, 6 * STEP_MS],
+    ['no process that has ended', { up: false }, 2 * STEP_MS],
+    ['no replica', { isReplica: true }, 2 * STEP_MS],
+  ])('waits as the last voter without a directory for %s', async (_, other, endMs) => {
+    const deps = closing();
+    const peers = () =>
+      deps.peers().map((peer) => (peer.id === 2 ? { ...peer, ...other } : peer) as PeerInfo);
+    const status = async () => {
+      const [shard] = (await deps.status()) as [HostStatus];
+      const matches = [[2, deps.clock.now() > 5 * STEP_MS ? 9 : 7]] as const;
+      return [{ ...shard, role: 'leader', voters: [1], commit: 9, matches } as const];
+    };
+    expect(await leave({ ...deps, status, peers }, { ...SELF, isDurable: false }, LIMITS)).toBeUndefined();
+    expect(deps.clock.now()).toBe(endMs);
   });
 
   it('waits for the abort of its change if the new voter is lost', async () => {

@@ -115,8 +115,9 @@ describe('rolling replacements with two releases', { timeout: 120_000 }, () => {
   });
 
   it('find a new command without `since`', async () => {
+    // The peers may find the difference before the test does. A call on the one that differs then fails with `LOST_STATE`.
     await expect(roll(builds, { replacements: 1, seed: 1, newCommand: 'BROKENSET' })).rejects.toThrow(
-      /differ|FAULTED/,
+      /differ|FAULTED|LOST_STATE/,
     );
   });
 });

@@ -5,7 +5,7 @@
 
 import type { LeaveRequest, MemberReply } from '../../engine/member-requests.js';
 import type { Departure } from '../../raft/configuration.js';
-import type { Milliseconds } from '../../raft/types.js';
+import type { MemberId, Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 import type { HostStatus, PeerInfo } from '../protocol.js';
 
@@ -83,8 +83,11 @@ export async function leave(
     });
     // With spread data, one shard can lack its majority. The process must still pass on its votes in the others.
     const late = waiting.find(({ hasMajority, isHeld }) => hasMajority && isHeld !== undefined) ?? waiting[0];
-    if (late === undefined) return undefined;
     const hasVote = shards.some(({ voters }) => voters.includes(self.id));
+    if (late === undefined) {
+      if (hasVote && !self.isDurable) await othersInformed(deps, shards, deadlineMs);
+      return undefined;
+    }
     // Without a majority, no departure can be recorded, so waiting is useless. But a process that has just
     // started has not heard a leader yet, and could receive a vote right then. So it stops only after
     // `isolatedMs`, or if no other process is connected.
@@ -97,6 +100,25 @@ export async function leave(
     }
     if (!reply.done) reply = (await askUntil(deps, self, deadlineMs)) ?? reply;
   }
+}
+
+/**
+ * Lets the last voter wait until the other processes have the entries that were committed in `shards`. When all voters close
+ * at once, the leader commits the end of their votes with the help of one of them, and then by itself. If it ended right away,
+ * a slower one would still find its vote in its log, with nobody left to ask, and would report an unsafe close.
+ */
+async function othersInformed(
+  deps: LifeCycleDeps,
+  shards: readonly HostStatus[],
+  deadlineMs: Milliseconds,
+): Promise<void> {
+  const commits = new Map(shards.map(({ shard, commit }) => [shard, commit]));
+  const isWaitedFor = (id: MemberId) =>
+    deps.peers().some((peer) => peer.id === id && peer.up && !peer.isReplica);
+  const lags = ({ shard, role, matches = [] }: HostStatus) =>
+    role === 'leader' && matches.some(([id, match]) => match < (commits.get(shard) ?? 0) && isWaitedFor(id));
+  for (let now = shards; now.some(lags) && deps.clock.now() < deadlineMs; now = await deps.status())
+    await pause(deps);
 }
 
 /**
