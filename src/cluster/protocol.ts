@@ -193,6 +193,8 @@ export interface ShardBackup {
   readonly archived: SnapshotMark;
   /** See `BackupStatus.ageMs`. */
   readonly ageMs: number | undefined;
+  /** When `ageMs` was measured, by the wall clock. Another process learns from it how long the report has travelled. */
+  readonly wallMs: number;
   readonly problem: Failure | undefined;
 }
 

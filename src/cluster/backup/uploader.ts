@@ -140,6 +140,7 @@ export class Uploader {
       applied: ofLeader?.applied ?? this.#applied,
       archived: this.#archived ?? NO_ENTRY,
       ageMs,
+      wallMs: this.#shard.clock.wall(),
       problem: this.#chain === undefined ? ofLeader?.problem : this.#problemOf(this.#chain),
     };
   }
@@ -224,10 +225,19 @@ export class Uploader {
     return raft.leads || this.#report?.term !== raft.term || (target !== undefined && problem === undefined);
   }
 
+  /**
+   * Takes over what the leader has reported. Its `ageMs` counts from the moment of sending, or else the writes that it
+   * acknowledged while the report travelled would appear to be archived. Only the wall clocks tell that moment. They may differ,
+   * so the travel is taken to last between nothing and half an interval.
+   */
   #hear(): void {
-    const { archived, ageMs, atMs = 0 } = this.#ofLeader ?? {};
-    if (archived !== undefined && archived.index > 0)
-      this.#note(archived, ageMs === undefined ? undefined : atMs - ageMs);
+    const report = this.#ofLeader;
+    if (report === undefined || report.archived.index === 0) return;
+    const { archived, ageMs, wallMs, atMs } = report;
+    const { clock } = this.#shard;
+    const byWallMs = clock.now() - (clock.wall() - wallMs);
+    const sentAtMs = Math.max(Math.min(byWallMs, atMs), atMs - this.#deps.options.intervalMs / 2);
+    this.#note(archived, ageMs === undefined ? undefined : sentAtMs - ageMs);
   }
 
   #note(archived: SnapshotMark, completeAtMs: Milliseconds | undefined): void {

@@ -193,7 +193,7 @@ export class ArchiveWatch {
       );
       const has = (mark?: SnapshotMark) => compareMarks(newestMark(tip?.end), newestMark(mark)) >= 0;
       this.#check(has(archived), 'archived writes', () => `${who} reports ${textOf(newestMark(archived))}`);
-      // Any other process repeats the age in a report, and cannot know for how long that has been under way.
+      // Any other process repeats the age in a report, and needs a correct wall clock to know how long that has travelled.
       const completeAtMs = this.#world.scheduler.now - (ageMs ?? Number.POSITIVE_INFINITY) - 1;
       if (!peer.host(shard)?.leads || completeAtMs < (this.#roleSinceMs.get(who) ?? 0)) continue;
       const promised = this.audit.historiesOf(clusterOf(peer), shard).newestAt(completeAtMs);

@@ -1,0 +1,23 @@
+/** What a process that does not upload a shard makes of the reports of its leader. */
+import { expect, it } from 'vitest';
+import { type UploadedShard, Uploader, type UploaderDeps } from '../../src/cluster/backup/uploader.js';
+
+const INTERVAL_MS = 1_000;
+const NOW_MS = 50_000;
+const WALL_MS = 1_700_000_000_000;
+
+it.each([
+  ['adds the time that the report has travelled', 200, 300],
+  ['takes nothing off if the wall clock of the leader is ahead', -60_000, 100],
+  ['adds at most half an interval if that clock is behind', 60_000, 100 + INTERVAL_MS / 2],
+])('the age of the archive %s', (_, travelMs, ageMs) => {
+  const mark = { index: 7, term: 1 };
+  const backup = { applied: mark, archived: mark, ageMs: 100, wallMs: WALL_MS - travelMs };
+  const shard = {
+    clock: { now: () => NOW_MS, wall: () => WALL_MS },
+    host: { leads: false, raft: { base: mark } },
+    reports: { get: () => ({ backup, atMs: NOW_MS }) },
+  } as unknown as UploadedShard;
+  const uploader = new Uploader(shard, { options: { intervalMs: INTERVAL_MS } } as UploaderDeps);
+  expect(uploader.status().ageMs).toBe(ageMs);
+});
