@@ -2,7 +2,7 @@
 // change, with little optimization: for tests, not for measurements. `--dist` is the slowest build, for packages. Other
 // arguments are passed to `napi build`, such as `--target aarch64-unknown-linux-gnu --use-napi-cross`.
 import { spawnSync } from 'node:child_process';
-import { delimiter, resolve } from 'node:path';
+import { resolve } from 'node:path';
 
 if (spawnSync('cargo', ['--version'], { stdio: 'ignore' }).status !== 0) {
   console.error(
@@ -24,10 +24,7 @@ const flags = [
   'native/Cargo.toml',
 ];
 const outputs = ['--output-dir', 'build', '--no-js'];
-const tools = resolve(import.meta.dirname, '../node_modules/.bin');
-const result = spawnSync('napi', [...flags, ...outputs], {
-  stdio: 'inherit',
-  env: { ...process.env, PATH: `${tools}${delimiter}${process.env.PATH}` },
-  shell: process.platform === 'win32',
-});
+// On Windows, the command `napi` is a batch file, which would need a shell.
+const napi = resolve(import.meta.dirname, '../node_modules/@napi-rs/cli/dist/cli.js');
+const result = spawnSync(process.execPath, [napi, ...flags, ...outputs], { stdio: 'inherit' });
 process.exit(result.status ?? 1);

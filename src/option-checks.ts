@@ -5,7 +5,7 @@
 import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { isAbortSignal, isUrl } from './kinds.js';
-import { limits } from './limits.js';
+import { checkedSocketPath } from './platform/local-sockets.js';
 
 /** Returns the error for a `name` that is not in `known`, such as `unknown option 'ssl' of resp; known: port, ...`. */
 export function unknownName(
@@ -87,11 +87,9 @@ export function whole(
   throw new RangeError(advice === undefined ? message : `${message}; ${advice}`);
 }
 
-/** Checks the path of a Unix domain socket, and returns an absolute path. */
+/** Checks the path of a Unix domain socket or of a named pipe, and returns an absolute path. */
 export function socketPath(value: unknown, name: string): string {
-  const path = directory(value, name);
-  if (Buffer.byteLength(path) <= limits.socketPathBytesMax) return path;
-  throw new RangeError(`${name} must have at most ${limits.socketPathBytesMax} bytes: ${path}`);
+  return checkedSocketPath(value, directory(value, name), name);
 }
 
 type SizeUnit = 'b' | 'k' | 'kb' | 'm' | 'mb' | 'g' | 'gb';

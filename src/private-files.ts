@@ -15,7 +15,7 @@ export function openPrivate(path: string, flags: string): Promise<FileHandle> {
 }
 
 /** Like {@link openPrivate}. Returns the descriptor. */
-export function openPrivateSync(path: string, flags: string): number {
+export function openPrivateSync(path: string, flags: string | number): number {
   return openSync(path, flags, FILE_MODE);
 }
 

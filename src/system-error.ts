@@ -7,6 +7,11 @@ export function describeErrno(errno: number): readonly [code: string, reason: st
   return util.getSystemErrorMap().get(errno) ?? ['EIO', 'i/o error'];
 }
 
+/** Returns the negative error number of a code. Windows has other numbers than those of `os.constants.errno`. */
+export function errnoOf(code: string): number | undefined {
+  return [...(util.getSystemErrorMap?.() ?? [])].find(([, [name]]) => name === code)?.[0];
+}
+
 /**
  * Returns an error like those of Node's file functions.
  *

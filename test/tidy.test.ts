@@ -20,6 +20,7 @@ import {
   longFiles,
   longFunctions,
   machinePaths,
+  platformUses,
   preloadedThreads,
   publicFiles,
   realmChecks,
@@ -165,6 +166,22 @@ const RULES: readonly Rule[] = [
       file('src/log/new.ts', "openSync(join(dir, 'log'), 'a+');"),
     ],
     kept: [file('src/log/new.ts', "openSync(path, 'r+');\nopenPrivate(path, 'w'); handle.writeFile(text);")],
+  },
+  {
+    name: 'one folder knows the platforms',
+    check: platformUses,
+    broken: [
+      file('src/log/new.ts', "if (process.platform === 'win32') return;"),
+      file('src/log/new.ts', 'const { platform, arch } = process;'),
+      file('src/log/new.ts', "import { platform } from 'node:os';"),
+      file('src/log/new.ts', "readFileSync('/proc/self/stat');"),
+      file('src/log/new.ts', 'errno === -constants.errno.EWOULDBLOCK'),
+      file('src/log/new.ts', "import {\n  renameSync,\n  rmSync,\n} from 'node:fs';"),
+    ],
+    kept: [
+      file('src/platform/system.ts', "process.platform === 'win32'"),
+      file('src/log/new.ts', "import { renameSync } from '../platform/files.js';\nthis.#platform.clock;"),
+    ],
   },
   {
     name: 'the page of the console makes no HTML from text',

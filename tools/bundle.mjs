@@ -9,7 +9,7 @@
 import { spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { basename, dirname, join, relative, resolve } from 'node:path';
+import { basename, dirname, join, posix, relative, resolve, sep } from 'node:path';
 import { parseArgs } from 'node:util';
 import { build } from 'rolldown';
 import { bundlePage, PAGE } from './bundle-page.mjs';
@@ -29,6 +29,8 @@ const STARTS = {
   cli: 'cli/main.ts',
 };
 
+/** Returns `path` as it is written in an import or a URL. */
+const withSlashes = (path) => path.replaceAll(sep, '/');
 const withoutExtension = (path) => path.replace(/\.ts$/, '');
 
 /** Returns the modules that `start` loads by static imports, directly or indirectly. */
@@ -62,12 +64,13 @@ const ownUrls = {
   transform: {
     filter: { id: /\.ts$/, code: 'import.meta.url' },
     handler(code, id) {
-      const path = `${withoutExtension(relative(SRC, id))}.js`;
+      const path = `${withoutExtension(withSlashes(relative(SRC, id)))}.js`;
       return { code: code.replaceAll('import.meta.url', `OWN_URL("${path}")`), map: null };
     },
   },
   renderChunk(code, { fileName }) {
-    const urlOf = (_, path) => `new URL("./${relative(dirname(fileName), path)}", import.meta.url).href`;
+    const urlOf = (_, path) =>
+      `new URL("./${posix.relative(posix.dirname(fileName), path)}", import.meta.url).href`;
     return { code: code.replace(/OWN_URL\("(.*?)"\)/g, urlOf), map: null };
   },
 };
@@ -78,7 +81,7 @@ const ownUrls = {
  */
 function writeCommonJs(entry) {
   const path = join(dir, relative('dist', entry.require));
-  const loader = `./${relative(dirname(path), join(dir, 'commonjs.cjs'))}`;
+  const loader = `./${withSlashes(relative(dirname(path), join(dir, 'commonjs.cjs')))}`;
   const module = `./${basename(entry.default)}`;
   const lines = [
     "'use strict';",
@@ -92,7 +95,7 @@ function writeCommonJs(entry) {
 /** Returns the path of `source` as seen from the place that the source map `map` will have in the target. */
 function pathFromTarget(source, map) {
   const folder = dirname(map);
-  return relative(join(target, relative(dir, folder)), resolve(folder, source));
+  return withSlashes(relative(join(target, relative(dir, folder)), resolve(folder, source)));
 }
 
 function writeTypes() {
@@ -109,7 +112,7 @@ const target = values.package ?? join(ROOT, 'dist');
 const dir = mkdtempSync(join(tmpdir(), 'holdfast-build-'));
 process.on('exit', () => rmSync(dir, { recursive: true, force: true }));
 process.on('SIGINT', () => process.exit(130));
-const files = readdirSync(SRC, { recursive: true });
+const files = readdirSync(SRC, { recursive: true }).map(withSlashes);
 const sources = files.filter((path) => /(?<!\.d)\.ts$/.test(path) && !path.startsWith(`${PAGE}/`));
 
 await build({

@@ -1,5 +1,5 @@
 /** Installs the packages of folders that have their own lock file, such as `site` and `test/libraries`. */
-import { execFile } from 'node:child_process';
+import { exec } from 'node:child_process';
 import { copyFileSync, existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -12,7 +12,7 @@ export async function install(cwd, lockName = 'package-lock.json', commandLine =
   const installed = join(cwd, 'node_modules', `.installed-${lockName}`);
   if (existsSync(installed) && readFileSync(installed).equals(readFileSync(lock))) return;
   console.log(`${cwd}: ${commandLine}`);
-  const [command, ...args] = commandLine.split(' ');
-  await promisify(execFile)(command, args, { cwd });
+  // On Windows, `npm` is a batch file, which only a shell can run.
+  await promisify(exec)(commandLine, { cwd });
   copyFileSync(lock, installed);
 }

@@ -11,17 +11,22 @@ const read = (path) => readFileSync(new URL(path, ROOT), 'utf8');
 
 const NODE = JSON.parse(read('package.json')).engines.node.replace('>=', '');
 const RUST = /^rust-version = "(.*)"/m.exec(read('native/Cargo.toml'))[1];
-const COMPILER = process.env.CC ?? 'cc';
+// On Windows, the compiler is not on the PATH. rustup installs it, and cargo finds it or says that it is missing.
+const COMPILER = process.env.CC ?? (process.platform === 'win32' ? undefined : 'cc');
 
 /** `probe` prints the version of the tool. */
 const FOR_BUILDS = [
   { name: 'Node.js', probe: 'node --version', oldest: NODE, remedy: 'see https://nodejs.org' },
   { name: 'Rust with cargo', probe: 'cargo --version', oldest: RUST, remedy: 'see https://rustup.rs' },
-  {
-    name: 'a C compiler',
-    probe: `${COMPILER} --version`,
-    remedy: 'Debian: apt-get install build-essential, macOS: xcode-select --install',
-  },
+  ...(COMPILER === undefined
+    ? []
+    : [
+        {
+          name: 'a C compiler',
+          probe: `${COMPILER} --version`,
+          remedy: 'Debian: apt-get install build-essential, macOS: xcode-select --install',
+        },
+      ]),
 ];
 const FOR_TESTS = [
   { name: 'rustfmt', probe: 'cargo fmt --version', remedy: 'rustup component add rustfmt' },

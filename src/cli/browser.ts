@@ -1,20 +1,20 @@
 /** Opens the console in the browser of the user. */
-import { spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { meansNo } from '../options/syntax.js';
+import { browserCommand, hasDisplay, spawnCommand } from '../platform/processes.js';
 import { setTimeout } from '../timers.js';
 
 /** The time that a browser may take to start. */
 const REDIRECT_WITHIN_MS = 60_000;
 
-/** Whether a person sits at this machine. Without a display, `xdg-open` would start a browser in the terminal. */
+/** Whether a person sits at this machine. */
 export function hasDesktop(): boolean {
-  const { CI = '', SSH_CONNECTION, DISPLAY, WAYLAND_DISPLAY } = process.env;
+  const { CI = '', SSH_CONNECTION } = process.env;
   if (!process.stdout.isTTY || !meansNo(CI) || SSH_CONNECTION) return false;
-  return process.platform === 'darwin' || Boolean(DISPLAY || WAYLAND_DISPLAY);
+  return hasDisplay();
 }
 
 /**
@@ -40,10 +40,10 @@ async function redirectOnce(url: string): Promise<string> {
  * servers. A failure is ignored, because the caller has printed the address.
  */
 export async function openInBrowser(url: string): Promise<void> {
-  const program = process.env.BROWSER || (process.platform === 'darwin' ? 'open' : 'xdg-open');
+  const [program, ...args] = process.env.BROWSER ? [process.env.BROWSER] : browserCommand();
   if (program === 'none') return;
   // In the process group of the terminal, Ctrl-C would also end the browser.
-  spawn(program, [await redirectOnce(url)], { stdio: 'ignore', detached: true })
+  spawnCommand(program, [...args, await redirectOnce(url)], { stdio: 'ignore', detached: true })
     .on('error', () => {})
     .unref();
 }

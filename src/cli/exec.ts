@@ -1,18 +1,19 @@
 /** `holdfast exec`: runs a command with a store in memory, which it finds through the variables for Redis. */
-import { type ChildProcess, spawn } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { codeOf, messageOf } from '../kinds.js';
 import { formatAddress } from '../net/address.js';
 import { open } from '../open/open.js';
 import { type Flag, optionsOf } from '../options/flags.js';
+import { canSendSignals, END_SIGNALS, SHELL_EXAMPLE, spawnCommand } from '../platform/processes.js';
 import type { RespAddress } from '../resp/server/endpoint.js';
 import { asUsage, describeFailure, EXIT } from './failure.js';
 import { GroupSignals } from './group-signals.js';
-import { exitCodeAfter, SIGNALS } from './interrupt.js';
+import { exitCodeAfter } from './interrupt.js';
 import { warn } from './output.js';
 
 /** Each of these would otherwise end this process, and leave the command without its store. nodemon sends SIGUSR2. */
-const PASSED_SIGNALS = [...SIGNALS, 'SIGQUIT', 'SIGUSR2'] as const;
+const PASSED_SIGNALS = [...END_SIGNALS, 'SIGQUIT', 'SIGUSR2'] as const;
 
 /**
  * Runs `command`, which is a program and its arguments, and closes the store when it has ended. `values` are the flags
@@ -29,12 +30,13 @@ export async function execCommand(
   // The store stays open after a signal, because the command may need it for its own shutdown. `onInterrupt` would drop a
   // SIGTERM that closely follows a SIGINT, and the command may ignore the first.
   const passOn = async (signal: NodeJS.Signals): Promise<void> => {
+    if (!canSendSignals) return;
     if (leadsGroup(child) || !(await group.hasReceived(signal))) child.kill(signal);
   };
   for (const signal of PASSED_SIGNALS) process.on(signal, passOn);
   const [program = '', ...args] = command;
   // The command stays in this process group, so that it can use the terminal, and Ctrl-Z stops both processes.
-  const child = spawn(program, args, {
+  const child = spawnCommand(program, args, {
     env: environmentOf(store.respAddress as RespAddress),
     stdio: 'inherit',
   });
@@ -76,7 +78,7 @@ async function exitCodeOfChild(child: ChildProcess, program: string): Promise<nu
   } catch (error) {
     const isMissing = codeOf(error) === 'ENOENT';
     const advice = /[\s=]/.test(program)
-      ? "; no shell interprets it, so write: holdfast exec -- sh -c '...'"
+      ? `; no shell interprets it, so write: holdfast exec -- ${SHELL_EXAMPLE}`
       : '';
     warn(`IO: ${program} cannot be started: ${isMissing ? `no such command${advice}` : messageOf(error)}`);
     return isMissing ? EXIT.noCommand : EXIT.notExecutable;

@@ -1,6 +1,7 @@
 /** Finds out whether a signal was sent to this process alone, or to its whole process group. */
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import type { Readable, Writable } from 'node:stream';
+import { canSendSignals } from '../platform/processes.js';
 import { DUPLICATE_MS } from './interrupt.js';
 
 /**
@@ -20,7 +21,7 @@ export class GroupSignals implements AsyncDisposable {
   #isDisposed = false;
 
   constructor() {
-    this.#start();
+    if (canSendSignals) this.#start();
   }
 
   /** Returns whether `signal`, which this process has just received, was sent to the whole group. */

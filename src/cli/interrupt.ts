@@ -1,11 +1,10 @@
 import { constants } from 'node:os';
+import { END_SIGNALS } from '../platform/processes.js';
 
-/** The signals that ask a process to end. */
-export const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 /** One Ctrl-C can arrive twice within this time: from the terminal, and forwarded by `npx`. */
 export const DUPLICATE_MS = 500;
 /** A signal that ends a process. */
-export type EndSignal = (typeof SIGNALS)[number];
+export type EndSignal = (typeof END_SIGNALS)[number];
 
 /** Returns the exit code that shells report for a process that `signal` has ended. */
 export function exitCodeAfter(signal: NodeJS.Signals): number {
@@ -45,10 +44,10 @@ export function onInterrupt(listener: (signal: EndSignal, times: number) => void
     times++;
     listener(signal as EndSignal, times);
   };
-  for (const signal of SIGNALS) process.on(signal, handle);
+  for (const signal of END_SIGNALS) process.on(signal, handle);
   return {
     stop() {
-      for (const signal of SIGNALS) process.off(signal, handle);
+      for (const signal of END_SIGNALS) process.off(signal, handle);
     },
   };
 }

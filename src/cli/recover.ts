@@ -1,5 +1,5 @@
 /** `holdfast recover`: makes a new cluster of one surviving peer, or of a backup. */
-import { renameSync, rmSync, statSync } from 'node:fs';
+import { rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { lastEntries } from '../cluster/members/log-listing.js';
 import { type RecoverOptions, recoverCluster, refuseMajority } from '../cluster/members/recover.js';
@@ -9,6 +9,7 @@ import { syncDirectory } from '../log/durable-file.js';
 import { RECOVERY_STAGING, readName, storeFiles } from '../log/identity.js';
 import type { CollectionLimits } from '../native/collection-limits.js';
 import { open } from '../open/open.js';
+import { renameSync } from '../platform/files.js';
 import { mkdirPrivateSync } from '../private-files.js';
 import { type SurvivorArchiveFlags, survivorCheck } from './backups/survivor.js';
 import { type CredentialFlags, readCredentials } from './credentials.js';

@@ -1,9 +1,12 @@
-import { closeSync, ftruncateSync, readdirSync, readFileSync, readlinkSync, writeSync } from 'node:fs';
-import { constants, hostname } from 'node:os';
+import { closeSync, ftruncateSync, readdirSync, readFileSync, writeSync } from 'node:fs';
+import { hostname } from 'node:os';
 import { join, resolve } from 'node:path';
 import { threadId } from 'node:worker_threads';
 import { HoldfastError } from '../errors.js';
 import { native } from '../native/addon.js';
+import { isLockTaken } from '../native/file-lock.js';
+import { OPEN_OR_CREATE } from '../platform/files.js';
+import { pidNamespace } from '../platform/system.js';
 import { openPrivateSync } from '../private-files.js';
 import { describeErrno } from '../system-error.js';
 import { checkStillThere, fileError, makeDirectory, type OpenFile, replaceFile } from './durable-file.js';
@@ -72,7 +75,7 @@ export class DirectoryLock {
     if (this.#state !== 'open') return this.isHeld;
     const { fd, path } = this.file;
     const errno = native.lockFile(fd);
-    if (errno === -constants.errno.EWOULDBLOCK) return false;
+    if (isLockTaken(errno)) return false;
     if (errno !== 0) throw noLocks(path, errno);
     this.#state = 'held';
     writeNote(fd, ownNote() + THREAD_NOTE);
@@ -150,7 +153,7 @@ export function hideFromGit(dir: string): void {
 
 function openLockFile(path: string): number {
   try {
-    return openPrivateSync(path, 'a+');
+    return openPrivateSync(path, OPEN_OR_CREATE);
   } catch (error) {
     throw fileError('open', path, error);
   }
@@ -163,7 +166,7 @@ function openLockFile(path: string): number {
 function writeNote(fd: number, note: string): void {
   try {
     ftruncateSync(fd);
-    writeSync(fd, note);
+    writeSync(fd, note, 0);
   } catch {}
 }
 
@@ -173,11 +176,8 @@ function writeNote(fd: number, note: string): void {
  */
 export function ownNote(): string {
   const holder = `process ${process.pid} on ${hostname()}\n`;
-  try {
-    return `${holder}${readlinkSync('/proc/self/ns/pid')}\n`;
-  } catch {
-    return holder;
-  }
+  const namespace = pidNamespace();
+  return namespace === undefined ? holder : `${holder}${namespace}\n`;
 }
 
 function readNote(path: string): string {

@@ -7,7 +7,6 @@ import {
   fstatSync,
   fsyncSync,
   openSync,
-  renameSync,
   rmSync,
   statfsSync,
   statSync,
@@ -16,6 +15,7 @@ import {
 import { dirname, resolve } from 'node:path';
 import { HoldfastError } from '../errors.js';
 import { codeOf, messageOf } from '../kinds.js';
+import { fsyncDirectorySync, isSameFile, renameSync } from '../platform/files.js';
 import { mkdirPrivateSync, openPrivateSync } from '../private-files.js';
 
 /** The operations on log files that determine what is durable. Tests replace them. */
@@ -100,8 +100,7 @@ export function newerFormat(path: string, format: number): HoldfastError {
 
 /** Makes the entries of a directory durable. */
 export function syncDirectory(path: string, disk: Disk = realDisk): void {
-  // Windows cannot open directories, and NTFS keeps their entries consistent.
-  if (process.platform !== 'win32') syncAndClose(onDisk(disk, () => openSync(path, 'r')));
+  fsyncDirectorySync(path, (open) => onDisk(disk, open));
 }
 
 /**
@@ -152,7 +151,7 @@ export interface OpenFile {
 export function checkStillThere({ path, fd }: OpenFile): void {
   const current = statSync(path, { throwIfNoEntry: false });
   const open = fstatSync(fd);
-  if (current?.ino === open.ino && current.dev === open.dev) return;
+  if (current !== undefined && isSameFile(current, open)) return;
   let lost = path;
   while (!existsSync(dirname(lost))) lost = dirname(lost);
   const text = `${lost} was removed, moved or replaced while the store was open, so new writes would be lost`;
@@ -164,10 +163,7 @@ export function checkStillThere({ path, fd }: OpenFile): void {
 
 /** Makes the content of a file durable. */
 export function syncFile(path: string): void {
-  syncAndClose(openSync(path, 'r+'));
-}
-
-function syncAndClose(fd: number): void {
+  const fd = openSync(path, 'r+');
   try {
     fsyncSync(fd);
   } finally {

@@ -5,12 +5,14 @@
  */
 
 import { createHash, randomBytes } from 'node:crypto';
-import { existsSync, readdirSync, readFileSync, renameSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { HoldfastError } from '../errors.js';
 import { codeOf } from '../kinds.js';
 import { native } from '../native/addon.js';
 import { checkLimits } from '../native/collection-limits.js';
+import { renameSync, retryWhileBusySync } from '../platform/files.js';
+import { readBootId } from '../platform/system.js';
 import { mkdirPrivateSync } from '../private-files.js';
 import { type Member, memberIdOf, type PlacementTable } from '../raft/configuration.js';
 import type { FirstShardRecovery } from '../raft/generation.js';
@@ -18,7 +20,6 @@ import type { Timers } from '../raft/types.js';
 import { shortageOf } from '../shortage.js';
 import { clearTimeout, setTimeout } from '../timers.js';
 import type { ArchiveOrigin } from './archive-origin.js';
-import { readBootId } from './boot-id.js';
 import { corrupt, fileError, newerFormat, replaceFile, syncDirectory } from './durable-file.js';
 import { versionError } from './entry-version.js';
 import { LogFile } from './log-file.js';
@@ -383,7 +384,7 @@ function checksumOf(format: unknown, identity: unknown): string {
 function readRecord(path: string): IdentityRecord | undefined {
   let text: string;
   try {
-    text = readFileSync(path, 'utf8');
+    text = retryWhileBusySync(() => readFileSync(path, 'utf8'));
   } catch (error) {
     if (codeOf(error) === 'ENOENT') return undefined;
     throw fileError('read', path, error);

@@ -36,7 +36,8 @@ export function keptName(dir: string, madeUp: string): string {
   }
 }
 
-function firstProposal(path: string, madeUp: string): string {
+/** Returns the word that the file at `path` keeps, which becomes `madeUp` if no other process has proposed one before. */
+export function firstProposal(path: string, madeUp: string): string {
   const read = () => /^[\w-]+(?=\n)/m.exec(readFileSync(path, 'utf8'))?.[0];
   const fd = openPrivateSync(path, 'a');
   try {

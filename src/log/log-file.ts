@@ -2,9 +2,10 @@ import { closeSync, ftruncateSync, openSync, readdirSync, rmSync, statSync, unli
 import { join } from 'node:path';
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
+import { retryWhileBusySync } from '../platform/files.js';
+import { readBootId } from '../platform/system.js';
 import type { Entry, HardState, LogIndex, SnapshotMark } from '../raft/types.js';
 import { shortageOf } from '../shortage.js';
-import { readBootId } from './boot-id.js';
 import type { FsyncMode } from './disk-protocol.js';
 import {
   checkStillThere,
@@ -338,7 +339,7 @@ export class LogFile {
       if (this.#segments.length === 1 || first.maxIndex > upTo) break;
       try {
         const { path } = first;
-        onDisk(this.#disk, () => unlinkSync(path));
+        onDisk(this.#disk, () => retryWhileBusySync(() => unlinkSync(path)));
       } catch (error) {
         throw this.#fail('remove', error, first.path);
       }

@@ -6,9 +6,10 @@
  */
 
 import { randomBytes } from 'node:crypto';
-import { closeSync, fstatSync, openSync, readSync, renameSync, rmSync } from 'node:fs';
+import { closeSync, fstatSync, openSync, readSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { crc32 } from 'node:zlib';
+import { renameSync } from '../platform/files.js';
 import type { HardState, LogIndex, SnapshotMark } from '../raft/types.js';
 import { ByteReader, ByteWriter } from './byte-cursor.js';
 import {

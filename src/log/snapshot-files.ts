@@ -1,5 +1,7 @@
-import { readdirSync, renameSync, rmSync, statSync } from 'node:fs';
+import { randomUUID } from 'node:crypto';
+import { readdirSync, rmSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { renameSync } from '../platform/files.js';
 import type { SnapshotMark } from '../raft/types.js';
 import { fileError, makeDirectory, syncDirectory, syncFile } from './durable-file.js';
 
@@ -15,6 +17,11 @@ const draftSuffix = '.tmp';
 const draft = /^snapshot-[0-9]{1,16}-[0-9]{1,16}\.rdb\.[0-9]+\.tmp$/;
 /** A draft, or the temporary file that replaces it once it is complete. */
 const leftOver = /^snapshot-[0-9]{1,16}-[0-9]{1,16}\.rdb\.[0-9]+\.tmp(\.[0-9a-zA-Z-]{36}\.tmp)?$/;
+
+/** Returns a unique name for a snapshot or draft that is being removed. The next start takes it for a draft that was left. */
+export function removedPath(path: string): string {
+  return join(dirname(path), `snapshot-0-0.rdb.0.tmp.${randomUUID()}.tmp`);
+}
 
 /**
  * The snapshot files of one shard (rule S2). A snapshot is written to a draft and renamed when it is durable.

@@ -1,8 +1,9 @@
 import { connect, type Socket } from 'node:net';
 import { backoffMs } from '../backoff.js';
 import { HoldfastError } from '../errors.js';
+import { isSocketPath } from '../platform/local-sockets.js';
 import { clearTimeout, setTimeout } from '../timers.js';
-import { type Address, formatAddress, isSocketPath } from './address.js';
+import { type Address, formatAddress } from './address.js';
 import type { Connection } from './connection.js';
 import type { Hello } from './handshake.js';
 import { hostLookup } from './host-lookup.js';
@@ -90,7 +91,7 @@ export class Dialer {
     const { limits } = this.#host;
     // See `Link.admitLocal`.
     const path = isSocketPath(address.host) ? address.host : undefined;
-    const secret = path === undefined ? this.#host.secret : undefined;
+    const secret = path === undefined ? this.#host.secret : this.#host.localSecret?.();
     const tls = triesTls && path === undefined ? this.#host.tls() : undefined;
     const options = { lookup: this.#lookup, onread: sharedReading(() => socket) };
     const socket: Socket =

@@ -68,6 +68,8 @@ export interface LinkOptions {
   readonly route?: ((targets: readonly LinkTarget[]) => readonly LinkTarget[]) | undefined;
   /** Equal on all peers. Without it and `tls`, any process that reaches the port can connect as a peer. */
   readonly secret?: string;
+  /** Returns the secret for a connection through the socket of a directory. See {@link Link.admitLocal}. Default: none. */
+  readonly localSecret?: () => string | undefined;
   /** Certificates for mutual TLS. See {@link Link.setTls}. */
   readonly tls?: TlsMaterial | undefined;
   /** Returns a random number, uniform in [0, 1), for the delay of reconnects. */
@@ -143,6 +145,7 @@ export class Link {
     const { secret, random, hello, onFrame, onRefused, onDrain = () => {} } = options;
     return {
       secret,
+      localSecret: options.localSecret,
       random,
       hello,
       onBytes: options.onBytes ?? ((_from, _bytes, start) => start),
@@ -363,7 +366,7 @@ export class Link {
 
   /**
    * Takes a connection of a Unix domain socket with `pauseOnConnect`. The permissions of that socket are the credential, so
-   * the other process needs neither the secret nor a certificate.
+   * the other process needs neither the secret nor a certificate. A named pipe has no such permissions, and needs `localSecret`.
    */
   admitLocal(socket: Socket): void {
     if (this.#closing !== undefined) socket.destroy();
@@ -373,7 +376,7 @@ export class Link {
   #performHandshake(socket: Socket, label: string, number: number, isLocal = false): void {
     this.#dropOldestHandshake();
     const pending: Connection = performHandshake(socket, {
-      secret: isLocal ? undefined : this.#options.secret,
+      secret: isLocal ? this.#options.localSecret?.() : this.#options.secret,
       isSecretOptional: socket instanceof TLSSocket && this.#tls?.optional,
       hello: this.#options.hello(),
       dial: undefined,

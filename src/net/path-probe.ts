@@ -5,8 +5,9 @@
 import { lookup } from 'node:dns';
 import { connect, type Socket } from 'node:net';
 import { codeOf } from '../kinds.js';
+import { isSocketPath } from '../platform/local-sockets.js';
 import { clearInterval, performance, setInterval, setTimeout } from '../timers.js';
-import { type Address, isSocketPath } from './address.js';
+import type { Address } from './address.js';
 
 /** Time between two connection attempts. */
 const PROBE_EVERY_MS = 100;

@@ -22,6 +22,8 @@ export type PeerConnection = Exclude<ConnectionRole, 'client'>;
 export interface PeerLinkHost {
   readonly limits: LinkLimits;
   readonly secret: string | undefined;
+  /** As `localSecret` in the options of the link. */
+  readonly localSecret?: (() => string | undefined) | undefined;
   /** See `LinkOptions.isDiscovered`. */
   readonly isDiscovered: boolean;
   readonly tls: () => TlsMaterial | undefined;

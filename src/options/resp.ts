@@ -17,8 +17,8 @@ export interface RespOptions {
   /** Makes the port accept only TLS. Needs `port`, and does not apply to `path`. Default: none. */
   tls?: RespTlsOptions | undefined;
   /**
-   * Path of a Unix domain socket. It is removed by `close`. A socket that a dead process has left is replaced. Default:
-   * none.
+   * Path of a Unix domain socket. It is removed by `close`. A socket that a dead process has left is replaced. On
+   * Windows, it must be a named pipe, such as `\\.\pipe\orders`. Default: none.
    */
   path?: string | URL | undefined;
   /** The only password of the user `default`, like `requirepass` in Redis. Default: none. */

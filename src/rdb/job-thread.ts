@@ -1,10 +1,11 @@
 /** What the worker threads of the pool have in common: the connection to the caller, and reading files. */
 import { once } from 'node:events';
-import { constants, readSync } from 'node:fs';
+import { readSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import type { MessagePort } from 'node:worker_threads';
 import { HoldfastError } from '../errors.js';
 import { isError } from '../kinds.js';
+import { READ_WITHOUT_WAITING } from '../platform/files.js';
 import { shortageOf } from '../shortage.js';
 import { nextTurn as immediate } from '../timers.js';
 import { CorruptRdbError, ownCode } from './corrupt.js';
@@ -87,9 +88,9 @@ export async function readAll(
   note: () => unknown = () => undefined,
 ): Promise<void> {
   const buffer = Buffer.allocUnsafeSlow(READ_BYTES);
-  // Without `O_NONBLOCK`, opening a pipe blocks until there is a writer. Neither the signal nor
+  // With other flags, opening a pipe blocks until there is a writer. Neither the signal nor
   // `process.exit` could end that.
-  const file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
+  const file = await open(path, READ_WITHOUT_WAITING);
   try {
     const found = await file.stat();
     if (found.isFIFO()) throw new HoldfastError('IO', `${path}: it is a pipe`);

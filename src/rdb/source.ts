@@ -1,5 +1,5 @@
 /** Opens the sources of RDB files. */
-import { constants, open as openDescriptor } from 'node:fs';
+import { open as openDescriptor } from 'node:fs';
 import { type FileHandle, open, stat } from 'node:fs/promises';
 import { Socket } from 'node:net';
 import { fileURLToPath } from 'node:url';
@@ -7,6 +7,7 @@ import { promisify } from 'node:util';
 import { isSharedArrayBuffer, isUint8Array } from 'node:util/types';
 import { HoldfastError } from '../errors.js';
 import { isUrl } from '../kinds.js';
+import { READ_WITHOUT_WAITING } from '../platform/files.js';
 import { nextTurn } from '../timers.js';
 import { asFailure } from './corrupt.js';
 
@@ -131,7 +132,7 @@ async function* pipeChunks(
   const aborted = () => socket?.destroy(signal?.reason);
   try {
     signal?.throwIfAborted();
-    const fd = await promisify(openDescriptor)(path, constants.O_RDONLY | constants.O_NONBLOCK);
+    const fd = await promisify(openDescriptor)(path, READ_WITHOUT_WAITING);
     socket = new Socket({ fd, readable: true, writable: false });
     signal?.addEventListener('abort', aborted, { once: true });
     if (signal?.aborted) aborted();

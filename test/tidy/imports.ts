@@ -9,6 +9,7 @@ import type { SourceFile } from './tree.js';
 const LAYERS: readonly (readonly string[])[] = [
   ['timers', 'system-error', 'test-global'],
   ['raft', 'backoff', 'errors', 'limits', 'kinds', 'histogram', 'digest'],
+  ['platform'],
   ['option-checks'],
   ['native', 'shortage', 'private-files', 'temporary-files'],
   ['resp-codec'],

@@ -79,6 +79,24 @@ export function publicFiles(file: SourceFile): string[] {
 }
 
 /**
+ * Code that asks for the platform, or uses what Windows lacks or does differently. The loader of the addon needs the name
+ * of the platform.
+ */
+export function platformUses(file: SourceFile): string[] {
+  if (!/^src\/.*\.(ts|cjs)$/.test(file.path) || /^src\/(platform\/|native\/addon\.ts)/.test(file.path))
+    return [];
+  const ways = [
+    /\bprocess\.(platform|gete?[ug]id)\b|\bplatform\b[^;\n]*(\} = process\b|'node:(os|process)')/,
+    /['"`]\/(proc|dev|etc|bin|tmp)\/|\bconstants\.(errno|O_\w+)\b/,
+    /\brename(Sync)?\b(?=[\w\s,]*\} from 'node:fs)/,
+  ];
+  const code = file.text.replaceAll(/^\s*(\/\/|\/?\*).*/gm, '');
+  return ways
+    .flatMap((way) => way.exec(code)?.[0] ?? [])
+    .map((found) => `${file.path}: ${found} differs by platform; use src/platform`);
+}
+
+/**
  * Ways by which the page of the console could turn text into HTML or code. Keys and values are chosen by strangers. The
  * content security policy stops scripts, but not a forged form or link.
  */

@@ -1,9 +1,10 @@
 /** An archive in a directory, which is usually a volume that all peers have mounted. Each object is a file. */
 import { randomUUID } from 'node:crypto';
-import { link, open, readdir, readFile, rmdir, stat, unlink } from 'node:fs/promises';
+import { link, readdir, readFile, rmdir, stat, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { HoldfastError } from '../../errors.js';
 import { codeOf, isError, messageOf } from '../../kinds.js';
+import { fsyncDirectory, NO_LINKS, retryWhileBusy, unlinkOpenFile } from '../../platform/files.js';
 import { mkdirPrivate, openPrivate } from '../../private-files.js';
 import { type Call, Calls } from './calls.js';
 import type { ObjectStorage, StoredObject } from './storage.js';
@@ -34,8 +35,6 @@ const REMEDIES: Readonly<Record<string, string>> = {
   ELOOP: PATH,
   ENAMETOOLONG: PATH,
 };
-/** File systems without hard links, such as FAT or a mounted bucket, report one of these for `link`. */
-const NO_LINKS = ['EPERM', 'ENOTSUP', 'ENOSYS', 'EMLINK', 'EXDEV'];
 
 /**
  * The storage in a directory. It never creates this directory, and each method fails without it, because a volume that
@@ -58,7 +57,7 @@ export class DirectoryStorage implements ObjectStorage {
     return this.#step(`write ${name}`, async (call) => {
       call.allowTimeFor(bytes.length);
       await this.#removeLeftFiles();
-      const temporary = join(this.#root, TEMPORARY + randomUUID());
+      const temporary = this.#temporaryPath();
       try {
         await writeDurably(temporary, bytes);
         // The caller has got its error long ago if the mount has hung, and no longer expects the object to appear.
@@ -92,7 +91,7 @@ export class DirectoryStorage implements ObjectStorage {
   async delete(names: readonly string[]): Promise<void> {
     for (const name of names) {
       await this.#step(`delete ${name}`, async () => {
-        await this.#unlessMissing(() => unlink(join(this.#root, name)));
+        await this.#unlessMissing(() => unlinkOpenFile(join(this.#root, name), this.#temporaryPath()));
         try {
           for (const folder of foldersOf(name).reverse()) await rmdir(join(this.#root, folder));
         } catch {
@@ -104,6 +103,10 @@ export class DirectoryStorage implements ObjectStorage {
 
   close(): void {
     this.#calls.close();
+  }
+
+  #temporaryPath(): string {
+    return join(this.#root, TEMPORARY + randomUUID());
   }
 
   /** Gives the temporary file its name. Unlike `rename`, `link` fails if the name exists, also on NFS. */
@@ -169,7 +172,7 @@ export class DirectoryStorage implements ObjectStorage {
     return this.#calls.run(action, async (call) => {
       await this.#takeThread(call.signal);
       try {
-        return await work(call);
+        return await retryWhileBusy(() => work(call));
       } catch (error) {
         throw await this.#explain(action, error);
       } finally {
@@ -242,15 +245,10 @@ async function writeDurably(path: string, bytes: Uint8Array): Promise<void> {
 }
 
 async function syncFolder(path: string): Promise<void> {
-  // Windows cannot open directories, and NTFS keeps their entries consistent.
-  if (process.platform === 'win32') return;
-  const folder = await open(path, 'r');
   try {
-    await folder.sync();
+    await fsyncDirectory(path);
   } catch (error) {
     // Some network file systems cannot sync a folder. Their server has stored the entry before it replied.
     if (codeOf(error) !== 'EINVAL') throw error;
-  } finally {
-    await folder.close();
   }
 }

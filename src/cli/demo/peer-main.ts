@@ -5,6 +5,7 @@ import { HoldfastError } from '../../errors.js';
 import { messageOf } from '../../kinds.js';
 import type { ShardView } from '../../monitoring/status-picture.js';
 import { open } from '../../open/open.js';
+import { END_SIGNALS } from '../../platform/processes.js';
 import type { Store } from '../../store.js';
 import type { FromPeer, PeerCall, PeerCalls, PeerOptions, ToPeer } from './messages.js';
 import { WORKLOAD_KEYS, workloadKeys } from './plan.js';
@@ -127,6 +128,6 @@ async function leaveOrphaned(): Promise<void> {
 }
 
 // Ctrl-C is sent to all processes of the terminal. Only the demo decides when a peer ends.
-for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => {});
+for (const signal of END_SIGNALS) process.on(signal, () => {});
 process.once('disconnect', () => void leaveOrphaned());
 process.on('message', (message: ToPeer) => void obey(message));

@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { HoldfastError } from '../../errors.js';
 import { withoutPreloads } from '../../native/threads.js';
+import { SHELL } from '../../platform/processes.js';
 import type { FromPeer, PeerCall, PeerCalls, PeerEvent } from './messages.js';
 
 const ENTRY = fileURLToPath(new URL('./peer-main.js', import.meta.url));
@@ -91,8 +92,8 @@ export class PeerProcess {
    * killed, and would stay forever. So a shell waits for the end of a pipe from this process, and then continues the peer.
    */
   pause(): void {
-    if (this.#killed || this.#failure !== undefined) return;
-    this.#pause ??= spawn('/bin/sh', ['-c', `read line; kill -CONT ${this.pid}`], {
+    if (this.#killed || this.#failure !== undefined || SHELL === undefined) return;
+    this.#pause ??= spawn(SHELL, ['-c', `read line; kill -CONT ${this.pid}`], {
       stdio: ['pipe', 'ignore', 'ignore'],
       // Otherwise, Ctrl-C or a closed terminal would end the shell first.
       detached: true,

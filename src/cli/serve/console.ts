@@ -1,6 +1,6 @@
 /** The console of `holdfast serve`, and the parts that `dev` and `demo` share with it. */
 import { closeSync, existsSync, mkdtempSync, rmSync } from 'node:fs';
-import { constants, tmpdir } from 'node:os';
+import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import type { ConsoleServer, ServeConsoleOptions } from '../../console/index.js';
 import { HoldfastError } from '../../errors.js';
@@ -8,10 +8,10 @@ import type { Health } from '../../health.js';
 import { codeOf, messageOf } from '../../kinds.js';
 import { hideFromGit } from '../../log/directory-lock.js';
 import { makeDirectory, replaceFile } from '../../log/durable-file.js';
-import { native } from '../../native/addon.js';
+import { lockUnlessTaken } from '../../native/file-lock.js';
 import { isLoopback } from '../../net/address.js';
 import { readSecret } from '../../options/environment.js';
-import { openPrivateSync } from '../../private-files.js';
+import { openForLocking } from '../../platform/files.js';
 import { sleep } from '../../timers.js';
 import { SECRET_VARIABLES } from '../arguments.js';
 import { asFileUse, asUsage, UsageError } from '../failure.js';
@@ -89,9 +89,9 @@ export async function storedToken(dir: string): Promise<string> {
   makeDirectory(dir);
   // Of two first starts at the same time, the second must not replace the token of the first. The lock of the store would not
   // do, because a process that shares the directory keeps it. So this locks the directory itself.
-  const lock = openPrivateSync(dir, 'r');
+  const lock = openForLocking(dir);
   try {
-    while (native.lockFile(lock) === -constants.errno.EWOULDBLOCK) await sleep(LOCK_RETRY_MS);
+    while (!lockUnlessTaken(lock)) await sleep(LOCK_RETRY_MS);
     hideFromGit(dir);
     if (!existsSync(file)) replaceFile(file, `${randomToken()}\n`);
     return readSecret(file, undefined, 'token') as string;

@@ -6,6 +6,7 @@ import { request as httpsRequest } from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { StoreEvents } from '../../events.js';
 import { codeOf, messageOf } from '../../kinds.js';
+import { SHELL } from '../../platform/processes.js';
 import { SECRET_VARIABLES } from '../arguments.js';
 import { UsageError } from '../failure.js';
 import { eventText, type Log } from './event-log.js';
@@ -112,18 +113,27 @@ export class Notifier {
 }
 
 function senderOf(target: string): Send {
-  if (target !== '' && !/^\w+:\/\//.test(target)) return (...args) => runCommand(target, ...args);
+  if (target !== '' && !/^\w+:\/\//.test(target)) {
+    const shell = SHELL;
+    if (shell !== undefined) return (...args) => runCommand(shell, target, ...args);
+    throw new UsageError('--notify must be a URL on Windows, whose shell would parse the text of an event');
+  }
   if (/^https?:/i.test(target) && URL.canParse(target)) return (...args) => post(new URL(target), ...args);
   throw new UsageError('--notify must be a command, or a valid URL that begins with http:// or https://');
 }
 
 /** The shell receives the event as arguments, and never parses it. */
-async function runCommand(command: string, notification: Notification, signal: AbortSignal): Promise<void> {
+async function runCommand(
+  shell: string,
+  command: string,
+  notification: Notification,
+  signal: AbortSignal,
+): Promise<void> {
   const args = ['-c', `${command} "$@"`, 'holdfast-notify', notification.event, notification.text];
   const env = { ...process.env };
   for (const name of Object.values(SECRET_VARIABLES)) delete env[name];
   // With its own process group, the children of the command can be ended, too.
-  const child = spawn('/bin/sh', args, { stdio: ['pipe', 'ignore', 'inherit'], detached: true, env });
+  const child = spawn(shell, args, { stdio: ['pipe', 'ignore', 'inherit'], detached: true, env });
   const exit = once(child, 'exit', { signal });
   // The command need not read its input.
   child.stdin?.on('error', () => {}).end(`${JSON.stringify(notification)}\n`);

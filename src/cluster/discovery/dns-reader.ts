@@ -12,18 +12,18 @@ import { isIP } from 'node:net';
 import { codeOf } from '../../kinds.js';
 import { formatAddress } from '../../net/address.js';
 import type { PeerSource } from '../../options/discovery.js';
+import { NAME_FILES } from '../../platform/system.js';
 import { ADDRESSES_MAX, type AddressReader } from './addresses.js';
 
 /** Where names are looked up. */
 export interface NameService {
   readonly hostsFile: string;
   /** Its lines `search`, `domain` and `options ndots` are used. */
-  readonly resolvConf: string;
+  readonly resolvConf?: string | undefined;
   /** As for `dns.setServers`. Default: the name servers of the system. */
   readonly servers?: readonly string[];
 }
 
-const SYSTEM: NameService = { hostsFile: '/etc/hosts', resolvConf: '/etc/resolv.conf' };
 /** The second attempt waits twice as long. The defaults of c-ares would spend more than a minute on one query. */
 const QUERY_OPTIONS = { timeout: 1_500, tries: 2 } as const;
 /** The name server has replied that there is no such name, or no such record. */
@@ -34,14 +34,14 @@ const NOT_SERVED: ReadonlySet<unknown> = new Set(['ESERVFAIL', 'EREFUSED']);
 /** Returns the reader of a DNS name with a port, or of an SRV name. */
 export function dnsReader(
   source: Extract<PeerSource, { kind: 'host' | 'srv' }>,
-  service: NameService = SYSTEM,
+  service: NameService = NAME_FILES,
 ): AddressReader {
   return {
     label: `the DNS name ${source.kind === 'srv' ? source.name : source.host}`,
     async read(signal) {
       const [hosts, resolvConf] = await Promise.all([
         linesOf(service.hostsFile, signal),
-        linesOf(service.resolvConf, signal),
+        service.resolvConf === undefined ? [] : linesOf(service.resolvConf, signal),
       ]);
       signal.throwIfAborted();
       // A new resolver has no cache, and notices a change of the name servers.

@@ -1,24 +1,25 @@
 /**
- * The Unix domain socket in a data directory, through which the waiting processes reach the one with the lock (rule W2). Its
+ * The socket of a data directory, through which the waiting processes reach the one with the lock (rule W2). Its
  * folder is private, so only processes that can read the data can connect.
  */
-import { closeSync, existsSync, rmSync } from 'node:fs';
+import { randomUUID } from 'node:crypto';
+import { existsSync, rmSync } from 'node:fs';
 import { createServer, type Server, type Socket } from 'node:net';
-import { join } from 'node:path';
 import { HoldfastError } from '../../errors.js';
 import { limits } from '../../limits.js';
 import { readIdentity, type StoredIdentity } from '../../log/identity.js';
+import { firstProposal } from '../../log/kept-name.js';
 import type { LinkTarget } from '../../net/link-targets.js';
-import { openPrivateSync } from '../../private-files.js';
+import { FolderSocket, socketsAreFiles } from '../../platform/local-sockets.js';
 import type { WorkerSetup } from '../protocol.js';
 import { presenceFiles, processesFolder, protectProcessesFolder } from './presence.js';
-
-const SOCKET = 'socket';
 
 /** What the connections of a shard worker do with the socket, on either side of it. */
 export interface DirectorySocket {
   /** Whether this process connects to the socket. Otherwise it listens there when that is needed. */
   readonly dials: boolean;
+  /** The secret of the connections through the socket, on a system where they need one. */
+  readonly secret: string | undefined;
   /** Returns the processes to connect to, given the members that have an address. */
   route(targets: readonly LinkTarget[]): readonly LinkTarget[];
   /** Called at the start, and then regularly. `accept` receives the connections of other processes. */
@@ -35,7 +36,7 @@ export function directorySocketOf({ settings, joined }: WorkerSetup): DirectoryS
 
 /** Throws `IO` if no process can reach the socket in `dir`, because its path is too long on this system. */
 export function checkSocketPath(dir: string): void {
-  if (fits(join(processesFolder(dir), SOCKET)) || process.platform === 'linux') return;
+  if (FolderSocket.isPossible(processesFolder(dir))) return;
   const reason = `the path of the socket in it would exceed ${limits.socketPathBytesMax} bytes`;
   throw new HoldfastError(
     'IO',
@@ -43,23 +44,8 @@ export function checkSocketPath(dir: string): void {
   );
 }
 
-const fits = (path: string): boolean => Buffer.byteLength(path) <= limits.socketPathBytesMax;
-
-/** The path of the socket, in a form that is short enough for the system. On Linux, it can go through a descriptor of the folder. */
-class SocketPath {
-  readonly path: string;
-  #folder: number | undefined;
-
-  constructor(dir: string) {
-    const path = join(processesFolder(dir), SOCKET);
-    this.#folder = fits(path) ? undefined : openPrivateSync(processesFolder(dir), 'r');
-    this.path = this.#folder === undefined ? path : `/proc/self/fd/${this.#folder}/${SOCKET}`;
-  }
-
-  close(): void {
-    if (this.#folder !== undefined) closeSync(this.#folder);
-    this.#folder = undefined;
-  }
+function socketOf(dir: string): FolderSocket {
+  return new FolderSocket(processesFolder(dir), (path) => firstProposal(path, randomUUID()));
 }
 
 /**
@@ -69,10 +55,14 @@ class SocketPath {
 class SocketListener implements DirectorySocket {
   readonly dials = false;
   readonly #dir: string;
-  #listening: { readonly server: Server; readonly socket: SocketPath } | undefined;
+  #listening: { readonly server: Server; readonly socket: FolderSocket } | undefined;
 
   constructor(dir: string) {
     this.#dir = dir;
+  }
+
+  get secret(): string | undefined {
+    return this.#listening?.socket.secret;
   }
 
   route(targets: readonly LinkTarget[]): readonly LinkTarget[] {
@@ -80,7 +70,8 @@ class SocketListener implements DirectorySocket {
   }
 
   maintain(accept: (socket: Socket) => void): void {
-    const isListening = this.#listening !== undefined && existsSync(this.#listening.socket.path);
+    const { server: current, socket: own } = this.#listening ?? {};
+    const isListening = own !== undefined && (socketsAreFiles ? existsSync(own.path) : current?.listening);
     if (!isListening) {
       this.close();
       if (!existsSync(processesFolder(this.#dir)) || presenceFiles(this.#dir).length === 0) return;
@@ -90,11 +81,11 @@ class SocketListener implements DirectorySocket {
     try {
       protectProcessesFolder(this.#dir);
       if (isListening) return;
-      const socket = new SocketPath(this.#dir);
+      const socket = socketOf(this.#dir);
       const server = createServer({ pauseOnConnect: true }, accept).on('error', () => {});
       this.#listening = { server, socket };
       // This process has the lock, so a socket that exists is from one that was killed.
-      rmSync(socket.path, { force: true });
+      if (socketsAreFiles) rmSync(socket.path, { force: true });
       server.listen({ path: socket.path, exclusive: true });
     } catch {
       this.close();
@@ -113,13 +104,17 @@ class SocketListener implements DirectorySocket {
 class SocketRoute implements DirectorySocket {
   readonly dials = true;
   readonly #dir: string;
-  readonly #socket: SocketPath;
+  readonly #socket: FolderSocket;
   #member: Pick<StoredIdentity, 'name' | 'id'>;
 
   constructor(dir: string, member: StoredIdentity) {
     this.#dir = dir;
-    this.#socket = new SocketPath(dir);
+    this.#socket = socketOf(dir);
     this.#member = member;
+  }
+
+  get secret(): string | undefined {
+    return this.#socket.secret;
   }
 
   route(targets: readonly LinkTarget[]): readonly LinkTarget[] {

@@ -13,13 +13,14 @@ import {
   rmSync,
   statSync,
 } from 'node:fs';
-import { constants } from 'node:os';
 import { basename, join } from 'node:path';
 import { digestOf } from '../../digest.js';
 import { HoldfastError } from '../../errors.js';
 import { lockPath, openedTwice, ownNote } from '../../log/directory-lock.js';
 import { fileError, makeDirectory } from '../../log/durable-file.js';
 import { native } from '../../native/addon.js';
+import { lockUnlessTaken } from '../../native/file-lock.js';
+import { userId } from '../../platform/files.js';
 import { openPrivateSync } from '../../private-files.js';
 
 const PREFIX = 'process-';
@@ -40,14 +41,14 @@ export function processesFolder(dir: string): string {
  * @throws HoldfastError `IO`
  */
 export function protectProcessesFolder(dir: string): void {
-  // Windows has neither owners nor modes of this kind.
-  if (process.geteuid === undefined) return;
+  const user = userId();
+  if (user === undefined) return;
   const folder = processesFolder(dir);
   try {
     const found = lstatSync(folder);
     if (!found.isDirectory()) throw unsafeFolder(folder, 'is a link or a file');
     // The data is no secret to the user of this process, even if another one has created the lock.
-    if (found.uid !== statSync(lockPath(dir)).uid && found.uid !== process.geteuid())
+    if (found.uid !== statSync(lockPath(dir)).uid && found.uid !== user)
       throw unsafeFolder(folder, `belongs to user ${found.uid}, who does not own the data`);
     if ((found.mode & 0o077) !== 0) chmodSync(folder, 0o700);
   } catch (error) {
@@ -133,7 +134,7 @@ export class Presence {
     } catch (error) {
       throw fileError('open', this.#path, error);
     }
-    if (native.lockFile(this.#fd) === -constants.errno.EWOULDBLOCK) {
+    if (!lockUnlessTaken(this.#fd)) {
       closeSync(this.#fd);
       throw openedTwice(dir);
     }

@@ -1,10 +1,12 @@
-import { open, rename, rm } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import { openArchive } from '../../archive/thread.js';
+import { codeOf } from '../../kinds.js';
 import type { VersionRange } from '../../log/entry-version.js';
+import { removedPath } from '../../log/snapshot-files.js';
 import { native } from '../../native/addon.js';
 import type { NativeLogs } from '../../native/addon-log.js';
 import { type WakeUps, wakeUpSocket } from '../../native/wake-up-socket.js';
+import { fsyncDirectory, rename, unlinkOpenFile } from '../../platform/files.js';
 import { openPrivate } from '../../private-files.js';
 import { Rules } from '../../raft/rules.js';
 import type { Limits } from '../../raft/types.js';
@@ -75,15 +77,11 @@ export interface Platform {
 export const systemIo: SnapshotIo = {
   open: openPrivate,
   rename,
-  remove: (path) => rm(path, { force: true }),
-  syncDirectory: async (path) => {
-    const directory = await open(path, 'r');
-    try {
-      await directory.sync();
-    } finally {
-      await directory.close();
-    }
-  },
+  remove: (path) =>
+    unlinkOpenFile(path, removedPath(path)).catch((error) => {
+      if (codeOf(error) !== 'ENOENT') throw error;
+    }),
+  syncDirectory: fsyncDirectory,
   save: saveSnapshot,
   load: loadFile,
   saveStream,

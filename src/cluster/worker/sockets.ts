@@ -427,6 +427,7 @@ export class Sockets implements Network {
     return this.#platform.link({
       peers: this.#targets(),
       route: (targets) => this.#directory?.route(targets) ?? targets,
+      localSecret: () => this.#directory?.secret,
       listen: setup.settings.listen,
       isDiscovered: setup.settings.isDiscovered,
       tls: setup.tls,

@@ -1,8 +1,9 @@
 /** The subcommands of `ACL`. */
 import { randomBytes, randomUUID } from 'node:crypto';
-import { rename, rm } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { REDACTED } from '../../errors.js';
+import { rename } from '../../platform/files.js';
 import { openPrivate } from '../../private-files.js';
 import { array, bulk, error, integer, nil, OK, record, set } from '../../resp-codec/encode.js';
 import { removeLeftFiles } from '../../temporary-files.js';

@@ -1,12 +1,12 @@
 /** `INFO` and `ROLE`. They use the words of Redis, because clients and monitoring tools parse them. */
 
 import { createHash } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import { hostname, machine, release, type } from 'node:os';
 import { keyId } from '../../commands/api/watch.js';
 import { parseBlocking } from '../../commands/blocking/blocking-request.js';
 import type { StoreStatus } from '../../engine/engine.js';
 import { wallMsOf } from '../../native/keyspace-clock.js';
+import { mainThreadSeconds } from '../../platform/system.js';
 import { array, bulk, integer } from '../../resp-codec/encode.js';
 import type { Client, ServerContext } from '../client.js';
 import { maxClientsOf } from '../client-settings.js';
@@ -138,14 +138,12 @@ function listenerFields({ settings, port, discovery }: ServerContext): Record<st
 
 /** Returns the CPU time of the application's thread. As in Redis, only Linux has these fields. */
 function mainThreadCpu(): Field[] {
-  try {
-    const stat = readFileSync(`/proc/self/task/${process.pid}/stat`, 'latin1');
-    const columns = stat.slice(stat.lastIndexOf(')')).split(' ');
-    const seconds = (at: number) => (Number(columns[at]) / 100).toFixed(6);
-    return Object.entries({ used_cpu_sys_main_thread: seconds(13), used_cpu_user_main_thread: seconds(12) });
-  } catch {
-    return [];
-  }
+  const seconds = mainThreadSeconds();
+  if (seconds === undefined) return [];
+  return [
+    ['used_cpu_sys_main_thread', seconds.system.toFixed(6)],
+    ['used_cpu_user_main_thread', seconds.user.toFixed(6)],
+  ];
 }
 
 function cpu(): Field[] {

@@ -1,13 +1,14 @@
 /** Opens the addresses for Redis clients. */
 import { once } from 'node:events';
-import { closeSync, lstatSync, openSync, rmSync } from 'node:fs';
+import { closeSync, lstatSync, rmSync } from 'node:fs';
 import { connect, createServer, type ListenOptions, type Server } from 'node:net';
-import { constants } from 'node:os';
 import { dirname } from 'node:path';
 import { HoldfastError } from '../../errors.js';
 import { codeOf, messageOf } from '../../kinds.js';
-import { native } from '../../native/addon.js';
+import { lockUnlessTaken } from '../../native/file-lock.js';
 import { formatAddress } from '../../net/address.js';
+import { openForLocking } from '../../platform/files.js';
+import { socketsAreFiles } from '../../platform/local-sockets.js';
 import { sleep } from '../../timers.js';
 
 /** Interval and number of attempts to lock a directory. Another holdfast process needs the lock for about a millisecond. */
@@ -20,12 +21,16 @@ export function listenOnPort({ host, port }: { host: string; port: number }): Pr
 }
 
 /**
- * Listens on a Unix domain socket, and replaces one that a dead process has left. The server removes the socket when it is
+ * Listens on a Unix domain socket or a named pipe, and replaces a socket that a dead process has left. The server removes the socket when it is
  * closed.
  *
  * @throws HoldfastError `IO` if another process uses the path, or if there is another file.
  */
 export async function listenOnPath(path: string): Promise<Server> {
+  if (!socketsAreFiles) {
+    await refuseUsed(path);
+    return listen({ path }, path);
+  }
   const lock = await lockDirectory(dirname(path));
   try {
     await removeStale(path);
@@ -58,13 +63,13 @@ function unusable(label: string, reason: string, cause?: unknown): HoldfastError
 async function lockDirectory(path: string): Promise<number | undefined> {
   let descriptor: number;
   try {
-    descriptor = openSync(path, 'r');
+    descriptor = openForLocking(path);
   } catch {
     // `listen` reports the reason.
     return undefined;
   }
   for (let attempt = 0; attempt < LOCK_ATTEMPTS_MAX; attempt++) {
-    if (native.lockFile(descriptor) !== -constants.errno.EWOULDBLOCK) break;
+    if (lockUnlessTaken(descriptor)) break;
     await sleep(LOCK_RETRY_MS);
   }
   return descriptor;
@@ -76,13 +81,18 @@ async function removeStale(path: string): Promise<void> {
   if (file === undefined) return;
   if (!file.isSocket())
     throw unusable(path, 'the file exists and is no socket; remove it or choose another path');
+  await refuseUsed(path);
+  rmSync(path, { force: true });
+}
+
+/** Rejects with `IO` unless it is certain that no process listens on `path`. */
+async function refuseUsed(path: string): Promise<void> {
   const probe = connect({ path });
   try {
     await once(probe, 'connect');
   } catch (cause) {
     if (!['ECONNREFUSED', 'ENOENT'].includes(codeOf(cause) ?? ''))
       throw unusable(path, messageOf(cause), cause);
-    rmSync(path, { force: true });
     return;
   } finally {
     probe.destroy();

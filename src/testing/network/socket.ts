@@ -1,18 +1,18 @@
 /** Turns a `net.Socket` into the end of a connection in memory. The client keeps the object that it has created. */
 
 import type { Socket } from 'node:net';
-import { constants } from 'node:os';
 import type { Duplex } from 'node:stream';
 import { isError } from '../../kinds.js';
 import type { Address } from '../../net/address.js';
 import { formatAddress } from '../../net/address.js';
+import { errnoOf } from '../../system-error.js';
 import { clearTimeout, nextTick, setImmediate, setTimeout } from '../../timers.js';
 
 type Done = (error?: Error | null) => void;
 
 /** Returns the error of Node.js for a port on which no server listens. `reason` is appended to its message. */
 export function refused({ host, port }: Address, reason?: string): Error {
-  const facts = { errno: -constants.errno.ECONNREFUSED, code: 'ECONNREFUSED', syscall: 'connect' };
+  const facts = { errno: errnoOf('ECONNREFUSED'), code: 'ECONNREFUSED', syscall: 'connect' };
   const message = `connect ECONNREFUSED ${formatAddress({ host, port })}${reason ? `: ${reason}` : ''}`;
   return Object.assign(new Error(message), facts, { address: host, port });
 }

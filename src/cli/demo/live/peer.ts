@@ -1,6 +1,7 @@
 import type { DemoAction, DemoState } from '../../../console/protocol.js';
 import { HoldfastError } from '../../../errors.js';
 import { codeOf } from '../../../kinds.js';
+import { canSendSignals } from '../../../platform/processes.js';
 import type { DemoCluster, PeerName } from '../cluster.js';
 import type { WriterOptions } from '../messages.js';
 import type { PeerProcess } from '../peer-process.js';
@@ -12,10 +13,12 @@ const CHECKED_PER_PAUSE_MS = 15;
 
 type PeerState = DemoState['peers'][number];
 
+/** A pause needs SIGSTOP. */
+const PAUSE = canSendSignals ? (['pause'] as const) : [];
 const ACTIONS: Record<PeerState['state'], PeerState['actions']> = {
   starting: [],
-  running: ['kill', 'pause', 'restart'],
-  'catching up': ['kill', 'pause'],
+  running: ['kill', ...PAUSE, 'restart'],
+  'catching up': ['kill', ...PAUSE],
   paused: ['kill', 'resume', 'restart'],
   killed: ['restart'],
 };

@@ -1,0 +1,132 @@
+/** The operations on files that differ between Windows and the other systems. */
+import { closeSync, constants, fsyncSync, openSync, renameSync as renameOnceSync, type Stats } from 'node:fs';
+import { open, rename as renameOnce, unlink } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { codeOf } from '../kinds.js';
+import { sleep } from '../timers.js';
+import { isWindows } from './system.js';
+
+/** The flags that open a pipe without waiting for its writer. Windows never waits, and lacks the second flag. */
+export const READ_WITHOUT_WAITING = constants.O_RDONLY | (constants.O_NONBLOCK ?? 0);
+
+/**
+ * The flags that open or create a file, and keep its content. Unlike with `a+`, Windows also allows to truncate the file
+ * through this descriptor.
+ */
+export const OPEN_OR_CREATE = constants.O_RDWR | constants.O_CREAT;
+
+/** File systems without hard links, such as FAT or a mounted bucket, report one of these for `link`. */
+export const NO_LINKS = ['EPERM', 'ENOTSUP', 'ENOSYS', 'EMLINK', 'EXDEV', ...(isWindows ? ['EISDIR'] : [])];
+
+/** The pauses between the attempts to use a busy file. They add up to about two seconds. */
+const BUSY_PAUSES_MS = isWindows ? [1, 2, 5, 10, 20, 50, 100, 200, 400, 600, 600] : [];
+
+const isBusy = (error: unknown): boolean => ['EPERM', 'EBUSY'].includes(codeOf(error) ?? '');
+
+/**
+ * Runs `operation`, which must be safe to repeat. Windows refuses to replace a file that another program has open, and
+ * to open one that is being replaced. Virus scanners open each new file for a moment, and the processes that share a
+ * directory read its identity. So on Windows, these errors count only if they last.
+ */
+export async function retryWhileBusy<T>(operation: () => Promise<T>): Promise<T> {
+  for (const pauseMs of BUSY_PAUSES_MS) {
+    try {
+      return await operation();
+    } catch (error) {
+      if (!isBusy(error)) throw error;
+    }
+    await sleep(pauseMs);
+  }
+  return operation();
+}
+
+/** Like {@link retryWhileBusy}. Blocks the thread during the pauses. */
+export function retryWhileBusySync<T>(operation: () => T): T {
+  for (const pauseMs of BUSY_PAUSES_MS) {
+    try {
+      return operation();
+    } catch (error) {
+      if (!isBusy(error)) throw error;
+    }
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, pauseMs);
+  }
+  return operation();
+}
+
+/** Renames a file, which may be open. A file at `to` is replaced, but on Windows only once nobody has it open. */
+export function rename(from: string, to: string): Promise<void> {
+  return retryWhileBusy(() => renameOnce(from, to));
+}
+
+/** Like {@link rename}. */
+export function renameSync(from: string, to: string): void {
+  retryWhileBusySync(() => renameOnceSync(from, to));
+}
+
+/**
+ * Removes a file that a reader may have open. Rejects with `ENOENT` if it does not exist.
+ *
+ * Windows can keep the name of such a file in its directory until the reader closes it, and fails each use of this name
+ * meanwhile. So there, the file is first renamed to `aside`, a unique name that the caller's listings ignore. A killed
+ * process can leave a file under that name.
+ */
+export async function unlinkOpenFile(path: string, aside: string): Promise<void> {
+  if (!isWindows) return unlink(path);
+  await rename(path, aside);
+  await retryWhileBusy(() => unlink(aside));
+}
+
+/** Windows syncs only through a descriptor with write access, which the other systems refuse for a directory. */
+const DIRECTORY_FLAGS = isWindows ? 'r+' : 'r';
+
+/**
+ * Whether Windows has declined to sync a directory. A network share cannot, and its server has stored the entries before it
+ * replied. A user may also lack write access to a parent such as `C:\`. NTFS has one journal for all directories, so the
+ * next sync of another one also covers that parent.
+ */
+function isSyncDeclined(error: unknown): boolean {
+  return isWindows && ['EPERM', 'EISDIR', 'EINVAL', 'ENOTSUP'].includes(codeOf(error) ?? '');
+}
+
+/** Makes the entries of a directory durable. */
+export async function fsyncDirectory(path: string): Promise<void> {
+  try {
+    const directory = await open(path, DIRECTORY_FLAGS);
+    await directory.sync().finally(() => directory.close());
+  } catch (error) {
+    if (!isSyncDeclined(error)) throw error;
+  }
+}
+
+/** Like {@link fsyncDirectory}. `opening` runs the call that needs a free descriptor, and may repeat it. */
+export function fsyncDirectorySync(path: string, opening: (open: () => number) => number): void {
+  let fd: number | undefined;
+  try {
+    fd = opening(() => openSync(path, DIRECTORY_FLAGS));
+    fsyncSync(fd);
+  } catch (error) {
+    if (!isSyncDeclined(error)) throw error;
+  } finally {
+    if (fd !== undefined) closeSync(fd);
+  }
+}
+
+/**
+ * Opens a descriptor whose lock stands for the directory `dir`, and adds no file to it. Windows cannot lock a directory. There,
+ * one file of the user stands for all directories, so the caller must keep the lock only for a moment.
+ */
+export function openForLocking(dir: string): number {
+  return isWindows ? openSync(join(tmpdir(), 'holdfast-directory.lock'), OPEN_OR_CREATE) : openSync(dir, 'r');
+}
+
+/**
+ * Whether the results of `stat` and `fstat` describe the same file. On Windows, some releases of Node.js report different
+ * devices for the two calls.
+ */
+export function isSameFile(a: Stats, b: Stats): boolean {
+  return a.ino === b.ino && (isWindows || a.dev === b.dev);
+}
+
+/** Returns the id of the user of this process. Windows has neither owners nor modes of this kind. */
+export const userId = (): number | undefined => process.geteuid?.();

@@ -1,0 +1,82 @@
+/** The sockets between the processes of one host: Unix domain sockets, and named pipes on Windows. */
+import { closeSync, openSync, realpathSync } from 'node:fs';
+import { join } from 'node:path';
+import { digestOf } from '../digest.js';
+import { limits } from '../limits.js';
+import { isLinux, isWindows } from './system.js';
+
+/**
+ * Whether a socket is a file. It then has the protection of its folder, and stays behind if its process is killed. A named
+ * pipe lives in one namespace for all users of the machine, and ends with its process.
+ */
+export const socketsAreFiles = !isWindows;
+
+const PIPES = '\\\\.\\pipe\\';
+/** Node.js accepts both kinds of slashes, and `?` for the dot. */
+const PIPE = /^[\\/]{2}[.?][\\/]pipe[\\/](?=.)/i;
+const PIPE_LENGTH_MAX = 256;
+
+/** Whether an address is the path of a socket, and not `host:port`. */
+export function isSocketPath(address: string): boolean {
+  return address.includes('/') || (isWindows && address.includes('\\'));
+}
+
+const fits = (path: string): boolean => Buffer.byteLength(path) <= limits.socketPathBytesMax;
+
+/**
+ * Checks the option `name`, and returns the path of its socket. `absolute` is the value as the absolute path of a file.
+ *
+ * @throws TypeError on Windows for anything but a named pipe. RangeError if the path is too long.
+ */
+export function checkedSocketPath(given: unknown, absolute: string, name: string): string {
+  if (socketsAreFiles) {
+    if (fits(absolute)) return absolute;
+    throw new RangeError(`${name} must have at most ${limits.socketPathBytesMax} bytes: ${absolute}`);
+  }
+  if (typeof given !== 'string' || !PIPE.test(given)) {
+    const reason = 'because Node.js has no Unix domain sockets on Windows';
+    throw new TypeError(`${name} must be a named pipe such as ${PIPES}holdfast, ${reason}: ${given}`);
+  }
+  const pipe = given.replace(PIPE, PIPES);
+  if (pipe.length <= PIPE_LENGTH_MAX) return pipe;
+  throw new RangeError(`${name} must have at most ${PIPE_LENGTH_MAX} characters: ${pipe}`);
+}
+
+const SOCKET = 'socket';
+
+/** The socket that belongs to a private folder. Only a process that can read the folder can use it. */
+export class FolderSocket {
+  /** The path for `listen` and `connect`. It is valid until {@link close}. */
+  readonly path: string;
+  /** What both sides of a connection must prove to know. Undefined if the folder itself protects the socket. */
+  readonly secret: string | undefined;
+  #folder: number | undefined;
+
+  /** Whether the system can reach the socket of `folder`. macOS cannot if the path is long. */
+  static isPossible(folder: string): boolean {
+    return isWindows || isLinux || fits(join(folder, SOCKET));
+  }
+
+  /**
+   * @param secretIn - Returns the random text that the file at its argument keeps for all processes. Called only on Windows,
+   * where any user can list the named pipes, and create one with the same name as soon as its process has ended.
+   */
+  constructor(folder: string, secretIn: (path: string) => string) {
+    const file = join(folder, SOCKET);
+    if (isWindows) {
+      this.secret = secretIn(file);
+      // A copy of the folder has the same secret, but needs another pipe.
+      this.path = `${PIPES}holdfast-${digestOf([this.secret, realpathSync.native(folder)])}`;
+    } else if (fits(file)) this.path = file;
+    else {
+      // On Linux, a descriptor of the folder gives it a short name.
+      this.#folder = openSync(folder, 'r');
+      this.path = `/proc/self/fd/${this.#folder}/${SOCKET}`;
+    }
+  }
+
+  close(): void {
+    if (this.#folder !== undefined) closeSync(this.#folder);
+    this.#folder = undefined;
+  }
+}

@@ -1,0 +1,55 @@
+/**
+ * Tells the operating systems apart, and reads what only some of them offer. `test/tidy.test.ts` keeps code outside of this
+ * folder from asking for the platform.
+ */
+import { randomBytes } from 'node:crypto';
+import { readFileSync, readlinkSync } from 'node:fs';
+import { join } from 'node:path';
+
+export const isLinux = process.platform === 'linux';
+export const isMacOs = process.platform === 'darwin';
+export const isWindows = process.platform === 'win32';
+
+/** Returns the path of a file of Windows. A bare name would also find a program in the working directory. */
+export function windowsFile(name: string): string {
+  // The names of variables are case-sensitive in a worker thread, and shells spell this one in both ways.
+  return join(process.env.SystemRoot ?? process.env.SYSTEMROOT ?? 'C:\\Windows', 'System32', name);
+}
+
+/** The files that configure the lookup of host names. Windows keeps its search domains in the registry. */
+export const NAME_FILES = isWindows
+  ? { hostsFile: windowsFile('drivers/etc/hosts') }
+  : { hostsFile: '/etc/hosts', resolvConf: '/etc/resolv.conf' };
+
+/**
+ * Returns the result of `read`, or undefined if it fails or this is not Linux. On Windows, `/proc` would name an ordinary
+ * folder, which any user can create.
+ */
+function onLinux(read: () => string): string | undefined {
+  try {
+    return isLinux ? read() : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/**
+ * Returns 32 hexadecimal digits that change with each start of the operating system. On systems without such
+ * an id, each call returns a new one, as if the system had restarted.
+ */
+export function readBootId(): string {
+  const id = onLinux(() => readFileSync('/proc/sys/kernel/random/boot_id', 'utf8'));
+  return id?.replaceAll(/[^0-9a-f]/g, '') ?? randomBytes(16).toString('hex');
+}
+
+/** Returns the name of the namespace in which `process.pid` is unique. Only Linux has several. */
+export function pidNamespace(): string | undefined {
+  return onLinux(() => readlinkSync('/proc/self/ns/pid'));
+}
+
+/** Returns the CPU time of the main thread. Only Linux reports it. */
+export function mainThreadSeconds(): { readonly system: number; readonly user: number } | undefined {
+  const stat = onLinux(() => readFileSync(`/proc/self/task/${process.pid}/stat`, 'latin1'));
+  const columns = stat?.slice(stat.lastIndexOf(')')).split(' ');
+  return columns && { system: Number(columns[13]) / 100, user: Number(columns[12]) / 100 };
+}
