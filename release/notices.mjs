@@ -1,18 +1,18 @@
 // Collects the licenses of the libraries that are compiled into the addon.
 import { execFileSync } from 'node:child_process';
-import { readdirSync, readFileSync } from 'node:fs';
-import { dirname, join, resolve } from 'node:path';
+import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { basename, dirname, join, resolve } from 'node:path';
 
-const LICENSE_FILE = /(^|\/)(licen[cs]e|copying|notice)[^/]*$/i;
+const LICENSE_FILE = /^(licen[cs]e|copying|notice)/i;
 
 const fileOf = (crate, path) => readFileSync(join(dirname(crate.manifest_path), path), 'utf8');
 
 function noticeOf(crate) {
   const { name, version, license, authors, repository } = crate;
   // Subfolders have the licenses of C libraries.
-  const paths = readdirSync(dirname(crate.manifest_path), { recursive: true });
-  const texts = paths
-    .filter((path) => LICENSE_FILE.test(path))
+  const folder = dirname(crate.manifest_path);
+  const texts = readdirSync(folder, { recursive: true })
+    .filter((path) => LICENSE_FILE.test(basename(path)) && statSync(join(folder, path)).isFile())
     .sort()
     .map((path) => fileOf(crate, path));
   return [`${name} ${version} (${license})`, ...authors, repository, '', ...new Set(texts)].join('\n');

@@ -1,26 +1,36 @@
-// Creates the tarball of `holdfast` in build/npm. It contains the addons in build/, so an installation asks no registry
-// for a package of ours. `--split` is for publishing: each addon gets a package of its own, so that a user downloads
-// only one. The version and all other facts come from package.json. `npm run package` builds first.
+// Creates the tarball of `holdfast`, and prints its name. It contains the addons, so an installation asks no registry
+// for a package of ours. The version and all other facts come from package.json. `npm run package` builds first.
+//
+// `--split` is for publishing: each addon gets a package of its own, so that a user downloads only one.
+// `--addons DIR` is the folder with the addons (default: build).
+// `--out DIR` is the folder for the tarballs (default: build/npm).
 import { execFileSync } from 'node:child_process';
-import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { basename, dirname, join, relative, resolve } from 'node:path';
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { basename, dirname, join, relative, resolve, sep } from 'node:path';
+import { parseArgs } from 'node:util';
+import { npm } from '../tools/npm.mjs';
 import { notices } from './notices.mjs';
+import { pagesNamedIn, reachableFrom } from './reachable.mjs';
 
+const { values: flags } = parseArgs({
+  options: { split: { type: 'boolean' }, addons: { type: 'string' }, out: { type: 'string' } },
+});
 const ROOT = resolve(import.meta.dirname, '..');
-const OUT = join(ROOT, 'build', 'npm');
+const ADDONS = resolve(flags.addons ?? join(ROOT, 'build'));
+const OUT = resolve(flags.out ?? join(ROOT, 'build', 'npm'));
 const MAIN = join(OUT, 'holdfast');
+/** The complete build, of which the package gets a part. */
+const BUILT = join(OUT, 'built');
 /** Fields of package.json that only serve development. */
 const DEVELOPMENT = ['private', 'scripts', 'devDependencies', 'overrides', 'napi'];
+/** What the package needs besides the files that its entry points lead to. */
+const ASSETS = ['dist/console/page', 'dist/LICENSES.txt'];
 
-const run = (tool, args, cwd = ROOT) =>
-  execFileSync(join(ROOT, 'node_modules', '.bin', tool), args, {
-    cwd,
-    stdio: ['ignore', 'ignore', 'inherit'],
-  });
-const pack = (folder) => {
-  const args = ['pack', folder, '--ignore-scripts', '--pack-destination', OUT];
-  console.log(execFileSync('npm', args, { encoding: 'utf8', stdio: ['ignore', 'pipe', 'ignore'] }).trim());
-};
+const node = (...args) =>
+  execFileSync(process.execPath, args, { cwd: ROOT, stdio: ['ignore', 'ignore', 'inherit'] });
+const pack = async (folder) =>
+  console.log(await npm(['pack', folder, '--ignore-scripts', '--pack-destination', OUT], ROOT));
+const addonOf = (platform) => `holdfast.${platform}.node`;
 
 /** The entry for CommonJS: the same module, and types that TypeScript accepts for `require()` with `--module node16`. */
 function required({ types, require, default: code }) {
@@ -37,11 +47,11 @@ function required({ types, require, default: code }) {
 
 /** Replaces each link to a file that is not in the package by its text and the path in the repository. */
 function replaceDeadLinks(page) {
-  const link = /\[([^\]]+)\]\((?!\w+:)([^)#\s]+)[^)]*\)/g;
+  const link = /!?\[([^\]]+)\]\((?!\w+:)([^)#\s]+)[^)]*\)/g;
   const replaced = readFileSync(page, 'utf8').replace(link, (whole, text, target) => {
     const path = join(dirname(page), target);
     if (existsSync(path)) return whole;
-    const place = relative(MAIN, path);
+    const place = relative(MAIN, path).replaceAll(sep, '/');
     return text.replaceAll('`', '') === place
       ? `\`${place}\` in the repository`
       : `${text} (\`${place}\` in the repository)`;
@@ -49,45 +59,55 @@ function replaceDeadLinks(page) {
   writeFileSync(page, replaced);
 }
 
-/** Packs the addon of a platform, and returns the name of its package. */
-function packAddon(platform) {
-  const folder = join(OUT, 'platforms', platform);
-  cpSync(join(ROOT, 'build', addonOf(platform)), join(folder, addonOf(platform)));
-  writeFileSync(join(folder, 'LICENSE'), licenses);
-  pack(folder);
-  return `${manifest.napi.packageName}-${platform}`;
+/** Copies the code, the types and the pages that a user can reach. */
+function copyReachable() {
+  node('tools/bundle.mjs', '--types', '--package', join(BUILT, 'dist'));
+  const entries = [manifest.bin, ...Object.values(manifest.exports)]
+    .flatMap((entry) => (typeof entry === 'string' ? entry : Object.values(entry)))
+    .filter((path) => path !== './package.json');
+  const files = reachableFrom(entries.map((path) => join(BUILT, path)));
+  for (const path of [...[...files].map((file) => relative(BUILT, file)), ...ASSETS])
+    cpSync(join(BUILT, path), join(MAIN, path), { recursive: true });
+
+  const pages = ['README.md', ...pagesNamedIn(files)];
+  for (const path of ['LICENSE', ...pages]) cpSync(join(ROOT, path), join(MAIN, path));
+  for (const path of pages) replaceDeadLinks(join(MAIN, path));
+  rmSync(BUILT, { recursive: true });
+}
+
+/** Packs each addon of `napi.targets` that has been built, and returns the packages with their versions. */
+async function packAddons() {
+  const folders = join(OUT, 'platforms');
+  node('node_modules/@napi-rs/cli/dist/cli.js', 'create-npm-dirs', '--npm-dir', folders);
+  const packages = {};
+  // A name that is never published would fail the installation with pnpm, or let a stranger supply the code.
+  for (const platform of readdirSync(folders).filter((name) => addons.includes(addonOf(name)))) {
+    cpSync(join(ADDONS, addonOf(platform)), join(folders, platform, addonOf(platform)));
+    writeFileSync(join(folders, platform, 'LICENSE'), licenses);
+    await pack(join(folders, platform));
+    packages[`${manifest.napi.packageName}-${platform}`] = manifest.version;
+  }
+  return packages;
 }
 
 const manifest = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
 const licenses = `${readFileSync(join(ROOT, 'LICENSE'))}\nThe addon contains these libraries:\n\n${notices(manifest.napi.targets)}`;
-const addonOf = (platform) => `holdfast.${platform}.node`;
+const addons = existsSync(ADDONS)
+  ? readdirSync(ADDONS).filter((name) => /^holdfast\..+\.node$/.test(name))
+  : [];
+if (addons.length === 0) throw new Error(`${ADDONS} contains no addon: npm run package builds one`);
 
-rmSync(OUT, { recursive: true, force: true });
-execFileSync(process.execPath, [
-  join(ROOT, 'tools', 'bundle.mjs'),
-  '--types',
-  '--package',
-  join(MAIN, 'dist'),
-]);
-for (const name of ['README.md', 'CHANGELOG.md', 'LICENSE', 'docs']) {
-  cpSync(join(ROOT, name), join(MAIN, name), { recursive: true });
-}
-for (const name of readdirSync(MAIN, { recursive: true })) {
-  if (name.endsWith('.md')) replaceDeadLinks(join(MAIN, name));
-}
+// `--out` can name any folder, so only what an earlier run has written is removed.
+mkdirSync(OUT, { recursive: true });
+for (const name of readdirSync(OUT).filter((entry) => /^(holdfast(-.*\.tgz)?|built|platforms)$/.test(entry)))
+  rmSync(join(OUT, name), { recursive: true });
 
-run('napi', ['create-npm-dirs', '--npm-dir', 'build/npm/platforms']);
-const built = readdirSync(join(OUT, 'platforms')).filter((platform) =>
-  existsSync(join(ROOT, 'build', addonOf(platform))),
-);
-if (built.length === 0) throw new Error('build/ contains no addon: npm run package builds one');
-if (process.argv.includes('--split')) {
-  // A name that is never published would fail the installation with pnpm, or let a stranger supply the code.
-  manifest.optionalDependencies = Object.fromEntries(
-    built.map((platform) => [packAddon(platform), manifest.version]),
-  );
+copyReachable();
+if (flags.split) {
+  manifest.optionalDependencies = await packAddons();
 } else {
-  for (const addon of built.map(addonOf)) cpSync(join(ROOT, 'build', addon), join(MAIN, 'build', addon));
+  // This includes the addon of a platform that is not among `napi.targets`, which a user has built from source.
+  for (const addon of addons) cpSync(join(ADDONS, addon), join(MAIN, 'build', addon));
   writeFileSync(join(MAIN, 'LICENSE'), licenses);
 }
 
@@ -103,4 +123,4 @@ for (const [name, entry] of Object.entries(manifest.exports)) {
     manifest.exports[name] = { require: required(entry), types: entry.types, default: entry.default };
 }
 writeFileSync(join(MAIN, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`);
-pack(MAIN);
+await pack(MAIN);

@@ -1,74 +1,152 @@
 /** The tarballs to publish. `libraries/installation.test.ts` installs the tarball that contains the addon. */
 import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { expect, test } from 'vitest';
+import { build } from 'esbuild';
+import { beforeAll, expect, test, vi } from 'vitest';
 import { HELP } from '../dist/console/cluster/problems.js';
 import { ROOT } from './support/markdown.js';
 
 const OUT = join(ROOT, 'build', 'npm');
+const MAIN = join(OUT, 'holdfast');
 const PAGE_BYTES_MAX = 65_000;
-const TARBALL_BYTES_MAX = 1_600_000;
+const TARBALL_BYTES_MAX = 1_000_000;
 
-test('the tarball contains the compiled code and the documentation only', { timeout: 600_000 }, () => {
-  const printed = execFileSync(process.execPath, ['release/package.mjs', '--split'], {
-    cwd: ROOT,
-    encoding: 'utf8',
-  });
-  const tarball = join(OUT, printed.split('\n').find((line) => /^holdfast-\d/.test(line)) ?? '');
+/** The modules that no `import` and no plain `require` leads to: those of threads and processes, and those for Jest. */
+const STARTED = [
+  'archive/worker.js',
+  'cli/demo/peer-main.js',
+  'cluster/worker/worker.js',
+  'log/disk-worker.js',
+  'rdb/worker.js',
+  'rdb-tools/worker.js',
+  'resp/server/worker.js',
+  'testing/ioredis-mock/client.js',
+  'testing/realm/index.js',
+  'testing/set-up/runners.js',
+].map((path) => `dist/${path}`);
+
+vi.setConfig({ testTimeout: 120_000 });
+
+const run = (program: string, ...args: string[]) =>
+  execFileSync(program, args, { cwd: ROOT, encoding: 'utf8' }).trim();
+const read = (path: string) => readFileSync(join(MAIN, path), 'utf8');
+const manifestOf = () => JSON.parse(read('package.json'));
+const leavesOf = (value: object | string): string[] =>
+  typeof value === 'string' ? [value] : Object.values(value).flatMap(leavesOf);
+
+let [tarball, addon] = ['', ''];
+/** The files in the tarball, and those among them that package.json names. */
+let [paths, entries]: [string[], string[]] = [[], []];
+
+beforeAll(() => {
+  const names = run(process.execPath, 'release/package.mjs', '--split').split('\n');
+  tarball = join(OUT, names.find((name) => /^holdfast-\d/.test(name)) ?? '');
+  addon = join(OUT, names.find((name) => name.startsWith('holdfast-native-')) ?? '');
+  paths = run('tar', 'tf', tarball)
+    .replace(/^package\//gm, '')
+    .split('\n')
+    .sort();
+  const { bin, exports, types, typesVersions } = manifestOf();
+  entries = [...new Set(leavesOf([bin, exports, types, typesVersions]).map((path) => join(path)))];
+}, 600_000);
+
+test('the tarball is small, and has only code, types, licenses and a few pages', () => {
   expect(statSync(tarball).size).toBeLessThan(TARBALL_BYTES_MAX);
-
-  const paths = execFileSync('tar', ['tf', tarball], { encoding: 'utf8' }).trim().split('\n');
-  const expected =
-    /^package\/(dist\/.*\.(c?js|d\.c?ts)|dist\/console\/page\/.*\.(html|css|svg)|docs\/.*\.(md|svg|png|yml|json)|(README|CHANGELOG)\.md|LICENSE|package\.json)$/;
-  expect(paths.filter((path) => !expected.test(path))).toEqual([]);
+  expect(paths.filter((path) => !/^dist\/.*\.(c?js|d\.c?ts)$/.test(path))).toEqual([
+    'LICENSE',
+    'README.md',
+    'dist/LICENSES.txt',
+    'dist/console/page/icon.svg',
+    'dist/console/page/index.html',
+    'dist/console/page/main.css',
+    'docs/guides/light-clients.md',
+    'docs/guides/spread-data.md',
+    'docs/operations/alerts.md',
+    'docs/operations/failures.md',
+    'docs/operations/recovery.md',
+    'docs/start/installation.md',
+    'package.json',
+  ]);
   // The console serves these sections of the documentation from the installed package.
-  for (const section of Object.values(HELP)) expect(paths).toContain(`package/${section.split('#')[0]}`);
+  for (const section of Object.values(HELP)) expect(paths).toContain(section.split('#')[0]);
+});
 
-  const page = readdirSync(join(OUT, 'holdfast', 'dist/console/page')).map((name) =>
-    execFileSync('tar', ['xOf', tarball, `package/dist/console/page/${name}`]),
-  );
-  expect(page).toHaveLength(4);
-  expect(gzipSync(Buffer.concat(page)).length).toBeLessThan(PAGE_BYTES_MAX);
-  for (const holder of ['Jason Miller', 'Leon Sorokin']) expect(page.join()).toContain(holder);
+test('the JavaScript files are those that a bundler reaches from the entry points', async () => {
+  const { metafile } = await build({
+    absWorkingDir: MAIN,
+    entryPoints: [...entries.filter((path) => path.endsWith('js')), ...STARTED].map((path) => `./${path}`),
+    bundle: true,
+    splitting: true,
+    format: 'esm',
+    platform: 'node',
+    packages: 'external',
+    metafile: true,
+    write: false,
+    outdir: 'unused',
+    outExtension: { '.js': '.out' },
+    entryNames: '[dir]/[name]-[hash]',
+    logLevel: 'error',
+  });
+  const reached = [...Object.keys(metafile.inputs), 'dist/console/page/main.js'];
+  expect(paths.filter((path) => path.endsWith('js'))).toEqual(reached.sort());
+});
 
-  const addon = join(OUT, printed.split('\n').find((line) => line.startsWith('holdfast-native-')) ?? '');
-  const licenses = execFileSync('tar', ['xOf', addon, 'package/LICENSE'], { encoding: 'utf8' });
-  for (const holder of ['Lua.org, PUC-Rio', 'Microsoft Corporation']) expect(licenses).toContain(holder);
+test('the type files are those that the compiler reaches, and need no package that a user lacks', () => {
+  const flags = ['--ignoreConfig', '--noEmit', '--listFiles', '--module', 'nodenext', '--types', 'node'];
+  const roots = entries.filter((path) => path.endsWith('ts')).map((path) => join(MAIN, path));
+  const listed = run(process.execPath, 'node_modules/typescript/bin/tsc', ...flags, ...roots).split('\n');
+  const reached = listed.map((path) => relative(MAIN, path)).filter((path) => path.startsWith('dist/'));
+  const types = paths.filter((path) => path.endsWith('ts'));
+  expect(types).toEqual(reached.sort());
 
-  const manifest = JSON.parse(readFileSync(join(OUT, 'holdfast', 'package.json'), 'utf8'));
-  expect(Object.keys(manifest)).not.toEqual(
-    expect.arrayContaining([expect.stringMatching(/^(private|scripts|devDependencies)$/)]),
-  );
-  const entries = [
-    manifest.bin.holdfast,
-    manifest.exports['.'].default,
-    manifest.exports['.'].require.default,
-    manifest.exports['./testing/jest'],
-    manifest.exports['./rdb'].require.types,
-    manifest.exports['./node-redis'].default,
-    manifest.exports['./ioredis'].default,
-    manifest.exports['./ioredis'].require.types,
-    manifest.typesVersions['*'].testing[0],
-  ];
-  const mockTypes = join(OUT, 'holdfast', manifest.exports['./testing/ioredis-mock'].require.types);
-  expect(readFileSync(mockTypes, 'utf8')).toContain('export { default }');
-  expect(entries.filter((path) => !existsSync(join(OUT, 'holdfast', path)))).toEqual([]);
-  const built = readdirSync(join(ROOT, 'build')).flatMap(
-    (name) => /^holdfast\.(.+)\.node$/.exec(name)?.[1] ?? [],
+  const imports = types.flatMap((path) => [...read(path).matchAll(/^\w.* from '(?!\.|node:)(.*)'/gm)]);
+  expect(new Set(imports.map(([, name]) => name))).toEqual(new Set(['ioredis']));
+  expect(read(manifestOf().exports['./testing/ioredis-mock'].require.types)).toContain('export { default }');
+});
+
+test('the package depends only on piscina and on its addons', () => {
+  const manifest = manifestOf();
+  for (const field of ['private', 'scripts', 'devDependencies']) expect(manifest).not.toHaveProperty(field);
+  expect(Object.keys(manifest.dependencies)).toEqual(['piscina']);
+  const built = readdirSync(join(OUT, 'platforms')).filter((platform) =>
+    existsSync(join(ROOT, 'build', `holdfast.${platform}.node`)),
   );
   expect(manifest.optionalDependencies).toEqual(
     Object.fromEntries(built.map((platform) => [`@holdfast/native-${platform}`, manifest.version])),
   );
+});
 
+test('each bundled library comes with its license', () => {
+  // The bundler begins the code of each module with a comment that has its path.
+  const code = paths.filter((path) => path.endsWith('.js')).map(read);
+  const sources = code.flatMap((text) => [...text.matchAll(/^\/\/ \S*node_modules\/((?:@.+?\/)?.+?)\//gm)]);
+  const bundled = new Set(sources.map(([, name]) => name));
+  expect([...bundled]).toEqual(expect.arrayContaining(['cli-table3', 'commander', 'log-update']));
+  const notices = read('dist/LICENSES.txt');
+  for (const name of bundled) expect(notices).toMatch(new RegExp(`^${name} \\d`, 'm'));
+  expect(notices).toContain('TJ Holowaychuk');
+
+  for (const holder of ['Jason Miller', 'Leon Sorokin'])
+    expect(read('dist/console/page/main.js')).toContain(holder);
+  const licenses = run('tar', 'xOf', addon, 'package/LICENSE');
+  for (const holder of ['Lua.org, PUC-Rio', 'Microsoft Corporation']) expect(licenses).toContain(holder);
+});
+
+test('the page of the console is small', () => {
+  const page = paths.filter((path) => path.startsWith('dist/console/page/')).map(read);
+  expect(page).toHaveLength(4);
+  expect(gzipSync(page.join('')).length).toBeLessThan(PAGE_BYTES_MAX);
+});
+
+test('no link of a page leads to a file that the package lacks', () => {
   const links = paths
     .filter((path) => path.endsWith('.md'))
     .flatMap((path) => {
-      const page = join(OUT, path.replace('package', 'holdfast'));
-      const targets = readFileSync(page, 'utf8').matchAll(/\]\((?!\w+:)([^)#\s]+)/g);
-      return [...targets].map(([, target = '']) => join(dirname(page), target));
+      const targets = read(path).matchAll(/\]\((?!\w+:)([^)#\s]+)/g);
+      return [...targets].map(([, target = '']) => join(dirname(path), target));
     });
-  expect(links.length).toBeGreaterThan(100);
-  expect(links.filter((path) => !existsSync(path))).toEqual([]);
+  expect(links.length).toBeGreaterThan(10);
+  expect(links.filter((path) => !paths.includes(path))).toEqual([]);
 });

@@ -13,6 +13,7 @@ import { basename, dirname, join, posix, relative, resolve, sep } from 'node:pat
 import { parseArgs } from 'node:util';
 import { build } from 'rolldown';
 import { bundlePage, PAGE } from './bundle-page.mjs';
+import { licensesOf } from './licenses.mjs';
 import { mirror } from './mirror.mjs';
 
 const ROOT = resolve(import.meta.dirname, '..');
@@ -115,11 +116,12 @@ process.on('SIGINT', () => process.exit(130));
 const files = readdirSync(SRC, { recursive: true }).map(withSlashes);
 const sources = files.filter((path) => /(?<!\.d)\.ts$/.test(path) && !path.startsWith(`${PAGE}/`));
 
-await build({
+const { output } = await build({
   cwd: ROOT,
   input: Object.fromEntries(sources.map((path) => [withoutExtension(path), join(SRC, path)])),
   platform: 'node',
-  // Only what an installation provides. The helpers of rolldown, such as that for `using`, must become part of dist/.
+  // Only what an installation provides. The packages of the command line become part of dist/, so that an
+  // application does not install them, and so do the helpers of rolldown, such as that for `using`.
   external: [/^node:/, ...Object.keys({ ...dependencies, ...peerDependencies })],
   plugins: [ownUrls],
   transform: { target: 'node20.19' },
@@ -142,6 +144,8 @@ await build({
   },
 });
 
+const licenses = licensesOf(output.flatMap(({ moduleIds }) => moduleIds ?? []));
+writeFileSync(join(dir, 'LICENSES.txt'), `The command line contains these libraries:\n\n${licenses}`);
 await bundlePage(dir);
 
 for (const entry of Object.values(manifest.exports)) if (entry.require !== undefined) writeCommonJs(entry);

@@ -521,8 +521,18 @@ export interface Native
   rdbTypeName(rdbType: number): string | null;
 }
 
-const INSTALLATION =
-  'docs/start/installation.md in the package lists the platforms and explains how to build from source';
+const HOW_TO_BUILD =
+  'To build an addon, run "npm ci --ignore-scripts" and "npm run package" in a checkout of holdfast on this platform, and ' +
+  'install the tarball from build/npm. That needs Rust and a C compiler: see docs/start/installation.md in the package';
+
+/**
+ * The endings of the names of addons, on systems that have several C libraries or compilers. npm installs only the
+ * package for the C library of the system. Other package managers may install both, but the wrong one does not load.
+ */
+const VARIANTS: Partial<Record<NodeJS.Platform, readonly string[]>> = {
+  linux: ['-gnu', '-musl'],
+  win32: ['-msvc', '-gnu'],
+};
 
 /** Loads the addon from `build/`, or from the package of this platform. */
 function loadAddon(): Native {
@@ -530,10 +540,8 @@ function loadAddon(): Native {
   const require = createRequire(import.meta.url);
   const { platform, arch } = process;
   const system = `${platform}-${arch}`;
-  // npm installs only the package for the C library of the system. Others may install both: the wrong one does not load.
-  const names = platform === 'linux' ? [`${system}-gnu`, `${system}-musl`] : [system];
   let failure: unknown;
-  for (const name of names) {
+  for (const name of (VARIANTS[platform] ?? ['']).map((variant) => system + variant)) {
     for (const path of [`../../build/holdfast.${name}.node`, `@holdfast/native-${name}`]) {
       try {
         return require(path) as Native;
@@ -544,12 +552,12 @@ function loadAddon(): Native {
   }
   if (failure !== undefined) {
     const { message } = failure as Error;
-    throw new Error(`the addon of holdfast does not load: ${message}; ${INSTALLATION}`, { cause: failure });
+    throw new Error(`the addon of holdfast does not load: ${message}. ${HOW_TO_BUILD}`, { cause: failure });
   }
   const library = platform === 'linux' ? ` (${isGlibc() ? 'glibc' : 'musl'})` : '';
   throw new Error(
     `holdfast has no prebuilt addon for ${system}${library}, or it was not installed: install without --omit=optional, and keep ` +
-      `holdfast out of bundles; ${INSTALLATION}`,
+      `holdfast out of bundles. ${HOW_TO_BUILD}`,
   );
 }
 

@@ -49,14 +49,14 @@ test('the built package imports only Node.js and its declared dependencies', () 
     .filter((name) => name.endsWith('.js'))
     .flatMap((name) => [...readFileSync(join(folder, 'dist', name), 'utf8').matchAll(PACKAGE_IMPORT)])
     .map(([, name = '']) => name);
-  expect(imported).toContain('commander');
+  expect(imported).toContain('ioredis');
   expect(imported.filter((name) => !(name in dependencies || name in peerDependencies))).toEqual([]);
 });
 
-test('an error names the platform without an addon', () => {
-  expect(run("import './dist/index.js';")).toContain(
-    `Error: holdfast has no prebuilt addon for ${platform}-${arch}`,
-  );
+test('an error names the platform without an addon, and says how to build one', () => {
+  const printed = run("import './dist/index.js';");
+  expect(printed).toContain(`Error: holdfast has no prebuilt addon for ${platform}-${arch}`);
+  expect(printed).toContain('"npm run package" in a checkout');
 });
 
 test.runIf(platform === 'linux')('an error contains the reason why the addon does not load', () => {

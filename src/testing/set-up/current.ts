@@ -45,10 +45,10 @@ function checkUrl(url: string): void {
   }
 }
 
-/** The states of the stores with an address. */
+/** @internal The states of the stores with an address. */
 export type States = ReadonlyMap<StoreRoute, StoreState>;
 
-/** Returns the present states, for {@link beginTestFile}. */
+/** @internal Returns the present states, for {@link beginTestFile}. */
 export function presentStates(): States {
   const routes = storeRoutes().filter((route) => route.patterns().length > 0);
   return new Map(routes.map((route) => [route, route.redis.state()]));
@@ -60,6 +60,8 @@ export function presentStates(): States {
  * If each file has its own global object, the stores of the previous file are closed. Otherwise the files also share
  * their modules, and so the client that an application creates when it is loaded. The stores are then reset, because
  * that client has to stay connected. A store in `states` returns to that state instead of its first one.
+ *
+ * @internal
  */
 export function beginTestFile(states?: States): void {
   const global = testGlobal();

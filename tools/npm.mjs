@@ -1,0 +1,13 @@
+// Runs npm on each platform.
+import { exec, execFile } from 'node:child_process';
+import { promisify } from 'node:util';
+
+/** Runs npm with `args` in the folder `cwd`, and resolves with its output. A failure rejects with its messages. */
+export async function npm(args, cwd) {
+  // On Windows, npm is a batch file, which only a shell can start.
+  const running =
+    process.platform === 'win32'
+      ? promisify(exec)(['npm', ...args.map((arg) => `"${arg}"`)].join(' '), { cwd })
+      : promisify(execFile)('npm', args, { cwd });
+  return (await running).stdout.trim();
+}
