@@ -206,8 +206,11 @@ export interface BackupReport {
   readonly timeline: number | undefined;
   /** Why it waits for the archive, if that makes progress. The others then keep waiting, too. */
   readonly progress: string | undefined;
-  /** Set when it closes. With `uploaded`, the archive has all that it has acknowledged. */
-  readonly closing: 'begun' | 'uploaded' | undefined;
+  /**
+   * Set when it closes. With `begun`, it still needs leaders for its calls and its departure. With `uploaded`, the archive has
+   * all that it has acknowledged.
+   */
+  readonly closing: 'begun' | 'uploading' | 'uploaded' | undefined;
   /** Set when it gives its cluster up, because the archive has more (rule B6). */
   readonly outdated: (Failure & { readonly clusterId: string }) | undefined;
 }

@@ -104,6 +104,38 @@ describe('an archive that is away', () => {
   });
 });
 
+describe('a cluster that closes', () => {
+  test.each([
+    { voters: 'its only voter', names: ['a'], absent: [] },
+    { voters: 'all voters', names: ['a', 'b', 'c'], absent: [] },
+    { voters: 'the voters that know the option', names: ['a', 'b', 'c'], absent: ['c'] },
+  ])('archives each write that a replica has got a reply to, with $voters', async ({ names, absent }) => {
+    using archive = new TestArchive();
+    const options = archive.options({ intervalMs: 60_000 });
+    await using cluster = await TestCluster.open({ names, durable: true, ...options });
+    await archived(await cluster.leader());
+    // A voter that closes without the option reports nothing, just like one that crashes.
+    for (const name of absent) {
+      await cluster.stop(name);
+      await cluster.start(name, { backup: undefined });
+      await cluster.stop(name);
+    }
+    await using replica = await open({ peers: cluster.options('a').peers, role: 'replica' });
+    let acknowledged = 0;
+    const write = async () => {
+      for (;;) acknowledged = await replica.incr('counter');
+    };
+    const writing = write().catch(() => {});
+    await expect.poll(() => acknowledged, PATIENT).toBeGreaterThan(0);
+    await Promise.all(cluster.stores.map((store) => store.close()));
+    await replica.close();
+    await writing;
+    await using restored = await archive.open({}, { readOnly: true });
+    expect(Number(await restored.get('counter'))).toBeGreaterThanOrEqual(acknowledged);
+    expect(archive.events.unsafeClose).toEqual([]);
+  });
+});
+
 test('the retention deletes old objects, also of earlier timelines, but never the newest state', async () => {
   using archive = new TestArchive();
   const retention = { retentionMs: 1_000 };

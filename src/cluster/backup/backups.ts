@@ -25,7 +25,7 @@ import { FoundingCheck } from './founding-check.js';
 import { Ownership } from './ownership.js';
 import { BackupPeers } from './peers.js';
 import { Restore } from './restore.js';
-import type { UploadedShard } from './uploader.js';
+import type { Continues, UploadedShard } from './uploader.js';
 import { Uploads } from './uploads.js';
 
 /** The longest time between two looks at the logs. */
@@ -221,15 +221,18 @@ export class Backups {
     const deadlineMs = this.#deps.clock.now() + timeoutMs;
     const peers = this.#peers;
     if (this.#ownership === undefined) return undefined;
-    if (!(await this.#flushUntil(deadlineMs, () => peers.areAllClosing))) {
+    this.#closing = 'uploading';
+    this.#tick();
+    if (!(await this.#uploadAll(deadlineMs, (id) => !peers.isClosing(id)))) {
       const failure = this.#uploads?.status().problem ?? this.#ownership.failure;
       return failure?.message ?? `the upload has not ended within ${timeoutMs} ms`;
     }
     this.#closing = 'uploaded';
     this.#tick();
     // A successor starts as soon as it reads the last status, so that must not come before the last upload of another peer.
-    await this.#until(deadlineMs, () => !peers.areAllClosing || !peers.isAnyUploading);
-    if (!peers.areAllClosing || peers.isAnyUploading) return undefined;
+    const isAnyUploading = () => peers.isAnyAt('begun', 'uploading');
+    await this.#until(deadlineMs, () => !peers.areAllClosing || !isAnyUploading());
+    if (!peers.areAllClosing || isAnyUploading()) return undefined;
     let isStored = this.#uploads === undefined;
     void this.#uploads?.putLastStatus().then(() => {
       isStored = true;
@@ -238,15 +241,30 @@ export class Backups {
     return undefined;
   }
 
-  /** Resolves to whether the archive has all that this process has to give it. */
-  #flushUntil(deadlineMs: Milliseconds, isLast: () => boolean): Promise<boolean> {
+  /**
+   * Resolves to whether the archive has all that this process has to give it.
+   *
+   * A replica can keep writing while this process uploads. So the shards stop acknowledging writes, and a second upload takes
+   * the rest. They stop only after the first one has succeeded, because an archive that is away must not hold up any write.
+   * If all voters close, the slower ones first get half of the time to complete their own calls.
+   */
+  async #uploadAll(deadlineMs: Milliseconds, continues: Continues): Promise<boolean> {
+    const { clock, guard } = this.#deps;
+    const peers = this.#peers;
+    if (!(await this.#flushUntil(deadlineMs, continues))) return false;
+    await this.#until((clock.now() + deadlineMs) / 2, () => !peers.areAllClosing || !peers.isAnyAt('begun'));
+    if (!this.#ending.signal.aborted) guard(() => this.#uploads?.seal());
+    return this.#flushUntil(deadlineMs, continues);
+  }
+
+  #flushUntil(deadlineMs: Milliseconds, continues: Continues): Promise<boolean> {
     const [uploads, ownership] = [this.#uploads, this.#ownership];
     return this.#until(deadlineMs, () => {
       if (ownership === undefined || !uploads?.haveBeenLed) return true;
       ownership.tick();
       // A cluster that does not own its archive has been reporting that all the time.
       return (
-        uploads.flush(isLast()) || (ownership.target === undefined && ownership.problem?.code === 'ARCHIVE')
+        uploads.flush(continues) || (ownership.target === undefined && ownership.problem?.code === 'ARCHIVE')
       );
     });
   }
@@ -285,7 +303,7 @@ export class Backups {
     this.#outdated = { code, message, clusterId: network.founding?.clusterId ?? '' };
     this.#tick();
     await this.#until(clock.now() + GIVE_UP_MS.min, () => false);
-    await this.#flushUntil(clock.now() + GIVE_UP_MS.max, () => true);
+    await this.#uploadAll(clock.now() + GIVE_UP_MS.max, () => false);
     if (this.#ending.signal.aborted) return;
     emit({ event: 'outdated' });
     fault({ code, message });

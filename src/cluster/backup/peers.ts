@@ -32,14 +32,18 @@ export class BackupPeers {
 
   /** Whether no voter continues after this process. */
   get areAllClosing(): boolean {
-    return this.otherVoters?.every((id) => this.#reports.get(id)?.closing) ?? false;
+    return this.otherVoters?.every((id) => this.isClosing(id)) ?? false;
   }
 
-  /** Whether another voter still completes its calls or its uploads. */
-  get isAnyUploading(): boolean {
-    const isUploading = (id: MemberId) =>
-      this.#network.connected.has(id) && this.#reports.get(id)?.closing === 'begun';
-    return this.otherVoters?.some(isUploading) ?? false;
+  isClosing(id: MemberId): boolean {
+    return this.#reports.get(id)?.closing !== undefined;
+  }
+
+  /** Whether another voter is connected and in one of these steps of its `close()`. */
+  isAnyAt(...steps: BackupReport['closing'][]): boolean {
+    const isAt = (id: MemberId) =>
+      this.#network.connected.has(id) && steps.includes(this.#reports.get(id)?.closing);
+    return this.otherVoters?.some(isAt) ?? false;
   }
 
   /** Returns the report of a connected process that passes `test`, with its name. */

@@ -4,7 +4,7 @@ import type { ArchiveCalls, Chain, Target } from '../../archive/archive.js';
 import { compareMarks, NO_ENTRY, names, OBJECT_BYTES, type SnapshotFacts } from '../../archive/layout.js';
 import type { CheckedBackupOptions } from '../../archive/options.js';
 import { generationOf } from '../../raft/generation.js';
-import type { LogIndex, Milliseconds, SnapshotMark, Term } from '../../raft/types.js';
+import type { LogIndex, MemberId, Milliseconds, SnapshotMark, Term } from '../../raft/types.js';
 import type { Failure, ShardBackup, ShardReport } from '../protocol.js';
 import type { ReplicatedLog } from '../shard/replicated-log.js';
 import type { ShardHost } from '../shard/shard-host.js';
@@ -33,6 +33,9 @@ export interface UploadedShard extends SnapshotsDeps {
 
 /** The uploads that need much memory or time, so that a process runs only a few of them at once. */
 export type Heavy = 'snapshot' | 'largeLog';
+
+/** Returns whether another process keeps running after this one has ended. */
+export type Continues = (id: MemberId) => boolean;
 
 /** What all shards of a process share. */
 export interface UploaderDeps {
@@ -88,6 +91,7 @@ export class Uploader {
   readonly #openedAfter: LogIndex;
   /** While this process closes: the entry up to which it uploads. */
   #flushed: SnapshotMark | undefined;
+  #isSealed = false;
 
   constructor(shard: UploadedShard, deps: UploaderDeps) {
     this.#shard = shard;
@@ -167,16 +171,35 @@ export class Uploader {
    * B8: this process closes, so it uploads what it has applied without waiting for the interval. Returns whether that is done,
    * or is left to a leader that continues.
    */
-  flush(isLast: boolean): boolean {
-    const { host } = this.#shard;
-    if (!this.#mayUpload || (!isLast && !host.leads && host.raft.leader !== 0)) return true;
-    this.#flushed ??= this.#applied;
+  flush(continues: Continues): boolean {
+    if (!this.#mayUpload || this.#isLeftToLeader(continues)) return true;
+    if (this.#flushed === undefined || this.#isSealed) this.#flushed = this.#applied;
+    if (this.#isSealed && this.#shard.host.applying) return false;
     const { tip, isRestorable } = this.#chain?.state ?? {};
     return (
       tip !== undefined &&
       compareMarks(tip, this.#flushed) >= 0 &&
       (isRestorable || this.#flushed.index === 0)
     );
+  }
+
+  /**
+   * B8: applies no further entry, so that {@link flush} reaches an end. A leader announces only what it has applied (rule R6).
+   * So from now on no other process gets a reply to a write from this one, even if it is elected once more before it ends.
+   */
+  seal(): void {
+    if (!this.#isSealed) void this.#shard.host.holdApply();
+    this.#isSealed = true;
+  }
+
+  /**
+   * Whether another process leads that will upload all acknowledged writes. A new leader has applied those of its predecessor
+   * only when it has announced a commit of its own term. It may never get that far if this process takes the majority with it.
+   */
+  #isLeftToLeader(continues: Continues): boolean {
+    const { raft } = this.#shard.host;
+    if (raft.leads || raft.leader === 0 || !continues(raft.leader)) return false;
+    return raft.termAt(raft.status().commit) === raft.term;
   }
 
   /** Makes the next step. `target` is the timeline that the cluster owns. */

@@ -8,7 +8,7 @@ import type { Clock } from '../clock.js';
 import type { ShardBackup } from '../protocol.js';
 import type { Ownership } from './ownership.js';
 import { Task } from './task.js';
-import { type Heavy, type UploadedShard, Uploader } from './uploader.js';
+import { type Continues, type Heavy, type UploadedShard, Uploader } from './uploader.js';
 
 /** The most that the logs of all shards keep for the archive. After a longer outage, the next upload is a snapshot. */
 const KEPT_BYTES_MAX = 256 * 1024 * 1024;
@@ -119,16 +119,17 @@ export class Uploads {
     });
   }
 
-  /**
-   * B8: makes the next step of a process that ends. Returns whether the archive has all that only this process can give it.
-   *
-   * @param isLast - Whether no voter continues.
-   */
-  flush(isLast: boolean): boolean {
+  /** B8: makes the next step of a process that ends. Returns whether the archive has all that only this process can give it. */
+  flush(continues: Continues): boolean {
     this.#isClosing = true;
-    const areFlushed = this.#uploaders.map((uploader) => uploader.flush(isLast)).every(Boolean);
+    const areFlushed = this.#uploaders.map((uploader) => uploader.flush(continues)).every(Boolean);
     this.tick();
     return areFlushed && !this.#status.isRunning;
+  }
+
+  /** B8: lets no shard of this process acknowledge a further write. */
+  seal(): void {
+    for (const uploader of this.#uploaders) uploader.seal();
   }
 
   /** Stores the status that tells a successor that it need not wait. Without it, a successor only starts later. Never rejects. */
