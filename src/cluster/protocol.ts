@@ -380,7 +380,9 @@ export type FromWorker =
   | { readonly type: 'tookOver'; readonly id: number; readonly failure: Failure | undefined }
   /** The reply to `flush`, with the reason if uploads are missing. */
   | { readonly type: 'flushed'; readonly id: number; readonly reason: string | undefined }
-  | { readonly type: 'drained' };
+  | { readonly type: 'drained' }
+  /** The reply to `stop`. The worker no longer uses the directory or the keys, and is about to end. */
+  | { readonly type: 'stopped' };
 
 /**
  * Sends a message of a shard to the threads of its callers. `decoded` accompanies the type `outcomes`, so that the

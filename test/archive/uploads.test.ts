@@ -1,5 +1,16 @@
 /** What a running cluster sends to its archive, and what it does when the archive or its peers fail. */
-import { cpSync, existsSync, renameSync, rmSync, symlinkSync, unlinkSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import {
+  closeSync,
+  constants,
+  cpSync,
+  existsSync,
+  openSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  unlinkSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { type OpenOptions, open, type Store, type StoreStatus } from 'holdfast';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
@@ -101,6 +112,24 @@ describe('an archive that is away', () => {
     away[Symbol.dispose]();
     await archived(again);
     expect(await restoredDigest(archive)).toBe(await again.digest());
+  });
+
+  test('lets close() end and release the directory while a system call hangs in it', async () => {
+    using archive = new TestArchive();
+    using dir = temporaryDirectory();
+    const store = await archive.open({ dir: dir.path, closeTimeoutMs: 300 });
+    await archived(store);
+    // Like a file on a hanging mount, a FIFO blocks its reader. A writer can open it only when there is such a reader.
+    const [fifo, id] = [join(archive.path, '.fifo'), join(archive.path, 'archive-id')];
+    execFileSync('mkfifo', [fifo]);
+    renameSync(fifo, id);
+    const writer = await vi.waitFor(() => openSync(id, constants.O_WRONLY | constants.O_NONBLOCK), PATIENT);
+    onTestFinished(() => closeSync(writer));
+    rmSync(id);
+    await store.set('k', 'v');
+    await store.close();
+    await using again = await open({ dir: dir.path });
+    expect(await again.get('k')).toBe('v');
   });
 });
 

@@ -43,7 +43,7 @@ import type { ShardClient } from './client.js';
 import { deferred } from './deferred.js';
 import { hasSuccessor, joined, type LifeCycleDeps, leave } from './life-cycle.js';
 import { Mailbox } from './mailbox.js';
-import { Queries, STOP_MS, unlessHung } from './queries.js';
+import { Queries, stopWorker, unlessHung } from './queries.js';
 import { nameAmong } from './store-status.js';
 
 /** The options of the store, and what a {@link Peer} needs beyond them. */
@@ -323,7 +323,7 @@ export class Peer {
   #stopThreads(): Promise<void> {
     this.#stopping ??= (async () => {
       this.#disk?.stopWaiting();
-      if (this.#worker !== undefined) await this.#stopWorker(this.#worker);
+      if (this.#worker !== undefined) await stopWorker(this.#worker);
       await this.#disk?.close();
       this.#directory?.release();
     })();
@@ -539,21 +539,6 @@ export class Peer {
       this.#queries.ask((id) => this.#post({ type: 'flush', id, timeoutMs })),
       timeoutMs,
     );
-  }
-
-  #stopWorker(worker: Worker): Promise<void> {
-    return new Promise((resolve) => {
-      const timer = setTimeout(() => void worker.terminate(), STOP_MS);
-      worker.once('exit', () => {
-        clearTimeout(timer);
-        resolve();
-      });
-      worker.postMessage({ type: 'stop' } satisfies ToWorker);
-      if (worker.threadId === -1) {
-        clearTimeout(timer);
-        resolve();
-      }
-    });
   }
 }
 

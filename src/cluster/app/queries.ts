@@ -1,10 +1,12 @@
 /** The questions of the application's thread to the shard worker that have no reply yet. */
+import type { Worker } from 'node:worker_threads';
 import { copyError, type HoldfastError } from '../../errors.js';
 import { limits } from '../../limits.js';
 import { clearTimeout, setTimeout } from '../../timers.js';
+import type { FromWorker, ToWorker } from '../protocol.js';
 
 /** How long the worker may take to stop, or to reply after the time limit of a step. */
-export const STOP_MS = 5_000;
+const STOP_MS = 5_000;
 
 /** Matches replies to their queries by an id. */
 export class Queries {
@@ -54,4 +56,25 @@ export function unlessHung(
   });
   // A faulted store has closed its connections, and has reported the fault. For the others it has crashed.
   return Promise.race([step.catch(() => undefined), hung]).finally(() => clearTimeout(timer));
+}
+
+/**
+ * Stops the shard worker. Resolves when it no longer uses the directory or the keys, which is normally when it has ended.
+ *
+ * A thread cannot end before its own threads, and that of the archive not before its system calls. On a hanging mount, those
+ * return only with the mount, and even `terminate` waits for them. So after {@link STOP_MS}, the reply `stopped` is sufficient.
+ */
+export async function stopWorker(worker: Worker): Promise<void> {
+  if (worker.threadId === -1) return;
+  let timer: NodeJS.Timeout | undefined;
+  const exited = new Promise((resolve) => worker.once('exit', resolve));
+  const stopped = new Promise<void>((resolve) => {
+    worker.on('message', ({ type }: FromWorker) => type === 'stopped' && resolve());
+  });
+  const overdue = new Promise<void>((resolve) => {
+    timer = setTimeout(resolve, STOP_MS);
+  }).then(() => void worker.terminate());
+  worker.postMessage({ type: 'stop' } satisfies ToWorker);
+  await Promise.race([exited, Promise.all([stopped, overdue])]);
+  clearTimeout(timer);
 }

@@ -188,6 +188,7 @@ async function stop(): Promise<void> {
   identity?.close(isClean);
   closePorts(setup);
   setup.respPort?.close();
+  post({ type: 'stopped' });
   port?.close();
   stopListening();
 }
