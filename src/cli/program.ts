@@ -215,7 +215,7 @@ function recover(finish: Finish): Command {
     )
     .option(
       '--ignore-archive',
-      'continue although the archive has newer writes than the survivor, and give them up',
+      'continue although the archive cannot be read, or has newer writes than the survivor, and give them up',
     )
     .option(
       '--list <n>',

@@ -78,7 +78,10 @@ export interface RecoverOptions {
    * discarded. Default: none, so such a shard makes the call reject.
    */
   emptyShards?: readonly number[] | undefined;
-  /** With `backup`: gives up the writes that the archive has and the survivor lacks. Default: false, so they make the call reject. */
+  /**
+   * With `backup`: gives up the writes that the archive has and the survivor lacks. Default: false, so they make the call reject,
+   * as does an archive that this process cannot read.
+   */
   ignoreArchive?: boolean | undefined;
 }
 
@@ -241,7 +244,7 @@ export class Members {
    *
    * @throws TypeError at once, for an unknown or invalid option.
    * @throws HoldfastError `ERR` if a majority is connected, for a replica without `copies`, and with the shards that have no copy left;
-   * `ARCHIVE` if the archive of the option `backup` has newer writes.
+   * `ARCHIVE` if the archive of the option `backup` has newer writes, or cannot be read.
    * @example
    * const { stalenessMs } = await store.members.recover();
    * console.log(`writes of the last ${stalenessMs} ms may be lost`);

@@ -16,6 +16,7 @@ import { type OpenOptions, open, type Store, type StoreStatus } from 'holdfast';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { freePeers, TestCluster, temporaryDirectory } from '../support/cluster.js';
 import { PeerProcess, ProcessCluster } from '../support/processes.js';
+import { openGuest, openSpread } from '../support/spread.js';
 import { archived, PATIENT, TestArchive } from './support.js';
 
 vi.setConfig({ testTimeout: 90_000 });
@@ -135,20 +136,13 @@ describe('an archive that is away', () => {
 
 describe('a cluster that closes', () => {
   test.each([
-    { voters: 'its only voter', names: ['a'], absent: [] },
-    { voters: 'all voters', names: ['a', 'b', 'c'], absent: [] },
-    { voters: 'the voters that know the option', names: ['a', 'b', 'c'], absent: ['c'] },
-  ])('archives each write that a replica has got a reply to, with $voters', async ({ names, absent }) => {
+    { voters: 'its only voter', names: ['a'] },
+    { voters: 'all voters', names: ['a', 'b', 'c'] },
+  ])('archives each write that a replica has got a reply to, with $voters', async ({ names }) => {
     using archive = new TestArchive();
     const options = archive.options({ intervalMs: 60_000 });
     await using cluster = await TestCluster.open({ names, durable: true, ...options });
     await archived(await cluster.leader());
-    // A voter that closes without the option reports nothing, just like one that crashes.
-    for (const name of absent) {
-      await cluster.stop(name);
-      await cluster.start(name, { backup: undefined });
-      await cluster.stop(name);
-    }
     await using replica = await open({ peers: cluster.options('a').peers, role: 'replica' });
     let acknowledged = 0;
     const write = async () => {
@@ -359,6 +353,36 @@ describe('after the loss of the majority', () => {
     await expect.poll(refusal, PATIENT).toBe('ARCHIVE');
     await survivor.ask('changeMembers', 'recover', { ignoreArchive: true });
     expect(await survivor.ask('call', 'GET', 'k')).toBeNull();
+  });
+
+  test('recover() says that it cannot read the archive, on a member and on a replica with or without the option', async () => {
+    using archive = new TestArchive();
+    const names = ['a', 'b'];
+    await using cluster = await openSpread({
+      names,
+      shards: 2,
+      copies: 2,
+      closeTimeoutMs: 300,
+      ...archive.options(),
+    });
+    const survivor = cluster.store('a');
+    await using replica = await openGuest(cluster);
+    await using lacking = await open({
+      peers: cluster.options('a').peers,
+      role: 'replica',
+      shards: 2,
+      copies: 2,
+    });
+    await archived(survivor);
+    await cluster.stop('b');
+    using _ = takeAway(archive);
+    const refusal = (store: Store) =>
+      store.members.recover().catch(({ code, message }) => `${code} ${message}`);
+    const isAway = /^ARCHIVE .*the directory does not exist.*--ignore-archive/;
+    for (const store of [replica, survivor]) await expect.poll(() => refusal(store), PATIENT).toMatch(isAway);
+    await expect.poll(() => refusal(lacking), PATIENT).toMatch(/^ARCHIVE .*lacks the option backup/);
+    await survivor.members.recover({ ignoreArchive: true });
+    expect(await survivor.incr('counter')).toBe(1);
   });
 
   test('a roll call does not continue with a survivor that is older than the archive', async () => {

@@ -59,6 +59,7 @@ export class Backups {
   readonly #archive: OpenArchive | undefined;
   /** Undefined for a replica. It has no say in a founding, and uploads nothing. */
   readonly #ownership: Ownership | undefined;
+  /** A replica uses it only for recoveries. */
   readonly #check: FoundingCheck | undefined;
   /** Undefined with `backup.readOnly`. */
   readonly #uploads: Uploads | undefined;
@@ -93,10 +94,8 @@ export class Backups {
       isRestored: () => this.#uploads?.haveBeenLed ?? false,
       onEmpty: () => this.#warnOfEmpty('the cluster begins a new archive there. If it has had one'),
     });
-    if (role === 'member') {
-      this.#ownership = ownership;
-      this.#check = new FoundingCheck({ ...shared, ownership, fail: (...args) => this.#fail(...args) });
-    }
+    if (role === 'member') this.#ownership = ownership;
+    this.#check = new FoundingCheck({ ...shared, ownership, fail: (...args) => this.#fail(...args) });
     const onFork = (message: string) => emit({ event: 'backupFailed', code: 'ARCHIVE', message });
     if (!options.readOnly)
       this.#uploads = new Uploads({ ...shared, shardCount, ownership: this.#ownership, onFork });
@@ -114,24 +113,35 @@ export class Backups {
 
   /** What a roll call has to ask. Undefined if it needs no archive. */
   get rollCall(): RollCallArchive | undefined {
-    return this.#check;
+    return this.#deps.settings.role === 'member' ? this.#check : undefined;
   }
 
   /**
    * B6: checks the logs with which a recovery would continue. Returns false until the archive has replied.
    *
-   * @throws HoldfastError `ARCHIVE` if it has writes that they lack.
+   * @throws HoldfastError `ARCHIVE` if it has writes that they lack, or if this process cannot find that out.
    */
   allowsRecovery(ends: readonly { readonly shard: ShardId; readonly last: SnapshotMark }[]): boolean {
-    const results = ends.map(({ shard, last }) =>
-      this.#check === undefined ? false : this.#check.isBehind(shard, last),
-    );
+    const results = ends.map(({ shard, last }) => (this.#check ? this.#check.isBehind(shard, last) : false));
+    const [unchecked] = ends.flatMap(({ shard, last }) => this.#whyUnchecked(shard, last) ?? []);
+    if (unchecked !== undefined)
+      throw archiveError(
+        `the archive may have newer writes than the surviving copy, but ${unchecked}. To recover regardless of the archive, repeat with ignoreArchive (--ignore-archive)`,
+      );
     const behind = ends[results.indexOf(true)];
     if (behind === undefined) return !results.includes(undefined);
     const text = `${this.#deps.settings.backup?.to} has newer writes in shard ${behind.shard} than the surviving copy; \`holdfast backups list\` shows until when`;
     const remedy =
       'To restore them, start all peers with empty directories. To give them up, repeat with ignoreArchive (--ignore-archive)';
     throw archiveError(`${text}. ${remedy}`);
+  }
+
+  /** A roll call continues without the archive, because nobody could decide otherwise. A recovery has an operator. */
+  #whyUnchecked(shard: ShardId, last: SnapshotMark): string | undefined {
+    const { backup, self } = this.#deps.settings;
+    if (backup !== undefined) return backup.readOnly ? undefined : this.#check?.whyUnread(shard, last);
+    const other = this.#peers.find(() => true);
+    return other && `${self.name} lacks the option backup. Run the recovery on ${other.name}, which has it`;
   }
 
   /** Adds the state of the archive to the record of a cluster that this process founds. */

@@ -168,17 +168,28 @@ export class FoundingCheck implements RollCallArchive {
   isBehind(shard: ShardId, last: SnapshotMark): boolean | undefined {
     const { clock } = this.#deps;
     const isEmpty = last.index === 0;
-    const key = `${shard}/${isEmpty}`;
+    const floor = this.#floorOf(shard, last);
+    if (floor.mark !== undefined && clock.now() - floor.atMs <= FRESH_MS)
+      return compareMarks(last, floor.mark) < 0;
+    floor.task.start(() => this.#refresh(floor, shard, isEmpty));
+    return !isEmpty && this.whyUnread(shard, last) !== undefined ? false : undefined;
+  }
+
+  /** Returns why {@link isBehind} cannot read the archive. Undefined if it has, or may still get a reply. */
+  whyUnread(shard: ShardId, last: SnapshotMark): string | undefined {
+    const { clock, options } = this.#deps;
+    const { task, mark, askedAtMs, atMs } = this.#floorOf(shard, last);
+    if (mark !== undefined) return undefined;
+    // Only a recent failure counts. The one of an earlier roll call says nothing about the archive now.
+    if (clock.now() - atMs <= FRESH_MS) return task.failure?.message;
+    return task.isRunning && clock.now() - askedAtMs > FRESH_MS ? `${options.to} does not reply` : undefined;
+  }
+
+  #floorOf(shard: ShardId, last: SnapshotMark): Floor {
+    const key = `${shard}/${last.index === 0}`;
     const floor = this.#floors.get(key) ?? { task: this.#newTask(), askedAtMs: NEVER, atMs: NEVER };
     this.#floors.set(key, floor);
-    const isFresh = clock.now() - floor.atMs <= FRESH_MS;
-    if (floor.mark === undefined || !isFresh) {
-      floor.task.start(() => this.#refresh(floor, shard, isEmpty));
-      // Only a recent failure counts. The one of an earlier roll call says nothing about the archive now.
-      const hangs = floor.task.isRunning && clock.now() - floor.askedAtMs > FRESH_MS;
-      return !isEmpty && (isFresh || hangs) ? false : undefined;
-    }
-    return compareMarks(last, floor.mark) < 0;
+    return floor;
   }
 
   async #refresh(floor: Floor, shard: ShardId, isEmpty: boolean): Promise<void> {
