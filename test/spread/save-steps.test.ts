@@ -2,6 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { decodeText } from '../../src/cluster/app/client.js';
 import { saveShards } from '../../src/cluster/app/save-shards.js';
 import { processClock } from '../../src/cluster/clock.js';
 import { SnapshotStore } from '../../src/cluster/snapshot/snapshot-store.js';
@@ -19,10 +20,12 @@ import { FrameKind } from '../../src/net/codec/frame.js';
 import { TIMERS } from '../../src/raft/limits.js';
 import { ENVELOPE, TestPeer } from '../cluster/test-peer.js';
 import { temporaryDirectory } from '../support/cluster.js';
+import { tagOf } from '../support/spread.js';
 
 const WAIT = { timeout: 10_000, interval: 5 };
 const FORMAT = { version: 10, compress: true };
 const SAVER = 2;
+const MiB = 1024 * 1024;
 
 describe('the leader of a shard in a save', () => {
   /** Returns a leader that has prepared save 1. `ask` sends a step, and resolves to the state of its reply so far. */
@@ -92,6 +95,26 @@ describe('the leader of a shard in a save', () => {
     const freeBytes = vi.spyOn(SnapshotStore.prototype, 'freeBytes').mockReturnValue(1_000);
     onTestFinished(() => freeBytes.mockRestore());
     expect(await ask('prepare')).toBe('failed');
+  });
+
+  it('needs room for all shards that it leads, until their files are written or given up', async () => {
+    const peer = await TestPeer.leader({ voters: 1, copies: 1, shards: 2 });
+    for (const shard of [0, 1]) {
+      const argv = ['SET', tagOf(shard, 2), 'x'.repeat(4 * MiB)];
+      const reply = peer.client(undefined, shard).request(argv, decodeText);
+      await peer.turn();
+      await reply;
+    }
+    const freeBytes = vi.spyOn(SnapshotStore.prototype, 'freeBytes').mockReturnValue((16 + 7) * MiB);
+    onTestFinished(() => freeBytes.mockRestore());
+    const ask = async (shard: number, step: SaveRequest['step']) => {
+      peer.receive(SAVER, encodeSaveRequest(shard, { ...FORMAT, serial: 1, save: 1, step }));
+      await new Promise(setImmediate);
+      return peer.sent(FrameKind.saveReply).map(decodeSaveReply).at(-1)?.state;
+    };
+    expect([await ask(0, 'prepare'), await ask(1, 'prepare')]).toEqual(['done', 'failed']);
+    await ask(0, 'end');
+    expect(await ask(1, 'prepare')).toBe('done');
   });
 
   it('refuses to begin during a long command, for which all shards would pause', async () => {

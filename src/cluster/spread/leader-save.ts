@@ -1,4 +1,5 @@
 import type { SaveFormat } from '../../engine/engine.js';
+import type { ShardId } from '../../engine/router.js';
 import { checkCopyIsComplete } from '../../engine/upstream-status.js';
 import { HoldfastError } from '../../errors.js';
 import { messageOf } from '../../kinds.js';
@@ -19,6 +20,9 @@ const SPARE_BYTES = 16 * 1024 * 1024;
 
 /** The parts of a shard that a {@link LeaderSave} uses. */
 export interface LeaderSaveDeps {
+  readonly shard: ShardId;
+  /** Shared by all shards of the process: the expected size of each file that a save has prepared and not completed yet. */
+  readonly unsavedBytes: Map<ShardId, number>;
   readonly host: Pick<ShardHost, 'raft' | 'leads' | 'applyingMs' | 'holdApply' | 'releaseApply' | 'flush'>;
   readonly machine: Pick<Replica, 'id' | 'applied' | 'appliedTerm'>;
   readonly store: Pick<SnapshotStore, 'io' | 'freeBytes' | 'draftPath' | 'remove'>;
@@ -67,7 +71,7 @@ export class LeaderSave {
   /**
    * Replies whether the snapshot could be taken now. A keyspace has one snapshot at a time, and writes must not pause
    * while a save waits for that. Among many busy shards, one is always compacting its log, so no further one begins.
-   * Throws `IO` if the disk has no room for the file.
+   * Throws `IO` if the disk has no room for the files of this process.
    */
   prepare(): SaveReply {
     const { host, machine, store, snapshots, clock } = this.#deps;
@@ -82,7 +86,7 @@ export class LeaderSave {
 
   /** Stops applying entries, and takes the snapshot. The pause ends by itself if {@link resume} does not follow. */
   async pause(format: SaveFormat): Promise<SaveReply> {
-    const { host, machine, snapshots, clock } = this.#deps;
+    const { shard, unsavedBytes, host, machine, snapshots, clock } = this.#deps;
     if (this.#cancelPauseTimer !== undefined || this.hasSnapshot)
       return replyOf('refused', 'it was asked twice for the same snapshot');
     this.#cancelPauseTimer = clock.after(pauseMsMax(host.raft), () => this.#endPause());
@@ -98,6 +102,7 @@ export class LeaderSave {
       .catch(failureReplyOf)
       .then((file) => {
         this.#file = file;
+        unsavedBytes.delete(shard);
       });
     return replyOf('done');
   }
@@ -141,8 +146,12 @@ export class LeaderSave {
 
   /** Ends the pause at once. Resolves when the keys are no longer read, and the file is gone. */
   async end(): Promise<void> {
-    // The log may be compacted before the next attempt postpones that again.
-    if (!this.hasSnapshot) this.#deps.snapshots.postponedUntilMs = 0;
+    const { shard, unsavedBytes, snapshots } = this.#deps;
+    if (!this.hasSnapshot) {
+      // The log may be compacted before the next attempt postpones that again.
+      snapshots.postponedUntilMs = 0;
+      unsavedBytes.delete(shard);
+    }
     this.#endPause();
     this.#barrier?.resolve(false);
     this.#ending.abort();
@@ -150,10 +159,15 @@ export class LeaderSave {
     if (this.#file !== undefined && 'close' in this.#file) await this.#file.close().catch(() => {});
   }
 
-  /** A full disk would stop the writes of the log. The memory of the keys stands for the size of the file. */
+  /**
+   * A full disk would stop the writes of the log. All shards that this process leads write their files to the same disk at
+   * the same time, so the last one to be prepared checks their sum. The memory of the keys stands for the size of a file.
+   */
   #checkSpace(): void {
-    const { machine, store } = this.#deps;
-    const [free, needed] = [store.freeBytes(), native.statistics(machine.id).memoryBytes + SPARE_BYTES];
+    const { shard, unsavedBytes, machine, store } = this.#deps;
+    unsavedBytes.set(shard, native.statistics(machine.id).memoryBytes);
+    const free = store.freeBytes();
+    const needed = [...unsavedBytes.values()].reduce((sum, bytes) => sum + bytes, SPARE_BYTES);
     if (free >= needed) return;
     throw new HoldfastError('IO', `its disk has ${free} free bytes, and the save needs ${needed}`);
   }

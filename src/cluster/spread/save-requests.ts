@@ -1,4 +1,3 @@
-import type { ShardId } from '../../engine/router.js';
 import { FrameKind } from '../../net/codec/frame.js';
 import type { WorkerSettings } from '../../options/open.js';
 import type { MemberId, ReadState } from '../../raft/types.js';
@@ -21,7 +20,6 @@ const CONNECTION_BYTES_MAX = 2 * 1024 * 1024;
 
 /** Dependencies of {@link SaveRequests}. */
 export interface SaveRequestsDeps extends LeaderSaveDeps {
-  readonly shard: ShardId;
   readonly self: MemberId;
   readonly network: Pick<Network, 'connected' | 'hasCapacity' | 'send'>;
   readonly settings: Pick<WorkerSettings, 'self' | 'timeoutMs' | 'failFast'>;

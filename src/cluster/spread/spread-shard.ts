@@ -50,6 +50,7 @@ export interface SpreadShardDeps {
   readonly replicated: ReplicatedLog;
   readonly snapshots: Pick<Snapshots, 'drop'> & SaveRequestsDeps['snapshots'];
   readonly store: SaveRequestsDeps['store'];
+  readonly unsavedBytes: SaveRequestsDeps['unsavedBytes'];
   readonly survivor: Pick<SurvivorShard, 'maintain'>;
   readonly network: Network;
   readonly reports: LeaderReports;

@@ -58,6 +58,7 @@ export interface ShardDeps {
   readonly alarm: Alarm;
   readonly driver: LogDriver;
   readonly budget: LogBudget;
+  readonly unsavedBytes: SpreadShardDeps['unsavedBytes'];
   readonly reports: LeaderReports;
   readonly backups: Pick<Backups, 'restore' | 'add' | 'neededAfter'>;
   readonly post: PostFromShard;

@@ -73,6 +73,7 @@ export class ShardWorker {
   readonly #post: PostFromShard;
   readonly #reports: LeaderReports;
   readonly #budget: LogBudget;
+  readonly #unsavedBytes = new Map<ShardId, number>();
   readonly #moveEvents: MoveEvents;
   readonly #shards = new Map<ShardId, OpenedShard>();
   readonly #onFault: (failure: Failure) => void;
@@ -185,6 +186,7 @@ export class ShardWorker {
         alarm: this.alarm,
         driver: this.driver,
         budget: this.#budget,
+        unsavedBytes: this.#unsavedBytes,
         reports: this.#reports,
         backups: this.backups,
         fault: (failure) => this.fault(failure),
