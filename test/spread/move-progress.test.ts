@@ -4,11 +4,16 @@ import type { ShardReport } from '../../src/cluster/protocol.js';
 import { LeaderReports } from '../../src/cluster/spread/leader-reports.js';
 import { MoveEvents } from '../../src/cluster/spread/move-events.js';
 import { Moves } from '../../src/cluster/spread/moves.js';
-import { awaitsVoter, countsPredecessor, replacesLostVote } from '../../src/cluster/spread/row-members.js';
+import {
+  awaitsVoter,
+  countsPredecessor,
+  nextOfRow,
+  replacesLostVote,
+} from '../../src/cluster/spread/row-members.js';
 import type { MemberReply } from '../../src/engine/member-requests.js';
 import { Members, untilDone } from '../../src/engine/members.js';
 import { activityText, MoveWatch, type PendingMoves } from '../../src/engine/moves.js';
-import type { Configuration } from '../../src/raft/configuration.js';
+import { type Configuration, withOnlyVoter } from '../../src/raft/configuration.js';
 
 function advances(...states: PendingMoves[]): boolean[] {
   const watch = new MoveWatch();
@@ -233,4 +238,17 @@ it('a closing voter waits for a running process that is due a vote in its shard 
   ]);
   // The shard knows a newer table than this process, which therefore cannot tell who is due a vote.
   expect(waits(shardOf('abd', 2))).toBe(true);
+});
+
+describe('a working shard after a recovery of shard 0', () => {
+  it('keeps its voters, although only the survivor votes there and the others are not connected again', () => {
+    const members = ['a', 'b', 'c'].map((name, at) => ({ name, address: name, id: at + 1 }));
+    const decided = {
+      members: withOnlyVoter(members, { name: 'a', address: 'a', id: 1 }),
+      outgoing: [],
+      placement: [[], ['a', 'b', 'c']],
+    };
+    const view = { hasData: () => false, isRunning: (id: number) => id === 1 };
+    expect(nextOfRow({ members, outgoing: [] }, decided, 1, view)).toEqual(members);
+  });
 });

@@ -24,6 +24,9 @@ export interface LeaderView {
  *
  * A process gets its vote as soon as it has the data. Until then, the voter that it replaces stays, so a move never lowers the
  * number of copies. Each member is decided by itself, so that one failed process does not keep another one from its vote.
+ *
+ * A member without a vote in shard 0 keeps the one that it has here. After a recovery of shard 0 (rule H13), only the survivor
+ * votes there for a moment. A working shard that followed would acknowledge writes that only one disk has.
  */
 export function nextOfRow(
   current: Configuration,
@@ -34,7 +37,7 @@ export function nextOfRow(
   const voters = votersOf(current);
   const staying = current.members.filter(({ id }) => id !== 0);
   const row = membersOfRow(decided, shard).map((member) => {
-    if (member.id === 0 || voters.includes(member.id) || view.hasData(member.id)) return member;
+    if (member.id !== 0 && (voters.includes(member.id) || view.hasData(member.id))) return member;
     return staying.find(({ name }) => name === member.name) ?? withoutVote(member);
   });
   const missing =
