@@ -198,10 +198,15 @@ export class Archive {
    */
   async begin(archiveId: string, timeline: Timeline, afterStatus?: number): Promise<void> {
     const objects = this.#objects(archiveId);
+    const isVoid = async () => {
+      const status = afterStatus === undefined ? undefined : await objects.newestStatus(timeline.number - 1);
+      return status !== undefined && status.number > (afterStatus ?? 0) && !endsAt(status, timeline.start);
+    };
+    // The caller repeats a void claim at each interval, because the owner may still close without a further write. It must
+    // not write a probe each time. The probe takes some requests, during which the owner can return, so the check follows it, too.
+    if (await isVoid()) return;
     await this.#probe();
-    const status = afterStatus === undefined ? undefined : await objects.newestStatus(timeline.number - 1);
-    if (status !== undefined && status.number > (afterStatus ?? 0) && !endsAt(status, timeline.start)) return;
-    await objects.putJson(names.timeline(timeline.number), timeline);
+    if (!(await isVoid())) await objects.putJson(names.timeline(timeline.number), timeline);
   }
 
   /** Returns where the uploads of a shard continue. */

@@ -1,7 +1,7 @@
 /** What a roll call learns from the archive (rule B6). The clock is manual, because these rules are about seconds and hours. */
 import { readdirSync, utimesSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { Archive } from '../../src/archive/archive.js';
 import { NO_ENTRY, names } from '../../src/archive/layout.js';
 import { openStorage } from '../../src/archive/storage/index.js';
@@ -19,7 +19,8 @@ const PATIENT = { timeout: 30_000 };
 /** Returns the check of a cluster whose archive has five entries, of which none is due yet. */
 async function survivor(to: string, recoveries = 0) {
   const options = { to, intervalMs: 10_000, retentionMs: 60_000, mustExist: false, readOnly: false };
-  const archive = new Archive(await openStorage(options), options);
+  const storage = await openStorage(options);
+  const archive = new Archive(storage, options);
   const founding = foundingOf([], { shards: 1, timers: TIMERS, limits: {}, version: 1, isDurable: false });
   const { archiveId } = await archive.look(undefined);
   const owner = { clusterId: founding.clusterId, name: 'a', intervalMs: options.intervalMs };
@@ -45,7 +46,7 @@ async function survivor(to: string, recoveries = 0) {
       seen.failure = message;
     },
   });
-  return { check, seen, archive, present };
+  return { check, seen, archive, archiveId, storage, present };
 }
 
 describe('a cluster that was recovered twice before it has begun a timeline', () => {
@@ -61,6 +62,18 @@ describe('a cluster that was recovered twice before it has begun a timeline', ()
     const files = readdirSync(dir.path, { recursive: true, encoding: 'utf8' });
     for (const file of files) utimesSync(join(dir.path, file), 1, 1);
     expect(await archive.look(present)).toMatchObject({ isInherited: true });
+  });
+});
+
+describe('a restored cluster whose previous owner has returned', () => {
+  it('writes nothing to the archive when it repeats its claim', async () => {
+    using dir = temporaryDirectory();
+    const { archive, archiveId, storage, present } = await survivor(dir.path);
+    const status = { name: 'a', atMs: 1, intervalMs: 10_000, isLed: true, isClosed: false, shards: [] };
+    await archive.putStatus({ archiveId, timeline: 1 }, status);
+    const put = vi.spyOn(storage, 'put');
+    await archive.begin(archiveId, { ...present, number: 2, start: 'empty' }, 0);
+    expect(put).not.toHaveBeenCalled();
   });
 });
 
