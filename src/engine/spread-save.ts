@@ -48,7 +48,7 @@ export async function saveSpread(
     });
     onProgress?.(1, 1);
     signal?.throwIfAborted();
-    await output.commit();
+    await output.commit(consistencyOf(aux));
     const durationMs = native.boottimeMs() - startMs;
     return { bytes, keys, durationMs, ...consistencyOf(aux), ...staleness };
   } finally {

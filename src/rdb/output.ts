@@ -1,8 +1,9 @@
 /** Creates the file of a backup atomically. */
-import { type FileHandle, rm } from 'node:fs/promises';
+import { type FileHandle, rm, stat } from 'node:fs/promises';
 import { HoldfastError } from '../errors.js';
-import { messageOf } from '../kinds.js';
+import { codeOf, messageOf } from '../kinds.js';
 import { openPrivate } from '../private-files.js';
+import type { Consistency } from './consistency.js';
 import { NewFile } from './new-file.js';
 
 /** A temporary file next to its final path. */
@@ -37,8 +38,16 @@ export class Output {
     return part;
   }
 
-  /** Syncs the file, and renames it to its final path. */
-  async commit(): Promise<void> {
+  /**
+   * Syncs the file, and renames it to its final path.
+   *
+   * @throws HoldfastError `ERR` if the file lacks shards and would replace another one, which may be their only backup.
+   */
+  async commit({ missingShards }: Consistency = {}): Promise<void> {
+    if (missingShards !== undefined && (await hasContent(this.#path))) {
+      const text = `${this.#path} is left as it is, because the new file would lack the shards ${missingShards.join(', ')}`;
+      throw new HoldfastError('ERR', `${text}, which have no majority. Name a new file to save the others`);
+    }
     try {
       await this.#new.commit();
     } catch (cause) {
@@ -50,6 +59,13 @@ export class Output {
   async discard(): Promise<void> {
     await Promise.all([this.#new.remove(), ...this.#parts.map((path) => rm(path, { force: true }))]);
   }
+}
+
+function hasContent(path: string): Promise<boolean> {
+  return stat(path).then(
+    ({ size }) => size > 0,
+    (error) => codeOf(error) !== 'ENOENT',
+  );
 }
 
 /** Opens a file for writing. Only its owner can read it, because it may contain private data. */

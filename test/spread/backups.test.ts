@@ -1,6 +1,6 @@
 /** With spread data, every way to save or to compare the data covers all shards, from any process. */
 import { randomBytes } from 'node:crypto';
-import { readdirSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { open, type Store } from 'holdfast';
 import { backupRdb, diffRdb, inspectRdb } from 'holdfast/rdb';
@@ -193,10 +193,18 @@ describe('backups with spread data, during failures and moves', { timeout: 120_0
     expect(report).not.toHaveProperty('missingShards');
 
     const held = KEYS.filter((key) => shardOf(key, 2) === 0);
+    const from = `127.0.0.1:${guest.respAddress?.port}`;
+    const complete = readFileSync(path);
+    const refusal = { code: 'ERR', message: expect.stringContaining('would lack the shards 1') };
+    await expect(guest.save(path, { stale: true })).rejects.toMatchObject(refusal);
+    await expect(backupRdb(from, path, { stale: true })).rejects.toMatchObject(refusal);
+    expect([readdirSync(dir.path), readFileSync(path)]).toEqual([['all.rdb'], complete]);
+
+    rmSync(path);
     expect(await guest.save(path, { stale: true })).toMatchObject({ keys: held.length, missingShards: [1] });
     await using single = await open();
     expect(await single.load(path)).toMatchObject({ keys: held.length, missingShards: [1] });
-    const from = `127.0.0.1:${guest.respAddress?.port}`;
+    rmSync(path);
     const { stdout, exitCode } = await run(['rdb', 'backup', path, '--stale', '--from', from]);
     expect(exitCode).toBe(1);
     expect(stdout).toContain('for each shard, not across shards');

@@ -106,7 +106,7 @@ export interface BackupRdbOptions extends RemoteOptions {
   version?: number;
   /**
    * Saves the data that the peer has, also without a majority. It can lack the last writes: see `stalenessMs` in the result.
-   * With `copies`, it can also lack shards: see `missingShards`.
+   * With `copies`, it can also lack shards: see `missingShards`. Such a file replaces no existing one: the call rejects with `ERR`.
    * Only for stores. Default: false, so the backup has every write that was acknowledged before the call.
    */
   stale?: boolean | undefined;
@@ -139,8 +139,8 @@ export async function backupRdb(
   const output = await Output.for(path);
   try {
     const { report, sources, stalenessMs } = await fetched(from, output, options, timeLimits);
-    await output.commit();
     const { keys, bytes, checksum, aux } = report;
+    await output.commit(consistencyOf(aux));
     const durationMs = performance.now() - startedMs;
     return {
       keys,
