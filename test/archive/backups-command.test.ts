@@ -345,3 +345,14 @@ test('a time after the last sign of life of the owner is refused, and the owner 
   expect(await backups(archive, 'take-over', '--cluster', clusterId)).toContain('already owns');
   expect(archive.names(/grants/)).toEqual([]);
 });
+
+test('list shows an idle shard as restorable until the last status of its owner', async () => {
+  using archive = new TestArchive();
+  await using store = await archive.open();
+  await step(store, 'last');
+  await sleep(3);
+  const idleAtMs = Date.now();
+  await store.close();
+  const row = (await backups(archive, 'list')).split('\n').find((line) => line.includes('can be restored'));
+  expect(Date.parse(row?.match(TIME)?.[1] ?? '')).toBeGreaterThanOrEqual(idleAtMs);
+});

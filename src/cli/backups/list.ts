@@ -88,12 +88,15 @@ async function spanRows(archived: ArchivedShard): Promise<(string | number)[][]>
   const { shard } = archived;
   const text = (ms: number | undefined) => (ms === undefined ? '' : timeText(ms));
   const spans = (await archived.spans()).toReversed();
-  const rows = spans.flatMap(({ steps, fromMs, untilMs }, at) => {
-    const snapshots = steps.filter(({ kind }) => kind === 'snapshot').length;
-    const row = [shard, text(fromMs), text(untilMs), 'can be restored', snapshots];
+  const isComplete = await archived.isComplete();
+  const rows = spans.flatMap((span, at) => {
     const next = spans[at + 1];
+    const untilMs =
+      next === undefined && isComplete ? archived.knownUntilMs(span) || undefined : span.untilMs;
+    const snapshots = span.steps.filter(({ kind }) => kind === 'snapshot').length;
+    const row = [shard, text(span.fromMs), text(untilMs), 'can be restored', snapshots];
     return next === undefined ? [row] : [row, [shard, text(untilMs), text(next.fromMs), 'gap', '']];
   });
-  if (await archived.isComplete()) return rows;
+  if (isComplete) return rows;
   return [...rows, [shard, text(spans.at(-1)?.untilMs), '', 'writes are missing', '']];
 }

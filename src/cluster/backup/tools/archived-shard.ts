@@ -1,6 +1,6 @@
 /** Reads the entries of one shard from an archive, without executing them. */
 import type { ShardHistory, Span, Step } from '../../../archive/history.js';
-import { compareMarks } from '../../../archive/layout.js';
+import { compareMarks, newestMark } from '../../../archive/layout.js';
 import { completeTip } from '../../../archive/restore-plan.js';
 import type { StoredTimeline, Timelines } from '../../../archive/timelines.js';
 import { codeOf } from '../../../kinds.js';
@@ -67,6 +67,16 @@ export class ArchivedShard {
   /** Whether a new cluster would accept the newest state (rule B6). */
   async isComplete(): Promise<boolean> {
     return (await completeTip(this.history, this.end.timeline.number, this.end.status)) !== undefined;
+  }
+
+  /**
+   * Returns until when the state at the end of the newest span is known to have held. An idle shard has no later entry, so a
+   * status of the owner has to say that it has applied none. Otherwise its uploads may just have stopped.
+   */
+  knownUntilMs({ tip, untilMs = 0 }: TimedSpan): number {
+    const { status } = this.end;
+    const hasAll = compareMarks(tip.end, newestMark(status?.shards[this.shard]?.applied)) >= 0;
+    return Math.max(untilMs, hasAll ? (status?.atMs ?? 0) : 0);
   }
 
   /** Returns what can be restored, the newest span first. */

@@ -1,6 +1,5 @@
 /** Finds the state of each shard at the moment that an operator has named. */
 import type { Step } from '../../../archive/history.js';
-import { compareMarks, newestMark } from '../../../archive/layout.js';
 import { archiveError } from '../../../archive/objects.js';
 import { HoldfastError } from '../../../errors.js';
 import { codeOf, messageOf } from '../../../kinds.js';
@@ -190,19 +189,15 @@ async function pointAt(shard: ArchivedShard, atMs: number, isExact: boolean): Pr
   throw archiveError(`${timeText(atMs)} is in a gap of ${shard.where}, ${gap}. Name a time outside of it`);
 }
 
-/** A shard without a later entry is idle only if a later status says so. Otherwise its uploads may just have stopped. */
-function refuseUnknown(
-  { end: { timeline, status }, shard, where }: ArchivedShard,
-  span: TimedSpan,
-  atMs: number,
-): void {
+/** Without an owner that may still write, the last state holds until now. */
+function refuseUnknown(shard: ArchivedShard, span: TimedSpan, atMs: number): void {
+  const { timeline, status } = shard.end;
   if (timeline.owner === undefined || status?.isClosed) return;
-  const hasAll = compareMarks(span.tip.end, newestMark(status?.shards[shard]?.applied)) >= 0;
-  const knownMs = Math.max(span.untilMs ?? 0, hasAll ? (status?.atMs ?? 0) : 0);
+  const knownMs = shard.knownUntilMs(span);
   if (atMs <= knownMs) return;
   const remedy =
     'If the cluster runs, repeat this after three intervals. Otherwise name that time, or take the newest state';
-  throw archiveError(`${where} is known only until ${timeText(knownMs)}. ${remedy}`);
+  throw archiveError(`${shard.where} is known only until ${timeText(knownMs)}. ${remedy}`);
 }
 
 /** Returns the state before the first entry of `span` that is later than `atMs`, or undefined if there is no such entry. */
