@@ -210,6 +210,21 @@ describe('a cluster that already has data', () => {
     await expect.poll(() => restoredDigest(archive), PATIENT).toBe(digest);
   });
 
+  test('says during a move to another archive that the old one still receives its writes', async () => {
+    using old = new TestArchive();
+    using next = new TestArchive();
+    await using cluster = await TestCluster.open({ durable: true, ...old.options() });
+    await Promise.all(cluster.stores.map(archived));
+    await cluster.stop('a');
+    const moved = await cluster.start('a', next.options());
+    await expect
+      .poll(() => next.events.backupFailed.at(-1)?.message, PATIENT)
+      .toMatch(/peer [bc] keeps uploading to its archive. This is expected during a deployment/);
+    await moved.set('k', 'v');
+    const digest = await moved.digest();
+    await expect.poll(() => restoredDigest(old), PATIENT).toBe(digest);
+  });
+
   test('on an old copy of its directory says that the archive has more', async () => {
     using archive = new TestArchive();
     using root = temporaryDirectory();

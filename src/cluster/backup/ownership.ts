@@ -159,17 +159,26 @@ export class Ownership {
     return voters !== undefined && peers.agreement(voters, archiveId);
   }
 
+  /** A process cannot tell a deployment that changes the option from a lasting difference, so the message has to fit both. */
+  #whyNotBegun(archiveId: string): string | undefined {
+    const { options, peers } = this.#deps;
+    const agreement = this.#agreement(archiveId);
+    if (typeof agreement !== 'string') return undefined;
+    const owner = peers.find(({ timeline }) => timeline !== undefined);
+    const meanwhile =
+      owner === undefined ? '' : ` Until then, peer ${owner.name} keeps uploading to its archive.`;
+    const text = `the uploads to ${options.to} begin when all voters have that archive, and ${agreement}.${meanwhile}`;
+    return `${text} This is expected during a deployment that changes backup.to, and ends with it. If none is under way: ${SAME_ARCHIVE}`;
+  }
+
   /** Returns undefined while the cluster can still expect to get a timeline. */
   #whyNotOwner(): string | undefined {
     const { options, network, isRestored } = this.#deps;
     const clusterId = network.founding?.clusterId;
     if (this.#look === undefined || clusterId === undefined || !isRestored()) return undefined;
     const { archiveId, newest } = this.#look;
+    if (newest === undefined) return this.#whyNotBegun(archiveId);
     const text = `nothing is uploaded to ${options.to}`;
-    if (newest === undefined) {
-      const agreement = this.#agreement(archiveId);
-      return typeof agreement === 'string' ? `${text}, because ${agreement}. ${SAME_ARCHIVE}` : undefined;
-    }
     if (newest.owner !== undefined && network.founding?.ancestors?.includes(newest.owner.clusterId))
       return `${text} until the cluster from which this one was recovered has been silent for six intervals`;
     const takeOver = `run \`holdfast backups take-over ${options.to} --cluster ${clusterId}\``;
