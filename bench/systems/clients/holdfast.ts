@@ -24,7 +24,8 @@ function dataTypesOf(store: Store): DataTypes {
 
 /** Opens a peer. */
 export async function openPeer(options: OpenOptions): Promise<Client> {
-  const store = await open(options);
+  // Each measurement with the option `backup` begins a new archive on purpose.
+  const store = await open({ ...options, on: { emptyArchive() {}, ...options.on } });
   const dataTypes = dataTypesOf(store);
   const setMany = (entries: readonly Entry[]) => store.mset(Object.fromEntries(entries));
   return {
