@@ -14,6 +14,8 @@ import { checkStillThere, fileError, makeDirectory, type OpenFile, replaceFile }
 const fileName = 'lock';
 /** The last line of the lock file. `openShared` helps only if the same thread has the lock. */
 const THREAD_NOTE = `thread ${threadId}\n`;
+/** Begins the line of the lock file that has the text of {@link DirectoryLock.setMessage}. */
+const MESSAGE = 'message ';
 
 /**
  * An exclusive lock on a data directory. The kernel holds it (`flock`), so it excludes other stores,
@@ -81,6 +83,23 @@ export class DirectoryLock {
     writeNote(fd, ownNote() + THREAD_NOTE);
     hideFromGit(this.#dir);
     return true;
+  }
+
+  /** Leaves one line of text for the processes that wait for the lock, or removes it. Does nothing without the lock. */
+  setMessage(text: string | undefined): void {
+    const line = text === undefined ? '' : `${MESSAGE}${text}\n`;
+    if (this.isHeld) writeNote(this.file.fd, ownNote() + line + THREAD_NOTE);
+  }
+
+  /**
+   * Returns the text that the process with the lock has left with {@link setMessage}.
+   *
+   * @throws HoldfastError `IO`
+   */
+  message(): string | undefined {
+    // The last line may be incomplete.
+    const lines = readNote(this.file.path).split('\n').slice(0, -1);
+    return lines.find((line) => line.startsWith(MESSAGE))?.slice(MESSAGE.length);
   }
 
   /**

@@ -1,10 +1,10 @@
 /** A store that starts without data comes back from its archive, or says why it does not. */
-import { appendFileSync, copyFileSync, existsSync, mkdirSync, rmSync } from 'node:fs';
+import { appendFileSync, copyFileSync, existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { open, type Store } from 'holdfast';
-import { describe, expect, test, vi } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { freePeers, TestCluster, temporaryDirectory } from '../support/cluster.js';
-import { ProcessCluster } from '../support/processes.js';
+import { PeerProcess, ProcessCluster } from '../support/processes.js';
 import { archived, PATIENT, TestArchive } from './support.js';
 
 vi.setConfig({ testTimeout: 90_000 });
@@ -191,6 +191,31 @@ describe('a founding', () => {
     await expect(archive.open({ openTimeoutMs: 3_000 })).rejects.toThrow(/peer production, which still runs/);
     expect(archive.names(/^timelines/)).toHaveLength(1);
     expect((await production.status()).backup).toMatchObject({ timeline: 1, problem: undefined });
+  });
+
+  test('tells another process of its directory that it waits for the owner, so that open() does not time out there', async () => {
+    using archive = new TestArchive();
+    using root = temporaryDirectory();
+    await using _ = await archive.open({}, { intervalMs: 600_000 });
+    await expect.poll(() => archive.names(/status\/\d+$/), PATIENT).toHaveLength(1);
+    const options = { dir: join(root.path, 'data'), backup: { to: archive.path } };
+    const holder = new PeerProcess(root.path);
+    onTestFinished(() => holder.kill());
+    holder.ask('open', options).catch(() => {});
+    await vi.waitFor(
+      () => expect(readFileSync(join(options.dir, 'lock'), 'utf8')).toContain('The restore begins'),
+      PATIENT,
+    );
+    // The first event `waiting` comes later than this time limit.
+    const ending = new AbortController();
+    const on = {
+      waiting: ({ reason }: { reason: string }) =>
+        reason.includes('The restore') && ending.abort(new Error(reason)),
+    };
+    await expect(open({ ...options, on, openTimeoutMs: 1_500, signal: ending.signal })).rejects.toThrow(
+      /is in use by process .* The restore begins in \d+ s if it stays silent$/,
+    );
+    await holder.kill();
   });
 
   test('with readOnly starts from the archive of a running cluster, and never writes to it', async () => {

@@ -136,7 +136,9 @@ export class Peer {
       this.#deps.onAbandoned();
       return this.#ready.promise;
     }
-    const identity = await directory?.enter().catch((error: unknown) => this.#faultBy(error));
+    const identity = await directory
+      ?.enter((wait) => this.#event({ event: 'archiveWait', wait }))
+      .catch((error: unknown) => this.#faultBy(error));
     if (this.#failure !== undefined || this.#isClosing) return this.#ready.promise;
     this.#startWorker(identity);
     await Promise.all([this.#ready.promise, directory?.reachSocket()]);
@@ -472,6 +474,7 @@ export class Peer {
   /** Events during `close()` are not reported. */
   #event(event: HostEvent): void {
     if (event.event === 'leader') this.#leaders[event.shard] = event.leader;
+    if (event.event === 'archiveWait') this.#directory?.tellWait(event.wait);
     if (event.event === 'peer' && !event.up) this.#directory?.alert();
     if (this.#ended === undefined) this.#deps.onEvent(event);
   }

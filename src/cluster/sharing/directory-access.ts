@@ -12,8 +12,9 @@ import { native } from '../../native/addon.js';
 import type { CheckedOptions } from '../../options/open.js';
 import { removeLeftBackups } from '../../temporary-files.js';
 import { clearTimeout, setTimeout, sleep } from '../../timers.js';
-import type { Failure, PeerInfo } from '../protocol.js';
+import type { ArchiveWait, Failure, PeerInfo } from '../protocol.js';
 import { checkSocketPath } from './directory-socket.js';
+import { HolderWait, messageOfWait } from './holder-wait.js';
 import { hasOtherProcesses, isVoteDue, isWaiting, Presence, setVoteDue } from './presence.js';
 
 /**
@@ -100,7 +101,8 @@ export class DirectoryAccess {
    * @throws HoldfastError `IO` if this process has the directory open already, or if it cannot be used. `FOREIGN` if the
    * options contradict the directory.
    */
-  async enter(): Promise<StoredIdentity | undefined> {
+  async enter(onArchiveWait: (wait: ArchiveWait | undefined) => void): Promise<StoredIdentity | undefined> {
+    const holderWait = new HolderWait(onArchiveWait);
     for (; !this.#isClosing && !this.tryEnter(); await sleep(TRY_EVERY_MS.opening)) {
       const holder = this.#lock?.otherProcess();
       const identity = this.#readIdentity();
@@ -111,12 +113,19 @@ export class DirectoryAccess {
         this.#joined = identity;
         break;
       }
-      const reason =
-        identity === undefined ? 'which has not opened a store there yet' : NO_SHARING_WITH_COPIES;
+      const wait = holderWait.read(identity === undefined ? this.#lock?.message() : undefined);
+      const notOpened = `which has not opened a store there yet${wait ? `, because ${wait.reason}` : ''}`;
+      const reason = identity === undefined ? notOpened : NO_SHARING_WITH_COPIES;
       this.reasonOfWaiting = `${this.#dir} is in use by ${holder}, ${reason}`;
     }
+    holderWait.read(undefined);
     this.reasonOfWaiting = undefined;
     return this.#joined;
+  }
+
+  /** Tells the processes in {@link enter} why this one, if it has the lock, waits for the archive. */
+  tellWait(wait: ArchiveWait | undefined): void {
+    this.#lock?.setMessage(wait && messageOfWait(wait));
   }
 
   #readIdentity(): StoredIdentity | undefined {
