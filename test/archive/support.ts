@@ -39,11 +39,11 @@ export class TestArchive implements Disposable {
     return open({ ...this.options(backup), ...options });
   }
 
-  /** Returns the names of the objects that match, in their order. */
+  /** Returns the names of the objects that match, in their order. The temporary file of a running put is no object. */
   names(pattern = /./): string[] {
     const all = readdirSync(this.path, { recursive: true, encoding: 'utf8' });
     const isFile = (name: string) => statSync(join(this.path, name), { throwIfNoEntry: false })?.isFile();
-    return all.filter((name) => pattern.test(name) && isFile(name)).sort();
+    return all.filter((name) => !name.startsWith('.') && pattern.test(name) && isFile(name)).sort();
   }
 
   /** Returns the content of each object by its name. */
