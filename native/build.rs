@@ -1,19 +1,35 @@
 //! Compiles Lua, and sets up the linker for a Node-API addon when the `node` feature is on.
 
-/// A fused multiplication would change the result of `%` on some processors. Lua lets an `int` overflow for
-/// indexes near its limits, which `-fwrapv` defines. `errors.h` unwinds through Lua's frames, which needs
-/// `-fexceptions`.
-const LUA_FLAGS: &str =
-    "-std=gnu11 -ffp-contract=off -fwrapv -fexceptions -Isrc/script/lua -DLUA_USER_H=<overrides.h>";
+const LUA_FLAGS: &str = "-Isrc/script/lua -DLUA_USER_H=<overrides.h>";
 
-const HEADERS: [&str; 5] = ["overrides", "errors", "steps", "interning", "variables"];
+/// For gcc and clang. A fused multiplication would change the result of `%` on some processors, and `char` has no sign
+/// on some. Lua lets an `int` overflow for indexes near its limits, which `-fwrapv` defines. `errors.h` unwinds through
+/// Lua's frames, which needs `-fexceptions`.
+const GNU_FLAGS: &str = "-std=gnu11 -ffp-contract=off -fsigned-char -fwrapv -fexceptions";
+
+/// MSVC needs no flag for most of that on x64. It has none for `-fwrapv`, so `test/short/corpus.mjs` has the overflows.
+const MSVC_FLAGS: &str = "-std:c11 -fp:precise";
+
+const HEADERS: [&str; 6] = [
+    "overrides",
+    "platform",
+    "errors",
+    "steps",
+    "interning",
+    "variables",
+];
 
 fn compile_lua() {
     for header in HEADERS {
         println!("cargo:rerun-if-changed=src/script/lua/{header}.h");
     }
     println!("cargo:rerun-if-env-changed=CFLAGS");
-    let mut flags = format!("{} {LUA_FLAGS}", std::env::var("CFLAGS").unwrap_or_default());
+    let is_msvc = std::env::var("CARGO_CFG_TARGET_ENV").is_ok_and(|name| name == "msvc");
+    let dialect = if is_msvc { MSVC_FLAGS } else { GNU_FLAGS };
+    let mut flags = format!(
+        "{} {dialect} {LUA_FLAGS}",
+        std::env::var("CFLAGS").unwrap_or_default()
+    );
     // The flag of rustc instruments only Rust, so the sanitizer would miss each access that Lua makes itself.
     if std::env::var("CARGO_CFG_SANITIZE").is_ok_and(|names| names.contains("address")) {
         flags += " -fsanitize=address";

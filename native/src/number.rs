@@ -3,6 +3,8 @@
 mod format;
 mod hexadecimal;
 pub mod long_double;
+pub mod printf;
+pub mod strto;
 
 pub use format::{format_17_digits, format_double};
 

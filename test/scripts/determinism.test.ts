@@ -1,6 +1,7 @@
 /** Results that plain Lua leaves to the platform, or to the addresses of objects. */
 import { Keyspace } from 'holdfast';
 import { expect, test } from 'vitest';
+import { leaveSteps } from './steps.js';
 
 test.each([
   'tostring(n)',
@@ -11,6 +12,21 @@ test.each([
 ])('%s does not show the sign of NaN', (expression) => {
   using keyspace = new Keyspace();
   expect(keyspace.eval(`local function f(n) return ${expression} end return f(0/0) == f(-(0/0))`)).toBe(1);
+});
+
+test('the steps of a search do not show the sign of NaN', () => {
+  using keyspace = new Keyspace();
+  const script = `${leaveSteps(2)}
+    local t, nan = {}, ARGV[1] == 'plus' and math.abs(0/0) or -math.abs(0/0)
+    for i = 1, 1000 do
+      t[i / 7] = i
+      for _ = 1, 20 do local _ = t[nan] end
+    end
+    while true do redis.call('INCR', KEYS[1]) end`;
+  for (const sign of ['plus', 'less'])
+    expect(() => keyspace.eval(script, { keys: [sign], args: [sign] })).toThrow('SCRIPT_LIMIT');
+  expect(Number(keyspace.get('plus'))).toBeGreaterThan(0);
+  expect(keyspace.get('less')).toBe(keyspace.get('plus'));
 });
 
 test('the operator ^ does not use the C library', () => {

@@ -44,6 +44,21 @@ const RANDOM_CHECKS = {
     local format = text({ 'b', 'B', 'h', 'I3', 'i', 'l', 'f', 'd', 'x', 's', 'c2', '>', '<', '!', '!2' }, 5)
     try(struct.size, format)
     try(function(f) local s = struct.pack(f, -70000, 300, 12.5, -1, 99) return s, struct.unpack(f, s) end, format)`,
+  'string.format': `
+    local function pick(...) return (select(below(select('#', ...)) + 1, ...)) end
+    local number = pick(below(2e4) / 2 ^ below(12), below(2e4) / 1000, below(2e9) * 2 ^ (below(2060) - 1074),
+      below(2e9) * 2 ^ below(36), tonumber('1e' .. below(40) - 20), 0, 1 / 0) * pick(1, -1)
+    local format = '%' .. text({ '-', '+', ' ', '#', '0' }, 3) .. pick('', '', 1, 8, 20, 99)
+      .. pick('', '', '.', '.0', '.1', '.2', '.03', '.14', '.17', '.40', '.99')
+    -- glibc loses the zeros of %#g if the rounding adds a digit.
+    local letters = format:find('#') and 'cdiouxXeEfs' or 'cdiouxXeEfsggG'
+    for letter in letters:gmatch('.') do try(function(f) return f:format(number) end, format .. letter) end`,
+  tonumber: String.raw`
+    local s = text({ '0', '0', '1', '7', '19', '9007199254740993', '18446744073709551615', 'ffffffffffffffff', '.', '.', '-',
+      '+', 'e', 'e3', 'E-32', '0x', '0X', 'p', 'p-107', 'Z', 'inf', 'INFINITY', 'nan', 'NaN(a_1)', ')', ' ', '\v', ',', '\0' }, 4)
+    for _, base in ipairs({ 2, 10, 16, 36 }) do
+      try(function() local n = tonumber(s, base) return n and (n ~= n or ('%.17g'):format(n)) end, s, base)
+    end`,
 };
 
 const library = (name: string, body: string): string => `#!lua name=${name}\n${body}`;

@@ -1,5 +1,6 @@
 //! Formats doubles as Redis 8.8 does.
 
+use super::printf::with_general;
 use std::fmt::Write;
 
 /// Integers up to this size are printed with all digits.
@@ -27,16 +28,7 @@ pub fn format_double(value: f64) -> String {
 
 /// Formats a double with 17 significant digits, as `%.17g` does in C.
 pub fn format_17_digits(value: f64) -> String {
-    let scientific = format!("{value:.16e}");
-    let Some((mantissa, exponent)) = scientific.split_once('e') else {
-        return format_double(value);
-    };
-    let trimmed = |text: &str| text.trim_end_matches('0').trim_end_matches('.').to_owned();
-    match exponent.parse::<i32>().unwrap_or(0) {
-        16 => format!("{value:.0}"),
-        exponent @ -4..16 => trimmed(&format!("{value:.*}", (16 - exponent) as usize)),
-        exponent => format!("{}e{exponent:+03}", trimmed(mantissa)),
-    }
+    with_general(value, 17, |text| String::from_utf8_lossy(text).into_owned())
 }
 
 fn format_shortest(value: f64) -> String {

@@ -6,6 +6,9 @@ use std::cell::Cell;
 /// Allocating, copying or searching this number of bytes counts as one step, like an instruction.
 pub const BYTES_PER_STEP: usize = 16;
 
+/// Printing a number takes about as long as this number of instructions.
+pub const STEPS_PER_PRINTED_NUMBER: usize = 32;
+
 /// A new state collects no garbage before it has this size. A collection can change the order of `pairs`, so
 /// none may occur in a script that another peer finishes in its shared state.
 pub const FIRST_COLLECTION_BYTES: usize = 96 << 20;

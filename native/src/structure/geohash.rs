@@ -394,7 +394,7 @@ mod tests {
             // Searches do not cross the date line, as in Redis.
             let middle = random_position(&mut rng);
             let middle = at(middle.longitude / 2.0, middle.latitude * 0.8);
-            let meters = 10f64.powi(rng.below(6) as i32);
+            let meters = f64::from(10u32.pow(rng.below(6) as u32));
             let shape = if rng.below(2) == 0 {
                 Shape::Circle(meters)
             } else {

@@ -1,7 +1,8 @@
 //! Replacements for global functions and for `table`. Most of them check the arguments, count the steps, and
 //! continue with the function of Lua.
 
-use super::{Functions, refuse_write, return_number, return_string, string};
+use super::{Functions, c_int_at, refuse_write, return_number, return_string, string};
+use crate::number::strto;
 use crate::script::lua::{DELEGATE, Error, Lua, REGISTRY, Result, Value, fail};
 
 pub const FUNCTIONS: Functions = &[
@@ -12,7 +13,7 @@ pub const FUNCTIONS: Functions = &[
     ("pcall", pcall),
     ("rawget", rawget),
     ("rawset", |lua| writable(lua).map(|()| DELEGATE)),
-    ("tonumber", string::charge_arguments),
+    ("tonumber", tonumber),
     ("tostring", tostring),
     ("unpack", unpack),
     ("xpcall", xpcall),
@@ -175,6 +176,30 @@ fn compile(lua: Lua<'_>, source: &[u8]) -> Result<i32> {
         }
         loaded => loaded.map(|()| 1),
     }
+}
+
+/// Parses a number with another base than 10. Lua would use a `long`, which has 32 bits on Windows.
+fn tonumber(lua: Lua<'_>) -> Result<i32> {
+    string::charge_arguments(lua)?;
+    let base = match lua.value(2) {
+        Value::Nil => 10,
+        _ => c_int_at(lua, 2)?,
+    };
+    if base == 10 {
+        return Ok(DELEGATE);
+    }
+    let text = lua.string(1)?;
+    if !(2..=36).contains(&base) {
+        return Err(Error::Argument(2, "base out of range".into()));
+    }
+    match strto::unsigned(
+        &text[..memchr::memchr(0, text).unwrap_or(text.len())],
+        base as u32,
+    ) {
+        Some(number) => lua.push_number(number as f64),
+        None => lua.push_nil(),
+    }
+    Ok(1)
 }
 
 /// Prints a number instead of the address of a table, function or coroutine. Addresses differ between peers,

@@ -3,7 +3,9 @@
 use super::json_settings::{self, JsonSettings, NULL, OFF, ON, Setting};
 use super::{Functions, add_identity, array_shape, return_string};
 use crate::number::any_float;
+use crate::number::printf::with_general;
 use crate::script::lua::{Error, Lua, Result, Value, fail};
+use crate::script::meter::STEPS_PER_PRINTED_NUMBER;
 
 const FUNCTIONS: Functions = &[("decode", decode), ("encode", encode), ("new", new)];
 
@@ -106,11 +108,12 @@ impl Encoder<'_> {
                 _ => self.put(if number > 0.0 { b"inf" } else { b"-inf" }),
             };
         }
-        let digits = self.settings[Setting::Precision];
-        if number.is_sign_positive() && number.fract() == 0.0 && (number as u64) < 10u64.pow(digits as u32) {
-            return self.put(itoa::Buffer::new().format(number as u64).as_bytes());
+        let digits = self.settings[Setting::Precision] as u32;
+        // A whole number that needs no rounding is printed as fast as a string.
+        if number.is_sign_negative() || number.fract() != 0.0 || number as u64 >= 10u64.pow(digits) {
+            self.lua.charge(STEPS_PER_PRINTED_NUMBER)?;
         }
-        self.lua.append_number(&mut self.out, number, digits)
+        with_general(number, digits, |text| self.put(text))
     }
 
     fn string(&mut self, mut rest: &[u8]) -> Result<()> {

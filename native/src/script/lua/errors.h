@@ -20,6 +20,19 @@ static inline void charge_or_raise(size_t steps) {
 }
 
 #ifdef ldo_c
+// `setjmp` of macOS saves the signal mask, which needs a system call. That of MinGW lets `longjmp` unwind the stack, which
+// is slow, and needless because no frame in between has anything to drop. MSVC offers no way around that.
+#if defined(__MINGW32__)
+#define save_position(target) _setjmp(target, NULL)
+#define return_to(target) longjmp(target, 1)
+#elif defined(_WIN32)
+#define save_position(target) setjmp(target)
+#define return_to(target) longjmp(target, 1)
+#else
+#define save_position(target) _setjmp(target)
+#define return_to(target) _longjmp(target, 1)
+#endif
+
 struct Handler {
   jmp_buf target;
   volatile int *status;
@@ -27,7 +40,7 @@ struct Handler {
 
 static _Noreturn void jump(struct Link *link) {
   if (!link->is_in_lua) holdfast_lua_unwind(link);
-  _longjmp(link->handler->target, 1);
+  return_to(link->handler->target);
 }
 
 static _Noreturn void raise_stop(struct Link *link) {
@@ -60,7 +73,9 @@ static _Noreturn void raise_error(struct Link *link, struct Handler *own) {
   link->handler = &(chain)->b;                   \
   link->depth++;                                 \
   link->is_in_lua = true;                        \
-  if (_setjmp((chain)->b.target) == 0) { body }  \
+  if (save_position((chain)->b.target) == 0) {   \
+    body                                         \
+  }                                              \
   link->handler = outer.handler;                 \
   link->depth = outer.depth;                     \
   link->is_in_lua = outer.is_in_lua

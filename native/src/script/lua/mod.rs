@@ -235,24 +235,6 @@ impl<'a> Lua<'a> {
         }
     }
 
-    /// Appends a finite number with at most `digits` significant digits, like `%g` of C. `digits` is at most 17.
-    pub fn append_number(self, buffer: &mut Vec<u8>, number: f64, digits: i32) -> Result<()> {
-        const STEPS_PER_PRINTED_NUMBER: usize = 32;
-        self.charge(STEPS_PER_PRINTED_NUMBER)?;
-        let mut text = [0u8; 32];
-        // SAFETY: the arguments match the format, and the function writes at most `text.len()` bytes.
-        let length = unsafe {
-            libc::snprintf(
-                text.as_mut_ptr().cast(),
-                text.len(),
-                c"%.*g".as_ptr(),
-                digits,
-                number,
-            )
-        };
-        self.append(buffer, &text[..length as usize])
-    }
-
     pub fn push_nil(self) {
         api!(self.lua_pushnil());
     }

@@ -218,10 +218,17 @@ impl Lua<'_> {
         self.context.meter.hold(bytes).then_some(()).ok_or(Error::Stopped)
     }
 
-    /// Makes room for `more` items in a buffer outside of Lua, and counts them with [`Lua::hold`].
+    /// Makes room for `more` bytes in a buffer outside of Lua, and counts them with [`Lua::hold`].
     #[inline]
-    pub fn grow<T>(self, buffer: &mut Vec<T>, more: usize) -> Result<()> {
-        self.hold(more.saturating_mul(size_of::<T>()))?;
+    pub fn grow(self, buffer: &mut Vec<u8>, more: usize) -> Result<()> {
+        self.grow_items(buffer, more, more)
+    }
+
+    /// Makes room for `more` items, which count as `bytes` together. The caller names that size, because the real one
+    /// depends on the compiler that has built a peer.
+    #[inline]
+    pub fn grow_items<T>(self, buffer: &mut Vec<T>, more: usize, bytes: usize) -> Result<()> {
+        self.hold(bytes)?;
         buffer.try_reserve(more).map_err(|_| {
             self.context.meter.stop(Stop::SystemMemory);
             Error::Stopped

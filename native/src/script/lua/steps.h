@@ -3,9 +3,6 @@
 // The hook counts instructions, and the allocator counts the size of new blocks. This file has each other loop of Lua
 // that can run long. It finds a macro or a function that the loop uses, and replaces it by one that counts.
 
-// Whether the macro is used in this function of Lua. The compiler evaluates it.
-#define is_in(function) (strcmp(__func__, #function) == 0)
-
 #if defined(lvm_c) || defined(ldo_c)
 // `...` lets one instruction pass any number of values to a call or to `return`. Small numbers are free, so that
 // ordinary calls stay fast.
@@ -143,14 +140,4 @@ static void next_token_counted(LexState *lexer) {
 // coroutine after the other, and each would run until its hook.
 #ifdef lbaselib_c
 #define lua_resume(coroutine, arguments) (charge_or_raise(16), lua_resume(coroutine, arguments))
-#endif
-
-// `math.fmod` can take a round for each bit by which the exponents differ.
-#ifdef lmathlib_c
-static inline double remainder_counted(double dividend, double divisor) {
-  if (isnormal(dividend) && fabs(dividend) > 0x1p32 * fabs(divisor)) holdfast_lua_charge(512);
-  return fmod(dividend, divisor);
-}
-#undef fmod
-#define fmod remainder_counted
 #endif

@@ -3,6 +3,7 @@
 mod catalog;
 mod engine;
 mod library;
+mod symbols;
 
 use super::{Call, Engine, Host, Script, steps_within};
 use crate::reply::Reply;
