@@ -1,0 +1,33 @@
+/**
+ * The corpus has its recorded results on this platform. `HOLDFAST_WRITE_DIGESTS=1` records them again, for new requests.
+ * The result of an existing one may change only together with the version of the cluster (rule V2).
+ */
+import { writeFileSync } from 'node:fs';
+import { open } from 'holdfast';
+import { expect, test } from 'vitest';
+import { temporaryDirectory } from '../support/cluster.js';
+import { checkDigests, RECORD, resultsOf } from './digests.mjs';
+
+if (process.env.HOLDFAST_WRITE_DIGESTS !== undefined) {
+  await using store = await open();
+  const lines: string[] = [];
+  for await (const { line } of resultsOf(store)) lines.push(line);
+  writeFileSync(RECORD, `${JSON.stringify(lines, null, 2)}\n`);
+}
+
+test('a store in memory has the recorded results, also for a second time', { timeout: 60_000 }, async () => {
+  await using store = await open();
+  expect(await checkDigests(store)).toBeGreaterThan(100);
+  await checkDigests(store);
+});
+
+test('a store with a log and several shards has the recorded results', { timeout: 60_000 }, async () => {
+  using dir = temporaryDirectory();
+  await using store = await open({ dir: dir.path, shards: 2 });
+  expect(await checkDigests(store)).toBeGreaterThan(100);
+});
+
+test('the error names the first request that differs', async () => {
+  await using store = await open({ limits: { setMaxIntsetEntries: 1 } });
+  await expect(checkDigests(store)).rejects.toThrow('The request "SADD @integers 1 -32769');
+});
