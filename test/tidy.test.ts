@@ -9,6 +9,7 @@ import {
   mixedBuilds,
   nodeApiUses,
   rustImportDirections,
+  rustPlatformUses,
   unguardedExports,
   unreachable,
 } from './tidy/imports.js';
@@ -102,6 +103,22 @@ const RULES: readonly Rule[] = [
     check: nodeApiUses,
     broken: [file('native/src/keyspace/mod.rs', 'use napi::Env;')],
     kept: [file('native/src/binding/mod.rs', 'use napi::Env;')],
+  },
+  {
+    name: 'one Rust module depends on the operating system',
+    check: rustPlatformUses,
+    broken: [
+      file('native/src/clock.rs', 'unsafe { libc::clock_gettime(clock, &mut time) };'),
+      file('native/src/rdb/write/file.rs', 'use std::os::unix::fs::OpenOptionsExt;'),
+      file('native/src/heap.rs', '#[cfg(all(not(fuzzing), target_os = "linux"))]'),
+      file('native/src/binding/mod.rs', 'if cfg!(windows) {'),
+    ],
+    kept: [
+      file('native/src/platform/unix/clock.rs', 'unsafe { libc::clock_gettime(clock, &mut time) };'),
+      file('native/src/rdb/tests/file.rs', 'assert_eq!(code, libc::EINVAL);'),
+      file('native/src/structure/bits.rs', '#[cfg(target_arch = "x86_64")]\nfn pairs() { bytes.windows(2) }'),
+      file('native/src/heap.rs', '#[cfg_attr(target_env = "msvc", link_name = "?_mi_thread_id@@YA_KXZ")]'),
+    ],
   },
   {
     name: 'exported functions catch panics',

@@ -1,5 +1,8 @@
 //! The global allocator. Keys and values have a heap of their own, separate from the heap of the host
 //! process.
+//!
+//! This module uses internal symbols of mimalloc. Microsoft's compiler builds mimalloc as C++, which adds their types
+//! to their names, so each of them has a `link_name` for that compiler.
 
 mod block;
 #[cfg(test)]
@@ -45,8 +48,8 @@ pub fn return_free_memory() {
 /// `child_process.spawn` blocks the event loop meanwhile. The new process only calls `exec`, which needs none
 /// of the data.
 pub fn exclude_from_fork() {
-    #[cfg(all(target_os = "linux", not(any(fuzzing, holdfast_system_heap))))]
-    {
+    #[cfg(not(any(fuzzing, holdfast_system_heap)))]
+    if crate::platform::FORK_COPIES_PAGE_TABLES {
         use std::ffi::c_void;
         use std::sync::atomic::{AtomicPtr, AtomicUsize, Ordering};
 
@@ -59,6 +62,7 @@ pub fn exclude_from_fork() {
             arenas: [AtomicPtr<c_void>; 160],
         }
         unsafe extern "C" {
+            #[cfg_attr(target_env = "msvc", link_name = "?_mi_subproc_main@@YAPEAUmi_subproc_s@@XZ")]
             fn _mi_subproc_main() -> *const Subprocess;
             fn mi_arena_area(arena: *mut c_void, size: *mut usize) -> *mut c_void;
         }
@@ -78,8 +82,8 @@ pub fn exclude_from_fork() {
             if start.is_null() {
                 return;
             }
-            // SAFETY: the call has no effect on this process.
-            unsafe { libc::madvise(start, size, libc::MADV_DONTFORK) };
+            // SAFETY: a process that Node.js starts runs no code of the addon.
+            unsafe { crate::platform::exclude_from_fork(start, size) };
             EXCLUDED.fetch_add(1, Ordering::Relaxed);
         }
     }
@@ -105,7 +109,9 @@ pub fn leave_main_heap() {
         /// An address that belongs to no thread.
         const NO_THREAD: usize = 4;
         unsafe extern "C" {
+            #[cfg_attr(target_env = "msvc", link_name = "?theap_main@@3Umi_theap_s@@A")]
             static theap_main: ThreadHeap;
+            #[cfg_attr(target_env = "msvc", link_name = "?_mi_thread_id@@YA_KXZ")]
             fn _mi_thread_id() -> usize;
         }
         // SAFETY: these symbols exist in the exact version of mimalloc that `Cargo.toml` selects. The data of

@@ -8,6 +8,7 @@
 //! - [`log`]: replicates and commits these entries.
 //! - [`script`]: runs scripts in Lua.
 //! - [`rdb`], [`resp`]: formats of files and messages.
+//! - [`platform`]: what differs between operating systems.
 //! - `heap`: the global allocator; `binding`: the functions for Node.js.
 //!
 //! Only `binding` uses Node-API. Everything else can be built and tested without Node.js.
@@ -18,15 +19,13 @@ pub mod activity;
 mod binding;
 pub mod clock;
 pub mod command;
-mod disk;
 pub mod glob;
 mod heap;
 pub mod keyspace;
 mod lazy_free;
 pub mod log;
 pub mod number;
-#[cfg(all(feature = "node", not(test)))]
-mod priority;
+pub mod platform;
 pub mod random;
 pub mod rdb;
 pub mod replica;
@@ -38,4 +37,3 @@ pub mod structure;
 mod sync;
 pub mod value;
 pub mod version;
-pub mod waker;

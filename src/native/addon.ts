@@ -490,8 +490,8 @@ export interface Native
   /** Whether a snapshot of any of these keyspaces exists. */
   snapshotBusy(keyspaces: readonly number[]): boolean;
   /**
-   * Locks an open file exclusively with `flock`, without waiting. Returns 0 or a negative `errno`,
-   * `EWOULDBLOCK` if the file is locked. Closing the descriptor releases the lock.
+   * Locks an open file exclusively, without waiting. Returns 0 or a negative `errno`, `EAGAIN` if the file is locked.
+   * Closing the descriptor releases the lock. Windows cannot lock a directory.
    */
   lockFile(descriptor: number): number;
   /** Syncs the data of open files at the same time, and blocks meanwhile. Returns 0 or a negative `errno` for each. */
@@ -500,6 +500,11 @@ export interface Native
   isDisconnected(descriptor: number): boolean;
   /** Returns the number of file descriptors that this process may have at present (`ulimit -n`). */
   descriptorLimit(): number;
+  /**
+   * On Windows, lets only this user, the system and administrators open a file or directory. The files in a directory
+   * inherit that. Other systems have modes, so it does nothing there. Returns 0 or a negative `errno`.
+   */
+  makePrivate(path: string): number;
   /** Creates a temporary file next to `path`. */
   newFile(path: string): Promise<NativeAnswer<NativeNewFile>>;
   RdbPipe: new () => NativeRdbPipe;

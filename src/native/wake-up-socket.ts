@@ -28,7 +28,7 @@ export interface WakeUps {
 /** The bytes of a wake-up mean nothing, so all sockets of a thread read them into this buffer. */
 const IGNORED = Buffer.allocUnsafeSlow(64);
 
-/** Reads the end of a native waker (`native/src/waker.rs`). The socket does not keep the process alive. */
+/** Reads the end of a native waker (`native/src/platform/`). The socket does not keep the process alive. */
 function readWakeUps(fd: number, onWake: () => void, onClose: () => void): Socket {
   const onread = { buffer: IGNORED, callback: () => void onWake() };
   const socket = new Socket({ fd, readable: true, writable: false, onread } as SocketConstructorOpts);

@@ -137,7 +137,8 @@ export function crowdedFolders(files: readonly SourceFile[]): string[] {
  * The layers of `native/src`. A module uses only itself and lower layers. Tests and comments may name any module.
  */
 const RUST_LAYERS: readonly (readonly string[])[] = [
-  ['clock', 'disk', 'glob', 'priority', 'random', 'status', 'sync', 'waker', 'version'],
+  ['platform'],
+  ['clock', 'glob', 'random', 'status', 'sync', 'version'],
   ['heap'],
   ['activity', 'lazy_free'],
   ['structure'],
@@ -152,11 +153,14 @@ const RUST_LAYERS: readonly (readonly string[])[] = [
 ];
 const RUST_LAYER_OF = new Map(RUST_LAYERS.flatMap((modules, layer) => modules.map((name) => [name, layer])));
 
+/** Returns Rust source without its comments, and without the module of tests at its end. */
+function productCode(text: string): string {
+  return text.replace(/#\[cfg\((?:all\()?test\b.*\]\s*mod \w+ \{[\s\S]*$/, '').replaceAll(/\/\/.*/g, '');
+}
+
 /** The modules after each `crate::` outside of comments and tests, also in a group such as `crate::{clock, heap}`. */
 function usedModules(text: string): string[] {
-  const code = text
-    .replace(/#\[cfg\((?:all\()?test\b.*\]\s*mod \w+ \{[\s\S]*$/, '')
-    .replaceAll(/\/\/.*/g, '');
+  const code = productCode(text);
   return [...code.matchAll(/\bcrate::(?:(\w+)|\{([^;]*)\})/g)].flatMap(([, name, group = '']) => {
     if (name !== undefined) return [name];
     let names = group;
@@ -200,6 +204,21 @@ export function addonLoaders(file: SourceFile): string[] {
 export function nodeApiUses(file: SourceFile): string[] {
   if (!/^native\/src\/.*\.rs$/.test(file.path) || file.path.startsWith('native/src/binding/')) return [];
   return /\bnapi/.test(file.text) ? [`${file.path}: only native/src/binding names napi`] : [];
+}
+
+/** The C library, the API of Windows, or a condition on the operating system. */
+const RUST_PLATFORM_USE =
+  /\b(?:libc|windows_sys)\b|\bos::(?:unix|windows|fd|linux|macos)\b|\bcfg(?:_attr|!)?\([^;{]*\b(?:target_(?:os|env|family|vendor)|unix|windows)\b/;
+/** The name of an internal symbol of mimalloc for Microsoft's compiler, which has to stand at its declaration. */
+const MSVC_LINK_NAME = /cfg_attr\(\s*target_env = "msvc",\s*link_name/g;
+
+/** Rust that depends on the operating system outside of the module for that. Tests may depend on it. */
+export function rustPlatformUses(file: SourceFile): string[] {
+  const isChecked =
+    /^native\/src\/(?!platform\/).*\.rs$/.test(file.path) && !/\/(?:tests|testing)\b/.test(file.path);
+  if (!isChecked) return [];
+  const found = RUST_PLATFORM_USE.exec(productCode(file.text).replaceAll(MSVC_LINK_NAME, ''));
+  return found === null ? [] : [`${file.path}: ${found[0]} belongs in native/src/platform`];
 }
 
 /** Functions that Node calls without a guard against panics, which would end the process. */

@@ -26,13 +26,14 @@ mod spread;
 mod subscriber;
 mod test_time;
 
-use crate::heap;
+use crate::{heap, platform};
 use napi::bindgen_prelude::{Env, JsValue, Object};
 use napi_derive::napi;
 
 /// Node.js calls this once in each thread that loads the addon.
 #[napi(module_exports, catch_unwind)]
 pub fn register(exports: Object<'_>, env: Env) -> napi::Result<()> {
+    platform::stay_loaded();
     heap::leave_main_heap();
     let added = exports::add_all(env.raw(), exports.raw());
     added.map_err(|failure| napi::Error::from_reason(format!("{failure:?}")))

@@ -29,6 +29,10 @@ mod arena {
     // These symbols exist in the exact version of mimalloc that `Cargo.toml` selects.
     unsafe extern "C" {
         fn mi_heap_main() -> *mut c_void;
+        #[cfg_attr(
+            target_env = "msvc",
+            link_name = "?_mi_arenas_alloc@@YAPEAXPEAUmi_heap_s@@_K_N2PEAUmi_arena_s@@1HPEAUmi_memid_s@@@Z"
+        )]
         fn _mi_arenas_alloc(
             heap: *mut c_void,
             size: usize,
@@ -39,6 +43,7 @@ mod arena {
             numa_node: c_int,
             id: *mut MemoryId,
         ) -> *mut c_void;
+        #[cfg_attr(target_env = "msvc", link_name = "?_mi_arenas_free@@YAXPEAX_KUmi_memid_s@@@Z")]
         fn _mi_arenas_free(pointer: *mut c_void, size: usize, id: MemoryId);
     }
 
@@ -95,6 +100,9 @@ mod arena {
 #[cfg(any(fuzzing, holdfast_system_heap))]
 mod system {
     use super::BLOCK_BYTES;
+    use std::alloc::{GlobalAlloc, Layout, System};
+
+    const LAYOUT: Layout = Layout::new::<[u8; BLOCK_BYTES]>();
 
     /// There is no separate heap in this case.
     pub fn allow_system(_is_allowed: bool) {}
@@ -102,13 +110,13 @@ mod system {
     /// Returns a block, or null if there is no memory.
     pub fn allocate() -> *mut u8 {
         // SAFETY: the size is not 0.
-        unsafe { libc::malloc(BLOCK_BYTES).cast() }
+        unsafe { System.alloc(LAYOUT) }
     }
 
     /// # Safety
     /// `block` was returned by [`allocate`] and is unused.
     pub unsafe fn free(block: *mut u8) {
-        // SAFETY: `allocate` has used `malloc`.
-        unsafe { libc::free(block.cast()) };
+        // SAFETY: `allocate` has used the same allocator and layout.
+        unsafe { System.dealloc(block, LAYOUT) };
     }
 }

@@ -14,6 +14,7 @@
 //! use [`reserve`].
 
 use super::block::{self, BLOCK_BYTES};
+use crate::platform::{map, unmap};
 use std::alloc::{GlobalAlloc, Layout};
 use std::panic::resume_unwind;
 use std::ptr;
@@ -96,19 +97,6 @@ impl Block {
     }
 }
 
-fn map(bytes: usize) -> *mut u8 {
-    let (access, kind) = (
-        libc::PROT_READ | libc::PROT_WRITE,
-        libc::MAP_PRIVATE | libc::MAP_ANON,
-    );
-    // SAFETY: a new mapping does not affect others.
-    let pointer = unsafe { libc::mmap(ptr::null_mut(), bytes, access, kind, -1, 0) };
-    if pointer == libc::MAP_FAILED {
-        return ptr::null_mut();
-    }
-    pointer.cast()
-}
-
 fn map_for_host() -> *mut u8 {
     map(HOST_BYTES)
 }
@@ -117,15 +105,19 @@ fn map_for_host() -> *mut u8 {
 /// `pointer` was returned by [`map_for_host`] and is unused.
 unsafe fn unmap_for_host(pointer: *mut u8) {
     // SAFETY: this is the whole mapping, and it is unused.
-    unsafe { libc::munmap(pointer.cast(), HOST_BYTES) };
+    unsafe { unmap(pointer, HOST_BYTES) };
 }
 
 /// Whether the system has `bytes` of memory for the JavaScript engine. `bytes` must not be 0.
 #[cfg(all(feature = "node", not(test)))]
 pub fn has_system(bytes: usize) -> bool {
     let pointer = map(bytes);
+    if pointer.is_null() {
+        return false;
+    }
     // SAFETY: this is the whole mapping, and it is unused.
-    !pointer.is_null() && unsafe { libc::munmap(pointer.cast(), bytes) } == 0
+    unsafe { unmap(pointer, bytes) };
+    true
 }
 
 /// Whether a command that may need memory can begin.

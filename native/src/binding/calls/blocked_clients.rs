@@ -10,8 +10,8 @@ use crate::command::parse_database;
 use crate::command::route::shard_of;
 use crate::keyspace::blocking::{Kind, Reason, WAITERS_MAX, WaiterId, WakeupSocket};
 use crate::keyspace::registry::Registered;
+use crate::platform::into_descriptor;
 use crate::status::Status;
-use crate::waker::into_descriptor;
 use napi_sys::{napi_env, napi_value};
 use std::cell::RefCell;
 use std::collections::HashMap;
@@ -44,7 +44,8 @@ fn blocked_clients<'a>(env: napi_env) -> Result<&'a RefCell<BlockedClients>, Fai
 /// Opens a wake-up socket. Returns its id and the descriptor of the end to read from, which the caller has to
 /// close.
 pub fn open_wakeup_socket(env: napi_env, []: [napi_value; 0]) -> Outcome {
-    let (socket, read_end) = WakeupSocket::new().map_err(|error| {
+    let opened = WakeupSocket::new().and_then(|(socket, end)| Ok((socket, into_descriptor(end)?)));
+    let (socket, descriptor) = opened.map_err(|error| {
         let text =
             format!("IO cannot open the socket that wakes this thread: {error}; call the command again");
         Failure::Refused(Status::Owned(text))
@@ -53,9 +54,7 @@ pub fn open_wakeup_socket(env: napi_env, []: [napi_value; 0]) -> Outcome {
     blocked_clients.sockets_opened += 1;
     let id = blocked_clients.sockets_opened;
     blocked_clients.sockets.insert(id, socket);
-    array(env, &[id, i64::from(into_descriptor(read_end))], |&n| {
-        integer(env, n)
-    })
+    array(env, &[id, i64::from(descriptor)], |&n| integer(env, n))
 }
 
 /// Removes a wake-up socket that the caller has closed.

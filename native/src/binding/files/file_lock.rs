@@ -1,15 +1,18 @@
 //! Locks of files that end with their process.
 
+use crate::platform::{self, LOCK_IS_HELD, errno_of};
 use napi_derive::napi;
-use std::io;
+use std::fs::TryLockError;
 
 /// Locks an open file exclusively, without waiting. Returns 0, or the negative number of the system's error:
-/// `EWOULDBLOCK` if another open file description holds the lock. The lock ends when the descriptor is closed.
+/// `EAGAIN` if another open file description holds the lock. The lock ends when the descriptor is closed.
 #[napi(catch_unwind)]
 pub fn lock_file(descriptor: i32) -> i32 {
-    // SAFETY: takes no pointers, and an invalid descriptor is an error.
-    if unsafe { libc::flock(descriptor, libc::LOCK_EX | libc::LOCK_NB) } == 0 {
-        return 0;
+    // SAFETY: the caller keeps the descriptor open during the call.
+    let file = unsafe { platform::borrow_file(descriptor) }.map_err(TryLockError::Error);
+    match file.and_then(|file| platform::try_lock(&file)) {
+        Ok(()) => 0,
+        Err(TryLockError::WouldBlock) => LOCK_IS_HELD,
+        Err(TryLockError::Error(error)) => errno_of(&error),
     }
-    -io::Error::last_os_error().raw_os_error().unwrap_or(libc::EIO)
 }

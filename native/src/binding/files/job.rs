@@ -6,6 +6,7 @@
 
 use crate::binding::files::rdb::{RdbUnsupported, intact_keyspace};
 use crate::binding::runtime::guard::{Refused, finalize, guarded};
+use crate::platform::errno_of;
 use napi::bindgen_prelude::Either4;
 use napi_derive::napi;
 use std::io;
@@ -66,8 +67,8 @@ impl Failure {
     /// Describes the error of a system call.
     pub fn of(syscall: &str, error: &io::Error) -> Failure {
         match error.raw_os_error() {
-            Some(number) => Failure::System(SystemError {
-                errno: -number,
+            Some(_) => Failure::System(SystemError {
+                errno: errno_of(error),
                 syscall: syscall.to_owned(),
             }),
             None => Failure::Refused("IO", error.to_string()),

@@ -6,12 +6,12 @@ use crate::binding::files::rdb::{intact_keyspace, unreadable};
 use crate::binding::replica::VERSION;
 use crate::binding::runtime::guard::Refused;
 use crate::keyspace::Keyspace;
+use crate::platform;
 use crate::rdb::{LoadOptions, Loader, Options, RdbError, Reader};
 use napi::bindgen_prelude::Either4;
 use napi_derive::napi;
-use std::fs::OpenOptions;
 use std::io::{ErrorKind, Read};
-use std::os::unix::fs::{FileTypeExt, OpenOptionsExt};
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -72,12 +72,10 @@ fn load_pipe(target: &Keyspace, pipe: &Pipe, bytes: u64, progress: &Progress) ->
 }
 
 fn load(target: &Keyspace, path: &str, selection: Selection, progress: &Progress) -> Outcome {
-    // Without `O_NONBLOCK`, opening a pipe blocks until there is a writer.
-    let mut options = OpenOptions::new();
-    let opened = options.read(true).custom_flags(libc::O_NONBLOCK).open(path);
+    let opened = platform::open_without_waiting(Path::new(path));
     let mut file = opened.map_err(|error| Failure::of("open", &error))?;
     let found = file.metadata().map_err(|error| Failure::of("fstat", &error))?;
-    if found.file_type().is_fifo() {
+    if platform::is_pipe(&file, &found) {
         return Err(Failure::Refused("IO", "it is a pipe".into()));
     }
     let read = |buffer: &mut [u8]| match file.read(buffer) {

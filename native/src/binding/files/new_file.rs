@@ -4,7 +4,7 @@
 //! number.
 
 use crate::binding::runtime::guard::{caught, finalize, release};
-use crate::disk;
+use crate::platform::{self, errno_of};
 use crate::rdb::write::NewFile;
 use napi::bindgen_prelude::{AsyncTask, Either3, Env, Task};
 use napi_derive::napi;
@@ -20,7 +20,7 @@ fn answer<T>(outcome: io::Result<T>) -> Answer<T> {
     match outcome {
         Ok(value) => Either3::A(value),
         Err(error) => match error.raw_os_error() {
-            Some(number) => Either3::B(-number),
+            Some(_) => Either3::B(errno_of(&error)),
             None => Either3::C(error.to_string()),
         },
     }
@@ -92,7 +92,7 @@ impl Task for TakingPlace {
             return Ok(Ok(()));
         };
         run(|| {
-            disk::sync_all(new.file())?;
+            platform::sync_all(new.file())?;
             new.commit()
         })
     }
@@ -118,6 +118,13 @@ impl Task for Removal {
     fn resolve(&mut self, _: Env, (): ()) -> napi::Result<()> {
         Ok(())
     }
+}
+
+/// On Windows, lets only this user, the system and administrators open a file or folder. Returns 0, or the negative
+/// number of the system's error.
+#[napi(catch_unwind)]
+pub fn make_private(path: String) -> i32 {
+    platform::make_private(Path::new(&path)).map_or_else(|error| errno_of(&error), |()| 0)
 }
 
 /// Creates a file with a temporary name in the folder of `path`.

@@ -6,7 +6,7 @@ use crate::binding::files::pipe::RdbPipe;
 use crate::binding::files::rdb::{ERR, Refused, closed, field, intact_keyspace, keyspace_of};
 use crate::binding::runtime::guard::{finalize, panicked};
 use crate::keyspace::registry::Registered;
-use crate::priority;
+use crate::platform;
 use crate::rdb::WriteOptions;
 use crate::rdb::write::{Role, Snapshot, SnapshotError, Step, VERSIONS, save, save_in_place, write_pieces};
 use napi::bindgen_prelude::{Either, Either4, Uint8Array};
@@ -236,7 +236,7 @@ fn help(id: u32, threads: u32) {
     for _ in 0..threads {
         let thread = thread::Builder::new().name("holdfast-save".into());
         let help = move || {
-            priority::lower_priority();
+            platform::lower_priority();
             while encode(id) {}
         };
         if thread.spawn(help).is_err() {

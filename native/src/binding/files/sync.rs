@@ -1,10 +1,8 @@
 //! Syncs several files at the same time.
 
-use crate::disk;
+use crate::platform::{self, errno_of};
 use napi_derive::napi;
-use std::fs::File;
-use std::mem::ManuallyDrop;
-use std::os::fd::FromRawFd;
+use std::io::ErrorKind;
 use std::thread;
 
 /// The threads only make a system call.
@@ -29,21 +27,22 @@ pub fn sync_files(descriptors: Vec<i32>) -> Vec<i32> {
         };
         let threads: Vec<_> = others.iter().map(start).collect();
         let mut results = vec![sync(first)];
-        results.extend(threads.into_iter().map(|(descriptor, thread)| match thread {
-            Ok(thread) => thread.join().unwrap_or(-libc::EIO),
-            // A lack of threads passes, so it must not fail the log.
-            Err(_) => sync(descriptor),
+        results.extend(threads.into_iter().map(|(descriptor, thread)| {
+            match thread {
+                Ok(thread) => thread
+                    .join()
+                    .unwrap_or_else(|_| errno_of(&ErrorKind::Other.into())),
+                // A lack of threads passes, so it must not fail the log.
+                Err(_) => sync(descriptor),
+            }
         }));
         results
     })
 }
 
 fn sync(descriptor: i32) -> i32 {
-    if descriptor < 0 {
-        return -libc::EBADF;
-    }
-    // SAFETY: the caller keeps the descriptor open during the call, and the file is never dropped.
-    let file = ManuallyDrop::new(unsafe { File::from_raw_fd(descriptor) });
-    let error = disk::sync_data(&file).err();
-    error.map_or(0, |error| -error.raw_os_error().unwrap_or(libc::EIO))
+    // SAFETY: the caller keeps the descriptor open during the call.
+    let file = unsafe { platform::borrow_file(descriptor) };
+    let synced = file.and_then(|file| platform::sync_data(&file));
+    synced.map_or_else(|error| errno_of(&error), |()| 0)
 }

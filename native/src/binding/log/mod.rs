@@ -11,7 +11,7 @@ mod state;
 use super::replica::{FAULTED, IO};
 use super::runtime::guard::Refused;
 use crate::log::{Fault, Queue};
-use crate::waker::{Waker, into_descriptor};
+use crate::platform::{Waker, into_descriptor};
 use napi::Env;
 use napi::bindgen_prelude::BufferSlice;
 
@@ -39,14 +39,15 @@ pub fn logs_break(rule: Option<u32>) {
 
 /// Lets `queue` wake the calling thread, and returns the descriptor that its event loop has to read.
 fn listen<T>(queue: &Queue<T>) -> Result<i32, Refused> {
-    let (waker, end) = Waker::new().map_err(|error| {
+    let opened = Waker::new().and_then(|(waker, end)| Ok((waker, into_descriptor(end)?)));
+    let (waker, descriptor) = opened.map_err(|error| {
         Refused::new(
             IO,
             format!("cannot open a socket between the threads of the store: {error}"),
         )
     })?;
     queue.set_wake(Some(Box::new(move || waker.wake())));
-    Ok(into_descriptor(end))
+    Ok(descriptor)
 }
 
 /// Returns a copy in memory of JavaScript.

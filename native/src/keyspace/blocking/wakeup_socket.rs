@@ -5,7 +5,7 @@
 use super::WaiterId;
 use super::ready_queue::ReadyQueue;
 use crate::clock::boottime_ns;
-use crate::waker::{ReadEnd, Waker};
+use crate::platform::{ReadEnd, Waker};
 use parking_lot::Mutex;
 use std::io;
 use std::sync::{Arc, Weak};

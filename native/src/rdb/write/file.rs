@@ -2,7 +2,7 @@
 
 use super::new_file::NewFile;
 use super::snapshot::{Role, Snapshot, Source, Step};
-use crate::disk;
+use crate::platform;
 use std::fs::File;
 use std::io::{self, Write};
 use std::path::Path;
@@ -54,7 +54,7 @@ pub(in crate::rdb) fn write_file<S: Source>(snapshot: &Snapshot<S>, file: &File)
         written
     })?;
     if written.is_some() {
-        disk::sync_all(file)?;
+        platform::sync_all(file)?;
     }
     Ok(written)
 }
@@ -66,29 +66,12 @@ pub(in crate::rdb) fn write_file<S: Source>(snapshot: &Snapshot<S>, file: &File)
 fn sync_early(file: &File, positions: &Receiver<u64>) -> io::Result<()> {
     let mut synced = 0;
     for written in positions {
-        disk::sync_data(file)?;
-        drop_from_memory(file, synced, written - synced);
+        platform::sync_data(file)?;
+        platform::drop_from_cache(file, synced, written - synced);
         synced = written;
     }
     Ok(())
 }
-
-#[cfg(target_os = "linux")]
-fn drop_from_memory(file: &File, offset: u64, bytes: u64) {
-    use std::os::fd::AsRawFd;
-    // SAFETY: the call does not access memory of this process.
-    unsafe {
-        libc::posix_fadvise(
-            file.as_raw_fd(),
-            offset as i64,
-            bytes as i64,
-            libc::POSIX_FADV_DONTNEED,
-        );
-    }
-}
-
-#[cfg(not(target_os = "linux"))]
-fn drop_from_memory(_: &File, _: u64, _: u64) {}
 
 fn write_all<S: Source>(
     snapshot: &Snapshot<S>,

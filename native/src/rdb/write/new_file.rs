@@ -3,13 +3,11 @@
 //! A process that is killed meanwhile leaves its temporary file. So each writer locks its file, and the kernel ends
 //! this lock with the process. The next writer of the same path removes the temporary files without a lock.
 
-use crate::disk;
 use crate::lazy_free::drop_lazily;
+use crate::platform::{self, Folder};
 use std::ffi::OsStr;
-use std::fs::{self, File, Metadata, Permissions, TryLockError};
+use std::fs::{self, File, Metadata, TryLockError};
 use std::io::{self, ErrorKind};
-use std::os::unix::ffi::OsStrExt;
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt, chown};
 use std::path::{Path, PathBuf};
 use tempfile::NamedTempFile;
 
@@ -18,8 +16,6 @@ const LINKS_MAX: usize = 40;
 /// Length of the random part in the temporary name.
 const NAME_LETTERS: usize = 36;
 const SUFFIX: &str = ".tmp";
-/// The mode of a new file. It contains all keys, so other users of the machine must not read it.
-const MODE: u32 = 0o600;
 
 /// A file with a temporary name. Dropping it deletes the file.
 pub struct NewFile {
@@ -69,17 +65,16 @@ impl NewFile {
     ///
     /// # Errors
     /// Those of the system.
-    pub fn commit(self) -> io::Result<()> {
+    pub fn commit(mut self) -> io::Result<()> {
         if let Some(old) = &self.old {
-            copy_owner_and_mode(old, self.temporary());
+            platform::copy_owner_and_mode(old, self.temporary());
         }
         // Opened first, so that a lack of descriptors leaves the old file in place.
-        let folder = File::open(folder_of(&self.target))?;
-        // An open handle delays the deletion of the replaced file. Deleting a large file takes long, and
-        // would block the sync of the folder.
-        let replaced = File::open(&self.target);
-        self.file.persist(&self.target)?;
-        let synced = disk::sync_all(&folder);
+        let folder = Folder::open(folder_of(&self.target))?;
+        let replaced = platform::hold_replaced(&self.target);
+        platform::rename(self.temporary(), &self.target)?;
+        self.file.disable_cleanup(true);
+        let synced = folder.sync_rename(self.file());
         drop_lazily(replaced, self.old.map_or(0, |old| old.len() as usize));
         synced
     }
@@ -87,14 +82,10 @@ impl NewFile {
 
 /// Creates a temporary file, and locks it. On a file system without locks, it stays unlocked, and is never removed.
 fn create_locked(path: &Path) -> io::Result<File> {
-    let file = File::options()
-        .write(true)
-        .create_new(true)
-        .mode(MODE)
-        .open(path)?;
+    let file = platform::create_private(path)?;
     // Before the lock, another writer can take the new file for an abandoned one, and remove it. With this error,
     // `tempfile` tries another name.
-    if matches!(file.try_lock(), Err(TryLockError::WouldBlock)) || !path.try_exists()? {
+    if matches!(platform::try_lock(&file), Err(TryLockError::WouldBlock)) || !path.try_exists()? {
         return Err(ErrorKind::AlreadyExists.into());
     }
     Ok(file)
@@ -108,14 +99,10 @@ fn remove_abandoned(folder: &Path, prefix: &OsStr) {
         let Some(owner) = temporary_of(&name, prefix) else {
             continue;
         };
-        let flags = libc::O_NOFOLLOW | libc::O_NONBLOCK;
-        let opened = File::options()
-            .read(true)
-            .custom_flags(flags)
-            .open(folder.join(owner));
+        let opened = platform::open_without_following(&folder.join(owner));
         // `opened` keeps its lock until the file is removed, which `create_locked` relies on.
         let is_abandoned = match &opened {
-            Ok(file) => file.try_lock_shared().is_ok(),
+            Ok(file) => platform::try_lock_shared(file).is_ok(),
             Err(error) => error.kind() == ErrorKind::NotFound,
         };
         if is_abandoned {
@@ -127,29 +114,18 @@ fn remove_abandoned(folder: &Path, prefix: &OsStr) {
 /// Returns the name of the temporary file that `name` belongs to, or `None` for any other file. It is `name` itself,
 /// except for the parts of a backup of a Redis Cluster, which append a dot and a number.
 fn temporary_of<'n>(name: &'n OsStr, prefix: &OsStr) -> Option<&'n OsStr> {
-    let name = name.as_bytes();
     let (letters, end) = name
-        .strip_prefix(prefix.as_bytes())?
+        .as_encoded_bytes()
+        .strip_prefix(prefix.as_encoded_bytes())?
         .split_at_checked(NAME_LETTERS)?;
-    let part = end.strip_prefix(SUFFIX.as_bytes())?;
-    let is_own = match part {
-        [] => true,
-        [b'.', number @ ..] => !number.is_empty() && number.iter().all(u8::is_ascii_digit),
-        _ => false,
+    let owner = match end.strip_prefix(SUFFIX.as_bytes())? {
+        [] => name,
+        [b'.', number @ ..] if !number.is_empty() && number.iter().all(u8::is_ascii_digit) => {
+            Path::new(name).file_stem()?
+        }
+        _ => return None,
     };
-    (is_own && letters.iter().all(u8::is_ascii_alphanumeric))
-        .then(|| OsStr::from_bytes(&name[..name.len() - part.len()]))
-}
-
-/// Copies owner and mode. Ignores errors: only root may change the owner, and some file systems have none.
-fn copy_owner_and_mode(old: &Metadata, new: &Path) {
-    // In this order, no additional user can read the file. The mode must be set before the owner changes.
-    drop(chown(new, None, Some(old.gid())));
-    drop(fs::set_permissions(
-        new,
-        Permissions::from_mode(old.mode() & 0o777),
-    ));
-    drop(chown(new, Some(old.uid()), None));
+    letters.iter().all(u8::is_ascii_alphanumeric).then_some(owner)
 }
 
 fn folder_of(path: &Path) -> &Path {

@@ -5,7 +5,7 @@ mod broker;
 
 use super::broker::Inbox;
 use crate::keyspace::blocking::WakeupSocket;
-use crate::waker::ReadEnd;
+use crate::platform::ReadEnd;
 use std::sync::Arc;
 
 /// An inbox with a wake-up socket of its own.

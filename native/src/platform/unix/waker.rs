@@ -1,4 +1,4 @@
-//! Wakes the event loop of another thread. This is the only module that knows how the platform does that.
+//! Wakes the event loop of another thread through a pair of sockets.
 //!
 //! A thread-safe function of Node-API would do the same, but crashes Node.js before 24.14 when a worker ends.
 
@@ -22,12 +22,13 @@ impl Waker {
     }
 
     /// Sends a byte. If the socket is full, the event loop will wake up anyway. If it is closed, the thread has ended.
+    #[inline]
     pub fn wake(&self) {
         let _ = (&self.0).write(&[0]);
     }
 }
 
 /// Passes `end` to Node.js, which closes it.
-pub fn into_descriptor(end: ReadEnd) -> i32 {
-    end.into_raw_fd()
+pub fn into_descriptor(end: ReadEnd) -> io::Result<i32> {
+    Ok(end.into_raw_fd())
 }

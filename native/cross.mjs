@@ -1,0 +1,106 @@
+// Builds the addon for another platform on Linux, into build/PLATFORM/, and first installs the tools for that.
+//
+//   node native/cross.mjs PLATFORM [--dev | --check]
+//
+// `--dev` builds with little optimization. `--check` only compiles the C code and runs clippy, which is much faster.
+// These addons are for tests. The release workflow builds those of the packages, for Windows with Microsoft's compiler.
+import { spawnSync } from 'node:child_process';
+import { copyFileSync, existsSync, mkdirSync, realpathSync, writeFileSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { delimiter, join, resolve } from 'node:path';
+
+/** `group` is the argument of `.ci/install` that provides `program`. `library` is the file that cargo writes. */
+const MINGW = { group: 'mingw', program: 'x86_64-w64-mingw32-gcc', library: 'holdfast.dll' };
+const MACOS = { group: 'zig', program: 'cargo-zigbuild', library: 'libholdfast.dylib' };
+const MUSL = { ...MACOS, library: 'libholdfast.so' };
+
+const PLATFORMS = {
+  windows: { ...MINGW, target: 'x86_64-pc-windows-gnu', addon: 'win32-x64-gnu' },
+  'macos-arm64': { ...MACOS, target: 'aarch64-apple-darwin', addon: 'darwin-arm64' },
+  'macos-x64': { ...MACOS, target: 'x86_64-apple-darwin', addon: 'darwin-x64' },
+  'alpine-arm64': { ...MUSL, target: 'aarch64-unknown-linux-musl', addon: 'linux-arm64-musl' },
+  'alpine-x64': { ...MUSL, target: 'x86_64-unknown-linux-musl', addon: 'linux-x64-musl' },
+};
+
+const root = resolve(import.meta.dirname, '..');
+/** The directory that `.ci/run` uses. */
+const cache =
+  process.env.HOLDFAST_CI_CACHE ||
+  join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'holdfast-ci');
+/** `RUSTC_BOOTSTRAP` changes how some crates are built, so a shared folder would make other builds start over. */
+const targetFolder = join(root, 'native/target/cross');
+const env = {
+  ...process.env,
+  PATH: `${join(cache, 'bin')}${delimiter}${process.env.PATH}`,
+  // Allows `-Zbuild-std` with a stable compiler. Then one source package serves all targets.
+  RUSTC_BOOTSTRAP: '1',
+};
+
+function fail(message) {
+  console.error(`native/cross.mjs: ${message}`);
+  process.exit(1);
+}
+
+function run(program, args) {
+  const { status, error } = spawnSync(program, args, { cwd: root, env, stdio: 'inherit' });
+  if (status !== 0) fail(`${program} failed${error === undefined ? '' : `: ${error.message}`}`);
+}
+
+/** Installs what is missing, and returns the folder with the source of Rust's standard library. */
+function installTools({ group, program }) {
+  run('.ci/install', [cache, 'rust_source', group]);
+  const source = join(cache, 'rust-library');
+  if (!existsSync(source))
+    fail("the source of Rust's library is missing; run `rustup component add rust-src`");
+  if (spawnSync(program, ['--version'], { env }).status !== 0)
+    fail(`${program} is missing, and .ci/install could not install it; install it by hand`);
+  return realpathSync(source);
+}
+
+/** Creates the files that the linker of MinGW needs, and returns the flags for rustc. */
+function prepareMingw(target, source) {
+  const folder = join(targetFolder, 'mingw');
+  mkdirSync(folder, { recursive: true });
+  // napi-build insists on this library. With the feature `dyn-symbols`, nothing is taken from it.
+  writeFileSync(join(folder, 'libnode.dll'), '');
+  env.LIBNODE_PATH = folder;
+  // `-Zbuild-std` leaves out these two objects, which rustc links into each library.
+  for (const name of ['rsbegin', 'rsend']) {
+    const [input, output] = [join(source, `rtstartup/${name}.rs`), join(folder, `${name}.o`)];
+    run('rustc', ['--target', target, '--emit=obj', '--cap-lints=allow', '-o', output, input]);
+  }
+  return [`-Lnative=${folder}`];
+}
+
+function cargoArguments({ group, target }, source) {
+  const isMingw = group === 'mingw';
+  // By default, a target with musl links the C library statically, and then cannot be a shared library.
+  const flags = isMingw ? prepareMingw(target, source) : ['-Ctarget-feature=-crt-static'];
+  return [
+    ...['--manifest-path', 'native/Cargo.toml', '--target', target, '--target-dir', targetFolder],
+    ...['--features', isMingw ? 'node,napi/dyn-symbols' : 'node', '-Zbuild-std=std,panic_unwind'],
+    ...['--config', `target.${target}.rustflags=${JSON.stringify(flags)}`],
+  ];
+}
+
+const [name = '', mode, ...rest] = process.argv.slice(2);
+if (!Object.hasOwn(PLATFORMS, name) || ![undefined, '--dev', '--check'].includes(mode) || rest.length > 0)
+  fail(`usage: node native/cross.mjs ${Object.keys(PLATFORMS).join('|')} [--dev | --check]`);
+
+const platform = PLATFORMS[name];
+const source = installTools(platform);
+env.__CARGO_TESTS_ONLY_SRC_ROOT = source;
+const args = cargoArguments(platform, source);
+const [cargo, build] = platform.group === 'zig' ? ['cargo-zigbuild', 'zigbuild'] : ['cargo', 'build'];
+if (mode === '--check') {
+  env.CARGO_PROFILE_DEV_OPT_LEVEL = '0';
+  // The second lint reports each `thread_local!` of MinGW, even if it is `const`.
+  run(cargo, ['clippy', ...args, '--', '-Dwarnings', '-Aclippy::missing_const_for_thread_local']);
+} else {
+  run(cargo, [build, ...args, ...(mode === '--dev' ? [] : ['--release'])]);
+  const built = join(targetFolder, platform.target, mode === '--dev' ? 'debug' : 'release', platform.library);
+  const addon = join('build', name, `holdfast.${platform.addon}.node`);
+  mkdirSync(join(root, 'build', name), { recursive: true });
+  copyFileSync(built, join(root, addon));
+  console.log(addon);
+}

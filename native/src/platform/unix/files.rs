@@ -1,0 +1,106 @@
+//! Opens, locks, syncs and renames files.
+
+use std::fs::{self, File, Metadata, TryLockError};
+use std::io;
+use std::os::fd::AsRawFd;
+use std::os::unix::fs::{FileTypeExt, OpenOptionsExt};
+use std::path::Path;
+
+/// Opens a file for reading. Unlike [`File::open`], it does not wait for a writer if `path` is a pipe.
+pub fn open_without_waiting(path: &Path) -> io::Result<File> {
+    File::options()
+        .read(true)
+        .custom_flags(libc::O_NONBLOCK)
+        .open(path)
+}
+
+/// Like [`open_without_waiting`], but never opens the target of a symbolic link.
+pub fn open_without_following(path: &Path) -> io::Result<File> {
+    let flags = libc::O_NOFOLLOW | libc::O_NONBLOCK;
+    File::options().read(true).custom_flags(flags).open(path)
+}
+
+/// Whether an open file with this metadata is a pipe.
+pub fn is_pipe(_: &File, metadata: &Metadata) -> bool {
+    metadata.file_type().is_fifo()
+}
+
+/// Locks `file` exclusively with `flock`, without waiting. The lock ends when the file is closed.
+#[allow(clippy::disallowed_methods)]
+pub fn try_lock(file: &File) -> Result<(), TryLockError> {
+    file.try_lock()
+}
+
+/// Like [`try_lock`], but several files can hold this lock at the same time.
+#[allow(clippy::disallowed_methods)]
+pub fn try_lock_shared(file: &File) -> Result<(), TryLockError> {
+    file.try_lock_shared()
+}
+
+/// Waits until the disk has the content of `file` and all of its metadata.
+#[allow(clippy::disallowed_methods)]
+pub fn sync_all(file: &File) -> io::Result<()> {
+    file.sync_all().or_else(|error| fall_back(file, error))
+}
+
+/// Waits until the disk has the content of `file`, and the metadata that is needed to read it.
+#[allow(clippy::disallowed_methods)]
+pub fn sync_data(file: &File) -> io::Result<()> {
+    file.sync_data().or_else(|error| fall_back(file, error))
+}
+
+/// On macOS, `fsync` leaves the data in the cache of the disk, so the methods of [`File`] use `F_FULLFSYNC`. Network
+/// shares and some other file systems lack that. This function then uses `fsync`, as Node.js does. Otherwise every
+/// snapshot on such a volume would fail, and the log would only grow.
+fn fall_back(file: &File, error: io::Error) -> io::Result<()> {
+    let is_unsupported = matches!(
+        error.raw_os_error(),
+        Some(libc::ENOTSUP | libc::ENOTTY | libc::EINVAL)
+    );
+    if !cfg!(target_os = "macos") || !is_unsupported {
+        return Err(error);
+    }
+    // SAFETY: takes no pointers, and `file` keeps the descriptor open.
+    match unsafe { libc::fsync(file.as_raw_fd()) } {
+        0 => Ok(()),
+        _ => Err(io::Error::last_os_error()),
+    }
+}
+
+/// Removes a synced range of `file` from the page cache.
+#[cfg(target_os = "linux")]
+pub fn drop_from_cache(file: &File, offset: u64, bytes: u64) {
+    let advice = libc::POSIX_FADV_DONTNEED;
+    // SAFETY: the call does not access memory of this process.
+    unsafe { libc::posix_fadvise(file.as_raw_fd(), offset as i64, bytes as i64, advice) };
+}
+
+/// Does nothing, because only Linux can remove a range of a file from the page cache.
+#[cfg(not(target_os = "linux"))]
+pub fn drop_from_cache(_: &File, _offset: u64, _bytes: u64) {}
+
+/// Renames a file, and replaces the file at `to` atomically. Both may be open.
+pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
+    fs::rename(from, to)
+}
+
+/// Opens a file that [`rename`] is about to replace, so that its blocks are only freed when the result is dropped.
+/// Freeing a large file takes long, and would block the sync of the folder.
+pub fn hold_replaced(path: &Path) -> Option<File> {
+    File::open(path).ok()
+}
+
+/// The folder in which a file is renamed.
+pub struct Folder(File);
+
+impl Folder {
+    /// Acquires all that [`Folder::sync_rename`] needs.
+    pub fn open(path: &Path) -> io::Result<Folder> {
+        File::open(path).map(Folder)
+    }
+
+    /// Waits until the disk has the new name of a file in this folder.
+    pub fn sync_rename(&self, _renamed: &File) -> io::Result<()> {
+        sync_all(&self.0)
+    }
+}

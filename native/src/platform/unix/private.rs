@@ -1,0 +1,31 @@
+//! Files that other users of the machine must not read, because they contain the keys.
+
+use std::fs::{self, File, Metadata, Permissions};
+use std::io;
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt, chown};
+use std::path::Path;
+
+/// Creates a file for writing that only its owner can open. Fails if `path` exists.
+pub fn create_private(path: &Path) -> io::Result<File> {
+    File::options()
+        .write(true)
+        .create_new(true)
+        .mode(0o600)
+        .open(path)
+}
+
+/// Does nothing, because Node.js sets the mode of a file or folder when it creates it.
+pub fn make_private(_: &Path) -> io::Result<()> {
+    Ok(())
+}
+
+/// Copies owner and mode. Ignores errors: only root may change the owner, and some file systems have none.
+pub fn copy_owner_and_mode(old: &Metadata, new: &Path) {
+    // In this order, no additional user can read the file. The mode must be set before the owner changes.
+    drop(chown(new, None, Some(old.gid())));
+    drop(fs::set_permissions(
+        new,
+        Permissions::from_mode(old.mode() & 0o777),
+    ));
+    drop(chown(new, Some(old.uid()), None));
+}

@@ -1,0 +1,117 @@
+//! Opens, locks, syncs and renames files.
+
+use super::check;
+use std::fs::{self, File, Metadata, TryLockError};
+use std::os::windows::fs::OpenOptionsExt;
+use std::os::windows::io::AsRawHandle;
+use std::path::Path;
+use std::time::Duration;
+use std::{io, thread};
+use windows_sys::Win32::Foundation::{ERROR_ACCESS_DENIED, ERROR_LOCK_VIOLATION, ERROR_SHARING_VIOLATION};
+use windows_sys::Win32::Storage::FileSystem::{
+    FILE_FLAG_OPEN_REPARSE_POINT, FILE_TYPE_PIPE, GetFileType, LOCKFILE_EXCLUSIVE_LOCK,
+    LOCKFILE_FAIL_IMMEDIATELY, LockFileEx,
+};
+use windows_sys::Win32::System::IO::OVERLAPPED;
+
+/// The upper half of the offset of the byte that a lock covers. Windows refuses reads and writes of locked bytes
+/// through other handles, so the byte is far beyond the end of any file.
+const LOCKED_OFFSET_HIGH: u32 = 1 << 30;
+
+const RENAME_ATTEMPTS: u32 = 40;
+const RENAME_PAUSE: Duration = Duration::from_millis(50);
+
+/// Opens a file for reading. Windows does not wait for a writer if `path` is a pipe.
+pub fn open_without_waiting(path: &Path) -> io::Result<File> {
+    File::open(path)
+}
+
+/// Like [`open_without_waiting`], but never opens the target of a symbolic link.
+pub fn open_without_following(path: &Path) -> io::Result<File> {
+    let flags = FILE_FLAG_OPEN_REPARSE_POINT;
+    File::options().read(true).custom_flags(flags).open(path)
+}
+
+/// Whether an open file with this metadata is a pipe.
+pub fn is_pipe(file: &File, _: &Metadata) -> bool {
+    // SAFETY: `file` keeps the handle open.
+    unsafe { GetFileType(file.as_raw_handle()) == FILE_TYPE_PIPE }
+}
+
+/// Locks `file` exclusively, without waiting. The lock ends when the file is closed. A folder cannot be locked.
+pub fn try_lock(file: &File) -> Result<(), TryLockError> {
+    lock(file, LOCKFILE_EXCLUSIVE_LOCK)
+}
+
+/// Like [`try_lock`], but several files can hold this lock at the same time.
+pub fn try_lock_shared(file: &File) -> Result<(), TryLockError> {
+    lock(file, 0)
+}
+
+fn lock(file: &File, kind: u32) -> Result<(), TryLockError> {
+    let mut position = OVERLAPPED::default();
+    position.Anonymous.Anonymous.OffsetHigh = LOCKED_OFFSET_HIGH;
+    let flags = kind | LOCKFILE_FAIL_IMMEDIATELY;
+    // SAFETY: the standard library and Node.js open files for synchronous access, so Windows does not use `position`
+    // after the call.
+    let locked = check(unsafe { LockFileEx(file.as_raw_handle(), flags, 0, 1, 0, &mut position) });
+    locked.map_err(|error| match code_of(&error) {
+        ERROR_LOCK_VIOLATION => TryLockError::WouldBlock,
+        _ => TryLockError::Error(error),
+    })
+}
+
+fn code_of(error: &io::Error) -> u32 {
+    error.raw_os_error().unwrap_or(0) as u32
+}
+
+/// Waits until the disk has the content of `file` and all of its metadata. The file must be open for writing.
+#[allow(clippy::disallowed_methods)]
+pub fn sync_all(file: &File) -> io::Result<()> {
+    file.sync_all()
+}
+
+/// The same as [`sync_all`], because `FlushFileBuffers` always includes the metadata.
+pub fn sync_data(file: &File) -> io::Result<()> {
+    sync_all(file)
+}
+
+/// Does nothing, because Windows cannot remove a range of a file from its cache.
+pub fn drop_from_cache(_: &File, _offset: u64, _bytes: u64) {}
+
+/// Renames a file, and replaces the file at `to` atomically. On NTFS, both may be open in Node.js or in the addon.
+///
+/// Virus scanners and the search index open new files for a moment, in a mode that forbids renames. So this function
+/// tries for two seconds, and only background threads may call it.
+pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
+    for _ in 1..RENAME_ATTEMPTS {
+        match fs::rename(from, to) {
+            Err(error) if matches!(code_of(&error), ERROR_ACCESS_DENIED | ERROR_SHARING_VIOLATION) => {
+                thread::sleep(RENAME_PAUSE);
+            }
+            result => return result,
+        }
+    }
+    fs::rename(from, to)
+}
+
+/// Returns `None`, because file systems other than NTFS refuse to replace an open file.
+pub fn hold_replaced(_: &Path) -> Option<File> {
+    None
+}
+
+/// The folder in which a file is renamed.
+pub struct Folder;
+
+impl Folder {
+    /// Acquires all that [`Folder::sync_rename`] needs, which is nothing on Windows.
+    pub fn open(_: &Path) -> io::Result<Folder> {
+        Ok(Folder)
+    }
+
+    /// Waits until the disk has the new name of a file in this folder. Windows has no documented sync of a folder.
+    /// NTFS records a rename in its journal as a change of the file, and a sync of the file writes the journal.
+    pub fn sync_rename(&self, renamed: &File) -> io::Result<()> {
+        sync_all(renamed)
+    }
+}
