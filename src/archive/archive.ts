@@ -21,7 +21,7 @@ import {
   STATUS_INTERVALS,
   type Timeline,
 } from './layout.js';
-import { archiveError, Objects } from './objects.js';
+import { archiveError, Objects, unlessDamaged } from './objects.js';
 import type { CheckedBackupOptions } from './options.js';
 import { newestState, silenceLeftMs } from './restore-plan.js';
 import { prune } from './retention.js';
@@ -53,6 +53,8 @@ export type Plan =
       readonly owner: string;
       readonly timeline: Timeline;
       readonly statusNumber: number;
+      /** Whether that status says that the owner has closed. */
+      readonly isClosed: boolean;
       readonly leftMs: number;
     };
 
@@ -149,13 +151,20 @@ export class Archive {
     };
   }
 
-  /** B5: returns what a cluster that is founded now starts with. Leaves the archive as it is. */
-  async plan(): Promise<Plan> {
+  /**
+   * B5: returns what a cluster that is founded now starts with. Leaves the archive as it is.
+   *
+   * @param expectsRestart - Whether to wait for the silence of an owner that has closed, too.
+   */
+  async plan(expectsRestart = false): Promise<Plan> {
     const { readOnly } = this.#options;
     const objects = await this.open();
     // The clock is read first. After a delay between the two requests, the owner would otherwise seem silent for longer.
     const nowMs = readOnly ? Number.POSITIVE_INFINITY : await this.#probe();
     const newest = await objects.newestTimeline();
+    const present = newest?.timeline.number ?? 0;
+    const lost = await objects.lostTimeline(present);
+    if (lost !== undefined) throw objects.lostTimelineError(lost, present);
     if (newest === undefined) {
       this.#checkMayBeEmpty();
       return {
@@ -166,9 +175,14 @@ export class Archive {
     const { timeline } = newest;
     const status = await objects.newestStatus(timeline.number);
     const statusNumber = status?.number ?? 0;
-    const leftMs = silenceLeftMs(newest, status, nowMs);
+    const isClosed = status?.isClosed === true;
+    const leftMs = silenceLeftMs(
+      newest,
+      status && { ...status, isClosed: isClosed && !expectsRestart },
+      nowMs,
+    );
     if (leftMs > 0)
-      return { owner: status?.name ?? timeline.owner?.name ?? '', timeline, statusNumber, leftMs };
+      return { owner: status?.name ?? timeline.owner?.name ?? '', timeline, statusNumber, isClosed, leftMs };
     const restored = await newestState(objects, timeline, status);
     const claim = { timeline: timeline.number + 1, afterStatus: statusNumber };
     return { origin: { archiveId: objects.id, restored, ...(!readOnly && { claim }) }, timeline };
@@ -192,7 +206,8 @@ export class Archive {
   }
 
   /**
-   * B4: begins a timeline, unless another cluster is faster.
+   * B4: begins a timeline, unless another cluster is faster. One that begins with snapshots skips the numbers of lost timelines,
+   * because their objects would mix with its own.
    *
    * @param afterStatus - If the previous owner has stored a later status than this one, it lives and keeps the archive.
    */
@@ -206,7 +221,10 @@ export class Archive {
     // not write a probe each time. The probe takes some requests, during which the owner can return, so the check follows it, too.
     if (await isVoid()) return;
     await this.#probe();
-    if (!(await isVoid())) await objects.putJson(names.timeline(timeline.number), timeline);
+    const number =
+      timeline.start === 'snapshots' ? await unusedFrom(objects, timeline.number) : timeline.number;
+    if (number !== undefined && !(await isVoid()))
+      await objects.putJson(names.timeline(number), { ...timeline, number });
   }
 
   /** Returns where the uploads of a shard continue. */
@@ -257,11 +275,12 @@ export class Archive {
     return this.#objects(archiveId).newestStatus(timeline);
   }
 
-  /** B4: stores the next status, and deletes the earlier ones. Resolves to false if another peer has stored one just now. */
+  /** B4: stores the next status, and deletes the earlier ones, also a damaged one. Resolves to false if another peer has stored one just now. */
   async putStatus({ archiveId, timeline }: Target, status: NewStatus): Promise<boolean> {
     const objects = this.#objects(archiveId);
-    const previous = await objects.newestStatus(timeline);
-    const number = (previous?.number ?? 0) + 1;
+    const previous = await objects.newestStatus(timeline).catch(unlessDamaged);
+    const stored = previous ?? numbered(await this.#storage.list(folders.status(timeline))).at(-1);
+    const number = (stored?.number ?? 0) + 1;
     if (!(await objects.putJson(names.status(timeline, number), following(previous, status)))) return false;
     const earlier = numbered(await this.#storage.list(folders.status(timeline))).filter(
       (one) => one.number < number,
@@ -274,6 +293,14 @@ export class Archive {
   prune({ archiveId, timeline }: Target, retentionMs: number): Promise<void> {
     return prune(this.#objects(archiveId), timeline, retentionMs);
   }
+}
+
+/** Returns the first number from `next` on that comes after all histories, or undefined if another process has begun a timeline. */
+async function unusedFrom(objects: Objects, next: number): Promise<number | undefined> {
+  const lost = await objects.lostTimeline(next - 1);
+  if (lost !== undefined) return lost + 1;
+  // The other process may have skipped numbers itself, so the put of `next` would succeed.
+  return ((await objects.newestTimeline())?.timeline.number ?? 0) < next ? next : undefined;
 }
 
 /** Whether a cluster has closed, and `start` has all of its entries. Each of its peers stores such a status, some of them late. */

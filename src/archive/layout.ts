@@ -128,6 +128,7 @@ const shardOf = ({ timeline, shard }: Place): string => `${historyOf(timeline)}s
 export const folders = {
   timelines: 'timelines/',
   probes: 'probes/',
+  histories: 'history/',
   history: historyOf,
   status: (timeline: number) => `${historyOf(timeline)}status/`,
   log: (place: Place) => `${shardOf(place)}log/`,
@@ -141,6 +142,8 @@ export const names = {
   timeline: (number: number) => `${folders.timelines}${padded(number, 8)}`,
   grant: (timeline: number, clusterId: string) => `grants/${padded(timeline, 8)}-${clusterId}`,
   status: (timeline: number, number: number) => `${folders.status(timeline)}${padded(number)}`,
+  /** Sorts after all objects of a timeline. */
+  afterHistory: (timeline: number) => `${historyOf(timeline)}~~`,
   /** Sorts just before the log objects that end at `mark`. */
   beforeLog: (place: Place, mark: SnapshotMark) => `${folders.log(place)}${markText(mark)}`,
   log: (place: Place, { from, end, wallMs, endCrc }: LogFacts) =>
@@ -166,6 +169,12 @@ function numbersOf({ name }: StoredObject, count: number): number[] | undefined 
 /** Returns the timelines or statuses in a listing, each with the number in its name. */
 export function numbered(listing: readonly StoredObject[]): (StoredObject & { readonly number: number })[] {
   return listing.flatMap((object) => numbersOf(object, 1)?.map((number) => ({ ...object, number })) ?? []);
+}
+
+/** Returns the timelines of the objects in a listing of `history/`. Parts do not count, because nothing reads them by themselves. */
+export function timelinesIn(listing: readonly StoredObject[]): number[] {
+  const pattern = /^history\/(\d{8})\/(?:status|shard-\d+\/(?:log|snapshots))\/\d/;
+  return listing.flatMap(({ name }) => pattern.exec(name)?.slice(1).map(Number) ?? []);
 }
 
 /** Returns the log objects in a listing. */

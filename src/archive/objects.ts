@@ -1,7 +1,8 @@
 /** Stores and reads the objects of one archive, each with a checksum. */
 import { crc32 } from 'node:zlib';
 import { HoldfastError } from '../errors.js';
-import { folders, names, numbered, type OwnerStatus, type Timeline } from './layout.js';
+import { codeOf, messageOf } from '../kinds.js';
+import { folders, names, numbered, type OwnerStatus, type Timeline, timelinesIn } from './layout.js';
 import type { ObjectStorage } from './storage/storage.js';
 
 /** Each object ends with a line of eight hexadecimal digits, so that the small ones remain readable text. */
@@ -17,6 +18,15 @@ export interface StoredStatus extends OwnerStatus {
 export function archiveError(message: string): HoldfastError {
   return new HoldfastError('ARCHIVE', message);
 }
+
+/** For `catch`: turns the error for a damaged object into undefined. */
+export function unlessDamaged(error: unknown): undefined {
+  if (codeOf(error) !== 'ARCHIVE') throw error;
+}
+
+/** The remedy for an object that a restore needs, and that is missing or damaged. */
+export const PUT_BACK_OR_REWIND =
+  'Put the objects back, or accept the loss with `holdfast backups rewind --latest`';
 
 /** The objects of the archive with the id `id`. */
 export class Objects {
@@ -77,11 +87,33 @@ export class Objects {
     return newest && { timeline: await this.timeline(newest.number), storedAtMs: newest.storedAtMs };
   }
 
+  /**
+   * Returns the highest timeline after `present` that has a history but no object in `timelines/`, or undefined if there is none.
+   * Either that object is lost, or somebody has emptied the archive, and its owner has uploaded for a moment without noticing.
+   */
+  async lostTimeline(present: number): Promise<number | undefined> {
+    const last = timelinesIn(await this.storage.list(folders.histories, names.afterHistory(present))).at(-1);
+    if (last === undefined) return undefined;
+    // Another cluster may have begun a timeline since the caller has looked. It stores that object before any other one.
+    const begun = numbered(await this.storage.list(folders.timelines)).at(-1)?.number ?? 0;
+    return begun > present ? undefined : last;
+  }
+
+  /** Returns the error for a result of {@link lostTimeline}. Without an earlier timeline, there is nothing to rewind to. */
+  lostTimelineError(number: number, present: number): HoldfastError {
+    const remedy = present > 0 ? PUT_BACK_OR_REWIND : 'Put it back, or use an empty archive';
+    return archiveError(
+      `${this.to}/${names.timeline(number)} is missing, although its history is there. ${remedy}`,
+    );
+  }
+
   /** Resolves to undefined if the owner has stored no status yet. */
   async newestStatus(timeline: number): Promise<StoredStatus | undefined> {
     const newest = numbered(await this.storage.list(folders.status(timeline))).at(-1);
     if (newest === undefined) return undefined;
-    const status = await this.findJson<OwnerStatus>(newest.name);
+    const status = await this.findJson<OwnerStatus>(newest.name).catch((error) => {
+      throw codeOf(error) === 'ARCHIVE' ? archiveError(`${messageOf(error)}. ${PUT_BACK_OR_REWIND}`) : error;
+    });
     // The owner has replaced it by a newer one since the listing.
     if (status === undefined) throw new HoldfastError('IO', `${this.to}/${newest.name} was just replaced`);
     return { ...status, number: newest.number, storedAtMs: newest.storedAtMs };

@@ -50,3 +50,8 @@ export interface BackupStatus {
   /** Why uploads fail: `IO` if the archive is away, `ARCHIVE` if an operator has to act. */
   readonly problem: { readonly code: string; readonly message: string } | undefined;
 }
+
+/** Returns the arguments with which `holdfast backups` finds an archive, for a command that an operator can paste. */
+export function archiveArguments({ to, endpoint, region }: StorageOptions): string {
+  return [to, endpoint && `--endpoint ${endpoint}`, region && `--region ${region}`].filter(Boolean).join(' ');
+}

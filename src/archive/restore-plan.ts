@@ -3,7 +3,7 @@ import type { RestoredStart, RestorePoint } from '../log/archive-origin.js';
 import { nextRollCallTerm } from '../raft/generation.js';
 import { ShardHistory } from './history.js';
 import { compareMarks, newestMark, type OwnerStatus, SILENT_INTERVALS, type Timeline } from './layout.js';
-import { archiveError, type Objects, type StoredStatus } from './objects.js';
+import { archiveError, type Objects, PUT_BACK_OR_REWIND, type StoredStatus } from './objects.js';
 
 /** The clock of S3 has whole seconds, so an age can appear this much longer than it is. */
 const CLOCK_STEP_MS = 1_000;
@@ -79,6 +79,7 @@ async function incomplete(objects: Objects, history: ShardHistory, { number }: T
   const wallMs = times?.findLast((time) => time > 0);
   const until =
     wallMs === undefined ? 'has none of them' : `is complete only until ${new Date(wallMs).toISOString()}`;
-  const remedy = 'Put the missing objects back, or accept the loss with `holdfast backups rewind --latest`';
-  return archiveError(`${where} lacks writes that its cluster has reported, and ${until}. ${remedy}`);
+  return archiveError(
+    `${where} lacks writes that its cluster has reported, and ${until}. ${PUT_BACK_OR_REWIND}`,
+  );
 }

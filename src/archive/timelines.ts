@@ -2,7 +2,7 @@
 import type { RestorePoint } from '../log/archive-origin.js';
 import { ShardHistory } from './history.js';
 import { folders, names, newestMark, numbered, type Timeline } from './layout.js';
-import { archiveError, type Objects, type StoredStatus } from './objects.js';
+import { archiveError, type Objects, type StoredStatus, unlessDamaged } from './objects.js';
 import { startAt } from './restore-plan.js';
 
 /** A timeline with the time at which it began, by the clock of the storage, and the last sign of life of its owner. */
@@ -18,25 +18,41 @@ export class Timelines {
   /** The oldest first. */
   readonly all: readonly StoredTimeline[];
   readonly present: StoredTimeline;
+  /** Why nobody can tell whether `present` has the newest state: its status is damaged, or a later timeline is lost. */
+  readonly damage: unknown;
+  /** The number of the next timeline. */
+  readonly #next: number;
 
-  private constructor(objects: Objects, all: readonly StoredTimeline[], present: StoredTimeline) {
+  private constructor(objects: Objects, all: readonly StoredTimeline[], next: number, damage: unknown) {
     this.objects = objects;
     this.all = all;
-    this.present = present;
+    this.present = all.at(-1) as StoredTimeline;
+    this.#next = next;
+    this.damage = damage;
   }
 
   /** @throws HoldfastError `ARCHIVE` if the archive has no timeline. */
   static async read(objects: Objects): Promise<Timelines> {
     const all: StoredTimeline[] = [];
+    let damage: unknown;
     for (const { number, storedAtMs } of numbered(await objects.storage.list(folders.timelines))) {
+      damage = undefined;
       // A running owner can replace its status between the listing and the download, but not twice in a row.
-      const status = await objects.newestStatus(number).catch(() => objects.newestStatus(number));
+      const status = await objects
+        .newestStatus(number)
+        .catch(() => objects.newestStatus(number))
+        .catch((error) => {
+          damage = error;
+          return unlessDamaged(error);
+        });
       all.push({ timeline: await objects.timeline(number), storedAtMs, status });
     }
-    const present = all.at(-1);
-    if (present === undefined)
-      throw archiveError(`${objects.to} contains no backups yet. Check its spelling`);
-    return new Timelines(objects, all, present);
+    const present = all.at(-1)?.timeline.number ?? 0;
+    const lost = await objects.lostTimeline(present);
+    if (lost !== undefined) damage = objects.lostTimelineError(lost, present);
+    if (present === 0)
+      throw damage ?? archiveError(`${objects.to} contains no backups yet. Check its spelling`);
+    return new Timelines(objects, all, (lost ?? present) + 1, damage);
   }
 
   /** Returns the timeline with this number, or the present one for undefined. */
@@ -60,7 +76,7 @@ export class Timelines {
   async rewind(points: readonly RestorePoint[]): Promise<Timeline> {
     const { timeline, status } = this.get(Math.max(...points.map((point) => point.timeline)));
     const { shards, limits, version, hashSecret, logId } = timeline;
-    const number = this.present.timeline.number + 1;
+    const number = this.#next;
     const start = startAt(points, status, await this.#highestTerm());
     const next = { number, start, version, shards, limits, hashSecret, logId };
     if (await this.objects.putJson(names.timeline(number), next)) return next;
@@ -83,8 +99,7 @@ export class Timelines {
 
   /** Allows a cluster to begin the next timeline with snapshots of its own data. Returns the number of that timeline. */
   async grant(clusterId: string): Promise<number> {
-    const number = this.present.timeline.number + 1;
-    await this.objects.putJson(names.grant(number, clusterId), {});
-    return number;
+    await this.objects.putJson(names.grant(this.present.timeline.number + 1, clusterId), {});
+    return this.#next;
   }
 }

@@ -1,6 +1,7 @@
 /** The options of `open`: their interface, and the rules between them. `table.ts` has a row for each. */
 
 import { randomBytes } from 'node:crypto';
+import { join, sep } from 'node:path';
 import type { BackupOptions } from '../archive/options.js';
 import type { Logger, StoreEvents } from '../events.js';
 import type { Health } from '../health.js';
@@ -291,6 +292,7 @@ export function checkOpenOptions(given: OpenOptions): CheckedOptions {
   const listen = discovered?.listen ?? values.listen ?? (self.address === '' ? undefined : self.address);
   const replicated = values.peers !== undefined || values.dir !== undefined || values.backup !== undefined;
   checkCopies(values, replicated);
+  checkArchiveApart(values.dir, values.backup?.to);
   if (isSet(options.fsync) && values.dir === undefined) throw new TypeError('fsync needs dir');
   if (values.shards > 1 && !replicated) throw new TypeError('shards need peers, dir or backup');
   if (values.clock !== undefined && replicated) {
@@ -393,4 +395,10 @@ function checkTimers({ drift, heartbeatMs, leaseMs, electionTimeoutMs }: Timers)
     throw new RangeError('timers.leaseMs must be at least three times timers.heartbeatMs');
   if (electionTimeoutMs < leaseMs)
     throw new RangeError('timers.electionTimeoutMs must be at least timers.leaseMs');
+}
+
+/** Both paths are absolute. The way back from several disasters begins with emptying `dir`, which would delete the archive. */
+function checkArchiveApart(dir: string | undefined, to: string | undefined): void {
+  if (dir !== undefined && to !== undefined && join(to, sep).startsWith(join(dir, sep)))
+    throw new TypeError('backup.to must be outside of dir, or it would be lost together with it');
 }

@@ -269,6 +269,30 @@ describe('an archive with a snapshot', () => {
     expect(await store.get('step')).toBe('fourth');
   });
 
+  test('with a damaged status is restored only after rewind --latest', async () => {
+    using archive = await prepared();
+    appendFileSync(join(archive.path, archive.names(/\/status\//).at(-1) ?? ''), 'x');
+    await expect(archive.open()).rejects.toThrow(/is damaged.*rewind --latest/);
+    expect(await refused(archive, 'verify')).toContain('is damaged');
+    await backups(archive, 'rewind', '--latest');
+    expect(await exportedStep(archive)).toBe('fifth');
+  });
+
+  test('that has lost its newest timeline is restored only after rewind --latest', async () => {
+    using archive = await prepared();
+    await using store = await archive.open();
+    await step(store, 'sixth');
+    await store.close();
+    const newest = archive.names(/^timelines/).at(-1) ?? '';
+    rmSync(join(archive.path, newest));
+    await expect(archive.open()).rejects.toThrow(`${newest} is missing`);
+    expect(await refused(archive, 'verify')).toContain(`${newest} is missing`);
+    await backups(archive, 'rewind', '--latest');
+    expect(await exportedStep(archive)).toBe('fifth');
+    rmSync(join(archive.path, 'timelines'), { recursive: true });
+    await expect(archive.open()).rejects.toThrow('is missing, although its history is there');
+  });
+
   test('names each damaged or missing object', async () => {
     using archive = await prepared();
     const [first, third, part = ''] = [
@@ -296,6 +320,19 @@ describe('an archive with a snapshot', () => {
       `${archive.names(/\/snapshots\//)} differs from the replay`,
     );
   });
+});
+
+test('an archive that is emptied under its owner can be restored, although that one has gone on uploading', async () => {
+  using archive = new TestArchive();
+  await using store = await archive.open({}, { intervalMs: 300 });
+  await step(store, 'first');
+  // The rest of the history is what the owner uploads before it notices the loss.
+  for (const name of ['archive-id', 'timelines']) rmSync(join(archive.path, name), { recursive: true });
+  await expect.poll(() => archive.events.emptyArchive.length, PATIENT).toBe(2);
+  await step(store, 'second');
+  await store.close();
+  await using restored = await archive.open();
+  expect(await restored.get('step')).toBe('second');
 });
 
 test('an empty location is refused, and stays empty', async () => {

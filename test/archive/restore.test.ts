@@ -218,6 +218,29 @@ describe('a founding', () => {
     await holder.kill();
   });
 
+  test('that has seen the owner at work does not take the archive while the owner restarts', async () => {
+    using archive = new TestArchive();
+    // The event `waiting` comes every 5 s, so six intervals must be much longer.
+    await using production = await archive.open({ name: 'production' }, { intervalMs: 2_500 });
+    await archived(production);
+    const reasons: string[] = [];
+    const waiting = ({ reason = '' }) => void reasons.push(reason);
+    const ending = new AbortController();
+    const stray = archive.open({ on: { waiting }, signal: ending.signal, openTimeoutMs: 120_000 });
+    onTestFinished(() => ending.abort());
+    await expect.poll(() => reasons.at(-1), PATIENT).toContain('which still runs');
+    await production.close();
+    await expect.poll(() => reasons.at(-1), PATIENT).toContain('may start again');
+    expect(archive.names(/^timelines/)).toHaveLength(1);
+    ending.abort();
+    await expect(stray).rejects.toThrow();
+  });
+
+  test('is refused for an archive inside of dir', async () => {
+    const options = { dir: 'data', backup: { to: 'data/archive' } };
+    await expect(open(options)).rejects.toThrow('backup.to must be outside of dir');
+  });
+
   test('with readOnly starts from the archive of a running cluster, and never writes to it', async () => {
     using archive = new TestArchive();
     using dir = temporaryDirectory();

@@ -114,7 +114,7 @@ function contract(newArchive: () => StorageOptions): void {
     for (const name of ['a0/1', 'a-', ...names.toReversed()]) await storage.put(name, ONE);
     expect(await namesIn(storage, 'a/')).toEqual(names);
     expect(await namesIn(storage, 'missing/')).toEqual([]);
-    for (const after of [...names, '0', 'a/', 'a/b', 'a/b/', 'a/b/c/0', 'a/bb/1', 'b'])
+    for (const after of [...names, '0', 'a/', 'a/b', 'a/b/', 'a/b/c/0', 'a/b/~~', 'a/0/~~', 'a/bb/1', 'b'])
       expect(await namesIn(storage, 'a/', after), after).toEqual(names.filter((name) => name > after));
     const [object] = await storage.list('a/c/');
     expect(object).toMatchObject({ name: 'a/c/1', bytes: ONE.length });

@@ -1,4 +1,5 @@
 /** `holdfast backups export`, `verify`, `rewind` and `take-over`. Each resolves to its exit code. */
+import { archiveArguments } from '../../archive/options.js';
 import { ArchivedShard } from '../../cluster/backup/tools/archived-shard.js';
 import { exportFile } from '../../cluster/backup/tools/export.js';
 import {
@@ -86,24 +87,29 @@ export async function verifyCommand(archive: string | undefined, flags: ArchiveF
 
 /** Begins a timeline at a moment, and prints what is given up. */
 export async function rewindCommand(archive: string | undefined, flags: MomentFlags): Promise<number> {
-  const lines = await withArchive('rewinding', archive, flags, async (timelines, { signal }) => {
-    const moment = momentOf(flags) ?? 'latest';
-    const positions: Position[] = [];
-    for (const position of await positionsAt(ArchivedShard.allOf(timelines, flags.timeline), moment))
-      positions.push(await intact(position, moment === 'latest', signal));
-    const table = await positionTable(positions);
-    signal.throwIfAborted();
-    const { number } = await timelines.rewind(positions.map(({ point }) => point));
-    const running =
-      'The cluster that has owned the archive may still run. From now on, its writes are not archived.';
-    return [
-      table,
-      `Timeline ${number} begins with this state. All later writes are given up.`,
-      `To undo that within the retention, run: holdfast backups rewind ${timelines.objects.to} --timeline ${number - 1} --latest`,
-      ...(mayRun(timelines.present) ? [running] : []),
-      'Now stop all peers, and then start them with empty directories. They restore this state.',
-    ];
-  });
+  const lines = await withArchive(
+    'rewinding',
+    archive,
+    { ...flags, acceptsLoss: true },
+    async (timelines, { signal }) => {
+      const moment = momentOf(flags) ?? 'latest';
+      const positions: Position[] = [];
+      for (const position of await positionsAt(ArchivedShard.allOf(timelines, flags.timeline), moment))
+        positions.push(await intact(position, moment === 'latest', signal));
+      const table = await positionTable(positions);
+      signal.throwIfAborted();
+      const { number } = await timelines.rewind(positions.map(({ point }) => point));
+      const running =
+        'The cluster that has owned the archive may still run. From now on, its writes are not archived.';
+      return [
+        table,
+        `Timeline ${number} begins with this state. All later writes are given up.`,
+        `To undo that within the retention, run: holdfast backups rewind ${archiveArguments({ ...flags, to: timelines.objects.to })} --timeline ${timelines.present.timeline.number} --latest`,
+        ...(mayRun(timelines.present) ? [running] : []),
+        'Now stop all peers, and then start them with empty directories. They restore this state.',
+      ];
+    },
+  );
   printLine(lines.join('\n'));
   return EXIT.fine;
 }
@@ -113,7 +119,7 @@ export async function takeOverCommand(
   archive: string | undefined,
   flags: ArchiveFlags & { cluster: string },
 ): Promise<number> {
-  const lines = await withArchive('reading', archive, flags, async (timelines) => {
+  const lines = await withArchive('reading', archive, { ...flags, acceptsLoss: true }, async (timelines) => {
     if (timelines.present.timeline.owner?.clusterId === flags.cluster)
       return [`Cluster ${flags.cluster} already owns the archive.`];
     const number = await timelines.grant(flags.cluster);

@@ -15,6 +15,8 @@ export interface ArchiveFlags {
   endpoint?: string | undefined;
   region?: string | undefined;
   timeline?: number;
+  /** Whether the command gives up the newest state anyway, so that it can do without knowing it. */
+  acceptsLoss?: boolean;
 }
 
 /** Checks the location as `open()` does. An empty variable counts as missing. */
@@ -46,7 +48,9 @@ export async function withArchive<T>(
     try {
       watched.signal.throwIfAborted();
       const objects = await new Archive(storage, { ...options, mustExist: true, readOnly: false }).open();
-      return await work(await Timelines.read(objects), watched);
+      const timelines = await Timelines.read(objects);
+      if (timelines.damage !== undefined && !flags.acceptsLoss) throw timelines.damage;
+      return await work(timelines, watched);
     } finally {
       storage.close();
     }

@@ -54,6 +54,11 @@ export class FoundingCheck implements RollCallArchive {
   #plan: (Plan & { readonly atMs: Milliseconds }) | undefined;
   /** The status of the owner when this process first waited for it. A later one proves that the owner lives. */
   #firstStatus: number | undefined;
+  /**
+   * Whether this process has seen the owner at work. It may then be a stray with the options of production, which must not
+   * take the archive in the moment in which production restarts.
+   */
+  #hasSeenOwner = false;
   #askedAtMs: Milliseconds = NEVER;
   /** For each shard in a roll call. An empty log has its own, because more is required of it. */
   readonly #floors = new Map<string, Floor>();
@@ -84,9 +89,9 @@ export class FoundingCheck implements RollCallArchive {
         endsByItself: false,
       };
     const text = `${options.to} belongs to the cluster of peer ${plan.owner}`;
-    if (plan.statusNumber === this.#firstStatus)
+    if (plan.isClosed || plan.statusNumber === this.#firstStatus)
       return {
-        reason: `${text}, which may still run. The restore begins in ${Math.ceil(plan.leftMs / 1000)} s if it stays silent`,
+        reason: `${text}, which ${plan.isClosed ? 'has just closed, and may start again' : 'may still run'}. The restore begins in ${Math.ceil(plan.leftMs / 1000)} s if it stays silent`,
         endsByItself: true,
       };
     return {
@@ -120,9 +125,12 @@ export class FoundingCheck implements RollCallArchive {
   }
 
   async #readPlan(): Promise<void> {
-    const plan = await this.#deps.archive.plan();
+    const plan = await this.#deps.archive.plan(this.#hasSeenOwner);
     if (plan.timeline !== undefined) this.#checkSettings(plan.timeline);
-    if ('owner' in plan) this.#firstStatus ??= plan.statusNumber;
+    if ('owner' in plan) {
+      this.#firstStatus ??= plan.statusNumber;
+      this.#hasSeenOwner ||= plan.statusNumber !== this.#firstStatus;
+    }
     this.#plan = { ...plan, atMs: this.#deps.clock.now() };
   }
 

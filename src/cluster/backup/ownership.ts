@@ -1,7 +1,7 @@
 /** Finds out whether the cluster owns its archive, and begins its timeline (rule B4). */
 import type { ArchiveCalls, Look, Target } from '../../archive/archive.js';
 import { STATUS_INTERVALS, type Timeline } from '../../archive/layout.js';
-import type { CheckedBackupOptions } from '../../archive/options.js';
+import { archiveArguments, type CheckedBackupOptions } from '../../archive/options.js';
 import type { FoundingRecord } from '../../log/identity.js';
 import { versionOf } from '../../raft/configuration.js';
 import type { Milliseconds } from '../../raft/types.js';
@@ -181,7 +181,7 @@ export class Ownership {
     const text = `nothing is uploaded to ${options.to}`;
     if (newest.owner !== undefined && network.founding?.ancestors?.includes(newest.owner.clusterId))
       return `${text} until the cluster from which this one was recovered has been silent for six intervals`;
-    const takeOver = `run \`holdfast backups take-over ${options.to} --cluster ${clusterId}\``;
+    const takeOver = `run \`holdfast backups take-over ${archiveArguments(options)} --cluster ${clusterId}\``;
     return newest.owner === undefined
       ? `${text}, because it was rewound. To get that state, stop all peers and start them with empty directories. To keep the present data, ${takeOver}`
       : `${text}, because another cluster owns it, which peer ${newest.owner.name} has begun. If that one is not needed, stop it and ${takeOver}`;

@@ -74,7 +74,7 @@ export class ArchiveWatch {
     const storage = this.bucket.connect(peer, process);
     const calls = new Archive(storage, this.options, () => this.#world.random.hex32());
     const [plan, begin] = [calls.plan.bind(calls), calls.begin.bind(calls)];
-    calls.plan = () => this.#checkPlan(peer, plan);
+    calls.plan = (...args) => this.#checkPlan(peer, () => plan(...args));
     calls.begin = (...args) => this.#checkClaim(peer, args[1], () => begin(...args));
     return { calls, close: async () => storage.close() };
   }
