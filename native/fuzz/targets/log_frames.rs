@@ -253,7 +253,7 @@ impl Host {
                 count: 2,
                 requests: sized(&request(choice)).repeat(2),
             })]),
-            Step::Wait(root) => self.now += f64::from(root).powi(3) / 10.0,
+            Step::Wait(root) => self.now += f64::from(u32::from(root).pow(3)) / 10.0,
             Step::NextTerm { leads } => self.next_term(leads)?,
             Step::Persist => {
                 self.log().entries.submit(number);
