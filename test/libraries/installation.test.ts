@@ -3,7 +3,7 @@
  * Its dependencies come from the registry.
  */
 import { execFile, spawnSync } from 'node:child_process';
-import { copyFileSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { beforeAll, describe, expect, test } from 'vitest';
@@ -11,10 +11,9 @@ import { LINES, nodeOf } from '../lines/lines.js';
 import { temporaryDirectory } from '../support/cluster.js';
 import { ROOT } from '../support/markdown.js';
 
-const TIMEOUT_MS = 180_000;
+const TIMEOUT_MS = 300_000;
 const OUT = join(ROOT, 'build', 'npm');
 const NPM_INSTALL = ['install', '--no-audit', '--prefer-offline'];
-const SUITE = 'runtime-suite.mjs';
 const installed = (name: string) => join(import.meta.dirname, 'node_modules', '.bin', name);
 
 /** A store with a log also needs the files of the worker threads. */
@@ -48,6 +47,13 @@ async function projectOf(manager: string, ...args: string[]) {
   return project;
 }
 
+/** Returns the packages that npm has installed, except for the optional one of piscina, which sets priorities of threads. */
+function packagesIn(project: string): string[] {
+  const { packages } = JSON.parse(readFileSync(join(project, 'node_modules/.package-lock.json'), 'utf8'));
+  const names = Object.keys(packages).map((path) => path.replace('node_modules/', ''));
+  return names.filter((name) => !name.startsWith('@napi-rs/nice'));
+}
+
 const isInstalled = (program: string): boolean => spawnSync(program, ['--version']).status === 0;
 
 test.for([
@@ -63,31 +69,34 @@ test.for([
     using project = await projectOf(manager, ...args);
     expect(await run(project.path, process.execPath, '-e', `(async () => {${PROGRAM}})()`)).toBe('1');
     expect(await run(project.path, 'node_modules/.bin/holdfast', '--version')).toMatch(/^\d+\.\d+\.\d+/);
+    if (name === 'npm') expect(packagesIn(project.path)).toEqual(['holdfast', 'piscina']);
   },
 );
 
 describe('the installed package', { timeout: TIMEOUT_MS }, () => {
   let path = '';
   beforeAll(async () => {
-    const project = await projectOf('npm', ...NPM_INSTALL);
+    const project = temporaryDirectory();
     path = project.path;
-    copyFileSync(join(import.meta.dirname, SUITE), join(path, SUITE));
-    for (const client of ['ioredis', 'redis'])
-      symlinkSync(join(import.meta.dirname, 'node_modules', client), join(path, 'node_modules', client));
+    await run(ROOT, process.execPath, 'test/short/install.mjs', path, tarball, registry);
     return () => project.remove();
   }, TIMEOUT_MS);
 
+  test('passes the short suite', async () => {
+    const printed = await run(path, process.execPath, 'main.mjs');
+    expect(printed).toMatch(/passed: a cluster.*passed: Jest.*passed: Vitest.*killed processes$/s);
+  });
+
   test.for([
-    [`Node.js ${process.versions.node}`, process.execPath],
     ...LINES.map((line) => [`Node.js ${line}`, nodeOf(line)]),
     ['Bun', isInstalled('bun') ? 'bun' : undefined],
-  ])('passes a short suite on %s', async ([, runtime], { skip }) => {
+  ])('passes the checks of stores on %s', async ([, runtime], { skip }) => {
     if (runtime === undefined) return skip();
-    expect(await run(path, runtime, SUITE)).toMatch(/passed: a cluster$/);
+    expect(await run(path, runtime, 'main.mjs', 'stores')).toMatch(/passed: a cluster$/);
   });
 
   test.skipIf(!isInstalled('deno'))('refuses Deno at the import', async () => {
-    await expect(run(path, 'deno', 'run', '--allow-all', SUITE)).rejects.toMatchObject({
+    await expect(run(path, 'deno', 'run', '--allow-all', 'main.mjs', 'stores')).rejects.toMatchObject({
       stdout: '',
       stderr: expect.stringContaining('holdfast does not support Deno'),
     });

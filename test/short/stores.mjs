@@ -1,11 +1,7 @@
-/**
- * A short suite that is copied into a project with the installed tarball. It needs no test runner, so that each runtime
- * can run it. Each check uses a part of the runtime that holdfast depends on, and prints its name when it has passed.
- */
-import { deepStrictEqual as assertEqual } from 'node:assert';
-import { once } from 'node:events';
-import { mkdtempSync } from 'node:fs';
-import { connect, createServer } from 'node:net';
+/** Checks of stores in this process. Each uses a part of the runtime or of the system that holdfast depends on. */
+import { deepStrictEqual as assertEqual, throws } from 'node:assert';
+import { mkdirSync, mkdtempSync } from 'node:fs';
+import { connect } from 'node:net';
 import { join } from 'node:path';
 import { Keyspace, open } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
@@ -13,17 +9,9 @@ import { socketOptions } from 'holdfast/node-redis';
 import { testRedis } from 'holdfast/testing';
 import { Redis } from 'ioredis';
 import { createClient } from 'redis';
+import { freeAddresses } from './failover.mjs';
 
 const directory = mkdtempSync('suite-');
-
-/** Returns an address for each name. All ports are held until the last one is known, so that they differ. */
-async function freeAddresses(names) {
-  const servers = names.map(() => createServer().listen(0, '127.0.0.1'));
-  await Promise.all(servers.map((server) => once(server, 'listening')));
-  const addresses = names.map((name, at) => [name, `127.0.0.1:${servers[at].address().port}`]);
-  await Promise.all(servers.map((server) => once(server.close(), 'close')));
-  return Object.fromEntries(addresses);
-}
 
 /** Sends requests and `QUIT` to a port for Redis clients, and returns all that it has replied. */
 async function exchange({ host, port }, requests) {
@@ -51,12 +39,23 @@ async function useNodeRedis(options) {
   await Promise.all([client.close(), subscriber.close()]);
 }
 
-const CHECKS = {
+export const CHECKS = {
   async 'native calls'() {
     const keyspace = new Keyspace();
     keyspace.hset('cart', { sku: 'é' });
     assertEqual({ ...keyspace.hgetall('cart') }, { sku: 'é' });
     assertEqual(keyspace.call('EVAL', 'return cjson.encode({1})', 0), '[1]');
+    keyspace.close();
+  },
+
+  // An error of Lua jumps out of C functions. How that works, and how much stack they need, depends on the compiler.
+  async 'scripts that fail'() {
+    const keyspace = new Keyspace();
+    const overflow = 'local t = setmetatable({}, { __index = function(t) return t[1] end }) return t[1]';
+    throws(() => keyspace.eval(overflow), /stack overflow/);
+    const endless = "local mb = ('x'):rep(1e6) while true do (''):format(mb) end";
+    throws(() => keyspace.eval(`string.gsub('a', 'a', function() ${endless} end)`), /SCRIPT_LIMIT/);
+    assertEqual(keyspace.eval("return tostring(pcall(cjson.decode, '{'))"), 'false');
     keyspace.close();
   },
 
@@ -71,9 +70,19 @@ const CHECKS = {
     await store.close();
   },
 
-  async 'a log'() {
+  async 'a restart with a directory'() {
     for (const expected of [1, 2]) {
       const store = await open({ dir: join(directory, 'log') });
+      assertEqual(await store.incr('n'), expected);
+      await store.close();
+    }
+  },
+
+  async 'a restore from an archive'() {
+    const to = join(directory, 'archive');
+    mkdirSync(to);
+    for (const expected of [1, 2]) {
+      const store = await open({ backup: { to }, on: { emptyArchive() {} } });
       assertEqual(await store.incr('n'), expected);
       await store.close();
     }
@@ -141,9 +150,3 @@ const CHECKS = {
     await Promise.all(stores.map((store) => store.close()));
   },
 };
-
-// The program must also end by itself, which shows that the closed stores keep nothing alive.
-for (const [name, check] of Object.entries(CHECKS)) {
-  await check();
-  console.log(`passed: ${name}`);
-}

@@ -1,0 +1,111 @@
+/**
+ * A cluster of processes that are killed in turn. This file does not import holdfast, and controls its peers over TCP,
+ * so they can run on another Node.js than the caller: under Wine, for example, where no IPC channel leads to Linux.
+ */
+import { deepStrictEqual as assertEqual } from 'node:assert';
+import { spawn } from 'node:child_process';
+import { randomInt, randomUUID } from 'node:crypto';
+import { once } from 'node:events';
+import { createServer } from 'node:net';
+import { createInterface } from 'node:readline';
+import { setTimeout as sleep } from 'node:timers/promises';
+
+const PATIENCE_MS = 120_000;
+
+/**
+ * Returns an address for each name. The ports are below those that systems give to outgoing connections, so that the
+ * port of a peer is still free when the peer restarts. All are held until the last one is known, so that they differ.
+ */
+export async function freeAddresses(names) {
+  const servers = [];
+  while (servers.length < names.length) {
+    const server = createServer().listen(randomInt(30_000, 32_768), '127.0.0.1');
+    await once(server, 'listening').then(
+      () => servers.push(server),
+      () => {},
+    );
+  }
+  const addresses = names.map((name, at) => [name, `127.0.0.1:${servers[at].address().port}`]);
+  await Promise.all(servers.map((server) => once(server.close(), 'close')));
+  return Object.fromEntries(addresses);
+}
+
+/** Starts `peer.mjs`, and resolves when its store is open. `call` runs a method of the store, one at a time. */
+async function startPeer({ command: [program, ...args], cwd, env }, options, children) {
+  const server = createServer().listen(0, '127.0.0.1').unref();
+  await once(server, 'listening');
+  const port = String(server.address().port);
+  const stdio = ['ignore', 'ignore', 'pipe'];
+  const child = spawn(program, [...args, 'peer.mjs', port], { cwd, env, stdio });
+  children.push(child);
+  child.stderr.on('data', (text) => process.stderr.write(text));
+  const exited = once(child, 'exit');
+  const ended = exited.then(([code, signal]) => {
+    throw new Error(`the process of peer ${options.name} has ended with ${code ?? signal}`);
+  });
+  const [socket] = await Promise.race([once(server, 'connection'), ended]).finally(() => server.close());
+  const answers = createInterface(socket)
+    .on('error', () => {})
+    [Symbol.asyncIterator]();
+
+  async function call(method, ...args) {
+    socket.write(`${JSON.stringify({ method, args })}\n`);
+    const { value: line, done } = await answers.next();
+    if (done) await ended;
+    const { value, error } = JSON.parse(line);
+    if (error !== undefined) throw new Error(`${method} has failed on peer ${options.name}: ${error}`);
+    return value;
+  }
+  async function kill() {
+    child.kill('SIGKILL');
+    await exited;
+    socket.destroy();
+  }
+  await call('open', options);
+  return { call, kill };
+}
+
+async function until(what, isReached) {
+  const deadline = Date.now() + PATIENCE_MS;
+  while (!(await isReached())) {
+    if (Date.now() > deadline) throw new Error(`waited in vain until ${what}`);
+    await sleep(50);
+  }
+}
+
+const callAll = (peers, ...call) => Promise.all(peers.map((peer) => peer.call(...call)));
+
+/**
+ * Starts a peer for each launcher, which is `{ command, cwd, env }`: `command` is the program of Node.js with its
+ * arguments, and `cwd` is a project of `install.mjs`. The first peer checks the recorded digests. Then each peer is
+ * killed while it leads, and restarts from its directory. Rejects if a write is lost, or if the peers differ at the end.
+ */
+export async function checkFailover(launchers) {
+  const names = launchers.map((_, at) => `peer-${at}`);
+  const addresses = await freeAddresses(names);
+  const [run, children] = [randomUUID(), []];
+  const start = (at) => {
+    const timeouts = { timeoutMs: PATIENCE_MS, openTimeoutMs: PATIENCE_MS };
+    const options = { name: names[at], peers: addresses, dir: `suite-${run}-${at}`, ...timeouts };
+    return startPeer(launchers[at], options, children);
+  };
+  try {
+    const peers = await Promise.all(names.map((_, at) => start(at)));
+    await peers[0].call('checkDigests');
+    for (const [at, name] of names.entries()) {
+      await until(`${name} leads`, async () => {
+        if ((await peers[at].call('status')).shards[0].role === 'leader') return true;
+        await callAll(peers.toSpliced(at, 1), 'transfer', 0, name);
+        return false;
+      });
+      assertEqual(await peers[at].call('incr', 'writes'), 2 * at + 1);
+      await peers[at].kill();
+      assertEqual(await peers[(at + 1) % peers.length].call('incr', 'writes'), 2 * at + 2);
+      peers[at] = await start(at);
+    }
+    await until('all digests are equal', async () => new Set(await callAll(peers, 'digest')).size === 1);
+    for (const writes of await callAll(peers, 'get', 'writes')) assertEqual(writes, String(2 * peers.length));
+  } finally {
+    for (const child of children) child.kill('SIGKILL');
+  }
+}

@@ -1,0 +1,1 @@
+module.exports = { setupFiles: ['holdfast/testing/jest'], testTimeout: 120_000 };

@@ -1,0 +1,36 @@
+/**
+ * `node main.mjs [PART...]`: the short suite, which runs in a project that `install.mjs` has created. It needs only the
+ * runtime that starts it, so that each platform and each runtime can run it against the installed tarball.
+ */
+import { deepStrictEqual as assertEqual } from 'node:assert';
+
+/** A check that hangs, or a closed store that keeps the process alive, fails the suite after this time. */
+const TIMEOUT_MS = 600_000;
+
+/** Each part returns its checks by their names. */
+const PARTS = {
+  stores: async () => (await import('./stores.mjs')).CHECKS,
+  programs: async () => (await import('./programs.mjs')).CHECKS,
+  async failover() {
+    const { checkFailover } = await import('./failover.mjs');
+    const here = { command: [process.execPath], cwd: import.meta.dirname };
+    return { 'the digests, and a failover with killed processes': () => checkFailover([here, here, here]) };
+  },
+};
+
+const asked = process.argv.slice(2);
+const unknown = asked.filter((part) => !Object.hasOwn(PARTS, part));
+assertEqual(unknown, [], `the parts are ${Object.keys(PARTS).join(', ')}`);
+
+process.chdir(import.meta.dirname);
+setTimeout(() => {
+  console.error(`the short suite has not ended within ${TIMEOUT_MS / 1000} s`);
+  process.exit(1);
+}, TIMEOUT_MS).unref();
+
+for (const part of asked.length > 0 ? asked : Object.keys(PARTS)) {
+  for (const [name, check] of Object.entries(await PARTS[part]())) {
+    await check();
+    console.log(`passed: ${name}`);
+  }
+}

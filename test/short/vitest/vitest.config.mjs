@@ -1,0 +1,1 @@
+export default { test: { setupFiles: ['holdfast/testing/vitest'], testTimeout: 120_000 } };
