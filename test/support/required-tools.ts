@@ -23,6 +23,7 @@ const PROBES = [
   'ip -V',
   'nft --version',
   'PATH=$PATH:/usr/sbin dnsmasq --version',
+  'actionlint --version',
   'bun --version',
   'deno --version',
 ];
