@@ -3,8 +3,10 @@ import { deepStrictEqual as assertEqual, match } from 'node:assert';
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync } from 'node:fs';
+import { get } from 'node:http';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { text } from 'node:stream/consumers';
 import { open } from 'holdfast';
 import { Redis } from 'ioredis';
 
@@ -36,6 +38,12 @@ async function addressesOf(child) {
   throw new Error('holdfast dev has ended before it was ready');
 }
 
+/** `fetch` does not connect under Wine 8, which lacks an option of TCP that it sets. */
+async function textAt(url) {
+  const [response] = await once(get(url, { agent: false }), 'response');
+  return text(response);
+}
+
 export const CHECKS = {
   async 'holdfast rdb'() {
     const [path, store] = [join(mkdtempSync('suite-'), 'dump.rdb'), await open()];
@@ -49,16 +57,15 @@ export const CHECKS = {
   async 'holdfast dev'() {
     const args = ['dev', '--no-open', '--resp-port=0', '--console=0', `--dir=${mkdtempSync('suite-')}`];
     const child = spawn(process.execPath, [HOLDFAST, ...args], { env: ENV });
-    child.stderr.on('data', (text) => process.stderr.write(text));
+    child.stderr.on('data', (piece) => process.stderr.write(piece));
     const exited = once(child, 'exit');
     try {
       const [redisUrl, consoleUrl] = await addressesOf(child);
       const client = new Redis(redisUrl);
       assertEqual(await client.incr('n'), 1);
       client.disconnect();
-      const textOf = async (path) => (await fetch(new URL(path, consoleUrl))).text();
-      match(await textOf('.'), /<title>/);
-      match(await textOf('help/quorum'), /^## HoldfastNoQuorum/);
+      match(await textAt(new URL('.', consoleUrl)), /<title>/);
+      match(await textAt(new URL('help/quorum', consoleUrl)), /^## HoldfastNoQuorum/);
     } finally {
       child.kill('SIGKILL');
       await exited;
