@@ -6,6 +6,7 @@ import { messageOf } from '../kinds.js';
 import { limits } from '../limits.js';
 import type { ReplyValue } from '../native/addon.js';
 import { parseAddress } from '../net/address.js';
+import { withKeepAlive } from '../net/socket-io.js';
 import { connectTo, socketError } from '../net/tls.js';
 import type { TlsSource } from '../net/tls-files.js';
 import { isSocketPath } from '../platform/local-sockets.js';
@@ -39,7 +40,7 @@ export interface ConnectionEvents {
 /** Opens a socket to an address of the option `connect`. A Unix domain socket never uses TLS. */
 export function dial(address: string, tls: TlsSource | undefined): Socket {
   if (isSocketPath(address)) return connect({ path: address });
-  return connectTo(parseAddress(address), tls?.current).setKeepAlive(true, limits.linkPingMs);
+  return withKeepAlive(connectTo(parseAddress(address), tls?.current), limits.linkPingMs);
 }
 
 /** Sends a request before a Redis client uses the socket, and removes the reply. `what` names it in the error. */

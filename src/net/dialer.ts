@@ -10,7 +10,7 @@ import { hostLookup } from './host-lookup.js';
 import { PathProbe } from './path-probe.js';
 import type { PeerConnection, PeerLinkHost } from './peer-link.js';
 import { performHandshake } from './socket-handshake.js';
-import { sharedReading } from './socket-io.js';
+import { sharedReading, withKeepAlive } from './socket-io.js';
 import { connectTo, lacksTls } from './tls.js';
 
 /**
@@ -96,7 +96,7 @@ export class Dialer {
     const options = { lookup: this.#lookup, onread: sharedReading(() => socket) };
     const socket: Socket =
       path === undefined
-        ? connectTo(address, tls, options).setKeepAlive(true, limits.linkPingMs)
+        ? withKeepAlive(connectTo(address, tls, options), limits.linkPingMs)
         : connect({ path, onread: options.onread });
     const label = `peer ${this.#name} at ${path ?? formatAddress(address)}`;
     const reached = () => ({ ...address, host: socket.remoteAddress ?? address.host });

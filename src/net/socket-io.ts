@@ -29,6 +29,14 @@ const READ_BUFFER = Buffer.allocUnsafeSlow(64 * 1024);
  */
 export const firstReaders = new WeakMap<Socket, (bytes: Buffer, length: number) => number>();
 
+/**
+ * Turns on the keep-alive probes of TCP once `socket` has connected. If they were requested earlier, a Windows that lacks
+ * one of their options, as Wine does, would fail the connection.
+ */
+export function withKeepAlive(socket: Socket, idleMs: number): Socket {
+  return socket.once('connect', () => socket.setKeepAlive(true, idleMs));
+}
+
 /** Returns the file descriptor of an open socket, or a negative number. */
 export function descriptorOf(socket: WithHandle): number {
   return handleOf(socket)?.fd ?? -1;

@@ -42,7 +42,7 @@ export function spawnCommand(program: string, args: readonly string[], options: 
   if (args.some((arg) => /[\r\n]/.test(arg)))
     throw new TypeError(`${file} is a batch file, whose arguments cannot contain line breaks`);
   // `cmd.exe` parses the arguments twice: in this line, and in the line of the batch file that passes them on.
-  const line = [escapeForCmd(file), ...args.map((arg) => escapeForCmd(escapeForCmd(quoted(arg))))].join(' ');
+  const line = [`"${file}"`, ...args.map((arg) => escapeForCmd(escapeForCmd(quoted(arg))))].join(' ');
   const verbatim = { ...options, windowsVerbatimArguments: true };
   return spawn(windowsFile('cmd.exe'), ['/d', '/s', '/c', `"${line}"`], verbatim);
 }
