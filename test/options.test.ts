@@ -267,8 +267,9 @@ describe('the flags of serve', () => {
 describe('other usual forms of a value', () => {
   test('a path can be a URL, and a list can be the text of its flag', () => {
     const [url, path] = [new URL('file:///srv/a%20b'), '/srv/a b'];
-    const paths = <T>(one: T) => ({ dir: one, backup: { to: one }, resp: { path: one } });
+    const paths = <T>(one: T) => ({ dir: one, resp: { path: one } });
     expect(checkOpenOptions(paths(url))).toMatchObject(paths(path));
+    expect(checkOpenOptions({ backup: { to: url } }).backup?.to).toBe(path);
     expect(kind.pemFile.check(url, 'caFile', 'data')).toBe(path);
     expect(() => checkOpenOptions({ dir: new URL('https://example.com') })).toThrow('dir must be a path');
     const texts = {

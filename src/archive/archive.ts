@@ -140,7 +140,8 @@ export class Archive {
     if (found === undefined || caller === undefined) return look;
     const { number, owner } = found.timeline;
     const isGranted = (await objects.find(names.grant(number + 1, caller.clusterId))) !== undefined;
-    if (owner === undefined || !caller.ancestors?.includes(owner.clusterId)) return { ...look, isGranted };
+    if (isGranted || owner === undefined || !caller.ancestors?.includes(owner.clusterId))
+      return { ...look, isGranted };
     // A drill can recover the copy of a directory while the original cluster works.
     const nowMs = await this.#probe();
     const status = await objects.newestStatus(number);
@@ -221,6 +222,8 @@ export class Archive {
     // not write a probe each time. The probe takes some requests, during which the owner can return, so the check follows it, too.
     if (await isVoid()) return;
     await this.#probe();
+    // An archive that was emptied since the caller has looked must not get a timeline with its previous id.
+    if ((await this.open()).id !== archiveId) return;
     const number =
       timeline.start === 'snapshots' ? await unusedFrom(objects, timeline.number) : timeline.number;
     if (number !== undefined && !(await isVoid()))

@@ -53,7 +53,7 @@ export interface OwnerStatus {
   readonly intervalMs: number;
   /** Whether that peer has known a leader of shard 0. */
   readonly isLed: boolean;
-  /** Whether the whole cluster has closed, so that a successor need not wait. */
+  /** Whether the whole cluster has closed, so that a successor need not wait, unless it has seen the cluster at work (rule B5). */
   readonly isClosed: boolean;
   readonly shards: readonly ShardMarks[];
 }

@@ -1,7 +1,8 @@
 /** The timelines of an archive as an operator sees them, and the two changes that an operator can make (rules B4 and B5). */
 import type { RestorePoint } from '../log/archive-origin.js';
+import { nextRollCallTerm } from '../raft/generation.js';
 import { ShardHistory } from './history.js';
-import { folders, names, newestMark, numbered, type Timeline } from './layout.js';
+import { folders, logsIn, names, newestMark, numbered, snapshotsIn, type Timeline } from './layout.js';
 import { archiveError, type Objects, type StoredStatus, unlessDamaged } from './objects.js';
 import { startAt } from './restore-plan.js';
 
@@ -94,7 +95,15 @@ export class Timelines {
         highest = newestMark(highest, tip?.end, status?.shards[history.shard]?.applied);
       }
     }
-    return highest.term;
+    if (this.#next === this.present.timeline.number + 1) return highest.term;
+    // A lost timeline has begun with the next generation, and the names of its objects show any later one.
+    const lost = await this.objects.storage.list(
+      folders.histories,
+      names.afterHistory(this.present.timeline.number),
+    );
+    const place = { timeline: 0, shard: 0 };
+    const ends = [...logsIn(lost, place), ...snapshotsIn(lost, place)].map(({ end }) => end);
+    return ends.reduce((term, end) => Math.max(term, end.term), nextRollCallTerm(highest.term));
   }
 
   /** Allows a cluster to begin the next timeline with snapshots of its own data. Returns the number of that timeline. */

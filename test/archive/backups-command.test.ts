@@ -282,13 +282,22 @@ describe('an archive with a snapshot', () => {
     using archive = await prepared();
     await using store = await archive.open();
     await step(store, 'sixth');
+    const generationOf = async (one: Store) => Math.floor(((await one.status()).shards[0]?.term ?? 0) / 1e9);
+    const lostGeneration = await generationOf(store);
     await store.close();
     const newest = archive.names(/^timelines/).at(-1) ?? '';
     rmSync(join(archive.path, newest));
     await expect(archive.open()).rejects.toThrow(`${newest} is missing`);
     expect(await refused(archive, 'verify')).toContain(`${newest} is missing`);
-    await backups(archive, 'rewind', '--latest');
-    expect(await exportedStep(archive)).toBe('fifth');
+    expect(await refused(archive, 'rewind', '--at', archive.times[2] ?? '')).toContain(
+      `${newest} is missing`,
+    );
+    expect(await backups(archive, 'rewind', '--latest')).toContain(`${newest} is missing`);
+    await using rewound = await archive.open();
+    expect(await rewound.get('step')).toBe('fifth');
+    // Feeds may remember positions in the lost timeline.
+    expect(await generationOf(rewound)).toBeGreaterThan(lostGeneration);
+    await rewound.close();
     rmSync(join(archive.path, 'timelines'), { recursive: true });
     await expect(archive.open()).rejects.toThrow('is missing, although its history is there');
   });

@@ -142,7 +142,8 @@ describe('a cluster that closes', () => {
     using archive = new TestArchive();
     const options = archive.options({ intervalMs: 60_000 });
     await using cluster = await TestCluster.open({ names, durable: true, ...options });
-    await archived(await cluster.leader());
+    const leader = await cluster.leader();
+    await expect.poll(async () => (await backupOf(leader))?.timeline, PATIENT).toBe(1);
     await using replica = await open({ peers: cluster.options('a').peers, role: 'replica' });
     let acknowledged = 0;
     const write = async () => {

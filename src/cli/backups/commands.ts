@@ -1,5 +1,7 @@
 /** `holdfast backups export`, `verify`, `rewind` and `take-over`. Each resolves to its exit code. */
+import { PUT_BACK_OR_REWIND } from '../../archive/objects.js';
 import { archiveArguments } from '../../archive/options.js';
+import type { Timelines } from '../../archive/timelines.js';
 import { ArchivedShard } from '../../cluster/backup/tools/archived-shard.js';
 import { exportFile } from '../../cluster/backup/tools/export.js';
 import {
@@ -11,6 +13,7 @@ import {
 } from '../../cluster/backup/tools/moments.js';
 import { Verification } from '../../cluster/backup/tools/verify.js';
 import { systemIo } from '../../cluster/worker/platform.js';
+import { messageOf } from '../../kinds.js';
 import { EXIT } from '../failure.js';
 import { printLine } from '../output.js';
 import { printable } from '../printable.js';
@@ -85,12 +88,17 @@ export async function verifyCommand(archive: string | undefined, flags: ArchiveF
   return problems.length === 0 ? EXIT.fine : EXIT.failed;
 }
 
+/** Returns the line that tells the operator which loss a command has accepted, without the remedy in the error. */
+function damageOf({ damage }: Timelines): string[] {
+  return damage === undefined ? [] : [`Ignored: ${messageOf(damage).replace(PUT_BACK_OR_REWIND, '').trim()}`];
+}
+
 /** Begins a timeline at a moment, and prints what is given up. */
 export async function rewindCommand(archive: string | undefined, flags: MomentFlags): Promise<number> {
   const lines = await withArchive(
     'rewinding',
     archive,
-    { ...flags, acceptsLoss: true },
+    { ...flags, acceptsLoss: momentOf(flags) === undefined },
     async (timelines, { signal }) => {
       const moment = momentOf(flags) ?? 'latest';
       const positions: Position[] = [];
@@ -102,6 +110,7 @@ export async function rewindCommand(archive: string | undefined, flags: MomentFl
       const running =
         'The cluster that has owned the archive may still run. From now on, its writes are not archived.';
       return [
+        ...damageOf(timelines),
         table,
         `Timeline ${number} begins with this state. All later writes are given up.`,
         `To undo that within the retention, run: holdfast backups rewind ${archiveArguments({ ...flags, to: timelines.objects.to })} --timeline ${timelines.present.timeline.number} --latest`,
@@ -126,6 +135,7 @@ export async function takeOverCommand(
     const { clusterId = flags.cluster } = timelines.present.timeline.owner ?? {};
     const isDisplaced = clusterId !== flags.cluster && mayRun(timelines.present);
     return [
+      ...damageOf(timelines),
       `Cluster ${flags.cluster} may now begin timeline ${number}, with snapshots of its data.`,
       ...(isDisplaced ? [`Cluster ${clusterId} may still run. Its writes are then no longer archived.`] : []),
       'A running cluster does so within three upload intervals. Check that with `holdfast backups list`.',
