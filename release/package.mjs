@@ -17,10 +17,12 @@ const { values: flags } = parseArgs({
 });
 const ROOT = resolve(import.meta.dirname, '..');
 const ADDONS = resolve(flags.addons ?? join(ROOT, 'build'));
-const OUT = resolve(flags.out ?? join(ROOT, 'build', 'npm'));
-const MAIN = join(OUT, 'holdfast');
+/** The folders of the packages are put together here. Nothing is deleted in `--out`, which can be any folder. */
+const STAGE = join(ROOT, 'build', flags.out === undefined ? 'npm' : 'npm-stage');
+const OUT = resolve(flags.out ?? STAGE);
+const MAIN = join(STAGE, 'holdfast');
 /** The complete build, of which the package gets a part. */
-const BUILT = join(OUT, 'built');
+const BUILT = join(STAGE, 'built');
 /** Fields of package.json that only serve development. */
 const DEVELOPMENT = ['private', 'scripts', 'devDependencies', 'overrides', 'napi'];
 /** What the package needs besides the files that its entry points lead to. */
@@ -77,7 +79,7 @@ function copyReachable() {
 
 /** Packs each addon of `napi.targets` that has been built, and returns the packages with their versions. */
 async function packAddons() {
-  const folders = join(OUT, 'platforms');
+  const folders = join(STAGE, 'platforms');
   node('node_modules/@napi-rs/cli/dist/cli.js', 'create-npm-dirs', '--npm-dir', folders);
   const packages = {};
   // A name that is never published would fail the installation with pnpm, or let a stranger supply the code.
@@ -97,11 +99,8 @@ const addons = existsSync(ADDONS)
   : [];
 if (addons.length === 0) throw new Error(`${ADDONS} contains no addon: npm run package builds one`);
 
-// `--out` can name any folder, so only what an earlier run has written is removed.
+rmSync(STAGE, { recursive: true, force: true });
 mkdirSync(OUT, { recursive: true });
-for (const name of readdirSync(OUT).filter((entry) => /^(holdfast(-.*\.tgz)?|built|platforms)$/.test(entry)))
-  rmSync(join(OUT, name), { recursive: true });
-
 copyReachable();
 if (flags.split) {
   manifest.optionalDependencies = await packAddons();

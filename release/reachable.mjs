@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path';
 /** What `tools/bundle.mjs` writes instead of `import.meta.url`: the place that the module would have without chunks. */
 const OWN_URL = /(?:new URL\("([^"]+)", )?new URL\("([^"]+)", import\.meta\.url\)\.href/g;
 const RELATIVE_MODULE = /["'](\.\.?\/[^"']+\.c?js)["']/g;
-const PAGE = /\bdocs\/[\w/-]+\.md/g;
+const PAGE = /\b(docs\/[\w/-]+|CHANGELOG)\.md/g;
 
 /** Returns the relative paths of the modules that `code` imports, requires, or starts as a thread or process. */
 function modulesOf(code) {

@@ -55,6 +55,7 @@ beforeAll(() => {
 test('the tarball is small, and has only code, types, licenses and a few pages', () => {
   expect(statSync(tarball).size).toBeLessThan(TARBALL_BYTES_MAX);
   expect(paths.filter((path) => !/^dist\/.*\.(c?js|d\.c?ts)$/.test(path))).toEqual([
+    'CHANGELOG.md',
     'LICENSE',
     'README.md',
     'dist/LICENSES.txt',

@@ -142,11 +142,14 @@ jobs:
       - uses: actions/download-artifact@v4
         with:
           name: tarballs
-      # The platforms come first, because the main package depends on them. A repeated job skips what it has published.
+      # The platforms come first, because the main package depends on them. A repeated job skips only the same file. For
+      # a file of another build, npm refuses the version, so no JavaScript goes out with addons that it has not run with.
       - run: |
+          if [[ $GITHUB_REF_NAME == *-* ]]; then tag=next; else tag=latest; fi
           for tarball in ./holdfast-native-*.tgz ./holdfast-[0-9]*.tgz; do
             package=$(tar xOf "$tarball" package/package.json | jq -r '.name + "@" + .version')
-            [ -n "$(npm view "$package" version 2>/dev/null)" ] || npm publish "$tarball" --access public
+            [ "$(npm view "$package" dist.shasum 2>/dev/null)" = "$(sha1sum "$tarball" | cut -d ' ' -f 1)" ] ||
+              npm publish "$tarball" --access public --tag "$tag"
           done
         env:
           NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}

@@ -55,8 +55,10 @@ jobs:
       - uses: actions/setup-node@v4
         with:
           node-version: 20
-      # This includes the development dependencies, because the command line and the console contain some of them.
-      - run: npm audit
+      - run: npm audit --omit=dev
+      # The command line and the console contain some of the development dependencies.
+      - if: ${{ !cancelled() }}
+        run: npm audit
       # Neither tool knows faults in the C source of Lua, which the addon contains.
       - if: ${{ !cancelled() }}
         run: cargo install --locked cargo-audit && cargo audit --file native/Cargo.lock

@@ -53,7 +53,8 @@ export interface MemoryOptions {
 export interface NotificationOptions {
   /**
    * The events that are published in the channels `__keyspace@0__:KEY` (`K`) and `__keyevent@0__:EVENT` (`E`).
-   * `'KEA'` selects all usual events, `'Ex'` expired keys. `docs/guides/pubsub.md` lists the letters. Default: none.
+   * `'KEA'` selects all usual events, `'Ex'` expired keys. `docs/guides/pubsub.md` in the repository lists the
+   * letters. Default: none.
    *
    * Redis: `notify-keyspace-events`.
    */

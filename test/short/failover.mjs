@@ -11,6 +11,7 @@ import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 const PATIENCE_MS = 120_000;
+const TIMEOUTS = { timeoutMs: PATIENCE_MS, openTimeoutMs: PATIENCE_MS };
 
 /**
  * Returns an address for each name. The ports are below those that systems give to outgoing connections, so that the
@@ -34,6 +35,7 @@ export async function freeAddresses(names) {
 async function startPeer({ command: [program, ...args], cwd, env }, options, children) {
   const server = createServer().listen(0, '127.0.0.1').unref();
   await once(server, 'listening');
+  const name = options.name ?? `of ${options.dir}`;
   const port = String(server.address().port);
   const stdio = ['ignore', 'ignore', 'pipe'];
   const child = spawn(program, [...args, 'peer.mjs', port], { cwd, env, stdio });
@@ -41,7 +43,7 @@ async function startPeer({ command: [program, ...args], cwd, env }, options, chi
   child.stderr.on('data', (text) => process.stderr.write(text));
   const exited = once(child, 'exit');
   const ended = exited.then(([code, signal]) => {
-    throw new Error(`the process of peer ${options.name} has ended with ${code ?? signal}`);
+    throw new Error(`the process of peer ${name} has ended with ${code ?? signal}`);
   });
   const [socket] = await Promise.race([once(server, 'connection'), ended]).finally(() => server.close());
   const answers = createInterface(socket)
@@ -53,7 +55,7 @@ async function startPeer({ command: [program, ...args], cwd, env }, options, chi
     const { value: line, done } = await answers.next();
     if (done) await ended;
     const { value, error } = JSON.parse(line);
-    if (error !== undefined) throw new Error(`${method} has failed on peer ${options.name}: ${error}`);
+    if (error !== undefined) throw new Error(`${method} has failed on peer ${name}: ${error}`);
     return value;
   }
   async function kill() {
@@ -85,8 +87,7 @@ export async function checkFailover(launchers) {
   const addresses = await freeAddresses(names);
   const [run, children] = [randomUUID(), []];
   const start = (at) => {
-    const timeouts = { timeoutMs: PATIENCE_MS, openTimeoutMs: PATIENCE_MS };
-    const options = { name: names[at], peers: addresses, dir: `suite-${run}-${at}`, ...timeouts };
+    const options = { name: names[at], peers: addresses, dir: `suite-${run}-${at}`, ...TIMEOUTS };
     return startPeer(launchers[at], options, children);
   };
   try {
@@ -105,6 +106,20 @@ export async function checkFailover(launchers) {
     }
     await until('all digests are equal', async () => new Set(await callAll(peers, 'digest')).size === 1);
     for (const writes of await callAll(peers, 'get', 'writes')) assertEqual(writes, String(2 * peers.length));
+  } finally {
+    for (const child of children) child.kill('SIGKILL');
+  }
+}
+
+/** Opens one directory in two processes, and kills the first. The second one needs the locks and sockets of the system. */
+export async function checkSharedDirectory(launcher) {
+  const [options, children] = [{ dir: `suite-${randomInt(1e6)}`, ...TIMEOUTS }, []];
+  try {
+    const first = await startPeer(launcher, options, children);
+    const second = await startPeer(launcher, options, children);
+    assertEqual([await first.call('incr', 'n'), await second.call('incr', 'n')], [1, 2]);
+    await first.kill();
+    assertEqual(await second.call('incr', 'n'), 3);
   } finally {
     for (const child of children) child.kill('SIGKILL');
   }

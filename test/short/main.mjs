@@ -12,9 +12,12 @@ const PARTS = {
   stores: async () => (await import('./stores.mjs')).CHECKS,
   programs: async () => (await import('./programs.mjs')).CHECKS,
   async failover() {
-    const { checkFailover } = await import('./failover.mjs');
+    const { checkFailover, checkSharedDirectory } = await import('./failover.mjs');
     const here = { command: [process.execPath], cwd: import.meta.dirname };
-    return { 'the digests, and a failover with killed processes': () => checkFailover([here, here, here]) };
+    return {
+      'two processes with one directory': () => checkSharedDirectory(here),
+      'the digests, and a failover with killed processes': () => checkFailover([here, here, here]),
+    };
   },
 };
 

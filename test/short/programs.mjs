@@ -59,6 +59,8 @@ export const CHECKS = {
     const child = spawn(process.execPath, [HOLDFAST, ...args], { env: ENV });
     child.stderr.on('data', (piece) => process.stderr.write(piece));
     const exited = once(child, 'exit');
+    // The suite exits in the middle of a check if its time is over.
+    process.once('exit', () => child.kill('SIGKILL'));
     try {
       const [redisUrl, consoleUrl] = await addressesOf(child);
       const client = new Redis(redisUrl);

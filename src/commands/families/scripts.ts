@@ -1,4 +1,4 @@
-/** Lua scripts and function libraries. See `docs/guides/scripts.md`. */
+/** Lua scripts and function libraries. See `docs/guides/scripts.md` in the repository. */
 import type { Argument, Bytes, ReplyValue } from '../../native/addon.js';
 import { argument, bytes, type OneOrMore, pushAll } from '../arguments.js';
 import type { Definition, Definitions } from '../definition.js';
