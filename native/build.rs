@@ -2,10 +2,10 @@
 
 const LUA_FLAGS: &str = "-Isrc/script/lua -DLUA_USER_H=<overrides.h>";
 
-/// For gcc and clang. A fused multiplication would change the result of `%` on some processors, and `char` has no sign
-/// on some. Lua lets an `int` overflow for indexes near its limits, which `-fwrapv` defines. `errors.h` unwinds through
-/// Lua's frames, which needs `-fexceptions`.
-const GNU_FLAGS: &str = "-std=gnu11 -ffp-contract=off -fsigned-char -fwrapv -fexceptions";
+/// For gcc and clang. `CFLAGS` may ask for inexact arithmetic, a fused multiplication would change the result of `%` on some
+/// processors, and `char` has no sign on some. Lua lets an `int` overflow for indexes near its limits, which `-fwrapv`
+/// defines. `errors.h` unwinds through Lua's frames, which needs `-fexceptions`.
+const GNU_FLAGS: &str = "-std=gnu11 -fno-fast-math -ffp-contract=off -fsigned-char -fwrapv -fexceptions";
 
 /// MSVC needs no flag for most of that on x64. It has none for `-fwrapv`, so `test/short/corpus.mjs` has the overflows.
 const MSVC_FLAGS: &str = "-std:c11 -fp:precise";

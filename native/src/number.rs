@@ -1,11 +1,13 @@
 //! Parses and formats numbers as Redis does.
 
+mod float_mode;
 mod format;
 mod hexadecimal;
 pub mod long_double;
 pub mod printf;
 pub mod strto;
 
+pub use float_mode::reset_float_mode;
 pub use format::{format_17_digits, format_double};
 
 use crate::status::Status;

@@ -1,6 +1,10 @@
 /** Results that plain Lua leaves to the platform, or to the addresses of objects. */
+import { execFileSync } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { Keyspace } from 'holdfast';
 import { expect, test } from 'vitest';
+import { temporaryDirectory } from '../support/cluster.js';
 import { leaveSteps } from './steps.js';
 
 test.each([
@@ -28,6 +32,34 @@ test('the steps of a search do not show the sign of NaN', () => {
   expect(Number(keyspace.get('plus'))).toBeGreaterThan(0);
   expect(keyspace.get('less')).toBe(keyspace.get('plus'));
 });
+
+test.runIf(process.platform === 'linux' && process.arch === 'x64')(
+  'a write does not depend on the floating-point mode of the host',
+  { timeout: 60_000 },
+  () => {
+    using dir = temporaryDirectory();
+    // Like a library that was linked with -ffast-math, this one makes its thread round subnormal numbers to 0.
+    const input = '__attribute__((constructor)) static void start(void) { __builtin_ia32_ldmxcsr(0x9fc0); }';
+    execFileSync('cc', ['-shared', '-xc', '-', '-o', 'library.so'], { cwd: dir.path, input });
+    writeFileSync(
+      join(dir.path, 'main.mjs'),
+      `import { open } from '${new URL('../../dist/index.js', import.meta.url)}';
+      try { process.dlopen({ exports: {} }, './library.so'); } catch {}
+      const store = await open({ dir: 'data' });
+      await store.call('ZINCRBY', 'scores', '1e-310', 'b');
+      await store.call('ZINCRBY', 'scores', '1e-310', 'b');
+      const script = "redis.call('SET', KEYS[1], 1) for _ = 1, 2 do end return { redis.call('ZSCORE', KEYS[2], 'b'), ARGV[1] / 1e10 .. '' }";
+      const results = await store.call('EVAL', script, 2, 'key', 'scores', '1e-300');
+      console.log(Number(process.argv[2]) / 1e10 > 0, ...results);
+      await store.close();`,
+    );
+    const output = execFileSync(process.execPath, ['main.mjs', '1e-300'], {
+      cwd: dir.path,
+      encoding: 'utf8',
+    });
+    expect(output).toBe('false 2e-310 1e-310\n');
+  },
+);
 
 test('the operator ^ does not use the C library', () => {
   using keyspace = new Keyspace();

@@ -1,5 +1,6 @@
 //! A thread that executes jobs for callers with a time limit.
 
+use crate::number::reset_float_mode;
 use parking_lot::Mutex;
 use std::io;
 use std::sync::Arc;
@@ -39,6 +40,7 @@ impl<T: Send + 'static> Background<T> {
         let listener = Arc::new(Mutex::new(None::<Listener>));
         let shared = listener.clone();
         let execute = move || {
+            reset_float_mode();
             for job in given {
                 let result = job();
                 let mut listener = shared.lock();

@@ -11,9 +11,6 @@ const DEPTH_MAX: usize = 100;
 /// Steps for each part of the reply of a script, which is about its size in bytes. A small table that
 /// contains another one many times can expand to gigabytes, so the reply counts for the limits, too.
 const STEPS_PER_REPLY: usize = 64;
-/// The memory that each part of the reply counts as, without its content.
-const BYTES_PER_REPLY: usize = 32;
-const _: () = assert!(size_of::<Reply>() <= BYTES_PER_REPLY);
 
 /// Pushes a table with one string, such as `{ err = text }`.
 pub fn push_wrapped(lua: Lua<'_>, field: &str, text: impl AsRef<[u8]>) {
@@ -172,7 +169,7 @@ impl Reader<'_> {
         if lua.get_field(table, "map") == Value::Table {
             let mut pairs = Vec::new();
             lua.for_each(lua.top(), |key, value| {
-                lua.grow_items(&mut pairs, 1, 2 * BYTES_PER_REPLY)?;
+                lua.grow_items(&mut pairs, 1, 2 * Reply::BYTES)?;
                 pairs.push((self.reply(key)?, self.reply(value)?));
                 Ok(())
             })?;
@@ -181,13 +178,13 @@ impl Reader<'_> {
         let mut items = Vec::new();
         if lua.get_field(table, "set") == Value::Table {
             lua.for_each(lua.top(), |key, _| {
-                lua.grow_items(&mut items, 1, BYTES_PER_REPLY)?;
+                lua.grow_items(&mut items, 1, Reply::BYTES)?;
                 self.reply(key).map(|item| items.push(item))
             })?;
             return Ok(Reply::Set(items));
         }
         while lua.get_item(table, items.len() + 1) != Value::Nil {
-            lua.grow_items(&mut items, 1, BYTES_PER_REPLY)?;
+            lua.grow_items(&mut items, 1, Reply::BYTES)?;
             items.push(self.reply(lua.top())?);
             lua.pop();
         }

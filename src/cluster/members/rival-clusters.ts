@@ -60,7 +60,9 @@ export function reasonToYield(process: Hello, rival: Hello): HoldfastError | und
   // voters can have died and their successors can have founded a cluster. Only a living voter shows that this has not happened.
   if (!other.isVoter) return undefined;
   const isYounger =
-    (own.foundedAtMs - other.foundedAtMs || process.clusterId.localeCompare(rival.clusterId)) > 0;
+    own.foundedAtMs === other.foundedAtMs
+      ? process.clusterId > rival.clusterId
+      : own.foundedAtMs > other.foundedAtMs;
   const hasLost = isInPlaceOf(own, other) && (isYounger || !isInPlaceOf(other, own));
   if (!hasLost && !(isYounger && hasListed(process, rival) && hasListed(rival, process))) return undefined;
   return new HoldfastError(

@@ -6,6 +6,7 @@
 
 use crate::binding::files::rdb::{RdbUnsupported, intact_keyspace};
 use crate::binding::runtime::guard::{Refused, finalize, guarded};
+use crate::number::reset_float_mode;
 use crate::platform::errno_of;
 use napi::bindgen_prelude::Either4;
 use napi_derive::napi;
@@ -184,6 +185,7 @@ pub(in crate::binding) fn start(
     let outcome = Arc::new(OnceLock::new());
     let result = outcome.clone();
     let run = move || {
+        reset_float_mode();
         let ended = guarded(|| Ok(work())).unwrap_or_else(|refused| Err(refused.into()));
         drop(result.set(ended));
     };

@@ -6,6 +6,7 @@ use crate::binding::files::pipe::RdbPipe;
 use crate::binding::files::rdb::{ERR, Refused, closed, field, intact_keyspace, keyspace_of};
 use crate::binding::runtime::guard::{finalize, panicked};
 use crate::keyspace::registry::Registered;
+use crate::number::reset_float_mode;
 use crate::platform;
 use crate::rdb::WriteOptions;
 use crate::rdb::write::{Role, Snapshot, SnapshotError, Step, VERSIONS, save, save_in_place, write_pieces};
@@ -237,6 +238,7 @@ fn help(id: u32, threads: u32) {
         let thread = thread::Builder::new().name("holdfast-save".into());
         let help = move || {
             platform::lower_priority();
+            reset_float_mode();
             while encode(id) {}
         };
         if thread.spawn(help).is_err() {

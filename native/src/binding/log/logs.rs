@@ -9,6 +9,7 @@ use super::{copied, listen};
 use crate::clock::boottime_ns;
 use crate::lazy_free::drop_lazily;
 use crate::log::{self, Limits, Mailbox, Mark, Options, Time};
+use crate::number::reset_float_mode;
 use napi::Env;
 use napi::bindgen_prelude::{BufferSlice, Either, Float64Array};
 use napi_derive::napi;
@@ -90,6 +91,8 @@ impl Drop for Logs {
 /// Creates the logs of the store that has `replica` as its first shard.
 #[napi(catch_unwind)]
 pub fn logs_open(replica: Option<u32>, is_stepped: bool) -> Result<Logs, Refused> {
+    // The caller is the shard worker, which applies the entries of these logs.
+    reset_float_mode();
     let first = replica.map(shard).transpose()?;
     let mailbox = first.map(|shard| shard.mailbox.clone()).unwrap_or_default();
     let (logs, views) = (log::Logs::new(mailbox.clone()), Default::default());

@@ -3,6 +3,7 @@
 use super::batch::{Batch, Key};
 use super::partition::{Counts, PartitionBuilder};
 use crate::keyspace::{StagingPlan, StagingTable};
+use crate::number::reset_float_mode;
 use crate::rdb::RdbError;
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use std::collections::VecDeque;
@@ -290,7 +291,11 @@ impl WorkerPool {
         let start = |_| {
             let shared = self.shared.clone();
             let named = thread::Builder::new().name("holdfast-load".into());
-            named.spawn(move || shared.run_worker()).ok()
+            let run = move || {
+                reset_float_mode();
+                shared.run_worker()
+            };
+            named.spawn(run).ok()
         };
         self.workers = (1..self.plan.parts())
             .take(worker_count())

@@ -24,7 +24,9 @@ pub const FUNCTIONS: Functions = &[
 ];
 
 fn binary(lua: Lua<'_>, function: fn(f64, f64) -> f64) -> Result<i32> {
-    return_number(lua, function(lua.number(1)?, lua.number(2)?))
+    // If both arguments are invalid, the error of Redis names the second one.
+    let second = lua.number(2)?;
+    return_number(lua, function(lua.number(1)?, second))
 }
 
 /// The generator that POSIX specifies for `lrand48`. Redis uses it on every platform, so a script that calls

@@ -29,8 +29,9 @@ struct Link {
 // As in `meter.rs`.
 #define BYTES_PER_STEP 16
 
-// Whether the macro is used in this function of Lua. The compiler evaluates it.
-#define is_in(function) (strcmp(__func__, #function) == 0)
+// Whether the macro is used in this function of Lua. The compiler evaluates it. If one does not know `strcmp`, the sizes
+// still decide for most functions.
+#define is_in(function) (sizeof(__func__) == sizeof(#function) && strcmp(__func__, #function) == 0)
 
 // Each object gets the field `serial`. It replaces the address as the hash of a key.
 #if defined(LUA_CORE) && !defined(lopcodes_c)

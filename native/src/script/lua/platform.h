@@ -4,6 +4,10 @@
 // Lua may still call functions whose result C defines exactly, such as `memcpy` and `floor`. `tests/symbols.rs` has their
 // list, and fails if the compiled code needs any other. `steps.h` replaces `strcoll`.
 
+#if defined(__FAST_MATH__) || __FINITE_MATH_ONLY__ || defined(_M_FP_FAST)
+#error "scripts would get other results than on other peers; remove -Ofast, -ffast-math or /fp:fast from CFLAGS"
+#endif
+
 // See `overrides.rs`.
 void holdfast_lua_print(char *text, double number);
 void holdfast_lua_format_number(char *text, size_t size, const char *format, double number);
@@ -23,7 +27,7 @@ double holdfast_lua_ldexp(double number, int exponent);
 #ifdef lstate_c
 _Static_assert(sizeof(TValue) == 16 && sizeof(Node) == 40 && sizeof(Table) == 72 && sizeof(TString) == 32 &&
                    sizeof(Closure) == 64 && sizeof(UpVal) == 40 && sizeof(Proto) == 120 && sizeof(CallInfo) == 40 &&
-                   sizeof(lua_State) == 192,
+                   sizeof(lua_State) == 192 && sizeof(global_State) == 432 && sizeof(LocVar) == 16,
                "holdfast needs a platform with 64 bits, because scripts would reach their limits at other points");
 #endif
 
