@@ -1,4 +1,4 @@
-import type { Store } from 'holdfast';
+import type { Store } from '../../dist/index.js';
 
 export const RECORD: URL;
 export function resultsOf(store: Store): AsyncGenerator<{ name: string; reply: string; line: string }>;

@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { PREFIX, RECORDED, UNRECORDED } from './corpus.mjs';
 
-/** Has a line for each request: the digest of its result, and its name. `digests.test.ts` writes it. */
+/** Has a line for each request: the digest of its result, and its name. `test/versions/digests.test.ts` writes it. */
 export const RECORD = new URL('digests.json', import.meta.url);
 
 const keysOf = ({ argv }) => [...new Set(argv.filter((word) => word.startsWith(PREFIX)))];

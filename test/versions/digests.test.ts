@@ -5,8 +5,8 @@
 import { writeFileSync } from 'node:fs';
 import { open } from 'holdfast';
 import { expect, test } from 'vitest';
+import { checkDigests, RECORD, resultsOf } from '../short/digests.mjs';
 import { temporaryDirectory } from '../support/cluster.js';
-import { checkDigests, RECORD, resultsOf } from './digests.mjs';
 
 if (process.env.HOLDFAST_WRITE_DIGESTS !== undefined) {
   await using store = await open();
