@@ -1,0 +1,210 @@
+/** Checks of what holdfast does differently on Windows. They run there, in a project of the short suite. */
+import { deepStrictEqual as assertEqual, match, rejects } from 'node:assert';
+import { execFile, spawn } from 'node:child_process';
+import { createHash, randomUUID } from 'node:crypto';
+import { once } from 'node:events';
+import * as fs from 'node:fs';
+import { connect, createServer } from 'node:net';
+import { join, resolve } from 'node:path';
+import { pipeline } from 'node:stream';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { promisify } from 'node:util';
+import { open } from 'holdfast';
+import { Redis } from 'ioredis';
+
+const TIMEOUT_MS = 600_000;
+const MAIN = 'node_modules/holdfast/dist/cli/main.js';
+const PATIENT = { timeoutMs: 120_000, openTimeoutMs: 120_000 };
+
+const newDirectory = () => resolve(fs.mkdtempSync('windows-'));
+const holdfast = async (...args) => (await promisify(execFile)(process.execPath, [MAIN, ...args])).stdout;
+
+/** Starts Node.js, and resolves when its output matches `ready`. */
+async function start(args, ready) {
+  const child = spawn(process.execPath, args);
+  const exited = once(child, 'close');
+  let output = '';
+  for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (output += text));
+  while (!ready.test(output)) {
+    if (child.exitCode !== null) throw new Error(`${args.join(' ')} has ended: ${output}`);
+    await sleep(20);
+  }
+  return { found: ready.exec(output), kill: () => child.kill() && exited };
+}
+
+/** Starts a process that opens a store with `options`, increments `n`, and stays. */
+function startStore(options) {
+  const program = `const store = await (await import('holdfast')).open(JSON.parse(process.argv[1]));
+    console.log('n is', await store.incr('n'));
+    setInterval(() => {}, 1000);`;
+  return start(['--input-type=module', '-e', program, JSON.stringify({ ...options, ...PATIENT })], /n is/);
+}
+
+const CHECKS = {
+  async 'the port on a named pipe'() {
+    const path = `\\\\.\\pipe\\holdfast-${randomUUID()}`;
+    const store = await open({ resp: { path, port: 0 } });
+    const [client, light] = [new Redis({ path }), await open({ connect: path })];
+    await (await open({ connect: `127.0.0.1:${store.respAddress.port}` })).close();
+    const popped = client.blpop('jobs', 0);
+    await light.rpush('jobs', 'x'.repeat(1_000_000));
+    assertEqual((await popped)[1].length, 1_000_000);
+    await rejects(open({ resp: { path } }), { code: 'IO', message: /another process uses it/ });
+    client.disconnect();
+    await light.close();
+    await store.close();
+    await (await open({ resp: { path } })).close();
+  },
+
+  async 'the path of a file is refused as a socket'() {
+    for (const options of [{ resp: { path: 'store.sock' } }, { connect: 'C:\\store.sock' }])
+      await rejects(open(options), /must be a named pipe such as \\\\\.\\pipe\\holdfast/);
+  },
+
+  async 'two processes share a directory, and one takes over from the killed one'() {
+    const dir = newDirectory();
+    const first = await startStore({ dir });
+    // The processes need not spell the directory in the same way.
+    const store = await open({ dir: dir.toUpperCase(), ...PATIENT });
+    await rejects(open({ dir }), /is in use by this process/);
+    assertEqual(await store.incr('n'), 2);
+    await first.kill();
+    assertEqual(await store.incr('n'), 3);
+    const third = await startStore({ dir });
+    assertEqual(await store.get('n'), '4');
+    await third.kill();
+    await store.close();
+  },
+
+  async 'the pipe of a directory refuses a process without its secret'() {
+    const dir = newDirectory();
+    const first = await startStore({ dir });
+    await (await open({ dir, ...PATIENT })).close();
+    const pipeOf = (secret) => {
+      const facts = JSON.stringify([secret, fs.realpathSync.native(join(dir, 'processes'))]);
+      return `\\\\.\\pipe\\holdfast-${createHash('sha256').update(facts).digest('hex').slice(0, 32)}`;
+    };
+    // Another user can find the name of the pipe. The forwarder gives it to a process that has read a wrong secret.
+    const file = join(dir, 'processes', 'socket');
+    const real = pipeOf(fs.readFileSync(file, 'utf8').trim());
+    fs.writeFileSync(file, 'wrong\n');
+    const forwarder = createServer((socket) => pipeline(socket, connect(real), socket, () => {}));
+    await once(forwarder.listen(pipeOf('wrong')), 'listening');
+    await rejects(open({ dir, openTimeoutMs: 10_000 }), /the secret differs/);
+    forwarder.close();
+    await first.kill();
+  },
+
+  async 'a store waits for a program that has its identity open'() {
+    const dir = newDirectory();
+    await (await open({ dir })).close();
+    // The shard worker creates the replacement, and then has to wait.
+    const fd = fs.openSync(join(dir, 'identity'), 'r');
+    const opening = open({ dir });
+    let hasSettled = false;
+    opening.catch(() => {}).then(() => (hasSettled = true));
+    while (!hasSettled && !fs.existsSync(join(dir, 'identity.tmp'))) await sleep(1);
+    await sleep(100);
+    fs.closeSync(fd);
+    await (await opening).close();
+  },
+
+  async 'snapshots are replaced while a program has them open'() {
+    const options = { dir: newDirectory(), snapshotLogBytes: 4096, ...PATIENT };
+    const store = await open(options);
+    const folder = join(options.dir, 'shard-0');
+    const opened = new Map();
+    let writes = 0;
+    while (opened.size < 4) {
+      await store.set(`key:${writes++}`, 'x'.repeat(1000));
+      for (const name of fs.readdirSync(folder, { recursive: true }))
+        if (name.endsWith('.rdb') && !opened.has(name)) opened.set(name, openIfPresent(join(folder, name)));
+    }
+    await store.close();
+    assertEqual(
+      fs.readdirSync(folder, { recursive: true }).filter((name) => name.endsWith('.rdb')).length <= 2,
+      true,
+    );
+    for (const fd of opened.values()) if (fd !== undefined) fs.closeSync(fd);
+    const again = await open(options);
+    assertEqual(await again.dbsize(), writes);
+    await again.close();
+  },
+
+  async 'ACL SAVE replaces its file'() {
+    const aclFile = join(newDirectory(), 'users.acl');
+    fs.writeFileSync(aclFile, 'user default on nopass ~* &* +@all\r\n');
+    const store = await open({ resp: { port: 0, aclFile } });
+    const client = new Redis(store.respAddress);
+    await client.acl('SETUSER', 'ann');
+    await client.acl('SAVE');
+    match(fs.readFileSync(aclFile, 'utf8'), /^user ann /m);
+    client.disconnect();
+    await store.close();
+  },
+
+  async 'holdfast dev keeps its data, and the RDB tools copy it'() {
+    const dir = newDirectory();
+    const [dump, copy] = [join(dir, 'dump.rdb'), join(dir, 'copy.rdb')];
+    const args = ['dev', '--no-open', '--resp-port=0', '--console=0', `--dir=${join(dir, 'data')}`];
+    for (const expected of [1, 2]) {
+      const dev = await start([MAIN, ...args], /Redis +(\S+)\s[\s\S]*Console/);
+      const [, url] = dev.found;
+      const client = new Redis(url);
+      assertEqual(await client.incr('n'), expected);
+      await rejects(holdfast(...args), /holdfast dev already runs/);
+      await holdfast('rdb', 'backup', dump, '--from', url);
+      await holdfast('rdb', 'convert', dump, copy);
+      await holdfast('rdb', 'check', copy);
+      await holdfast('rdb', 'diff', dump, copy);
+      await client.del('n');
+      await holdfast('rdb', 'restore', copy, '--to', url);
+      assertEqual(await client.get('n'), String(expected));
+      client.disconnect();
+      await dev.kill();
+    }
+  },
+
+  async 'holdfast exec runs a batch file'() {
+    const dir = newDirectory();
+    fs.writeFileSync(
+      join(dir, 'print.cjs'),
+      'console.log(JSON.stringify([process.env.REDIS_HOST, ...process.argv.slice(2)]))',
+    );
+    fs.writeFileSync(join(dir, 'print.cmd'), `@"${process.execPath}" "%~dp0print.cjs" %*\r\n`);
+    const args = ['test', 'two words', '--name=a&b'];
+    const output = await holdfast('exec', '--', join(dir, 'print'), ...args);
+    assertEqual(JSON.parse(output), ['127.0.0.1', ...args]);
+    await rejects(holdfast('exec', '--', 'no-such-program'), { code: 127 });
+    await rejects(holdfast('exec', '--', join(dir, 'print'), 'a\nb'), /cannot contain line breaks/);
+  },
+
+  async 'holdfast serve refuses a command for --notify'() {
+    await rejects(holdfast('serve', '--resp-port=0', '--notify=page'), /--notify must be a URL on Windows/);
+  },
+
+  // The demo exits with 1 if it finds a lost write.
+  async 'the demo'() {
+    await holdfast('demo', '--seconds=4', '--json');
+  },
+};
+
+/** The store may have removed the file since it was listed. */
+function openIfPresent(path) {
+  try {
+    return fs.openSync(path, 'r');
+  } catch (error) {
+    if (error.code !== 'ENOENT') throw error;
+  }
+}
+
+setTimeout(() => {
+  console.error(`the checks for Windows have not ended within ${TIMEOUT_MS / 1000} s`);
+  process.exit(1);
+}, TIMEOUT_MS).unref();
+
+for (const [name, check] of Object.entries(CHECKS)) {
+  if (!name.includes(process.argv[2] ?? '')) continue;
+  await check();
+  console.log(`passed: ${name}`);
+}

@@ -1,0 +1,101 @@
+/** Runs the real `node.exe` under Wine. */
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, readFileSync, rmSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { join, resolve } from 'node:path';
+
+/** The directory that `.ci/run` uses. */
+const CACHE =
+  process.env.HOLDFAST_CI_CACHE ||
+  join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'holdfast-ci');
+const NODE = join(CACHE, 'node-windows', 'node.exe');
+
+function install() {
+  execFileSync(resolve(import.meta.dirname, '../../.ci/install'), [CACHE, 'wine'], { stdio: 'inherit' });
+  if (spawnSync('wineserver', ['--version']).error !== undefined)
+    throw new Error('Wine is missing, and .ci/install could not install it; install it by hand');
+  if (!existsSync(NODE))
+    throw new Error(`${NODE} is missing; install micromamba, or copy that of Node.js 22 for Windows there`);
+}
+
+/** A Windows of its own, with its drive `C:` in a folder. */
+export class Wine {
+  #env;
+  #log;
+  #guard;
+
+  /** Installs what is missing, and creates a new Windows in the folder `dir`. Call {@link close} at the end. */
+  constructor(dir) {
+    install();
+    const prefix = join(dir, 'wine');
+    rmSync(prefix, { recursive: true, force: true });
+    this.#log = join(dir, 'wine.log');
+    rmSync(this.#log, { force: true });
+    // Without the overrides, Wine offers to download .NET and a browser, and adds entries to the menus of the desktop.
+    const overrides = 'mscoree,mshtml,winemenubuilder.exe=';
+    // The locale determines how Wine reads the names of files.
+    this.#env = {
+      ...process.env,
+      LC_ALL: 'C.UTF-8',
+      WINEPREFIX: prefix,
+      WINEDEBUG: '-all',
+      WINEDLLOVERRIDES: overrides,
+    };
+    // The server of Wine leaves the process group, and Windows programs can outlive their parents. This shell ends them all
+    // when its input closes, which also happens if this process is killed.
+    this.#guard = spawn('sh', ['-c', 'read line; wineserver --kill; wineserver --wait'], {
+      env: this.#env,
+      stdio: ['pipe', 'ignore', 'ignore'],
+      detached: true,
+    });
+  }
+
+  /** Prepares the drive `C:`. Needs the compiler that `native/cross.mjs` installs. */
+  boot() {
+    const options = { env: this.#env, stdio: 'ignore' };
+    // Node.js refuses to start on Windows 7, which is the default of Wine 8.
+    execFileSync('wine', ['winecfg', '-v', 'win10'], options);
+    const library = join(this.#env.WINEPREFIX, 'drive_c/windows/system32/bcryptprimitives.dll');
+    const source = join(import.meta.dirname, 'process-prng.c');
+    if (!existsSync(library))
+      execFileSync('x86_64-w64-mingw32-gcc', ['-shared', '-o', library, source], { stdio: 'inherit' });
+  }
+
+  /** The folder that Windows programs see as `C:\`. */
+  get drive() {
+    return join(this.#env.WINEPREFIX, 'drive_c');
+  }
+
+  /** Returns the launcher of `node.exe` for `checkFailover`. It cannot write to a pipe of Linux, so its output goes to a file. */
+  launcher(cwd) {
+    const script = 'exec wine "$@" </dev/null >>"$0" 2>&1';
+    return { command: ['sh', '-c', script, this.#log, NODE], cwd, env: this.#env };
+  }
+
+  /** Runs `node.exe` in the folder `cwd`, and then prints its output. Rejects unless it exits with 0. */
+  async node(cwd, ...args) {
+    const {
+      command: [program, ...first],
+      env,
+    } = this.launcher(cwd);
+    const [code, signal] = await once(
+      spawn(program, [...first, ...args], { cwd, env, stdio: 'ignore' }),
+      'exit',
+    );
+    this.#printOutput();
+    if (code !== 0) throw new Error(`node.exe ${args.join(' ')} has ended with ${code ?? signal}`);
+  }
+
+  #printOutput() {
+    if (existsSync(this.#log)) process.stdout.write(readFileSync(this.#log));
+    rmSync(this.#log, { force: true });
+  }
+
+  /** Ends all programs of this Windows, and waits for their end. */
+  async close() {
+    this.#guard.stdin.end();
+    if (this.#guard.exitCode === null) await once(this.#guard, 'exit');
+    this.#printOutput();
+  }
+}
