@@ -11,28 +11,28 @@ import { isWindows } from './platform/system.js';
 const FILE_MODE = 0o600;
 const DIRECTORY_MODE = 0o700;
 
-/** Whether a file begins empty with these flags. Those with other flags, such as the lock, contain no data. */
-const isNew = (flags: string | number): boolean => String(flags).startsWith('w');
+/** Whether `open` creates a missing file with these flags. */
+const creates = (flags: string | number): boolean => flags !== 'r' && flags !== 'r+';
 
 /**
  * Windows ignores modes, and a folder such as `C:\data` passes on its access for all users. An error is ignored, because
  * a file system without access lists, such as FAT, also ignores modes on the other systems.
  */
-function restrictAccess(path: string): void {
+export function restrictAccess(path: string): void {
   if (isWindows) native.makePrivate(path);
 }
 
 /** Opens a file with the flags of `fs.open`. If they create the file, it is private. */
 export async function openPrivate(path: string, flags: string): Promise<FileHandle> {
   const file = await open(path, flags, FILE_MODE);
-  if (isNew(flags)) restrictAccess(path);
+  if (creates(flags)) restrictAccess(path);
   return file;
 }
 
 /** Like {@link openPrivate}. Returns the descriptor. */
 export function openPrivateSync(path: string, flags: string | number): number {
   const fd = openSync(path, flags, FILE_MODE);
-  if (isNew(flags)) restrictAccess(path);
+  if (creates(flags)) restrictAccess(path);
   return fd;
 }
 

@@ -11,12 +11,24 @@ function filesIn(dir) {
     .map(({ parentPath, name }) => relative(dir, join(parentPath, name)));
 }
 
+/** On Windows, a virus scanner opens each new file for a moment, and a rename fails meanwhile. */
+function renameWhenFree(from, to) {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return renameSync(from, to);
+    } catch (error) {
+      if (!['EPERM', 'EBUSY'].includes(error.code) || attempt === 40) throw error;
+    }
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 50);
+  }
+}
+
 function replaceIfChanged(path, bytes) {
   if (existsSync(path) && readFileSync(path).equals(bytes)) return;
   const temporary = `${path}.${process.pid}${UNFINISHED}`;
   mkdirSync(dirname(path), { recursive: true });
   writeFileSync(temporary, bytes);
-  renameSync(temporary, path);
+  renameWhenFree(temporary, path);
 }
 
 /**

@@ -1,8 +1,8 @@
-import { closeSync, ftruncateSync, openSync, readdirSync, rmSync, statSync, unlinkSync } from 'node:fs';
+import { closeSync, ftruncateSync, openSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
-import { retryWhileBusySync } from '../platform/files.js';
+import { removeLeftover, retryWhileBusySync, unlinkOpenFileSync } from '../platform/files.js';
 import { readBootId } from '../platform/system.js';
 import type { Entry, HardState, LogIndex, SnapshotMark } from '../raft/types.js';
 import { shortageOf } from '../shortage.js';
@@ -99,7 +99,7 @@ export class LogFile {
     this.#salt = salt;
     this.#crc = crc;
     this.#unsyncedBoot = options.fsync === 'everysec' ? (options.bootId ?? readBootId()) : undefined;
-    this.#fd = openSync(this.#active().path, 'r+');
+    this.#fd = retryWhileBusySync(() => openSync(this.#active().path, 'r+'));
     this.#rewriteEnd(recovered);
     this.#watermark = new Watermark(dir, this.#disk);
     // With `everysec`, the boot id must be on the disk before the first unsynced write is acknowledged.
@@ -170,7 +170,7 @@ export class LogFile {
     const recovered = recoverLog({ dir, shard, clusterId, versions, watermark: position, lossy });
     const { state, entries, droppedBytes } = recovered;
     try {
-      for (const path of recovered.leftovers) rmSync(path, { force: true });
+      for (const path of recovered.leftovers) removeLeftover(path);
       // The last run may have ended between the rename of a new segment and the sync of the directory.
       // A power failure would then remove the segment with all later writes.
       if (recovered.segments.at(-1)?.sequence !== position.sequence) syncDirectory(dir);
@@ -339,7 +339,7 @@ export class LogFile {
       if (this.#segments.length === 1 || first.maxIndex > upTo) break;
       try {
         const { path } = first;
-        onDisk(this.#disk, () => retryWhileBusySync(() => unlinkSync(path)));
+        onDisk(this.#disk, () => unlinkOpenFileSync(path, `${path}.tmp`));
       } catch (error) {
         throw this.#fail('remove', error, first.path);
       }

@@ -9,7 +9,7 @@ import { randomBytes } from 'node:crypto';
 import { closeSync, fstatSync, openSync, readSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { renameSync } from '../platform/files.js';
+import { renameSync, retryWhileBusySync } from '../platform/files.js';
 import type { HardState, LogIndex, SnapshotMark } from '../raft/types.js';
 import { ByteReader, ByteWriter } from './byte-cursor.js';
 import {
@@ -47,7 +47,7 @@ export const segmentHeaderBytes = 112;
 const CRC_OFFSET = segmentHeaderBytes - 4;
 
 const fileName = /^([0-9]{16})\.log$/;
-/** The name of a file that remains if the process crashes while it creates a segment. */
+/** The name of a file that remains if the process crashes while it creates or removes a segment. */
 export const segmentLeftover = /^[0-9]{16}\.log\.tmp$/;
 
 /** Returns the sequence number in the name of a segment file, or undefined for other names. */
@@ -155,7 +155,7 @@ export function createSegment(path: string, content: Uint8Array, disk: Disk): nu
 export function readSegment(path: string): Buffer {
   let fd: number | undefined;
   try {
-    fd = openSync(path, 'r');
+    fd = retryWhileBusySync(() => openSync(path, 'r'));
     const bytes = Buffer.allocUnsafeSlow(fstatSync(fd).size);
     let filled = 0;
     while (filled < bytes.length) {

@@ -12,6 +12,7 @@ import { closeSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { codeOf } from '../kinds.js';
+import { retryWhileBusySync } from '../platform/files.js';
 import { openPrivateSync } from '../private-files.js';
 import { ByteReader, ByteWriter } from './byte-cursor.js';
 import { corrupt, type Disk, fileError, newerFormat, writeAll } from './durable-file.js';
@@ -69,7 +70,7 @@ export function readWatermark(dir: string): WatermarkRecord {
   const path = pathOf(dir);
   let file: Buffer;
   try {
-    file = readFileSync(path);
+    file = retryWhileBusySync(() => readFileSync(path));
   } catch (error) {
     if (codeOf(error) === 'ENOENT') throw corrupt(path, 0, 'the file is missing');
     throw fileError('read', path, error);
@@ -97,7 +98,7 @@ export class Watermark {
   /** Opens the file in `dir`. `w` creates it. */
   constructor(dir: string, disk: Disk, flags: 'r+' | 'w' = 'r+') {
     this.#disk = disk;
-    this.#fd = openPrivateSync(pathOf(dir), flags);
+    this.#fd = retryWhileBusySync(() => openPrivateSync(pathOf(dir), flags));
   }
 
   /**

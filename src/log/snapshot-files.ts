@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { readdirSync, rmSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { renameSync } from '../platform/files.js';
+import { removeLeftover, renameSync } from '../platform/files.js';
 import type { SnapshotMark } from '../raft/types.js';
 import { fileError, makeDirectory, syncDirectory, syncFile } from './durable-file.js';
 
@@ -42,7 +42,7 @@ export class SnapshotFiles {
   static open(dir: string): SnapshotFiles {
     makeDirectory(dir);
     try {
-      for (const name of readdirSync(dir)) if (leftOver.test(name)) rmSync(join(dir, name), { force: true });
+      for (const name of readdirSync(dir)) if (leftOver.test(name)) removeLeftover(join(dir, name));
     } catch (error) {
       throw fileError('open', dir, error);
     }

@@ -1,5 +1,14 @@
 /** The operations on files that differ between Windows and the other systems. */
-import { closeSync, constants, fsyncSync, openSync, renameSync as renameOnceSync, type Stats } from 'node:fs';
+import {
+  closeSync,
+  constants,
+  fsyncSync,
+  openSync,
+  renameSync as renameOnceSync,
+  rmSync,
+  type Stats,
+  unlinkSync,
+} from 'node:fs';
 import { open, rename as renameOnce, unlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -27,14 +36,14 @@ const isBusy = (error: unknown): boolean => ['EPERM', 'EBUSY'].includes(codeOf(e
 /**
  * Runs `operation`, which must be safe to repeat. Windows refuses to replace a file that another program has open, and
  * to open one that is being replaced. Virus scanners open each new file for a moment, and the processes that share a
- * directory read its identity. So on Windows, these errors count only if they last.
+ * directory read its identity. So on Windows, these errors count only if they last, or once `signal` has aborted.
  */
-export async function retryWhileBusy<T>(operation: () => Promise<T>): Promise<T> {
+export async function retryWhileBusy<T>(operation: () => Promise<T>, signal?: AbortSignal): Promise<T> {
   for (const pauseMs of BUSY_PAUSES_MS) {
     try {
       return await operation();
     } catch (error) {
-      if (!isBusy(error)) throw error;
+      if (!isBusy(error) || signal?.aborted) throw error;
     }
     await sleep(pauseMs);
   }
@@ -75,6 +84,21 @@ export async function unlinkOpenFile(path: string, aside: string): Promise<void>
   if (!isWindows) return unlink(path);
   await rename(path, aside);
   await retryWhileBusy(() => unlink(aside));
+}
+
+/** Like {@link unlinkOpenFile}. */
+export function unlinkOpenFileSync(path: string, aside: string): void {
+  if (isWindows) renameSync(path, aside);
+  retryWhileBusySync(() => unlinkSync(isWindows ? aside : path));
+}
+
+/** Removes a file that an earlier run has left. On Windows, it stays if another program still has it open. */
+export function removeLeftover(path: string): void {
+  try {
+    rmSync(path, { force: true });
+  } catch (error) {
+    if (!isWindows || !isBusy(error)) throw error;
+  }
 }
 
 /** Windows syncs only through a descriptor with write access, which the other systems refuse for a directory. */

@@ -1,13 +1,14 @@
 /** The sockets between the processes of one host: Unix domain sockets, and named pipes on Windows. */
-import { closeSync, openSync, realpathSync } from 'node:fs';
+import { closeSync, existsSync, openSync, readFileSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
 import { digestOf } from '../digest.js';
+import { codeOf } from '../kinds.js';
 import { limits } from '../limits.js';
 import { isLinux, isWindows } from './system.js';
 
 /**
  * Whether a socket is a file. It then has the protection of its folder, and stays behind if its process is killed. A named
- * pipe lives in one namespace for all users of the machine, and ends with its process.
+ * pipe lives in one namespace for all users of the machine, and ends when its server and its clients have closed it.
  */
 export const socketsAreFiles = !isWindows;
 
@@ -50,6 +51,7 @@ export class FolderSocket {
   readonly path: string;
   /** What both sides of a connection must prove to know. Undefined if the folder itself protects the socket. */
   readonly secret: string | undefined;
+  readonly #file: string;
   #folder: number | undefined;
 
   /** Whether the system can reach the socket of `folder`. macOS cannot if the path is long. */
@@ -63,6 +65,7 @@ export class FolderSocket {
    */
   constructor(folder: string, secretIn: (path: string) => string) {
     const file = join(folder, SOCKET);
+    this.#file = file;
     if (isWindows) {
       this.secret = secretIn(file);
       // A copy of the folder has the same secret, but needs another pipe.
@@ -72,6 +75,17 @@ export class FolderSocket {
       // On Linux, a descriptor of the folder gives it a short name.
       this.#folder = openSync(folder, 'r');
       this.path = `/proc/self/fd/${this.#folder}/${SOCKET}`;
+    }
+  }
+
+  /** Whether other processes still find this socket. They do not after its file or the folder was removed. */
+  isInFolder(): boolean {
+    if (this.secret === undefined) return existsSync(this.path);
+    try {
+      return readFileSync(this.#file, 'utf8').includes(this.secret);
+    } catch (error) {
+      // Another error, such as a lack of descriptors, proves nothing about the file.
+      return codeOf(error) !== 'ENOENT';
     }
   }
 

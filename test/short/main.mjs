@@ -11,6 +11,7 @@ const TIMEOUT_MS = 600_000;
 const PARTS = {
   stores: async () => (await import('./stores.mjs')).CHECKS,
   programs: async () => (await import('./programs.mjs')).CHECKS,
+  windows: async () => (process.platform === 'win32' ? (await import('./windows.mjs')).CHECKS : {}),
   async failover() {
     const { checkFailover, checkSharedDirectory } = await import('./failover.mjs');
     const here = { command: [process.execPath], cwd: import.meta.dirname };

@@ -39,9 +39,9 @@ try {
   // The names of many Windows users contain a space or a letter outside of ASCII, which a URL has to encode.
   const project = join(wine.drive, 'Zoë Doe', 'project');
   await installSuite(project, [pack(), '--os=win32', '--cpu=x64']);
-  cpSync(join(import.meta.dirname, 'checks.mjs'), join(project, 'windows-checks.mjs'));
-  await wine.node(project, 'main.mjs');
-  await wine.node(project, 'windows-checks.mjs');
+  // Each part has its own time limit, because Wine is slow.
+  for (const part of ['stores', 'programs', 'windows', 'failover'])
+    await wine.node(project, 'main.mjs', part);
   const linux = { command: [process.execPath], cwd: project };
   await checkFailover([wine.launcher(project), linux, linux]);
   console.log('passed: a cluster of one Windows peer and two Linux peers');

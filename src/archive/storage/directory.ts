@@ -172,7 +172,7 @@ export class DirectoryStorage implements ObjectStorage {
     return this.#calls.run(action, async (call) => {
       await this.#takeThread(call.signal);
       try {
-        return await retryWhileBusy(() => work(call));
+        return await retryWhileBusy(() => work(call), call.signal);
       } catch (error) {
         throw await this.#explain(action, error);
       } finally {

@@ -11,6 +11,7 @@ import { readIdentity, type StoredIdentity } from '../../log/identity.js';
 import { firstProposal } from '../../log/kept-name.js';
 import type { LinkTarget } from '../../net/link-targets.js';
 import { FolderSocket, socketsAreFiles } from '../../platform/local-sockets.js';
+import { restrictAccess } from '../../private-files.js';
 import type { WorkerSetup } from '../protocol.js';
 import { presenceFiles, processesFolder, protectProcessesFolder } from './presence.js';
 
@@ -45,6 +46,8 @@ export function checkSocketPath(dir: string): void {
 }
 
 function socketOf(dir: string): FolderSocket {
+  // On Windows, a copy of a directory has the access of its new parent.
+  restrictAccess(processesFolder(dir));
   return new FolderSocket(processesFolder(dir), (path) => firstProposal(path, randomUUID()));
 }
 
@@ -70,8 +73,7 @@ class SocketListener implements DirectorySocket {
   }
 
   maintain(accept: (socket: Socket) => void): void {
-    const { server: current, socket: own } = this.#listening ?? {};
-    const isListening = own !== undefined && (socketsAreFiles ? existsSync(own.path) : current?.listening);
+    const isListening = this.#listening?.server.listening && this.#listening.socket.isInFolder();
     if (!isListening) {
       this.close();
       if (!existsSync(processesFolder(this.#dir)) || presenceFiles(this.#dir).length === 0) return;
@@ -104,7 +106,7 @@ class SocketListener implements DirectorySocket {
 class SocketRoute implements DirectorySocket {
   readonly dials = true;
   readonly #dir: string;
-  readonly #socket: FolderSocket;
+  #socket: FolderSocket;
   #member: Pick<StoredIdentity, 'name' | 'id'>;
 
   constructor(dir: string, member: StoredIdentity) {
@@ -127,6 +129,8 @@ class SocketRoute implements DirectorySocket {
   maintain(): void {
     try {
       this.#member = readIdentity(this.#dir) ?? this.#member;
+      // A new folder has a new secret, and so a named pipe with another name.
+      if (!socketsAreFiles && !this.#socket.isInFolder()) this.#socket = socketOf(this.#dir);
     } catch {
       // The application's thread reports a directory that is gone.
     }

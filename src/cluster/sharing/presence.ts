@@ -42,11 +42,11 @@ export function processesFolder(dir: string): string {
  */
 export function protectProcessesFolder(dir: string): void {
   const user = userId();
-  if (user === undefined) return;
   const folder = processesFolder(dir);
   try {
     const found = lstatSync(folder);
     if (!found.isDirectory()) throw unsafeFolder(folder, 'is a link or a file');
+    if (user === undefined) return;
     // The data is no secret to the user of this process, even if another one has created the lock.
     if (found.uid !== statSync(lockPath(dir)).uid && found.uid !== user)
       throw unsafeFolder(folder, `belongs to user ${found.uid}, who does not own the data`);

@@ -1,4 +1,4 @@
-/** Checks of what holdfast does differently on Windows. They run there, in a project of the short suite. */
+/** Checks of what holdfast does differently on Windows. Wine is lenient about much of it, so the release runs them too. */
 import { deepStrictEqual as assertEqual, match, rejects } from 'node:assert';
 import { execFile, spawn } from 'node:child_process';
 import { createHash, randomUUID } from 'node:crypto';
@@ -12,7 +12,6 @@ import { promisify } from 'node:util';
 import { open } from 'holdfast';
 import { Redis } from 'ioredis';
 
-const TIMEOUT_MS = 600_000;
 const MAIN = 'node_modules/holdfast/dist/cli/main.js';
 const PATIENT = { timeoutMs: 120_000, openTimeoutMs: 120_000 };
 
@@ -40,7 +39,7 @@ function startStore(options) {
   return start(['--input-type=module', '-e', program, JSON.stringify({ ...options, ...PATIENT })], /n is/);
 }
 
-const CHECKS = {
+export const CHECKS = {
   async 'the port on a named pipe'() {
     const path = `\\\\.\\pipe\\holdfast-${randomUUID()}`;
     const store = await open({ resp: { path, port: 0 } });
@@ -70,9 +69,11 @@ const CHECKS = {
     assertEqual(await store.incr('n'), 2);
     await first.kill();
     assertEqual(await store.incr('n'), 3);
-    const third = await startStore({ dir });
-    assertEqual(await store.get('n'), '4');
-    await third.kill();
+    await (await startStore({ dir })).kill();
+    // The next process writes a new secret, so the store has to move to another pipe.
+    fs.rmSync(join(dir, 'processes', 'socket'));
+    await (await startStore({ dir })).kill();
+    assertEqual(await store.get('n'), '5');
     await store.close();
   },
 
@@ -80,14 +81,15 @@ const CHECKS = {
     const dir = newDirectory();
     const first = await startStore({ dir });
     await (await open({ dir, ...PATIENT })).close();
-    const pipeOf = (secret) => {
-      const facts = JSON.stringify([secret, fs.realpathSync.native(join(dir, 'processes'))]);
+    const pipeOf = (word) => {
+      const facts = JSON.stringify([word, fs.realpathSync.native(join(dir, 'processes'))]);
       return `\\\\.\\pipe\\holdfast-${createHash('sha256').update(facts).digest('hex').slice(0, 32)}`;
     };
     // Another user can find the name of the pipe. The forwarder gives it to a process that has read a wrong secret.
     const file = join(dir, 'processes', 'socket');
-    const real = pipeOf(fs.readFileSync(file, 'utf8').trim());
-    fs.writeFileSync(file, 'wrong\n');
+    const secret = fs.readFileSync(file, 'utf8').trim();
+    const real = pipeOf(secret);
+    fs.writeFileSync(file, `wrong\n${secret}\n`);
     const forwarder = createServer((socket) => pipeline(socket, connect(real), socket, () => {}));
     await once(forwarder.listen(pipeOf('wrong')), 'listening');
     await rejects(open({ dir, openTimeoutMs: 10_000 }), /the secret differs/);
@@ -125,10 +127,10 @@ const CHECKS = {
       fs.readdirSync(folder, { recursive: true }).filter((name) => name.endsWith('.rdb')).length <= 2,
       true,
     );
-    for (const fd of opened.values()) if (fd !== undefined) fs.closeSync(fd);
     const again = await open(options);
     assertEqual(await again.dbsize(), writes);
     await again.close();
+    for (const fd of opened.values()) if (fd !== undefined) fs.closeSync(fd);
   },
 
   async 'ACL SAVE replaces its file'() {
@@ -196,15 +198,4 @@ function openIfPresent(path) {
   } catch (error) {
     if (error.code !== 'ENOENT') throw error;
   }
-}
-
-setTimeout(() => {
-  console.error(`the checks for Windows have not ended within ${TIMEOUT_MS / 1000} s`);
-  process.exit(1);
-}, TIMEOUT_MS).unref();
-
-for (const [name, check] of Object.entries(CHECKS)) {
-  if (!name.includes(process.argv[2] ?? '')) continue;
-  await check();
-  console.log(`passed: ${name}`);
 }
