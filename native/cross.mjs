@@ -9,10 +9,20 @@ import { copyFileSync, existsSync, mkdirSync, realpathSync, writeFileSync } from
 import { homedir } from 'node:os';
 import { delimiter, join, resolve } from 'node:path';
 
-/** `group` is the argument of `.ci/install` that provides `program`. `library` is the file that cargo writes. */
-const MINGW = { group: 'mingw', program: 'x86_64-w64-mingw32-gcc', library: 'holdfast.dll' };
-const MACOS = { group: 'zig', program: 'cargo-zigbuild', library: 'libholdfast.dylib' };
-const MUSL = { ...MACOS, library: 'libholdfast.so' };
+/**
+ * `group` is the argument of `.ci/install` that provides `program`. `library` is the file that cargo writes. `prepare`
+ * creates what the tools lack, and returns the flags for rustc.
+ */
+const MINGW = {
+  group: 'mingw',
+  program: 'x86_64-w64-mingw32-gcc',
+  library: 'holdfast.dll',
+  prepare: prepareMingw,
+};
+const ZIG = { group: 'zig', program: 'cargo-zigbuild' };
+const MACOS = { ...ZIG, library: 'libholdfast.dylib', prepare: prepareMacos };
+// By default, a target with musl links the C library statically, and then cannot be a shared library.
+const MUSL = { ...ZIG, library: 'libholdfast.so', prepare: () => ['-Ctarget-feature=-crt-static'] };
 
 const PLATFORMS = {
   windows: { ...MINGW, target: 'x86_64-pc-windows-gnu', addon: 'win32-x64-gnu' },
@@ -72,13 +82,25 @@ function prepareMingw(target, source) {
   return [`-Lnative=${folder}`];
 }
 
-function cargoArguments({ group, target }, source) {
-  const isMingw = group === 'mingw';
-  // By default, a target with musl links the C library statically, and then cannot be a shared library.
-  const flags = isMingw ? prepareMingw(target, source) : ['-Ctarget-feature=-crt-static'];
+/** Declares the one function that mimalloc uses from two headers of macOS that Zig lacks. */
+function prepareMacos() {
+  const folder = join(targetFolder, 'macos');
+  const headers = {
+    'CommonCryptoError.h': 'enum { kCCSuccess = 0 };',
+    'CommonRandom.h': 'int CCRandomGenerateBytes(void *bytes, size_t count);',
+  };
+  mkdirSync(join(folder, 'CommonCrypto'), { recursive: true });
+  for (const [name, text] of Object.entries(headers)) writeFileSync(join(folder, 'CommonCrypto', name), text);
+  env.CPATH = folder;
+  return [];
+}
+
+function cargoArguments({ group, target, prepare }, source) {
+  const features = group === 'mingw' ? 'node,napi/dyn-symbols' : 'node';
+  const flags = prepare(target, source);
   return [
     ...['--manifest-path', 'native/Cargo.toml', '--target', target, '--target-dir', targetFolder],
-    ...['--features', isMingw ? 'node,napi/dyn-symbols' : 'node', '-Zbuild-std=std,panic_unwind'],
+    ...['--features', features, '-Zbuild-std=std,panic_unwind'],
     ...['--config', `target.${target}.rustflags=${JSON.stringify(flags)}`],
   ];
 }

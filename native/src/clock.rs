@@ -1,7 +1,7 @@
 //! The clocks of the process, and its processor time. No other native code reads the time.
 
 use crate::platform::wall_time;
-pub use crate::platform::{boottime_ns, is_wall_synchronized, process_cpu_ns, thread_cpu_ns};
+pub use crate::platform::{awake_ns, boottime_ns, is_wall_synchronized, process_cpu_ns, thread_cpu_ns};
 
 /// Returns the milliseconds since the Unix epoch.
 pub fn wall_ms() -> i64 {

@@ -2,7 +2,7 @@
 import { randomInt } from 'node:crypto';
 import { native } from '../native/addon.js';
 import type { Milliseconds } from '../raft/types.js';
-import { clearTimeout, performance, setImmediate, setTimeout } from '../timers.js';
+import { clearTimeout, setImmediate, setTimeout } from '../timers.js';
 
 /**
  * After this uptime, the wall clock is accepted even if the kernel does not report it as synchronized (rule
@@ -44,7 +44,7 @@ function isWallAccepted(): boolean {
 /** The clocks of this process. */
 export const processClock: Clock = {
   now: () => native.boottimeMs(),
-  awake: () => performance.now(),
+  awake: () => native.awakeMs(),
   wall: () => native.wallMs(),
   isWallAccepted,
   random32: () => randomInt(2 ** 32),

@@ -462,6 +462,8 @@ export interface Native
   readonly clusterVersions: { readonly oldest: number; readonly newest: number };
   /** The lease clock in milliseconds, with a fraction. */
   boottimeMs(): number;
+  /** Like {@link boottimeMs}, but it stops while the system is suspended. The clocks of Node.js stop only on Linux. */
+  awakeMs(): number;
   /** The wall clock as Unix time in milliseconds, with a fraction. */
   wallMs(): number;
   /**
@@ -491,7 +493,8 @@ export interface Native
   snapshotBusy(keyspaces: readonly number[]): boolean;
   /**
    * Locks an open file exclusively, without waiting. Returns 0 or a negative `errno`, `EAGAIN` if the file is locked.
-   * Closing the descriptor releases the lock. Windows cannot lock a directory.
+   * Closing the descriptor releases the lock. Windows cannot lock a directory or a file that is open only for
+   * appending, and returns `EAGAIN` also if this descriptor holds the lock already.
    */
   lockFile(descriptor: number): number;
   /** Syncs the data of open files at the same time, and blocks meanwhile. Returns 0 or a negative `errno` for each. */

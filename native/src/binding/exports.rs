@@ -246,6 +246,12 @@ pub fn boottime_ms() -> f64 {
     clock::boottime_ns() as f64 / 1e6
 }
 
+/// A clock that stops while the system is suspended, in milliseconds with a fraction.
+#[napi(js_name = "awakeMs", catch_unwind)]
+pub fn awake_ms() -> f64 {
+    clock::awake_ns() as f64 / 1e6
+}
+
 /// The wall clock, in Unix milliseconds with a fraction.
 #[napi(js_name = "wallMs", catch_unwind)]
 pub fn wall_ms() -> f64 {

@@ -3,7 +3,7 @@
 
 /// `MI_BCHUNK_BITS * MI_ARENA_SLICE_SIZE`: the size of the blocks into which mimalloc divides its memory.
 /// Some allocations need a block that is completely free. Most of a block is never written, so it uses
-/// addresses but no memory.
+/// addresses but no memory. On Windows, it counts towards the commit limit of the system.
 pub const BLOCK_BYTES: usize = 32 << 20;
 
 #[cfg(not(any(fuzzing, holdfast_system_heap)))]

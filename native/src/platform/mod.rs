@@ -8,13 +8,15 @@
 #[cfg_attr(windows, path = "windows/mod.rs")]
 mod system;
 
-pub use system::clock::{boottime_ns, is_wall_synchronized, process_cpu_ns, thread_cpu_ns, wall_time};
+pub use system::clock::{
+    awake_ns, boottime_ns, is_wall_synchronized, process_cpu_ns, thread_cpu_ns, wall_time,
+};
 pub use system::descriptors::{LOCK_IS_HELD, borrow_file, descriptor_limit, errno_of, is_disconnected};
 pub use system::files::{
     Folder, drop_from_cache, hold_replaced, is_pipe, open_without_following, open_without_waiting, rename,
     sync_all, sync_data, try_lock, try_lock_shared,
 };
-pub use system::private::{copy_owner_and_mode, create_private, make_private};
+pub use system::private::{copy_permissions, create_private, make_private};
 pub use system::process::{
     FORK_COPIES_PAGE_TABLES, exclude_from_fork, lower_priority, map, stay_loaded, unmap,
 };

@@ -5,8 +5,8 @@ use napi_derive::napi;
 use std::io::ErrorKind;
 use std::thread;
 
-/// The threads only make a system call.
-const STACK_BYTES: usize = 64 * 1024;
+/// The threads only make a system call. On Windows, each library of the process also runs code on a new thread.
+const STACK_BYTES: usize = 256 * 1024;
 
 /// Makes the data of open files durable, and blocks until all syncs have ended. Returns 0 for each file, or the
 /// negative number of the system's error.

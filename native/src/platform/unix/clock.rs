@@ -7,6 +7,11 @@ const BOOTTIME: libc::clockid_t = libc::CLOCK_MONOTONIC_RAW;
 #[cfg(not(target_os = "macos"))]
 const BOOTTIME: libc::clockid_t = libc::CLOCK_BOOTTIME;
 
+#[cfg(target_os = "macos")]
+const AWAKE: libc::clockid_t = libc::CLOCK_UPTIME_RAW;
+#[cfg(not(target_os = "macos"))]
+const AWAKE: libc::clockid_t = libc::CLOCK_MONOTONIC;
+
 #[inline]
 fn read(clock: libc::clockid_t) -> libc::timespec {
     let mut time = libc::timespec {
@@ -28,6 +33,11 @@ fn nanoseconds(time: libc::timespec) -> u64 {
 #[inline]
 pub fn boottime_ns() -> u64 {
     nanoseconds(read(BOOTTIME))
+}
+
+/// Like [`boottime_ns`], without the time in which the system was suspended.
+pub fn awake_ns() -> u64 {
+    nanoseconds(read(AWAKE))
 }
 
 /// Returns the processor time of this thread in nanoseconds.

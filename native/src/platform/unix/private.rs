@@ -20,7 +20,7 @@ pub fn make_private(_: &Path) -> io::Result<()> {
 }
 
 /// Copies owner and mode. Ignores errors: only root may change the owner, and some file systems have none.
-pub fn copy_owner_and_mode(old: &Metadata, new: &Path) {
+pub fn copy_permissions(_: &Path, old: &Metadata, new: &Path) {
     // In this order, no additional user can read the file. The mode must be set before the owner changes.
     drop(chown(new, None, Some(old.gid())));
     drop(fs::set_permissions(

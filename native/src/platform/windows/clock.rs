@@ -6,6 +6,7 @@ use windows_sys::Win32::System::SystemInformation::GetSystemTimePreciseAsFileTim
 use windows_sys::Win32::System::Threading::{
     GetCurrentProcess, GetCurrentThread, GetProcessTimes, GetThreadTimes,
 };
+use windows_sys::Win32::System::WindowsProgramming::QueryUnbiasedInterruptTime;
 use windows_sys::core::BOOL;
 
 const SECOND_NS: u64 = 1_000_000_000;
@@ -33,6 +34,14 @@ pub fn boottime_ns() -> u64 {
     count / frequency * SECOND_NS + count % frequency * SECOND_NS / frequency
 }
 
+/// Like [`boottime_ns`], without the time in which the system was suspended. It advances in steps of about 16 ms.
+pub fn awake_ns() -> u64 {
+    let mut ticks = 0;
+    // SAFETY: the pointer is valid.
+    unsafe { QueryUnbiasedInterruptTime(&mut ticks) };
+    ticks * TICK_NS
+}
+
 /// `GetThreadTimes` or `GetProcessTimes`.
 type GetTimes =
     unsafe extern "system" fn(HANDLE, *mut FILETIME, *mut FILETIME, *mut FILETIME, *mut FILETIME) -> BOOL;
@@ -44,7 +53,8 @@ fn cpu_ns(get_times: GetTimes, owner: HANDLE) -> u64 {
     (ticks(kernel) + ticks(user)) * TICK_NS
 }
 
-/// Returns the processor time of this thread in nanoseconds. It advances in steps of about 16 ms.
+/// Returns the processor time of this thread in nanoseconds. It advances in steps of about 16 ms, which is too coarse
+/// for the throttle of snapshots: their encoders pause much less than on other systems.
 pub fn thread_cpu_ns() -> u64 {
     // SAFETY: returns a constant.
     cpu_ns(GetThreadTimes, unsafe { GetCurrentThread() })

@@ -5,61 +5,132 @@
 
 use super::{check, wide};
 use std::ffi::c_void;
-use std::fs::{self, File, Metadata};
-use std::io::{self, ErrorKind};
-use std::os::windows::fs::OpenOptionsExt;
-use std::os::windows::io::{AsRawHandle, FromRawHandle, OwnedHandle};
-use std::path::Path;
-use std::{ptr, slice};
+use std::fs::{File, Metadata};
+use std::os::windows::ffi::OsStrExt;
+use std::os::windows::io::{FromRawHandle, OwnedHandle};
+use std::path::{self, Component, Path, Prefix};
+use std::{io, ptr, slice};
 use windows_sys::Win32::Foundation::{
-    ERROR_INVALID_FUNCTION, ERROR_NOT_SUPPORTED, ERROR_SUCCESS, GENERIC_WRITE, LocalFree,
+    ERROR_ACCESS_DENIED, ERROR_INVALID_FUNCTION, ERROR_NOT_SUPPORTED, ERROR_SUCCESS, GENERIC_WRITE,
+    INVALID_HANDLE_VALUE, LocalFree,
 };
 use windows_sys::Win32::Security::Authorization::{
-    ConvertSidToStringSidW, ConvertStringSecurityDescriptorToSecurityDescriptorW, SDDL_REVISION_1,
-    SE_FILE_OBJECT, SetSecurityInfo,
+    ConvertSidToStringSidW, ConvertStringSecurityDescriptorToSecurityDescriptorW, GetNamedSecurityInfoW,
+    SDDL_REVISION_1, SE_FILE_OBJECT, SetNamedSecurityInfoW,
 };
 use windows_sys::Win32::Security::{
     DACL_SECURITY_INFORMATION, GetSecurityDescriptorDacl, GetTokenInformation,
-    PROTECTED_DACL_SECURITY_INFORMATION, TOKEN_QUERY, TOKEN_USER, TokenUser,
+    PROTECTED_DACL_SECURITY_INFORMATION, SECURITY_ATTRIBUTES, SetFileSecurityW, TOKEN_QUERY, TOKEN_USER,
+    TokenUser,
 };
-use windows_sys::Win32::Storage::FileSystem::{FILE_FLAG_BACKUP_SEMANTICS, READ_CONTROL, WRITE_DAC};
+use windows_sys::Win32::Storage::FileSystem::{
+    CREATE_NEW, CreateFileW, FILE_ATTRIBUTE_NORMAL, FILE_SHARE_DELETE, FILE_SHARE_READ, FILE_SHARE_WRITE,
+};
 use windows_sys::Win32::System::Threading::{GetCurrentProcess, OpenProcessToken};
 
 /// Creates a file for writing that only this user, the system and administrators can open. Fails if `path` exists.
 pub fn create_private(path: &Path) -> io::Result<File> {
-    // Windows checks the list only when a file is opened. So the file is not shared until it has its list, or another
-    // user could open it first and read it later. That mode cannot be changed, so the file is opened a second time.
-    let unshared = File::options()
-        .write(true)
-        .access_mode(GENERIC_WRITE | READ_CONTROL | WRITE_DAC)
-        .share_mode(0)
-        .create_new(true)
-        .open(path)?;
-    let restricted = restrict(&unshared);
-    drop(unshared);
-    match restricted.and_then(|()| File::options().write(true).open(path)) {
-        Ok(file) => Ok(file),
-        // Another writer has removed the file as an abandoned one. With this error, the caller tries another name.
-        Err(error) if error.kind() == ErrorKind::NotFound => Err(ErrorKind::AlreadyExists.into()),
-        Err(error) => {
-            drop(fs::remove_file(path));
-            Err(error)
+    // Windows checks the list only when a file is opened. So the file needs its list from the start, or another user
+    // could open it first and read it later. The standard library cannot create a file with a list.
+    let (path, descriptor) = (wide_path(path)?, private_descriptor()?);
+    let attributes = SECURITY_ATTRIBUTES {
+        nLength: size_of::<SECURITY_ATTRIBUTES>() as u32,
+        lpSecurityDescriptor: descriptor.0,
+        bInheritHandle: 0,
+    };
+    let sharing = FILE_SHARE_READ | FILE_SHARE_WRITE | FILE_SHARE_DELETE;
+    // SAFETY: `path` ends with a zero, and `descriptor` outlives the call. A valid handle has no other owner.
+    unsafe {
+        let (flags, template) = (FILE_ATTRIBUTE_NORMAL, ptr::null_mut());
+        let handle = CreateFileW(
+            path.as_ptr(),
+            GENERIC_WRITE,
+            sharing,
+            &attributes,
+            CREATE_NEW,
+            flags,
+            template,
+        );
+        if handle == INVALID_HANDLE_VALUE {
+            return Err(io::Error::last_os_error());
         }
+        Ok(File::from_raw_handle(handle))
     }
 }
 
 /// Lets only this user, the system and administrators open a file or folder. The files in a folder inherit that.
+///
+/// Like a mode on Unix, this has no effect where the file system decides by itself: on FAT, which has no lists, and on a
+/// network share that lets the user write but not change permissions.
 pub fn make_private(path: &Path) -> io::Result<()> {
-    let file = File::options()
-        .access_mode(READ_CONTROL | WRITE_DAC)
-        // Without this flag, a folder cannot be opened.
-        .custom_flags(FILE_FLAG_BACKUP_SEMANTICS)
-        .open(path)?;
-    restrict(&file)
+    let (path, descriptor) = (wide_path(path)?, private_descriptor()?);
+    let (mut list, mut is_present, mut is_default) = (ptr::null_mut(), 0, 0);
+    let parts = DACL_SECURITY_INFORMATION | PROTECTED_DACL_SECURITY_INFORMATION;
+    // SAFETY: `path` ends with a zero. `list` points into `descriptor`, which outlives the calls.
+    let code = unsafe {
+        check(GetSecurityDescriptorDacl(
+            descriptor.0,
+            &mut is_present,
+            &mut list,
+            &mut is_default,
+        ))?;
+        let same = ptr::null_mut();
+        SetNamedSecurityInfoW(
+            path.as_ptr(),
+            SE_FILE_OBJECT,
+            parts,
+            same,
+            same,
+            list,
+            ptr::null(),
+        )
+    };
+    match code {
+        ERROR_SUCCESS | ERROR_NOT_SUPPORTED | ERROR_INVALID_FUNCTION | ERROR_ACCESS_DENIED => Ok(()),
+        _ => Err(io::Error::from_raw_os_error(code as i32)),
+    }
 }
 
-/// Does nothing, so a file that replaces another one stays private.
-pub fn copy_owner_and_mode(_old: &Metadata, _new: &Path) {}
+/// Copies the access control list of the file at `old`. Ignores errors, because some file systems have no lists.
+pub fn copy_permissions(old: &Path, _: &Metadata, new: &Path) {
+    let (Ok(old), Ok(new)) = (wide_path(old), wide_path(new)) else {
+        return;
+    };
+    let (mut descriptor, parts) = (Local(ptr::null_mut()), DACL_SECURITY_INFORMATION);
+    let (no_account, no_list) = (ptr::null_mut(), ptr::null_mut());
+    // SAFETY: both paths end with a zero, and `descriptor` is only used after a success.
+    unsafe {
+        let code = GetNamedSecurityInfoW(
+            old.as_ptr(),
+            SE_FILE_OBJECT,
+            parts,
+            no_account,
+            no_account,
+            no_list,
+            no_list,
+            &mut descriptor.0,
+        );
+        if code == ERROR_SUCCESS {
+            SetFileSecurityW(new.as_ptr(), parts, descriptor.0);
+        }
+    }
+}
+
+/// Returns `path` as a string for Windows, in the form that may have more than 260 characters.
+fn wide_path(path: &Path) -> io::Result<Vec<u16>> {
+    let path = path::absolute(path)?;
+    let (start, skipped) = match path.components().next() {
+        Some(Component::Prefix(prefix)) => match prefix.kind() {
+            Prefix::Disk(_) => (r"\\?\", 0),
+            // `\\server\share` becomes `\\?\UNC\server\share`.
+            Prefix::UNC(..) => (r"\\?\UNC", 1),
+            _ => ("", 0),
+        },
+        _ => ("", 0),
+    };
+    let rest = path.as_os_str().encode_wide().skip(skipped);
+    Ok(start.encode_utf16().chain(rest).chain([0]).collect())
+}
 
 /// Memory that Windows has allocated for a result.
 struct Local(*mut c_void);
@@ -71,44 +142,24 @@ impl Drop for Local {
     }
 }
 
-/// Replaces the access control list of `file`. Succeeds on a file system without such lists, such as FAT.
-fn restrict(file: &File) -> io::Result<()> {
+/// Returns a security descriptor with a list for this user, the owner (OW), the system (SY) and administrators (BA).
+/// The owner is listed because a file server can know the user under another identifier.
+fn private_descriptor() -> io::Result<Local> {
     // Each entry allows (A) full access (FA), and files (OI) and folders (CI) inherit it.
-    let entries = [&current_user()?, "SY", "BA"].map(|account| format!("(A;OICI;FA;;;{account})"));
-    let text = wide(&format!("D:{}", entries.concat()));
+    let entries = [&current_user()?, "OW", "SY", "BA"].map(|account| format!("(A;OICI;FA;;;{account})"));
+    // A protected list (P) inherits nothing from the folder.
+    let text = wide(&format!("D:P{}", entries.concat()));
     let mut descriptor = Local(ptr::null_mut());
-    let (mut list, mut is_present, mut is_default) = (ptr::null_mut(), 0, 0);
-    // SAFETY: `text` ends with a zero. `list` points into `descriptor`, which outlives the calls.
-    let code = unsafe {
-        check(ConvertStringSecurityDescriptorToSecurityDescriptorW(
+    // SAFETY: `text` ends with a zero.
+    check(unsafe {
+        ConvertStringSecurityDescriptorToSecurityDescriptorW(
             text.as_ptr(),
             SDDL_REVISION_1,
             &mut descriptor.0,
             ptr::null_mut(),
-        ))?;
-        check(GetSecurityDescriptorDacl(
-            descriptor.0,
-            &mut is_present,
-            &mut list,
-            &mut is_default,
-        ))?;
-        // A protected list inherits nothing from the folder.
-        let parts = DACL_SECURITY_INFORMATION | PROTECTED_DACL_SECURITY_INFORMATION;
-        let same = ptr::null_mut();
-        SetSecurityInfo(
-            file.as_raw_handle(),
-            SE_FILE_OBJECT,
-            parts,
-            same,
-            same,
-            list,
-            ptr::null(),
         )
-    };
-    match code {
-        ERROR_SUCCESS | ERROR_NOT_SUPPORTED | ERROR_INVALID_FUNCTION => Ok(()),
-        _ => Err(io::Error::from_raw_os_error(code as i32)),
-    }
+    })?;
+    Ok(descriptor)
 }
 
 /// Returns the security identifier of the user of this process, such as `S-1-5-21-1-2-3-1001`. The owner of a file

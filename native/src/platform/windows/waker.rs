@@ -27,7 +27,8 @@ pub type ReadEnd = File;
 pub struct Waker(File);
 
 impl Waker {
-    /// Creates both ends. The pipe has a random name and accepts one reader, so no other process can connect to it.
+    /// Creates both ends. The pipe has a random name and accepts one reader. If another process is quicker to
+    /// connect, this function fails, so that process never receives a wake-up.
     pub fn new() -> io::Result<(Waker, ReadEnd)> {
         let name = format!(
             r"\\.\pipe\holdfast-wake-{}-{:x}",

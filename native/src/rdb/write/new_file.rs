@@ -27,7 +27,7 @@ pub struct NewFile {
 
 impl NewFile {
     /// Creates a temporary file in the folder of `path`. If `path` is a symbolic link, its target will be
-    /// replaced. If there is a file already, the new one has its owner and mode in the end, and no other user
+    /// replaced. If there is a file already, the new one has its permissions in the end, and no other user
     /// can read it before.
     ///
     /// # Errors
@@ -67,7 +67,7 @@ impl NewFile {
     /// Those of the system.
     pub fn commit(mut self) -> io::Result<()> {
         if let Some(old) = &self.old {
-            platform::copy_owner_and_mode(old, self.temporary());
+            platform::copy_permissions(&self.target, old, self.temporary());
         }
         // Opened first, so that a lack of descriptors leaves the old file in place.
         let folder = Folder::open(folder_of(&self.target))?;
