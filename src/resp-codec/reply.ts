@@ -23,6 +23,11 @@ export function decodeReplies(resp: Buffer, bytes: boolean): ReplyValue[] {
   return new ReplyReader(resp, bytes, 0).readAll();
 }
 
+/** Decodes a push of RESP3, such as a message for a subscriber. The other functions would take its items for pairs. */
+export function decodePush(resp: Buffer, bytes: boolean): ReplyValue {
+  return new ReplyReader(resp, bytes, 0).readItems();
+}
+
 /** Splits an encoded array into its encoded items. */
 export function splitArray(resp: Buffer): Buffer[] {
   return new ReplyReader(resp, true, 0).split();
@@ -91,8 +96,8 @@ class ReplyReader {
         return line === 't' ? 1 : 0;
       case 0x2a: // *
         return line === '-1' ? null : this.#array(Number(line));
-      case 0x3e: // >
-        return this.#array(Number(line));
+      case 0x3e: // >, whose length counts both items of each pair
+        return this.#pairs(Number(line) / 2);
       case 0x7e: // ~
         return new Set(this.#array(Number(line)));
       case 0x7c: // |
@@ -108,6 +113,10 @@ class ReplyReader {
     const values: ReplyValue[] = [];
     while (this.#at < this.#resp.length) values.push(this.read());
     return values;
+  }
+
+  readItems(): ReplyValue[] {
+    return this.#array(Number(this.#line().slice(1)));
   }
 
   split(): Buffer[] {

@@ -27,6 +27,25 @@ test('a store with a log and several shards has the recorded results', { timeout
   expect(await checkDigests(store)).toBeGreaterThan(100);
 });
 
+test('call() returns each kind of aggregate in the same shape with and without a log', async () => {
+  using dir = temporaryDirectory();
+  await using direct = await open();
+  await using logged = await open({ dir: dir.path });
+  const requests = [
+    ['ZADD', 'z', 1, 'a', 2, 'b', 3, 'c'],
+    ['ZPOPMAX', 'z', 2],
+    ['ZPOPMIN', 'z'],
+    ['SADD', 's', 'a'],
+    ['SPOP', 's', 1],
+    ['XADD', 'x', '1-1', 'field', 'value'],
+    ['XGROUP', 'CREATE', 'x', 'group', 0],
+    ['XREADGROUP', 'GROUP', 'group', 'consumer', 'STREAMS', 'x', '>'],
+    ['EVAL', 'return { map = { a = 1 } }', 0],
+  ] as const;
+  for (const [name, ...args] of requests)
+    expect(await logged.call(name, ...args), name).toEqual(await direct.call(name, ...args));
+});
+
 test('the error names the first request that differs', async () => {
   await using store = await open({ limits: { setMaxIntsetEntries: 1 } });
   await expect(checkDigests(store)).rejects.toThrow('The request "SADD @integers 1 -32769');
