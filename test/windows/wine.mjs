@@ -94,8 +94,9 @@ export class Wine {
 
   /** Ends all programs of this Windows, and waits for their end. */
   async close() {
+    // What the server of Wine prints at its end is only a list of its objects.
+    this.#printOutput();
     this.#guard.stdin.end();
     if (this.#guard.exitCode === null) await once(this.#guard, 'exit');
-    this.#printOutput();
   }
 }
