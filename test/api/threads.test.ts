@@ -91,6 +91,13 @@ describe('threads that share a keyspace', { timeout: 60_000 }, () => {
     expect(error).toMatchObject({ code: 'CLOSED' });
   });
 
+  test('are refused if a script could overflow their stack', async () => {
+    const resourceLimits = { stackSizeMb: 0.5 };
+    const worker = new Worker(new URL('./workers/maker.mjs', import.meta.url), { resourceLimits });
+    const [error] = await once(worker, 'error');
+    expect(error.message).toContain('resourceLimits.stackSizeMb');
+  });
+
   test('close their keyspaces when they end, and attached objects continue to work', async () => {
     const worker = new Worker(new URL('./workers/maker.mjs', import.meta.url));
     const [id] = await once(worker, 'message');
