@@ -4,7 +4,7 @@ import { HoldfastError } from '../errors.js';
 import { native } from '../native/addon.js';
 import { type NativeSubscriber, Topic } from '../native/addon-subscriber.js';
 import { wakeUpSocket } from '../native/wake-up-socket.js';
-import { decodeReplies, decodeReply } from '../resp-codec/reply.js';
+import { decodeMessages, decodeReply } from '../resp-codec/reply.js';
 import { clearTimeout, setImmediate, setTimeout } from '../timers.js';
 import { LeaderPages } from './leader-pages.js';
 import {
@@ -118,7 +118,7 @@ function messages(reader: Reader, { topic, names, bytes }: Subscribing): Message
       const pushes = subscriber.take(false);
       if (pushes === null) throw overflow();
       if (subscriber.unreadBytes > 0) reader.wake();
-      return decodeReplies(pushes, bytes).map(messageOfPush);
+      return decodeMessages(pushes, bytes).map(messageOfPush);
     },
     close: () => reader.close(),
   };

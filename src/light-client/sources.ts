@@ -12,7 +12,7 @@ import {
 } from '../feeds/sources.js';
 import { limits } from '../limits.js';
 import type { Argument, ReplyValue } from '../native/addon.js';
-import { decodePush } from '../resp-codec/reply.js';
+import { decodeMessages } from '../resp-codec/reply.js';
 import { encodeCommand } from '../resp-codec/request-encoder.js';
 import { clearInterval, setInterval } from '../timers.js';
 import type { Call } from './call.js';
@@ -66,7 +66,7 @@ function messages(options: ConnectOptions, { topic, names, bytes }: Subscribing)
       if (up) start().catch(() => {});
     },
     onPush: (push) => {
-      const message = messageOfPush(decodePush(push, bytes));
+      const message = messageOfPush(decodeMessages(push, bytes)[0] ?? []);
       inbox.add(push.length, () => message);
     },
   });

@@ -23,9 +23,12 @@ export function decodeReplies(resp: Buffer, bytes: boolean): ReplyValue[] {
   return new ReplyReader(resp, bytes, 0).readAll();
 }
 
-/** Decodes a push of RESP3, such as a message for a subscriber. The other functions would take its items for pairs. */
-export function decodePush(resp: Buffer, bytes: boolean): ReplyValue {
-  return new ReplyReader(resp, bytes, 0).readItems();
+/**
+ * Decodes consecutive messages for a subscriber, which are pushes in RESP3 and arrays in RESP2. The other functions would
+ * take the items of a push for pairs.
+ */
+export function decodeMessages(resp: Buffer, bytes: boolean): ReplyValue[][] {
+  return new ReplyReader(resp, bytes, 0).readMessages();
 }
 
 /** Splits an encoded array into its encoded items. */
@@ -115,8 +118,10 @@ class ReplyReader {
     return values;
   }
 
-  readItems(): ReplyValue[] {
-    return this.#array(Number(this.#line().slice(1)));
+  readMessages(): ReplyValue[][] {
+    const messages: ReplyValue[][] = [];
+    while (this.#at < this.#resp.length) messages.push(this.#array(Number(this.#line().slice(1))));
+    return messages;
   }
 
   split(): Buffer[] {

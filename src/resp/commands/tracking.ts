@@ -10,7 +10,7 @@ import { RUNS_SCRIPT } from '../../commands/script-caller.js';
 import { type Encoded, native } from '../../native/addon.js';
 import { Topic } from '../../native/addon-subscriber.js';
 import * as encode from '../../resp-codec/encode.js';
-import { decodeReplies } from '../../resp-codec/reply.js';
+import { decodeMessages } from '../../resp-codec/reply.js';
 import type { Client, Overtakes, ServerContext } from '../client.js';
 import { descriptionOf, keysOf, nameOf } from '../command.js';
 import type { Dispatched } from '../connection/supervisor.js';
@@ -186,7 +186,7 @@ export class Tracking {
     const inbox = new Inbox(this.#client, this.#server, {
       asPush: () => false,
       onMessages: (messages) => {
-        const changes = this.#combine(decodeReplies(messages, true) as Buffer[][]);
+        const changes = this.#combine(decodeMessages(messages, true) as Buffer[][]);
         const {
           connection,
           protocol,

@@ -12,7 +12,7 @@ import { shardOfSlot } from '../../engine/router.js';
 import { HoldfastError } from '../../errors.js';
 import { type Encoded, native } from '../../native/addon.js';
 import * as encode from '../../resp-codec/encode.js';
-import { decodeOrThrow, decodeReplies, decodeReply, splitArray } from '../../resp-codec/reply.js';
+import { decodeMessages, decodeOrThrow, decodeReply, splitArray } from '../../resp-codec/reply.js';
 import { nextTurn } from '../../timers.js';
 import type { Client, ServerContext } from '../client.js';
 import { excerpt, nameOf } from '../command.js';
@@ -194,7 +194,7 @@ export function withOwnEvents(messages: Buffer, client: Client, server: ServerCo
     const master = key && masters[shardOfSlot(native.slotOf(key), masters.length)];
     return master === undefined || master === (self.master ?? self);
   };
-  const own = (decodeReplies(messages, true) as Buffer[][]).filter(isOwn);
+  const own = (decodeMessages(messages, true) as Buffer[][]).filter(isOwn);
   return own.map((parts) => encode.push(parts.map(encode.bulk), client.protocol)).join('');
 }
 
