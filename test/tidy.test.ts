@@ -346,7 +346,7 @@ test('the tree has been read', () => {
 
 test('docs/correctness.md names tests that exist', () => {
   const rows = readFileSync(new URL('../docs/correctness.md', import.meta.url), 'utf8').matchAll(
-    /`(\S+\.(?:ts|rs))`: ([^|]+) \|$/gm,
+    /`(\S+\.(?:ts|mjs|rs))`: ([^|]+) \|$/gm,
   );
   const named = [...rows].map(([, path = '', name = '']) => ({
     path: path.startsWith('native/') ? path : `test/${path}`,

@@ -1,8 +1,9 @@
 /** Checks of stores in this process. Each uses a part of the runtime or of the system that holdfast depends on. */
 import { deepStrictEqual as assertEqual, throws } from 'node:assert';
-import { mkdirSync, mkdtempSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, mkdtempSync } from 'node:fs';
 import { connect } from 'node:net';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { Keyspace, open } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
 import { socketOptions } from 'holdfast/node-redis';
@@ -57,6 +58,23 @@ export const CHECKS = {
     throws(() => keyspace.eval(`string.gsub('a', 'a', function() ${endless} end)`), /SCRIPT_LIMIT/);
     assertEqual(keyspace.eval("return tostring(pcall(cjson.decode, '{'))"), 'false');
     keyspace.close();
+  },
+
+  // An application can depend on two versions of holdfast. Each addon has its own allocator, and both use this thread.
+  async 'two copies of the addon'() {
+    const modules = resolve(directory, 'node_modules');
+    // The addon is in the package itself, or in the package of its platform.
+    for (const name of ['holdfast', '@holdfast'].filter((name) => existsSync(join('node_modules', name))))
+      cpSync(join('node_modules', name), join(modules, name), { recursive: true, dereference: true });
+    const copy = await import(pathToFileURL(join(modules, 'holdfast/dist/index.js')).href);
+    const keyspaces = [new Keyspace(), new copy.Keyspace()];
+    const textOf = (at, key) => String(at).repeat(key + 1);
+    for (let key = 0; key < 2000; key++)
+      for (const [at, keyspace] of keyspaces.entries()) keyspace.set(`${key}`, textOf(at, key));
+    for (const [at, keyspace] of keyspaces.entries()) {
+      for (let key = 0; key < 2000; key++) assertEqual(keyspace.get(`${key}`), textOf(at, key));
+      keyspace.close();
+    }
   },
 
   async 'wake-ups'() {
