@@ -18,20 +18,30 @@ const creates = (flags: string | number): boolean => flags !== 'r' && flags !== 
  * Windows ignores modes, and a folder such as `C:\data` passes on its access for all users. An error is ignored, because
  * a file system without access lists, such as FAT, also ignores modes on the other systems.
  */
-export function restrictAccess(path: string): void {
+function restrictAccess(path: string): void {
   if (isWindows) native.makePrivate(path);
+}
+
+/**
+ * On Windows, creates the missing file that `flags` would create, and returns the flags that open it. Windows checks the
+ * access list only when a file is opened. So if Node.js created the file, another user could open it before it has its
+ * list, and read it later. After an error, such as an existing file, the flags stay the same and `open` decides.
+ */
+function createAhead<Flags extends string | number>(path: string, flags: Flags): Flags | string {
+  if (!isWindows || !creates(flags) || native.createPrivate(path) !== 0) return flags;
+  return typeof flags === 'string' ? flags.replace('x', '') : flags;
 }
 
 /** Opens a file with the flags of `fs.open`. If they create the file, it is private. */
 export async function openPrivate(path: string, flags: string): Promise<FileHandle> {
-  const file = await open(path, flags, FILE_MODE);
+  const file = await open(path, createAhead(path, flags), FILE_MODE);
   if (creates(flags)) restrictAccess(path);
   return file;
 }
 
 /** Like {@link openPrivate}. Returns the descriptor. */
 export function openPrivateSync(path: string, flags: string | number): number {
-  const fd = openSync(path, flags, FILE_MODE);
+  const fd = openSync(path, createAhead(path, flags), FILE_MODE);
   if (creates(flags)) restrictAccess(path);
   return fd;
 }

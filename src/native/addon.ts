@@ -505,9 +505,12 @@ export interface Native
   descriptorLimit(): number;
   /**
    * On Windows, lets only this user, the system and administrators open a file or directory. The files in a directory
-   * inherit that. Other systems have modes, so it does nothing there. Returns 0 or a negative `errno`.
+   * inherit that. Other systems have modes, so it does nothing there. Returns 0 or a negative `errno`, `EPERM` if
+   * `path` belongs to another user.
    */
   makePrivate(path: string): number;
+  /** Creates an empty file that is private from the start. Returns 0 or a negative `errno`, `EEXIST` if `path` exists. */
+  createPrivate(path: string): number;
   /** Creates a temporary file next to `path`. */
   newFile(path: string): Promise<NativeAnswer<NativeNewFile>>;
   RdbPipe: new () => NativeRdbPipe;

@@ -54,9 +54,14 @@ export class FolderSocket {
   readonly #file: string;
   #folder: number | undefined;
 
+  /** Returns the path of the socket in `folder`. On Windows, that file contains the secret instead. */
+  static fileIn(folder: string): string {
+    return join(folder, SOCKET);
+  }
+
   /** Whether the system can reach the socket of `folder`. macOS cannot if the path is long. */
   static isPossible(folder: string): boolean {
-    return isWindows || isLinux || fits(join(folder, SOCKET));
+    return isWindows || isLinux || fits(FolderSocket.fileIn(folder));
   }
 
   /**
@@ -64,7 +69,7 @@ export class FolderSocket {
    * where any user can list the named pipes, and create one with the same name as soon as its process has ended.
    */
   constructor(folder: string, secretIn: (path: string) => string) {
-    const file = join(folder, SOCKET);
+    const file = FolderSocket.fileIn(folder);
     this.#file = file;
     if (isWindows) {
       this.secret = secretIn(file);

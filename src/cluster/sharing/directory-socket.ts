@@ -11,9 +11,8 @@ import { readIdentity, type StoredIdentity } from '../../log/identity.js';
 import { firstProposal } from '../../log/kept-name.js';
 import type { LinkTarget } from '../../net/link-targets.js';
 import { FolderSocket, socketsAreFiles } from '../../platform/local-sockets.js';
-import { restrictAccess } from '../../private-files.js';
 import type { WorkerSetup } from '../protocol.js';
-import { presenceFiles, processesFolder, protectProcessesFolder } from './presence.js';
+import { presenceFiles, processesFolder, protectProcessesFolder, protectSecret } from './presence.js';
 
 /** What the connections of a shard worker do with the socket, on either side of it. */
 export interface DirectorySocket {
@@ -46,8 +45,7 @@ export function checkSocketPath(dir: string): void {
 }
 
 function socketOf(dir: string): FolderSocket {
-  // On Windows, a copy of a directory has the access of its new parent.
-  restrictAccess(processesFolder(dir));
+  protectSecret(dir);
   return new FolderSocket(processesFolder(dir), (path) => firstProposal(path, randomUUID()));
 }
 

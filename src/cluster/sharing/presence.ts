@@ -16,12 +16,15 @@ import {
 import { basename, join } from 'node:path';
 import { digestOf } from '../../digest.js';
 import { HoldfastError } from '../../errors.js';
+import { codeOf } from '../../kinds.js';
 import { lockPath, openedTwice, ownNote } from '../../log/directory-lock.js';
 import { fileError, makeDirectory } from '../../log/durable-file.js';
 import { native } from '../../native/addon.js';
 import { lockUnlessTaken } from '../../native/file-lock.js';
 import { userId } from '../../platform/files.js';
+import { FolderSocket, socketsAreFiles } from '../../platform/local-sockets.js';
 import { openPrivateSync } from '../../private-files.js';
+import { systemError } from '../../system-error.js';
 
 const PREFIX = 'process-';
 /** The state of a process is the size of its file. A file can grow by a hole even on a full disk, where a write would fail. */
@@ -53,6 +56,26 @@ export function protectProcessesFolder(dir: string): void {
     if ((found.mode & 0o077) !== 0) chmodSync(folder, 0o700);
   } catch (error) {
     throw error instanceof HoldfastError ? error : fileError('restrict the access to', folder, error);
+  }
+}
+
+/**
+ * W2: on Windows, makes the folder and the secret in it private, and checks that no other user has prepared them. It
+ * rewrites the access lists, so unlike {@link protectProcessesFolder} it is called only before the secret is read.
+ *
+ * @throws HoldfastError `IO`
+ */
+export function protectSecret(dir: string): void {
+  if (socketsAreFiles) return;
+  const folder = processesFolder(dir);
+  // The folder comes first. When it is private, no other user can create the secret after its check.
+  for (const path of [folder, FolderSocket.fileIn(folder)]) {
+    const errno = native.makePrivate(path);
+    if (errno === 0) continue;
+    const error = systemError(errno, 'chmod', path);
+    if (codeOf(error) === 'EPERM')
+      throw unsafeFolder(folder, `${path === folder ? '' : 'the secret in it '}belongs to another user`);
+    if (path === folder || codeOf(error) !== 'ENOENT') throw fileError('restrict the access to', path, error);
   }
 }
 
@@ -127,6 +150,7 @@ export class Presence {
   constructor(dir: string) {
     makeDirectory(processesFolder(dir));
     protectProcessesFolder(dir);
+    protectSecret(dir);
     this.#path = ownFile(dir);
     try {
       closeSync(openPrivateSync(this.#path, 'a'));

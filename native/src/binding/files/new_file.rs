@@ -127,6 +127,12 @@ pub fn make_private(path: String) -> i32 {
     platform::make_private(Path::new(&path)).map_or_else(|error| errno_of(&error), |()| 0)
 }
 
+/// Creates an empty file that other users cannot open. Returns 0, or the negative number of the system's error.
+#[napi(catch_unwind)]
+pub fn create_private(path: String) -> i32 {
+    platform::create_private(Path::new(&path)).map_or_else(|error| errno_of(&error), |_| 0)
+}
+
 /// Creates a file with a temporary name in the folder of `path`.
 #[napi(catch_unwind)]
 pub fn new_file(path: String) -> AsyncTask<Creation> {

@@ -19,14 +19,18 @@ use windows_sys::Win32::Security::Authorization::{
     SDDL_REVISION_1, SE_FILE_OBJECT, SetNamedSecurityInfoW,
 };
 use windows_sys::Win32::Security::{
-    DACL_SECURITY_INFORMATION, GetSecurityDescriptorDacl, GetTokenInformation,
-    PROTECTED_DACL_SECURITY_INFORMATION, SECURITY_ATTRIBUTES, SetFileSecurityW, TOKEN_QUERY, TOKEN_USER,
-    TokenUser,
+    DACL_SECURITY_INFORMATION, GetSecurityDescriptorDacl, GetTokenInformation, OWNER_SECURITY_INFORMATION,
+    PROTECTED_DACL_SECURITY_INFORMATION, PSID, SECURITY_ATTRIBUTES, SetFileSecurityW, TOKEN_QUERY,
+    TOKEN_USER, TokenUser,
 };
 use windows_sys::Win32::Storage::FileSystem::{
     CREATE_NEW, CreateFileW, FILE_ATTRIBUTE_NORMAL, FILE_SHARE_DELETE, FILE_SHARE_READ, FILE_SHARE_WRITE,
 };
 use windows_sys::Win32::System::Threading::{GetCurrentProcess, OpenProcessToken};
+
+/// The system, administrators, and "Everyone". FAT reports the last one for all files, and on other file systems an
+/// ordinary user cannot give a file to it.
+const TRUSTED_OWNERS: [&str; 3] = ["S-1-5-18", "S-1-5-32-544", "S-1-1-0"];
 
 /// Creates a file for writing that only this user, the system and administrators can open. Fails if `path` exists.
 pub fn create_private(path: &Path) -> io::Result<File> {
@@ -62,8 +66,23 @@ pub fn create_private(path: &Path) -> io::Result<File> {
 ///
 /// Like a mode on Unix, this has no effect where the file system decides by itself: on FAT, which has no lists, and on a
 /// network share that lets the user write but not change permissions.
+///
+/// # Errors
+/// `ERROR_ACCESS_DENIED` if `path` belongs to another user, because an owner can always change the list again.
 pub fn make_private(path: &Path) -> io::Result<()> {
-    let (path, descriptor) = (wide_path(path)?, private_descriptor()?);
+    let path = wide_path(path)?;
+    replace_list(&path)?;
+    match owner_of(&path)? {
+        Some(owner) if !TRUSTED_OWNERS.contains(&owner.as_str()) && owner != current_user()? => {
+            Err(io::Error::from_raw_os_error(ERROR_ACCESS_DENIED as i32))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Gives the file or folder at `path`, a result of [`wide_path`], the list of [`private_descriptor`].
+fn replace_list(path: &[u16]) -> io::Result<()> {
+    let descriptor = private_descriptor()?;
     let (mut list, mut is_present, mut is_default) = (ptr::null_mut(), 0, 0);
     let parts = DACL_SECURITY_INFORMATION | PROTECTED_DACL_SECURITY_INFORMATION;
     // SAFETY: `path` ends with a zero. `list` points into `descriptor`, which outlives the calls.
@@ -88,6 +107,30 @@ pub fn make_private(path: &Path) -> io::Result<()> {
     match code {
         ERROR_SUCCESS | ERROR_NOT_SUPPORTED | ERROR_INVALID_FUNCTION | ERROR_ACCESS_DENIED => Ok(()),
         _ => Err(io::Error::from_raw_os_error(code as i32)),
+    }
+}
+
+/// Returns the security identifier of the owner of `path`, a result of [`wide_path`]. Some file systems have no owners.
+fn owner_of(path: &[u16]) -> io::Result<Option<String>> {
+    let (mut owner, mut descriptor) = (ptr::null_mut(), Local(ptr::null_mut()));
+    let (no_group, no_list) = (ptr::null_mut(), ptr::null_mut());
+    // SAFETY: `path` ends with a zero. `owner` points into `descriptor`, and is only used after a success.
+    unsafe {
+        let code = GetNamedSecurityInfoW(
+            path.as_ptr(),
+            SE_FILE_OBJECT,
+            OWNER_SECURITY_INFORMATION,
+            &mut owner,
+            no_group,
+            no_list,
+            no_list,
+            &mut descriptor.0,
+        );
+        match code {
+            ERROR_SUCCESS if !owner.is_null() => identifier_text(owner).map(Some),
+            ERROR_SUCCESS | ERROR_NOT_SUPPORTED | ERROR_INVALID_FUNCTION => Ok(None),
+            _ => Err(io::Error::from_raw_os_error(code as i32)),
+        }
     }
 }
 
@@ -169,8 +212,7 @@ fn current_user() -> io::Result<String> {
     // Room for a `TOKEN_USER` and the identifier behind it, which has at most 68 bytes.
     let mut user = [0usize; 16];
     let (capacity, mut length) = (size_of_val(&user) as u32, 0);
-    let mut text = ptr::null_mut();
-    // SAFETY: each call gets valid pointers, and its result is only read after a success. `text` ends with a zero.
+    // SAFETY: each call gets valid pointers, and its result is only read after a success.
     unsafe {
         check(OpenProcessToken(GetCurrentProcess(), TOKEN_QUERY, &mut token))?;
         let _token = OwnedHandle::from_raw_handle(token);
@@ -181,10 +223,19 @@ fn current_user() -> io::Result<String> {
             capacity,
             &mut length,
         ))?;
-        check(ConvertSidToStringSidW(
-            (*user.as_ptr().cast::<TOKEN_USER>()).User.Sid,
-            &mut text,
-        ))?;
+        identifier_text((*user.as_ptr().cast::<TOKEN_USER>()).User.Sid)
+    }
+}
+
+/// Returns a security identifier in the form `S-1-5-18`.
+///
+/// # Safety
+/// `identifier` must point to a valid security identifier.
+unsafe fn identifier_text(identifier: PSID) -> io::Result<String> {
+    let mut text = ptr::null_mut();
+    // SAFETY: the caller guarantees `identifier`. `text` is only read after a success, and ends with a zero.
+    unsafe {
+        check(ConvertSidToStringSidW(identifier, &mut text))?;
         let _text = Local(text.cast());
         let letters = (0..).take_while(|&at| *text.add(at) != 0).count();
         Ok(String::from_utf16_lossy(slice::from_raw_parts(text, letters)))
