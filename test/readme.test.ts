@@ -17,12 +17,10 @@ const blocks = readPages().flatMap(({ path, text }) => {
 });
 /** `docs.test.ts` runs the blocks in `js` and compares their output. */
 const programs = blocks.filter(({ language }) => language === 'ts');
-/** Commands in the text, such as `npm test`. The page about the protocol also contains planned ones. */
-const inline = readPages()
-  .filter(({ path }) => path !== 'docs/consensus.md')
-  .flatMap(({ text }) =>
-    [...text.matchAll(/`(?:[A-Z_]+=\S+ )*((?:npm|npx|holdfast) [^`]+)`/g)].map(([, line = '']) => line),
-  );
+/** Commands in the text, such as `npm test`. */
+const inline = readPages().flatMap(({ text }) =>
+  [...text.matchAll(/`(?:[A-Z_]+=\S+ )*((?:npm|npx|holdfast) [^`]+)`/g)].map(([, line = '']) => line),
+);
 const commandLines = blocks
   .filter(({ language }) => language === 'sh')
   .flatMap(({ text }) => text.replaceAll('\\\n', ' ').split(/\n|&&/))

@@ -359,14 +359,35 @@ test('docs/correctness.md names tests that exist', () => {
   expect(missing).toEqual([]);
 });
 
-test('rules and sections that are cited exist in docs/consensus.md', () => {
-  const text = readFileSync(new URL('../docs/consensus.md', import.meta.url), 'utf8');
-  const rules = new Set([...text.matchAll(/<a id="([a-z]+\d+)"/g)].map(([, id = '']) => id.toUpperCase()));
-  const sections = new Set([...text.matchAll(/^#+ ([\d.]*\d)/gm)].map(([, id = '']) => id));
-  const cited = tree
-    .filter(({ path }) => /^(src|native|test)\/.*\.(ts|rs)$/.test(path))
-    .flatMap(({ text }) => [...text.matchAll(/\b(?:rules?|and|to) ([A-Z]{1,2}\d+)\b|§([\d.]*\d)/g)]);
-  expect(cited.length).toBeGreaterThan(50);
-  const missing = cited.filter(([, rule = '', section = '']) => !rules.has(rule) && !sections.has(section));
-  expect(missing.map(([citation]) => citation)).toEqual([]);
+describe('the rules of the protocol', () => {
+  const pages = tree.filter(({ path }) => /^docs\/consensus(\/.*)?\.md$/.test(path));
+  const code = tree.filter(({ path }) => /^(src|native|test)\/.*\.(ts|rs)$/.test(path));
+  /** Returns each text that a group of `pattern` captures in `files`. */
+  const captured = (files: readonly SourceFile[], pattern: RegExp) =>
+    files.flatMap(({ text }) =>
+      [...text.matchAll(pattern)].flatMap((match) => match.slice(1).filter(Boolean)),
+    );
+  const rules = captured(pages, /<a id="([a-z]+\d+)"/g).map((id) => id.toUpperCase());
+
+  test('are each on one page', () => {
+    expect(pages.length).toBeGreaterThan(1);
+    expect(rules.filter((id, at) => rules.indexOf(id) !== at)).toEqual([]);
+  });
+
+  test('exist if the code or a page of the protocol cites them', () => {
+    const cited = [
+      ...captured(code, /\b(?:rules?|and|to) ([A-Z]{1,2}\d+)\b/g),
+      ...captured(pages, /\b([A-Z]\d+|T[A-Z]\d+)\b/g),
+    ];
+    expect(cited.length).toBeGreaterThan(50);
+    expect(cited.filter((id) => !rules.includes(id))).toEqual([]);
+  });
+
+  // Only docs/consensus.md numbers its sections. Other numbers in comments refer to papers.
+  test('have the sections that the code cites', () => {
+    const sections = captured(pages, /^#+ ([\d.]*\d)/gm);
+    const cited = captured(code, /\b[Ss]ections? (2\.[\d.]*\d)(?: and (2\.[\d.]*\d))?/g);
+    expect(cited.length).toBeGreaterThan(20);
+    expect(cited.filter((number) => !sections.includes(number))).toEqual([]);
+  });
 });

@@ -1,5 +1,5 @@
 /**
- * All that a cluster does with its archive (section 2.25). The methods keep no state, and their arguments and results are
+ * All that a cluster does with its archive (rules B1 to B9). The methods keep no state, and their arguments and results are
  * plain data, so that another thread can execute them (`thread.ts`).
  */
 import { randomBytes } from 'node:crypto';

@@ -1,4 +1,4 @@
-/** What a founding record says about the archive from which its cluster has started (section 2.25). */
+/** What a founding record says about the archive from which its cluster has started (rules B1 to B9). */
 import type { LogIndex, SnapshotMark, Term } from '../raft/types.js';
 
 /** A state of one shard in an archive. */

@@ -43,7 +43,7 @@ export interface FoundingRecord {
    * choosing keys that collide.
    */
   readonly hashSecret: string;
-  /** The first members. Later ones are in the logs (section 2.15). */
+  /** The first members. Later ones are in the logs (rule C1). */
   readonly members: readonly Member[];
   readonly shards: number;
   /** With spread data: the number of members that keep each shard, and the first placement table (rule H4). */

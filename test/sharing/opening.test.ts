@@ -1,4 +1,4 @@
-/** What `open()` does if another process has the lock of its directory (section 2.24). */
+/** What `open()` does if another process has the lock of its directory (rules W1 to W7). */
 import { execFile } from 'node:child_process';
 import {
   chmodSync,

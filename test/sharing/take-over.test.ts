@@ -1,4 +1,4 @@
-/** Another process continues as the member when the one with the lock ends (section 2.24). */
+/** Another process continues as the member when the one with the lock ends (rules W1 to W7). */
 
 import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

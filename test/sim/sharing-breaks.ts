@@ -1,4 +1,4 @@
-/** Deliberate defects in the take-over of a directory (section 2.24). */
+/** Deliberate defects in the take-over of a directory (rules W1 to W7). */
 
 import { Barriers } from '../../src/cluster/shard/barriers.js';
 import { ShardHost } from '../../src/cluster/shard/shard-host.js';

@@ -1,4 +1,4 @@
-/** Processes that share the directory of a peer, and take over when its process has ended (section 2.24). */
+/** Processes that share the directory of a peer, and take over when its process has ended (rules W1 to W7). */
 import type { Death } from './disk.js';
 import { Peer } from './peer.js';
 import type { Process } from './process.js';

@@ -1,4 +1,4 @@
-/** Schedules with spread data (section 2.23): the reports of the leaders, faults that concern moves, and their checks. */
+/** Schedules with spread data (rules H1 to H13): the reports of the leaders, faults that concern moves, and their checks. */
 
 import { isDeepStrictEqual } from 'node:util';
 import { firstConfiguration } from '../../src/cluster/members/founding.js';

@@ -1,5 +1,5 @@
 /**
- * The option `backup` on the shard worker (section 2.25). The rest of the worker knows only this class.
+ * The option `backup` on the shard worker (rules B1 to B9). The rest of the worker knows only this class.
  *
  *     before the founding     FoundingCheck    reads the archive, and waits for its previous owner
  *     before a shard opens    Restore          loads the state that the founding record names

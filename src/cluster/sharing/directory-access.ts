@@ -1,5 +1,5 @@
 /**
- * The data directory as the application's thread uses it (section 2.24). This thread holds the lock or waits for it, because
+ * The data directory as the application's thread uses it (rules W1 to W7). This thread holds the lock or waits for it, because
  * it outlives all threads that use the files.
  */
 import { backoffMs } from '../../backoff.js';

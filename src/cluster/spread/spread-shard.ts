@@ -61,7 +61,7 @@ export interface SpreadShardDeps {
 }
 
 /**
- * What a shard needs beyond its host in a cluster with spread data (section 2.23). It decides whether this process holds the
+ * What a shard needs beyond its host in a cluster with spread data (rules H1 to H13). It decides whether this process holds the
  * shard, sends its reads to the leader, and on the leader serves the processes that lack the shard.
  */
 export class SpreadShard implements ShardRole {
