@@ -8,6 +8,11 @@ import { byGroup, formatNumber } from './format.js';
  * samples each. With fewer samples, disjoint ranges mean nothing.
  */
 const LEAST_SAMPLES = 3;
+/** holdfast and a rival count as level if their medians differ by less than this factor. */
+export const LEVEL = 1.1;
+
+/** How one series of samples compares with another. `better` and `worse` require that their ranges do not overlap. */
+export type Verdict = 'better' | 'worse' | 'within the spread' | 'too few samples';
 
 /** One measured value with its repetitions. */
 interface Reading {
@@ -23,8 +28,7 @@ interface Reading {
 export interface Change extends Pick<Reading, 'figure' | 'row' | 'quantity'> {
   readonly before: number;
   readonly after: number;
-  /** `better` and `worse` require that the ranges of the samples do not overlap. */
-  readonly verdict: 'better' | 'worse' | 'within the spread' | 'too few samples';
+  readonly verdict: Verdict;
 }
 
 /** Timelines have no readings, because their points are not comparable one by one. */
@@ -53,11 +57,7 @@ function readingsOf(question: string, figure: Figure): Reading[] {
   );
 }
 
-function verdictOf(
-  before: readonly number[],
-  after: readonly number[],
-  quantity: Quantity,
-): Change['verdict'] {
+function verdictOf(before: readonly number[], after: readonly number[], quantity: Quantity): Verdict {
   if (Math.min(before.length, after.length) < LEAST_SAMPLES) return 'too few samples';
   const hasRisen = Math.min(...after) > Math.max(...before);
   if (!hasRisen && Math.max(...after) >= Math.min(...before)) return 'within the spread';
@@ -108,10 +108,13 @@ export function describeComparison(before: Result, after: Result): string[] {
 /** How holdfast compares with the best rival in one group of bars. */
 export interface Standing {
   readonly group: string;
+  readonly quantity: Quantity;
   readonly own: Bar;
   readonly rival: Bar;
   /** Above 1 if holdfast is better. */
   readonly advantage: number;
+  /** `better` and `worse` also require that the medians differ by at least {@link LEVEL}. */
+  readonly verdict: Verdict;
 }
 
 /** Compares the first configuration of holdfast in each group, and not its best one, with the best rival. */
@@ -125,6 +128,9 @@ export function standingsIn({ rows, quantity }: Bars): Standing[] {
     const [rival] = rivals.sort((a, b) => merit(b) - merit(a));
     if (own === undefined || rival === undefined) return [];
     const advantage = merit(own) / merit(rival);
-    return advantage > 0 && Number.isFinite(advantage) ? [{ group, own, rival, advantage }] : [];
+    if (!(advantage > 0 && Number.isFinite(advantage))) return [];
+    const bySamples = verdictOf(rival.samples, own.samples, quantity);
+    const isLevel = bySamples !== 'too few samples' && Math.max(advantage, 1 / advantage) < LEVEL;
+    return [{ group, quantity, own, rival, advantage, verdict: isLevel ? 'within the spread' : bySamples }];
   });
 }

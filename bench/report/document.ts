@@ -1,10 +1,11 @@
 /** The page of a result. */
 import type { Answer, Bars, Curves, Figure, Gap, Result, System, Table } from '../harness/result.js';
-import { byFigure, CHANGE_HEADS, cellsOf, changesBetween, describeComparison } from './comparison.js';
+import { byFigure, CHANGE_HEADS, cellsOf, changesBetween, describeComparison, LEVEL } from './comparison.js';
+import { answersByOutcome, conclusionOf, verdictOn } from './conclusion.js';
 import { drawFigure } from './figures.js';
 import { formatDuration } from './format.js';
 import { comparedIn, describeAdvantage, drawOverview, OVERVIEW_TITLE } from './overview.js';
-import { type Content, callout, card, facts, html, page, type Section, table } from './page.js';
+import { type Content, callout, card, facts, folded, html, page, type Section, table } from './page.js';
 import { colourOf, inline } from './plot.js';
 import { circumstancesOf, numbersOf, systemsIn, warningsOf } from './summary.js';
 
@@ -33,8 +34,7 @@ function tableOf(figure: Bars | Curves | Table): Content {
 
 function figureCard(figure: Figure): Content {
   if (figure.kind === 'table') return card(figure.title, tableOf(figure), figure.note);
-  const numbers =
-    figure.kind !== 'timeline' && html`<details><summary>Numbers</summary>${tableOf(figure)}</details>`;
+  const numbers = figure.kind !== 'timeline' && folded('Numbers', tableOf(figure));
   return card(figure.title, [inline(drawFigure(figure), figure.title), numbers], figure.note);
 }
 
@@ -43,12 +43,18 @@ function gapsOf(tone: 'warning' | 'bad', label: string, gaps: readonly Gap[]): C
   return gaps.length > 0 && callout(tone, html`<strong>${label}</strong><ul>${items}</ul>`);
 }
 
-function answerSection({ id, title, method, seconds, figures, missing, failures }: Answer): Section {
-  const content = [
+function answerSection(answer: Answer): Section {
+  const { id, title, method, seconds, figures, missing, failures } = answer;
+  const verdict = verdictOn(answer);
+  const details = [
     html`<p class="method">${method}</p><p class="note"><code>npm run bench -- ${id}</code> took ${formatDuration(seconds)}.</p>`,
-    gapsOf('bad', 'Failed', failures),
     gapsOf('warning', 'Not measured', missing),
     figures.map(figureCard),
+  ];
+  const content = [
+    verdict !== undefined && html`<p>${verdict}</p>`,
+    gapsOf('bad', 'Failed', failures),
+    folded('Method, plots and numbers', details),
   ];
   return { id, title, content };
 }
@@ -65,11 +71,14 @@ function overview(result: Result): Section[] {
       nameOf(rival.system),
     ]),
   ]);
-  const cases = html`<details><summary>All cases, with their rivals</summary>${table(['', 'Measured', 'Result', 'Best rival'], rows)}</details>`;
+  const cases = folded('All cases, with their rivals', table(['', 'Measured', 'Result', 'Best rival'], rows));
   const note =
     'holdfast is represented by the first configuration of each plot, and not by its best one. The systems promise ' +
     'different things for an acknowledged write, and each plot below states what.';
-  const content = card(OVERVIEW_TITLE, [inline(drawOverview(compared), OVERVIEW_TITLE), cases], note);
+  const content = folded(
+    'One plot of all cases',
+    card(OVERVIEW_TITLE, [inline(drawOverview(compared), OVERVIEW_TITLE), cases], note),
+  );
   return [{ id: 'at-a-glance', title: 'At a glance', content }];
 }
 
@@ -86,7 +95,7 @@ function changesSection(before: Result, after: Result): Section {
     html`<p>${what} A value is better or worse only if the ranges of its samples do not overlap.
 If the rivals have changed too, the cause is probably the machine.</p>`,
     doubts.map((doubt) => callout('warning', doubt)),
-    cards,
+    folded('All values', cards),
   ];
   return { id: 'changes-since', title: 'What has changed?', content };
 }
@@ -98,24 +107,43 @@ function systemsSection(result: Result): Section {
     system.setup,
     system.acknowledged,
   ]);
-  const content = card('Systems', table(['', 'Version', 'Setup', 'An acknowledged write is'], rows));
+  const content = folded(
+    'Versions and settings',
+    card('Systems', table(['', 'Version', 'Setup', 'An acknowledged write is'], rows)),
+  );
   return { id: 'systems-and-setups', title: 'How was each system set up?', content };
+}
+
+/** Returns the questions with their verdicts, sorted into wins, losses and the rest. */
+function verdictLists(result: Result): Content {
+  const lists = answersByOutcome(result).map(([heading, answers]) => {
+    const items = answers.map(
+      (answer) => html`<li><a href="#${answer.id}">${answer.title}</a> ${verdictOn(answer)}</li>`,
+    );
+    return html`<h3>${heading}</h3><ul class="verdicts">${items}</ul>`;
+  });
+  const rule = html`<p class="note">A case is one group of bars in a plot. It counts as better or worse only if the ranges
+of the samples do not overlap, and the medians differ by at least ${LEVEL}×. The best rival may promise less than holdfast.
+Only the first configuration of holdfast in each group counts, which is usually in memory. Those with <code>dir</code> are in the plots.</p>`;
+  return lists.length > 0 && [rule, lists];
 }
 
 /** Returns the HTML of a result, with its changes since `before` if there is an earlier result. */
 export function documentOf(result: Result, before?: Result): string {
   const failed = result.answers.filter(({ failures }) => failures.length > 0);
   const introduction = [
-    html`<p>holdfast and its rivals, measured in one run. All servers and clients shared one machine, so there is no
-network latency, and they competed for its ${result.machine.cores} cores. A bar or dot is the median of its samples, and
-its line spans from the smallest to the largest. All samples are in <a href="result.json">result.json</a>.</p>`,
-    facts(circumstancesOf(result)),
+    conclusionOf(result).map((paragraph) => html`<p>${paragraph}</p>`),
     warningsOf(result).map((warning) => callout('warning', warning)),
     failed.length > 0 &&
       callout(
         'bad',
         html`Measurements failed in:${failed.map(({ id }) => html` <a href="#${id}">${id}</a>`)}`,
       ),
+    verdictLists(result),
+    html`<h3>How it was measured</h3><p>holdfast and its rivals were measured in one run. All servers and clients shared one machine, so there is no
+network latency, and they competed for its ${result.machine.cores} cores. A bar or dot is the median of its samples, and
+its line spans from the smallest to the largest. All samples are in <a href="result.json">result.json</a>.</p>`,
+    facts(circumstancesOf(result)),
   ];
   return page('holdfast benchmarks', introduction, [
     ...overview(result),

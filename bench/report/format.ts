@@ -11,6 +11,11 @@ export function formatNumber(value: number): string {
   return Number.isInteger(value) ? WHOLE.format(value) : ROUNDED.format(value);
 }
 
+/** Returns a text such as "2.5×". */
+export function formatFactor(factor: number): string {
+  return `${formatNumber(Number(factor.toPrecision(2)))}×`;
+}
+
 /** Returns a short label for an axis, such as "10K". */
 export function formatTick(value: number): string {
   return Math.abs(value) >= 1_000 ? COMPACT.format(value) : ROUNDED.format(value);

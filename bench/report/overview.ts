@@ -1,15 +1,13 @@
 /** One plot of a whole result: for each plot of bars, by what factor holdfast is better or worse than the best rival. */
 import * as Plot from '@observablehq/plot';
 import type { Result } from '../harness/result.js';
-import { type Standing, standingsIn } from './comparison.js';
-import { formatNumber } from './format.js';
+import { LEVEL, type Standing, standingsIn } from './comparison.js';
+import { formatFactor } from './format.js';
 import { colourOf, type Drawing, FAULT_COLOUR, grid, heading, MUTED, plot, widthOf } from './plot.js';
 
 /** The title of the plot. */
 export const OVERVIEW_TITLE = 'holdfast beside the best rival in each case';
 
-/** Two medians that differ by less than this factor count as level. */
-const LEVEL = 1.1;
 /** The ends of the axis. Larger factors are drawn there, and their labels have the true value. */
 const LIMIT = 30;
 const ROW_HEIGHT = 19;
@@ -20,7 +18,7 @@ const INDENT = 14;
 export function describeAdvantage(advantage: number): string {
   const factor = Math.max(advantage, 1 / advantage);
   if (factor < LEVEL) return 'level';
-  return `${formatNumber(Number(factor.toPrecision(2)))}× ${advantage > 1 ? 'better' : 'worse'}`;
+  return `${formatFactor(factor)} ${advantage > 1 ? 'better' : 'worse'}`;
 }
 
 /** The standings of one plot of bars. */

@@ -62,6 +62,11 @@ export function card(title: string, content: Content, note?: string): Markup {
   }</figure>`;
 }
 
+/** Returns `content` behind a line that the reader clicks to see it. */
+export function folded(label: string, content: Content): Markup {
+  return html`<details><summary>${label}</summary>${content}</details>`;
+}
+
 /** A part of a page, with an entry in its table of contents. */
 export interface Section {
   /** The fragment of its address. */

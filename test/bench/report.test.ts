@@ -2,12 +2,14 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { parseHTML } from 'linkedom';
 import { expect, onTestFinished, test } from 'vitest';
 import type { Figure } from '../../bench/harness/result.js';
 import { quantile } from '../../bench/harness/statistics.js';
 import { SYSTEMS } from '../../bench/questions/process/systems.js';
 import { changesBetween, describeComparison, standingsIn } from '../../bench/report/comparison.js';
+import { answersByOutcome, conclusionOf, verdictOn } from '../../bench/report/conclusion.js';
 import { documentOf } from '../../bench/report/document.js';
 import { readResult, writeReport } from '../../bench/report/files.js';
 import { formatNumber } from '../../bench/report/format.js';
@@ -127,4 +129,54 @@ test('the addon that stores nothing is never the best rival', () => {
   const figure = bars({ holdfast: [8], lmdb: [16] });
   const rows = [...figure.rows, { system: SYSTEMS.floor, samples: [1] }];
   expect(standingsIn({ ...figure, rows })).toMatchObject([{ rival: { system: { name: 'lmdb' } } }]);
+});
+
+test.each([
+  [[4, 5, 6], 'is better', 'holdfast is 2× better than Redis in 1 case (pause).'],
+  [[29, 30, 31], 'is worse', 'holdfast is 3× worse than Redis in 1 case (pause).'],
+  [[4, 5, 10], 'are level', 'No clear difference from Redis in 1 case (pause).'],
+  [[9.5, 9.6, 9.7], 'are level', 'No clear difference from Redis in 1 case (pause).'],
+  [[30], 'too few', 'Too few samples in 1 case; holdfast is behind in 1, by up to 3×.'],
+])('the conclusion for pauses of %j beside pauses of about 10 is: %s', (holdfast, heading, verdict) => {
+  const outcomes = answersByOutcome(resultOf(bars({ holdfast, 'Redis, tuned': [9.9, 10, 10.1] })));
+  expect(outcomes.map(([text, answers]) => [text, answers.map(verdictOn)])).toEqual([
+    [expect.stringContaining(heading), [verdict]],
+  ]);
+});
+
+test('a win does not hide a loss in the same question', () => {
+  const samples = { holdfast: [1, 1, 1], Redis: [2, 2, 2] };
+  const result = resultOf(bars(samples), bars(samples, 'higher'));
+  expect(answersByOutcome(result).map(([heading]) => heading)).toEqual(['Where it depends on the case']);
+  expect(conclusionOf(result)).toEqual([expect.stringContaining('better in 1 and worse in 1')]);
+});
+
+test('the conclusion reports the writes that any configuration of holdfast has lost', () => {
+  const columns = ['faults', 'lost', 'doubled', 'stale'].map((name) => ({ name, unit: '' }));
+  const rows = [
+    { system: system('holdfast, in memory'), cells: [5, 0, 0, 0] },
+    { system: system('holdfast, on disk'), cells: [5, 1, 0, 2] },
+    { system: system('Redis'), cells: [3, 0, 0, 0] },
+  ];
+  expect(conclusionOf(resultOf({ kind: 'table', id: 'promises', title: '', columns, rows }))[1]).toBe(
+    'In 10 faults, holdfast had 1 lost write and 2 stale reads. ' +
+      'In 3 faults, Redis had no lost or doubled write and no stale read.',
+  );
+});
+
+test('the recorded result has a conclusion on speed and on faults', () => {
+  const recorded = readResult(fileURLToPath(new URL('../../bench/results', import.meta.url)));
+  expect(conclusionOf(recorded)).toEqual([
+    expect.stringMatching(/better in \d+ and worse in \d+/),
+    expect.stringMatching(/^In \d+ faults, holdfast had .* \d+ lost writes/),
+  ]);
+});
+
+test('the page begins with its conclusion, and folds every figure away', () => {
+  const result = resultOf(bars({ holdfast: [4, 5, 6], Redis: [1, 2, 3] }), ...FIGURES);
+  const { document } = parseHTML(documentOf(result, result));
+  expect(document.querySelector('h1 + p')?.textContent).toContain('better in 0 and worse in 1');
+  const figures = [...document.querySelectorAll('figure')];
+  expect(figures.length).toBeGreaterThan(FIGURES.length);
+  expect(figures.filter((figure) => figure.closest('details:not([open])') === null)).toEqual([]);
 });

@@ -1,0 +1,132 @@
+/** The conclusion of a result in words. Every verdict is computed from the samples, so a loss cannot be left out. */
+import type { Answer, Result, Table } from '../harness/result.js';
+import { type Standing, standingsIn, type Verdict } from './comparison.js';
+import { byGroup, formatFactor, formatNumber } from './format.js';
+
+const LIST = new Intl.ListFormat('en');
+
+/** The columns of the fault questions that count broken promises, each with the noun for what it counts. */
+const BROKEN_PROMISES = [
+  ['lost', 'lost write'],
+  ['doubled', 'doubled write'],
+  ['stale', 'stale read'],
+] as const;
+
+/** The headings under which the questions are listed, in this order. */
+const OUTCOMES = {
+  better: 'Where holdfast is better',
+  worse: 'Where holdfast is worse',
+  mixed: 'Where it depends on the case',
+  open: 'Where the systems are level, or the samples are too few',
+} as const;
+
+const counted = (count: number, noun: string): string =>
+  `${formatNumber(count)} ${noun}${count === 1 ? '' : 's'}`;
+
+const standingsOf = ({ figures }: Answer): Standing[] =>
+  figures.flatMap((figure) => (figure.kind === 'bars' ? standingsIn(figure) : []));
+
+const withVerdict = (standings: readonly Standing[], wanted: Verdict): Standing[] =>
+  standings.filter(({ verdict }) => verdict === wanted);
+
+/** Returns a text such as "Redis or Valkey in 2 cases (median latency)". */
+function describeRivals(standings: readonly Standing[]): string {
+  // The rest of a name describes the configuration, which the details of the question show.
+  const rivals = new Set(standings.map(({ rival }) => rival.system.name.replace(/(,| with | \().*/, '')));
+  const quantities = new Set(standings.map(({ quantity }) => quantity.name));
+  return `${[...rivals].join(' or ')} in ${counted(standings.length, 'case')} (${[...quantities].join(', ')})`;
+}
+
+/** Returns a text such as "1.5× to 3× worse than Redis in 2 cases (pause)". All `standings` point in `direction`. */
+function describeCases(standings: readonly Standing[], direction: 'better' | 'worse'): string {
+  const factors = standings.map(({ advantage }) => Math.max(advantage, 1 / advantage));
+  const range = new Set([Math.min(...factors), Math.max(...factors)].map(formatFactor));
+  return `${[...range].join(' to ')} ${direction} than ${describeRivals(standings)}`;
+}
+
+/** Returns how holdfast compares with its rivals in one question, or `undefined` if no plot of bars has both. */
+export function verdictOn(answer: Answer): string | undefined {
+  const standings = standingsOf(answer);
+  if (standings.length === 0) return undefined;
+  const clear = (['better', 'worse'] as const).flatMap((direction) => {
+    const cases = withVerdict(standings, direction);
+    return cases.length === 0 ? [] : [describeCases(cases, direction)];
+  });
+  const level = withVerdict(standings, 'within the spread');
+  const sentences = [
+    clear.length > 0 && `holdfast is ${clear.join(', and ')}.`,
+    level.length > 0 && `No clear difference from ${describeRivals(level)}.`,
+    describeUncertain(withVerdict(standings, 'too few samples')),
+  ];
+  return sentences.filter((sentence) => sentence !== false).join(' ');
+}
+
+/** Some questions take only one sample, such as that on memory. Their losses must still be visible. */
+function describeUncertain(standings: readonly Standing[]): string | false {
+  if (standings.length === 0) return false;
+  const behind = standings.filter(({ advantage }) => advantage < 1);
+  const start = `Too few samples in ${counted(standings.length, 'case')}`;
+  if (behind.length === 0) return `${start}.`;
+  const worst = 1 / Math.min(...behind.map(({ advantage }) => advantage));
+  return `${start}; holdfast is behind in ${behind.length}, by up to ${formatFactor(worst)}.`;
+}
+
+function outcomeOf(standings: readonly Standing[]): string {
+  const wins = withVerdict(standings, 'better').length > 0;
+  const loses = withVerdict(standings, 'worse').length > 0;
+  if (wins) return loses ? OUTCOMES.mixed : OUTCOMES.better;
+  return loses ? OUTCOMES.worse : OUTCOMES.open;
+}
+
+/** Returns the questions that compare holdfast with a rival, under headings such as "Where holdfast is worse". */
+export function answersByOutcome({ answers }: Result): [heading: string, answers: Answer[]][] {
+  const compared = answers.filter((answer) => standingsOf(answer).length > 0);
+  return Object.values(OUTCOMES).flatMap((heading) => {
+    const members = compared.filter((answer) => outcomeOf(standingsOf(answer)) === heading);
+    return members.length === 0 ? [] : [[heading, members]];
+  });
+}
+
+function describeStandings({ answers }: Result): string {
+  const standings = answers.flatMap(standingsOf);
+  if (standings.length === 0) return 'This run has no case that compares holdfast with a rival.';
+  const count = (verdict: Verdict) => withVerdict(standings, verdict).length;
+  return (
+    `This run compares holdfast with the best rival in ${counted(standings.length, 'case')}. ` +
+    `holdfast is better in ${count('better')} and worse in ${count('worse')}. ` +
+    `The difference is small or within the noise in ${count('within the spread')}, ` +
+    `and there are too few samples to tell in ${count('too few samples')}.`
+  );
+}
+
+/** Returns the rows of a table that counts faults, each with a function that reads a column by its name. */
+function faultRowsOf({ columns, rows }: Table) {
+  const names = columns.map(({ name }) => name);
+  if (!names.includes('faults')) return [];
+  return rows.map(({ system, cells }) => ({
+    // All configurations of holdfast make the same promises, so their counts are added.
+    group: system.name.startsWith('holdfast') ? 'holdfast' : system.name,
+    count: (column: string) => Number(cells[names.indexOf(column)] ?? 0),
+  }));
+}
+
+/** Returns a sentence for each system that went through faults, with the promises that it broke. */
+function describeFaults({ answers }: Result): string {
+  const rows = answers.flatMap(({ figures }) =>
+    figures.flatMap((figure) => (figure.kind === 'table' ? faultRowsOf(figure) : [])),
+  );
+  const sentences = [...byGroup(rows)].map(([name, members]) => {
+    const sum = (column: string) => members.reduce((total, { count }) => total + count(column), 0);
+    const broken = BROKEN_PROMISES.filter(([column]) => sum(column) > 0).map(([column, noun]) =>
+      counted(sum(column), noun),
+    );
+    const found = broken.length === 0 ? 'no lost or doubled write and no stale read' : LIST.format(broken);
+    return `In ${counted(sum('faults'), 'fault')}, ${name} had ${found}.`;
+  });
+  return sentences.join(' ');
+}
+
+/** Returns the paragraphs with which the report begins. */
+export function conclusionOf(result: Result): string[] {
+  return [describeStandings(result), describeFaults(result)].filter((paragraph) => paragraph !== '');
+}
