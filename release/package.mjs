@@ -5,7 +5,8 @@
 // `--addons DIR` is the folder with the addons (default: build).
 // `--out DIR` is the folder for the tarballs (default: build/npm).
 import { execFileSync } from 'node:child_process';
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cp } from 'node:fs/promises';
 import { basename, dirname, join, relative, resolve, sep } from 'node:path';
 import { parseArgs } from 'node:util';
 import { npm } from '../tools/npm.mjs';
@@ -62,17 +63,17 @@ function replaceDeadLinks(page) {
 }
 
 /** Copies the code, the types and the pages that a user can reach. */
-function copyReachable() {
+async function copyReachable() {
   node('tools/bundle.mjs', '--types', '--package', join(BUILT, 'dist'));
   const entries = [manifest.bin, ...Object.values(manifest.exports)]
     .flatMap((entry) => (typeof entry === 'string' ? entry : Object.values(entry)))
     .filter((path) => path !== './package.json');
   const files = reachableFrom(entries.map((path) => join(BUILT, path)));
   for (const path of [...[...files].map((file) => relative(BUILT, file)), ...ASSETS])
-    cpSync(join(BUILT, path), join(MAIN, path), { recursive: true });
+    await cp(join(BUILT, path), join(MAIN, path), { recursive: true });
 
   const pages = ['README.md', ...pagesNamedIn(files)];
-  for (const path of ['LICENSE', ...pages]) cpSync(join(ROOT, path), join(MAIN, path));
+  for (const path of ['LICENSE', ...pages]) await cp(join(ROOT, path), join(MAIN, path));
   for (const path of pages) replaceDeadLinks(join(MAIN, path));
   rmSync(BUILT, { recursive: true });
 }
@@ -84,7 +85,7 @@ async function packAddons() {
   const packages = {};
   // A name that is never published would fail the installation with pnpm, or let a stranger supply the code.
   for (const platform of readdirSync(folders).filter((name) => addons.includes(addonOf(name)))) {
-    cpSync(join(ADDONS, addonOf(platform)), join(folders, platform, addonOf(platform)));
+    await cp(join(ADDONS, addonOf(platform)), join(folders, platform, addonOf(platform)));
     writeFileSync(join(folders, platform, 'LICENSE'), licenses);
     await pack(join(folders, platform));
     packages[`${manifest.napi.packageName}-${platform}`] = manifest.version;
@@ -101,12 +102,12 @@ if (addons.length === 0) throw new Error(`${ADDONS} contains no addon: npm run p
 
 rmSync(STAGE, { recursive: true, force: true });
 mkdirSync(OUT, { recursive: true });
-copyReachable();
+await copyReachable();
 if (flags.split) {
   manifest.optionalDependencies = await packAddons();
 } else {
   // This includes the addon of a platform that is not among `napi.targets`, which a user has built from source.
-  for (const addon of addons) cpSync(join(ADDONS, addon), join(MAIN, 'build', addon));
+  for (const addon of addons) await cp(join(ADDONS, addon), join(MAIN, 'build', addon));
   writeFileSync(join(MAIN, 'LICENSE'), licenses);
 }
 

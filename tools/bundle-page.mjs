@@ -1,5 +1,6 @@
 // Bundles the page of the console, from src/console/page/, into four files that the console's handler serves.
-import { appendFileSync, cpSync } from 'node:fs';
+import { appendFileSync } from 'node:fs';
+import { cp } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { build } from 'esbuild';
 import { licensesOf } from './licenses.mjs';
@@ -26,5 +27,5 @@ export async function bundlePage(dir) {
   });
   const licenses = licensesOf(Object.keys(metafile.inputs));
   appendFileSync(join(outdir, 'main.js'), `/*! This file contains these libraries:\n\n${licenses}*/\n`);
-  for (const name of ['index.html', 'icon.svg']) cpSync(join(from, name), join(outdir, name));
+  for (const name of ['index.html', 'icon.svg']) await cp(join(from, name), join(outdir, name));
 }

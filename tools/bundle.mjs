@@ -7,7 +7,8 @@
 // `--types` adds the declarations, which only the compiler needs.
 // `--package DIR` writes to DIR instead, and without source maps, because the package does not contain the sources.
 import { spawnSync } from 'node:child_process';
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join, posix, relative, resolve, sep } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -150,6 +151,6 @@ await bundlePage(dir);
 
 for (const entry of Object.values(manifest.exports)) if (entry.require !== undefined) writeCommonJs(entry);
 // A `.cjs` file in src/ is copied as it is. It replaces a generated entry point with the same path.
-for (const path of files) if (path.endsWith('.cjs')) cpSync(join(SRC, path), join(dir, path));
+for (const path of files) if (path.endsWith('.cjs')) await cp(join(SRC, path), join(dir, path));
 if (values.types) writeTypes();
 mirror(dir, target);

@@ -2,7 +2,8 @@
  * `node test/short/install.mjs DIR TARBALL... [FLAG...]` creates a project with the short suite in DIR. The flags are
  * those of npm: with `--os=win32 --cpu=x64`, for example, the project is for the Node.js of another platform.
  */
-import { cpSync, existsSync } from 'node:fs';
+import { existsSync } from 'node:fs';
+import { cp } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { npm } from '../../tools/npm.mjs';
 
@@ -13,7 +14,7 @@ const FLAGS = ['--no-save', '--ignore-scripts', '--no-bin-links', '--prefer-offl
  * paths of the tarballs, and further flags for npm.
  */
 export async function installSuite(dir, args) {
-  cpSync(import.meta.dirname, dir, { recursive: true, filter: (path) => !path.endsWith('.ts') });
+  await cp(import.meta.dirname, dir, { recursive: true, filter: (path) => !path.endsWith('.ts') });
   const absolute = args.map((arg) => (existsSync(arg) ? resolve(arg) : arg));
   await npm(['install', ...FLAGS, ...absolute], dir);
 }

@@ -1,6 +1,7 @@
 /** Checks of stores in this process. Each uses a part of the runtime or of the system that holdfast depends on. */
 import { deepStrictEqual as assertEqual, throws } from 'node:assert';
-import { cpSync, existsSync, mkdirSync, mkdtempSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync } from 'node:fs';
+import { cp } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -63,9 +64,10 @@ export const CHECKS = {
   // An application can depend on two versions of holdfast. Each addon has its own allocator, and both use this thread.
   async 'two copies of the addon'() {
     const modules = resolve(directory, 'node_modules');
-    // The addon is in the package itself, or in the package of its platform.
+    // The addon is in the package itself, or in the package of its platform. `cpSync` ends Node.js 22 on Windows if a
+    // path has a letter outside of ASCII.
     for (const name of ['holdfast', '@holdfast'].filter((name) => existsSync(join('node_modules', name))))
-      cpSync(join('node_modules', name), join(modules, name), { recursive: true, dereference: true });
+      await cp(join('node_modules', name), join(modules, name), { recursive: true, dereference: true });
     const copy = await import(pathToFileURL(join(modules, 'holdfast/dist/index.js')).href);
     const keyspaces = [new Keyspace(), new copy.Keyspace()];
     const textOf = (at, key) => String(at).repeat(key + 1);
