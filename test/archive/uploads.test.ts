@@ -45,6 +45,9 @@ describe('an archive that is away', () => {
     await using cluster = await TestCluster.open({ snapshotLogBytes: 10_000, ...archive.options() });
     const first = await cluster.leader();
     await archived(first);
+    // A follower that has never seen the timeline takes a missing directory for a wrong option, and keeps no log for it.
+    for (const store of cluster.stores)
+      await expect.poll(async () => (await backupOf(store))?.timeline, PATIENT).toBe(1);
     {
       using _ = takeAway(archive);
       for (let n = 0; n < 100; n++) await first.set(`key:${n}`, 'x'.repeat(1_000));

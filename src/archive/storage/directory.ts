@@ -156,15 +156,20 @@ export class DirectoryStorage implements ObjectStorage {
     }
   }
 
-  /** Resolves to undefined if the path that `work` uses is missing, but rejects if the whole directory is. */
+  /**
+   * Resolves to undefined if the path that `work` uses is missing, but rejects if the whole directory is. It tries twice,
+   * because a mount can return between the failure and the check, and the archive would then look empty.
+   */
   async #unlessMissing<T>(work: () => Promise<T>): Promise<T | undefined> {
-    try {
-      return await work();
-    } catch (error) {
-      if (codeOf(error) !== 'ENOENT') throw error;
-      await stat(this.#root);
-      return undefined;
+    for (let attempt = 0; attempt < 2; attempt++) {
+      try {
+        return await work();
+      } catch (error) {
+        if (codeOf(error) !== 'ENOENT') throw error;
+        await stat(this.#root);
+      }
     }
+    return undefined;
   }
 
   /** Runs `work`, which makes one system call at a time, as soon as fewer than {@link THREADS_MAX} others run. */
