@@ -5,6 +5,12 @@ import { basename, dirname, join, resolve } from 'node:path';
 
 const LICENSE_FILE = /^(licen[cs]e|copying|notice)/i;
 
+/** cargo does not list the standard library. All of its parts are offered under the MIT license, whose text is above. */
+const RUST = `The standard library of Rust, with addr2line, gimli, miniz_oxide, object and rustc-demangle (MIT)
+The Rust Project Developers, and the authors of these crates
+https://github.com/rust-lang/rust
+`;
+
 const fileOf = (crate, path) => readFileSync(join(dirname(crate.manifest_path), path), 'utf8');
 
 function noticeOf(crate) {
@@ -38,5 +44,7 @@ export function notices(targets) {
     'lua-5.1.5/lua.h',
   );
   const lua = `Lua 5.1.5 (MIT)\n\n${header.match(/^\* Copyright.*SOFTWARE\.$/ms)[0].replace(/^\* ?/gm, '')}\n`;
-  return [lua, ...packages.filter(({ id }) => used.has(id)).map(noticeOf)].join(`\n${'='.repeat(80)}\n`);
+  return [lua, RUST, ...packages.filter(({ id }) => used.has(id)).map(noticeOf)].join(
+    `\n${'='.repeat(80)}\n`,
+  );
 }

@@ -567,8 +567,8 @@ function loadAddon(): Native {
   }
   const library = platform === 'linux' ? ` (${isGlibc() ? 'glibc' : 'musl'})` : '';
   throw new Error(
-    `holdfast has no prebuilt addon for ${system}${library}, or it was not installed: install without --omit=optional, and keep ` +
-      `holdfast out of bundles. ${HOW_TO_BUILD}`,
+    `holdfast has no prebuilt addon for ${system}${library}. Check that its tarball and node_modules were made for this ` +
+      `platform, that npm ran without --omit=optional, and that no bundle includes holdfast. ${HOW_TO_BUILD}`,
   );
 }
 
