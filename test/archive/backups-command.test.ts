@@ -340,6 +340,7 @@ test('an archive that is emptied under its owner can be restored, although that 
   await expect.poll(() => archive.events.emptyArchive.length, PATIENT).toBe(2);
   await step(store, 'second');
   await store.close();
+  expect(archive.names(/^timelines/)).toEqual(['timelines/00000002']);
   await using restored = await archive.open();
   expect(await restored.get('step')).toBe('second');
 });
