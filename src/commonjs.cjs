@@ -10,7 +10,7 @@ exports.isSandboxed = main !== globalThis;
 
 /** Returns the exports of the ES module at `path`, which is relative to the file `from`. */
 exports.requireOutside = (from, path) => {
-  // `src/test-global.ts` reads this. A strong reference would keep a finished test file in memory.
+  // `src/base/test-global.ts` reads this. A strong reference would keep a finished test file in memory.
   main[Symbol.for('holdfast.testGlobal')] = new main.WeakRef(globalThis);
   const { createRequire } = main.process.getBuiltinModule('node:module');
   const namespace = createRequire(from)(path);

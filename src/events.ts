@@ -1,7 +1,8 @@
 /** The events of a store. */
+
+import type { Shortage } from './base/shortage.js';
 import type { HoldfastError } from './errors.js';
 import type { Role } from './raft/types.js';
-import type { Shortage } from './shortage.js';
 
 /** The port of a peer for Redis clients. */
 export interface RespPort {

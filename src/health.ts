@@ -1,5 +1,5 @@
 /** The state of a store for liveness and readiness probes, and the HTTP routes that report it. */
-import { codeOf, messageOf } from './kinds.js';
+import { codeOf, messageOf } from './base/kinds.js';
 import { object, trueOrFalse, unknownNames } from './option-checks.js';
 
 /**

@@ -1,6 +1,7 @@
 /** holdfast: a highly available store with the Redis data model, inside a Node.js process. */
 
 export type { BackupOptions, BackupStatus } from './archive/options.js';
+export type { Histogram } from './base/histogram.js';
 export { AsyncCommands } from './commands/api/async.js';
 export type { Lock, LockOptions } from './commands/api/lock.js';
 export type { CommandTrace } from './commands/api/meter.js';
@@ -154,13 +155,13 @@ export type { LoadProgress, StoreLoadOptions, StoreLoadResult } from './engine/l
 export type { Members, RecoveredShard, RecoverOptions, Recovery } from './engine/members.js';
 export type { MoveProgress } from './engine/moves.js';
 export type { StoreSaveOptions, StoreSaveResult } from './engine/saves.js';
+export type { SyncedCopies, WaitaofOptions } from './engine/server-commands.js';
 export type { UpstreamStatus } from './engine/upstream-status.js';
 export { type ErrorCode, HoldfastError } from './errors.js';
 export type { CertificateStatus, Logger, RespPort, StoreEvents } from './events.js';
 export type { Change, ChangeFeed, Feed, Message } from './feeds/feed.js';
 export type { ChangesOptions, FeedOptions } from './feeds/feeds.js';
 export { Health, type HealthOptions, type HealthState, type ProbeHandler } from './health.js';
-export type { Histogram } from './histogram.js';
 export { Keyspace, type KeyspaceMemory, type KeyspaceOptions } from './keyspace.js';
 export type { EventMessage } from './monitoring/emitter.js';
 export type {
@@ -175,6 +176,7 @@ export type { Argument, Bytes, MaxMemoryPolicy, ReplyMap, ReplyValue } from './n
 export type { CollectionLimits } from './native/collection-limits.js';
 export type { Clock } from './native/keyspace-clock.js';
 export { open } from './open/open.js';
+export { openShared } from './open/shared-store.js';
 export type { Duration, Size } from './option-checks.js';
 export type { ListPeers, PeersOption } from './options/discovery.js';
 export { optionsFromEnv } from './options/environment.js';
@@ -188,7 +190,5 @@ export type { Consistency } from './rdb/consistency.js';
 export type { KeyFilter, LoadOptions, LoadResult, SaveOptions, SaveResult } from './rdb/index.js';
 export type { SkipUnsupported, UnsupportedKey, UnsupportedKeys } from './rdb/unsupported.js';
 export type { RespAddress } from './resp/server/endpoint.js';
-export type { SyncedCopies, WaitaofOptions } from './server-commands.js';
-export { openShared } from './shared-store.js';
 export { Store, type UpgradeOptions } from './store.js';
 export type { FollowOptions, TakeOverOptions, Upstream } from './upstream/index.js';

@@ -2,9 +2,9 @@
 import { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { Redis, type RedisOptions } from 'ioredis';
+import { clearTimeout, setTimeout } from './base/timers.js';
+import { checkStore, isFinalFailure, RETRY_STEP_MS, retryDelayMs } from './open/store-clients.js';
 import type { Store } from './store.js';
-import { checkStore, isFinalFailure, RETRY_STEP_MS, retryDelayMs } from './store-clients.js';
-import { clearTimeout, setTimeout } from './timers.js';
 
 /** The options that connect an ioredis client to a store. Their types fit ioredis 5 and 6. */
 export interface StoreConnectionOptions {

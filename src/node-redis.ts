@@ -7,11 +7,11 @@
  */
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
+import { setTimeout } from './base/timers.js';
+import { checkStore, isFinalFailure, RETRY_STEP_MS, retryDelayMs } from './open/store-clients.js';
 import { array, bulk, error, OK } from './resp-codec/encode.js';
 import { ReplySplitter } from './resp-codec/reply-splitter.js';
 import type { Store } from './store.js';
-import { checkStore, isFinalFailure, RETRY_STEP_MS, retryDelayMs } from './store-clients.js';
-import { setTimeout } from './timers.js';
 
 const CLOSED = error('CLOSED the store is closed');
 const QUIT = Buffer.from(array([bulk('QUIT')]));

@@ -3,6 +3,8 @@
 import type { EventEmitter } from 'node:events';
 import { resolve } from 'node:path';
 import type { Duplex } from 'node:stream';
+import { isMisuse, messageOf } from './base/kinds.js';
+import { queueMicrotask } from './base/timers.js';
 import { AsyncCommands } from './commands/api/async.js';
 import { METER } from './commands/api/meter.js';
 import { printAsSummary } from './commands/api/summary.js';
@@ -15,12 +17,12 @@ import type { StoreLoadOptions, StoreLoadResult } from './engine/load.js';
 import { Members, untilDone } from './engine/members.js';
 import { EngineParts } from './engine/parts.js';
 import { Saves, type StoreSaveOptions, type StoreSaveResult } from './engine/saves.js';
+import { ServerCommands } from './engine/server-commands.js';
 import { HoldfastError } from './errors.js';
 import { type CertificateStatus, EVENTS, type StoreEvents } from './events.js';
 import type { ChangeFeed, Feed, Message } from './feeds/feed.js';
 import { type ChangesOptions, type FeedBulk, type FeedOptions, Feeds } from './feeds/feeds.js';
 import { Health } from './health.js';
-import { isMisuse, messageOf } from './kinds.js';
 import type { StoreEmitter } from './monitoring/emitter.js';
 import { healthSourceOf } from './monitoring/health-source.js';
 import { dataMetrics, type StoreMetrics } from './monitoring/metrics.js';
@@ -33,8 +35,6 @@ import type { AclSetup } from './resp/acl/setup.js';
 import type { StoreServices } from './resp/client.js';
 import type { StoreConfig } from './resp/commands/config.js';
 import type { Endpoint, RespAddress } from './resp/server/endpoint.js';
-import { ServerCommands } from './server-commands.js';
-import { queueMicrotask } from './timers.js';
 import { Upstream } from './upstream/index.js';
 
 /** Options of {@link Store.upgrade}. */

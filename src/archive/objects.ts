@@ -1,7 +1,7 @@
 /** Stores and reads the objects of one archive, each with a checksum. */
 import { crc32 } from 'node:zlib';
+import { codeOf, messageOf } from '../base/kinds.js';
 import { HoldfastError } from '../errors.js';
-import { codeOf, messageOf } from '../kinds.js';
 import { folders, names, numbered, type OwnerStatus, type Timeline, timelinesIn } from './layout.js';
 import type { ObjectStorage } from './storage/storage.js';
 

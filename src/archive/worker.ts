@@ -1,8 +1,8 @@
 /** The entry point of the thread that executes the calls of an archive. */
 import { parentPort, workerData } from 'node:worker_threads';
-import { codeOf } from '../kinds.js';
+import { codeOf } from '../base/kinds.js';
+import { queueMicrotask } from '../base/timers.js';
 import { ThreadLink } from '../native/thread-link.js';
-import { queueMicrotask } from '../timers.js';
 import { Archive } from './archive.js';
 import type { CheckedBackupOptions } from './options.js';
 import { openStorage } from './storage/index.js';

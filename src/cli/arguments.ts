@@ -1,6 +1,6 @@
 /** Parsers for option values. Commander reports their exceptions as usage errors. */
 import { InvalidArgumentError } from 'commander';
-import { isMisuse } from '../kinds.js';
+import { isMisuse } from '../base/kinds.js';
 import { isServiceLink } from '../options/environment.js';
 import * as syntax from '../options/syntax.js';
 import { SECRET_VARIABLES as STORE_SECRET_VARIABLES } from '../options/table.js';

@@ -1,7 +1,7 @@
 /** `holdfast exec`: runs a command with a store in memory, which it finds through the variables for Redis. */
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { codeOf, messageOf } from '../kinds.js';
+import { codeOf, messageOf } from '../base/kinds.js';
 import { formatAddress } from '../net/address.js';
 import { open } from '../open/open.js';
 import { type Flag, optionsOf } from '../options/flags.js';

@@ -1,5 +1,5 @@
+import { isMisuse, messageOf } from '../base/kinds.js';
 import { HoldfastError } from '../errors.js';
-import { isMisuse, messageOf } from '../kinds.js';
 import { Interrupted } from './interrupt.js';
 import { printable } from './printable.js';
 

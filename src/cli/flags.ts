@@ -1,6 +1,6 @@
 /** Adds the flags of the table of options to commands, and reads their values. */
 import { type Command, Option } from 'commander';
-import { messageOf } from '../kinds.js';
+import { messageOf } from '../base/kinds.js';
 import { parseVariable } from '../options/environment.js';
 import { FLAGS, type Flag, variableOf } from '../options/flags.js';
 import { parserOf } from './arguments.js';

@@ -1,5 +1,6 @@
 /** `holdfast members`: lists and changes the members of a running cluster. */
 
+import { codeOf, messageOf } from '../base/kinds.js';
 import type { HostStatus, PeerInfo } from '../cluster/protocol.js';
 import type { MemberReply, MemberRequest } from '../engine/member-requests.js';
 import { memberRows } from '../engine/member-rows.js';
@@ -11,7 +12,6 @@ import {
   untilDone,
 } from '../engine/members.js';
 import { tooFewMembersText } from '../engine/moves.js';
-import { codeOf, messageOf } from '../kinds.js';
 import { connectTyped, type StatusClient } from '../net/status-client.js';
 import type { PeerCredentials } from '../net/tls.js';
 import { type CredentialFlags, readCredentials } from './credentials.js';

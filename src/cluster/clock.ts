@@ -1,8 +1,8 @@
 /** The clocks, timers and random numbers of a process. Tests replace them. */
 import { randomInt } from 'node:crypto';
+import { clearTimeout, setImmediate, setTimeout } from '../base/timers.js';
 import { native } from '../native/addon.js';
 import type { Milliseconds } from '../raft/types.js';
-import { clearTimeout, setImmediate, setTimeout } from '../timers.js';
 
 /**
  * After this uptime, the wall clock is accepted even if the kernel does not report it as synchronized (rule

@@ -1,5 +1,5 @@
 /** Measures commits and snapshots on a shard worker. The application's thread reads the results from shared memory. */
-import { addDuration, type Durations, newDurations } from '../histogram.js';
+import { addDuration, type Durations, newDurations } from '../base/histogram.js';
 import type { Platform, SnapshotIo } from './worker/platform.js';
 
 /** The durations of one shard. */

@@ -1,6 +1,6 @@
 /** Encodes the options of commands: properties of an object become arguments. Unknown names throw. */
 
-import { isUrl } from '../kinds.js';
+import { isUrl } from '../base/kinds.js';
 import type { Argument, Bytes } from '../native/addon.js';
 import { abortSignal, directory, trueOrFalse, unknownName, unknownNames } from '../option-checks.js';
 import { argument, bytes, count, finite, instant, integer } from './arguments.js';

@@ -2,9 +2,9 @@
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { messageOf } from '../base/kinds.js';
 import { HoldfastError } from '../errors.js';
 import type { Health } from '../health.js';
-import { messageOf } from '../kinds.js';
 import { formatAddress, isAnyAddress } from '../net/address.js';
 import { text, whole } from '../option-checks.js';
 import type { Store } from '../store.js';

@@ -1,6 +1,7 @@
 /** Checks the body of a request. Its types in `protocol.ts` are only what the page promises. */
+
+import { messageOf } from '../base/kinds.js';
 import { HoldfastError } from '../errors.js';
-import { messageOf } from '../kinds.js';
 import { object, oneOf, whole } from '../option-checks.js';
 import { REQUEST_BYTES_MAX } from './protocol.js';
 

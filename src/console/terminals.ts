@@ -1,7 +1,9 @@
 /** The command line. Each terminal of a page has a connection, so that `MULTI` and `WATCH` work as in `redis-cli`. */
+
+import { stopwatchMs } from '../base/histogram.js';
+import { codeOf, messageOf } from '../base/kinds.js';
+import { clearTimeout, setTimeout } from '../base/timers.js';
 import { HoldfastError } from '../errors.js';
-import { stopwatchMs } from '../histogram.js';
-import { codeOf, messageOf } from '../kinds.js';
 import { limits } from '../limits.js';
 import type { ReplyValue } from '../native/addon.js';
 import type { Permissions } from '../resp/acl/permissions.js';
@@ -9,7 +11,6 @@ import { withoutPasswords } from '../resp/acl/redact.js';
 import { descriptionOf } from '../resp/command.js';
 import { nameOf } from '../resp-codec/arguments.js';
 import { splitInline } from '../resp-codec/inline.js';
-import { clearTimeout, setTimeout } from '../timers.js';
 import type { Access } from './access.js';
 import { excerptOf } from './bytes.js';
 import { type Connection, isDenial } from './connection.js';

@@ -1,7 +1,7 @@
 /** What a store with a log reports about its shards and its cluster. */
 import type { BackupStatus } from '../archive/options.js';
+import type { Histogram } from '../base/histogram.js';
 import type { PeerStatus } from '../events.js';
-import type { Histogram } from '../histogram.js';
 import type { ReadCounts } from '../native/addon-read-lease.js';
 import type { ShardStatus } from './engine.js';
 import type { MoveProgress } from './moves.js';

@@ -1,5 +1,6 @@
 /** Loads an RDB file into an open store. Each key becomes a `RESTORE` request to its shard. */
 import { stat } from 'node:fs/promises';
+import { performance } from '../base/timers.js';
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import { native } from '../native/addon.js';
@@ -8,7 +9,6 @@ import { checkRdb, LIBRARY_SLOT, type RequestStats, records, requests } from '..
 import { readableTwice } from '../rdb/twice.js';
 import type { SkipUnsupported, UnsupportedKeys } from '../rdb/unsupported.js';
 import { consistencyOfFile } from '../rdb-tools/file-consistency.js';
-import { performance } from '../timers.js';
 import type { ShardId } from './router.js';
 import { shardOfSlot } from './router.js';
 

@@ -1,12 +1,12 @@
 /** `store.members`: lists and changes the members of a cluster. */
 
+import { stopwatchMs } from '../base/histogram.js';
+import { clearTimeout, setTimeout, sleep } from '../base/timers.js';
 import { checkNames } from '../commands/options.js';
 import { HoldfastError } from '../errors.js';
 import type { PeerStatus } from '../events.js';
-import { stopwatchMs } from '../histogram.js';
 import { parseAddress } from '../net/address.js';
 import { text, trueOrFalse } from '../option-checks.js';
-import { clearTimeout, setTimeout, sleep } from '../timers.js';
 import type { MemberChange, MemberReply, MemberRequest } from './member-requests.js';
 import { memberRows } from './member-rows.js';
 import { MoveWatch } from './moves.js';

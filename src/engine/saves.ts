@@ -1,5 +1,5 @@
 /** Saves and digests of a store. Both need all shards, which a process with spread data does not hold. */
-import { digestOf } from '../digest.js';
+import { digestOf } from '../base/digest.js';
 import type { Consistency } from '../rdb/consistency.js';
 import { digest, Jobs, type SaveOptions, type SaveResult, saveFile } from '../rdb/index.js';
 import { checkVersion, needsNewerVersion } from '../rdb/save.js';

@@ -1,6 +1,6 @@
 /** Saves a cluster with spread data: writes a temporary file for each shard, and joins them. */
 import { resolve } from 'node:path';
-import { codeOf } from '../kinds.js';
+import { codeOf } from '../base/kinds.js';
 import { native } from '../native/addon.js';
 import { consistencyOf, missingShardsField, PER_SHARD_FIELD } from '../rdb/consistency.js';
 import { fileFailure, Output } from '../rdb/output.js';

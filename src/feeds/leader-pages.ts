@@ -1,9 +1,10 @@
 /** Completes a page of changes with those of the shards that this process lacks. */
+
+import { clearTimeout, setTimeout } from '../base/timers.js';
 import type { ReadOnLeader } from '../commands/executor.js';
 import { HoldfastError } from '../errors.js';
 import * as encode from '../resp-codec/encode.js';
 import { decodeReply } from '../resp-codec/reply.js';
-import { clearTimeout, setTimeout } from '../timers.js';
 
 /** The position after a change, and its key. The last row of a page has only the position of the next page. */
 type Row = readonly Buffer[];

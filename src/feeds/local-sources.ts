@@ -1,11 +1,12 @@
 /** Messages and changes from the memory of this process. */
+
+import { clearTimeout, setImmediate, setTimeout } from '../base/timers.js';
 import type { ReadOnLeader } from '../commands/executor.js';
 import { HoldfastError } from '../errors.js';
 import { native } from '../native/addon.js';
 import { type NativeSubscriber, Topic } from '../native/addon-subscriber.js';
 import { wakeUpSocket } from '../native/wake-up-socket.js';
 import { decodeMessages, decodeReply } from '../resp-codec/reply.js';
-import { clearTimeout, setImmediate, setTimeout } from '../timers.js';
 import { LeaderPages } from './leader-pages.js';
 import {
   endOfPage,

@@ -1,10 +1,11 @@
 /** A call of the application without a result. */
+
+import { messageOf } from '../base/kinds.js';
+import { clearTimeout } from '../base/timers.js';
 import { HoldfastError } from '../errors.js';
-import { messageOf } from '../kinds.js';
 import type { ReplyValue } from '../native/addon.js';
 import { thrownBy } from '../resp-codec/encode.js';
 import { decodeReply } from '../resp-codec/reply.js';
-import { clearTimeout } from '../timers.js';
 import type { Connection } from './connection.js';
 
 /** What a {@link Call} sends and expects. */

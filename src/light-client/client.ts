@@ -3,11 +3,11 @@
  * connection closes, the client connects to the next address. Then it repeats reads, and writes that the peer has refused
  * because it is closing. Another write without a reply is not sent again, because it may have taken effect.
  */
-import { backoffMs, type PauseRange } from '../backoff.js';
+import { backoffMs, type PauseRange } from '../base/backoff.js';
+import { clearTimeout, queueMicrotask, setTimeout } from '../base/timers.js';
 import { copyError, HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import type { ReplyValue } from '../native/addon.js';
-import { clearTimeout, queueMicrotask, setTimeout } from '../timers.js';
 import { Call, type CallOptions } from './call.js';
 import { Connection } from './connection.js';
 import type { ConnectOptions } from './options.js';

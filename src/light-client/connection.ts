@@ -1,8 +1,9 @@
 /** A connection of a light client to the port for Redis clients of a peer. */
 
 import { connect, type Socket } from 'node:net';
+import { messageOf } from '../base/kinds.js';
+import { clearTimeout, setTimeout } from '../base/timers.js';
 import { HoldfastError, protocolError } from '../errors.js';
-import { messageOf } from '../kinds.js';
 import { limits } from '../limits.js';
 import type { ReplyValue } from '../native/addon.js';
 import { parseAddress } from '../net/address.js';
@@ -15,7 +16,6 @@ import { OK, thrownBy } from '../resp-codec/encode.js';
 import { decodeReply } from '../resp-codec/reply.js';
 import { ReplySplitter } from '../resp-codec/reply-splitter.js';
 import { encodeCommand } from '../resp-codec/request-encoder.js';
-import { clearTimeout, setTimeout } from '../timers.js';
 import type { Call } from './call.js';
 import type { ConnectOptions } from './options.js';
 

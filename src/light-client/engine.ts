@@ -2,6 +2,7 @@
 
 import type { EventEmitter } from 'node:events';
 import type { Socket } from 'node:net';
+import { clearTimeout, queueMicrotask, setTimeout } from '../base/timers.js';
 import { checkArgumentBytes } from '../cluster/app/executor.js';
 import type { Executor, Request } from '../commands/executor.js';
 import type { Engine, RemoteData, StoreStatus } from '../engine/engine.js';
@@ -12,7 +13,6 @@ import type { Sources } from '../feeds/sources.js';
 import { limits } from '../limits.js';
 import type { Argument, ReplyValue } from '../native/addon.js';
 import { encodeCommand, encodeTransaction } from '../resp-codec/request-encoder.js';
-import { clearTimeout, queueMicrotask, setTimeout } from '../timers.js';
 import { LightClient } from './client.js';
 import { dial, prepare } from './connection.js';
 import type { ConnectOptions } from './options.js';

@@ -1,5 +1,6 @@
 /** The messages and changes of a light client. Each feed has its own connection, and reconnects until it is closed. */
 
+import { clearInterval, setInterval } from '../base/timers.js';
 import { HoldfastError } from '../errors.js';
 import { Inbox } from '../feeds/inbox.js';
 import {
@@ -14,7 +15,6 @@ import { limits } from '../limits.js';
 import type { Argument, ReplyValue } from '../native/addon.js';
 import { decodeMessages } from '../resp-codec/reply.js';
 import { encodeCommand } from '../resp-codec/request-encoder.js';
-import { clearInterval, setInterval } from '../timers.js';
 import type { Call } from './call.js';
 import { LightClient, type LightClientEvents } from './client.js';
 import type { ConnectOptions } from './options.js';

@@ -2,13 +2,13 @@ import { closeSync, ftruncateSync, readdirSync, readFileSync, writeSync } from '
 import { hostname } from 'node:os';
 import { join, resolve } from 'node:path';
 import { threadId } from 'node:worker_threads';
+import { describeErrno } from '../base/system-error.js';
 import { HoldfastError } from '../errors.js';
+import { openPrivateSync } from '../files/private-files.js';
 import { native } from '../native/addon.js';
 import { isLockTaken } from '../native/file-lock.js';
 import { OPEN_OR_CREATE } from '../platform/files.js';
 import { pidNamespace } from '../platform/system.js';
-import { openPrivateSync } from '../private-files.js';
-import { describeErrno } from '../system-error.js';
 import { checkStillThere, fileError, makeDirectory, type OpenFile, replaceFile } from './durable-file.js';
 
 const fileName = 'lock';

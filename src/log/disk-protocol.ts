@@ -1,8 +1,8 @@
 /** The messages between the disk thread and the log writers of the shards. */
 
-import type { Durations } from '../histogram.js';
+import type { Durations } from '../base/histogram.js';
+import type { Shortage } from '../base/shortage.js';
 import type { Entry, HardState, LogIndex, SnapshotMark } from '../raft/types.js';
-import type { Shortage } from '../shortage.js';
 import type { OpenFile } from './durable-file.js';
 import type { VersionRange } from './entry-version.js';
 

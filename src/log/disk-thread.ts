@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { MessageChannel, type MessagePort, type Worker } from 'node:worker_threads';
+import type { Durations } from '../base/histogram.js';
 import { HoldfastError } from '../errors.js';
-import type { Durations } from '../histogram.js';
 import { limits } from '../limits.js';
 import { startThread } from '../native/threads.js';
 import type { DiskControl, DiskNotice, DiskThreadData, FsyncMode } from './disk-protocol.js';

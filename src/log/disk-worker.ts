@@ -11,11 +11,11 @@ import {
   type TransferListItem,
   workerData,
 } from 'node:worker_threads';
+import { addDuration, stopwatchMs } from '../base/histogram.js';
+import { messageOf } from '../base/kinds.js';
+import type { Shortage } from '../base/shortage.js';
+import { clearInterval, setInterval } from '../base/timers.js';
 import { HoldfastError } from '../errors.js';
-import { addDuration, stopwatchMs } from '../histogram.js';
-import { messageOf } from '../kinds.js';
-import type { Shortage } from '../shortage.js';
-import { clearInterval, setInterval } from '../timers.js';
 import type { DiskControl, DiskNotice, DiskReply, DiskRequest, DiskThreadData } from './disk-protocol.js';
 import { LogFile } from './log-file.js';
 import { SpaceReserve } from './space-reserve.js';

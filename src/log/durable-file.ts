@@ -13,10 +13,10 @@ import {
   writevSync,
 } from 'node:fs';
 import { dirname, resolve } from 'node:path';
+import { codeOf, messageOf } from '../base/kinds.js';
 import { HoldfastError } from '../errors.js';
-import { codeOf, messageOf } from '../kinds.js';
+import { mkdirPrivateSync, openPrivateSync } from '../files/private-files.js';
 import { fsyncDirectorySync, isSameFile, renameSync } from '../platform/files.js';
-import { mkdirPrivateSync, openPrivateSync } from '../private-files.js';
 
 /** The operations on log files that determine what is durable. Tests replace them. */
 export interface Disk {

@@ -1,8 +1,8 @@
 /** The name that a data directory keeps for a discovered process without the option `name`. */
 import { closeSync, readFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
-import { codeOf } from '../kinds.js';
-import { openPrivateSync } from '../private-files.js';
+import { codeOf } from '../base/kinds.js';
+import { openPrivateSync } from '../files/private-files.js';
 import { hideFromGit } from './directory-lock.js';
 import { fileError, makeDirectory } from './durable-file.js';
 import { readName } from './identity.js';

@@ -1,11 +1,11 @@
 import { closeSync, ftruncateSync, openSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { shortageOf } from '../base/shortage.js';
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import { removeLeftover, retryWhileBusySync, unlinkOpenFileSync } from '../platform/files.js';
 import { readBootId } from '../platform/system.js';
 import type { Entry, HardState, LogIndex, SnapshotMark } from '../raft/types.js';
-import { shortageOf } from '../shortage.js';
 import type { FsyncMode } from './disk-protocol.js';
 import {
   checkStillThere,

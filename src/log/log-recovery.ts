@@ -1,7 +1,7 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { messageOf } from '../base/kinds.js';
 import { HoldfastError } from '../errors.js';
-import { messageOf } from '../kinds.js';
 import type { Entry, LogIndex } from '../raft/types.js';
 import { corrupt, fileError, newerFormat } from './durable-file.js';
 import { checkEntryVersions, type VersionRange } from './entry-version.js';

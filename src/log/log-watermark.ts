@@ -11,9 +11,9 @@
 import { closeSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { codeOf } from '../kinds.js';
+import { codeOf } from '../base/kinds.js';
+import { openPrivateSync } from '../files/private-files.js';
 import { retryWhileBusySync } from '../platform/files.js';
-import { openPrivateSync } from '../private-files.js';
 import { ByteReader, ByteWriter } from './byte-cursor.js';
 import { corrupt, type Disk, fileError, newerFormat, writeAll } from './durable-file.js';
 

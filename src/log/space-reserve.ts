@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { closeSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
-import { openPrivateSync } from '../private-files.js';
+import { openPrivateSync } from '../files/private-files.js';
 import { realDisk, writeAll } from './durable-file.js';
 
 /** The size of a full reserve, which is enough for 16 runs. */

@@ -1,5 +1,5 @@
+import { systemError } from '../base/system-error.js';
 import { native } from '../native/addon.js';
-import { systemError } from '../system-error.js';
 
 /** A log with writes that are not durable yet. */
 export interface UnsyncedLog {

@@ -1,4 +1,4 @@
-import { type Shortage, shortageOf } from '../shortage.js';
+import { type Shortage, shortageOf } from '../base/shortage.js';
 import { type Disk, realDisk } from './durable-file.js';
 
 /** How often an operation is repeated during a shortage. */

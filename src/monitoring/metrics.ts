@@ -1,14 +1,14 @@
 /** The result of `Store.metrics`, and the parts of it that come from the meters and from the addon. */
 
+import { addDuration, type Histogram, histogramOf, newDurations } from '../base/histogram.js';
+import { residentBytes } from '../base/shortage.js';
 import { countedCode, METER, type Meter } from '../commands/api/meter.js';
 import type { ClusterMetrics } from '../engine/cluster-status.js';
 import type { Engine, LocalData } from '../engine/engine.js';
 import { largestShardOf } from '../engine/shard-memory.js';
 import type { CertificateStatus, StoreEvents } from '../events.js';
-import { addDuration, type Histogram, histogramOf, newDurations } from '../histogram.js';
 import { type MaxMemoryPolicy, native } from '../native/addon.js';
 import type { SharedCounters } from '../resp/shared-counters.js';
-import { residentBytes } from '../shortage.js';
 
 /** The origin of a call: a method with a promise, `store.local`, `store.leased`, or a Redis client or light client. */
 export type CallSource = 'store' | 'local' | 'leased' | 'resp';

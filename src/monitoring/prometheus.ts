@@ -1,8 +1,8 @@
 /** Converts metrics to the text format of Prometheus. */
 
+import type { Histogram } from '../base/histogram.js';
 import { onePerName } from '../cluster/app/store-status.js';
 import type { ClusterMetrics, ShardMetrics } from '../engine/cluster-status.js';
-import type { Histogram } from '../histogram.js';
 import type { ClientMetrics, KeyspaceMetrics, StoreMetrics } from './metrics.js';
 
 type Labels = Readonly<Record<string, string | number>>;

@@ -1,4 +1,4 @@
-import { describeErrno } from '../system-error.js';
+import { describeErrno } from '../base/system-error.js';
 import { native } from './addon.js';
 
 /** Whether `errno`, the result of `native.lockFile`, means that another descriptor has the lock. */

@@ -5,7 +5,7 @@
  * commands, and passes a change to native code. It also polls while a client waits for a timeout. A
  * keyspace without the option `clock` has none of this: its handles are the native functions themselves.
  */
-import { clearInterval, setInterval } from '../timers.js';
+import { clearInterval, setInterval } from '../base/timers.js';
 import { type NativeHandle, native } from './addon.js';
 
 /** Real milliseconds between two readings of the clock while no command runs. */

@@ -1,7 +1,7 @@
 /** Calls between two threads. They start in their order. */
 import type { MessagePort, Worker } from 'node:worker_threads';
+import { codeOf, isError, messageOf } from '../base/kinds.js';
 import { copyError, HoldfastError } from '../errors.js';
-import { codeOf, isError, messageOf } from '../kinds.js';
 
 /** With this number of pending calls, further ones are rejected with `BUSY`. */
 const PENDING_CALLS_MAX = 10_000;

@@ -5,8 +5,8 @@
 import { constants, X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
+import { clearTimeout, setTimeout } from '../base/timers.js';
 import { HoldfastError } from '../errors.js';
-import { clearTimeout, setTimeout } from '../timers.js';
 import { withSharedReadBuffer } from './socket-io.js';
 import { peerNameProblem, type TlsMaterial, verificationProblem } from './tls.js';
 

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
+import { clearTimeout, nextTick, performance, setTimeout } from '../base/timers.js';
 import { type HoldfastError, isProtocolError, protocolError } from '../errors.js';
-import { clearTimeout, nextTick, performance, setTimeout } from '../timers.js';
 import { encodeFrame, type Frame, FrameDecoder, FrameKind, type FrameTaker, noShard } from './codec/frame.js';
 import { firstReaders, writeAtOnce, writeStart } from './socket-io.js';
 import { socketError } from './tls.js';

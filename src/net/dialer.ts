@@ -1,8 +1,8 @@
 import { connect, type Socket } from 'node:net';
-import { backoffMs } from '../backoff.js';
+import { backoffMs } from '../base/backoff.js';
+import { clearTimeout, setTimeout } from '../base/timers.js';
 import { HoldfastError } from '../errors.js';
 import { isSocketPath } from '../platform/local-sockets.js';
-import { clearTimeout, setTimeout } from '../timers.js';
 import { type Address, formatAddress } from './address.js';
 import type { Connection } from './connection.js';
 import type { Hello } from './handshake.js';

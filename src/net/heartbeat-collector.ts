@@ -1,5 +1,5 @@
+import { clearImmediate, setImmediate } from '../base/timers.js';
 import type { Heartbeat, HeartbeatReply } from '../raft/types.js';
-import { clearImmediate, setImmediate } from '../timers.js';
 import { encodeHeartbeatReplies, encodeHeartbeats, type ShardMessage } from './codec/message-codec.js';
 import type { Connection } from './connection.js';
 

@@ -22,11 +22,11 @@
 
 import { createServer, type Server, type Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
+import { clearInterval, performance, setInterval } from '../base/timers.js';
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import { memberIdOf } from '../raft/configuration.js';
 import type { Heartbeat, HeartbeatReply, MemberId } from '../raft/types.js';
-import { clearInterval, performance, setInterval } from '../timers.js';
 import { Acceptor } from './acceptor.js';
 import { type Address, formatAddress, parseAddress, parseAddressOrPath } from './address.js';
 import { listen } from './address-in-use.js';

@@ -4,9 +4,9 @@
  */
 import { lookup } from 'node:dns';
 import { connect, type Socket } from 'node:net';
-import { codeOf } from '../kinds.js';
+import { codeOf } from '../base/kinds.js';
+import { clearInterval, performance, setInterval, setTimeout } from '../base/timers.js';
 import { isSocketPath } from '../platform/local-sockets.js';
-import { clearInterval, performance, setInterval, setTimeout } from '../timers.js';
 import type { Address } from './address.js';
 
 /** Time between two connection attempts. */

@@ -1,8 +1,8 @@
+import { clearTimeout, setTimeout } from '../base/timers.js';
 import { HoldfastError, protocolError } from '../errors.js';
 import { limits } from '../limits.js';
 import { memberIdOf } from '../raft/configuration.js';
 import type { Heartbeat, HeartbeatReply, MemberId } from '../raft/types.js';
-import { clearTimeout, setTimeout } from '../timers.js';
 import type { Address } from './address.js';
 import { type Frame, FrameKind, splitFrames } from './codec/frame.js';
 import { decodeBye } from './codec/json-body.js';

@@ -1,7 +1,7 @@
 import type { LookupFunction } from 'node:net';
+import { clearInterval, clearTimeout, setInterval, setTimeout } from '../base/timers.js';
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
-import { clearInterval, clearTimeout, setInterval, setTimeout } from '../timers.js';
 import { formatAddress, parseAddress } from './address.js';
 import { type Frame, FrameKind } from './codec/frame.js';
 import { decodeJson, encodeJson } from './codec/json-body.js';

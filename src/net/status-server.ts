@@ -1,5 +1,5 @@
+import { messageOf } from '../base/kinds.js';
 import { HoldfastError, protocolError } from '../errors.js';
-import { messageOf } from '../kinds.js';
 import { type Frame, FrameKind } from './codec/frame.js';
 import { decodeJson, encodeJson } from './codec/json-body.js';
 import type { Connection } from './connection.js';

@@ -4,11 +4,11 @@ import type { EventEmitter } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import type { ConnectionOptions } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
+import { messageOf } from '../base/kinds.js';
+import { clearTimeout, queueMicrotask, setTimeout } from '../base/timers.js';
 import { HoldfastError } from '../errors.js';
 import type { CertificateStatus, StoreEvents } from '../events.js';
-import { messageOf } from '../kinds.js';
 import { native } from '../native/addon.js';
-import { clearTimeout, queueMicrotask, setTimeout } from '../timers.js';
 import { contextOf, peerNameProblem, type TlsMaterial, type TlsRules } from './tls.js';
 
 /** The files are compared by content, because `fs.watch` misses replaced symbolic links and network file systems. */

@@ -8,8 +8,8 @@ import {
   type SecureContext,
   TLSSocket,
 } from 'node:tls';
+import { messageOf } from '../base/kinds.js';
 import { HoldfastError } from '../errors.js';
-import { messageOf } from '../kinds.js';
 import type { Address } from './address.js';
 
 /** What a process requires of the other side of a connection. */

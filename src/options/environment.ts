@@ -1,10 +1,10 @@
 /** Reads options from the environment variables that the table of options defines. `holdfast serve` uses the same code. */
 
 import { readFileSync } from 'node:fs';
+import { messageOf } from '../base/kinds.js';
+import { testGlobal } from '../base/test-global.js';
 import { HoldfastError, withoutCredentials } from '../errors.js';
-import { messageOf } from '../kinds.js';
 import { object } from '../option-checks.js';
-import { testGlobal } from '../test-global.js';
 import { FLAGS, type Flag, optionsOf } from './flags.js';
 import type { OpenOptions } from './open.js';
 import { yesOrNo } from './syntax.js';

@@ -1,5 +1,5 @@
 /** How the values of options are written as text, in flags and in environment variables. */
-import { messageOf } from '../kinds.js';
+import { messageOf } from '../base/kinds.js';
 import {
   type CollectionLimits,
   checkLimits,

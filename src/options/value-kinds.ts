@@ -2,10 +2,10 @@
 import { isIP } from 'node:net';
 import { resolve } from 'node:path';
 import { parseLocation } from '../archive/storage/location.js';
+import { isUrl, messageOf } from '../base/kinds.js';
 import { withoutCredentials } from '../errors.js';
 import { EVENTS, type Logger } from '../events.js';
 import { Health } from '../health.js';
-import { isUrl, messageOf } from '../kinds.js';
 import { limits } from '../limits.js';
 import { type CollectionLimits, checkLimits } from '../native/collection-limits.js';
 import type { Clock } from '../native/keyspace-clock.js';

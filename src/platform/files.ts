@@ -12,8 +12,8 @@ import {
 import { open, rename as renameOnce, unlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { codeOf } from '../kinds.js';
-import { sleep } from '../timers.js';
+import { codeOf } from '../base/kinds.js';
+import { sleep } from '../base/timers.js';
 import { isWindows } from './system.js';
 
 /** The flags that open a pipe without waiting for its writer. Windows never waits, and lacks the second flag. */

@@ -1,8 +1,8 @@
 /** The sockets between the processes of one host: Unix domain sockets, and named pipes on Windows. */
 import { closeSync, existsSync, openSync, readFileSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
-import { digestOf } from '../digest.js';
-import { codeOf } from '../kinds.js';
+import { digestOf } from '../base/digest.js';
+import { codeOf } from '../base/kinds.js';
 import { limits } from '../limits.js';
 import { isLinux, isWindows } from './system.js';
 

@@ -1,9 +1,9 @@
 /** The worker thread that runs the tools. Piscina loads this module and calls its default export for each job. */
 import { truncate } from 'node:fs/promises';
+import { codeOf, messageOf } from '../base/kinds.js';
 import { HoldfastError } from '../errors.js';
-import { codeOf, messageOf } from '../kinds.js';
+import { openPrivate } from '../files/private-files.js';
 import { native } from '../native/addon.js';
-import { openPrivate } from '../private-files.js';
 import { type Client, readAll, serve } from '../rdb/job-thread.js';
 import type { Job } from '../rdb/jobs.js';
 import { writeAll } from '../rdb/new-file.js';

@@ -1,12 +1,12 @@
 import { tmpdir } from 'node:os';
 import { isUint8Array } from 'node:util/types';
-import { isMisuse } from '../kinds.js';
+import { isMisuse } from '../base/kinds.js';
+import { nextTurn } from '../base/timers.js';
 import { native } from '../native/addon.js';
 import { asFailure } from '../rdb/corrupt.js';
 import { checkOptions } from '../rdb/options.js';
 import { pathOf } from '../rdb/source.js';
 import type { Watched } from '../rdb/watched.js';
-import { nextTurn } from '../timers.js';
 import { checkVersion } from './convert.js';
 import { writeHead, writeValue } from './encode.js';
 import { FACT, FactWriter } from './facts.js';

@@ -3,11 +3,11 @@ import { once } from 'node:events';
 import { readSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import type { MessagePort } from 'node:worker_threads';
+import { isError } from '../base/kinds.js';
+import { shortageOf } from '../base/shortage.js';
+import { nextTurn as immediate } from '../base/timers.js';
 import { HoldfastError } from '../errors.js';
-import { isError } from '../kinds.js';
 import { READ_WITHOUT_WAITING } from '../platform/files.js';
-import { shortageOf } from '../shortage.js';
-import { nextTurn as immediate } from '../timers.js';
 import { CorruptRdbError, ownCode } from './corrupt.js';
 import {
   BEGUN,

@@ -2,8 +2,8 @@
 
 import { fileURLToPath } from 'node:url';
 import type { MessagePort } from 'node:worker_threads';
+import type { Shortage } from '../base/shortage.js';
 import type { NativeRdbRequestOptions } from '../native/addon.js';
-import type { Shortage } from '../shortage.js';
 
 /**
  * Values of a job's `state`. Both threads change it with `Atomics.compareExchange`, so a job is either started or

@@ -1,7 +1,8 @@
 /** Jobs on native threads: saves, loads and digests. The calling thread polls their progress. */
+
+import { systemError } from '../base/system-error.js';
+import { sleep } from '../base/timers.js';
 import type { NativeJob, NativeSystemError } from '../native/addon.js';
-import { systemError } from '../system-error.js';
-import { sleep } from '../timers.js';
 import { asFailure } from './corrupt.js';
 import { threadsMax } from './pool.js';
 import type { Watched } from './watched.js';

@@ -2,9 +2,10 @@
  * Creates files atomically: a file is complete when it appears under its path. The native code for saves does
  * the work.
  */
+
+import { systemError } from '../base/system-error.js';
 import { HoldfastError } from '../errors.js';
 import { type NativeAnswer, type NativeNewFile, native } from '../native/addon.js';
-import { systemError } from '../system-error.js';
 
 /** A new file under a temporary name. The caller opens it by that name to write it. */
 export class NewFile {

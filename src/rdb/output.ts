@@ -1,8 +1,8 @@
 /** Creates the file of a backup atomically. */
 import { type FileHandle, rm, stat } from 'node:fs/promises';
+import { codeOf, messageOf } from '../base/kinds.js';
 import { HoldfastError } from '../errors.js';
-import { codeOf, messageOf } from '../kinds.js';
-import { openPrivate } from '../private-files.js';
+import { openPrivate } from '../files/private-files.js';
 import type { Consistency } from './consistency.js';
 import { NewFile } from './new-file.js';
 

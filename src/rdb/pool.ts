@@ -5,11 +5,11 @@ import { createRequire } from 'node:module';
 import { availableParallelism } from 'node:os';
 import { MessageChannel } from 'node:worker_threads';
 import type { Piscina } from 'piscina';
+import { messageOf } from '../base/kinds.js';
+import { shortageError } from '../base/shortage.js';
+import { nextTurn } from '../base/timers.js';
 import { HoldfastError } from '../errors.js';
-import { messageOf } from '../kinds.js';
 import { withoutPreloads } from '../native/threads.js';
-import { shortageError } from '../shortage.js';
-import { nextTurn } from '../timers.js';
 import { CorruptRdbError } from './corrupt.js';
 import {
   CANCELLED,

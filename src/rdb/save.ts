@@ -1,6 +1,6 @@
 /** Saves keyspaces as RDB files. Native threads encode a snapshot and write the file. */
 import { resolve } from 'node:path';
-import { codeOf, messageOf } from '../kinds.js';
+import { codeOf, messageOf } from '../base/kinds.js';
 import { type NativeSnapshot, type NativeSnapshotOptions, native } from '../native/addon.js';
 import { pause, resultOf, translated, whenFree } from './native-jobs.js';
 import { threadsMax } from './pool.js';

@@ -5,10 +5,10 @@ import { Socket } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { isSharedArrayBuffer, isUint8Array } from 'node:util/types';
+import { isUrl } from '../base/kinds.js';
+import { nextTurn } from '../base/timers.js';
 import { HoldfastError } from '../errors.js';
-import { isUrl } from '../kinds.js';
 import { READ_WITHOUT_WAITING } from '../platform/files.js';
-import { nextTurn } from '../timers.js';
 import { asFailure } from './corrupt.js';
 
 /** An RDB file: its path, its bytes, or a stream of chunks, such as a Readable or a socket. */

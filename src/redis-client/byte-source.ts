@@ -3,14 +3,14 @@
 import { connect as connectPlain } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { connect as connectTls } from 'node:tls';
+import { isError, messageOf } from '../base/kinds.js';
+import { clearTimeout, setTimeout } from '../base/timers.js';
 import { HoldfastError, protocolError } from '../errors.js';
-import { isError, messageOf } from '../kinds.js';
 import type { Argument, ReplyValue } from '../native/addon.js';
 import { serverNameOf } from '../net/tls.js';
 import { decodeReply } from '../resp-codec/reply.js';
 import { type ReplyLimits, ReplySplitter } from '../resp-codec/reply-splitter.js';
 import { encodeCommands } from '../resp-codec/request-encoder.js';
-import { clearTimeout, setTimeout } from '../timers.js';
 import { type RedisAddress, redisLabel } from './redis-address.js';
 
 /** Maximum length of a protocol line. */

@@ -3,10 +3,10 @@
  * that store needs the package `ioredis`, which is loaded on demand.
  */
 import type { Redis, RedisOptions } from 'ioredis';
+import { isError, messageOf } from '../base/kinds.js';
+import { sleep } from '../base/timers.js';
 import { HoldfastError, withoutArguments } from '../errors.js';
-import { isError, messageOf } from '../kinds.js';
 import { serverNameOf } from '../net/tls.js';
-import { sleep } from '../timers.js';
 import { passwordWanted, type RedisAddress, redisLabel } from './redis-address.js';
 
 /** Limits for connecting and for single requests. They do not apply to pipelines. */

@@ -3,12 +3,12 @@
  * connection is closed after the last byte of the file. No offset is acknowledged, so the server does not
  * count this replica.
  */
-import { backoffMs, type PauseRange } from '../backoff.js';
+import { backoffMs, type PauseRange } from '../base/backoff.js';
+import { sleep } from '../base/timers.js';
 import { HoldfastError, protocolError, withoutArguments } from '../errors.js';
 import type { ReplyValue } from '../native/addon.js';
 import { writeAll } from '../rdb/new-file.js';
 import { openForWriting } from '../rdb/output.js';
-import { sleep } from '../timers.js';
 import { ByteSource, type ReachOptions } from './byte-source.js';
 import { passwordWanted, type RedisAddress } from './redis-address.js';
 import { isTemporaryForReplica } from './temporary-errors.js';

@@ -1,6 +1,6 @@
 /** A store that keeps its data in Redis, Valkey or a Redis Cluster. */
 import type { Duplex } from 'node:stream';
-import { backOff } from '../backoff.js';
+import { backOff } from '../base/backoff.js';
 import type { Executor } from '../commands/executor.js';
 import type { Engine, RemoteData } from '../engine/engine.js';
 import { HoldfastError } from '../errors.js';

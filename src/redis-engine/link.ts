@@ -1,12 +1,12 @@
 /** A connection to a Redis server. It never reconnects and never repeats a request. */
 import type { Redis } from 'ioredis';
+import { isError, messageOf } from '../base/kinds.js';
+import { clearTimeout, nextTick, setTimeout } from '../base/timers.js';
 import { HoldfastError } from '../errors.js';
-import { isError, messageOf } from '../kinds.js';
 import type { Argument, ReplyValue } from '../native/addon.js';
 import { type RedisAddress, redisLabel } from '../redis-client/redis-address.js';
 import { type ConnectLimits, openRedis } from '../redis-client/redis-client.js';
 import { errorOfLine, integer, tooLong } from '../resp-codec/reply.js';
-import { clearTimeout, nextTick, setTimeout } from '../timers.js';
 
 /** Idle time before TCP probes, by which blocked calls and subscriptions notice a dead server. */
 const KEEP_ALIVE_MS = 10_000;

@@ -2,14 +2,14 @@
  * Finds the server of a request, and repeats requests that are known to have had no effect. The cluster client of
  * ioredis does not fit: it repeats writes after a lost connection, and has no exclusive connections.
  */
-import { backOff } from '../backoff.js';
+import { backOff } from '../base/backoff.js';
+import { clearTimeout, performance, setTimeout } from '../base/timers.js';
 import { copyError, HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import { type Argument, native, type ReplyValue } from '../native/addon.js';
 import { type RedisAddress, redisLabel, serverAt } from '../redis-client/redis-address.js';
 import { isRedirection, SlotMap, slotRanges } from '../redis-client/redis-slots.js';
 import { isTemporaryForCall } from '../redis-client/temporary-errors.js';
-import { clearTimeout, performance, setTimeout } from '../timers.js';
 import type { Exchange, RedisLink } from './link.js';
 import { RedisServer } from './server.js';
 

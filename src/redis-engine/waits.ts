@@ -1,6 +1,7 @@
 /** Blocking commands. Each one waits on a connection of its own. */
 
-import { backOff } from '../backoff.js';
+import { backOff } from '../base/backoff.js';
+import { performance } from '../base/timers.js';
 import { unwatchAbort, watchAbort } from '../commands/blocking/abort-watch.js';
 import type { AttemptRunner, WaitEnd } from '../commands/blocking/blocked-clients.js';
 import { parseBlocking } from '../commands/blocking/blocking-request.js';
@@ -8,7 +9,6 @@ import { requestOf } from '../commands/client-api.js';
 import type { BlockingExecutor, Request } from '../commands/executor.js';
 import type { HoldfastError } from '../errors.js';
 import type { ReplyValue } from '../native/addon.js';
-import { performance } from '../timers.js';
 import { single } from './exchange.js';
 import type { Exchange } from './link.js';
 import type { RedisServer } from './server.js';

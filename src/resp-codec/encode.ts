@@ -2,8 +2,9 @@
  * Encodes replies as strings with one character for each byte. Only for commands of the connection: native code encodes the
  * replies of the others.
  */
+
+import { messageOf } from '../base/kinds.js';
 import { HoldfastError } from '../errors.js';
-import { messageOf } from '../kinds.js';
 import type { Encoded, ReplyEncoding } from '../native/addon.js';
 
 export const OK = '+OK\r\n';

@@ -1,7 +1,8 @@
 /** Disconnects the clients of a thread that exceed a limit of `client-settings.ts`, and reports them. */
+
+import { clearInterval, setInterval } from '../base/timers.js';
 import { limits } from '../limits.js';
 import { native } from '../native/addon.js';
-import { clearInterval, setInterval } from '../timers.js';
 import type { Client, ServerContext } from './client.js';
 import type { ClientSettings, OutputLimit } from './client-settings.js';
 

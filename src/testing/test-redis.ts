@@ -2,6 +2,7 @@
 
 import type { Duplex } from 'node:stream';
 import { isDeepStrictEqual } from 'node:util';
+import { testGlobal } from '../base/test-global.js';
 import { HoldfastError } from '../errors.js';
 import type { Keyspace } from '../keyspace.js';
 import { native } from '../native/addon.js';
@@ -9,7 +10,6 @@ import { formatAddress } from '../net/address.js';
 import { trueOrFalse } from '../option-checks.js';
 import * as encode from '../resp-codec/encode.js';
 import type { Store } from '../store.js';
-import { testGlobal } from '../test-global.js';
 import { durationMs } from './clock/duration.js';
 import { TestClock } from './clock/index.js';
 import { contentOf, replaceContent, type Write } from './data.js';

@@ -2,16 +2,16 @@
 
 import type { EventEmitter } from 'node:events';
 import { tmpdir } from 'node:os';
+import { messageOf } from '../base/kinds.js';
+import { queueMicrotask, timeoutSignal } from '../base/timers.js';
 import { checkNames, checkSignal } from '../commands/options.js';
 import { storedStatus, type UpstreamStatus } from '../engine/upstream-status.js';
 import { HoldfastError } from '../errors.js';
 import type { StoreEvents } from '../events.js';
-import { messageOf } from '../kinds.js';
 import { trueOrFalse, whole } from '../option-checks.js';
 import { type ClientTlsOptions, checkClientTls } from '../options/tls.js';
 import { parseRedisAddress, type RedisAddress, redisAt, redisLabel } from '../redis-client/redis-address.js';
 import type { UpstreamServices } from '../resp/commands/replicaof.js';
-import { queueMicrotask, timeoutSignal } from '../timers.js';
 import { type LinkStatus, UpstreamLink } from './link.js';
 import { release, type ShardAccess } from './shards.js';
 

@@ -1,17 +1,17 @@
 /** The connections to a server that a store follows. They are opened again until an error needs an operator. */
 
 import { rm } from 'node:fs/promises';
-import { backoffMs, type PauseRange } from '../backoff.js';
+import { backoffMs, type PauseRange } from '../base/backoff.js';
+import { messageOf } from '../base/kinds.js';
+import { shortageOf } from '../base/shortage.js';
+import { clearInterval, clearTimeout, setInterval, setTimeout, sleep } from '../base/timers.js';
 import type { StreamPosition, UpstreamStatus } from '../engine/upstream-status.js';
 import { HoldfastError, protocolError } from '../errors.js';
-import { messageOf } from '../kinds.js';
+import { temporaryBackupPath } from '../files/temporary-files.js';
 import type { ByteSource } from '../redis-client/byte-source.js';
 import { type RedisAddress, redisLabel } from '../redis-client/redis-address.js';
 import { ask, connectedTo, introduce, receiveFile, statusLine } from '../redis-client/replica.js';
 import { isTemporaryForReplica } from '../redis-client/temporary-errors.js';
-import { shortageOf } from '../shortage.js';
-import { temporaryBackupPath } from '../temporary-files.js';
-import { clearInterval, clearTimeout, setInterval, setTimeout, sleep } from '../timers.js';
 import { type CopyOptions, loadCopy } from './full-copy.js';
 import { BATCH_BYTES, type RoutedRequest, type ShardAccess, ShardWriter } from './shards.js';
 import { StreamDecoder } from './stream.js';

@@ -4,6 +4,8 @@
  */
 import { randomUUID } from 'node:crypto';
 import { addAbortListener } from 'node:events';
+import { codeOf, messageOf } from '../base/kinds.js';
+import { nextTurn as immediate, sleep } from '../base/timers.js';
 import type { LocalData } from '../engine/engine.js';
 import {
   decodePosition,
@@ -12,9 +14,7 @@ import {
   type StreamPosition,
 } from '../engine/upstream-status.js';
 import { HoldfastError } from '../errors.js';
-import { codeOf, messageOf } from '../kinds.js';
 import { type Argument, native } from '../native/addon.js';
-import { nextTurn as immediate, sleep } from '../timers.js';
 
 /** Size of a batch for one shard. Reads of the shard wait while it runs. */
 export const BATCH_BYTES = 256 * 1024;

@@ -1,10 +1,10 @@
 /** Converts the replication stream of a server to requests for shards. */
 
+import { codeOf, messageOf } from '../base/kinds.js';
 import { factOf } from '../commands/facts.js';
 import { routeOf } from '../engine/router.js';
 import type { StreamPosition } from '../engine/upstream-status.js';
 import { protocolError } from '../errors.js';
-import { codeOf, messageOf } from '../kinds.js';
 import { limits } from '../limits.js';
 import { excerpt, nameOf } from '../resp-codec/arguments.js';
 import { encodeCommand } from '../resp-codec/request-encoder.js';

@@ -7,8 +7,8 @@ import { PassThrough } from 'node:stream';
 import { type CommandTrace, formatPrometheus, open, type Store } from 'holdfast';
 import { Redis } from 'ioredis';
 import { expect, onTestFinished, test } from 'vitest';
+import { addDuration, histogramOf, newDurations } from '../../dist/base/histogram.js';
 import { CommandCounts } from '../../dist/commands/api/meter.js';
-import { addDuration, histogramOf, newDurations } from '../../dist/histogram.js';
 import { temporaryDirectory } from '../support/cluster.js';
 import { redisVersion, startRedis } from '../support/redis.js';
 

@@ -5,7 +5,7 @@ import { QuorumWatch } from '../../src/cluster/app/quorum-watch.js';
 import { TIMERS } from '../../src/raft/limits.js';
 
 // `QuorumWatch` gets the global timers, which the tests replace.
-vi.mock('../../src/timers.js', () => ({
+vi.mock('../../src/base/timers.js', () => ({
   setTimeout: (work: () => void, ms: number) => setTimeout(work, ms),
   clearTimeout: (timer: NodeJS.Timeout) => clearTimeout(timer),
   setImmediate,

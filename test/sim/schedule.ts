@@ -1,5 +1,5 @@
+import { codeOf } from '../../src/base/kinds.js';
 import { decodeText } from '../../src/cluster/app/client.js';
-import { codeOf } from '../../src/kinds.js';
 import type { MemberId } from '../../src/raft/types.js';
 import { runArchived } from './archive/run.js';
 import { check } from './checkers/violation.js';

@@ -7,12 +7,12 @@ import type { SourceFile } from './tree.js';
  * listed without their ending.
  */
 const LAYERS: readonly (readonly string[])[] = [
-  ['timers', 'system-error', 'test-global'],
-  ['raft', 'backoff', 'errors', 'limits', 'kinds', 'histogram', 'digest'],
+  ['base'],
+  ['raft', 'errors', 'limits'],
   ['platform'],
   ['option-checks'],
-  ['native', 'shortage', 'temporary-files'],
-  ['private-files'],
+  ['native'],
+  ['files'],
   ['resp-codec'],
   ['events', 'commands', 'rdb', 'log'],
   ['feeds', 'health'],
@@ -24,10 +24,9 @@ const LAYERS: readonly (readonly string[])[] = [
   ['cluster'],
   ['resp'],
   ['light-client', 'upstream'],
-  ['redis-engine', 'monitoring', 'server-commands'],
+  ['redis-engine', 'monitoring'],
   ['store'],
   ['open'],
-  ['shared-store', 'store-clients'],
   ['console'],
   ['index', 'ioredis', 'node-redis', 'cli'],
   ['testing'],

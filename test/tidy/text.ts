@@ -7,7 +7,7 @@ const FUNCTION_LINES_MAX = 60;
 
 /** The files that may ask for the time, and why. */
 const CLOCK_READERS: Readonly<Record<string, string>> = {
-  'src/histogram.ts': 'durations for metrics, which no result depends on',
+  'src/base/histogram.ts': 'durations for metrics, which no result depends on',
   'src/net/link.ts': 'times round trips of the link',
   'src/net/connection.ts': 'closes silent connections',
   'src/net/path-probe.ts': 'times connection attempts',
@@ -15,7 +15,7 @@ const CLOCK_READERS: Readonly<Record<string, string>> = {
   'src/cluster/worker/sockets.ts': 'gives the link its dice',
   'src/engine/load.ts': 'tells how long a load took',
   'src/commands/blocking/long-timer.ts': 'never ends a wait early',
-  'src/backoff.ts': 'spreads the attempts of competing callers',
+  'src/base/backoff.ts': 'spreads the attempts of competing callers',
   'src/commands/api/lock.ts': 'limits the wait',
   'src/redis-engine/servers.ts': 'limits the repetitions of a request',
   'src/redis-engine/waits.ts': 'passes the remaining time to the server',
@@ -50,7 +50,8 @@ export function clockReads(file: SourceFile): string[] {
  * `setTimeout`. The command line is exempt, because it runs in a process of its own.
  */
 export function replaceableTimers(file: SourceFile): string[] {
-  if (!/^src\/.*\.ts$/.test(file.path) || file.path === 'src/timers.ts' || isOwnProgram(file.path)) return [];
+  if (!/^src\/.*\.ts$/.test(file.path) || file.path === 'src/base/timers.ts' || isOwnProgram(file.path))
+    return [];
   const ways = [
     /\bDate\.now\b|\bnew Date\(\)/,
     /\bprocess\.(nextTick|hrtime|uptime)\b|\bAbortSignal\.timeout\b/,
@@ -58,24 +59,25 @@ export function replaceableTimers(file: SourceFile): string[] {
   ];
   return ways
     .flatMap((way) => way.exec(file.text)?.[0] ?? [])
-    .map((found) => `${file.path}: test runners replace ${found}; use src/timers.ts or native.wallMs()`);
+    .map((found) => `${file.path}: test runners replace ${found}; use src/base/timers.ts or native.wallMs()`);
 }
 
 /** Checks of a kind that fail for objects of another realm. The command line runs in a realm of its own. */
 export function realmChecks(file: SourceFile): string[] {
-  if (!/^src\/.*\.ts$/.test(file.path) || file.path === 'src/kinds.ts' || isOwnProgram(file.path)) return [];
+  if (!/^src\/.*\.ts$/.test(file.path) || file.path === 'src/base/kinds.ts' || isOwnProgram(file.path))
+    return [];
   const kinds = 'AbortSignal|ArrayBuffer|Date|Error|Map|RangeError|Set|TypeError|Uint8Array|URL';
   const found = file.text.match(new RegExp(`\\binstanceof (${kinds})\\b`, 'g')) ?? [];
-  return found.map((check) => `${file.path}: ${check}; use node:util/types or src/kinds.ts`);
+  return found.map((check) => `${file.path}: ${check}; use node:util/types or src/base/kinds.ts`);
 }
 
 /** Calls that create a file or a directory with the mode of the umask. `mkdtemp` creates private directories. */
 export function publicFiles(file: SourceFile): string[] {
-  if (!/^src\/.*\.ts$/.test(file.path) || file.path === 'src/private-files.ts') return [];
+  if (!/^src\/.*\.ts$/.test(file.path) || file.path === 'src/files/private-files.ts') return [];
   const creators = /(?<![.\w])(?:(?:mkdir|writeFile|appendFile|copyFile)(?:Sync)?|createWriteStream)\(/g;
   const opens = /(?<![.\w])open(?:Sync)?\(.*, (?:'[wa][x+]*'|flags\))/g;
   const found = [...(file.text.match(creators) ?? []), ...(file.text.match(opens) ?? [])];
-  return found.map((call) => `${file.path}: ${call}; use src/private-files.ts`);
+  return found.map((call) => `${file.path}: ${call}; use src/files/private-files.ts`);
 }
 
 /**

@@ -1,6 +1,7 @@
 /** The time limit and the cancellation that both storages apply to their requests. */
+
+import { clearTimeout, setTimeout } from '../../base/timers.js';
 import { HoldfastError } from '../../errors.js';
-import { clearTimeout, setTimeout } from '../../timers.js';
 
 /** A request gets its time limit once more for each of these amounts of data that it transfers. */
 const BYTES_PER_TIMEOUT = 4 * 1024 * 1024;

@@ -2,10 +2,10 @@
 import { randomUUID } from 'node:crypto';
 import { link, readdir, readFile, rmdir, stat, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
+import { codeOf, isError, messageOf } from '../../base/kinds.js';
 import type { HoldfastError } from '../../errors.js';
-import { codeOf, isError, messageOf } from '../../kinds.js';
+import { mkdirPrivate, openPrivate } from '../../files/private-files.js';
 import { fsyncDirectory, NO_LINKS, retryWhileBusy, unlinkOpenFile } from '../../platform/files.js';
-import { mkdirPrivate, openPrivate } from '../../private-files.js';
 import { type Call, Calls } from './calls.js';
 import type { ObjectStorage, StoredObject } from './storage.js';
 

@@ -1,5 +1,5 @@
 /** Decides which errors of the SDK pass by themselves, and what an operator has to do about the others. */
-import { codeOf, isError, messageOf } from '../../kinds.js';
+import { codeOf, isError, messageOf } from '../../base/kinds.js';
 
 /** The properties that the SDK adds to an error if the server has replied. `name` is then the error code of S3. */
 interface ServerError extends Error {

@@ -1,9 +1,9 @@
 /** An archive in a bucket of S3, or of a server with the same protocol. */
 import { createHash, getFips } from 'node:crypto';
 import type * as Sdk from '@aws-sdk/client-s3';
+import { messageOf } from '../../base/kinds.js';
+import { shortageOf } from '../../base/shortage.js';
 import { HoldfastError, REDACTED } from '../../errors.js';
-import { messageOf } from '../../kinds.js';
-import { shortageOf } from '../../shortage.js';
 import { type Call, Calls } from './calls.js';
 import type { BucketLocation } from './location.js';
 import { CHECK_ENDPOINT, isMissingObject, reasonOf, regionOf, remedyOf, statusOf } from './s3-errors.js';

@@ -2,6 +2,7 @@
 import { PUT_BACK_OR_REWIND } from '../../archive/objects.js';
 import { archiveArguments } from '../../archive/options.js';
 import type { Timelines } from '../../archive/timelines.js';
+import { messageOf } from '../../base/kinds.js';
 import { ArchivedShard } from '../../cluster/backup/tools/archived-shard.js';
 import { exportFile } from '../../cluster/backup/tools/export.js';
 import {
@@ -13,7 +14,6 @@ import {
 } from '../../cluster/backup/tools/moments.js';
 import { Verification } from '../../cluster/backup/tools/verify.js';
 import { systemIo } from '../../cluster/worker/platform.js';
-import { messageOf } from '../../kinds.js';
 import { EXIT } from '../failure.js';
 import { printLine } from '../output.js';
 import { printable } from '../printable.js';

@@ -1,8 +1,8 @@
 /** A peer process of the demo. */
 import { rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { messageOf } from '../../base/kinds.js';
 import { HoldfastError } from '../../errors.js';
-import { messageOf } from '../../kinds.js';
 import type { ShardView } from '../../monitoring/status-picture.js';
 import { open } from '../../open/open.js';
 import { END_SIGNALS } from '../../platform/processes.js';

@@ -1,4 +1,4 @@
-import { codeOf } from '../../kinds.js';
+import { codeOf } from '../../base/kinds.js';
 import type { Store } from '../../store.js';
 import type { Trace } from './check.js';
 import { idIn, STOCK_AT_START, type WorkloadKeys } from './plan.js';

@@ -1,8 +1,8 @@
 /** `localhost` has two addresses, and a client can use either one. */
 import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
+import { timeoutSignal } from '../../base/timers.js';
 import { isAnyAddress } from '../../net/address.js';
-import { timeoutSignal } from '../../timers.js';
 
 const [IPV4, IPV6] = ['127.0.0.1', '::1'];
 /** A free port refuses a connection at once, unless a firewall drops the packets. */

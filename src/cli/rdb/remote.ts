@@ -2,8 +2,9 @@
 import { constants } from 'node:fs';
 import { access } from 'node:fs/promises';
 import { basename } from 'node:path';
+import { messageOf } from '../../base/kinds.js';
+import { shortageOf } from '../../base/shortage.js';
 import { HoldfastError } from '../../errors.js';
-import { messageOf } from '../../kinds.js';
 import { checkClientTls } from '../../options/tls.js';
 import type { RdbType } from '../../rdb/filter.js';
 import { closePool } from '../../rdb/index.js';
@@ -16,7 +17,6 @@ import {
   type RestoreReport,
   restoreRdb,
 } from '../../rdb-tools/remote/index.js';
-import { shortageOf } from '../../shortage.js';
 import { SECRET_VARIABLES } from '../arguments.js';
 import { readTls } from '../credentials.js';
 import { asUsage, FileError, UsageError } from '../failure.js';

@@ -2,9 +2,9 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { messageOf } from '../../base/kinds.js';
 import { HoldfastError } from '../../errors.js';
 import { Health } from '../../health.js';
-import { messageOf } from '../../kinds.js';
 import { formatAddress } from '../../net/address.js';
 
 const CONNECTIONS_MAX = 256;

@@ -2,6 +2,8 @@
  * The way of writes between a calling thread and the shard worker: two native queues for all shards
  * (`native/src/log/requests/mailbox.rs`). Everything else between these threads uses their `MessagePort`.
  */
+
+import { setImmediate } from '../../base/timers.js';
 import type { ShardId } from '../../engine/router.js';
 import type { HoldfastError } from '../../errors.js';
 import { wordAt } from '../../log/byte-cursor.js';
@@ -9,7 +11,6 @@ import { native } from '../../native/addon.js';
 import type { NativeLogCaller } from '../../native/addon-log.js';
 import { listenForWakeUps } from '../../native/wake-up-socket.js';
 import type { Milliseconds } from '../../raft/types.js';
-import { setImmediate } from '../../timers.js';
 import type { RequestWriter } from '../entry-payload.js';
 import type { CallerId } from '../protocol.js';
 import { type Channel, type Post, ShardClient } from './client.js';

@@ -1,12 +1,12 @@
 /** The metrics of a store with a log. */
 
+import { addDuration, histogramOf, newDurations } from '../../base/histogram.js';
+import { clearTimeout, setTimeout } from '../../base/timers.js';
 import type { ClusterMetrics, ShardData, ShardMetrics, SpreadMetrics } from '../../engine/cluster-status.js';
 import type { ShardStatus, StoreStatus } from '../../engine/engine.js';
 import type { ShardId } from '../../engine/router.js';
-import { addDuration, histogramOf, newDurations } from '../../histogram.js';
 import { native } from '../../native/addon.js';
 import type { ReadCounts } from '../../native/addon-read-lease.js';
-import { clearTimeout, setTimeout } from '../../timers.js';
 import type { HostEvent } from '../protocol.js';
 import type { ShardTimings } from '../timings.js';
 import type { Peer } from './peer.js';

@@ -1,5 +1,5 @@
+import { clearTimeout, setTimeout } from '../../base/timers.js';
 import { native } from '../../native/addon.js';
-import { clearTimeout, setTimeout } from '../../timers.js';
 
 /** The time limit of `open()`. It stands still while the process waits for `listLagMs` or restores its data, which can take longer. */
 export class OpenTimer {

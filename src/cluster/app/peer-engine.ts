@@ -3,6 +3,7 @@
 import type { EventEmitter } from 'node:events';
 import type { MessagePort } from 'node:worker_threads';
 import { checkSdk } from '../../archive/storage/sdk.js';
+import { clearInterval, queueMicrotask, setInterval } from '../../base/timers.js';
 import { BlockedClients } from '../../commands/blocking/blocked-clients.js';
 import type { Executor } from '../../commands/executor.js';
 import type { Bulk } from '../../commands/variants.js';
@@ -24,7 +25,6 @@ import type { PeerStatus, RespPort, StoreEvents } from '../../events.js';
 import { type HandleMode, type NativeHandle, native } from '../../native/addon.js';
 import type { PeerCredentials } from '../../net/tls.js';
 import type { CheckedOptions } from '../../options/open.js';
-import { clearInterval, queueMicrotask, setInterval } from '../../timers.js';
 import { type Attempt, nextAttempt, OrphanedError } from '../members/repair.js';
 import type { ArchiveWait, HostEvent, ListWait, PeerInfo } from '../protocol.js';
 import { spreadOf } from './borrow.js';

@@ -4,14 +4,15 @@
  */
 
 import { MessageChannel, type MessagePort, type Transferable, type Worker } from 'node:worker_threads';
+import { newDurations } from '../../base/histogram.js';
+import { messageOf } from '../../base/kinds.js';
+import { clearTimeout, setTimeout } from '../../base/timers.js';
 import { heldSlotsOf } from '../../engine/held-slots.js';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import type { ShardId } from '../../engine/router.js';
 import { shardOfSlot } from '../../engine/router.js';
 import { HoldfastError } from '../../errors.js';
 import type { RespPort } from '../../events.js';
-import { newDurations } from '../../histogram.js';
-import { messageOf } from '../../kinds.js';
 import { limits } from '../../limits.js';
 import type { DiskNotice } from '../../log/disk-protocol.js';
 import { DiskThread } from '../../log/disk-thread.js';
@@ -21,7 +22,6 @@ import { type Argument, native } from '../../native/addon.js';
 import { startThread } from '../../native/threads.js';
 import { type CheckedOptions, workerSettingsOf } from '../../options/open.js';
 import type { MemberId } from '../../raft/types.js';
-import { clearTimeout, setTimeout } from '../../timers.js';
 import { processClock } from '../clock.js';
 import { serveListPeers } from '../discovery/function-reader.js';
 import { newId } from '../members/founding.js';

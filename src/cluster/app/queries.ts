@@ -1,8 +1,8 @@
 /** The questions of the application's thread to the shard worker that have no reply yet. */
 import type { Worker } from 'node:worker_threads';
+import { clearTimeout, setTimeout } from '../../base/timers.js';
 import { copyError, type HoldfastError } from '../../errors.js';
 import { limits } from '../../limits.js';
-import { clearTimeout, setTimeout } from '../../timers.js';
 import type { FromWorker, ToWorker } from '../protocol.js';
 
 /** How long the worker may take to stop, or to reply after the time limit of a step. */

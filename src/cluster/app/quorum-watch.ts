@@ -1,8 +1,8 @@
 /** Decides from the leaders of the shards whether this peer is connected to a working majority. */
 
+import { clearTimeout, setImmediate, setTimeout } from '../../base/timers.js';
 import type { ShardId } from '../../engine/router.js';
 import type { Timers } from '../../raft/types.js';
-import { clearTimeout, setImmediate, setTimeout } from '../../timers.js';
 
 /** A shard may lack a leader for the longer of both times. An election with split votes takes less. */
 const LEADERLESS_MS = 2_000;

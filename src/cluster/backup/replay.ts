@@ -2,7 +2,7 @@
 import type { Step } from '../../archive/history.js';
 import { NO_ENTRY, OBJECT_BYTES, partsOf } from '../../archive/layout.js';
 import { archiveError } from '../../archive/objects.js';
-import { codeOf, messageOf } from '../../kinds.js';
+import { codeOf, messageOf } from '../../base/kinds.js';
 import { viewOf } from '../../log/byte-cursor.js';
 import type { LogIndex, SnapshotMark, Term } from '../../raft/types.js';
 import type { Clock } from '../clock.js';

@@ -1,9 +1,9 @@
 /** Loads the restore point of a new cluster into the shards of a founder, before they are opened (rule B7). */
 import type { ArchiveCalls } from '../../archive/archive.js';
 import { archiveError } from '../../archive/objects.js';
+import { codeOf, messageOf } from '../../base/kinds.js';
 import type { ShardId } from '../../engine/router.js';
 import { HoldfastError } from '../../errors.js';
-import { codeOf, messageOf } from '../../kinds.js';
 import { type RestoredStart, restoredMark } from '../../log/archive-origin.js';
 import type { FoundingRecord } from '../../log/identity.js';
 import { hasVote } from '../../raft/configuration.js';

@@ -1,6 +1,6 @@
 /** Streams a snapshot of a shard to the archive, without a file and without a second copy in memory (rule B2). */
 import { OBJECT_BYTES, type SnapshotFacts } from '../../archive/layout.js';
-import { codeOf } from '../../kinds.js';
+import { codeOf } from '../../base/kinds.js';
 import type { LogIndex, SnapshotMark } from '../../raft/types.js';
 import type { SaveStream } from '../../rdb/streams.js';
 import { ApplyPause } from '../snapshot/apply-pause.js';

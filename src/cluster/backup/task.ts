@@ -1,4 +1,4 @@
-import { codeOf, messageOf } from '../../kinds.js';
+import { codeOf, messageOf } from '../../base/kinds.js';
 import type { Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 import type { Failure } from '../protocol.js';

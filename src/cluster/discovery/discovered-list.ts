@@ -4,8 +4,8 @@
  * by their names, as it does to those of a fixed list.
  */
 import { isIPv6 } from 'node:net';
+import { messageOf } from '../../base/kinds.js';
 import type { HoldfastError } from '../../errors.js';
-import { messageOf } from '../../kinds.js';
 import { limits } from '../../limits.js';
 import { parseAddress } from '../../net/address.js';
 import type { Hello } from '../../net/handshake.js';

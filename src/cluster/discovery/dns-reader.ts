@@ -9,7 +9,7 @@
 import { Resolver } from 'node:dns/promises';
 import { readFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
-import { codeOf } from '../../kinds.js';
+import { codeOf } from '../../base/kinds.js';
 import { formatAddress } from '../../net/address.js';
 import type { PeerSource } from '../../options/discovery.js';
 import { NAME_FILES } from '../../platform/system.js';

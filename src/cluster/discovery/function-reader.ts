@@ -4,8 +4,8 @@
  */
 import { once } from 'node:events';
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
+import { messageOf } from '../../base/kinds.js';
 import { withoutCredentials } from '../../errors.js';
-import { messageOf } from '../../kinds.js';
 import type { ListPeers } from '../../options/discovery.js';
 import { type AddressReader, checkAddresses } from './addresses.js';
 

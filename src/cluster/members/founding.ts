@@ -1,6 +1,6 @@
 /** Creates founding records, and checks those that other peers send. */
 import { randomBytes } from 'node:crypto';
-import { digestOf } from '../../digest.js';
+import { digestOf } from '../../base/digest.js';
 import type { ShardId } from '../../engine/router.js';
 import { HoldfastError, protocolError } from '../../errors.js';
 import type { FoundingLimits, FoundingRecord } from '../../log/identity.js';

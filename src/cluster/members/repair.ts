@@ -3,8 +3,9 @@
  * way (rule C10): when the cluster works without it, it moves its old files away and copies the data. A process without
  * a directory gets rid of the record of a cluster that has ended (rule C15).
  */
+
+import { codeOf } from '../../base/kinds.js';
 import type { HoldfastError } from '../../errors.js';
-import { codeOf } from '../../kinds.js';
 import type { CheckedOptions } from '../../options/open.js';
 
 /** Errors of a peer that may have lost acknowledged data. */

@@ -4,7 +4,7 @@
  * the wrong one must also stop.
  */
 
-import { digestOf } from '../../digest.js';
+import { digestOf } from '../../base/digest.js';
 import { HoldfastError } from '../../errors.js';
 import type { FoundingRecord } from '../../log/identity.js';
 import type { ClusterFacts, Hello } from '../../net/handshake.js';

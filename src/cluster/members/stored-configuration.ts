@@ -1,5 +1,5 @@
 /** Reads the members of a shard from the directory of a stopped peer. */
-import { codeOf, messageOf } from '../../kinds.js';
+import { codeOf, messageOf } from '../../base/kinds.js';
 import { damaged } from '../../log/durable-file.js';
 import { type FoundingRecord, shardDirectory } from '../../log/identity.js';
 import { LogFile } from '../../log/log-file.js';

@@ -1,6 +1,7 @@
 /** The native log of a shard, as its host uses it. */
+
+import { isError } from '../../base/kinds.js';
 import { protocolError } from '../../errors.js';
-import { isError } from '../../kinds.js';
 import { checkEntryVersions, type VersionRange } from '../../log/entry-version.js';
 import type { NativeShardLog } from '../../native/addon-log.js';
 import { decodeConfiguration, electorateOf } from '../../raft/configuration.js';

@@ -1,5 +1,5 @@
+import { addDuration, type Durations } from '../../base/histogram.js';
 import type { ShardId } from '../../engine/router.js';
-import { addDuration, type Durations } from '../../histogram.js';
 import type { VersionRange } from '../../log/entry-version.js';
 import type { Configuration } from '../../raft/configuration.js';
 import { Condition, Field } from '../../raft/native-log.js';

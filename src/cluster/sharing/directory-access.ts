@@ -2,16 +2,16 @@
  * The data directory as the application's thread uses it (rules W1 to W7). This thread holds the lock or waits for it, because
  * it outlives all threads that use the files.
  */
-import { backoffMs } from '../../backoff.js';
+import { backoffMs } from '../../base/backoff.js';
+import { codeOf, messageOf } from '../../base/kinds.js';
+import { clearTimeout, setTimeout, sleep } from '../../base/timers.js';
 import { HoldfastError } from '../../errors.js';
-import { codeOf, messageOf } from '../../kinds.js';
+import { removeLeftBackups } from '../../files/temporary-files.js';
 import { DirectoryLock } from '../../log/directory-lock.js';
 import { checkStillThere, type OpenFile } from '../../log/durable-file.js';
 import { readFounding, readIdentity, type StoredIdentity } from '../../log/identity.js';
 import { native } from '../../native/addon.js';
 import type { CheckedOptions } from '../../options/open.js';
-import { removeLeftBackups } from '../../temporary-files.js';
-import { clearTimeout, setTimeout, sleep } from '../../timers.js';
 import type { ArchiveWait, Failure, PeerInfo } from '../protocol.js';
 import { checkSocketPath } from './directory-socket.js';
 import { HolderWait, messageOfWait } from './holder-wait.js';

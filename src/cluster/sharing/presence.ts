@@ -14,17 +14,17 @@ import {
   statSync,
 } from 'node:fs';
 import { basename, join } from 'node:path';
-import { digestOf } from '../../digest.js';
+import { digestOf } from '../../base/digest.js';
+import { codeOf } from '../../base/kinds.js';
+import { systemError } from '../../base/system-error.js';
 import { HoldfastError } from '../../errors.js';
-import { codeOf } from '../../kinds.js';
+import { openPrivateSync } from '../../files/private-files.js';
 import { lockPath, openedTwice, ownNote } from '../../log/directory-lock.js';
 import { fileError, makeDirectory } from '../../log/durable-file.js';
 import { native } from '../../native/addon.js';
 import { lockUnlessTaken } from '../../native/file-lock.js';
 import { userId } from '../../platform/files.js';
 import { FolderSocket, socketsAreFiles } from '../../platform/local-sockets.js';
-import { openPrivateSync } from '../../private-files.js';
-import { systemError } from '../../system-error.js';
 
 const PREFIX = 'process-';
 /** The state of a process is the size of its file. A file can grow by a hole even on a full disk, where a write would fail. */

@@ -3,7 +3,7 @@
  * snapshot is loaded, but heartbeats and votes continue.
  */
 
-import { codeOf, messageOf } from '../../kinds.js';
+import { codeOf, messageOf } from '../../base/kinds.js';
 import { SHORTAGE_RETRY_MS } from '../../log/waiting-disk.js';
 import {
   encodeSnapshotAck,

@@ -1,5 +1,5 @@
 /** Where the bytes of a snapshot come from that a leader sends. */
-import { codeOf } from '../../kinds.js';
+import { codeOf } from '../../base/kinds.js';
 import type { SnapshotMark } from '../../raft/types.js';
 import type { OpenFile, SnapshotIo } from '../worker/platform.js';
 

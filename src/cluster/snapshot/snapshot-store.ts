@@ -1,7 +1,7 @@
 /** The snapshots of one shard: their fields, and their files in the directory of the peer. */
 import { dirname } from 'node:path';
+import { codeOf, messageOf } from '../../base/kinds.js';
 import { HoldfastError } from '../../errors.js';
-import { codeOf, messageOf } from '../../kinds.js';
 import { damaged, freeBytesOf } from '../../log/durable-file.js';
 import { SnapshotFiles } from '../../log/snapshot-files.js';
 import { retryDuringShortage } from '../../log/waiting-disk.js';

@@ -4,8 +4,8 @@
  * and sessions in AUX fields (rules S1 to S5, X5).
  */
 
+import { codeOf, messageOf } from '../../base/kinds.js';
 import { HoldfastError } from '../../errors.js';
-import { codeOf, messageOf } from '../../kinds.js';
 import { FrameKind } from '../../net/codec/frame.js';
 import {
   decodeSnapshotAck,

@@ -1,8 +1,8 @@
+import { messageOf } from '../../base/kinds.js';
 import type { SaveFormat } from '../../engine/engine.js';
 import type { ShardId } from '../../engine/router.js';
 import { checkCopyIsComplete } from '../../engine/upstream-status.js';
 import { HoldfastError } from '../../errors.js';
-import { messageOf } from '../../kinds.js';
 import { type NativeSnapshot, native } from '../../native/addon.js';
 import type { Milliseconds, ReadState, Term } from '../../raft/types.js';
 import { resultOf, translated } from '../../rdb/native-jobs.js';

@@ -1,13 +1,13 @@
 import { availableParallelism } from 'node:os';
 import { openArchive } from '../../archive/thread.js';
-import { codeOf } from '../../kinds.js';
+import { codeOf } from '../../base/kinds.js';
+import { openPrivate } from '../../files/private-files.js';
 import type { VersionRange } from '../../log/entry-version.js';
 import { removedPath } from '../../log/snapshot-files.js';
 import { native } from '../../native/addon.js';
 import type { NativeLogs } from '../../native/addon-log.js';
 import { type WakeUps, wakeUpSocket } from '../../native/wake-up-socket.js';
 import { fsyncDirectory, rename, unlinkOpenFile } from '../../platform/files.js';
-import { openPrivate } from '../../private-files.js';
 import { Rules } from '../../raft/rules.js';
 import type { Limits } from '../../raft/types.js';
 import { loadFile, saveSnapshot } from '../../rdb/index.js';

@@ -3,10 +3,10 @@
  * messages from the application, the peers and the disk.
  */
 
+import { isError } from '../../base/kinds.js';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import type { ShardId } from '../../engine/router.js';
 import { HoldfastError, protocolError } from '../../errors.js';
-import { isError } from '../../kinds.js';
 import { FrameKind } from '../../net/codec/frame.js';
 import { decodeSnapshotOffer } from '../../net/codec/snapshot-codec.js';
 import { type Configuration, electorateOf, revisionOf } from '../../raft/configuration.js';

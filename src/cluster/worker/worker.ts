@@ -4,7 +4,8 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { parentPort, workerData } from 'node:worker_threads';
-import { digestOf } from '../../digest.js';
+import { digestOf } from '../../base/digest.js';
+import { queueMicrotask } from '../../base/timers.js';
 import type { MemberRequest } from '../../engine/member-requests.js';
 import { tooFewMembersText } from '../../engine/moves.js';
 import type { StoreEvents } from '../../events.js';
@@ -14,7 +15,6 @@ import { listenForWakeUps } from '../../native/wake-up-socket.js';
 import { retryWhileInUse } from '../../net/address-in-use.js';
 import { type Configuration, type Member, memberIdOf, versionOf } from '../../raft/configuration.js';
 import { startOf } from '../../raft/generation.js';
-import { queueMicrotask } from '../../timers.js';
 import { type Caller, Callers, isShardReply } from '../callers.js';
 import { processClock } from '../clock.js';
 import type { RequestOutcome } from '../entry-payload.js';

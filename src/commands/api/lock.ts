@@ -1,9 +1,9 @@
 /** Locks with a time limit and a fencing token. They consist of ordinary keys and commands. */
 import { randomUUID } from 'node:crypto';
-import { backOff } from '../../backoff.js';
+import { backOff } from '../../base/backoff.js';
+import { performance } from '../../base/timers.js';
 import { HoldfastError } from '../../errors.js';
 import { type Argument, native, type ReplyValue } from '../../native/addon.js';
-import { performance } from '../../timers.js';
 import { count, positive } from '../arguments.js';
 import { failureOf } from '../call-error.js';
 import { requestOf } from '../client-api.js';

@@ -1,6 +1,6 @@
 /** Optimistic transactions: a function reads and writes, and runs again if a key that it has read changes. */
 
-import { backOff } from '../../backoff.js';
+import { backOff } from '../../base/backoff.js';
 import { HoldfastError } from '../../errors.js';
 import { native, type ReplyValue } from '../../native/addon.js';
 import { positive } from '../arguments.js';

@@ -11,6 +11,8 @@
  * Clients with the same command and keys make their attempts at the same time. The client that came first gets the first
  * element, whichever attempt finds it: the two clients exchange their attempts.
  */
+
+import { setImmediate } from '../../base/timers.js';
 import { copyError, HoldfastError } from '../../errors.js';
 import {
   type Argument,
@@ -21,7 +23,6 @@ import {
 } from '../../native/addon.js';
 import type { KeyspaceClock } from '../../native/keyspace-clock.js';
 import { type Waiter, wakeUpSocket } from '../../native/wake-up-socket.js';
-import { setImmediate } from '../../timers.js';
 import { requestOf } from '../client-api.js';
 import { Attempt, type Request } from '../executor.js';
 import { unwatchAbort, watchAbort } from './abort-watch.js';

@@ -1,4 +1,4 @@
-import { clearTimeout, performance, setTimeout } from '../../timers.js';
+import { clearTimeout, performance, setTimeout } from '../../base/timers.js';
 
 /** The longest delay of a Node.js timer. */
 const DELAY_MS_MAX = 2 ** 31 - 1;

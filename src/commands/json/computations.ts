@@ -1,8 +1,8 @@
 /** Lets the callers of `getOrCompute` in this process share their requests and their computation. */
-import { backOff } from '../../backoff.js';
+import { backOff } from '../../base/backoff.js';
+import { clearInterval, setInterval } from '../../base/timers.js';
 import type { HoldfastError } from '../../errors.js';
 import type { Bytes } from '../../native/addon.js';
-import { clearInterval, setInterval } from '../../timers.js';
 import type { AsyncCommands } from '../api/async.js';
 import { keyId } from '../api/watch.js';
 import { untilAborted } from '../blocking/abort-watch.js';

@@ -1,7 +1,8 @@
 /** The limits of waits and computations in `getOrCompute`. */
+
+import { clearTimeout, setTimeout } from '../../base/timers.js';
 import { HoldfastError } from '../../errors.js';
 import type { Bytes } from '../../native/addon.js';
-import { clearTimeout, setTimeout } from '../../timers.js';
 import { unwatchAbort, watchAbort } from '../blocking/abort-watch.js';
 import { keyNameOf } from './schema.js';
 

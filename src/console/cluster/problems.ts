@@ -1,6 +1,7 @@
 /** The diagnosis: what is wrong, and which page helps. The thresholds are those of docs/operations/alerts.yml. */
+
+import { messageOf } from '../../base/kinds.js';
 import type { Health } from '../../health.js';
-import { messageOf } from '../../kinds.js';
 import type { PastEvent } from '../../monitoring/emitter.js';
 import type { StoreMetrics } from '../../monitoring/metrics.js';
 import type { PlacementWarning } from '../../monitoring/placement-warnings.js';

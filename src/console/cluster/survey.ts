@@ -1,13 +1,14 @@
 /** Asks the store and the other peers for their state. No question needs a majority, and none has an effect. */
+
+import { codeOf, messageOf } from '../../base/kinds.js';
+import { sleep } from '../../base/timers.js';
 import type { Cluster, StoreStatus } from '../../engine/engine.js';
 import type { MemberReply } from '../../engine/member-requests.js';
 import type { PeerStatus } from '../../events.js';
-import { codeOf, messageOf } from '../../kinds.js';
 import type { StoreMetrics } from '../../monitoring/metrics.js';
 import { type PeerStatus as PeerAnswer, parseAnswer } from '../../monitoring/status-picture.js';
 import { NO_HANDSHAKE } from '../../net/socket-handshake.js';
 import { connectClient, type StatusClient } from '../../net/status-client.js';
-import { sleep } from '../../timers.js';
 import type { Inside } from '../access.js';
 import { Latest } from './latest.js';
 

@@ -1,11 +1,12 @@
 /** Turns a survey into the cluster screen. */
+
+import { messageOf } from '../../base/kinds.js';
 import type { MoveStatus } from '../../engine/cluster-status.js';
 import type { StoreStatus } from '../../engine/engine.js';
 import { lacksMajority, memberRows } from '../../engine/member-rows.js';
 import { progressText } from '../../engine/moves.js';
 import type { PeerStatus } from '../../events.js';
 import type { Health } from '../../health.js';
-import { messageOf } from '../../kinds.js';
 import { ownAnswer, type PeerStatus as PeerAnswer, pictureOf } from '../../monitoring/status-picture.js';
 import type { ClusterView, MoveRow, PeerView } from '../protocol.js';
 import { problemsOf } from './problems.js';

@@ -1,10 +1,11 @@
 /** The stream `state`. All pages share one survey, and without a page the console asks no other peer. */
+
+import { stopwatchMs } from '../../base/histogram.js';
+import { clearInterval, setInterval, sleep } from '../../base/timers.js';
 import type { Health } from '../../health.js';
-import { stopwatchMs } from '../../histogram.js';
 import type { PastEvent } from '../../monitoring/emitter.js';
 import type { StoreMetrics } from '../../monitoring/metrics.js';
 import { native } from '../../native/addon.js';
-import { clearInterval, setInterval, sleep } from '../../timers.js';
 import { type Inside, insideOf } from '../access.js';
 import type { DemoControl } from '../options.js';
 import { type ClusterView, SAMPLES_MAX, type Sample, STATE_EVERY_MS, type StateLine } from '../protocol.js';

@@ -1,9 +1,9 @@
 /** Checks each request, and passes it to a file or to the API. */
 import { setMaxListeners } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { queueMicrotask, sleep } from '../../base/timers.js';
 import { HoldfastError } from '../../errors.js';
 import type { Health } from '../../health.js';
-import { queueMicrotask, sleep } from '../../timers.js';
 import { Api } from '../api.js';
 import { Input } from '../input.js';
 import type { ConsoleOptions } from '../options.js';

@@ -1,9 +1,10 @@
 /** Reads keys from the memory of this process. That needs no majority, so the data can be as old as that of `store.local`. */
+
+import { stopwatchMs } from '../../base/histogram.js';
+import { nextTurn } from '../../base/timers.js';
 import { shardOfSlot } from '../../engine/router.js';
-import { stopwatchMs } from '../../histogram.js';
 import { native } from '../../native/addon.js';
 import type { KeyBatch, KeyQuery, ValuePart, ValueWindow } from '../../native/addon-browse.js';
-import { nextTurn } from '../../timers.js';
 import { type Database, KEY_TYPES, type KeyType, PAGE_ROWS } from '../protocol.js';
 import { entriesBackward, membersBackward, type PartReader } from './backward.js';
 import type { KeyRules } from './key-rules.js';

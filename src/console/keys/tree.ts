@@ -2,7 +2,7 @@
  * One page of a folder of the prefix tree. Each request reads all keys, and keeps only the entries of its page. So the
  * counts are complete, and the memory does not depend on the number of keys, even if each has a folder of its own.
  */
-import { stopwatchMs } from '../../histogram.js';
+import { stopwatchMs } from '../../base/histogram.js';
 import { toBytes, wholeCharacters } from '../bytes.js';
 import type { Input } from '../input.js';
 import { compareNames } from '../natural-order.js';

@@ -1,5 +1,6 @@
 /** Finds the server that a restore or a backup talks to, and whether it is a holdfast peer. */
-import { backoffMs, type PauseRange } from '../../backoff.js';
+import { backoffMs, type PauseRange } from '../../base/backoff.js';
+import { performance, sleep } from '../../base/timers.js';
 import { HoldfastError } from '../../errors.js';
 import { parseAddress } from '../../net/address.js';
 import { isRedisAddress, type RedisAddress, redisAt } from '../../redis-client/redis-address.js';
@@ -7,7 +8,6 @@ import { type ConnectLimits, codeOf } from '../../redis-client/redis-client.js';
 import { RedisConnection } from '../../redis-client/redis-connection.js';
 import { patiently } from '../../redis-client/replica.js';
 import { isTemporaryForReplica } from '../../redis-client/temporary-errors.js';
-import { performance, sleep } from '../../timers.js';
 import type { RemoteOptions } from './index.js';
 
 /** The addresses that the user has given. */

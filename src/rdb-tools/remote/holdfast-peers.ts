@@ -1,11 +1,12 @@
 /** The choice of the peer through which a restore writes to a holdfast cluster. */
+
+import { sleep } from '../../base/timers.js';
 import { HoldfastError } from '../../errors.js';
 import { isLoopback, splitAddress } from '../../net/address.js';
 import { type RedisAddress, redisLabel } from '../../redis-client/redis-address.js';
 import type { ConnectLimits } from '../../redis-client/redis-client.js';
 import { RedisConnection } from '../../redis-client/redis-connection.js';
 import { nodesOf } from '../../redis-client/redis-slots.js';
-import { sleep } from '../../timers.js';
 import type { Contact } from './first-contact.js';
 
 /**

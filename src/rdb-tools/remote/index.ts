@@ -1,12 +1,13 @@
 /** Restores RDB files to running stores, Redis servers and Redis Clusters, and takes backups of them. */
+
+import { isError } from '../../base/kinds.js';
+import { performance } from '../../base/timers.js';
 import { HoldfastError } from '../../errors.js';
-import { isError } from '../../kinds.js';
 import type { ClientTlsOptions } from '../../options/tls.js';
 import { consistencyOf } from '../../rdb/consistency.js';
 import type { KeyFilter } from '../../rdb/index.js';
 import { fileFailure, Output } from '../../rdb/output.js';
 import type { SkipUnsupported } from '../../rdb/unsupported.js';
-import { performance } from '../../timers.js';
 import { addressesOf } from './first-contact.js';
 import { checkBackupOptions, checkRestoreOptions, type TimeLimits } from './options.js';
 import { type Dump, dumpRedis } from './redis-backup.js';

@@ -2,13 +2,13 @@
  * Restores the keys of a file in batches, with a limited number of bytes in flight. Keys are sent again until
  * they have a result, or until there is no progress for too long.
  */
-import { backoffMs, type PauseRange } from '../../backoff.js';
+import { backoffMs, type PauseRange } from '../../base/backoff.js';
+import { messageOf } from '../../base/kinds.js';
+import { clearInterval, nextTurn as immediate, performance, setInterval, sleep } from '../../base/timers.js';
 import { HoldfastError } from '../../errors.js';
-import { messageOf } from '../../kinds.js';
 import type { Consistency } from '../../rdb/consistency.js';
 import { checkRdb, type KeyFilter, type RequestStats, requests } from '../../rdb/index.js';
 import { readableTwice } from '../../rdb/twice.js';
-import { clearInterval, nextTurn as immediate, performance, setInterval, sleep } from '../../timers.js';
 import { consistencyOfFile } from '../file-consistency.js';
 import { keysOf } from './records.js';
 import type { RedisTarget } from './redis-target.js';

@@ -3,10 +3,10 @@ import { randomBytes, randomUUID } from 'node:crypto';
 import { rm } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { REDACTED } from '../../errors.js';
+import { openPrivate } from '../../files/private-files.js';
+import { removeLeftFiles } from '../../files/temporary-files.js';
 import { rename } from '../../platform/files.js';
-import { openPrivate } from '../../private-files.js';
 import { array, bulk, error, integer, nil, OK, record, set } from '../../resp-codec/encode.js';
-import { removeLeftFiles } from '../../temporary-files.js';
 import type { Client, ServerContext } from '../client.js';
 import {
   type CommandTable,

@@ -1,7 +1,7 @@
 /** Creates the users from the options of a store and from an ACL file. */
 import { readFile } from 'node:fs/promises';
+import { messageOf } from '../../base/kinds.js';
 import { HoldfastError } from '../../errors.js';
-import { messageOf } from '../../kinds.js';
 import type { CheckedRespOptions } from '../../options/resp.js';
 import { type ValueMemory, valueMemory } from '../shared-value.js';
 import { hashOf, newUser, RuleError, SEPARATOR, type User, withRules, wordsOf } from './rules.js';

@@ -1,4 +1,6 @@
 /** `LOLWUT`, `DEBUG` and `SCRIPT KILL`. */
+
+import { nextTurn, sleep } from '../../base/timers.js';
 import { requestOf } from '../../commands/client-api.js';
 import { limits } from '../../limits.js';
 import { native } from '../../native/addon.js';
@@ -7,7 +9,6 @@ import { withoutTouch } from '../../native/no-touch.js';
 import { digest } from '../../rdb/index.js';
 import * as encode from '../../resp-codec/encode.js';
 import { decodeOrThrow, decodeReply } from '../../resp-codec/reply.js';
-import { nextTurn, sleep } from '../../timers.js';
 import type { Client, ServerContext } from '../client.js';
 import { type CommandTable, excerpt, integerOf, NOT_INTEGER, nameOf, wrongSubcommand } from '../command.js';
 import { REDIS_VERSION } from './info.js';

@@ -5,10 +5,11 @@
  * messages leave in the order in which they arrived. Otherwise a message that announces a write could overtake the
  * invalidation of that write. The client would then react to it with the old value in its cache.
  */
+
+import { clearImmediate, setImmediate } from '../../base/timers.js';
 import { native } from '../../native/addon.js';
 import type { NativeSubscriber } from '../../native/addon-subscriber.js';
 import { wakeUpSocket } from '../../native/wake-up-socket.js';
-import { clearImmediate, setImmediate } from '../../timers.js';
 import type { Client, ServerContext } from '../client.js';
 import { onEveryThread } from '../threads.js';
 

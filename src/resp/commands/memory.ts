@@ -3,12 +3,12 @@
  * spread data only the shards that it holds.
  */
 import { totalmem } from 'node:os';
+import { residentBytes } from '../../base/shortage.js';
 import type { StoreStatus } from '../../engine/engine.js';
 import { largestShardOf } from '../../engine/shard-memory.js';
 import { native } from '../../native/addon.js';
 import type { KeyspaceCounters } from '../../native/addon-activity.js';
 import * as encode from '../../resp-codec/encode.js';
-import { residentBytes } from '../../shortage.js';
 import type { Client, ServerContext } from '../client.js';
 import type { CommandTable } from '../command.js';
 import { withDefaults } from './info-defaults.js';

@@ -1,10 +1,10 @@
 /** `MONITOR`, which shows the requests of all Redis clients of this process. */
 import { threadId } from 'node:worker_threads';
+import { queueMicrotask } from '../../base/timers.js';
 import { limits } from '../../limits.js';
 import { native } from '../../native/addon.js';
 import * as encode from '../../resp-codec/encode.js';
 import { decodeReplies } from '../../resp-codec/reply.js';
-import { queueMicrotask } from '../../timers.js';
 import type { Client, ServerContext } from '../client.js';
 import { onEveryThread } from '../threads.js';
 

@@ -1,7 +1,7 @@
 /** `CLIENT PAUSE`. It delays the Redis clients of this process, but not the methods of the store or other peers. */
 
+import { clearTimeout, setTimeout } from '../../base/timers.js';
 import * as encode from '../../resp-codec/encode.js';
-import { clearTimeout, setTimeout } from '../../timers.js';
 import type { Client, ServerContext } from '../client.js';
 import { nameOf, timeoutOf, wrongSubcommand } from '../command.js';
 import { onEveryThread } from '../threads.js';

@@ -1,9 +1,10 @@
 /** The sections of `INFO` with statistics, and `CONFIG RESETSTAT`. */
+
+import { eventLoopUsage } from '../../base/timers.js';
 import { native } from '../../native/addon.js';
 import type { CommandStatistics, KeyspaceCounters } from '../../native/addon-activity.js';
 import { Topic } from '../../native/addon-subscriber.js';
 import { OK } from '../../resp-codec/encode.js';
-import { eventLoopUsage } from '../../timers.js';
 import type { ServerContext } from '../client.js';
 
 /** A line of `INFO`. */

@@ -1,11 +1,12 @@
 /** `SUBSCRIBE` and its relatives. `PUBLISH` and `PUBSUB` are commands of the store. */
+
+import { clearTimeout, setTimeout } from '../../base/timers.js';
 import { LeaderPages } from '../../feeds/leader-pages.js';
 import { Reader } from '../../feeds/local-sources.js';
 import { TOO_MANY_SUBSCRIPTIONS } from '../../feeds/sources.js';
 import { limits } from '../../limits.js';
 import { Topic } from '../../native/addon-subscriber.js';
 import * as encode from '../../resp-codec/encode.js';
-import { clearTimeout, setTimeout } from '../../timers.js';
 import { lateRefusal } from '../acl/gate.js';
 import type { Client, ServerContext } from '../client.js';
 import { withOwnEvents } from '../topology/per-node.js';

@@ -1,9 +1,10 @@
 /** `WAIT` and `WAITAOF`. A majority already has each acknowledged write, so `WAIT` only adds safety for larger numbers. */
+
+import { sleep } from '../../base/timers.js';
 import type { LeaderReads } from '../../commands/executor.js';
 import type { ShardStatus, StoreStatus } from '../../engine/engine.js';
 import { limits } from '../../limits.js';
 import * as encode from '../../resp-codec/encode.js';
-import { sleep } from '../../timers.js';
 import type { Client, ServerContext } from '../client.js';
 import { integerOf, NOT_INTEGER, timeoutOf } from '../command.js';
 

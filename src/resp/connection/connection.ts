@@ -3,6 +3,7 @@
  * client has too many pending requests or does not read its replies, its further requests wait.
  */
 import type { Duplex } from 'node:stream';
+import { clearTimeout, setImmediate, setTimeout } from '../../base/timers.js';
 import type { HoldfastError } from '../../errors.js';
 import { limits } from '../../limits.js';
 import { type Encoded, native } from '../../native/addon.js';
@@ -10,7 +11,6 @@ import { descriptorOf, unwrittenBytesOf, writeText } from '../../net/socket-io.j
 import * as encode from '../../resp-codec/encode.js';
 import { ProtocolError } from '../../resp-codec/protocol-error.js';
 import { RequestParser } from '../../resp-codec/request-parser.js';
-import { clearTimeout, setImmediate, setTimeout } from '../../timers.js';
 import type { ClientConnection, Overtakes } from '../client.js';
 import type { Dispatcher } from './dispatcher.js';
 

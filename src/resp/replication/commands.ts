@@ -1,10 +1,10 @@
 /** The commands with which Redis replicas follow a store, and `HOLDFAST.WAITREPLICAS`. */
 
+import { sleep } from '../../base/timers.js';
 import { limits } from '../../limits.js';
 import { native } from '../../native/addon.js';
 import { RDB_VERSIONS } from '../../rdb/save.js';
 import * as encode from '../../resp-codec/encode.js';
-import { sleep } from '../../timers.js';
 import type { Client, ServerContext } from '../client.js';
 import {
   type CommandTable,

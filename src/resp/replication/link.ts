@@ -1,16 +1,16 @@
 /** The link to a Redis replica: a snapshot, and then the command stream of `native/src/keyspace/changes/backlog.rs`. */
 import { randomBytes } from 'node:crypto';
+import { messageOf } from '../../base/kinds.js';
+import { clearInterval, nextTurn, setInterval } from '../../base/timers.js';
 import { requestOf } from '../../commands/client-api.js';
 import { checkCopyIsComplete } from '../../engine/upstream-status.js';
 import { HoldfastError } from '../../errors.js';
-import { messageOf } from '../../kinds.js';
 import { limits } from '../../limits.js';
 import { native } from '../../native/addon.js';
 import type { NativeBacklogReader } from '../../native/addon-backlog.js';
 import { wakeUpSocket } from '../../native/wake-up-socket.js';
 import { formatAddress, splitAddress } from '../../net/address.js';
 import * as encode from '../../resp-codec/encode.js';
-import { clearInterval, nextTurn, setInterval } from '../../timers.js';
 import type { Client, ServerContext } from '../client.js';
 import { activityId } from '../commands/statistics.js';
 import { type SnapshotFile, saveSnapshotFile, saveSpreadFile } from './snapshot-file.js';

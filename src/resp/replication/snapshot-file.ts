@@ -1,10 +1,10 @@
 /** Snapshots for replicas. They pass through a temporary file, so that a slow replica does not delay writers. */
 import { closeSync, createReadStream, openSync, type ReadStream, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
+import { openPrivateSync } from '../../files/private-files.js';
+import { temporaryBackupPath } from '../../files/temporary-files.js';
 import { type NativeSnapshot, native } from '../../native/addon.js';
-import { openPrivateSync } from '../../private-files.js';
 import { saveSnapshot, takeSnapshot } from '../../rdb/save.js';
-import { temporaryBackupPath } from '../../temporary-files.js';
 import type { ServerContext } from '../client.js';
 
 const PIECE_BYTES = 512 * 1024;

@@ -4,6 +4,7 @@
  */
 import type { Duplex } from 'node:stream';
 import type { Worker } from 'node:worker_threads';
+import { clearTimeout, setTimeout } from '../../base/timers.js';
 import type { Attachment, Cluster, LocalData } from '../../engine/engine.js';
 import { HoldfastError } from '../../errors.js';
 import { ThreadLink } from '../../native/thread-link.js';
@@ -11,7 +12,6 @@ import { startThread } from '../../native/threads.js';
 import { formatAddress } from '../../net/address.js';
 import type { TlsMaterial } from '../../net/tls.js';
 import type { CheckedRespOptions } from '../../options/resp.js';
-import { clearTimeout, setTimeout } from '../../timers.js';
 import type { Users } from '../acl/users.js';
 import type { StoreServices } from '../client.js';
 import { sharedClientSettings } from '../client-settings.js';

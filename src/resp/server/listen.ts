@@ -3,13 +3,13 @@ import { once } from 'node:events';
 import { closeSync, lstatSync, rmSync } from 'node:fs';
 import { connect, createServer, type ListenOptions, type Server } from 'node:net';
 import { dirname } from 'node:path';
+import { codeOf, messageOf } from '../../base/kinds.js';
+import { sleep } from '../../base/timers.js';
 import { HoldfastError } from '../../errors.js';
-import { codeOf, messageOf } from '../../kinds.js';
 import { lockUnlessTaken } from '../../native/file-lock.js';
 import { formatAddress } from '../../net/address.js';
 import { openForLocking } from '../../platform/files.js';
 import { socketsAreFiles } from '../../platform/local-sockets.js';
-import { sleep } from '../../timers.js';
 
 /** Interval and number of attempts to lock a directory. Another holdfast process needs the lock for about a millisecond. */
 const LOCK_RETRY_MS = 5;

@@ -1,6 +1,6 @@
 /** A connection within one thread. It has backpressure, and can be half closed, as a socket. */
 import { Duplex } from 'node:stream';
-import { nextTick, setImmediate } from '../../timers.js';
+import { nextTick, setImmediate } from '../../base/timers.js';
 
 /** Unread bytes above which the other end waits. */
 const BUFFERED_BYTES_MAX = 64 * 1024;

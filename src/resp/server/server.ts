@@ -1,6 +1,7 @@
 /** The server for the Redis clients of one thread. It supports RESP2 and RESP3. */
 
 import type { Duplex } from 'node:stream';
+import { clearTimeout, setTimeout } from '../../base/timers.js';
 import type { EncodedExecutor } from '../../commands/executor.js';
 import type { StoreStatus } from '../../engine/engine.js';
 import { HoldfastError } from '../../errors.js';
@@ -9,7 +10,6 @@ import { native } from '../../native/addon.js';
 import { descriptorOf, writeText } from '../../net/socket-io.js';
 import type { Discovery } from '../../options/resp.js';
 import * as encode from '../../resp-codec/encode.js';
-import { clearTimeout, setTimeout } from '../../timers.js';
 import { PROTECTED } from '../acl/gate.js';
 import type { AclSetup } from '../acl/setup.js';
 import { TRUSTED, Users } from '../acl/users.js';

@@ -5,6 +5,7 @@
  * `coverage.ts` explains which further shards are included after the masters have changed.
  */
 
+import { nextTurn } from '../../base/timers.js';
 import { requestOf } from '../../commands/client-api.js';
 import { addressedArgv, type ReadStrategy } from '../../commands/executor.js';
 import { subcommandOf } from '../../commands/facts.js';
@@ -13,7 +14,6 @@ import { HoldfastError } from '../../errors.js';
 import { type Encoded, native } from '../../native/addon.js';
 import * as encode from '../../resp-codec/encode.js';
 import { decodeMessages, decodeOrThrow, decodeReply, splitArray } from '../../resp-codec/reply.js';
-import { nextTurn } from '../../timers.js';
 import type { Client, ServerContext } from '../client.js';
 import { excerpt, nameOf } from '../command.js';
 import type { ClientRequest } from '../connection/blocked.js';

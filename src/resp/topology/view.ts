@@ -1,6 +1,7 @@
 /** The peers as masters and replicas, for `SENTINEL`, `CLUSTER`, `ROLE` and `INFO`. */
 import { createHash } from 'node:crypto';
 import { isIP } from 'node:net';
+import { clearTimeout, setTimeout } from '../../base/timers.js';
 import { onePerName } from '../../cluster/app/store-status.js';
 import { requestOf } from '../../commands/client-api.js';
 import type { LeaderReads, ReadStrategy } from '../../commands/executor.js';
@@ -8,7 +9,6 @@ import type { StoreStatus } from '../../engine/engine.js';
 import type { PeerStatus } from '../../events.js';
 import { type Address, isAnyAddress, parseAddress, splitAddress } from '../../net/address.js';
 import { majority } from '../../raft/quorum.js';
-import { clearTimeout, setTimeout } from '../../timers.js';
 import type { Client, ServerContext } from '../client.js';
 
 /** How long a reply waits for the leaders. Clients ask another peer if this one names no master. */

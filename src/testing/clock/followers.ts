@@ -1,7 +1,8 @@
 /** The keyspaces that follow the `Date` of one global object. Each of its clocks moves all of them, and waits for all. */
+
+import { clearInterval, setInterval } from '../../base/timers.js';
 import type { ClockFollower, ClockSetting } from '../../native/keyspace-clock.js';
 import { POLL_MS } from '../../native/keyspace-clock.js';
-import { clearInterval, setInterval } from '../../timers.js';
 import { ShiftedDate, type TestGlobal } from './shifted-date.js';
 
 const instances = new WeakMap<TestGlobal, Followers>();

@@ -1,13 +1,13 @@
 /** The clock with which a test controls the time of its stores and of its own `Date`. */
 import { isDate } from 'node:util/types';
+import { testGlobal } from '../../base/test-global.js';
+import { nextTurn } from '../../base/timers.js';
 import {
   type Clock,
   type ClockFollower,
   type ClockSetting,
   untilConnected,
 } from '../../native/keyspace-clock.js';
-import { testGlobal } from '../../test-global.js';
-import { nextTurn } from '../../timers.js';
 import { durationMs } from './duration.js';
 import { nowOf, setterOf, timeOf } from './fakes.js';
 import { Followers } from './followers.js';

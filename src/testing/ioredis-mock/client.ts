@@ -1,6 +1,6 @@
 /** The class that replaces ioredis-mock: a client of ioredis with a connection to a test store. */
 import type { ClusterNode, ClusterOptions, Command, NodeRole, Redis, RedisOptions } from 'ioredis';
-import { testGlobal } from '../../test-global.js';
+import { testGlobal } from '../../base/test-global.js';
 import { keepImmediatesRunning } from '../set-up/immediates.js';
 import { HANDSHAKE_ENDS } from './call-order.js';
 import { ioredis } from './installed.js';

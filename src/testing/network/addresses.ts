@@ -1,9 +1,9 @@
 /** The addresses that a test store takes over, and the one that it has for itself. */
-import { messageOf } from '../../kinds.js';
+import { messageOf } from '../../base/kinds.js';
+import { testGlobal } from '../../base/test-global.js';
 import { type Address, isAnyAddress, isLoopback, parseAddress } from '../../net/address.js';
 import { whole } from '../../option-checks.js';
 import { isRedisAddress, parseRedisAddress } from '../../redis-client/redis-address.js';
-import { testGlobal } from '../../test-global.js';
 
 /** A port, `host:port`, or a URL such as `redis://cache.internal:6380`. */
 export type TestAddress = number | string;

@@ -8,9 +8,9 @@ import modules from 'node:module';
 import net from 'node:net';
 import type { Duplex } from 'node:stream';
 import tls from 'node:tls';
+import { testGlobal } from '../../base/test-global.js';
+import { nextTick, setImmediate } from '../../base/timers.js';
 import { type Address, formatAddress } from '../../net/address.js';
-import { testGlobal } from '../../test-global.js';
-import { nextTick, setImmediate } from '../../timers.js';
 import { type AddressPattern, covers, isLocal, isOwnHost, matches, ownHostOf } from './addresses.js';
 import { redirectSocket, refused, silenceSocket } from './socket.js';
 

@@ -2,11 +2,11 @@
 
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { isError } from '../../kinds.js';
+import { isError } from '../../base/kinds.js';
+import { errnoOf } from '../../base/system-error.js';
+import { clearTimeout, nextTick, setImmediate, setTimeout } from '../../base/timers.js';
 import type { Address } from '../../net/address.js';
 import { formatAddress } from '../../net/address.js';
-import { errnoOf } from '../../system-error.js';
-import { clearTimeout, nextTick, setImmediate, setTimeout } from '../../timers.js';
 
 type Done = (error?: Error | null) => void;
 

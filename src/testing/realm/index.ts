@@ -1,4 +1,6 @@
 /** Prepares the exports of the package for a test file of Jest. `src/commonjs.cjs` calls it, outside of the sandbox. */
+
+import { testGlobal } from '../../base/test-global.js';
 import { OptimisticTransaction } from '../../commands/api/optimistic.js';
 import { Transaction } from '../../commands/api/transaction.js';
 import { JsonValues } from '../../commands/json/values.js';
@@ -8,7 +10,6 @@ import { ChangeFeed } from '../../feeds/feed.js';
 import { Health } from '../../health.js';
 import { Keyspace } from '../../keyspace.js';
 import { Store } from '../../store.js';
-import { testGlobal } from '../../test-global.js';
 import { Upstream } from '../../upstream/index.js';
 import { acceptMainInstances } from './classes.js';
 import { prepareIoredis } from './ioredis.js';

@@ -1,9 +1,9 @@
 /** The store of a test file, for port 6379 and the addresses in the environment. */
 
-import { messageOf } from '../../kinds.js';
+import { messageOf } from '../../base/kinds.js';
+import { testGlobal } from '../../base/test-global.js';
 import { formatAddress } from '../../net/address.js';
 import { REDIS_PORT } from '../../redis-client/redis-address.js';
-import { testGlobal } from '../../test-global.js';
 import {
   type AddressPattern,
   patternOf,

@@ -2,9 +2,9 @@
 import { AsyncResource } from 'node:async_hooks';
 import { realpathSync } from 'node:fs';
 import { createRequire } from 'node:module';
+import { testGlobal } from '../../base/test-global.js';
+import { clearInterval, clearTimeout, nextTick, setInterval, setTimeout } from '../../base/timers.js';
 import { wakeUpSocket } from '../../native/wake-up-socket.js';
-import { testGlobal } from '../../test-global.js';
-import { clearInterval, clearTimeout, nextTick, setInterval, setTimeout } from '../../timers.js';
 import { network } from '../network/redirect.js';
 import { storeRoutes } from '../test-redis.js';
 import { beginTestFile, endTestFile, presentStates, type States, wrongRunner } from './current.js';

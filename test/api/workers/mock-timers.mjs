@@ -11,7 +11,7 @@ mock.timers.reset();
 await useStore(holdfast, folder, false);
 
 // A cleared timer would keep the process alive for an hour, and a cleared immediate would fail it.
-const timers = await import('../../../dist/timers.js');
+const timers = await import('../../../dist/base/timers.js');
 timers.clearTimeout(timers.setTimeout(() => {}, 3_600_000));
 timers.clearImmediate(timers.setImmediate(() => process.exit(1)));
 let ticks = 0;

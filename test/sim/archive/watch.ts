@@ -11,8 +11,8 @@ import {
   type Timeline,
 } from '../../../src/archive/layout.js';
 import type { OpenArchive } from '../../../src/archive/thread.js';
+import { codeOf, messageOf } from '../../../src/base/kinds.js';
 import type { HostEvent } from '../../../src/cluster/protocol.js';
-import { codeOf, messageOf } from '../../../src/kinds.js';
 import type { FoundingRecord } from '../../../src/log/identity.js';
 import type { WorkerSettings } from '../../../src/options/open.js';
 import type { Entry, SnapshotMark } from '../../../src/raft/types.js';

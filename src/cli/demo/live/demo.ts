@@ -1,13 +1,13 @@
 import { join } from 'node:path';
+import { messageOf } from '../../../base/kinds.js';
+import { clearInterval, setInterval, sleep } from '../../../base/timers.js';
 import type { DemoControl } from '../../../console/options.js';
 import type { DemoAction, DemoState } from '../../../console/protocol.js';
 import { HoldfastError } from '../../../errors.js';
 import { Health } from '../../../health.js';
-import { messageOf } from '../../../kinds.js';
 import { open } from '../../../open/open.js';
 import { majority } from '../../../raft/quorum.js';
 import type { Store } from '../../../store.js';
-import { clearInterval, setInterval, sleep } from '../../../timers.js';
 import { reasonOf } from '../../interrupt.js';
 import { DemoCluster, PEER_NAMES } from '../cluster.js';
 import { saveDemoData } from '../data.js';

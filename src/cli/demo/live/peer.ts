@@ -1,6 +1,6 @@
+import { codeOf } from '../../../base/kinds.js';
 import type { DemoAction, DemoState } from '../../../console/protocol.js';
 import { HoldfastError } from '../../../errors.js';
-import { codeOf } from '../../../kinds.js';
 import { canSendSignals } from '../../../platform/processes.js';
 import type { DemoCluster, PeerName } from '../cluster.js';
 import type { WriterOptions } from '../messages.js';

@@ -3,7 +3,7 @@
  * into rounds, each with keys and a ledger of its own. The newest rounds are checked again and again. An older one is
  * removed after its last check, and only its totals remain.
  */
-import { nextTurn } from '../../../timers.js';
+import { nextTurn } from '../../../base/timers.js';
 import { examine, type Trace, type Verdict } from '../check.js';
 import { Ledger } from '../ledger.js';
 import type { PeerEvent } from '../messages.js';

@@ -3,7 +3,7 @@ import type { ShardHistory, Span, Step } from '../../../archive/history.js';
 import { compareMarks, newestMark } from '../../../archive/layout.js';
 import { completeTip } from '../../../archive/restore-plan.js';
 import type { StoredTimeline, Timelines } from '../../../archive/timelines.js';
-import { codeOf } from '../../../kinds.js';
+import { codeOf } from '../../../base/kinds.js';
 import type { RestorePoint } from '../../../log/archive-origin.js';
 import { timeOf } from '../../entry-payload.js';
 import { type ListedEntry, listEntry } from '../../members/log-listing.js';

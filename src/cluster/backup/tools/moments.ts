@@ -1,8 +1,8 @@
 /** Finds the state of each shard at the moment that an operator has named. */
 import type { Step } from '../../../archive/history.js';
 import { archiveError } from '../../../archive/objects.js';
+import { codeOf, messageOf } from '../../../base/kinds.js';
 import { HoldfastError } from '../../../errors.js';
-import { codeOf, messageOf } from '../../../kinds.js';
 import type { RestorePoint } from '../../../log/archive-origin.js';
 import { native } from '../../../native/addon.js';
 import type { LogIndex } from '../../../raft/types.js';

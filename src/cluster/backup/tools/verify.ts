@@ -3,7 +3,7 @@ import { isBase, type Step } from '../../../archive/history.js';
 import { type LogObject, partsOf, type SnapshotObject } from '../../../archive/layout.js';
 import type { Objects } from '../../../archive/objects.js';
 import type { Timelines } from '../../../archive/timelines.js';
-import { codeOf, messageOf } from '../../../kinds.js';
+import { codeOf, messageOf } from '../../../base/kinds.js';
 import { digest } from '../../../rdb/index.js';
 import type { Watched } from '../../../rdb/watched.js';
 import type { SnapshotIo } from '../../worker/platform.js';

@@ -5,8 +5,8 @@
  */
 import { mkdirSync, openSync } from 'node:fs';
 import { type FileHandle, mkdir, open } from 'node:fs/promises';
-import { native } from './native/addon.js';
-import { isWindows } from './platform/system.js';
+import { native } from '../native/addon.js';
+import { isWindows } from '../platform/system.js';
 
 const FILE_MODE = 0o600;
 const DIRECTORY_MODE = 0o700;

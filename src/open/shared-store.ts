@@ -1,13 +1,13 @@
 /** Stores that outlive the module that has opened them, for development servers that evaluate modules again. */
 import type { EventEmitter } from 'node:events';
 import { isDeepStrictEqual } from 'node:util';
-import { isUrl } from './kinds.js';
-import { open } from './open/open.js';
-import { object, text } from './option-checks.js';
-import type { OpenOptions, StoreListeners } from './options/open.js';
-import { OPTIONS } from './options/table.js';
-import type { Store } from './store.js';
-import { testGlobal } from './test-global.js';
+import { isUrl } from '../base/kinds.js';
+import { testGlobal } from '../base/test-global.js';
+import { object, text } from '../option-checks.js';
+import type { OpenOptions, StoreListeners } from '../options/open.js';
+import { OPTIONS } from '../options/table.js';
+import type { Store } from '../store.js';
+import { open } from './open.js';
 
 /** Each evaluation of a module creates these options anew, and the store works as well with those of the first. */
 const UNCOMPARED: readonly string[] = ['on', 'logger', 'signal'] satisfies (keyof OpenOptions)[];

@@ -1,19 +1,19 @@
 /** The methods for commands that have no row in the command table, because they talk to other processes. */
 import type { Duplex } from 'node:stream';
-import { AsyncCommands } from './commands/api/async.js';
-import { Meter } from './commands/api/meter.js';
-import { count, positive } from './commands/arguments.js';
-import { install } from './commands/client-api.js';
-import { checkNames } from './commands/options.js';
-import type { Engine } from './engine/engine.js';
-import { refusalOf } from './engine/refusals.js';
-import { HoldfastError } from './errors.js';
-import type { Argument, ReplyValue } from './native/addon.js';
-import { trueOrFalse } from './option-checks.js';
-import { thrownBy } from './resp-codec/encode.js';
-import { decodeOrThrow } from './resp-codec/reply.js';
-import { ReplySplitter } from './resp-codec/reply-splitter.js';
-import { encodeCommand } from './resp-codec/request-encoder.js';
+import { AsyncCommands } from '../commands/api/async.js';
+import { Meter } from '../commands/api/meter.js';
+import { count, positive } from '../commands/arguments.js';
+import { install } from '../commands/client-api.js';
+import { checkNames } from '../commands/options.js';
+import { HoldfastError } from '../errors.js';
+import type { Argument, ReplyValue } from '../native/addon.js';
+import { trueOrFalse } from '../option-checks.js';
+import { thrownBy } from '../resp-codec/encode.js';
+import { decodeOrThrow } from '../resp-codec/reply.js';
+import { ReplySplitter } from '../resp-codec/reply-splitter.js';
+import { encodeCommand } from '../resp-codec/request-encoder.js';
+import type { Engine } from './engine.js';
+import { refusalOf } from './refusals.js';
 
 const TIMEOUT_MS = 10_000;
 

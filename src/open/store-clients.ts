@@ -1,9 +1,9 @@
 /** What the entry points for ioredis and node-redis have in common. */
 // The store imports this module with its first client. Node remembers a failed import, so a lack of descriptors at
 // that moment would refuse all later clients.
-import './resp/server/endpoint.js';
-import { codeOf, isMisuse } from './kinds.js';
-import type { Store } from './store.js';
+import '../resp/server/endpoint.js';
+import { codeOf, isMisuse } from '../base/kinds.js';
+import type { Store } from '../store.js';
 
 /** The delay before a reconnect grows by this time with each attempt, up to the maximum. */
 export const RETRY_STEP_MS = 50;
