@@ -122,9 +122,9 @@ describe('the documentation lists', () => {
   });
 
   test('no existing command as unsupported', () => {
-    const [, unsupported = ''] = textOf('docs/reference/differences.md').split('\n## Missing commands\n');
+    const [, unsupported = ''] = textOf('docs/reference/commands.md').split('\n### Missing commands\n');
     const commands = native.commandTable().map(({ name }) => name.toUpperCase());
-    const missing = unsupported.split('\n## ')[0]?.match(/`[A-Z]+/g) ?? [];
+    const missing = unsupported.split('\n##')[0]?.match(/`[A-Z]+/g) ?? [];
     expect(missing.length).toBeGreaterThan(3);
     expect(missing.map((name) => name.slice(1)).filter((name) => commands.includes(name))).toEqual([]);
   });
@@ -138,8 +138,9 @@ test('the README is short', () => {
 
 test('each promise names a test that exists', () => {
   const rows =
-    textOf('docs/start/promises.md')
-      .match(/^\| .*/gm)
+    textOf('docs/operations/failures.md')
+      .split('\n## ')[0]
+      ?.match(/^\| .*/gm)
       ?.slice(1) ?? [];
   expect(rows).not.toEqual([]);
   for (const row of rows) {

@@ -6,7 +6,7 @@ import type { ReadCounts } from '../native/addon-read-lease.js';
 import type { ShardStatus } from './engine.js';
 import type { MoveProgress } from './moves.js';
 
-/** The cluster version as one peer sees it. See docs/operations/upgrades.md in the repository. */
+/** The cluster version as one peer sees it. See docs/operations/members.md in the repository. */
 export interface VersionStatus {
   /** The version in use. Releases without it cannot join the cluster. */
   readonly current: number;

@@ -142,7 +142,7 @@ export const RESP_OPTIONS = {
     defaultText: 'only `default`',
     flag: false,
     help: 'users with their rules of `ACL SETUSER`',
-    details: 'See [Users](../operations/users.md)',
+    details: 'See [Users](../operations/security.md#users-and-passwords)',
   },
   aclFile: {
     kind: kind.path('file'),
@@ -167,7 +167,7 @@ export const RESP_OPTIONS = {
     defaultText: '`resp.host`, or the host in `peers`',
     flag: '--resp-announce-host',
     help: 'host to which Sentinel and cluster clients are sent for this peer',
-    details: 'See [Sentinel and cluster clients](../guides/sentinel-and-cluster.md#options)',
+    details: 'See [Sentinel and cluster clients](../guides/redis-clients.md#options)',
   },
   announcePort: {
     kind: kind.port(1),
@@ -442,7 +442,7 @@ export const OPTIONS = {
     stores: DATA,
     flag: '--rollback-window-ms',
     help: 'milliseconds after a deployment in which you can return to the previous release; the same on every peer',
-    details: 'See [Upgrades](../operations/upgrades.md)',
+    details: 'See [Upgrades](../operations/members.md#upgrades)',
   },
   snapshotLogBytes: {
     kind: kind.bytes(1024, HUGE),
@@ -474,7 +474,7 @@ export const OPTIONS = {
     stores: ['connect'],
     flag: false,
     help: 'the user of this light client; needs `password`',
-    details: 'See [Users](../operations/users.md#light-clients)',
+    details: 'See [Users](../operations/security.md#light-clients)',
   },
   password: {
     kind: kind.text('password'),
@@ -489,7 +489,7 @@ export const OPTIONS = {
     stores: ['redis'],
     flag: false,
     help: 'keep the data in Redis, Valkey or a Redis Cluster',
-    details: 'See [On Redis](../guides/on-redis.md)',
+    details: 'See [On Redis](../guides/light-clients.md#a-store-on-redis)',
   },
   logger: {
     kind: kind.logger,
@@ -514,7 +514,7 @@ export const OPTIONS = {
     stores: DATA_AND_KEYSPACE,
     flag: false,
     help: 'lets a test control expiry and timeouts; not with `dir` or `peers`',
-    details: 'See [Time in tests](../guides/testing-time.md)',
+    details: 'See [Time in tests](../guides/testing.md#time-in-tests)',
   },
   signal: {
     kind: kind.abortSignal,

@@ -1,4 +1,4 @@
-/** The move to a Redis Cluster, with the commands of `docs/guides/migrate-to-redis.md`. */
+/** The move to a Redis Cluster, with the commands of `docs/guides/migration.md`. */
 import { join } from 'node:path';
 import { open, type Store } from 'holdfast';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -11,10 +11,7 @@ import { commandsOf, Guide } from './guide.js';
 const LONG = { timeout: 120_000 };
 const LIBRARY =
   "#!lua name=shop\nredis.register_function('read', function(keys) return redis.call('GET', keys[1]) end)";
-const [BACKUP = '', RESTORE = '', ...COMPARE] = commandsOf(
-  'Move to a Redis Cluster',
-  'guides/migrate-to-redis.md',
-);
+const [BACKUP = '', RESTORE = '', ...COMPARE] = commandsOf('Move to a Redis Cluster', 'guides/migration.md');
 
 /** Returns the type, the expiry and the value of a key. */
 async function read(store: Store, key: string): Promise<unknown> {

@@ -17,7 +17,7 @@ const FILES = [
 ].map((path) => `deploy/${path}`);
 const APPLICATION = ['examples/service/kubernetes.yaml', 'docs/operations/applications.md'];
 const GUIDES = ['docs/operations/deployment.md', 'docs/operations/recovery.md'];
-const ALERTS = 'docs/operations/alerts.md';
+const ALERTS = 'docs/operations/monitoring.md';
 
 const read = (path: string): string => readFileSync(ROOT + path, 'utf8');
 const commands = program(() => {}).commands;
@@ -43,7 +43,7 @@ test('each alert has a section, and a link to it', () => {
   const rules = read('docs/operations/alerts.yml');
   const alerts = rules.match(/(?<=- alert: )\w+/g) ?? [];
   expect(alerts.length).toBeGreaterThan(10);
-  expect(read(ALERTS).match(/(?<=^## )Holdfast\w+$/gm)).toEqual(alerts);
+  expect(read(ALERTS).match(/(?<=^### )Holdfast\w+$/gm)).toEqual(alerts);
   expect(rules.match(/(?<=runbook: ).*/g)).toEqual(alerts.map((name) => `${ALERTS}#${name.toLowerCase()}`));
 });
 

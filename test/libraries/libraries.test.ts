@@ -12,7 +12,7 @@ import { updatePage } from './page.js';
 
 const IS_SHORT = process.env.MODE === 'short';
 const LIBRARIES = [...CLIENTS, ...QUEUES, ...LIMITS, ...CACHES, ...MESSAGES];
-const PAGE = new URL('../../docs/guides/libraries.md', import.meta.url);
+const PAGE = new URL('../../docs/guides/redis-clients.md', import.meta.url);
 
 const tests = LIBRARIES.flatMap(({ name, takesIoredis, isMissing, cases }) =>
   (takesIoredis ? [5, 6] : [6]).flatMap((ioredis) => {
@@ -48,7 +48,7 @@ for (const deployment of DEPLOYMENTS.filter(({ isShort }) => isShort || !IS_SHOR
   });
 }
 
-test('docs/guides/libraries.md lists the tested versions', () => {
+test('docs/guides/redis-clients.md lists the tested versions', () => {
   const page = updatePage(
     readFileSync(PAGE, 'utf8'),
     LIBRARIES,

@@ -26,7 +26,7 @@ export interface Instance {
 /** A test. In a cluster, `a` and `b` use different peers. `name` is an unused hash tag, such as `{t7}`. */
 export type Case = (a: Instance, b: Instance, name: string) => Promise<void>;
 
-/** A row of `docs/guides/libraries.md`, and its tests. */
+/** A row of `docs/guides/redis-clients.md`, and its tests. */
 export interface Library {
   readonly name: string;
   /** Default: the version of the installed package `name`. */

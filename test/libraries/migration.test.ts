@@ -1,4 +1,4 @@
-/** The steps of `docs/guides/migrate-from-redis.md`, with a queue that has unfinished jobs. */
+/** The steps of `docs/guides/migration.md`, with a queue that has unfinished jobs. */
 import { join } from 'node:path';
 import { Queue, Worker } from 'bullmq';
 import { open } from 'holdfast';

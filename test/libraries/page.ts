@@ -1,8 +1,8 @@
-/** Generates the last sections of `docs/guides/libraries.md`. */
+/** Generates the last sections of `docs/guides/redis-clients.md`. */
 import { readFileSync } from 'node:fs';
 import type { Library } from './library.js';
 
-const HEADING = '## Tested versions\n';
+const HEADING = '### Tested versions\n';
 
 /** Returns the version of an installed package. */
 export function versionOf(name: string): string {
@@ -26,7 +26,7 @@ export function updatePage(
     ),
     '\nEach test runs on:\n',
     ...deployments.map((name) => `- ${name}`),
-    '\n## Known differences\n',
+    '\n### Known differences\n',
     ...libraries.flatMap(({ name, differences = [] }) => differences.map((text) => `- **${name}**: ${text}`)),
     '',
   ].join('\n');

@@ -305,7 +305,7 @@ describe.skipIf(version === undefined)('one Redis', () => {
 
   it('needs only the documented permissions', { timeout: WITHIN_MS }, async () => {
     await client.flushall();
-    const documentation = readFileSync(new URL('../../docs/reference/files.md', import.meta.url), 'utf8');
+    const documentation = readFileSync(new URL('../../docs/guides/rdb.md', import.meta.url), 'utf8');
     const users = [...documentation.matchAll(/^redis-cli ACL SETUSER (\w+) (.*)$/gm)];
     expect(users.map(([, name]) => name)).toEqual(['restorer', 'archivist']);
     for (const [, name = '', rights = ''] of users)

@@ -410,7 +410,7 @@ describe('a cluster with users, several shards and a port in cluster mode', () =
 
     await using sharded = await TestCluster.open({ shards: 3, resp: { port: 0, cluster: true } });
     const [follower] = await sharded.followers();
-    const documentation = await readFile(new URL('../../docs/reference/files.md', import.meta.url), 'utf8');
+    const documentation = await readFile(new URL('../../docs/guides/rdb.md', import.meta.url), 'utf8');
     for (const [, command = ''] of documentation.matchAll(/^redis-cli (ACL SETUSER .*)$/gm))
       await repliesOf(follower?.respAddress?.port ?? 0, command.replaceAll("'", ''));
     await repliesOf(follower?.respAddress?.port ?? 0, 'ACL SETUSER restorer +select');

@@ -1,6 +1,6 @@
 /**
  * Compares `COMMAND DOCS` with that of the newest servers. `HOLDFAST_WRITE_DOCS=1` writes what holdfast lacks to
- * `docs/reference/missing-commands.md`.
+ * `docs/reference/commands.md`.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { open } from 'holdfast';
@@ -10,7 +10,7 @@ import { ROOT } from '../support/markdown.js';
 import { redisVersion, startRedis } from '../support/redis.js';
 import { infoOf } from './ask.js';
 
-const PAGE = `${ROOT}docs/reference/missing-commands.md`;
+const PAGE = `${ROOT}docs/reference/commands.md`;
 
 /** What the announced version has although holdfast lacks it. The page explains each exception. */
 const EXCEPTIONS = {
@@ -97,7 +97,7 @@ for (const [program, title] of [
       const namesOf = (group: string) =>
         commands.filter(([, each]) => each.group === group).map(([name]) => name);
       const section = [
-        `## ${title}\n`,
+        `### ${title}\n`,
         '| Group | Missing commands |\n|---|---|',
         ...groups.map((group) => `| ${group} | ${code(namesOf(group))} |`),
         '\n| Command | Missing options |\n|---|---|',
@@ -105,8 +105,8 @@ for (const [program, title] of [
       ].join('\n');
       const sections = readFileSync(PAGE, 'utf8')
         .trimEnd()
-        .split(/\n\n(?=## )/);
-      const at = sections.findIndex((text) => text.startsWith(`## ${title}`));
+        .split(/\n\n(?=###? )/);
+      const at = sections.findIndex((text) => text.startsWith(`### ${title}`));
       if (process.env.HOLDFAST_WRITE_DOCS === '1')
         writeFileSync(PAGE, `${sections.with(at, section).join('\n\n')}\n`);
       else expect(sections[at], 'run this test with HOLDFAST_WRITE_DOCS=1').toBe(section);

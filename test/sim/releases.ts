@@ -9,7 +9,7 @@ const [PREVIOUS, NEXT] = [1, 2];
 /** The part of the rollback window that passes in real time, if the clocks are as fast as they may be. */
 const WINDOW_SHARE = 0.85;
 
-/** Deploys two releases in any order that docs/operations/upgrades.md allows, and checks rules V1 and V4. */
+/** Deploys two releases in any order that docs/operations/members.md allows, and checks rules V1 and V4. */
 export class Releases {
   readonly #world: World;
   /** By shard: the version of the newest committed entry. */

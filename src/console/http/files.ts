@@ -23,8 +23,9 @@ export const isFile = (path: string): boolean => FILES.has(path);
 
 /** Returns one section of a page of the documentation. A browser shows Markdown as plain text, which has no anchors. */
 function sectionOf(markdown: string, section: string): string {
-  const anchorOf = (part: string) => /^## (.*)/.exec(part)?.[1]?.toLowerCase().replaceAll(' ', '-');
-  const text = markdown.split(/^(?=## )/m).find((part) => section.endsWith(`#${anchorOf(part)}`)) ?? markdown;
+  const anchorOf = (part: string) => /^###? (.*)/.exec(part)?.[1]?.toLowerCase().replaceAll(' ', '-');
+  const text =
+    markdown.split(/^(?=###? )/m).find((part) => section.endsWith(`#${anchorOf(part)}`)) ?? markdown;
   return `${text.trim()}\n\nFrom ${section} in the package holdfast. Links are relative to that file.\n`;
 }
 

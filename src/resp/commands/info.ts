@@ -22,7 +22,7 @@ import { commandFields, errorFields, type Field, latencyFields, totalFields } fr
 
 /**
  * The announced version of Redis, by which clients choose their commands. It is the newest one that has no commands beyond
- * those of holdfast and the exceptions in `docs/reference/missing-commands.md`.
+ * those of holdfast and the exceptions in `docs/reference/commands.md`.
  */
 export const REDIS_VERSION = '8.8.0';
 /** The runs of the cron thread in a second. */
