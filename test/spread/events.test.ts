@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import fc from 'fast-check';
 import { type OpenOptions, open, type Store } from 'holdfast';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { decodeStreamFrame } from '../../dist/cluster/events/event-stream.js';
+import { decodeStreamFrame } from '../../dist/cluster/spread/events/event-stream.js';
 import { LeaderPages } from '../../dist/feeds/leader-pages.js';
 import { decodeReply } from '../../dist/resp-codec/reply.js';
 import { lightClient, PATIENT, take } from '../pubsub/support.js';

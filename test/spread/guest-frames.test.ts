@@ -8,7 +8,7 @@ import {
   encodeReads,
   type Piece,
   Pieces,
-} from '../../src/cluster/spread/guest-frames.js';
+} from '../../src/cluster/spread/worker/guest-frames.js';
 import { native } from '../../src/native/addon.js';
 import { frameHeaderBytes } from '../../src/net/codec/frame.js';
 

@@ -2,7 +2,6 @@
 import { describe, expect, it } from 'vitest';
 import type { ShardReport } from '../../src/cluster/protocol.js';
 import { LeaderReports } from '../../src/cluster/spread/leader-reports.js';
-import { MoveEvents } from '../../src/cluster/spread/move-events.js';
 import { Moves } from '../../src/cluster/spread/moves.js';
 import {
   awaitsVoter,
@@ -10,6 +9,7 @@ import {
   nextOfRow,
   replacesLostVote,
 } from '../../src/cluster/spread/row-members.js';
+import { MoveEvents } from '../../src/cluster/spread/worker/move-events.js';
 import type { MemberReply } from '../../src/engine/member-requests.js';
 import { Members, untilDone } from '../../src/engine/members.js';
 import { activityText, MoveWatch, type PendingMoves } from '../../src/engine/moves.js';

@@ -1,7 +1,7 @@
 /** The leader holds back the replies for a guest while events for it are unsent (rule H9). */
 import { expect, it, onTestFinished } from 'vitest';
-import { NO_ITEMS } from '../../src/cluster/events/event-stream.js';
-import { Outlets } from '../../src/cluster/events/outlets.js';
+import { NO_ITEMS } from '../../src/cluster/spread/events/event-stream.js';
+import { Outlets } from '../../src/cluster/spread/events/outlets.js';
 import { native } from '../../src/native/addon.js';
 import { wakeUpSocket } from '../../src/native/wake-up-socket.js';
 

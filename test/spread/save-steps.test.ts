@@ -3,9 +3,9 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { decodeText } from '../../src/cluster/app/client.js';
-import { saveShards } from '../../src/cluster/app/save-shards.js';
 import { processClock } from '../../src/cluster/clock.js';
 import { SnapshotStore } from '../../src/cluster/snapshot/snapshot-store.js';
+import { saveShards } from '../../src/cluster/spread/app/save-shards.js';
 import {
   decodeSaveReply,
   decodeSaveRequest,
@@ -15,7 +15,7 @@ import {
   replyOf,
   type SaveReply,
   type SaveRequest,
-} from '../../src/cluster/spread/save-frames.js';
+} from '../../src/cluster/spread/worker/save-frames.js';
 import { FrameKind } from '../../src/net/codec/frame.js';
 import { TIMERS } from '../../src/raft/limits.js';
 import { ENVELOPE, TestPeer } from '../cluster/test-peer.js';

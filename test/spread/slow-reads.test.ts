@@ -2,8 +2,8 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { decodeOutcomes, RequestWriter } from '../../src/cluster/entry-payload.js';
 import { type Outcomes, Replica } from '../../src/cluster/shard/state-machine.js';
-import { LeaderReads } from '../../src/cluster/spread/leader-reads.js';
-import { OwnReads } from '../../src/cluster/spread/own-reads.js';
+import { LeaderReads } from '../../src/cluster/spread/worker/leader-reads.js';
+import { OwnReads } from '../../src/cluster/spread/worker/own-reads.js';
 import { native } from '../../src/native/addon.js';
 import { TestClock } from '../cluster/test-clock.js';
 

@@ -42,7 +42,6 @@ const INNER_LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
   cluster: [
     [''],
     ['shard', 'snapshot'],
-    ['events'],
     ['spread'],
     ['members'],
     ['backup'],

@@ -28,9 +28,9 @@ import {
   type ReplyValue,
 } from '../../native/addon.js';
 import { withSameTouch } from '../../native/no-touch.js';
-import { readAllShards } from './all-shards.js';
+import { readAllShards } from '../spread/app/all-shards.js';
+import { spreadScripts } from '../spread/app/script-spreader.js';
 import { type Decode, decodeBytes, decodeText, type ShardClient } from './client.js';
-import { spreadScripts } from './script-spreader.js';
 
 /** Maximum size of all arguments together, as `proto-max-bulk-len` of Redis for each of them. */
 const ARGUMENTS_BYTES_MAX = 512 * 1024 * 1024;

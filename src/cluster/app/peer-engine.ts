@@ -27,7 +27,7 @@ import type { PeerCredentials } from '../../net/tls.js';
 import type { CheckedOptions } from '../../options/open.js';
 import { type Attempt, nextAttempt, OrphanedError } from '../members/repair.js';
 import type { ArchiveWait, HostEvent, ListWait, PeerInfo } from '../protocol.js';
-import { spreadOf } from './borrow.js';
+import { spreadOf } from '../spread/app/borrow.js';
 import { decodeText } from './client.js';
 import {
   type ExecutorDeps,

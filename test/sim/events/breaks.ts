@@ -1,5 +1,5 @@
 /** Deliberate defects in rule H9. Native code cannot be replaced, so they change the indexes in the frames that it reads. */
-import { decodeStreamFrame } from '../../../src/cluster/events/event-stream.js';
+import { decodeStreamFrame } from '../../../src/cluster/spread/events/event-stream.js';
 import { ShardWorker } from '../../../src/cluster/worker/shard-worker.js';
 import { FrameKind } from '../../../src/net/codec/frame.js';
 import { type Defect, replace } from '../defect.js';

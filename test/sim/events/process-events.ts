@@ -1,5 +1,5 @@
 import { decodeText } from '../../../src/cluster/app/client.js';
-import { FIRST_NEWS_MS } from '../../../src/cluster/events/shard-events.js';
+import { FIRST_NEWS_MS } from '../../../src/cluster/spread/events/shard-events.js';
 import { HoldfastError } from '../../../src/errors.js';
 import { native } from '../../../src/native/addon.js';
 import { type NativeSubscriber, Topic } from '../../../src/native/addon-subscriber.js';

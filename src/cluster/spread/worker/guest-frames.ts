@@ -4,10 +4,10 @@
  *     reads:     count round | count firstId | request chunk
  *     outcomes:  u8 isRead | count key | count index | u32 offset | u32 total | bytes
  */
-import type { ShardId } from '../../engine/router.js';
-import { protocolError } from '../../errors.js';
-import { ByteReader } from '../../log/byte-cursor.js';
-import { beginFrame, endFrame, FrameKind } from '../../net/codec/frame.js';
+import type { ShardId } from '../../../engine/router.js';
+import { protocolError } from '../../../errors.js';
+import { ByteReader } from '../../../log/byte-cursor.js';
+import { beginFrame, endFrame, FrameKind } from '../../../net/codec/frame.js';
 
 /** Outcomes are sent in pieces of this size, so that entries and other shards can use the connection in between (rule G3). */
 const PIECE_BYTES = 256 * 1024;

@@ -1,9 +1,9 @@
-import type { Raft } from '../../raft/raft.js';
-import type { MemberId, ReadState, Role } from '../../raft/types.js';
-import type { Clock } from '../clock.js';
-import { decodeOutcomes, skipRequests } from '../entry-payload.js';
-import { Barriers } from '../shard/barriers.js';
-import type { Outcomes, Replica } from '../shard/state-machine.js';
+import type { Raft } from '../../../raft/raft.js';
+import type { MemberId, ReadState, Role } from '../../../raft/types.js';
+import type { Clock } from '../../clock.js';
+import { decodeOutcomes, skipRequests } from '../../entry-payload.js';
+import { Barriers } from '../../shard/barriers.js';
+import type { Outcomes, Replica } from '../../shard/state-machine.js';
 import type { Reads, SentOutcomes } from './guest-frames.js';
 
 /** How long one turn of the event loop executes reads (rule G4). */

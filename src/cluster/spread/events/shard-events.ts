@@ -3,13 +3,13 @@
  * A process that holds the shard takes them from its own log, and any other one from the leader.
  * `native/src/keyspace/changes/forwarding/mod.rs` explains why none is lost or repeated when that changes.
  */
-import { native } from '../../native/addon.js';
-import type { NativeForwarding } from '../../native/addon-forwarding.js';
-import type { WakeUps } from '../../native/wake-up-socket.js';
-import { FrameKind } from '../../net/codec/frame.js';
-import type { LogIndex, MemberId } from '../../raft/types.js';
-import type { Clock } from '../clock.js';
-import type { ShardHost } from '../shard/shard-host.js';
+import { native } from '../../../native/addon.js';
+import type { NativeForwarding } from '../../../native/addon-forwarding.js';
+import type { WakeUps } from '../../../native/wake-up-socket.js';
+import { FrameKind } from '../../../net/codec/frame.js';
+import type { LogIndex, MemberId } from '../../../raft/types.js';
+import type { Clock } from '../../clock.js';
+import type { ShardHost } from '../../shard/shard-host.js';
 import { type Channel, decodeStreamFrame, Side } from './event-stream.js';
 import { GuestEvents } from './guest-events.js';
 import { Outlets } from './outlets.js';

@@ -1,13 +1,13 @@
 /** Keeps a shard in the memory of this process for a while, for work that needs all of its keys (rule H1). */
 
-import { sleep } from '../../base/timers.js';
-import { untilAborted } from '../../commands/blocking/abort-watch.js';
-import type { Spread } from '../../engine/engine.js';
-import { TRANSFERS_PER_MOVE_MAX } from '../../engine/moves.js';
-import type { ShardId } from '../../engine/router.js';
-import { HoldfastError } from '../../errors.js';
-import { decodeText } from './client.js';
-import type { Peer } from './peer.js';
+import { sleep } from '../../../base/timers.js';
+import { untilAborted } from '../../../commands/blocking/abort-watch.js';
+import type { Spread } from '../../../engine/engine.js';
+import { TRANSFERS_PER_MOVE_MAX } from '../../../engine/moves.js';
+import type { ShardId } from '../../../engine/router.js';
+import { HoldfastError } from '../../../errors.js';
+import { decodeText } from '../../app/client.js';
+import type { Peer } from '../../app/peer.js';
 import { saveShards } from './save-shards.js';
 
 const ASK_EVERY_MS = 50;

@@ -5,14 +5,14 @@
 import { randomInt } from 'node:crypto';
 import { open } from 'node:fs/promises';
 import type { MessagePort } from 'node:worker_threads';
-import { sleep } from '../../base/timers.js';
-import type { SaveFormat } from '../../engine/engine.js';
-import { HoldfastError } from '../../errors.js';
-import type { MemberId, Milliseconds } from '../../raft/types.js';
-import { writeAll } from '../../rdb/new-file.js';
-import { fileFailure } from '../../rdb/output.js';
-import { processClock } from '../clock.js';
-import type { SaveJob, SaveNotice } from '../protocol.js';
+import { sleep } from '../../../base/timers.js';
+import type { SaveFormat } from '../../../engine/engine.js';
+import { HoldfastError } from '../../../errors.js';
+import type { MemberId, Milliseconds } from '../../../raft/types.js';
+import { writeAll } from '../../../rdb/new-file.js';
+import { fileFailure } from '../../../rdb/output.js';
+import { processClock } from '../../clock.js';
+import type { SaveJob, SaveNotice } from '../../protocol.js';
 import { POSTPONED_MS_MAX, type SaveReply, type SaveRequest } from './save-frames.js';
 import type { SpreadShard } from './spread-shard.js';
 

@@ -1,22 +1,25 @@
-import { type ShardId, shardOfSlot } from '../../engine/router.js';
-import { native } from '../../native/addon.js';
-import { FrameKind } from '../../net/codec/frame.js';
-import type { WorkerSettings } from '../../options/open.js';
-import { electorateOf, type PlacementTable, votersOf } from '../../raft/configuration.js';
-import { type Electorate, hasQuorum } from '../../raft/quorum.js';
-import type { LogIndex, MemberId, Milliseconds, ReadState } from '../../raft/types.js';
-import type { Clock } from '../clock.js';
-import { type SessionId, splitGuestOutcomes } from '../entry-payload.js';
+import { type ShardId, shardOfSlot } from '../../../engine/router.js';
+import { native } from '../../../native/addon.js';
+import { FrameKind } from '../../../net/codec/frame.js';
+import type { WorkerSettings } from '../../../options/open.js';
+import { electorateOf, type PlacementTable, votersOf } from '../../../raft/configuration.js';
+import { type Electorate, hasQuorum } from '../../../raft/quorum.js';
+import type { LogIndex, MemberId, Milliseconds, ReadState } from '../../../raft/types.js';
+import type { Clock } from '../../clock.js';
+import { type SessionId, splitGuestOutcomes } from '../../entry-payload.js';
+import type { HostStatus, PostFromShard } from '../../protocol.js';
+import { parsing, type ReplicatedLog } from '../../shard/replicated-log.js';
+import type { ShardRole } from '../../shard/role.js';
+import type { ShardHost } from '../../shard/shard-host.js';
+import type { Replica } from '../../shard/state-machine.js';
+import type { Snapshots } from '../../snapshot/snapshots.js';
+import type { Network } from '../../transport.js';
+import type { Platform } from '../../worker/platform.js';
+import { partsOf } from '../budgets.js';
 import { ShardEvents } from '../events/shard-events.js';
-import type { HostStatus, PostFromShard } from '../protocol.js';
-import { parsing, type ReplicatedLog } from '../shard/replicated-log.js';
-import type { ShardRole } from '../shard/role.js';
-import type { ShardHost } from '../shard/shard-host.js';
-import type { Replica } from '../shard/state-machine.js';
-import type { Snapshots } from '../snapshot/snapshots.js';
-import type { Network } from '../transport.js';
-import type { Platform } from '../worker/platform.js';
-import { partsOf } from './budgets.js';
+import type { LeaderReports } from '../leader-reports.js';
+import { membersOfRow, rowOf } from '../placement-table.js';
+import { countsPredecessor, replacesLostVote } from '../row-members.js';
 import {
   decodePiece,
   decodeReads,
@@ -26,11 +29,8 @@ import {
   type SentOutcomes,
 } from './guest-frames.js';
 import { LeaderReads } from './leader-reads.js';
-import type { LeaderReports } from './leader-reports.js';
 import { Outbox } from './outbox.js';
 import { OwnReads } from './own-reads.js';
-import { membersOfRow, rowOf } from './placement-table.js';
-import { countsPredecessor, replacesLostVote } from './row-members.js';
 import { SaveRequests, type SaveRequestsDeps } from './save-requests.js';
 import type { SurvivorShard } from './survivor-shard.js';
 

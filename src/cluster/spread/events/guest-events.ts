@@ -1,7 +1,7 @@
-import { protocolError } from '../../errors.js';
-import type { NativeForwarding } from '../../native/addon-forwarding.js';
-import type { MemberId } from '../../raft/types.js';
-import type { Clock } from '../clock.js';
+import { protocolError } from '../../../errors.js';
+import type { NativeForwarding } from '../../../native/addon-forwarding.js';
+import type { MemberId } from '../../../raft/types.js';
+import type { Clock } from '../../clock.js';
 import { type Channel, EventStream, NO_ITEMS, Side, type StreamFrame, sendEnd } from './event-stream.js';
 
 /** A process that has not opened its shards yet ignores frames. So a stream without a reply is tested this often. */

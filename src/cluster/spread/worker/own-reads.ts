@@ -1,8 +1,8 @@
-import type { ShardId } from '../../engine/router.js';
-import type { Milliseconds } from '../../raft/types.js';
-import type { Clock } from '../clock.js';
-import { decodeOutcomes, skipRequests } from '../entry-payload.js';
-import type { PostFromShard } from '../protocol.js';
+import type { ShardId } from '../../../engine/router.js';
+import type { Milliseconds } from '../../../raft/types.js';
+import type { Clock } from '../../clock.js';
+import { decodeOutcomes, skipRequests } from '../../entry-payload.js';
+import type { PostFromShard } from '../../protocol.js';
 import type { Reads, SentOutcomes } from './guest-frames.js';
 import { Inquiries } from './inquiries.js';
 

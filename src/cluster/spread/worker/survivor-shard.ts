@@ -1,12 +1,12 @@
 /** Carries out the recovery of one shard (rules H11 and H13). */
-import type { LogEnd } from '../../engine/member-requests.js';
-import { type Configuration, type Member, votersOf, withOnlyVoter } from '../../raft/configuration.js';
-import { generationOf, type ShardRecovery, startOf } from '../../raft/generation.js';
-import type { SnapshotMark } from '../../raft/types.js';
-import type { ShardHost } from '../shard/shard-host.js';
-import type { SnapshotsDeps } from '../snapshot/snapshot-deps.js';
-import type { Snapshots } from '../snapshot/snapshots.js';
-import type { Network } from '../transport.js';
+import type { LogEnd } from '../../../engine/member-requests.js';
+import { type Configuration, type Member, votersOf, withOnlyVoter } from '../../../raft/configuration.js';
+import { generationOf, type ShardRecovery, startOf } from '../../../raft/generation.js';
+import type { SnapshotMark } from '../../../raft/types.js';
+import type { ShardHost } from '../../shard/shard-host.js';
+import type { SnapshotsDeps } from '../../snapshot/snapshot-deps.js';
+import type { Snapshots } from '../../snapshot/snapshots.js';
+import type { Network } from '../../transport.js';
 
 /** Dependencies of a {@link SurvivorShard}. */
 export interface SurvivorShardDeps

@@ -5,13 +5,13 @@
  *
  * Each function sends its requests before it first waits. So they keep their place among the reads of a Redis client.
  */
-import { addressedArgv, type Request } from '../../commands/executor.js';
-import { HoldfastError } from '../../errors.js';
-import { native } from '../../native/addon.js';
-import * as encode from '../../resp-codec/encode.js';
-import { decodeReply, splitArray } from '../../resp-codec/reply.js';
-import { processClock } from '../clock.js';
-import type { Decode, ShardClient } from './client.js';
+import { addressedArgv, type Request } from '../../../commands/executor.js';
+import { HoldfastError } from '../../../errors.js';
+import { native } from '../../../native/addon.js';
+import * as encode from '../../../resp-codec/encode.js';
+import { decodeReply, splitArray } from '../../../resp-codec/reply.js';
+import type { Decode, ShardClient } from '../../app/client.js';
+import { processClock } from '../../clock.js';
 
 /** The clients for reads of the shards that a request covers, in the order of the shards. */
 type Readers = readonly Pick<ShardClient, 'shard' | 'request'>[];

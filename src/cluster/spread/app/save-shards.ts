@@ -1,11 +1,11 @@
 /** Lets the shard worker save all shards at the same moment (rule H12), and waits for it. */
 import { MessageChannel } from 'node:worker_threads';
-import { untilAborted } from '../../commands/blocking/abort-watch.js';
-import { HoldfastError } from '../../errors.js';
-import type { Watched } from '../../rdb/watched.js';
-import { processClock, repeat } from '../clock.js';
-import type { SaveJob, SaveNotice } from '../protocol.js';
-import type { Peer } from './peer.js';
+import { untilAborted } from '../../../commands/blocking/abort-watch.js';
+import { HoldfastError } from '../../../errors.js';
+import type { Watched } from '../../../rdb/watched.js';
+import type { Peer } from '../../app/peer.js';
+import { processClock, repeat } from '../../clock.js';
+import type { SaveJob, SaveNotice } from '../../protocol.js';
 
 const CHECK_EVERY_MS = 500;
 

@@ -1,6 +1,6 @@
-import type { ShardId } from '../../engine/router.js';
-import type { MemberId } from '../../raft/types.js';
-import type { Network } from '../transport.js';
+import type { ShardId } from '../../../engine/router.js';
+import type { MemberId } from '../../../raft/types.js';
+import type { Network } from '../../transport.js';
 import { encodePiece, type SentOutcomes } from './guest-frames.js';
 
 /** A piece leaves only while fewer bytes wait for the connection, so that a large reply delays entries only briefly. */

@@ -1,8 +1,8 @@
-import { FrameKind } from '../../net/codec/frame.js';
-import type { WorkerSettings } from '../../options/open.js';
-import type { MemberId, ReadState } from '../../raft/types.js';
-import { ACK_TIMEOUT_MS } from '../snapshot/outgoing-transfer.js';
-import type { Network } from '../transport.js';
+import { FrameKind } from '../../../net/codec/frame.js';
+import type { WorkerSettings } from '../../../options/open.js';
+import type { MemberId, ReadState } from '../../../raft/types.js';
+import { ACK_TIMEOUT_MS } from '../../snapshot/outgoing-transfer.js';
+import type { Network } from '../../transport.js';
 import { failureReplyOf, LeaderSave, type LeaderSaveDeps } from './leader-save.js';
 import {
   decodeSaveReply,

@@ -1,18 +1,18 @@
-import { messageOf } from '../../base/kinds.js';
-import type { SaveFormat } from '../../engine/engine.js';
-import type { ShardId } from '../../engine/router.js';
-import { checkCopyIsComplete } from '../../engine/upstream-status.js';
-import { HoldfastError } from '../../errors.js';
-import { type NativeSnapshot, native } from '../../native/addon.js';
-import type { Milliseconds, ReadState, Term } from '../../raft/types.js';
-import { resultOf, translated } from '../../rdb/native-jobs.js';
-import { takeSnapshot } from '../../rdb/save.js';
-import type { Clock } from '../clock.js';
-import type { ShardHost } from '../shard/shard-host.js';
-import type { Replica } from '../shard/state-machine.js';
-import { openFileSource, type SnapshotSource } from '../snapshot/snapshot-source.js';
-import type { SnapshotStore } from '../snapshot/snapshot-store.js';
-import type { Snapshots } from '../snapshot/snapshots.js';
+import { messageOf } from '../../../base/kinds.js';
+import type { SaveFormat } from '../../../engine/engine.js';
+import type { ShardId } from '../../../engine/router.js';
+import { checkCopyIsComplete } from '../../../engine/upstream-status.js';
+import { HoldfastError } from '../../../errors.js';
+import { type NativeSnapshot, native } from '../../../native/addon.js';
+import type { Milliseconds, ReadState, Term } from '../../../raft/types.js';
+import { resultOf, translated } from '../../../rdb/native-jobs.js';
+import { takeSnapshot } from '../../../rdb/save.js';
+import type { Clock } from '../../clock.js';
+import type { ShardHost } from '../../shard/shard-host.js';
+import type { Replica } from '../../shard/state-machine.js';
+import { openFileSource, type SnapshotSource } from '../../snapshot/snapshot-source.js';
+import type { SnapshotStore } from '../../snapshot/snapshot-store.js';
+import type { Snapshots } from '../../snapshot/snapshots.js';
 import { POSTPONED_MS_MAX, pauseMsMax, replyOf, type SaveReply } from './save-frames.js';
 
 /** The space that the file of a save must leave for the log, which is on the same disk and grows meanwhile. */

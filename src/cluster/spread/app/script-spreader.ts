@@ -3,10 +3,10 @@
  * `EVALSHA` with any keys. In a transaction or a pipeline, they cannot recover from `NOSCRIPT`.
  */
 import { createHash } from 'node:crypto';
-import type { Request } from '../../commands/executor.js';
-import { runsScript, withoutCaller } from '../../commands/script-caller.js';
-import type { Route } from '../../engine/router.js';
-import type { ShardClient } from './client.js';
+import type { Request } from '../../../commands/executor.js';
+import { runsScript, withoutCaller } from '../../../commands/script-caller.js';
+import type { Route } from '../../../engine/router.js';
+import type { ShardClient } from '../../app/client.js';
 
 const REMEMBERED_MAX = 10_000;
 

@@ -6,11 +6,11 @@
  *
  * The guest opens a stream with the sequence number 0. If a frame is missing, the guest opens another stream.
  */
-import type { ShardId } from '../../engine/router.js';
-import { protocolError } from '../../errors.js';
-import { beginFrame, endFrame, FrameKind } from '../../net/codec/frame.js';
-import type { MemberId } from '../../raft/types.js';
-import type { Network } from '../transport.js';
+import type { ShardId } from '../../../engine/router.js';
+import { protocolError } from '../../../errors.js';
+import { beginFrame, endFrame, FrameKind } from '../../../net/codec/frame.js';
+import type { MemberId } from '../../../raft/types.js';
+import type { Network } from '../../transport.js';
 
 const HEADER_BYTES = 8;
 export const NO_ITEMS = Buffer.alloc(0);
