@@ -32,6 +32,6 @@ export interface NativeForwarding {
 
 /** A part of the addon. */
 export interface NativeForwardings {
-  /** Starts to record the events of the replica `id`, with this process as a guest. Throws `CLOSED` or `IO`. */
+  /** Starts to record the events of the state machine `id`, with this process as a guest. Throws `CLOSED` or `IO`. */
   forwardingOpen(id: number, shard: number, shards: number, socket: number): NativeForwarding;
 }

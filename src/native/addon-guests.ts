@@ -1,8 +1,8 @@
 /** The native functions for spread data. See `native/src/binding/guests.rs`. */
 
-/** `id` is that of a replica. Only `replicaRead` may be called while it executes an entry. */
+/** `id` is that of a state machine. Only `replicaRead` may be called while it executes an entry. */
 export interface NativeGuests {
-  /** Sets the sessions for which the replica collects outcomes. */
+  /** Sets the sessions for which the state machine collects outcomes. */
   replicaSetGuests(id: number, sessions: readonly number[]): void;
   /** Returns the outcomes that were collected since the last call, `null` for none. */
   replicaTakeGuestOutcomes(id: number): Buffer | null;

@@ -10,7 +10,7 @@ export interface ReadCounts {
   readonly barrier: number;
 }
 
-/** `id` is that of a replica. All of these functions also work while it executes an entry on another thread. */
+/** `id` is that of a state machine. All of these functions also work while it executes an entry on another thread. */
 export interface NativeReadLease {
   /** Sets the end of the read lease in milliseconds of the lease clock, 0 for none. All threads see it at once. */
   replicaSetReadLease(id: number, untilMs: number): void;
@@ -20,6 +20,6 @@ export interface NativeReadLease {
   replicaRestartMarks(id: number, index: number): void;
   /** Returns whether a read has needed a read lease since the last call. */
   replicaTakeDemand(id: number): boolean;
-  /** Returns the number of reads since the replica was created. */
+  /** Returns the number of reads since the state machine was created. */
   replicaReads(id: number): ReadCounts;
 }

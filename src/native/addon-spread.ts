@@ -19,7 +19,7 @@ export interface ScanPosition {
   readonly cursor: string;
 }
 
-/** `id` is that of a replica. These functions also work while it executes an entry on another thread. */
+/** `id` is that of a state machine. These functions also work while it executes an entry on another thread. */
 export interface NativeSpread {
   /**
    * Limits a shard to one of `parts` equal parts of the memory limit, whatever the other shards use. The first call must

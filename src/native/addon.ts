@@ -76,9 +76,9 @@ export type Encoded = string | Buffer;
  * What a handle may do.
  *
  * - `plain`: reads and writes a keyspace without a log.
- * - `local`: reads a replica that may be out of date. Its functions return `undefined` until the replica is
+ * - `local`: reads a state machine that may be out of date. Its functions return `undefined` until the machine is
  *   ready.
- * - `leased`: reads a replica on the leader. Its functions return `undefined` without a valid lease.
+ * - `leased`: reads a state machine on the leader. Its functions return `undefined` without a valid lease.
  * - `linearizable`: like `leased`, but also reads what the read lease of a follower allows.
  * - `afterBarrier`: like `local`, for callers that have waited for a read barrier. The metrics count these reads.
  */
@@ -218,7 +218,7 @@ export interface NativeGroupTime {
 }
 
 /** The content of a shard's snapshot besides the keys. */
-export interface NativeReplicaState {
+export interface NativeMachineState {
   /** The highest cluster version of an applied entry. It determines the layout of `sessions`. */
   readonly version: number;
   /** The clocks of the last applied entry. */
@@ -414,7 +414,7 @@ export interface Native
   waiterCount(id: number): number;
   /**
    * Creates a keyspace that only {@link Native.replicaApply} changes. `attach` accepts its id with all modes
-   * but `plain`. Replicas with the same `sibling` share its memory limit.
+   * but `plain`. State machines with the same `sibling` share its memory limit.
    */
   replicaCreate(limit?: NativeMemoryLimit, sibling?: number, collections?: CollectionLimits): number;
   /**
@@ -424,7 +424,7 @@ export interface Native
   replicaHashBy(id: number, secret: string): void;
   /** Sets the number of the shard, so that scripts refuse the keys of other shards. */
   replicaSetShard(id: number, shard: number, shards: number): void;
-  /** Closes a replica and its keyspace. */
+  /** Closes a state machine and its keyspace. */
   replicaClose(id: number): void;
   /**
    * Applies the entry at `index`, `null` for one without requests. Returns the outcomes of the session `own`,
@@ -446,16 +446,16 @@ export interface Native
   /** Returns the bytes of long requests of which parts are missing. */
   replicaReceivedBytes(id: number): number;
   /** What a snapshot contains besides the keys. */
-  replicaSave(id: number): NativeReplicaState;
+  replicaSave(id: number): NativeMachineState;
   /** Sets the state after the keys of a snapshot were loaded. */
-  replicaRestore(id: number, index: number, state: NativeReplicaState): void;
+  replicaRestore(id: number, index: number, state: NativeMachineState): void;
   /**
    * Sets the end of the lease in milliseconds of the lease clock, 0 for no lease. All threads see it at once.
    */
   replicaSetLease(id: number, untilMs: number): void;
   /** The digest of the last applied comparison (rule D6), as 16 hex digits. */
   replicaComparedDigest(id: number): string;
-  /** For the simulator: a digest of one of 64 slices of the replica's keyspace, as 32 hex digits. */
+  /** For the simulator: a digest of one of 64 slices of the keyspace of a state machine, as 32 hex digits. */
   replicaDigestSlice(id: number, slice: number): string;
   replicaSetReady(id: number, ready: boolean): void;
   /** The cluster versions that this release supports. See `native/src/version.rs`. */

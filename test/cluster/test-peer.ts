@@ -6,7 +6,7 @@ import { foundingOf } from '../../src/cluster/members/founding.js';
 import { CallerId, type FromWorker, type WorkerSetup } from '../../src/cluster/protocol.js';
 import type { ReplicatedLog } from '../../src/cluster/shard/replicated-log.js';
 import type { ShardHost } from '../../src/cluster/shard/shard-host.js';
-import { Replica } from '../../src/cluster/shard/state-machine.js';
+import { StateMachine } from '../../src/cluster/shard/state-machine.js';
 import type { Network } from '../../src/cluster/transport.js';
 import { type Platform, processPlatform } from '../../src/cluster/worker/platform.js';
 import { ShardWorker } from '../../src/cluster/worker/shard-worker.js';
@@ -40,7 +40,7 @@ export const timeAt = (ms = 1_600_000_000_000) => ({
 });
 
 /** Executes the entries of a stepped log. */
-class SteppedReplica extends Replica {
+class SteppedMachine extends StateMachine {
   log!: ReplicatedLog;
   /** While set, an entry runs until the test calls {@link finish}. */
   slow = false;
@@ -132,7 +132,7 @@ export class TestPeer {
   readonly worker: ShardWorker;
   /** By {@link CallerId}. */
   readonly mailboxes: readonly [CountingMailbox, CountingMailbox];
-  readonly machine: SteppedReplica;
+  readonly machine: SteppedMachine;
   readonly posted: FromWorker[] = [];
   /** The replies and error codes of {@link submit}, in the order of the requests. Pending ones are undefined. */
   readonly replies: unknown[] = [];
@@ -149,7 +149,7 @@ export class TestPeer {
       after: () => () => {},
     });
     const replicas = Array.from({ length: shards }, () => native.replicaCreate());
-    this.machine = new SteppedReplica(replicas[0] ?? 0);
+    this.machine = new SteppedMachine(replicas[0] ?? 0);
     const given = { name: 'a', peers: { a: '127.0.0.1:1' }, rollbackWindowMs: 0, timeoutMs: TIMEOUT_MS };
     this.#setup = {
       settings: { ...workerSettingsOf(checkOpenOptions(given)), shards, copies },
@@ -164,7 +164,7 @@ export class TestPeer {
       clock: this.clock,
       wakeUps: undefined,
       logs: (replica) => native.logsOpen(replica, true),
-      machine: (id) => (id === this.machine.id ? this.machine : new SteppedReplica(id)),
+      machine: (id) => (id === this.machine.id ? this.machine : new SteppedMachine(id)),
       ...options.platform,
     });
     const mailboxOf = (caller: CallerId) => new CountingMailbox(this, replicas, caller);

@@ -1,6 +1,6 @@
 import { MemberChanges } from '../../src/cluster/members/member-changes.js';
 import { VersionChanges } from '../../src/cluster/members/version-changes.js';
-import { Replica } from '../../src/cluster/shard/state-machine.js';
+import { StateMachine } from '../../src/cluster/shard/state-machine.js';
 import { Alarm } from '../../src/cluster/worker/alarm.js';
 import { ShardWorker } from '../../src/cluster/worker/shard-worker.js';
 import { LogFile } from '../../src/log/log-file.js';
@@ -123,9 +123,9 @@ const defects = {
     text: 'X5: a snapshot does not contain the sessions',
     symptom: /equal states/,
     install: () =>
-      replace(Replica.prototype, 'save', (original) => {
+      replace(StateMachine.prototype, 'save', (original) => {
         const sessions = native.replicaSave(native.replicaCreate()).sessions;
-        return function (this: Replica) {
+        return function (this: StateMachine) {
           return { ...original.call(this), sessions };
         };
       }),
@@ -218,8 +218,8 @@ const defects = {
     text: '2.10: a restarted peer serves local reads before it has caught up',
     symptom: /fresh local read/,
     install: () =>
-      replace(Replica.prototype, 'hashBy', (original) => {
-        return function (this: Replica, secret) {
+      replace(StateMachine.prototype, 'hashBy', (original) => {
+        return function (this: StateMachine, secret) {
           original.call(this, secret);
           this.publishReady(true);
         };

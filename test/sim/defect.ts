@@ -1,5 +1,5 @@
 import type { ReplicatedLog } from '../../src/cluster/shard/replicated-log.js';
-import { Replica } from '../../src/cluster/shard/state-machine.js';
+import { StateMachine } from '../../src/cluster/shard/state-machine.js';
 import { encodeMessage } from '../../src/net/codec/message-codec.js';
 import { Log } from '../../src/raft/log.js';
 import type { Raft } from '../../src/raft/raft.js';
@@ -80,8 +80,8 @@ export function receives(change: (message: FullMessage, raft: Raft, now: Millise
 /** Passes the log of each shard that opens to `change`, which can replace its methods and those of its native part. */
 export function eachLog(change: (log: ReplicatedLog) => void): () => () => void {
   return () =>
-    replace(Replica.prototype, 'follow', (original) => {
-      return function (this: Replica, log) {
+    replace(StateMachine.prototype, 'follow', (original) => {
+      return function (this: StateMachine, log) {
         change(log);
         original.call(this, log);
       };

@@ -18,8 +18,8 @@ import { VirtualMailbox } from './mailbox.js';
 import { memoryOf } from './memory.js';
 import type { Peer } from './peer.js';
 import { generationIn, generationOfKey } from './recoveries.js';
-import { VirtualReplica } from './replica.js';
 import { VirtualSnapshotFiles } from './snapshot-files.js';
+import { VirtualStateMachine } from './state-machine.js';
 import type { World } from './world.js';
 
 /** The phases of an event loop in which callbacks run, in their order after a pause. */
@@ -45,7 +45,7 @@ export class Process {
   close = (): void => {};
   isClosing = false;
   readonly clients: readonly ShardClient[];
-  readonly replicas: readonly VirtualReplica[];
+  readonly replicas: readonly VirtualStateMachine[];
   readonly reads: readonly NativeHandle<string>[];
   /** Handles that read under a read lease, and handles that read without conditions. */
   readonly linearizable: readonly NativeHandle<string>[];
@@ -114,7 +114,7 @@ export class Process {
         versions: { oldest: 1, newest: peer.newest },
         raft: { rules: world.rules, limits: world.swarm.limits },
         logs: (replica) => native.logsOpen(replica, true),
-        machine: (id) => this.replicas.find((replica) => replica.id === id) as VirtualReplica,
+        machine: (id) => this.replicas.find((replica) => replica.id === id) as VirtualStateMachine,
       },
     );
   }
@@ -266,10 +266,10 @@ export class Process {
     for (const { id } of this.replicas) native.replicaClose(id);
   }
 
-  #newReplica(shard: number): VirtualReplica {
+  #newReplica(shard: number): VirtualStateMachine {
     const { state } = this.#world.truths[shard] ?? {};
     const term = () => this.worker.host(shard)?.raft.status().term ?? 0;
-    return new VirtualReplica(this.events?.createReplica() ?? native.replicaCreate(), {
+    return new VirtualStateMachine(this.events?.createReplica() ?? native.replicaCreate(), {
       onApplied: (entry, replica) => this.#world.applied(this.#peer, shard, entry, replica),
       onRestored: (mark, replica) => {
         this.events?.restored(shard, mark.index);

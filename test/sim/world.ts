@@ -35,11 +35,11 @@ import { Random } from './random.js';
 import { Reader } from './reader.js';
 import { Recoveries } from './recoveries.js';
 import { Releases } from './releases.js';
-import type { VirtualReplica } from './replica.js';
 import { Scheduler } from './scheduler.js';
 import { Sharing } from './sharing.js';
 import { Spread } from './spread.js';
 import { swarmOf } from './stage.js';
+import type { VirtualStateMachine } from './state-machine.js';
 import { addHostFaults, drawSwarm, type Flavour, type Swarm, withReaders } from './swarm.js';
 
 /** Files in memory cost a tenth of the time. */
@@ -407,7 +407,7 @@ export class World {
     this.onRare(peer);
   }
 
-  applied(peer: Peer, shard: number, entry: Entry, replica: VirtualReplica): void {
+  applied(peer: Peer, shard: number, entry: Entry, replica: VirtualStateMachine): void {
     this.checked(() => this.archive?.applied(peer, shard, entry, replica));
     const { index, term, data } = entry;
     const truth = this.truths[shard];

@@ -1,7 +1,7 @@
 /** Both sides of the reads of a guest (rule H2), on the real keyspace. The test supplies time, delays and the lease. */
 import { expect, it, onTestFinished } from 'vitest';
 import { decodeOutcomes, RequestWriter } from '../../src/cluster/entry-payload.js';
-import { type Outcomes, Replica } from '../../src/cluster/shard/state-machine.js';
+import { type Outcomes, StateMachine } from '../../src/cluster/shard/state-machine.js';
 import { LeaderReads } from '../../src/cluster/spread/worker/leader-reads.js';
 import { OwnReads } from '../../src/cluster/spread/worker/own-reads.js';
 import { native } from '../../src/native/addon.js';
@@ -32,7 +32,7 @@ class Scene {
         status: () => ({ role: 'leader' }),
         readIndex: (_now, id) => this.#after(0, () => this.#leader.advance([{ id, index: 0 }])),
       },
-      machine: this.#slowReplica(threadMs),
+      machine: this.#slowMachine(threadMs),
       clock,
       hasRoom: () => this.hasRoom,
       send: (_to, outcomes) => this.#after(ONE_WAY_MS, () => this.#own.received(outcomes)),
@@ -76,8 +76,8 @@ class Scene {
     this.#events.push({ atMs: this.clock.now() + ms, run });
   }
 
-  #slowReplica(threadMs: number): Replica {
-    const machine = new Replica(native.replicaCreate(), 60_000);
+  #slowMachine(threadMs: number): StateMachine {
+    const machine = new StateMachine(native.replicaCreate(), 60_000);
     onTestFinished(() => void native.replicaClose(machine.id));
     const read = machine.read.bind(machine);
     machine.read = (requests, firstId, onRead) => {

@@ -6,7 +6,7 @@ import { codeOf, messageOf } from '../../base/kinds.js';
 import { viewOf } from '../../log/byte-cursor.js';
 import type { LogIndex, SnapshotMark, Term } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
-import type { MachineState, Replica } from '../shard/state-machine.js';
+import type { MachineState, StateMachine } from '../shard/state-machine.js';
 import { SnapshotStore } from '../snapshot/snapshot-store.js';
 import type { SnapshotIo } from '../worker/platform.js';
 
@@ -38,8 +38,8 @@ export function* entriesOf(content: Uint8Array, from: SnapshotMark): Generator<A
 
 /** Dependencies of a {@link Replay}. */
 export interface ReplayDeps {
-  /** A replica that has applied nothing yet, and hashes by the secret of the timeline. */
-  readonly machine: Pick<Replica, 'id' | 'replay' | 'save' | 'restore'>;
+  /** A state machine that has applied nothing yet, and hashes by the secret of the timeline. */
+  readonly machine: Pick<StateMachine, 'id' | 'replay' | 'save' | 'restore'>;
   readonly io: SnapshotIo;
   readonly clock: Pick<Clock, 'now' | 'defer'>;
   /** Returns the checked content of an object. */

@@ -12,7 +12,7 @@ import type { Clock } from '../clock.js';
 import { firstConfiguration } from '../members/founding.js';
 import type { ArchiveWait, HostEvent } from '../protocol.js';
 import type { StoredLog } from '../shard/shard-log.js';
-import type { MachineState, Replica } from '../shard/state-machine.js';
+import type { MachineState, StateMachine } from '../shard/state-machine.js';
 import type { SnapshotState, SnapshotStore } from '../snapshot/snapshot-store.js';
 import { bytesOf, Replay } from './replay.js';
 
@@ -42,7 +42,7 @@ export interface EmptyShard {
   readonly self: MemberId;
   readonly stored: StoredLog;
   readonly store: SnapshotStore;
-  readonly machine: Replica;
+  readonly machine: StateMachine;
   /** Whether a leader of the shard has been heard, which can send a snapshot instead. */
   readonly hasLeader: () => boolean;
 }

@@ -36,7 +36,7 @@ import { Readiness } from './readiness.js';
 import { checkMessage, parsing, type ReplicatedLog } from './replicated-log.js';
 import { FullCopy, type ShardRole } from './role.js';
 import type { ShardLog } from './shard-log.js';
-import type { Replica } from './state-machine.js';
+import type { StateMachine } from './state-machine.js';
 
 /** How soon a read barrier is sent again that the leader could not answer. */
 const RETRY_MS = 10;
@@ -53,7 +53,7 @@ export interface KeptCalls {
 export interface ShardHostDeps {
   readonly shard: ShardId;
   readonly raft: Raft;
-  readonly machine: Replica;
+  readonly machine: StateMachine;
   /** The entries in memory, which `raft` also has, and what makes them advance. */
   readonly replicated: ReplicatedLog;
   readonly driver: { advanceSoon(): void };

@@ -1,5 +1,5 @@
-/** The state that results from committed entries, and the native replica that contains it. */
-import { type Native, type NativeReplicaState, native } from '../../native/addon.js';
+/** The state that results from committed entries. */
+import { type Native, type NativeMachineState, native } from '../../native/addon.js';
 import type { ShardMemory } from '../../native/addon-spread.js';
 import { wakeUpSocket } from '../../native/wake-up-socket.js';
 import { Field } from '../../raft/native-log.js';
@@ -16,19 +16,20 @@ const REPLAY_WAIT_MS = 20;
 const ASK_EVERY_MS = 1;
 
 /** The content of a snapshot besides the keys. */
-export type MachineState = NativeReplicaState;
+export type MachineState = NativeMachineState;
 
 /** Encoded outcomes of a session's requests in an entry, or undefined if there are none. */
 export type Outcomes = Buffer | undefined;
 
 /**
- * The state of one shard: a native replica (`native/src/replica`), to which the native log applies its entries. Its id is
- * unique in the process, and also the id of its keyspace.
+ * The state of one shard, to which the native log applies its entries. Its id is unique in the process, and also the id
+ * of its keyspace. The Rust module and the functions of the addon have the prefix `replica`, which is unrelated to the
+ * role of a peer.
  *
  * Long entries are executed on another thread. Until such an entry has finished, the host must not call
  * `comparedDigest`, `save` or `restore`. No other method waits for it.
  */
-export class Replica {
+export class StateMachine {
   readonly id: number;
   readonly #native: Native = native;
   readonly #waitMs: number;
@@ -40,7 +41,7 @@ export class Replica {
     this.#waitMs = waitMs;
   }
 
-  /** Sets the log that applies entries to this replica. It is opened later, because it continues the restored snapshot. */
+  /** Sets the log that applies entries to this machine. It is opened later, because it continues the restored snapshot. */
   follow(log: ReplicatedLog): void {
     this.#log = log;
   }
@@ -74,7 +75,7 @@ export class Replica {
   }
 
   /**
-   * Applies an entry of an archive, before the replica follows a log. An empty payload only advances the index. Returns a
+   * Applies an entry of an archive, before the machine follows a log. An empty payload only advances the index. Returns a
    * promise if another thread continues the entry, and the next call has to wait for it.
    */
   replay(index: LogIndex, payload: Uint8Array): Promise<unknown> | undefined {

@@ -10,7 +10,7 @@ import type { Entry, HardState, LogIndex, SnapshotMark, Term } from '../../raft/
 import type { ReplicatedLog } from '../shard/replicated-log.js';
 import type { KeptCalls } from '../shard/shard-host.js';
 import type { BytesAfter, StoredLog } from '../shard/shard-log.js';
-import type { Replica } from '../shard/state-machine.js';
+import type { StateMachine } from '../shard/state-machine.js';
 import type { SnapshotState, SnapshotStore } from '../snapshot/snapshot-store.js';
 
 /** What a process keeps of a shard from its time as a replica. Its keys, and the sessions in them, stay in the native replica. */
@@ -28,7 +28,7 @@ export interface KeptShard {
 export interface Storage {
   readonly stored: StoredLog;
   readonly store: Pick<SnapshotStore, 'save' | 'keepOnly'>;
-  readonly machine: Pick<Replica, 'id' | 'save'>;
+  readonly machine: Pick<StateMachine, 'id' | 'save'>;
 }
 
 /** The result of {@link TakeOver.storeApplied}. */

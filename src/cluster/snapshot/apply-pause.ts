@@ -1,7 +1,7 @@
 import type { Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 import type { ShardHost } from '../shard/shard-host.js';
-import type { Replica } from '../shard/state-machine.js';
+import type { StateMachine } from '../shard/state-machine.js';
 
 /** How long a snapshot waits for long requests in total. */
 const RECEIVE_MS_MAX = 60_000;
@@ -13,7 +13,7 @@ const COPIED_BYTES_MAX = 1024 * 1024;
 /** What an {@link ApplyPause} needs of the shard. */
 export interface ApplyPauseOptions {
   readonly host: Pick<ShardHost, 'applying' | 'holdApply' | 'releaseApply'>;
-  readonly machine: Pick<Replica, 'receivedBytes'>;
+  readonly machine: Pick<StateMachine, 'receivedBytes'>;
   readonly clock: Clock;
 }
 

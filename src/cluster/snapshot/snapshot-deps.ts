@@ -6,7 +6,7 @@ import type { Clock } from '../clock.js';
 import type { Failure } from '../protocol.js';
 import type { ShardHost } from '../shard/shard-host.js';
 import type { ShardLog } from '../shard/shard-log.js';
-import type { Replica } from '../shard/state-machine.js';
+import type { StateMachine } from '../shard/state-machine.js';
 import type { ShardTransport } from '../transport.js';
 import type { LogBudget } from './log-budget.js';
 import type { SnapshotState, SnapshotStore } from './snapshot-store.js';
@@ -40,7 +40,7 @@ export interface SnapshotsDeps {
   readonly self: MemberId;
   readonly host: SnapshotsHost;
   readonly machine: Pick<
-    Replica,
+    StateMachine,
     'id' | 'applied' | 'appliedTerm' | 'receivedBytes' | 'save' | 'restore' | 'drop'
   >;
   readonly log: Pick<ShardLog, 'bytes' | 'mark' | 'drained' | 'setMark' | 'compact' | 'erase'>;

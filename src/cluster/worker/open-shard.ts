@@ -18,7 +18,7 @@ import { GroupClock } from '../shard/group-clock.js';
 import type { ReplicatedLog } from '../shard/replicated-log.js';
 import { ShardHost, type ShardHostDeps } from '../shard/shard-host.js';
 import { type BytesAfter, DiskLog, MemoryLog, type StoredLog } from '../shard/shard-log.js';
-import type { Replica } from '../shard/state-machine.js';
+import type { StateMachine } from '../shard/state-machine.js';
 import { type KeptShard, TakeOver } from '../sharing/take-over.js';
 import type { LogBudget } from '../snapshot/log-budget.js';
 import type { SnapshotsDeps } from '../snapshot/snapshot-deps.js';
@@ -39,7 +39,7 @@ import type { Platform } from './platform.js';
 export interface ShardDeps {
   readonly setup: WorkerSetup;
   readonly shard: ShardId;
-  /** The id of the native replica. */
+  /** The id of the native state machine. */
   readonly replica: number;
   readonly disk: WorkerSetup['shards'][number]['disk'];
   readonly founding: FoundingRecord;
@@ -158,7 +158,7 @@ async function load(
   deps: ShardDeps,
   found: StoredLog,
   store: SnapshotStore,
-  machine: Replica,
+  machine: StateMachine,
 ): Promise<Loaded> {
   const { kept, founding } = deps;
   if (kept === undefined) machine.hashBy(founding.hashSecret);
@@ -293,7 +293,7 @@ function newHost(
 function newChanges(
   deps: ShardDeps,
   host: ShardHost,
-  machine: Pick<Replica, 'memory'>,
+  machine: Pick<StateMachine, 'memory'>,
   groupClock: GroupClock,
 ): Pick<OpenedShard, 'members' | 'versions' | 'moves'> {
   const { shard, network, setup } = deps;

@@ -15,7 +15,7 @@ import { translated } from '../../rdb/native-jobs.js';
 import type { Writable } from '../../rdb/new-file.js';
 import { loadStream, saveStream } from '../../rdb/streams.js';
 import { type Clock, processClock } from '../clock.js';
-import { Replica } from '../shard/state-machine.js';
+import { StateMachine } from '../shard/state-machine.js';
 
 /** An open snapshot file. */
 export interface OpenFile extends Writable {
@@ -69,8 +69,8 @@ export interface Platform {
   readonly archiveKeptBytesMax?: number | undefined;
   /** Returns the logs of the store that has `replica` as its first shard. */
   logs(replica: number | undefined): NativeLogs;
-  /** Returns the state machine of a native replica. */
-  machine(replica: number): Replica;
+  /** Returns the state machine with this id. */
+  machine(replica: number): StateMachine;
 }
 
 /** The file system of this machine. */
@@ -99,5 +99,5 @@ export const processPlatform: Platform = {
   wakeUps: wakeUpSocket,
   openArchive,
   logs: (replica) => native.logsOpen(replica, false),
-  machine: (replica) => new Replica(replica),
+  machine: (replica) => new StateMachine(replica),
 };

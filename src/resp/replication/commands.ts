@@ -16,7 +16,7 @@ import {
   timeoutOf,
 } from '../command.js';
 import { activityId } from '../commands/statistics.js';
-import { catchUp, ReplicaLink, type ReplicaOptions, type WantedPosition } from './link.js';
+import { catchUp, RedisReplicaLink, type RedisReplicaOptions, type WantedPosition } from './link.js';
 
 const POLL_MS_MAX = 100;
 /** The first major version of Valkey with expiring hash fields. Redis does not send its version. */
@@ -27,10 +27,10 @@ const NO_REPLICAS =
   'ERR a cluster with the option copies cannot have Redis replicas, because no process applies all writes; ' +
   'use holdfast rdb backup and holdfast rdb restore';
 
-const DECLARED = new WeakMap<Client, ReplicaOptions>();
+const DECLARED = new WeakMap<Client, RedisReplicaOptions>();
 
 /** Parses an option of `REPLCONF`. Returns the text of an error if it is invalid. */
-function parseOption(name: Buffer | undefined, value: Buffer | undefined): ReplicaOptions | string {
+function parseOption(name: Buffer | undefined, value: Buffer | undefined): RedisReplicaOptions | string {
   const [text, number] = [value?.toString('latin1', 0, 256) ?? '', Number(integerOf(value))];
   switch (nameOf(name)) {
     case 'LISTENING-PORT':
@@ -87,7 +87,7 @@ function startLink(client: Client, server: ServerContext, wanted?: WantedPositio
   client.stopListening();
   client.monitor.stop?.();
   client.modes.replies = 'OFF';
-  client.replica = new ReplicaLink(client, server, DECLARED.get(client) ?? {}, wanted);
+  client.replica = new RedisReplicaLink(client, server, DECLARED.get(client) ?? {}, wanted);
   return '';
 }
 

@@ -23,7 +23,7 @@ const TURN_BYTES = 4 * 1024 * 1024;
 const SHORT_BYTES = 4 * 1024;
 
 /** What a client has declared with `REPLCONF`. */
-export interface ReplicaOptions {
+export interface RedisReplicaOptions {
   host?: string;
   port?: number;
   hasFieldExpiries?: boolean;
@@ -74,10 +74,10 @@ function backupRefusal(error: unknown): string {
 }
 
 /** Serves a connection after `PSYNC` or `SYNC`, until it is closed. */
-export class ReplicaLink {
+export class RedisReplicaLink {
   readonly #client: Client;
   readonly #server: ServerContext;
-  readonly #options: ReplicaOptions;
+  readonly #options: RedisReplicaOptions;
   /** `undefined` after `SYNC`, which has no acknowledgements. */
   readonly #wanted: WantedPosition | undefined;
   readonly #closed = new AbortController();
@@ -91,7 +91,7 @@ export class ReplicaLink {
   #idleTicks = 0;
   #wake = (): void => {};
 
-  constructor(client: Client, server: ServerContext, options: ReplicaOptions, wanted?: WantedPosition) {
+  constructor(client: Client, server: ServerContext, options: RedisReplicaOptions, wanted?: WantedPosition) {
     this.#client = client;
     this.#server = server;
     this.#options = options;

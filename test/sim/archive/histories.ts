@@ -7,7 +7,7 @@ import type { FoundingRecord } from '../../../src/log/identity.js';
 import { native } from '../../../src/native/addon.js';
 import type { Entry, SnapshotMark, Term } from '../../../src/raft/types.js';
 import { check } from '../checkers/violation.js';
-import type { VirtualReplica } from '../replica.js';
+import type { VirtualStateMachine } from '../state-machine.js';
 
 /** A state that a shard has had. */
 interface State {
@@ -36,7 +36,7 @@ export class Histories {
   readonly #first: SnapshotMark;
   readonly #states = new Map<string, State>();
   /** The last entry of each replica. */
-  readonly #positions = new WeakMap<VirtualReplica, SnapshotMark>();
+  readonly #positions = new WeakMap<VirtualStateMachine, SnapshotMark>();
   /** When each entry was applied first. No write is acknowledged earlier. */
   readonly #times: { readonly atMs: number; readonly mark: SnapshotMark }[] = [];
 
@@ -60,7 +60,7 @@ export class Histories {
   }
 
   /** A replica has loaded a snapshot or the archive. The marks of earlier clusters are steps of a restore. */
-  restored(replica: VirtualReplica, mark: SnapshotMark): void {
+  restored(replica: VirtualStateMachine, mark: SnapshotMark): void {
     if (mark.term < this.#first.term) return;
     this.#positions.set(replica, mark);
     check(
@@ -71,7 +71,7 @@ export class Histories {
   }
 
   /** A replica has applied an entry. */
-  applied(replica: VirtualReplica, { index, term, kind, data }: Entry, nowMs: number): void {
+  applied(replica: VirtualStateMachine, { index, term, kind, data }: Entry, nowMs: number): void {
     const mark = { index, term };
     const previous = this.#positions.get(replica) ?? NO_ENTRY;
     check(

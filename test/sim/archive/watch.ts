@@ -19,7 +19,7 @@ import type { Entry, SnapshotMark } from '../../../src/raft/types.js';
 import { check } from '../checkers/violation.js';
 import type { Peer } from '../peer.js';
 import type { Process } from '../process.js';
-import type { VirtualReplica } from '../replica.js';
+import type { VirtualStateMachine } from '../state-machine.js';
 import type { World } from '../world.js';
 import { Audit } from './audit.js';
 import { Bucket } from './bucket.js';
@@ -142,11 +142,11 @@ export class ArchiveWatch {
     if (origin?.restored !== undefined) this.restores++;
   }
 
-  applied(peer: Peer, shard: number, entry: Entry, replica: VirtualReplica): void {
+  applied(peer: Peer, shard: number, entry: Entry, replica: VirtualStateMachine): void {
     this.audit.historiesOf(clusterOf(peer), shard).applied(replica, entry, this.#world.scheduler.now);
   }
 
-  restored(peer: Peer, shard: number, mark: SnapshotMark, replica: VirtualReplica): void {
+  restored(peer: Peer, shard: number, mark: SnapshotMark, replica: VirtualStateMachine): void {
     this.audit.historiesOf(clusterOf(peer), shard).restored(replica, mark);
   }
 

@@ -6,7 +6,7 @@ import type { Watched } from '../../../rdb/watched.js';
 import { joinFiles } from '../../../rdb-tools/join.js';
 import { bytesOf } from '../replay.js';
 import type { Position } from './moments.js';
-import { type OfflineDeps, OfflineReplica } from './offline-replica.js';
+import { type OfflineDeps, OfflineMachine } from './offline-machine.js';
 
 /** The first RDB version with hash fields that expire. */
 const FIELD_EXPIRY_VERSION = 12;
@@ -23,7 +23,7 @@ export interface Exported {
  * Replays one shard at a time, and joins their files. The file appears at `path` when it is complete and synced. A failure
  * leaves no file.
  *
- * A replica has the clocks of its last entry. So the file has the keys that were alive then, and their expiry times refer
+ * A state machine has the clocks of its last entry. So the file has the keys that were alive then, and their expiry times refer
  * to the wall clock in that entry (rule D3).
  */
 export async function exportFile(
@@ -71,22 +71,22 @@ async function saveShard(
   deps: OfflineDeps,
   signal: AbortSignal,
 ): Promise<number> {
-  const replica = new OfflineReplica(shard, deps);
+  const machine = new OfflineMachine(shard, deps);
   const save = async (version: number) => {
     const take = () => {
-      const snapshot = takeSnapshot([replica.id], { version });
+      const snapshot = takeSnapshot([machine.id], { version });
       return snapshot && { snapshot, path, inPlace: true };
     };
-    await saveSnapshot([replica.id], take, { signal });
+    await saveSnapshot([machine.id], take, { signal });
     return version;
   };
   try {
-    await replica.replay(steps);
+    await machine.replay(steps);
     return await save(DEFAULT_RDB_VERSION).catch((error) => {
       if (!needsNewerVersion(error)) throw error;
       return save(FIELD_EXPIRY_VERSION);
     });
   } finally {
-    replica.close();
+    machine.close();
   }
 }

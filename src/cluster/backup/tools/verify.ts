@@ -9,7 +9,7 @@ import type { Watched } from '../../../rdb/watched.js';
 import type { SnapshotIo } from '../../worker/platform.js';
 import type { ArchivedShard } from './archived-shard.js';
 import { incompleteText } from './moments.js';
-import { OfflineReplica } from './offline-replica.js';
+import { OfflineMachine } from './offline-machine.js';
 
 /** How many objects are checked at the same time. */
 const DOWNLOADS = 8;
@@ -88,17 +88,17 @@ export class Verification {
       this.#count(name, content);
       return content;
     };
-    const replica = new OfflineReplica(shard, { io: this.#io, get, onProgress: () => {} });
+    const machine = new OfflineMachine(shard, { io: this.#io, get, onProgress: () => {} });
     const [base] = steps;
     const from =
       base?.kind === 'snapshot' ? `${this.#objects.to}/${base.name}` : `the start of ${shard.where}`;
     try {
-      await replica.replay(steps.slice(0, 1));
-      if (replayed === (await digest(replica.id))) this.#equalSnapshots++;
+      await machine.replay(steps.slice(0, 1));
+      if (replayed === (await digest(machine.id))) this.#equalSnapshots++;
       else if (replayed !== undefined)
         this.#problems.push(`${from} differs from the replay of the entries before it`);
-      await replica.replay(steps.slice(1));
-      return await digest(replica.id);
+      await machine.replay(steps.slice(1));
+      return await digest(machine.id);
     } catch (error) {
       this.#watched.signal.throwIfAborted();
       if (codeOf(error) === 'IO') throw error;
@@ -106,7 +106,7 @@ export class Verification {
       if (!isUnreadable) this.#problems.push(`the replay from ${from} fails: ${messageOf(error)}`);
       return undefined;
     } finally {
-      replica.close();
+      machine.close();
     }
   }
 

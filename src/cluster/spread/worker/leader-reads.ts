@@ -3,7 +3,7 @@ import type { MemberId, ReadState, Role } from '../../../raft/types.js';
 import type { Clock } from '../../clock.js';
 import { decodeOutcomes, skipRequests } from '../../entry-payload.js';
 import { Barriers } from '../../shard/barriers.js';
-import type { Outcomes, Replica } from '../../shard/state-machine.js';
+import type { Outcomes, StateMachine } from '../../shard/state-machine.js';
 import type { Reads, SentOutcomes } from './guest-frames.js';
 
 /** How long one turn of the event loop executes reads (rule G4). */
@@ -15,7 +15,7 @@ const NO_BYTES = Buffer.alloc(0);
 /** Dependencies of {@link LeaderReads}. */
 export interface LeaderReadsDeps {
   readonly raft: Pick<Raft, 'readIndex'> & { status(): { readonly role: Role } };
-  readonly machine: Replica;
+  readonly machine: StateMachine;
   readonly clock: Clock;
   /** Whether the connection to a process can take further outcomes. */
   readonly hasRoom: (to: MemberId) => boolean;

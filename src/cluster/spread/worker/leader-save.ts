@@ -9,7 +9,7 @@ import { resultOf, translated } from '../../../rdb/native-jobs.js';
 import { takeSnapshot } from '../../../rdb/save.js';
 import type { Clock } from '../../clock.js';
 import type { ShardHost } from '../../shard/shard-host.js';
-import type { Replica } from '../../shard/state-machine.js';
+import type { StateMachine } from '../../shard/state-machine.js';
 import { openFileSource, type SnapshotSource } from '../../snapshot/snapshot-source.js';
 import type { SnapshotStore } from '../../snapshot/snapshot-store.js';
 import type { Snapshots } from '../../snapshot/snapshots.js';
@@ -24,7 +24,7 @@ export interface LeaderSaveDeps {
   /** Shared by all shards of the process: the expected size of each file that a save has prepared and not completed yet. */
   readonly unsavedBytes: Map<ShardId, number>;
   readonly host: Pick<ShardHost, 'raft' | 'leads' | 'applyingMs' | 'holdApply' | 'releaseApply' | 'flush'>;
-  readonly machine: Pick<Replica, 'id' | 'applied' | 'appliedTerm'>;
+  readonly machine: Pick<StateMachine, 'id' | 'applied' | 'appliedTerm'>;
   readonly store: Pick<SnapshotStore, 'io' | 'freeBytes' | 'draftPath' | 'remove'>;
   readonly snapshots: Pick<Snapshots, 'isCompacting' | 'postponedUntilMs'>;
   readonly clock: Clock;

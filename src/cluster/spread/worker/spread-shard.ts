@@ -11,7 +11,7 @@ import type { HostStatus, PostFromShard } from '../../protocol.js';
 import { parsing, type ReplicatedLog } from '../../shard/replicated-log.js';
 import type { ShardRole } from '../../shard/role.js';
 import type { ShardHost } from '../../shard/shard-host.js';
-import type { Replica } from '../../shard/state-machine.js';
+import type { StateMachine } from '../../shard/state-machine.js';
 import type { Snapshots } from '../../snapshot/snapshots.js';
 import type { Network } from '../../transport.js';
 import type { Platform } from '../../worker/platform.js';
@@ -46,7 +46,7 @@ export interface SpreadShardDeps {
   readonly restarted: boolean;
   readonly settings: Pick<WorkerSettings, 'self' | 'hold' | 'shards' | 'timeoutMs' | 'failFast'>;
   readonly host: ShardHost;
-  readonly machine: Replica;
+  readonly machine: StateMachine;
   readonly replicated: ReplicatedLog;
   readonly snapshots: Pick<Snapshots, 'drop'> & SaveRequestsDeps['snapshots'];
   readonly store: SaveRequestsDeps['store'];

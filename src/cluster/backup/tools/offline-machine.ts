@@ -1,9 +1,9 @@
-/** A replica without a cluster, into which the tools replay a shard of an archive. */
+/** A state machine without a cluster, into which the tools replay a shard of an archive. */
 import type { Step } from '../../../archive/history.js';
 import { native } from '../../../native/addon.js';
 import { checkLimits } from '../../../native/collection-limits.js';
 import { processClock } from '../../clock.js';
-import { Replica } from '../../shard/state-machine.js';
+import { StateMachine } from '../../shard/state-machine.js';
 import type { SnapshotIo } from '../../worker/platform.js';
 import { Replay, type ReplayDeps } from '../replay.js';
 import type { ArchivedShard } from './archived-shard.js';
@@ -12,16 +12,16 @@ import type { ArchivedShard } from './archived-shard.js';
 export type OfflineDeps = Pick<ReplayDeps, 'get' | 'onProgress'> & { readonly io: SnapshotIo };
 
 /** Holds the keys of one shard in memory until {@link close}. */
-export class OfflineReplica {
+export class OfflineMachine {
   /** The id of its keyspace. */
   readonly id: number;
   readonly #deps: ReplayDeps;
 
-  /** The replica gets the settings of the timeline, because the effects of the entries depend on them. */
+  /** The state machine gets the settings of the timeline, because the effects of the entries depend on them. */
   constructor({ end: { timeline }, shard }: ArchivedShard, deps: OfflineDeps) {
     this.id = native.replicaCreate(undefined, undefined, checkLimits(timeline.limits));
     native.replicaSetShard(this.id, shard, timeline.shards);
-    const machine = new Replica(this.id);
+    const machine = new StateMachine(this.id);
     machine.hashBy(timeline.hashSecret);
     this.#deps = { ...deps, machine, clock: processClock };
   }

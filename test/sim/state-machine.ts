@@ -1,16 +1,16 @@
 import type { ReplicatedLog } from '../../src/cluster/shard/replicated-log.js';
-import { type MachineState, Replica } from '../../src/cluster/shard/state-machine.js';
+import { type MachineState, StateMachine } from '../../src/cluster/shard/state-machine.js';
 import { native } from '../../src/native/addon.js';
 import type { ShardMemory } from '../../src/native/addon-spread.js';
 import { Field } from '../../src/raft/native-log.js';
 import type { Entry, LogIndex, SnapshotMark } from '../../src/raft/types.js';
 
-/** What a {@link VirtualReplica} reports, and how long entries take. */
-export interface ReplicaOptions {
+/** What a {@link VirtualStateMachine} reports, and how long entries take. */
+export interface MachineOptions {
   /** Called after each entry. */
-  readonly onApplied: (entry: Entry, replica: VirtualReplica) => void;
+  readonly onApplied: (entry: Entry, replica: VirtualStateMachine) => void;
   /** Called when the keys of a snapshot are in the keyspace. */
-  readonly onRestored: (mark: SnapshotMark, replica: VirtualReplica) => void;
+  readonly onRestored: (mark: SnapshotMark, replica: VirtualStateMachine) => void;
   /** Called when the process frees the keys of the shard. */
   readonly onDropped: () => void;
   /** Returns the size and the limit of the shard. */
@@ -38,15 +38,15 @@ function withNativeVersion(payload: Uint8Array): Uint8Array {
   return data;
 }
 
-/** The native replica, in virtual time. */
-export class VirtualReplica extends Replica {
-  readonly #options: ReplicaOptions;
+/** The native state machine, in virtual time. */
+export class VirtualStateMachine extends StateMachine {
+  readonly #options: MachineOptions;
   /** Until when the lease serves reads, on the lease clock. */
   leaseUntil = 0;
   readLeaseUntil = 0;
   log: ReplicatedLog | undefined;
 
-  constructor(id: number, options: ReplicaOptions) {
+  constructor(id: number, options: MachineOptions) {
     super(id, WAIT_MS);
     this.#options = options;
   }
