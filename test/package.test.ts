@@ -16,7 +16,6 @@ const TARBALL_BYTES_MAX = 1_000_000;
 /** The modules that no `import` and no plain `require` leads to: those of threads and processes, and those for Jest. */
 const STARTED = [
   'archive/worker.js',
-  'cli/demo/peer-main.js',
   'cluster/worker/worker.js',
   'log/disk-worker.js',
   'rdb/worker.js',

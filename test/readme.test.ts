@@ -161,7 +161,7 @@ describe('commands', () => {
 
   test('that do not exist are noticed', () => {
     const wrong = [
-      ...['npm run nothing', 'npx holdfast nothing', 'npx holdfast demo --nothing', 'make'],
+      ...['npm run nothing', 'npx holdfast nothing', 'npx holdfast dev --nothing', 'make'],
       ...['holdfast rdb nothing', 'npx vitest run test/nothing.test.ts'],
     ];
     for (const line of wrong) expect(wrongWith(line), line).toBeDefined();

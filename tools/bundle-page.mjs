@@ -10,6 +10,9 @@ const ROOT = resolve(import.meta.dirname, '..');
 /** The folder of the page, below src/ and below dist/. */
 export const PAGE = 'console/page';
 
+/** The first releases that have `light-dark()` in CSS and `AbortSignal.any`. */
+export const BROWSERS = ['chrome123', 'firefox124', 'safari17.5'];
+
 /** Writes the page below `dir`, which is dist/ or its copy in the package. */
 export async function bundlePage(dir) {
   const from = join(ROOT, 'src', PAGE);
@@ -22,8 +25,7 @@ export async function bundlePage(dir) {
     format: 'esm',
     minify: true,
     metafile: true,
-    // The first releases that have `light-dark()` in CSS and `AbortSignal.any`.
-    target: ['chrome123', 'firefox124', 'safari17.5'],
+    target: BROWSERS,
   });
   const licenses = licensesOf(Object.keys(metafile.inputs));
   appendFileSync(join(outdir, 'main.js'), `/*! This file contains these libraries:\n\n${licenses}*/\n`);

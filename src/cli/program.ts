@@ -7,7 +7,6 @@ import { limitList, peerList } from '../options/syntax.js';
 import { address, addresses, entryList, parserOf, port, seconds, wholeNumber } from './arguments.js';
 import { backups, SURVIVOR_ARCHIVE_FLAGS } from './backups/program.js';
 import { withCredentials } from './credentials.js';
-import type { DemoCommandOptions } from './demo/command.js';
 import { dev } from './dev/program.js';
 import { flagsWithoutVariables, flagValuesOf, withFlags } from './flags.js';
 import { examples, type Finish } from './help.js';
@@ -20,48 +19,12 @@ import type { StatusOptions } from './status.js';
 
 const SHARDS_MAX = limits.shardsMax;
 const SECONDS_MAX = 600;
-const IN_FLIGHT_MAX = 1_024;
 const TIMEOUT_MS_MAX = 600_000;
 const LISTED_MAX = 10_000;
 
 const { version } = createRequire(import.meta.url)('../../package.json') as { version: string };
 
 export type { Finish } from './help.js';
-
-// Commands are imported when they run, so that `--help` does not load the addon.
-function demo(finish: Finish): Command {
-  return new Command('demo')
-    .description(
-      'start three peers on this machine, kill the leader during writes, and check that no acknowledged write is lost',
-    )
-    .option(
-      '--rdb <file>',
-      'RDB file to restore (default: a shop of 22,245 keys that comes with the package)',
-    )
-    .option('--shards <n>', 'number of shards of the cluster', wholeNumber(1, SHARDS_MAX), 1)
-    .option('--seconds <n>', 'duration of the writes in seconds', seconds(1, SECONDS_MAX), 9)
-    .option('--in-flight <n>', 'number of concurrent writes on each peer', wholeNumber(1, IN_FLIGHT_MAX), 32)
-    .option('--keep', 'keep the data directory instead of deleting it at the end')
-    .option('--json', 'print only the result, as JSON')
-    .addOption(
-      new Option(
-        '--console [port]',
-        'run until Ctrl-C, with a page on which you kill, pause and restart the peers (default: a free port)',
-      )
-        .preset('0')
-        .argParser(port)
-        .conflicts(['seconds', 'json']),
-    )
-    .option('--no-open', 'with --console: do not open the page in a browser')
-    .addHelpText(
-      'after',
-      examples('holdfast demo --console', 'holdfast demo --shards 3', 'holdfast demo --rdb dump.rdb --json'),
-    )
-    .action(async (options: DemoCommandOptions) => {
-      const { demoCommand } = await import('./demo/command.js');
-      finish(await demoCommand(options));
-    });
-}
 
 /** The options that make sense for a store in memory that lasts as long as one command. */
 const EXEC_OPTIONS = ['maxMemory', 'maxMemoryPolicy', 'notifyKeyspaceEvents', 'limits'];
@@ -298,7 +261,7 @@ async function runRecover(
   return recoverCommand(dir, options);
 }
 
-/** Defines all commands. */
+/** Defines all commands. Their code is imported when they run, so that `--help` does not load the addon. */
 export function program(finish: Finish): Command {
   const root = new Command('holdfast')
     .description('an embeddable, highly available store with the Redis data model')
@@ -306,9 +269,9 @@ export function program(finish: Finish): Command {
     .option('--verbose', 'print errors with their stack trace (or set HOLDFAST_DEBUG=1)')
     .addHelpText(
       'after',
-      `${examples('holdfast demo', 'holdfast dev')}\n\nExit codes: 0 fine, 1 failed, 2 wrong usage, 128 + n ended by signal n.`,
+      `${examples('holdfast dev')}\n\nExit codes: 0 fine, 1 failed, 2 wrong usage, 128 + n ended by signal n.`,
     );
-  for (const command of [demo, dev, serve, exec, status, members, upgrade, recover, backups, rdb])
+  for (const command of [dev, serve, exec, status, members, upgrade, recover, backups, rdb])
     root.addCommand(command(finish));
   const all = [root, ...root.commands, ...root.commands.flatMap((command) => command.commands)];
   for (const command of all) {

@@ -5,7 +5,7 @@ import type { Health } from '../health.js';
 import { Access } from './access.js';
 import { channels, liveCommands, liveMessages, slowLog } from './activity.js';
 import { Watcher } from './cluster/watcher.js';
-import { badRequest, type Input } from './input.js';
+import type { Input } from './input.js';
 import { edit } from './keys/edits.js';
 import { KeyRules } from './keys/key-rules.js';
 import { LocalSource } from './keys/local-source.js';
@@ -38,7 +38,6 @@ export class Api {
       release: version,
       isWritable: this.#options.writable === true,
       user: this.#username,
-      isDemo: this.#options.demo !== undefined,
     }),
     databases: async (_, signal) => ({ databases: await (await this.#source(signal)).databases() }),
     key: async (input, signal) => keyDetails(input, await this.#source(signal)),
@@ -50,7 +49,6 @@ export class Api {
     slowlog: (_, signal) => slowLog(this.#access, signal),
     channels: (_, signal) => channels(this.#access, signal),
     commands: async () => ({ commands: commandHelp() }),
-    demoAction: (input) => this.#act(input),
   };
 
   readonly streams: { readonly [Name in keyof Streams]: Route<AsyncIterable<Streams[Name]['line']>> } = {
@@ -65,7 +63,7 @@ export class Api {
     this.#options = options;
     this.#username = options.user?.username ?? 'default';
     this.#access = new Access(health, options.user);
-    this.#watcher = new Watcher(health, options.demo);
+    this.#watcher = new Watcher(health);
     this.#terminals = new Terminals(this.#access, options.writable === true);
   }
 
@@ -87,17 +85,6 @@ export class Api {
   async #edit(input: Input, signal: AbortSignal): Promise<Empty> {
     if (this.#options.writable !== true) throw new HoldfastError('READONLY', 'the console is read-only');
     await edit(input, await this.#access.connect(signal));
-    return {};
-  }
-
-  async #act(input: Input): Promise<Empty> {
-    const { demo } = this.#options;
-    if (demo === undefined) throw new HoldfastError('NOT_FOUND', 'this console belongs to no demo');
-    const name = input.bytes('peer').toString();
-    const action = input.oneOf('action', ['kill', 'pause', 'resume', 'restart']);
-    const peer = demo.state().peers.find((one) => one.name === name);
-    if (!peer?.actions.includes(action)) throw badRequest(`${action} is not possible for this peer now`);
-    await demo.act({ peer: name, action });
     return {};
   }
 

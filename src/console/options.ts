@@ -2,15 +2,6 @@
 import type { IncomingMessage } from 'node:http';
 import { object, text, trueOrFalse, unknownNames } from '../option-checks.js';
 import { HOST } from './http/guard.js';
-import type { DemoAction, DemoState } from './protocol.js';
-
-/** @internal What `holdfast demo` adds to its console. */
-export interface DemoControl {
-  /** Returns the state without waiting. It is called four times a second while a page is open. */
-  state(): DemoState;
-  /** Performs an action that `state` lists as possible. The page receives a rejection as a failure. */
-  act(action: DemoAction): void | Promise<void>;
-}
 
 /** The options that `consoleHandler` and {@link serveConsole} have in common. */
 export interface ConsoleOptions {
@@ -25,8 +16,6 @@ export interface ConsoleOptions {
   hosts?: readonly string[] | undefined;
   /** The origins of the page, such as `https://admin.example.com`, if a proxy replaces the header `Host`. */
   origins?: readonly string[] | undefined;
-  /** @internal */
-  demo?: DemoControl | undefined;
 }
 
 /** Options of `consoleHandler`. */
@@ -65,13 +54,11 @@ function userOf(user: NonNullable<ConsoleOptions['user']>): ConsoleOptions['user
 
 /** @internal Returns a checked copy of the common options. `others` are the names of the caller's own options. */
 export function checkOptions(options: ConsoleOptions, others: readonly string[]): ConsoleOptions {
-  const { demo, ...named } = object(options, 'options') as ConsoleOptions;
-  unknownNames(named, ['writable', 'user', 'hosts', 'origins', ...others]);
+  unknownNames(object(options, 'options'), ['writable', 'user', 'hosts', 'origins', ...others]);
   return {
     writable: trueOrFalse(options.writable ?? false, 'writable'),
     user: options.user === undefined ? undefined : userOf(options.user),
     hosts: listOf(options.hosts ?? [], 'hosts', HOST, 'admin.example.com'),
     origins: listOf(options.origins ?? [], 'origins', /^https?:\/\/[^/*\s]+$/, 'https://admin.example.com'),
-    demo,
   };
 }

@@ -86,8 +86,6 @@ export interface Calls {
   readonly channels: { request: Empty; reply: ChannelList };
   /** All commands and subcommands, sorted by name. */
   readonly commands: { request: Empty; reply: { readonly commands: readonly CommandHelp[] } };
-  /** Only if {@link Session.isDemo}. The reply arrives when the action has begun. */
-  readonly demoAction: { request: DemoAction; reply: Empty };
 }
 
 /**
@@ -116,7 +114,6 @@ export interface Session {
   readonly isWritable: boolean;
   /** The ACL user of the console. */
   readonly user: string;
-  readonly isDemo: boolean;
 }
 
 // Keys
@@ -317,7 +314,6 @@ export interface StateLine {
   readonly cluster: ClusterView;
   readonly samples: readonly Sample[];
   readonly events: readonly ClusterEvent[];
-  readonly demo?: DemoState;
 }
 
 export interface ClusterView {
@@ -511,50 +507,3 @@ export type Reply =
   | { readonly type: 'null' }
   | ({ readonly type: 'bulk' } & Excerpt)
   | { readonly type: 'array'; readonly items: readonly Reply[]; readonly omitted?: number };
-
-// Demo
-
-export interface DemoAction {
-  readonly peer: string;
-  readonly action: 'kill' | 'pause' | 'resume' | 'restart';
-}
-
-/** The whole state of the demo. With a demo, the stream `state` has a line every 250 ms. */
-export interface DemoState {
-  readonly peers: readonly {
-    readonly name: string;
-    readonly pid?: number | undefined;
-    readonly state: 'starting' | 'running' | 'paused' | 'killed' | 'catching up';
-    /** The shards that it leads. */
-    readonly leads: readonly number[];
-    /** The actions that are possible now. */
-    readonly actions: readonly DemoAction['action'][];
-  }[];
-  /** The rate of acknowledged writes in the last minute or so, with the oldest first. */
-  readonly writes: readonly { readonly atMs: number; readonly perSecond: number }[];
-  /**
-   * Actions and failovers in the same period, such as `killed a`. If an action has stopped the writes of a shard, it gets
-   * `pauseMs` when they continue: the longest time in which that shard has acknowledged none.
-   */
-  readonly marks: readonly { readonly atMs: number; readonly text: string; readonly pauseMs?: number }[];
-  readonly acknowledged: number;
-  /** The last comparison of the data with the acknowledged writes. Missing before the first one. */
-  readonly check?:
-    | { readonly atMs: number; readonly checked: number; readonly lost: number; readonly duplicated: number }
-    | undefined;
-  readonly cart: {
-    readonly key: string;
-    /** The newest lines. */
-    readonly lines: readonly { readonly item: string; readonly quantity: number }[];
-    readonly lineCount: number;
-  };
-  /** The best players first. */
-  readonly leaderboard: readonly { readonly player: string; readonly score: number }[];
-  /** The newest messages first, each with the peer that has sent it and the peers that have received it. */
-  readonly messages: readonly {
-    readonly atMs: number;
-    readonly text: string;
-    readonly from: string;
-    readonly receivedBy: readonly string[];
-  }[];
-}

@@ -13,7 +13,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
-import { type DemoRequest, demoData } from '../../src/cli/demo/data.js';
+import { type DemoRequest, demoData } from '../../examples/demo/data.js';
 
 const BATCH_REQUESTS = 2_000;
 

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { DEMO_EXPIRING_KEYS, DEMO_FIRST_EXPIRY_MS, DEMO_KEYS, demoData } from '../../src/cli/demo/data.js';
+import { DEMO_EXPIRING_KEYS, DEMO_FIRST_EXPIRY_MS, DEMO_KEYS, demoData } from '../../examples/demo/data.js';
 import type { Report } from '../../src/rdb-tools/index.js';
 import { run } from './run-cli.js';
 
@@ -36,11 +36,6 @@ describe("the demo's file", () => {
     expect(byType).toEqual(DEMO_KEYS);
     // Packed and unpacked forms of hash, set and sorted set are both there.
     expect(report.types.length).toBeGreaterThanOrEqual(8);
-  });
-
-  it('is described as it is by the help', async () => {
-    const { stdout } = await run(['demo', '--help']);
-    expect(stdout.replace(/\s+/g, ' ')).toContain(`a shop of ${KEYS.toLocaleString('en-US')} keys`);
   });
 
   it('keeps its sessions until long after 2040', () => {

@@ -7,6 +7,8 @@ import { onTestFinished } from 'vitest';
 
 const MAIN = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url));
 
+const DEMO = fileURLToPath(new URL('../../build/demo/main.js', import.meta.url));
+
 /** How a command ended. */
 export interface Ended {
   exitCode: number | null;
@@ -29,9 +31,18 @@ export function start(args: readonly string[], env: Record<string, string> = {},
   return watched(process.execPath, [MAIN, ...args], env, cwd);
 }
 
+/** Starts the demo of `npm start` with these arguments. */
+export function startDemo(args: readonly string[], env: Record<string, string> = {}): Running {
+  return watched(process.execPath, [DEMO, ...args], env);
+}
+
 /** Like {@link start}, but the process is killed at the end of the test. */
 export function startInTest(...args: Parameters<typeof start>): Running {
-  const running = start(...args);
+  return killedAfterTest(start(...args));
+}
+
+/** Returns `running`, and kills its process at the end of the test. */
+export function killedAfterTest(running: Running): Running {
   onTestFinished(async () => {
     running.child.kill('SIGKILL');
     await running.ended;

@@ -14,7 +14,6 @@ afterAll(() => rm(dir, { recursive: true, force: true }));
 
 describe('help', () => {
   it.each([
-    ['demo'],
     ['dev'],
     ['serve'],
     ['exec'],
@@ -36,7 +35,7 @@ describe('help', () => {
   it('of the whole names every command and the exit codes', async () => {
     const { exitCode, stdout } = await run(['--help']);
     expect(exitCode).toBe(0);
-    for (const command of ['demo', 'dev', 'serve', 'status', 'rdb'])
+    for (const command of ['dev', 'serve', 'status', 'rdb'])
       expect(stdout).toMatch(new RegExp(`^ {2}${command} `, 'm'));
     expect(stdout).toContain('Exit codes: 0 fine, 1 failed, 2 wrong usage, 128 + n ended by signal n.');
   });
@@ -69,13 +68,12 @@ describe('wrong usage', () => {
       ['backups', 'rewind', '.', '--before', '1:5', '--before', '1:6'],
       'given twice',
     ],
-    ['an unknown option', ['demo', '--shard', '3'], "unknown option '--shard' (Did you mean --shards?)"],
+    ['an unknown option', ['serve', '--shard', '3'], "unknown option '--shard' (Did you mean --shards?)"],
     ['an argument too many', ['rdb', 'inspect', 'one', 'two'], 'too many arguments'],
     ['a missing argument', ['rdb', 'json'], "missing required argument 'file'"],
-    ['a number that is none', ['demo', '--shards', 'many'], 'It must be an integer from 1 to 64.'],
-    ['a number out of bounds', ['demo', '--shards', '65'], 'It must be an integer from 1 to 64.'],
-    ['seconds out of bounds', ['demo', '--seconds', '0'], 'It must be a number from 1 to 600.'],
-    ['an end of the live demo', ['demo', '--console', '--seconds', '5'], 'cannot be used with'],
+    ['a number that is none', ['serve', '--shards', 'many'], 'It must be an integer from 1 to 64.'],
+    ['a number out of bounds', ['serve', '--shards', '65'], 'It must be an integer from 1 to 64.'],
+    ['seconds out of bounds', ['status', '--watch', '0'], 'It must be a number from 0.1 to 600.'],
     ['a peer without address', ['serve', '--name', 'a', '--peers', 'a=x:1,b'], '"b" is not name=host:port.'],
     ['an address without port', ['serve', '--name', 'a', '--peers', 'a=localhost'], 'the port is missing'],
     ['two peers with one name', ['serve', '--name', 'a', '--peers', 'a=h:1,a=h:2'], 'Two peers are named a.'],
@@ -168,13 +166,13 @@ describe('a secret', () => {
 
 describe('a failure', () => {
   it('is a single line, with --verbose also the stack', async () => {
-    const args = ['demo', '--rdb', join(dir, 'missing.rdb'), '--json'];
+    const args = ['rdb', 'inspect', join(dir, 'missing.rdb')];
     const plain = await run(args, { HOLDFAST_DEBUG: '0' });
-    expect(plain).toMatchObject({ exitCode: 1, stdout: '' });
-    expect(plain.stderr).toMatch(/^holdfast: IO: .*missing\.rdb cannot be read: ENOENT.*\n$/);
+    expect(plain).toMatchObject({ exitCode: 2, stdout: '' });
+    expect(plain.stderr).toMatch(/^holdfast: IO: .*missing\.rdb: ENOENT.*\n$/);
     for (const verbose of [run([...args, '--verbose']), run(args, { HOLDFAST_DEBUG: '1' })]) {
       const { exitCode, stderr } = await verbose;
-      expect(exitCode).toBe(1);
+      expect(exitCode).toBe(2);
       expect(stderr).toContain('\n    at ');
     }
   });

@@ -3,7 +3,7 @@ import { open, type Store } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { isTraced } from '../../dist/commands/api/meter.js';
-import type { DemoAction, DemoState, LiveCommand } from '../../dist/console/protocol.js';
+import type { LiveCommand } from '../../dist/console/protocol.js';
 import { consoleOf, eventually, itemsUntil } from './support.js';
 
 const clientsOf = async (store: Store) => (await store.metrics()).clients;
@@ -259,38 +259,4 @@ test('samples have the rates of the interval, and each line has only new ones', 
     p99Ms: expect.any(Number),
   });
   expect(all.at(-1)).toMatchObject({ p50Ms: null });
-});
-
-test('a demo receives only the actions that it offers', async () => {
-  await using store = await open();
-  const actions: DemoAction[] = [];
-  const peers = [{ name: 'a', state: 'running', leads: [0], actions: ['kill'] }] as const;
-  const cart = { key: 'cart', lines: [], lineCount: 0 };
-  const state: DemoState = {
-    peers,
-    writes: [],
-    marks: [],
-    acknowledged: 7,
-    cart,
-    leaderboard: [],
-    messages: [],
-  };
-  const options = {
-    writable: false,
-    demo: { state: () => state, act: (action: DemoAction) => void actions.push(action) },
-  };
-  const client = await consoleOf(store, options);
-  await client.call('demoAction', { peer: 'a', action: 'kill' });
-  await expect(client.call('demoAction', { peer: 'a', action: 'resume' })).rejects.toMatchObject({
-    status: 400,
-  });
-  await expect(client.call('demoAction', { peer: 'b', action: 'kill' })).rejects.toMatchObject({
-    status: 400,
-  });
-  expect(actions).toEqual([{ peer: 'a', action: 'kill' }]);
-  expect((await (await client.stream('state')).next()).value?.demo).toEqual(state);
-  const plain = await consoleOf(store);
-  await expect(plain.call('demoAction', { peer: 'a', action: 'kill' })).rejects.toMatchObject({
-    status: 404,
-  });
 });

@@ -164,7 +164,7 @@ test('each link of a problem shows only its section of the documentation', async
 test('the plots have samples from before the first page, also after a failed attempt', async () => {
   await using store = await open();
   const metrics = vi.spyOn(store, 'metrics');
-  const watcher = new Watcher(store.health, undefined, 20);
+  const watcher = new Watcher(store.health, 20);
   onTestFinished(() => watcher.close());
   await metrics.mock.results[0]?.value;
   await store.set('key', 'v');

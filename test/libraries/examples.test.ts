@@ -7,7 +7,7 @@ test.for(['shop', 'push', 'leaderboard'])(
   'the example %s loses nothing when its leader is killed',
   { timeout: 120_000 },
   async (example, { signal }) => {
-    const demo = promisify(execFile)(process.execPath, ['examples/demo/main.js', example], {
+    const demo = promisify(execFile)(process.execPath, ['examples/apps/demo/main.js', example], {
       cwd: ROOT,
       signal,
     });

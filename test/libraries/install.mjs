@@ -13,5 +13,5 @@ async function installTests() {
   else console.warn('python3 with pip is not installed: the tests of redis-py are skipped');
 }
 
-const examples = ['examples', 'examples/service'].map((folder) => install(join(TESTS, '../..', folder)));
+const examples = ['examples/apps', 'examples/service'].map((folder) => install(join(TESTS, '../..', folder)));
 await Promise.all([installTests(), ...examples]);

@@ -184,11 +184,6 @@ export const CHECKS = {
   async 'holdfast serve refuses a command for --notify'() {
     await rejects(holdfast('serve', '--resp-port=0', '--notify=page'), /--notify must be a URL on Windows/);
   },
-
-  // The demo exits with 1 if it finds a lost write.
-  async 'the demo'() {
-    await holdfast('demo', '--seconds=4', '--json');
-  },
 };
 
 /** The store may have removed the file since it was listed. */

@@ -103,7 +103,7 @@ export function platformUses(file: SourceFile): string[] {
  * content security policy stops scripts, but not a forged form or link.
  */
 export function htmlFromText(file: SourceFile): string[] {
-  if (!file.path.startsWith('src/console/page/')) return [];
+  if (!/^(src\/console|examples\/demo)\/page\//.test(file.path)) return [];
   const ways =
     /\b(?:\w*(?:inner|outer|adjacent|set)HTML\w*|DOMParser|srcdoc|document\.write|eval)\b|\bstyle="/gi;
   return (file.text.match(ways) ?? []).map((way) => `${file.path}: uses ${way}`);

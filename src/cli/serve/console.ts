@@ -1,4 +1,4 @@
-/** The console of `holdfast serve`, and the parts that `dev` and `demo` share with it. */
+/** The console of `holdfast serve`, and the parts that `dev` shares with it. */
 import { closeSync, existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';

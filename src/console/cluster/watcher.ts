@@ -7,14 +7,12 @@ import type { PastEvent } from '../../monitoring/emitter.js';
 import type { StoreMetrics } from '../../monitoring/metrics.js';
 import { native } from '../../native/addon.js';
 import { type Inside, insideOf } from '../access.js';
-import type { DemoControl } from '../options.js';
 import { type ClusterView, SAMPLES_MAX, type Sample, STATE_EVERY_MS, type StateLine } from '../protocol.js';
 import { clusterEventOf } from './event-texts.js';
 import { sampleOf } from './samples.js';
 import { Survey } from './survey.js';
 import { clusterViewOf } from './view.js';
 
-const DEMO_EVERY_MS = 250;
 /** The time between two samples while no page is open. An operator opens the console only after something has happened. */
 const IDLE_SAMPLE_MS = 5_000;
 /** Timers are not exact, so a survey can come a little before the end of an interval. */
@@ -26,8 +24,6 @@ const after = <T>(items: readonly T[], last: T | undefined): T[] => items.slice(
 /** Looks at the store of a console at intervals, and keeps the samples for the plots. */
 export class Watcher {
   readonly #health: Health;
-  readonly #demo: DemoControl | undefined;
-  readonly #everyMs: number;
   #pages = 0;
   #survey: Survey | undefined;
   #newest: { readonly atMs: number; readonly view: Promise<ClusterView> } | undefined;
@@ -36,10 +32,8 @@ export class Watcher {
   #sampled: { readonly inside: Inside; readonly metrics: StoreMetrics } | undefined;
   readonly #idleTimer: NodeJS.Timeout;
 
-  constructor(health: Health, demo: DemoControl | undefined, idleSampleMs = IDLE_SAMPLE_MS) {
+  constructor(health: Health, idleSampleMs = IDLE_SAMPLE_MS) {
     this.#health = health;
-    this.#demo = demo;
-    this.#everyMs = demo === undefined ? STATE_EVERY_MS : DEMO_EVERY_MS;
     // A missing sample must not end the application as an unhandled rejection.
     const sample = () => void this.#sampleWhileIdle().catch(() => {});
     this.#idleTimer = setInterval(sample, idleSampleMs).unref();
@@ -60,9 +54,9 @@ export class Watcher {
           after(recent, lastEvent).map(clusterEventOf),
         ];
         [lastSample, lastEvent] = [this.#samples.at(-1), recent.at(-1)];
-        yield { type: 'state', cluster, samples, events, ...(this.#demo && { demo: this.#demo.state() }) };
+        yield { type: 'state', cluster, samples, events };
         if (cluster.state === 'closing') return;
-        await sleep(Math.max(0, atMs + this.#everyMs - stopwatchMs()), undefined, { signal });
+        await sleep(Math.max(0, atMs + STATE_EVERY_MS - stopwatchMs()), undefined, { signal });
       }
     } finally {
       if (--this.#pages === 0) await this.#rest();
@@ -72,7 +66,7 @@ export class Watcher {
   /** Returns the newest view, or starts the next one if that is due. */
   #current() {
     const atMs = stopwatchMs();
-    if (this.#newest === undefined || atMs - this.#newest.atMs > this.#everyMs / 2)
+    if (this.#newest === undefined || atMs - this.#newest.atMs > STATE_EVERY_MS / 2)
       this.#newest = { atMs, view: this.#look() };
     return this.#newest;
   }

@@ -1,9 +1,9 @@
 /** The page of the console starts here. `tools/bundle-page.mjs` bundles it for the browser. */
 import { render } from 'preact';
-import { App } from './shell/app.js';
+import { App, SCREENS } from './shell/app.js';
 import { stayConnected } from './shell/connection.js';
 import { followAddress } from './shell/route.js';
 
 followAddress();
 void stayConnected();
-render(<App />, document.getElementById('app') ?? document.body);
+render(<App screens={SCREENS} />, document.getElementById('app') ?? document.body);

@@ -4,7 +4,7 @@ import { describe, expect, test, vi } from 'vitest';
 import { temporaryDirectory } from '../../support/cluster.js';
 import { saveEmptyRdb } from '../support.js';
 import { button, goTo, region, shows } from './browser.js';
-import { NAMES, ServedPeers, startDemo } from './peers.js';
+import { NAMES, ServedPeers, startLiveDemo } from './peers.js';
 import { expectAccessible, IN_BROWSER, POLL, useBrowser } from './tabs.js';
 
 const isInState = (page: Page, state: string) => shows(region(page, 'Health'), new RegExp(`^${state}`));
@@ -86,7 +86,7 @@ describe('a cluster in a browser', IN_BROWSER, () => {
     // On a busy machine, loading the demo's own data can take longer than a call may.
     using dir = temporaryDirectory();
     const rdb = await saveEmptyRdb(dir.path);
-    await using demo = await startDemo('--in-flight', '16', '--rdb', rdb);
+    await using demo = await startLiveDemo('--in-flight', '16', '--rdb', rdb);
     const page = await openTab(demo.url);
     const figure = (label: string) => page.locator('.stats > div', { hasText: label });
     const numberIn = async (label: string, part: string) =>

@@ -1,7 +1,7 @@
 /** Three processes of `holdfast serve`, each with a console. */
 
 import { join } from 'node:path';
-import { printed, type Running, start } from '../../cli/run-cli.js';
+import { printed, type Running, start, startDemo } from '../../cli/run-cli.js';
 import { freePeers, temporaryDirectory } from '../../support/cluster.js';
 import { freePort } from '../../support/ports.js';
 import { sendSignal } from '../../support/processes.js';
@@ -75,9 +75,9 @@ export class ServedPeers implements AsyncDisposable {
   }
 }
 
-/** Starts `holdfast demo --console`. Disposing it ends the demo in order, so that it ends its peers. */
-export async function startDemo(...flags: string[]): Promise<{ url: string } & AsyncDisposable> {
-  const running = start(['demo', '--console', '--no-open', ...flags]);
+/** Starts the demo with `--console`. Disposing it ends the demo in order, so that it ends its peers. */
+export async function startLiveDemo(...flags: string[]): Promise<{ url: string } & AsyncDisposable> {
+  const running = startDemo(['--console', '--no-open', ...flags]);
   const url = await printed(running, /(http:\S+)\n/);
   const end = async () => {
     running.child.kill('SIGINT');

@@ -22,7 +22,7 @@ import {
   treeRow,
   WIDE,
 } from './browser.js';
-import { ServedPeers, startDemo } from './peers.js';
+import { ServedPeers, startLiveDemo } from './peers.js';
 import { fillHostile, fillShop } from './shop.js';
 
 const [dir = join(ROOT, 'build', 'screenshots'), ...wanted] = process.argv.slice(2);
@@ -232,7 +232,7 @@ async function cluster(page: Page): Promise<void> {
 
 /** Kills the leader of a demo after a while, and calls `take` when the writes have recovered. */
 async function afterFailover(page: Page, take: () => Promise<unknown>): Promise<void> {
-  await using running = await startDemo();
+  await using running = await startLiveDemo();
   await page.goto(running.url);
   await sleep(9_000);
   await page.locator('.peer', { hasText: 'leader' }).getByRole('button', { name: 'Kill' }).click();

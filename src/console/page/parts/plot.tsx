@@ -12,12 +12,11 @@ export interface Line {
   readonly values: readonly (number | null)[];
 }
 
-/** An event that the plot marks with a vertical line. */
-export interface Mark {
-  readonly atMs: number;
-  readonly label: string;
-  /** The length of an outage that began with the event. The plot shades it, and stresses the label. */
-  readonly lengthMs?: number | undefined;
+/** What a caller draws over the lines. The plot leaves room for it above them. */
+export interface Overlay {
+  /** What screen readers say instead. */
+  readonly labels: readonly string[];
+  draw(plot: UPlot): void;
 }
 
 interface PlotProps {
@@ -28,13 +27,12 @@ interface PlotProps {
   format(value: number): string;
   /** The period that is shown, up to the newest time. */
   spanMs: number;
-  marks?: readonly Mark[];
-  isTall?: boolean;
+  overlay?: Overlay;
   /** Whether the values are whole numbers. The axis then has no fractions, and abbreviates large numbers. */
   isCount?: boolean;
 }
 
-const FONT_PX = 11;
+export const FONT_PX = 11;
 const TIME_STEPS_MS = [5, 10, 15, 30, 60, 120, 300].map((seconds) => seconds * 1_000);
 
 function tickOf(value: number, { format, isCount }: PlotProps): string {
@@ -43,42 +41,9 @@ function tickOf(value: number, { format, isCount }: PlotProps): string {
 }
 
 /** Returns the colour that a CSS variable has in the current theme, because a canvas cannot use variables. */
-function colourOf(host: HTMLElement, variable: string): string {
+export function colourOf(host: HTMLElement, variable: string): string {
   host.style.color = `var(--${variable})`;
   return getComputedStyle(host).color;
-}
-
-function drawMarks(
-  { ctx, bbox, valToPos }: UPlot,
-  marks: readonly Mark[],
-  colours: { readonly plain: string; readonly outage: string },
-  font: string,
-): void {
-  const ratio = UPlot.pxRatio;
-  ctx.save();
-  ctx.lineWidth = ratio;
-  ctx.textBaseline = 'top';
-  ctx.setLineDash([3 * ratio, 3 * ratio]);
-  for (const [i, { atMs, label, lengthMs }] of marks.entries()) {
-    const x = Math.round(valToPos(atMs, 'x', true));
-    if (x < bbox.left || x > bbox.left + bbox.width) continue;
-    const colour = lengthMs === undefined ? colours.plain : colours.outage;
-    ctx.fillStyle = colour.replace(')', ', 0.15)');
-    if (lengthMs) ctx.fillRect(x, bbox.top, valToPos(atMs + lengthMs, 'x', true) - x, bbox.height);
-    ctx.strokeStyle = colour;
-    ctx.fillStyle = colour;
-    ctx.font = `${lengthMs === undefined ? 400 : 600} ${FONT_PX * ratio}px ${font}`;
-    ctx.beginPath();
-    ctx.moveTo(x, bbox.top);
-    ctx.lineTo(x, bbox.top + bbox.height);
-    ctx.stroke();
-    // The labels take turns on both sides and on three lines, so that those of close events do not cover each other.
-    const { width } = ctx.measureText(label);
-    const isAfter = (i % 2 === 1 || x - width < bbox.left) && x + width < bbox.left + bbox.width;
-    ctx.textAlign = isAfter ? 'left' : 'right';
-    ctx.fillText(label, x + (isAfter ? 5 : -5) * ratio, bbox.top + (i % 3) * (FONT_PX + 2) * ratio);
-  }
-  ctx.restore();
 }
 
 /** Returns the values between two gaps, which no line reaches. The latencies of a quiet store are mostly such values. */
@@ -95,7 +60,6 @@ function createPlot(
 ): UPlot {
   const family = getComputedStyle(host).fontFamily;
   const muted = colourOf(host, 'muted');
-  const markColours = { plain: muted, outage: colourOf(host, 'bad') };
   const axis = { stroke: muted, font: `${FONT_PX}px ${family}`, ticks: { show: false } };
   const series = props().lines.map(({ tone }, i): UPlot.Series => {
     const stroke = colourOf(host, tone === 'plain' ? 'muted' : tone);
@@ -116,7 +80,7 @@ function createPlot(
     cursor: { y: false, drag: { x: false, y: false }, points: { size: 6 } },
     scales: {
       x: { range: (_plot, _min, max) => [max - props().spanMs, max] },
-      y: { range: (_plot, _min, max) => [0, max > 0 ? max * (props().marks ? 1.35 : 1.1) : 1] },
+      y: { range: (_plot, _min, max) => [0, max > 0 ? max * (props().overlay ? 1.35 : 1.1) : 1] },
     },
     axes: [
       {
@@ -138,7 +102,7 @@ function createPlot(
     series: [{}, ...series],
     hooks: {
       setCursor: [({ cursor }) => onPoint(cursor.idx ?? undefined)],
-      draw: [(plot) => drawMarks(plot, props().marks ?? [], markColours, family)],
+      draw: [(plot) => props().overlay?.draw(plot)],
     },
   };
   return new UPlot(options, dataOf(props()), host);
@@ -149,7 +113,7 @@ function dataOf({ times, lines }: PlotProps): UPlot.AlignedData {
 }
 
 export function Plot(props: PlotProps) {
-  const { title, times, lines, format, isTall, marks = [] } = props;
+  const { title, times, lines, format, overlay } = props;
   const host = useRef<HTMLDivElement>(null);
   const plot = useRef<UPlot>(null);
   const newest = useRef(props);
@@ -192,9 +156,9 @@ export function Plot(props: PlotProps) {
     <Card title={title} aside={legend}>
       <div
         ref={host}
-        class={isTall ? 'plot tall' : 'plot'}
+        class="plot"
         role="img"
-        aria-label={[`Plot: ${title}`, ...marks.map(({ label }) => label)].join('; ')}
+        aria-label={[`Plot: ${title}`, ...(overlay?.labels ?? [])].join('; ')}
       />
     </Card>
   );

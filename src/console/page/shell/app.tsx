@@ -6,7 +6,6 @@ import { ActivityScreen } from '../activity/screen.js';
 import { healthOf } from '../cluster/health.js';
 import { ClusterScreen } from '../cluster/screen.js';
 import { CommandScreen } from '../commands/screen.js';
-import { DemoScreen } from '../demo/screen.js';
 import { KeysScreen } from '../keys/screen.js';
 import { Badge, Button, Dot, Loading, Notice, State } from '../parts/controls.js';
 import { clock } from '../parts/format.js';
@@ -26,8 +25,7 @@ interface Screen {
   readonly Content: ComponentType<{ session: Session }>;
 }
 
-const SCREENS: readonly Screen[] = [
-  { name: 'demo', title: 'Demo', icon: 'play', Content: DemoScreen },
+export const SCREENS: readonly Screen[] = [
   { name: 'keys', title: 'Keys', icon: 'key', Content: KeysScreen },
   { name: 'cluster', title: 'Cluster', icon: 'cluster', Content: ClusterScreen },
   { name: 'activity', title: 'Activity', icon: 'activity', Content: ActivityScreen },
@@ -35,8 +33,7 @@ const SCREENS: readonly Screen[] = [
 ];
 
 /** A developer with one store looks for keys. An operator of a cluster, or of a store in trouble, looks for its health. */
-function firstScreen({ isDemo }: Session): string {
-  if (isDemo) return 'demo';
+function firstScreen(): string {
   const { peers = [], problems = [] } = live.value?.cluster ?? {};
   return peers.length > 1 || problems.length > 0 ? 'cluster' : 'keys';
 }
@@ -51,7 +48,7 @@ function HealthBadge({ isLost, title }: { isLost: boolean; title: string }) {
   });
   return (
     <>
-      {cluster !== undefined && cluster.peers.length > 1 && !connection.value.session?.isDemo && (
+      {cluster !== undefined && cluster.peers.length > 1 && (
         <span class="muted clip wide-only">
           Peer <Text value={cluster.name} />
         </span>
@@ -152,16 +149,16 @@ function Waiting({ failure, session }: Connection) {
   );
 }
 
-export function App() {
+/** The whole page. The demo in `examples/` has its own entry point, which passes one more screen. */
+export function App(props: { screens: readonly Screen[] }) {
   const state = useWatched(connection);
   const { screen } = useWatched(route);
   const { failure } = state;
   const session = failure !== undefined && isRefusal(failure) ? undefined : state.session;
-  const screens =
-    session === undefined ? [] : SCREENS.filter(({ name }) => name !== 'demo' || session.isDemo);
+  const screens = session === undefined ? [] : props.screens;
   const current = screens.find(({ name }) => name === screen);
   useLayoutEffect(() => {
-    if (session !== undefined && current === undefined) navigate(hrefOf(firstScreen(session)), 'replace');
+    if (session !== undefined && current === undefined) navigate(hrefOf(firstScreen()), 'replace');
   });
   return (
     <div class={failure === undefined ? 'shell' : 'shell lost'}>

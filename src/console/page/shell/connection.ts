@@ -2,7 +2,6 @@
 import {
   type ClusterEvent,
   type ClusterView,
-  type DemoState,
   type Failure,
   SAMPLES_MAX,
   type Sample,
@@ -37,7 +36,6 @@ export interface Live {
   readonly cluster: ClusterView;
   readonly samples: readonly Sample[];
   readonly events: readonly ClusterEvent[];
-  readonly demo: DemoState | undefined;
   /** The time of the browser at which the last line arrived. */
   readonly receivedAtMs: number;
 }
@@ -48,14 +46,13 @@ export const live = new Watched<Live | undefined>(undefined);
 /** Whether the server is there, but does not accept this page. */
 export const isRefusal = ({ code }: Failure): boolean => code === 'UNAUTHORIZED' || code === 'FORBIDDEN';
 
-function receive({ cluster, samples, events, demo }: StateLine, session: Session, isFirst: boolean): void {
+function receive({ cluster, samples, events }: StateLine, session: Session, isFirst: boolean): void {
   const earlier = isFirst ? undefined : live.value;
   const isReadyAgain = cluster.state === 'ready' && (live.value?.cluster.state ?? 'ready') !== 'ready';
   live.value = {
     cluster,
     samples: [...(earlier?.samples ?? []), ...samples].slice(-SAMPLES_MAX),
     events: [...(earlier?.events ?? []), ...events].slice(-EVENTS_MAX),
-    demo,
     receivedAtMs: Date.now(),
   };
   const { failure, recoveries } = connection.value;

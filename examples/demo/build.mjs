@@ -1,0 +1,28 @@
+// Compiles the demo into build/demo/, because Node.js 20 runs no TypeScript. `npm run build:ts` calls it.
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { build } from 'esbuild';
+import { BROWSERS } from '../../tools/bundle-page.mjs';
+import { mirror } from '../../tools/mirror.mjs';
+
+/** Imports of the built package stay. They are valid in build/demo/, which is as deep in the checkout as this folder. */
+const keepDist = {
+  name: 'keep-dist',
+  setup: ({ onResolve }) => onResolve({ filter: /^\.\.\/\.\.\/dist\// }, () => ({ external: true })),
+};
+
+// A demo may be running from the target, and starts its peers from there. So the target changes only through `mirror`.
+const dir = mkdtempSync(join(tmpdir(), 'holdfast-build-'));
+process.on('exit', () => rmSync(dir, { recursive: true, force: true }));
+const common = { absWorkingDir: import.meta.dirname, outbase: '.', outdir: dir, bundle: true, format: 'esm' };
+await build({
+  ...common,
+  entryPoints: ['main.ts', 'peer-main.ts'],
+  platform: 'node',
+  target: 'node20.19',
+  packages: 'external',
+  plugins: [keepDist],
+});
+await build({ ...common, entryPoints: ['page/main.tsx', 'page/main.css'], target: BROWSERS, minify: true });
+mirror(dir, join(import.meta.dirname, '../../build/demo'));

@@ -1,0 +1,110 @@
+import type { WriterEvent } from './messages.js';
+
+/** The result of a write. `unknown`: it took effect once or not at all. */
+export type Outcome = 'acknowledged' | 'refused' | 'unknown';
+
+interface Account {
+  issued: number;
+  /** For each acknowledged sequence number: the number of acknowledgements that the ledger had before. */
+  readonly acknowledged: Map<number, number>;
+  readonly refused: Set<number>;
+}
+
+/** What the check reads of a {@link Ledger}. */
+export type LedgerView = Pick<Ledger, 'outcome' | 'writes'>;
+
+/**
+ * Records all writes. Writers announce sequence numbers before they use them. Writes without a result are
+ * therefore known, too, even if their writer was killed.
+ */
+export class Ledger {
+  readonly #accounts = new Map<string, Account>();
+  #acknowledged = 0;
+
+  /** Records an announcement or the results of a writer. */
+  record(event: WriterEvent): void {
+    if (event.type === 'issuing') {
+      this.issue(event.writer, event.below);
+      return;
+    }
+    for (const sequence of event.acknowledged) this.acknowledge(event.writer, sequence);
+    for (const sequence of event.refused) this.refuse(event.writer, sequence);
+  }
+
+  /** Announces that sequence numbers below `below` may be used. */
+  issue(writer: string, below: number): void {
+    const account = this.#account(writer);
+    account.issued = Math.max(account.issued, below);
+  }
+
+  /** Sets the number of writes that a writer has issued, after it has stopped. */
+  settle(writer: string, below: number): void {
+    this.#account(writer).issued = below;
+  }
+
+  acknowledge(writer: string, sequence: number): void {
+    const { acknowledged } = this.#account(writer);
+    if (acknowledged.has(sequence)) throw new Error(`${writer}-${sequence} was acknowledged twice`);
+    acknowledged.set(sequence, this.#acknowledged++);
+  }
+
+  /** Records a write that failed without taking effect. */
+  refuse(writer: string, sequence: number): void {
+    this.#account(writer).refused.add(sequence);
+  }
+
+  /** Returns `undefined` if the write was never issued. Only the first `counted` acknowledgements count. */
+  outcome(writer: string, sequence: number, counted = Infinity): Outcome | undefined {
+    const account = this.#accounts.get(writer);
+    if (account === undefined || sequence >= account.issued) return undefined;
+    if ((account.acknowledged.get(sequence) ?? Infinity) < counted) return 'acknowledged';
+    return account.refused.has(sequence) ? 'refused' : 'unknown';
+  }
+
+  *writes(counted = Infinity): Iterable<{ writer: string; sequence: number; outcome: Outcome }> {
+    for (const [writer, { issued }] of this.#accounts) {
+      for (let sequence = 0; sequence < issued; sequence++) {
+        const outcome = this.outcome(writer, sequence, counted);
+        if (outcome !== undefined) yield { writer, sequence, outcome };
+      }
+    }
+  }
+
+  /**
+   * Returns the ledger for a read that starts now, while the writes continue. Such a read must find each write that is
+   * acknowledged already. It may or may not find one that is acknowledged later, so that outcome stays `unknown`.
+   */
+  forRead(): LedgerView {
+    const counted = this.#acknowledged;
+    return {
+      outcome: (writer, sequence) => this.outcome(writer, sequence, counted),
+      writes: () => this.writes(counted),
+    };
+  }
+
+  /** Number of sequence numbers that were announced. */
+  get issued(): number {
+    return [...this.#accounts.values()].reduce((sum, { issued }) => sum + issued, 0);
+  }
+
+  /** Number of acknowledged writes. */
+  get acknowledged(): number {
+    return this.#acknowledged;
+  }
+
+  /** Number of writes with each result. */
+  totals(): Record<Outcome, number> {
+    const totals = { acknowledged: 0, refused: 0, unknown: 0 };
+    for (const { outcome } of this.writes()) totals[outcome]++;
+    return totals;
+  }
+
+  #account(writer: string): Account {
+    let account = this.#accounts.get(writer);
+    if (account === undefined) {
+      account = { issued: 0, acknowledged: new Map(), refused: new Set() };
+      this.#accounts.set(writer, account);
+    }
+    return account;
+  }
+}

@@ -1,0 +1,31 @@
+/** `npm start -- --console`: the demo runs until Ctrl-C, and its user causes the faults. */
+import { EXIT, hasDesktop, Interrupted, openInBrowser, printLine, reasonOf } from '../cli-helpers.js';
+import { number } from '../result.js';
+import { LiveDemo, type LiveOptions } from './demo.js';
+import { servePage } from './server.js';
+
+/** Runs the demo with its console on `port` until `signal` aborts. Resolves to the exit code. */
+export async function liveCommand(
+  options: LiveOptions,
+  port: number,
+  opensBrowser: boolean,
+  signal: AbortSignal,
+): Promise<number> {
+  await using demo = new LiveDemo(options, printLine, signal);
+  await using page = await servePage(demo, port);
+  printLine(`starting three peers, data in ${demo.dir}`);
+  await demo.start();
+  printLine(
+    `The demo runs until you press Ctrl-C. Kill, pause and restart its peers here:\n\n  ${page.url}\n`,
+  );
+  if (opensBrowser && hasDesktop()) await openInBrowser(page.url);
+  const reason = await reasonOf(demo.signal);
+  if (!(reason instanceof Interrupted)) throw reason;
+  const { acknowledged } = demo.state();
+  const { checked, lost, duplicated, stray, torn } = demo.findings();
+  const found = `${number(checked)} checked, ${number(lost)} lost, ${number(duplicated)} duplicated`;
+  const others = `${number(stray)} stray, ${number(torn)} torn`;
+  printLine(`\n${number(acknowledged)} writes acknowledged, ${found}, ${others}`);
+  if (options.keep) printLine(`the data is in ${demo.dir}`);
+  return lost + duplicated + stray + torn === 0 ? EXIT.fine : EXIT.failed;
+}

@@ -1,0 +1,127 @@
+import { HoldfastError } from 'holdfast';
+import type { DemoCluster, PeerName } from '../cluster.js';
+import { canSendSignals, codeOf } from '../internals.js';
+import type { WriterOptions } from '../messages.js';
+import type { PeerProcess } from '../peer-process.js';
+import type { DemoAction, DemoState } from './protocol.js';
+import type { Round, Rounds } from './rounds.js';
+
+/** The pause after a check grows with its size, so that the checks take a small part of the processor time. */
+const CHECK_PAUSE_MS = 200;
+const CHECKED_PER_PAUSE_MS = 15;
+
+type PeerState = DemoState['peers'][number];
+
+/** A pause needs SIGSTOP. */
+const PAUSE = canSendSignals ? (['pause'] as const) : [];
+const ACTIONS: Record<PeerState['state'], PeerState['actions']> = {
+  starting: [],
+  running: ['kill', ...PAUSE, 'restart'],
+  'catching up': ['kill', ...PAUSE],
+  paused: ['kill', 'resume', 'restart'],
+  killed: ['restart'],
+};
+
+/** What the peers of a live demo share. */
+export interface PeerDependencies {
+  readonly cluster: DemoCluster;
+  readonly rounds: Rounds;
+  readonly signal: AbortSignal;
+  /** Adds a writer of the process `name` to the current round. */
+  addWriter(name: string): WriterOptions;
+  /** Reports an error that has ended the work of a peer. */
+  failed(name: PeerName, error: unknown): void;
+}
+
+/** One of the three peers, through all of its processes. While it has a process, it writes and is checked. */
+export class LivePeer {
+  readonly name: PeerName;
+  readonly #dependencies: PeerDependencies;
+  /** Resolves when the newest process has ended. It is not set before the demo has started. */
+  #life: Promise<void> | undefined;
+  /** Whether a restart waits for the end of the killed process, which still has the directory and the port. */
+  #isRestarting = false;
+
+  constructor(name: PeerName, dependencies: PeerDependencies) {
+    this.name = name;
+    this.#dependencies = dependencies;
+  }
+
+  /** Starts the work of the first process, which has opened its store. */
+  begin(): void {
+    this.#life = this.#run(Promise.resolve());
+  }
+
+  state(): PeerState {
+    const { name } = this;
+    const { cluster } = this.#dependencies;
+    const view = cluster.view(name);
+    let state: PeerState['state'] = view.state;
+    if (this.#life === undefined || this.#isRestarting) state = 'starting';
+    else if (state !== 'killed' && cluster.peer(name).isPaused) state = 'paused';
+    const led = state === 'running' ? view.shards.filter(({ role }) => role === 'leader') : [];
+    const pid = state === 'killed' || state === 'starting' ? undefined : view.pid;
+    return { name, pid, state, leads: led.map(({ shard }) => shard), actions: ACTIONS[state] };
+  }
+
+  /** Begins an action. Returns false if the state does not allow it, as after a double click. */
+  act(action: DemoAction['action']): boolean {
+    if (!this.state().actions.includes(action)) return false;
+    const { cluster } = this.#dependencies;
+    if (action === 'pause' || action === 'resume') cluster.peer(this.name)[action]();
+    else void cluster.kill(this.name);
+    if (action === 'restart') this.#life = this.#restart(this.#life);
+    return true;
+  }
+
+  async #restart(previous: Promise<void> | undefined): Promise<void> {
+    this.#isRestarting = true;
+    await previous;
+    if (this.#dependencies.signal.aborted) return;
+    const opened = this.#dependencies.cluster.start(this.name);
+    this.#isRestarting = false;
+    await this.#run(opened);
+  }
+
+  /** Lets the newest process work until it ends. Never rejects. */
+  async #run(opened: Promise<void>): Promise<void> {
+    const { cluster, signal } = this.#dependencies;
+    const peer = cluster.peer(this.name);
+    const writers: { round: Round; writer: string }[] = [];
+    try {
+      await opened;
+      await this.#work(peer, writers);
+    } catch (error) {
+      if (codeOf(error) !== 'PEER_ENDED' && !signal.aborted) this.#dependencies.failed(this.name, error);
+    }
+    await cluster.kill(this.name);
+    // Only now have all results of the process arrived. Its other writes keep the outcome `unknown`.
+    for (const { round, writer } of writers) round.writers.delete(writer);
+  }
+
+  /** Rejects when the process has ended. While the process is paused, it waits for a reply. */
+  async #work(peer: PeerProcess, writers: { round: Round; writer: string }[]): Promise<never> {
+    const { rounds } = this.#dependencies;
+    await peer.call('subscribe', null);
+    for (;;) {
+      if (writers.at(-1)?.round !== rounds.current) {
+        const options = this.#dependencies.addWriter(this.name);
+        writers.push({ round: rounds.current, writer: options.writer });
+        await peer.call('write', options);
+      }
+      // The previous writer stops after the start of the next one, so that the plot shows no gap.
+      if (writers.length > 1) {
+        const { writer } = await peer.call('stop', null);
+        writers.shift()?.round.writers.delete(writer);
+      }
+      const checked = await rounds
+        .check(({ number }) => peer.call('trace', { round: number }))
+        .catch((error) => {
+          // A read fails without a majority. `FAILED` and other exceptions are defects, which must not pass for a clean check.
+          if (!(error instanceof HoldfastError) || error.code === 'FAILED') throw error;
+          return 0;
+        });
+      await peer.idle(CHECK_PAUSE_MS + checked / CHECKED_PER_PAUSE_MS);
+    }
+  }
+}

@@ -1,0 +1,69 @@
+/** The HTTP server of the live demo. It mounts the console as an application would, and adds the routes of the demo. */
+import { randomBytes, timingSafeEqual } from 'node:crypto';
+import { once } from 'node:events';
+import { readFile } from 'node:fs/promises';
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { HoldfastError } from 'holdfast';
+import { consoleHandler } from 'holdfast/console';
+import { BUILT } from '../built.js';
+import { messageOf } from '../internals.js';
+import type { LiveDemo } from './demo.js';
+import { type DemoAction, TOKEN_HEADER } from './protocol.js';
+
+/** The files that replace those of the console, because they also contain the screen "Demo". */
+const PAGE_FILES = [
+  ['main.js', 'text/javascript'],
+  ['main.css', 'text/css'],
+] as const;
+
+/** The part of the demo that the server uses. */
+type Served = Pick<LiveDemo, 'health' | 'state' | 'act'>;
+
+function send(response: ServerResponse, status: number, type: string, content: string | Buffer): void {
+  response
+    .writeHead(status, { 'content-type': `${type}; charset=utf-8`, 'cache-control': 'no-store' })
+    .end(content);
+}
+
+/** Returns the status and the JSON body for a path below `demo/`. */
+function replyTo(path: string, demo: Served): [status: number, body: unknown] {
+  if (path === 'state') return [200, demo.state()];
+  const [action, peer = ''] = path.split('/');
+  if (demo.act({ action: action as DemoAction['action'], peer })) return [200, {}];
+  return [400, { code: 'BAD_REQUEST', message: `${action} is not possible for this peer now` }];
+}
+
+/** Serves the page on `port` of this machine, or on a free one for 0. The URL contains a random token. */
+export async function servePage(demo: Served, port: number): Promise<{ url: string } & AsyncDisposable> {
+  const token = randomBytes(24).toString('base64url');
+  const hasToken = ({ headers }: IncomingMessage): boolean => {
+    const given = Buffer.from(String(headers[TOKEN_HEADER]));
+    return given.length === token.length && timingSafeEqual(given, Buffer.from(token));
+  };
+  const files = new Map<string, { type: string; content: Buffer }>();
+  for (const [name, type] of PAGE_FILES)
+    files.set(`/${name}`, { type, content: await readFile(new URL(`page/${name}`, BUILT)) });
+  // A browser loads the files of the page without the token. The console returns data only for POST.
+  const authorize = (request: IncomingMessage) => request.method === 'GET' || hasToken(request);
+  const handler = consoleHandler(demo.health, { writable: true, authorize });
+  const server = createServer((request, response) => {
+    const { url = '' } = request;
+    const file = files.get(url);
+    if (file !== undefined) return send(response, 200, file.type, file.content);
+    if (!url.startsWith('/demo/') || !hasToken(request)) return handler(request, response);
+    const [status, body] = replyTo(url.slice('/demo/'.length), demo);
+    send(response, status, 'application/json', JSON.stringify(body));
+  });
+  const close = async (): Promise<void> => {
+    server.close().closeAllConnections();
+    await handler.close();
+  };
+  await once(server.listen(port, '127.0.0.1'), 'listening').catch(async (cause) => {
+    await close();
+    const reason = `cannot listen for the console on 127.0.0.1:${port}: ${messageOf(cause)}`;
+    throw new HoldfastError('IO', `${reason}; change the flag --console`, { cause });
+  });
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/#token=${token}`;
+  return { url, [Symbol.asyncDispose]: close };
+}

@@ -1,0 +1,13 @@
+/** The page of the demo is that of the console, built from its sources with one more screen. */
+import { render } from 'preact';
+import { App, SCREENS } from '../../../src/console/page/shell/app.js';
+import { stayConnected } from '../../../src/console/page/shell/connection.js';
+import { followAddress, hrefOf, navigate, route } from '../../../src/console/page/shell/route.js';
+import { DemoScreen } from './screen.js';
+
+const DEMO = { name: 'demo', title: 'Demo', icon: 'play', Content: DemoScreen } as const;
+
+followAddress();
+if (route.value.screen === '') navigate(hrefOf(DEMO.name), 'replace');
+void stayConnected();
+render(<App screens={[DEMO, ...SCREENS]} />, document.getElementById('app') ?? document.body);

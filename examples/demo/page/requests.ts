@@ -1,0 +1,39 @@
+/** The requests of the screen "Demo" to `live/server.ts`. */
+import { useEffect, useState } from 'preact/hooks';
+import { FailureError } from '../../../src/console/page/shell/api.js';
+import { token } from '../../../src/console/page/shell/token.js';
+import { type DemoAction, type DemoState, TOKEN_HEADER } from '../live/protocol.js';
+
+const STATE_EVERY_MS = 250;
+
+async function post(path: string): Promise<unknown> {
+  const response = await fetch(`demo/${path}`, { method: 'POST', headers: { [TOKEN_HEADER]: token.value } });
+  const body = await response.json();
+  if (!response.ok) throw new FailureError(body);
+  return body;
+}
+
+/** Resolves when the action has begun. */
+export const requestAction = ({ action, peer }: DemoAction): Promise<unknown> => post(`${action}/${peer}`);
+
+/** Returns the newest state. It stays while the server does not reply, which the frame of the page reports. */
+export function useDemoState(): DemoState | undefined {
+  const [state, setState] = useState<DemoState>();
+  useEffect(() => {
+    let isShown = true;
+    const follow = async () => {
+      while (isShown) {
+        await post('state').then(
+          (newest) => setState(newest as DemoState),
+          () => {},
+        );
+        await new Promise((resolve) => setTimeout(resolve, STATE_EVERY_MS));
+      }
+    };
+    void follow();
+    return () => {
+      isShown = false;
+    };
+  }, []);
+  return state;
+}

@@ -1,0 +1,84 @@
+import { tableOf } from './cli-helpers.js';
+import type { PeerName } from './cluster.js';
+
+/** The result of the demo, as `--json` prints it. */
+export interface DemoResult {
+  /** Whether no errors were found, and all digests are equal. */
+  ok: boolean;
+  rdb: string;
+  shards: number;
+  keysRestored: number;
+  restoreMs: number;
+  /** Number of acknowledged writes. */
+  acknowledged: number;
+  /** Number of writes without a result. Each took effect once or not at all. */
+  unknown: number;
+  /** Number of writes that failed without taking effect. */
+  refused: number;
+  /** Acknowledged writes per second, over the whole workload with its failover and restart. */
+  writesPerSecond: number;
+  /** The same in the last phase, in which all three peers write. */
+  lastWritesPerSecond: number;
+  /** The processor time of the three peers together for each write of that phase, in microseconds. */
+  cpuUsPerWrite: number;
+  /**
+   * Acknowledged writes that are missing on a peer. This and the next three are the highest number of a peer.
+   */
+  lost: number;
+  duplicated: number;
+  /** Writes that exist although they failed or were never issued. */
+  stray: number;
+  /** Transactions that took effect partially. */
+  torn: number;
+  killed: PeerName;
+  newLeader: PeerName;
+  term: number;
+  /** The longest time without an acknowledged write after the leader was killed. */
+  unavailableMs: number;
+  /** The time in which the killed peer's new process has loaded its code, started its threads and reached a peer. */
+  startMs: number;
+  /** The time after that until it had replayed its own log, and had applied the writes that it had missed. */
+  catchUpMs: number;
+  digests: Record<PeerName, string>;
+  digestsEqual: boolean;
+  /** Descriptions of the first errors. */
+  examples: string[];
+}
+
+const grouped = new Intl.NumberFormat('en-US', { maximumFractionDigits: 0 });
+/** Formats an integer with thousands separators. */
+export const number = (value: number): string => grouped.format(value);
+
+/** Formats the result as a table. */
+export function resultTable(result: DemoResult): string {
+  const rows = [
+    ['keys restored', number(result.keysRestored)],
+    ['restore', `${number(result.restoreMs)} ms`],
+    ['writes acknowledged', number(result.acknowledged)],
+    ['writes per second', number(result.writesPerSecond)],
+    ['  in the last phase', number(result.lastWritesPerSecond)],
+    ['CPU time of a write', `${number(result.cpuUsPerWrite)} µs`],
+    ['outcome unknown', number(result.unknown)],
+    ['lost', number(result.lost)],
+    ['duplicated', number(result.duplicated)],
+    ['stray, torn', `${number(result.stray)}, ${number(result.torn)}`],
+    ['killed leader', result.killed],
+    ['new leader', `${result.newLeader}, term ${result.term}`],
+    ['unavailable', `${number(result.unavailableMs)} ms`],
+    ['start of the process', `${number(result.startMs)} ms`],
+    ['catch-up', `${number(result.catchUpMs)} ms`],
+    ...Object.entries(result.digests).map(([name, digest]) => [`digest of ${name}`, digest]),
+  ];
+  return tableOf(rows, { align: ['left', 'right'] });
+}
+
+/** Explains what limits the rate of the demo, in lines for a terminal. */
+export function rateExplanation(result: DemoResult, inFlight: number, processors: number): string {
+  const busy = (result.lastWritesPerSecond * result.cpuUsPerWrite) / 1_000_000;
+  return [
+    'This rate is not the limit of holdfast. The three peers share one machine and its disk:',
+    `in the last phase, they kept ${busy.toFixed(1)} of its ${processors} processors busy. Each peer has ${inFlight} writes`,
+    'under way (--in-flight), and each write waits for the disks of a majority. A new process also',
+    'needs about twice the CPU time, until Node.js has optimized its code (--seconds).',
+  ].join('\n');
+}
