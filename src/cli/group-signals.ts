@@ -1,6 +1,8 @@
 /** Finds out whether a signal was sent to this process alone, or to its whole process group. */
+
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import type { Readable, Writable } from 'node:stream';
+import { Waiters } from '../base/wait.js';
 import { canSendSignals } from '../platform/processes.js';
 import { DUPLICATE_MS } from './interrupt.js';
 
@@ -17,7 +19,7 @@ export class GroupSignals implements AsyncDisposable {
   #cat: ChildProcessByStdio<Writable, Readable, null> | undefined;
   #last: { signal: string; atMs: number } | undefined;
   /** Callers that wait for the echo or for the end of `cat`. */
-  readonly #waiting: (() => void)[] = [];
+  readonly #reaction = new Waiters();
   #isDisposed = false;
 
   constructor() {
@@ -40,12 +42,10 @@ export class GroupSignals implements AsyncDisposable {
     while (this.#cat !== undefined) await this.#afterReaction((input) => input.end());
   }
 
-  #afterReaction(act: (input: Writable) => void): Promise<void> {
-    return new Promise((resolve) => {
-      if (this.#cat === undefined) return resolve();
-      this.#waiting.push(resolve);
-      act(this.#cat.stdin);
-    });
+  async #afterReaction(act: (input: Writable) => void): Promise<void> {
+    if (this.#cat === undefined) return;
+    act(this.#cat.stdin);
+    await this.#reaction.wait();
   }
 
   #start(): void {
@@ -54,16 +54,12 @@ export class GroupSignals implements AsyncDisposable {
     this.#cat = cat;
     // A write fails if a signal has just ended `cat`, which the event `exit` reports.
     cat.stdin.on('error', () => {});
-    cat.stdout.on('data', () => this.#wake());
+    cat.stdout.on('data', () => this.#reaction.wake());
     cat.once('exit', (_, signal) => {
       this.#cat = undefined;
       if (signal !== null) this.#last = { signal, atMs: performance.now() };
       if (signal !== null && !this.#isDisposed) this.#start();
-      this.#wake();
+      this.#reaction.wake();
     });
-  }
-
-  #wake(): void {
-    for (const resolve of this.#waiting.splice(0)) resolve();
   }
 }

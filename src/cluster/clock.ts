@@ -1,6 +1,8 @@
 /** The clocks, timers and random numbers of a process. Tests replace them. */
+
 import { randomInt } from 'node:crypto';
-import { clearTimeout, setImmediate, setTimeout } from '../base/timers.js';
+import { setImmediate } from '../base/timers.js';
+import { realTimers, type TimerSource } from '../base/wait.js';
 import { native } from '../native/addon.js';
 import type { Milliseconds } from '../raft/types.js';
 
@@ -14,7 +16,7 @@ const ACCEPTED_UPTIME_MS = 10 * 60 * 1000;
  * The source of time, timers and random numbers for a shard. The simulator passes its own, so that a
  * seed determines the whole run.
  */
-export interface Clock {
+export interface Clock extends TimerSource {
   /** The lease clock: time since the system was booted. */
   now(): Milliseconds;
   /** A clock that stops while the system is suspended. */
@@ -27,8 +29,6 @@ export interface Clock {
   random32(): number;
   /** Runs `work` after the I/O of this turn of the event loop. */
   defer(work: () => void): void;
-  /** Runs `work` after `ms`. Returns a function that cancels it. */
-  after(ms: Milliseconds, work: () => void): () => void;
 }
 
 /** The last answer of the kernel, and until when it is used. Each step of the logs needs it, and it costs a system call. */
@@ -49,14 +49,11 @@ export const processClock: Clock = {
   isWallAccepted,
   random32: () => randomInt(2 ** 32),
   defer: (work) => void setImmediate(work),
-  after: (ms, work) => {
-    const timer = setTimeout(work, ms);
-    return () => clearTimeout(timer);
-  },
+  after: realTimers.after,
 };
 
 /** Runs `work` every `ms`. Returns a function that ends this, which `work` may also call. */
-export function repeat(clock: Pick<Clock, 'after'>, ms: Milliseconds, work: () => void): () => void {
+export function repeat(clock: TimerSource, ms: Milliseconds, work: () => void): () => void {
   const run = (): void => {
     cancel = clock.after(ms, run);
     work();

@@ -1,6 +1,8 @@
 /** Loads an RDB file into an open store. Each key becomes a `RESTORE` request to its shard. */
+
 import { stat } from 'node:fs/promises';
 import { performance } from '../base/timers.js';
+import { Waiters } from '../base/wait.js';
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import { native } from '../native/addon.js';
@@ -100,7 +102,7 @@ class PendingRequests {
   done = 0;
   #bytes = 0;
   #failure: { readonly error: unknown } | undefined;
-  #wake: (() => void) | undefined;
+  readonly #settled = new Waiters();
 
   add(send: () => Promise<unknown>, bytes: number): void {
     const doneBefore = this.done;
@@ -127,17 +129,13 @@ class PendingRequests {
   }
 
   async #waitUntil(bytes: number): Promise<void> {
-    while (this.#bytes > bytes && this.#failure === undefined) {
-      await new Promise<void>((resolve) => {
-        this.#wake = resolve;
-      });
-    }
+    await this.#settled.until(() => this.#bytes <= bytes || this.#failure !== undefined);
     if (this.#failure !== undefined) throw this.#failure.error;
   }
 
   #onSettled(bytes: number, keys: number): void {
     this.#bytes -= bytes;
     this.done += keys;
-    this.#wake?.();
+    this.#settled.wake();
   }
 }

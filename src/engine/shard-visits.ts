@@ -1,5 +1,5 @@
 /** The work of a process with spread data that needs all shards. */
-import { untilAborted } from '../commands/blocking/abort-watch.js';
+import { untilAborted } from '../base/wait.js';
 import type { Watched } from '../rdb/watched.js';
 import type { SaveFormat, Spread } from './engine.js';
 

@@ -1,4 +1,5 @@
 /** The messages that a connection has received and the application has not read. */
+import { Waiters } from '../base/wait.js';
 import type { Bulk } from '../commands/variants.js';
 import { limits } from '../limits.js';
 import type { Message } from './feed.js';
@@ -8,8 +9,8 @@ import { overflow } from './sources.js';
 const MESSAGE_BYTES = 32;
 
 export class Inbox {
-  /** Ends a pending `read`. */
-  wake: () => void = () => {};
+  /** Waking them ends a pending `read`. */
+  readonly readers = new Waiters();
   #unread: (() => Message<Bulk>)[] = [];
   #unreadBytes = 0;
   #failure: unknown;
@@ -20,22 +21,18 @@ export class Inbox {
     this.#unread.push(decode);
     if (this.#unreadBytes > limits.respPushBytesMax) this.fail(overflow());
     this.#unreadBytes += bytes + MESSAGE_BYTES;
-    this.wake();
+    this.readers.wake();
   }
 
   /** Discards all messages, and lets `read` reject. */
   fail(error: unknown): void {
     this.#failure ??= error;
     this.#unread = [];
-    this.wake();
+    this.readers.wake();
   }
 
   async read(): Promise<Message<Bulk>[]> {
-    if (this.#unread.length === 0 && this.#failure === undefined) {
-      await new Promise<void>((resolve) => {
-        this.wake = resolve;
-      });
-    }
+    if (this.#unread.length === 0 && this.#failure === undefined) await this.readers.wait();
     if (this.#failure !== undefined) throw this.#failure;
     this.#unreadBytes = 0;
     return this.#unread.splice(0).map((decode) => decode());

@@ -1,6 +1,6 @@
 /** Completes a page of changes with those of the shards that this process lacks. */
 
-import { clearTimeout, setTimeout } from '../base/timers.js';
+import { within } from '../base/wait.js';
 import type { ReadOnLeader } from '../commands/executor.js';
 import { HoldfastError } from '../errors.js';
 import * as encode from '../resp-codec/encode.js';
@@ -104,11 +104,5 @@ export class LeaderPages {
 }
 
 async function waitBriefly(reads: readonly Read[]): Promise<void> {
-  if (reads.length === 0) return;
-  let timer: NodeJS.Timeout | undefined;
-  const timeout = new Promise<void>((resolve) => {
-    timer = setTimeout(resolve, WAIT_MS);
-  });
-  await Promise.race([Promise.all(reads.map(({ ended }) => ended)), timeout]);
-  clearTimeout(timer);
+  if (reads.length > 0) await within(Promise.all(reads.map(({ ended }) => ended)), WAIT_MS);
 }

@@ -1,6 +1,7 @@
 /** Messages and changes from the memory of this process. */
 
-import { clearTimeout, setImmediate, setTimeout } from '../base/timers.js';
+import { clearTimeout, nextTurn, setTimeout } from '../base/timers.js';
+import { Waiters } from '../base/wait.js';
 import type { ReadOnLeader } from '../commands/executor.js';
 import { HoldfastError } from '../errors.js';
 import { native } from '../native/addon.js';
@@ -28,7 +29,7 @@ export class Reader {
   readonly #keyspaces: readonly number[];
   #isWoken = false;
   #failure: HoldfastError | undefined;
-  #resume = (): void => {};
+  readonly #waiters = new Waiters();
   readonly #leaderPages: LeaderPages | undefined;
   /** Rejects the page that waits for leaders. */
   #abort: ((reason: HoldfastError) => void) | undefined;
@@ -74,15 +75,12 @@ export class Reader {
   /** Ends the present or the next wait. */
   wake(): void {
     this.#isWoken = true;
-    this.#resume();
+    this.#waiters.wake();
   }
 
   /** Waits for a wake-up. Never resolves at once, so that a fast writer cannot keep the event loop busy. */
   async wait(): Promise<void> {
-    await new Promise<void>((resolve) => {
-      if (this.#isWoken) setImmediate(resolve);
-      else this.#resume = resolve;
-    });
+    await (this.#isWoken ? nextTurn() : this.#waiters.wait());
     if (this.#failure !== undefined) throw this.#failure;
     // A panic wakes the readers of its keyspace, which would otherwise wait for messages that cannot come.
     for (const id of this.#keyspaces) native.checkNotFaulted(id);

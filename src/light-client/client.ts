@@ -3,8 +3,10 @@
  * connection closes, the client connects to the next address. Then it repeats reads, and writes that the peer has refused
  * because it is closing. Another write without a reply is not sent again, because it may have taken effect.
  */
+
 import { backoffMs, type PauseRange } from '../base/backoff.js';
 import { clearTimeout, queueMicrotask, setTimeout } from '../base/timers.js';
+import { deferred, Waiters, within } from '../base/wait.js';
 import { copyError, HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import type { ReplyValue } from '../native/addon.js';
@@ -50,10 +52,9 @@ export class LightClient {
   #isFlushing = false;
   #refusal: HoldfastError | undefined;
   #isClosed = false;
-  #onOpen: () => void = () => {};
-  #onDenied: (error: HoldfastError) => void = () => {};
-  #onIdle: () => void = () => {};
-  #onDisconnected: () => void = () => {};
+  readonly #opened = deferred();
+  /** Woken when the last pending call or the last connection has ended. */
+  readonly #closing = new Waiters();
 
   constructor(options: ConnectOptions, events: LightClientEvents) {
     this.#options = options;
@@ -73,11 +74,8 @@ export class LightClient {
 
   /** Resolves when the first connection is open. Rejects if all addresses refuse the credentials. */
   start(): Promise<void> {
-    return new Promise((resolve, reject) => {
-      this.#onOpen = resolve;
-      this.#onDenied = reject;
-      this.#connect();
-    });
+    this.#connect();
+    return this.#opened.promise;
   }
 
   /** Returns an error that contains why each address cannot be used. */
@@ -113,23 +111,13 @@ export class LightClient {
   /** Rejects further calls, and waits for the pending ones. Then it closes all connections. */
   async close(error: HoldfastError): Promise<void> {
     this.#refusal = error;
-    if (this.#pendingCalls > 0) {
-      await new Promise<void>((resolve) => {
-        const timer = setTimeout(resolve, limits.closeDrainMs);
-        this.#onIdle = () => {
-          clearTimeout(timer);
-          resolve();
-        };
-      });
-    }
+    const isIdle = () => this.#pendingCalls === 0;
+    if (!isIdle()) await within(this.#closing.until(isIdle), limits.closeDrainMs);
     this.#isClosed = true;
     clearTimeout(this.#retry);
     for (const call of [...this.#unsent]) call.settle(copyError(error));
-    if (this.#connections.size === 0) return;
-    await new Promise<void>((resolve) => {
-      this.#onDisconnected = resolve;
-      for (const connection of this.#connections) connection.destroy(error);
-    });
+    for (const connection of this.#connections) connection.destroy(error);
+    await this.#closing.until(() => this.#connections.size === 0);
   }
 
   #newCall(options: CallOptions): Call {
@@ -140,7 +128,7 @@ export class LightClient {
       this.#pendingCalls--;
       this.#pendingBytes -= resp.length;
       this.#unsent.delete(call);
-      if (this.#pendingCalls === 0) this.#onIdle();
+      if (this.#pendingCalls === 0) this.#closing.wake();
     });
     this.#pendingCalls++;
     this.#pendingBytes += resp.length;
@@ -179,7 +167,7 @@ export class LightClient {
       onOpen: () => {
         wasOpen = true;
         this.#events.onPeer(address, true);
-        this.#onOpen();
+        this.#opened.resolve();
         this.#flush();
       },
       // A connection that is being left could repeat the messages of the new one.
@@ -220,7 +208,7 @@ export class LightClient {
     this.#connections.delete(connection);
     if (this.#options.addresses.includes(address)) this.#reasons.set(address, reason);
     if (this.#options.addresses.every((one) => DENIED.includes(this.#reasons.get(one)?.code ?? '')))
-      this.#onDenied(
+      this.#opened.reject(
         new HoldfastError(
           reason.code,
           `${address}: ${reason.message} (see the options username and password)`,
@@ -240,7 +228,7 @@ export class LightClient {
         call.settle(new HoldfastError(reason.code, text, { mayTakeEffect: writes }));
     }
     if (connection === this.#connection) this.#reconnect();
-    if (this.#connections.size === 0) this.#onDisconnected();
+    if (this.#connections.size === 0) this.#closing.wake();
   }
 
   /** Connects to the next address: at once, or after a delay if all of them have failed. */

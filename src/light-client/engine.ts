@@ -2,7 +2,8 @@
 
 import type { EventEmitter } from 'node:events';
 import type { Socket } from 'node:net';
-import { clearTimeout, queueMicrotask, setTimeout } from '../base/timers.js';
+import { queueMicrotask } from '../base/timers.js';
+import { within } from '../base/wait.js';
 import { checkArgumentBytes } from '../cluster/app/executor.js';
 import type { Executor, Request } from '../commands/executor.js';
 import type { Engine, RemoteData, StoreStatus } from '../engine/engine.js';
@@ -22,25 +23,15 @@ import { Waits } from './waits.js';
 export { checkConnectOptions } from './options.js';
 
 /** Waits for `opening`, until `openTimeoutMs` has passed or the signal is aborted. */
-export async function openWithin(
-  options: ConnectOptions,
+export function openWithin(
+  { openTimeoutMs, signal }: ConnectOptions,
   opening: Promise<void>,
   late: (ms: number) => Error,
 ): Promise<void> {
-  const { openTimeoutMs, signal } = options;
-  let timer: NodeJS.Timeout | undefined;
-  let onAbort = (): void => {};
-  try {
-    await new Promise<void>((resolve, reject) => {
-      timer = setTimeout(() => reject(late(openTimeoutMs)), openTimeoutMs);
-      onAbort = () => reject(signal?.reason);
-      signal?.addEventListener('abort', onAbort);
-      opening.then(resolve, reject);
-    });
-  } finally {
-    clearTimeout(timer);
-    signal?.removeEventListener('abort', onAbort);
-  }
+  const onLate = (): never => {
+    throw late(openTimeoutMs);
+  };
+  return within(opening, openTimeoutMs, { signal, onLate });
 }
 
 /** A light client. Its peer runs all commands, and reports the status. */

@@ -74,7 +74,7 @@ function messages(options: ConnectOptions, { topic, names, bytes }: Subscribing)
     start,
     read: () => inbox.read(),
     close: () => {
-      inbox.wake();
+      inbox.readers.wake();
       return client.close();
     },
   };

@@ -1,5 +1,5 @@
 /** Runs the blocking commands of a light client. The peer waits, and this process can end the wait. */
-import { unwatchAbort, watchAbort } from '../commands/blocking/abort-watch.js';
+import { unwatchAbort, watchAbort } from '../base/wait.js';
 import type { AttemptRunner, WaitEnd } from '../commands/blocking/blocked-clients.js';
 import { parseBlocking } from '../commands/blocking/blocking-request.js';
 import { LongTimer } from '../commands/blocking/long-timer.js';

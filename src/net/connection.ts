@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net';
 import { clearTimeout, nextTick, performance, setTimeout } from '../base/timers.js';
+import { firstEvent } from '../base/wait.js';
 import { type HoldfastError, isProtocolError, protocolError } from '../errors.js';
 import { encodeFrame, type Frame, FrameDecoder, FrameKind, type FrameTaker, noShard } from './codec/frame.js';
 import { firstReaders, writeAtOnce, writeStart } from './socket-io.js';
@@ -149,20 +150,16 @@ export class Connection {
    * Sends a last frame and closes the connection without informing the owner. Resolves when the socket is
    * closed, after `waitMs` at the latest.
    */
-  closeWith(last: Uint8Array, waitMs: number): Promise<void> {
-    if (this.#closed) return Promise.resolve();
+  async closeWith(last: Uint8Array, waitMs: number): Promise<void> {
+    if (this.#closed) return;
     this.send(last);
     this.#closed = true;
     this.#flush();
     const socket = this.#socket;
-    return new Promise((resolve) => {
-      const timer = setTimeout(() => socket.destroy(), waitMs);
-      socket.once('close', () => {
-        clearTimeout(timer);
-        resolve();
-      });
-      socket.destroySoon();
-    });
+    const timer = setTimeout(() => socket.destroy(), waitMs);
+    socket.destroySoon();
+    await firstEvent(socket, 'close');
+    clearTimeout(timer);
   }
 
   #receiveInPlace(bytes: Buffer, length: number): number {

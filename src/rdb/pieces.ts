@@ -1,30 +1,27 @@
 /** Runs a job that returns its result in chunks. The thread is at most a few chunks ahead of the reader. */
+import { Waiters } from '../base/wait.js';
 import type { Work } from './jobs.js';
 import { start } from './pool.js';
 
 /** Chunks that the reader has not requested yet. The thread's credit limits their number. */
 class Inbox {
   readonly #pieces: Uint8Array[] = [];
-  #wake: (() => void) | undefined;
+  readonly #change = new Waiters();
   #ended = false;
 
   put(piece: Uint8Array): void {
     this.#pieces.push(piece);
-    this.#wake?.();
+    this.#change.wake();
   }
 
   end(): void {
     this.#ended = true;
-    this.#wake?.();
+    this.#change.wake();
   }
 
   /** Returns the next chunk, or `undefined` after the last one. */
   async take(): Promise<Uint8Array | undefined> {
-    while (this.#pieces.length === 0 && !this.#ended) {
-      await new Promise<void>((resolve) => {
-        this.#wake = resolve;
-      });
-    }
+    await this.#change.until(() => this.#pieces.length > 0 || this.#ended);
     return this.#pieces.shift();
   }
 }

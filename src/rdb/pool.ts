@@ -1,6 +1,7 @@
 /**
  * The worker pool for RDB files. Threads start with the first job, and end when there is none for a while.
  */
+
 import { createRequire } from 'node:module';
 import { availableParallelism } from 'node:os';
 import { MessageChannel } from 'node:worker_threads';
@@ -8,6 +9,7 @@ import type { Piscina } from 'piscina';
 import { messageOf } from '../base/kinds.js';
 import { shortageError } from '../base/shortage.js';
 import { nextTurn } from '../base/timers.js';
+import { deferred } from '../base/wait.js';
 import { HoldfastError } from '../errors.js';
 import { withoutPreloads } from '../native/threads.js';
 import { CorruptRdbError } from './corrupt.js';
@@ -83,24 +85,23 @@ export function start(work: Work, notice: (notice: Notice) => void, signal?: Abo
   const job: Job = { order: work.order, port: there, state };
   // An exception in a port listener is uncaught and would end the process.
   let thrown: { readonly error: unknown } | undefined;
-  let cancel = () => tell('cancel');
-  const outcome = new Promise<Outcome>((resolve) => {
-    cancel = () => {
-      // A job that waits for a thread ends at once, however long the jobs before it take.
-      if (Atomics.compareExchange(state, 0, WAITING, CANCELLED) === WAITING) resolve({ kind: 'cancelled' });
-      else tell('cancel');
-    };
-    here.on('message', (said: Notice) => {
-      if (said.kind === 'end') return resolve(said.outcome);
-      try {
-        if (thrown === undefined) notice(said);
-      } catch (error) {
-        thrown = { error };
-        cancel();
-      }
-    });
+  const outcome = deferred<Outcome>();
+  const cancel = (): void => {
+    // A job that waits for a thread ends at once, however long the jobs before it take.
+    if (Atomics.compareExchange(state, 0, WAITING, CANCELLED) === WAITING)
+      outcome.resolve({ kind: 'cancelled' });
+    else tell('cancel');
+  };
+  here.on('message', (said: Notice) => {
+    if (said.kind === 'end') return outcome.resolve(said.outcome);
+    try {
+      if (thrown === undefined) notice(said);
+    } catch (error) {
+      thrown = { error };
+      cancel();
+    }
   });
-  const result = settle(() => run(work.module, job), outcome, signal, cancel)
+  const result = settle(() => run(work.module, job).catch(outcome.reject), outcome.promise, signal, cancel)
     .then((value) => {
       if (thrown !== undefined) throw thrown.error;
       return value;
@@ -118,7 +119,8 @@ async function settle(
   signal?.throwIfAborted();
   signal?.addEventListener('abort', cancel, { once: true });
   try {
-    const outcome = await Promise.race([end, begin().then(() => end)]);
+    void begin();
+    const outcome = await end;
     if (outcome.kind === 'failed') throw failureOf(outcome);
     if (outcome.kind === 'done') return outcome.value;
     signal?.throwIfAborted();

@@ -1,4 +1,5 @@
 /** Opens the sources of RDB files. */
+
 import { open as openDescriptor } from 'node:fs';
 import { type FileHandle, open, stat } from 'node:fs/promises';
 import { Socket } from 'node:net';
@@ -7,6 +8,7 @@ import { promisify } from 'node:util';
 import { isSharedArrayBuffer, isUint8Array } from 'node:util/types';
 import { isUrl } from '../base/kinds.js';
 import { nextTurn } from '../base/timers.js';
+import { untilAborted } from '../base/wait.js';
 import { HoldfastError } from '../errors.js';
 import { READ_WITHOUT_WAITING } from '../platform/files.js';
 import { asFailure } from './corrupt.js';
@@ -58,21 +60,14 @@ async function* impatient(
   signal: AbortSignal | undefined,
 ): AsyncGenerator<Uint8Array, void, undefined> {
   const chunks = source[Symbol.asyncIterator]();
-  let giveUp: () => void = () => {};
-  const aborted = () => giveUp();
-  signal?.addEventListener('abort', aborted, { once: true });
   try {
     for (;;) {
       signal?.throwIfAborted();
-      const { value, done } = await new Promise<IteratorResult<Uint8Array>>((resolve, reject) => {
-        giveUp = () => reject(signal?.reason);
-        chunks.next().then(resolve, reject);
-      });
+      const { value, done } = await untilAborted(chunks.next(), signal);
       if (done) return;
       yield value;
     }
   } finally {
-    signal?.removeEventListener('abort', aborted);
     // Not awaited, because a silent stream may never end.
     chunks.return?.().catch(() => {});
   }

@@ -2,9 +2,10 @@
  * The time limit and the errors of a connection to Redis, and the connection of a store with the option `redis`. Only
  * that store needs the package `ioredis`, which is loaded on demand.
  */
+
 import type { Redis, RedisOptions } from 'ioredis';
 import { isError, messageOf } from '../base/kinds.js';
-import { sleep } from '../base/timers.js';
+import { within } from '../base/wait.js';
 import { HoldfastError, withoutArguments } from '../errors.js';
 import { serverNameOf } from '../net/tls.js';
 import { passwordWanted, type RedisAddress, redisLabel } from './redis-address.js';
@@ -52,7 +53,7 @@ export async function openRedis(
     trouble ??= error;
   });
   try {
-    await within(limits, greet(redis, db));
+    await inTime(limits, greet(redis, db));
   } catch (error) {
     redis.disconnect();
     throw failureOf(trouble ?? error, address);
@@ -80,18 +81,12 @@ async function greet(redis: Redis, db: number): Promise<void> {
 }
 
 /** Rejects after the timeout. A stopped server still accepts connections, but never replies. */
-export async function within<T>(limits: ConnectLimits, answer: Promise<T>): Promise<T> {
+export function inTime<T>(limits: ConnectLimits, answer: Promise<T>): Promise<T> {
   const timeoutMs = limits.replyMs ?? limits.timeoutMs;
-  const answered = new AbortController();
-  const signal = AbortSignal.any([limits.signal, answered.signal]);
-  const late = sleep(timeoutMs, undefined, { signal }).then(() => {
+  const onLate = (): never => {
     throw new Error(`no reply within ${timeoutMs} ms`);
-  });
-  try {
-    return await Promise.race([answer, late]);
-  } finally {
-    answered.abort();
-  }
+  };
+  return within(answer, timeoutMs, { signal: limits.signal, onLate });
 }
 
 /** Returns the first word of a server error, or `undefined` for an error of the connection. */

@@ -3,7 +3,7 @@ import { HoldfastError } from '../errors.js';
 import type { Argument, ReplyValue } from '../native/addon.js';
 import type { ByteSource } from './byte-source.js';
 import type { RedisAddress } from './redis-address.js';
-import { type ConnectLimits, failureOf, within } from './redis-client.js';
+import { type ConnectLimits, failureOf, inTime } from './redis-client.js';
 import { connectedTo, serverError } from './replica.js';
 
 /** The result of requests that were sent together. */
@@ -40,7 +40,7 @@ export class RedisConnection {
     const attempt = new AbortController();
     const reach = { timeoutMs: limits.timeoutMs, silenceMs, signal: attempt.signal };
     try {
-      return new RedisConnection(await within(limits, connectedTo(address, reach)), address, limits);
+      return new RedisConnection(await inTime(limits, connectedTo(address, reach)), address, limits);
     } catch (error) {
       attempt.abort();
       throw error instanceof HoldfastError ? error : failureOf(error, address);
@@ -67,7 +67,7 @@ export class RedisConnection {
 
   /** Sends a request. Rejects with an error of the server or the connection, or after the time limit. */
   async call(...argv: readonly string[]): Promise<ReplyValue> {
-    const { replies, failure } = await within(this.#limits, this.pipeline([argv])).catch((error) => {
+    const { replies, failure } = await inTime(this.#limits, this.pipeline([argv])).catch((error) => {
       throw failureOf(error, this.#address);
     });
     if (failure !== undefined) throw failure;

@@ -2,8 +2,10 @@
  * Finds the server of a request, and repeats requests that are known to have had no effect. The cluster client of
  * ioredis does not fit: it repeats writes after a lost connection, and has no exclusive connections.
  */
+
 import { backOff } from '../base/backoff.js';
-import { clearTimeout, performance, setTimeout } from '../base/timers.js';
+import { performance } from '../base/timers.js';
+import { Waiters, within } from '../base/wait.js';
 import { copyError, HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import { type Argument, native, type ReplyValue } from '../native/addon.js';
@@ -40,7 +42,7 @@ export class RedisServers {
   #discovery: Promise<void> | undefined;
   #refusal: HoldfastError | undefined;
   #pendingCalls = 0;
-  #onIdle: () => void = () => {};
+  readonly #idle = new Waiters();
 
   constructor(seeds: readonly [RedisAddress, ...RedisAddress[]], timeoutMs: number) {
     this.#seeds = seeds;
@@ -104,19 +106,17 @@ export class RedisServers {
     try {
       return await this.#repeat(slot, attempt);
     } finally {
-      if (--this.#pendingCalls === 0) this.#onIdle();
+      if (--this.#pendingCalls === 0) this.#idle.wake();
     }
   }
 
   /** Rejects further calls, and waits for the pending ones. Then it closes all connections. */
   async close(error: HoldfastError): Promise<void> {
     this.#refusal = error;
-    const timer = setTimeout(() => this.#onIdle(), limits.closeDrainMs);
-    await new Promise<void>((resolve) => {
-      this.#onIdle = resolve;
-      if (this.#pendingCalls === 0) resolve();
-    });
-    clearTimeout(timer);
+    await within(
+      this.#idle.until(() => this.#pendingCalls === 0),
+      limits.closeDrainMs,
+    );
     this.#closed.abort();
     await Promise.all([...this.#byLabel.values()].map((server) => server.close()));
   }

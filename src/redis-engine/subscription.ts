@@ -41,7 +41,7 @@ export class RedisSubscription implements MessageSource {
   close(): void {
     this.#isClosed = true;
     this.#link?.close();
-    this.#inbox.wake();
+    this.#inbox.readers.wake();
   }
 
   #subscribe(link: RedisLink): Promise<unknown> {

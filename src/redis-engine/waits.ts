@@ -2,7 +2,7 @@
 
 import { backOff } from '../base/backoff.js';
 import { performance } from '../base/timers.js';
-import { unwatchAbort, watchAbort } from '../commands/blocking/abort-watch.js';
+import { unwatchAbort, watchAbort } from '../base/wait.js';
 import type { AttemptRunner, WaitEnd } from '../commands/blocking/blocked-clients.js';
 import { parseBlocking } from '../commands/blocking/blocking-request.js';
 import { requestOf } from '../commands/client-api.js';

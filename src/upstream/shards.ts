@@ -2,10 +2,11 @@
  * Commits commands of a server to the shards, with `HOLDFAST.FOLLOW`. Each batch names the position that it
  * expects, so it takes effect once, and only after the previous one.
  */
+
 import { randomUUID } from 'node:crypto';
-import { addAbortListener } from 'node:events';
 import { codeOf, messageOf } from '../base/kinds.js';
 import { nextTurn as immediate, sleep } from '../base/timers.js';
+import { untilAborted } from '../base/wait.js';
 import type { LocalData } from '../engine/engine.js';
 import {
   decodePosition,
@@ -195,10 +196,7 @@ export class ShardWriter {
   async #onEach(work: (shard: number) => Promise<unknown>, shards = [...this.#texts.keys()]): Promise<void> {
     this.#signal.throwIfAborted();
     const results = shards.map((shard) => work(shard));
-    await new Promise((resolve) => {
-      const listener = addAbortListener(this.#signal, resolve);
-      void Promise.allSettled(results).then(() => resolve(listener[Symbol.dispose]()));
-    });
+    await untilAborted(Promise.allSettled(results), this.#signal);
     this.#signal.throwIfAborted();
     await Promise.all(results);
   }

@@ -1,6 +1,7 @@
 /** The time limit and the cancellation that both storages apply to their requests. */
 
 import { clearTimeout, setTimeout } from '../../base/timers.js';
+import { untilAborted } from '../../base/wait.js';
 import { HoldfastError } from '../../errors.js';
 
 /** A request gets its time limit once more for each of these amounts of data that it transfers. */
@@ -47,11 +48,8 @@ export class Calls {
     };
     this.#running.add(controller);
     try {
-      return await new Promise<T>((resolve, reject) => {
-        signal.addEventListener('abort', () => reject(signal.reason));
-        allowTimeFor(0);
-        work({ signal, allowTimeFor }).then(resolve, reject);
-      });
+      allowTimeFor(0);
+      return await untilAborted(work({ signal, allowTimeFor }), signal);
     } finally {
       clearTimeout(timer);
       this.#running.delete(controller);

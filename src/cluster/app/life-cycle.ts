@@ -3,6 +3,7 @@
  * shard worker and wait, so the simulator runs the same code.
  */
 
+import { delay, within } from '../../base/wait.js';
 import type { LeaveRequest, MemberReply } from '../../engine/member-requests.js';
 import type { Departure } from '../../raft/configuration.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
@@ -53,7 +54,7 @@ export async function joined(deps: LifeCycleDeps): Promise<void> {
     const isListed = deps.peers().some(({ id, hasVote }) => hasVote && id === shards[0]?.id);
     const isVoter = standings.has('voter') && isListed && !shards.some(({ awaitsMove }) => awaitsMove);
     if (standings.size === 1 && (standings.has('spare') || isVoter)) return;
-    await pause(deps);
+    await delay(deps.clock, ASK_EVERY_MS);
   }
 }
 
@@ -71,7 +72,7 @@ export async function leave(
   const deadlineMs = clock.now() + timeoutMs;
   let reachedAtMs = clock.now();
   let reply: MemberReply = NO_REPLY;
-  for (; ; await pause(deps)) {
+  for (; ; await delay(deps.clock, ASK_EVERY_MS)) {
     const shards = (await deps.status()).filter((shard) => concerns(shard, self));
     const peers = deps.peers();
     const isWaitedFor = hasSuccessor(peers, deps.isDiscovered ?? false);
@@ -118,7 +119,7 @@ async function othersInformed(
   const lags = ({ shard, role, matches = [] }: HostStatus) =>
     role === 'leader' && matches.some(([id, match]) => match < (commits.get(shard) ?? 0) && isWaitedFor(id));
   for (let now = shards; now.some(lags) && deps.clock.now() < deadlineMs; now = await deps.status())
-    await pause(deps);
+    await delay(deps.clock, ASK_EVERY_MS);
 }
 
 /**
@@ -145,13 +146,8 @@ function askUntil(
   self: Departure,
   deadlineMs: Milliseconds,
 ): Promise<MemberReply | undefined> {
-  return new Promise((resolve, reject) => {
-    const cancel = clock.after(deadlineMs - clock.now(), () => resolve(undefined));
-    const connected = peers().flatMap(({ id, up }) => (up && id !== self.id ? [id] : []));
-    ask({ action: 'leave', ...self, connected })
-      .then(resolve, reject)
-      .finally(cancel);
-  });
+  const connected = peers().flatMap(({ id, up }) => (up && id !== self.id ? [id] : []));
+  return within(ask({ action: 'leave', ...self, connected }), deadlineMs - clock.now(), { clock });
 }
 
 /**
@@ -170,8 +166,4 @@ function keepsVote(self: Departure, shards: readonly HostStatus[]): boolean {
 export function hasSuccessor(peers: readonly PeerInfo[], isDiscovered: boolean): boolean {
   if (isDiscovered && peers.some(({ isMember, isReplica }) => !isMember && !isReplica)) return true;
   return new Set(peers.map(({ name }) => name)).size < peers.length;
-}
-
-function pause({ clock }: LifeCycleDeps): Promise<void> {
-  return new Promise((resolve) => clock.after(ASK_EVERY_MS, resolve));
 }

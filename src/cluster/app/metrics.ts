@@ -1,7 +1,7 @@
 /** The metrics of a store with a log. */
 
 import { addDuration, histogramOf, newDurations } from '../../base/histogram.js';
-import { clearTimeout, setTimeout } from '../../base/timers.js';
+import { within } from '../../base/wait.js';
 import type { ClusterMetrics, ShardData, ShardMetrics, SpreadMetrics } from '../../engine/cluster-status.js';
 import type { ShardStatus, StoreStatus } from '../../engine/engine.js';
 import type { ShardId } from '../../engine/router.js';
@@ -73,15 +73,11 @@ export class PeerMetrics {
   }
 
   #ask(): Promise<StoreStatus | undefined> {
-    return new Promise((resolve) => {
-      const timer = setTimeout(() => resolve(undefined), STATUS_MS);
-      const end = (status?: StoreStatus) => {
-        clearTimeout(timer);
-        this.#query = undefined;
-        resolve(status);
-      };
-      this.#status().then(end, () => end());
+    const status = this.#status().catch(() => undefined);
+    void status.then(() => {
+      this.#query = undefined;
     });
+    return within(status, STATUS_MS);
   }
 
   #shardMetrics(status: ShardStatus): ShardMetrics {

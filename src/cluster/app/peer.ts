@@ -7,6 +7,7 @@ import { MessageChannel, type MessagePort, type Transferable, type Worker } from
 import { newDurations } from '../../base/histogram.js';
 import { messageOf } from '../../base/kinds.js';
 import { clearTimeout, setTimeout } from '../../base/timers.js';
+import { deferred } from '../../base/wait.js';
 import { heldSlotsOf } from '../../engine/held-slots.js';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import type { ShardId } from '../../engine/router.js';
@@ -40,7 +41,6 @@ import { DirectoryAccess } from '../sharing/directory-access.js';
 import { replicaSettingsOf } from '../sharing/settings.js';
 import { newTimings, type ShardTimings } from '../timings.js';
 import type { ShardClient } from './client.js';
-import { deferred } from './deferred.js';
 import { hasSuccessor, joined, type LifeCycleDeps, leave } from './life-cycle.js';
 import { Mailbox } from './mailbox.js';
 import { Queries, stopWorker, unlessHung } from './queries.js';

@@ -1,6 +1,8 @@
 /** The questions of the application's thread to the shard worker that have no reply yet. */
+
 import type { Worker } from 'node:worker_threads';
 import { clearTimeout, setTimeout } from '../../base/timers.js';
+import { within } from '../../base/wait.js';
 import { copyError, type HoldfastError } from '../../errors.js';
 import { limits } from '../../limits.js';
 import type { FromWorker, ToWorker } from '../protocol.js';
@@ -49,13 +51,13 @@ export function unlessHung(
   step: Promise<string | undefined>,
   timeoutMs: number,
 ): Promise<string | undefined> {
-  let timer: NodeJS.Timeout | undefined;
-  const hung = new Promise<string>((resolve) => {
-    const giveUp = () => resolve('its worker threads do not reply');
-    timer = setTimeout(giveUp, Math.min(timeoutMs + STOP_MS, limits.timerMsMax));
-  });
+  const onLate = () => 'its worker threads do not reply';
   // A faulted store has closed its connections, and has reported the fault. For the others it has crashed.
-  return Promise.race([step.catch(() => undefined), hung]).finally(() => clearTimeout(timer));
+  return within(
+    step.catch(() => undefined),
+    Math.min(timeoutMs + STOP_MS, limits.timerMsMax),
+    { onLate },
+  );
 }
 
 /**

@@ -1,7 +1,8 @@
 /** The read barriers of one calling thread in one shard (section 2.10). */
+
+import { type Deferred, deferred } from '../../base/wait.js';
 import type { HoldfastError } from '../../errors.js';
 import type { Milliseconds } from '../../raft/types.js';
-import { type Deferred, deferred } from './deferred.js';
 
 /** After the worker has refused to wait under a read lease, the next barriers ask the leader at once for this time. */
 const REFUSED_MS = 100;

@@ -6,11 +6,13 @@
  *     from then on            Ownership        begins a timeline, and notices when another cluster has begun one
  *                             Uploads          sends entries, snapshots and statuses
  */
+
 import { setMaxListeners } from 'node:events';
 import { isDeepStrictEqual } from 'node:util';
 import { archiveError } from '../../archive/objects.js';
 import type { CheckedBackupOptions } from '../../archive/options.js';
 import type { OpenArchive } from '../../archive/thread.js';
+import { delay } from '../../base/wait.js';
 import type { ShardId } from '../../engine/router.js';
 import { HoldfastError } from '../../errors.js';
 import type { VersionRange } from '../../log/entry-version.js';
@@ -287,7 +289,7 @@ export class Backups {
         result = isDone();
       });
       if (result || clock.now() >= deadlineMs) return result;
-      await new Promise<void>((resolve) => clock.after(FLUSH_POLL_MS, resolve));
+      await delay(clock, FLUSH_POLL_MS);
     }
     return true;
   }

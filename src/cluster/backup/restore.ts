@@ -1,7 +1,9 @@
 /** Loads the restore point of a new cluster into the shards of a founder, before they are opened (rule B7). */
+
 import type { ArchiveCalls } from '../../archive/archive.js';
 import { archiveError } from '../../archive/objects.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
+import { deferred, within } from '../../base/wait.js';
 import type { ShardId } from '../../engine/router.js';
 import { HoldfastError } from '../../errors.js';
 import { type RestoredStart, restoredMark } from '../../log/archive-origin.js';
@@ -188,20 +190,10 @@ export class Restore {
     });
   }
 
-  #pause(ms: Milliseconds): Promise<void> {
+  async #pause(ms: Milliseconds): Promise<void> {
     const { clock, signal } = this.#deps;
-    return new Promise((resolve, reject) => {
-      signal.throwIfAborted();
-      const abort = () => {
-        cancel();
-        reject(signal.reason);
-      };
-      const cancel = clock.after(ms, () => {
-        signal.removeEventListener('abort', abort);
-        resolve();
-      });
-      signal.addEventListener('abort', abort, { once: true });
-    });
+    signal.throwIfAborted();
+    return within(deferred().promise, ms, { clock, signal });
   }
 }
 

@@ -1,6 +1,8 @@
 /** Streams a snapshot of a shard to the archive, without a file and without a second copy in memory (rule B2). */
+
 import { OBJECT_BYTES, type SnapshotFacts } from '../../archive/layout.js';
 import { codeOf } from '../../base/kinds.js';
+import { delay } from '../../base/wait.js';
 import type { LogIndex, SnapshotMark } from '../../raft/types.js';
 import type { SaveStream } from '../../rdb/streams.js';
 import { ApplyPause } from '../snapshot/apply-pause.js';
@@ -119,7 +121,7 @@ export class SnapshotUpload {
           if (pause.reached()) this.#start();
           if (this.#taken !== undefined) return this.#taken;
         }
-        await new Promise<void>((resolve) => clock.after(POLL_MS, resolve));
+        await delay(clock, POLL_MS);
       }
       return undefined;
     } finally {

@@ -1,3 +1,4 @@
+import { Waiters } from '../../base/wait.js';
 import { Condition } from '../../raft/native-log.js';
 import type { LogIndex, Milliseconds } from '../../raft/types.js';
 import type { ShardHostDeps } from './shard-host.js';
@@ -18,7 +19,7 @@ export class LongEntries {
   #beganAtMs: Milliseconds = 0;
   #holds = 0;
   /** Callers of {@link hold} that wait for the end of the entry. */
-  #holders: (() => void)[] = [];
+  readonly #holders = new Waiters();
 
   constructor(deps: Deps) {
     this.#deps = deps;
@@ -51,7 +52,7 @@ export class LongEntries {
     this.#slowAtMs = this.#beganAtMs + SLOW_MS;
     machine.awaitEntry(() => {
       this.#slowAtMs = undefined;
-      for (const resolve of this.#holders.splice(0)) resolve();
+      this.#holders.wake();
       guard(() => {
         machine.finishEntry(clock.now());
         onApplied();
@@ -62,7 +63,7 @@ export class LongEntries {
   /** Starts no further entry until {@link release}. Resolves when no entry is being executed. */
   hold(): Promise<void> {
     this.#deps.replicated.set(Condition.applyHeld, ++this.#holds > 0);
-    return this.executing ? new Promise((resolve) => this.#holders.push(resolve)) : Promise.resolve();
+    return this.executing ? this.#holders.wait() : Promise.resolve();
   }
 
   /** Ends one {@link hold}. */

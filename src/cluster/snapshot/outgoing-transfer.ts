@@ -1,3 +1,4 @@
+import { Waiters, within } from '../../base/wait.js';
 import type { SnapshotAck } from '../../net/codec/snapshot-codec.js';
 import type { MemberId } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
@@ -13,7 +14,7 @@ export class OutgoingTransfer {
   readonly to: MemberId;
   readonly #clock: Clock;
   #ack: SnapshotAck | undefined;
-  #wake: (() => void) | undefined;
+  readonly #change = new Waiters();
   #closed = false;
   /** The size of the snapshot, when it is known. */
   totalBytes: number | undefined;
@@ -30,7 +31,7 @@ export class OutgoingTransfer {
     this.#ack = ack;
     // A write that was in progress on the follower is acknowledged after the refusal, and must not undo it.
     if (ack.state === 'refused') this.#closed = true;
-    this.#wake?.();
+    this.#change.wake();
   }
 
   /** Whether the transfer was ended, or refused by the follower. */
@@ -41,7 +42,7 @@ export class OutgoingTransfer {
   /** Ends the transfer, for example because the connection to the follower is closed. */
   end(): void {
     this.#closed = true;
-    this.#wake?.();
+    this.#change.wake();
   }
 
   /** Waits until the bytes up to `offset` may be sent. Returns false if the transfer has ended. */
@@ -67,14 +68,8 @@ export class OutgoingTransfer {
   async #waitUntil(reached: (ack: SnapshotAck) => boolean, timeoutMs = ACK_TIMEOUT_MS): Promise<boolean> {
     while (!this.#closed) {
       if (this.#ack !== undefined && reached(this.#ack)) return true;
-      const acknowledged = await new Promise<boolean>((resolve) => {
-        const cancel = this.#clock.after(timeoutMs, () => resolve(false));
-        this.#wake = () => {
-          cancel();
-          resolve(true);
-        };
-      });
-      if (!acknowledged) return false;
+      const change = this.#change.wait().then(() => true);
+      if (!(await within(change, timeoutMs, { clock: this.#clock }))) return false;
     }
     return false;
   }

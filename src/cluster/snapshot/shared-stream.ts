@@ -1,3 +1,4 @@
+import { delay } from '../../base/wait.js';
 import type { Milliseconds, SnapshotMark } from '../../raft/types.js';
 import type { SaveStream } from '../../rdb/streams.js';
 import type { Clock } from '../clock.js';
@@ -113,7 +114,7 @@ export class SharedStream {
 
   async #waitForSlowest(): Promise<void> {
     const beganAtMs = this.#clock.now();
-    await new Promise<void>((resolve) => this.#clock.after(POLL_MS, resolve));
+    await delay(this.#clock, POLL_MS);
     this.#waitedMs += this.#clock.now() - beganAtMs;
     if (this.#waitedMs <= PATIENCE_MS) return;
     this.#waitedMs = 0;

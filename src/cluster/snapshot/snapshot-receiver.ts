@@ -4,6 +4,7 @@
  */
 
 import { codeOf, messageOf } from '../../base/kinds.js';
+import { delay } from '../../base/wait.js';
 import { SHORTAGE_RETRY_MS } from '../../log/waiting-disk.js';
 import {
   encodeSnapshotAck,
@@ -278,7 +279,7 @@ export class SnapshotReceiver {
     }
     try {
       await draft.publish(async () => {
-        await new Promise<void>((resolve) => clock.after(SHORTAGE_RETRY_MS, resolve));
+        await delay(clock, SHORTAGE_RETRY_MS);
         return !this.#closed;
       });
       await log.setMark(mark);

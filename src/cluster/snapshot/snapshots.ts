@@ -5,6 +5,7 @@
  */
 
 import { codeOf, messageOf } from '../../base/kinds.js';
+import { within } from '../../base/wait.js';
 import { HoldfastError } from '../../errors.js';
 import { FrameKind } from '../../net/codec/frame.js';
 import {
@@ -445,11 +446,7 @@ export class Snapshots {
     const { shard, clock } = this.#deps;
     const next = source.next();
     for (;;) {
-      let cancel = (): void => {};
-      const late = new Promise<'late'>((resolve) => {
-        cancel = clock.after(KEEP_ALIVE_MS, () => resolve('late'));
-      });
-      const chunk = await Promise.race([next, late]).finally(cancel);
+      const chunk = await within(next, KEEP_ALIVE_MS, { clock, onLate: () => 'late' as const });
       if (chunk !== 'late') return chunk;
       const empty = { transfer: outgoing.transfer, offset, data: new Uint8Array(), last: false };
       if (await this.#sendFrame(outgoing, source.mark, encodeSnapshotChunk(shard, empty))) continue;

@@ -1,3 +1,4 @@
+import { delay } from '../../base/wait.js';
 import type { LogIndex, MemberId, Milliseconds } from '../../raft/types.js';
 import { ApplyPause } from './apply-pause.js';
 import type { OutgoingTransfer } from './outgoing-transfer.js';
@@ -76,7 +77,7 @@ export class StreamQueue {
           const started = pause.reached() ? this.#start() : undefined;
           if (started !== undefined) return started.join(transfer);
         }
-        await new Promise<void>((resolve) => clock.after(POLL_MS, resolve));
+        await delay(clock, POLL_MS);
       }
       return undefined;
     } finally {

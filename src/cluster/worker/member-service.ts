@@ -3,6 +3,7 @@
  * leaders of all shards report their voters, so that each process knows which peer may stop.
  */
 
+import { deferred, within } from '../../base/wait.js';
 import type { LeaderlessRequest, MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import type { ShardId } from '../../engine/router.js';
 import { HoldfastError } from '../../errors.js';
@@ -83,19 +84,15 @@ export class MemberService {
 
   /** Sends a request to another process. The reply is not `done` if that process is gone or too slow. */
   async askProcess(to: MemberId, request: MemberRequest): Promise<MemberReply> {
-    const { network } = this.#deps;
+    const { network, clock } = this.#deps;
     const id = ++this.#lastId;
     const frame = encodeJson(FrameKind.memberRequest, { id, request });
     if (to === 0 || !network.send(to, 'control', frame)) return noLeader;
-    this.#askedAtMs = this.#deps.clock.now();
-    const reply = await new Promise<unknown>((resolve) => {
-      const cancel = this.#deps.clock.after(this.#replyMs, () => resolve(noLeader));
-      const end = (received: unknown): void => {
-        cancel();
-        resolve(received);
-      };
-      this.#pending.set(id, { to, end });
-    }).finally(() => this.#pending.delete(id));
+    this.#askedAtMs = clock.now();
+    const { promise, resolve: end } = deferred<unknown>();
+    this.#pending.set(id, { to, end });
+    const reply = await within(promise, this.#replyMs, { clock, onLate: () => noLeader });
+    this.#pending.delete(id);
     const { code, message } = reply as { code?: unknown; message?: unknown };
     if (code !== undefined) throw new HoldfastError(String(code), String(message));
     return reply as MemberReply;

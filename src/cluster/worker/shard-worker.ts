@@ -4,6 +4,7 @@
  */
 
 import { isError } from '../../base/kinds.js';
+import { delay } from '../../base/wait.js';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import type { ShardId } from '../../engine/router.js';
 import { HoldfastError, protocolError } from '../../errors.js';
@@ -423,7 +424,7 @@ export class ShardWorker {
     this.endReadLeases();
     while (busy()) {
       for (const host of hosts) if (host.leads) this.#try(() => host.transfer(undefined));
-      await new Promise<void>((resolve) => this.#platform.clock.after(DRAIN_POLL_MS, resolve));
+      await delay(this.#platform.clock, DRAIN_POLL_MS);
     }
   }
 
@@ -437,7 +438,7 @@ export class ShardWorker {
     const shards = [...this.#shards.values()];
     // A snapshot that was accepted is loaded even without its sender. Meanwhile the keys belong to no index of the log.
     while (!this.#faulted && shards.some(({ snapshots }) => snapshots.isReceiving))
-      await new Promise<void>((resolve) => this.#platform.clock.after(DRAIN_POLL_MS, resolve));
+      await delay(this.#platform.clock, DRAIN_POLL_MS);
     await Promise.all(shards.map(({ host }) => host.holdApply()));
     this.#try(() => this.driver.handOver());
     if (this.#faulted) return undefined;

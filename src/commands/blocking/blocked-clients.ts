@@ -13,6 +13,7 @@
  */
 
 import { setImmediate } from '../../base/timers.js';
+import { unwatchAbort, watchAbort } from '../../base/wait.js';
 import { copyError, HoldfastError } from '../../errors.js';
 import {
   type Argument,
@@ -25,7 +26,6 @@ import type { KeyspaceClock } from '../../native/keyspace-clock.js';
 import { type Waiter, wakeUpSocket } from '../../native/wake-up-socket.js';
 import { requestOf } from '../client-api.js';
 import { Attempt, type Request } from '../executor.js';
-import { unwatchAbort, watchAbort } from './abort-watch.js';
 import { type BlockingRequest, parseBlocking, type RunArgv } from './blocking-request.js';
 import { LongTimer } from './long-timer.js';
 import { type Push, pushOf } from './pushes.js';

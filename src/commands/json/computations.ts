@@ -1,11 +1,11 @@
 /** Lets the callers of `getOrCompute` in this process share their requests and their computation. */
 import { backOff } from '../../base/backoff.js';
 import { clearInterval, setInterval } from '../../base/timers.js';
+import { untilAborted } from '../../base/wait.js';
 import type { HoldfastError } from '../../errors.js';
 import type { Bytes } from '../../native/addon.js';
 import type { AsyncCommands } from '../api/async.js';
 import { keyId } from '../api/watch.js';
-import { untilAborted } from '../blocking/abort-watch.js';
 import type { ExpiryOptions } from '../families/strings.js';
 import type { Bulk } from '../variants.js';
 import { Claim, claimIdOf, RENEW_MS } from './claim.js';

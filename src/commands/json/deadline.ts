@@ -1,9 +1,9 @@
 /** The limits of waits and computations in `getOrCompute`. */
 
 import { clearTimeout, setTimeout } from '../../base/timers.js';
+import { unwatchAbort, watchAbort } from '../../base/wait.js';
 import { HoldfastError } from '../../errors.js';
 import type { Bytes } from '../../native/addon.js';
-import { unwatchAbort, watchAbort } from '../blocking/abort-watch.js';
 import { keyNameOf } from './schema.js';
 
 /** A signal that is aborted with `TIMEOUT` after `timeoutMs`, or earlier together with another signal. */

@@ -1,10 +1,11 @@
 /** Typed values that are stored as JSON text in ordinary string keys. */
+
+import { untilAborted } from '../../base/wait.js';
 import { limits } from '../../limits.js';
 import type { Bytes } from '../../native/addon.js';
 import { whole } from '../../option-checks.js';
 import type { AsyncCommands } from '../api/async.js';
 import { bytes, positive } from '../arguments.js';
-import { untilAborted } from '../blocking/abort-watch.js';
 import { type ExpiryOptions, stringWrites } from '../families/strings.js';
 import { checkNames, checkSignal } from '../options.js';
 import type { Bulk } from '../variants.js';

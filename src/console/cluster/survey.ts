@@ -1,7 +1,7 @@
 /** Asks the store and the other peers for their state. No question needs a majority, and none has an effect. */
 
 import { codeOf, messageOf } from '../../base/kinds.js';
-import { sleep } from '../../base/timers.js';
+import { within } from '../../base/wait.js';
 import type { Cluster, StoreStatus } from '../../engine/engine.js';
 import type { MemberReply } from '../../engine/member-requests.js';
 import type { PeerStatus } from '../../events.js';
@@ -111,8 +111,8 @@ export class Survey {
       own.push(this.#status.refresh(() => store.status()));
     // The first line of a page should be complete, even if the machine is slow.
     const patienceMs = this.metrics === undefined ? REPLY_MS_MAX : PATIENCE_MS;
-    await within(patienceMs, own);
-    if (engine.cluster !== undefined) await within(patienceMs, this.#askOthers(engine.cluster));
+    await within(Promise.all(own), patienceMs);
+    if (engine.cluster !== undefined) await within(Promise.all(this.#askOthers(engine.cluster)), patienceMs);
   }
 
   #askOthers(cluster: Cluster): Promise<void>[] {
@@ -138,10 +138,4 @@ export class Survey {
   async close(): Promise<void> {
     await Promise.all([...this.#remotes.values()].map((remote) => remote.close()));
   }
-}
-
-async function within(ms: number, questions: readonly Promise<void>[]): Promise<void> {
-  const timer = new AbortController();
-  await Promise.race([Promise.all(questions), sleep(ms, undefined, { signal: timer.signal })]);
-  timer.abort();
 }

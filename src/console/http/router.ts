@@ -1,7 +1,9 @@
 /** Checks each request, and passes it to a file or to the API. */
+
 import { setMaxListeners } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { queueMicrotask, sleep } from '../../base/timers.js';
+import { within } from '../../base/wait.js';
 import { HoldfastError } from '../../errors.js';
 import type { Health } from '../../health.js';
 import { Api } from '../api.js';
@@ -156,11 +158,10 @@ export class Router {
         await this.#authorize(request);
       }
     };
-    const expire = async (): Promise<never> => {
-      await sleep(this.#times.streamMs, undefined, { signal });
+    const onLate = (): never => {
       throw new HoldfastError('TIMEOUT', 'the application has to authorize this stream anew; start it again');
     };
-    Promise.race([ask(), expire()])
+    within(ask(), this.#times.streamMs, { signal, onLate })
       .catch((error) => exchange.fail(error))
       .catch(() => exchange.destroy());
   }

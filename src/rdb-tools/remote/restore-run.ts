@@ -2,9 +2,11 @@
  * Restores the keys of a file in batches, with a limited number of bytes in flight. Keys are sent again until
  * they have a result, or until there is no progress for too long.
  */
+
 import { backoffMs, type PauseRange } from '../../base/backoff.js';
 import { messageOf } from '../../base/kinds.js';
 import { clearInterval, nextTurn as immediate, performance, setInterval, sleep } from '../../base/timers.js';
+import { Waiters, within } from '../../base/wait.js';
 import { HoldfastError } from '../../errors.js';
 import type { Consistency } from '../../rdb/consistency.js';
 import { checkRdb, type KeyFilter, type RequestStats, requests } from '../../rdb/index.js';
@@ -104,7 +106,7 @@ export class RestoreRun {
   #movedAtMs = 0;
   #lastTrouble: Verdict | undefined;
   #failure: { readonly code: string; readonly message: string; readonly cause?: unknown } | undefined;
-  #wake: () => void = () => {};
+  readonly #change = new Waiters();
   readonly #ending: AbortController;
 
   constructor(path: string, target: RedisTarget, options: RunOptions) {
@@ -173,8 +175,10 @@ export class RestoreRun {
       if (this.#failure === undefined) this.#failWith(error);
     }
     if (this.#failure === undefined) return;
-    const enough = sleep(SETTLE_MS, undefined, { ref: false });
-    await Promise.race([enough, this.#until(() => this.#deliveries === 0, false)]);
+    await within(
+      this.#until(() => this.#deliveries === 0, false),
+      SETTLE_MS,
+    );
     await this.#target.close();
     // Closing the target completes the remaining requests without a reply.
     await this.#until(() => this.#deliveries === 0, false);
@@ -238,7 +242,7 @@ export class RestoreRun {
       .finally(() => {
         this.#underWayBytes -= bytes;
         this.#deliveries--;
-        this.#wake();
+        this.#change.wake();
       });
   }
 
@@ -344,7 +348,7 @@ export class RestoreRun {
   #fail(code: string, message: string, cause?: unknown): void {
     this.#failure ??= { code, message, cause };
     this.#ending.abort(new HoldfastError(code, message));
-    this.#wake();
+    this.#change.wake();
   }
 
   /**
@@ -353,9 +357,7 @@ export class RestoreRun {
   async #until(condition: () => boolean, unlessFailed = true): Promise<void> {
     while (!condition()) {
       if (unlessFailed) this.#ending.signal.throwIfAborted();
-      await new Promise<void>((resolve) => {
-        this.#wake = resolve;
-      });
+      await this.#change.wait();
     }
   }
 

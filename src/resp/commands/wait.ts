@@ -1,6 +1,7 @@
 /** `WAIT` and `WAITAOF`. A majority already has each acknowledged write, so `WAIT` only adds safety for larger numbers. */
 
 import { sleep } from '../../base/timers.js';
+import { within } from '../../base/wait.js';
 import type { LeaderReads } from '../../commands/executor.js';
 import type { ShardStatus, StoreStatus } from '../../engine/engine.js';
 import { limits } from '../../limits.js';
@@ -73,12 +74,11 @@ async function leaderIndexes(
     byShard[shard] = Number(await reads.request(shard, ['HOLDFAST.APPLIED']));
   };
   const indexes = Promise.all(shards.map(ask)).then(() => byShard);
-  const done = new AbortController();
   const delayMs = Math.min(timeoutMs || limits.timerMsMax, limits.timerMsMax);
-  const options = { signal: AbortSignal.any([signal, done.signal]) };
-  const end = (): undefined => undefined;
-  const timeout = sleep(delayMs, undefined, options).then(end, end);
-  return Promise.race([indexes, timeout]).finally(() => done.abort());
+  return within(indexes, delayMs, { signal }).catch((error) => {
+    if (!signal.aborted) throw error;
+    return undefined;
+  });
 }
 
 /**

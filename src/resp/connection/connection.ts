@@ -2,8 +2,10 @@
  * The connection of a Redis client. Requests run as they arrive, and replies are sent in the order of the requests. If a
  * client has too many pending requests or does not read its replies, its further requests wait.
  */
+
 import type { Duplex } from 'node:stream';
 import { clearTimeout, setImmediate, setTimeout } from '../../base/timers.js';
+import { firstEvent } from '../../base/wait.js';
 import type { HoldfastError } from '../../errors.js';
 import { limits } from '../../limits.js';
 import { type Encoded, native } from '../../native/addon.js';
@@ -148,14 +150,7 @@ export class Connection implements ClientConnection {
   }
 
   async drained(): Promise<void> {
-    if (!this.#socket.writableNeedDrain) return;
-    await new Promise<void>((resolve) => {
-      const done = (): void => {
-        this.#socket.off('drain', done).off('close', done);
-        resolve();
-      };
-      this.#socket.on('drain', done).on('close', done);
-    });
+    if (this.#socket.writableNeedDrain) await firstEvent(this.#socket, 'drain', 'close');
   }
 
   resume(): void {

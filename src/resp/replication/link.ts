@@ -1,7 +1,9 @@
 /** The link to a Redis replica: a snapshot, and then the command stream of `native/src/keyspace/changes/backlog.rs`. */
+
 import { randomBytes } from 'node:crypto';
 import { messageOf } from '../../base/kinds.js';
 import { clearInterval, nextTurn, setInterval } from '../../base/timers.js';
+import { Waiters } from '../../base/wait.js';
 import { requestOf } from '../../commands/client-api.js';
 import { checkCopyIsComplete } from '../../engine/upstream-status.js';
 import { HoldfastError } from '../../errors.js';
@@ -89,7 +91,7 @@ export class RedisReplicaLink {
   #stalenessMs: number | undefined;
   #progressAtMs: number;
   #idleTicks = 0;
-  #wake = (): void => {};
+  readonly #change = new Waiters();
 
   constructor(client: Client, server: ServerContext, options: RedisReplicaOptions, wanted?: WantedPosition) {
     this.#client = client;
@@ -102,7 +104,7 @@ export class RedisReplicaLink {
       clearInterval(timer);
       this.#closed.abort();
       if (this.#reader !== undefined) wakeUpSocket.close(this.#reader);
-      this.#wake();
+      this.#change.wake();
     });
     this.#serve().catch((error) => this.#fail(error));
   }
@@ -145,7 +147,7 @@ export class RedisReplicaLink {
           newId,
           hasFieldExpiries,
         ),
-      { ready: () => this.#wake(), failed: () => connection.destroy() },
+      { ready: () => this.#change.wake(), failed: () => connection.destroy() },
     );
   }
 
@@ -199,9 +201,7 @@ export class RedisReplicaLink {
   async #sendStream(reader: NativeBacklogReader): Promise<void> {
     for (let piece = reader.read(this.#offset); piece !== null; piece = reader.read(this.#offset)) {
       if (piece.length === 0) {
-        await new Promise<void>((resolve) => {
-          this.#wake = resolve;
-        });
+        await this.#change.wait();
         continue;
       }
       this.#offset += piece.length;

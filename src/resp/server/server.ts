@@ -1,7 +1,7 @@
 /** The server for the Redis clients of one thread. It supports RESP2 and RESP3. */
 
 import type { Duplex } from 'node:stream';
-import { clearTimeout, setTimeout } from '../../base/timers.js';
+import { within } from '../../base/wait.js';
 import type { EncodedExecutor } from '../../commands/executor.js';
 import type { StoreStatus } from '../../engine/engine.js';
 import { HoldfastError } from '../../errors.js';
@@ -81,13 +81,8 @@ export class RespServer {
   async close(): Promise<void> {
     const closed = new HoldfastError('CLOSED', 'the store is closed');
     const connections = [...this.#connections.values()];
-    let timer: NodeJS.Timeout | undefined;
-    const timeout = new Promise((resolve) => {
-      timer = setTimeout(resolve, limits.respCloseMs);
-    });
     const finishing = connections.map((connection) => connection.finish(closed));
-    await Promise.race([Promise.all(finishing), timeout]);
-    clearTimeout(timer);
+    await within(Promise.all(finishing), limits.respCloseMs);
     for (const connection of this.#connections.values()) connection.destroy();
   }
 

@@ -1,7 +1,8 @@
 /** The peers as masters and replicas, for `SENTINEL`, `CLUSTER`, `ROLE` and `INFO`. */
+
 import { createHash } from 'node:crypto';
 import { isIP } from 'node:net';
-import { clearTimeout, setTimeout } from '../../base/timers.js';
+import { within } from '../../base/wait.js';
 import { onePerName } from '../../cluster/app/store-status.js';
 import { requestOf } from '../../commands/client-api.js';
 import type { LeaderReads, ReadStrategy } from '../../commands/executor.js';
@@ -195,10 +196,7 @@ function confirmEachShard(reads: LeaderReads, status: StoreStatus): Promise<bool
 
 /** Resolves to the result of a read, or to `undefined` if it fails or takes longer than {@link CONFIRM_MS}. */
 export function confirmedInTime<T>(read: Promise<T>): Promise<T | undefined> {
-  return new Promise((resolve) => {
-    const timer = setTimeout(() => resolve(undefined), CONFIRM_MS);
-    void read.then(resolve, () => resolve(undefined)).finally(() => clearTimeout(timer));
-  });
+  return within(read, CONFIRM_MS).catch(() => undefined);
 }
 
 /** Returns whether the read `command` succeeds within {@link CONFIRM_MS}. Returns no promise if it needs no barrier. */

@@ -1,7 +1,7 @@
 /** Keeps a shard in the memory of this process for a while, for work that needs all of its keys (rule H1). */
 
 import { sleep } from '../../../base/timers.js';
-import { untilAborted } from '../../../commands/blocking/abort-watch.js';
+import { untilAborted } from '../../../base/wait.js';
 import type { Spread } from '../../../engine/engine.js';
 import { TRANSFERS_PER_MOVE_MAX } from '../../../engine/moves.js';
 import type { ShardId } from '../../../engine/router.js';

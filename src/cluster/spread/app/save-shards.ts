@@ -1,6 +1,6 @@
 /** Lets the shard worker save all shards at the same moment (rule H12), and waits for it. */
 import { MessageChannel } from 'node:worker_threads';
-import { untilAborted } from '../../../commands/blocking/abort-watch.js';
+import { untilAborted } from '../../../base/wait.js';
 import { HoldfastError } from '../../../errors.js';
 import type { Watched } from '../../../rdb/watched.js';
 import type { Peer } from '../../app/peer.js';

@@ -1,3 +1,4 @@
+import { type Deferred, deferred } from '../../../base/wait.js';
 import type { Raft } from '../../../raft/raft.js';
 import type { MemberId, ReadState, Role } from '../../../raft/types.js';
 import type { Clock } from '../../clock.js';
@@ -205,10 +206,10 @@ export class LeaderReads {
 
   #start(reads: Waiting): void {
     const { machine, guard } = this.#deps;
-    let resolve = (): void => {};
+    let executing: Deferred | undefined;
     const outcomes = machine.read(reads.requests, reads.firstId, () => {
       this.#executing = undefined;
-      resolve();
+      executing?.resolve();
       guard(() => {
         this.#executed(reads, machine.collectRead());
         this.#execute();
@@ -216,9 +217,8 @@ export class LeaderReads {
     });
     if (outcomes !== 'pending') this.#executed(reads, outcomes);
     else {
-      this.#executing = new Promise((resolved) => {
-        resolve = resolved;
-      });
+      executing = deferred();
+      this.#executing = executing.promise;
     }
   }
 

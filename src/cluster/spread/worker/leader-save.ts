@@ -1,4 +1,5 @@
 import { messageOf } from '../../../base/kinds.js';
+import { deferred } from '../../../base/wait.js';
 import type { SaveFormat } from '../../../engine/engine.js';
 import type { ShardId } from '../../../engine/router.js';
 import { checkCopyIsComplete } from '../../../engine/upstream-status.js';
@@ -116,17 +117,16 @@ export class LeaderSave {
     const refusal = this.#refusal();
     this.#endPause();
     if (refusal !== undefined) return refusal;
-    const isConfirmed = await new Promise<boolean>((resolve) => {
-      // The other barriers of this shard count upwards from multiples of 2^16. So the id just below such a multiple is
-      // the least likely to be in use, and the reply to an earlier barrier is not taken for this one.
-      const id = (clock.random32() + 1) * 2 ** 16 - 1;
-      this.#barrier = { id, resolve };
-      guard(() => {
-        host.raft.readIndex(clock.now(), id);
-        host.flush();
-      });
+    // The other barriers of this shard count upwards from multiples of 2^16. So the id just below such a multiple is
+    // the least likely to be in use, and the reply to an earlier barrier is not taken for this one.
+    const id = (clock.random32() + 1) * 2 ** 16 - 1;
+    const { promise: isConfirmed, resolve } = deferred<boolean>();
+    this.#barrier = { id, resolve };
+    guard(() => {
+      host.raft.readIndex(clock.now(), id);
+      host.flush();
     });
-    return isConfirmed ? replyOf('done') : replyOf('refused', 'it no longer leads the shard');
+    return (await isConfirmed) ? replyOf('done') : replyOf('refused', 'it no longer leads the shard');
   }
 
   /** Handles the replies of the Raft core to read barriers. */

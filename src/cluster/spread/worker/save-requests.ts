@@ -1,3 +1,4 @@
+import { deferred, within } from '../../../base/wait.js';
 import { FrameKind } from '../../../net/codec/frame.js';
 import type { WorkerSettings } from '../../../options/open.js';
 import type { MemberId, ReadState } from '../../../raft/types.js';
@@ -76,16 +77,12 @@ export class SaveRequests {
     const serial = ++this.#serial;
     // The other leaders pause no longer than this. But a chunk can wait behind those of all other shards.
     const timeoutMs = unnumbered.step === 'read' ? ACK_TIMEOUT_MS : pauseMsMax(host.raft);
-    return new Promise((resolve) => {
-      const settle = (reply: SaveReply) => {
-        cancel();
-        this.#asked.delete(serial);
-        resolve(reply);
-      };
-      const cancel = clock.after(timeoutMs, () => settle(replyOf('refused', 'it has not replied in time')));
-      this.#asked.set(serial, { to, settle });
-      if (!this.tell(to, { ...unnumbered, serial })) settle(replyOf('refused', 'it is not connected'));
-    });
+    const { promise, resolve: settle } = deferred<SaveReply>();
+    const onLate = () => replyOf('refused', 'it has not replied in time');
+    const reply = within(promise, timeoutMs, { clock, onLate });
+    this.#asked.set(serial, { to, settle });
+    if (!this.tell(to, { ...unnumbered, serial })) settle(replyOf('refused', 'it is not connected'));
+    return reply.finally(() => this.#asked.delete(serial));
   }
 
   /** Sends a request without waiting for a reply. Returns false if it cannot leave. */
