@@ -33,7 +33,7 @@ export default defineConfig({
       'holdfast/rdb': fileURLToPath(new URL('./dist/rdb-tools.js', import.meta.url)),
       'holdfast/ioredis': fileURLToPath(new URL('./dist/ioredis.js', import.meta.url)),
       'holdfast/node-redis': fileURLToPath(new URL('./dist/node-redis.js', import.meta.url)),
-      'holdfast/console': fileURLToPath(new URL('./dist/console/index.js', import.meta.url)),
+      'holdfast/console': fileURLToPath(new URL('./dist/console.js', import.meta.url)),
       'holdfast/testing': fileURLToPath(new URL('./dist/testing/index.js', import.meta.url)),
       holdfast: fileURLToPath(new URL('./dist/index.js', import.meta.url)),
     },

@@ -11,7 +11,7 @@ export type {
   TransactionOptions,
 } from './commands/api/optimistic.js';
 export { ReadOnlyCommands, SyncCommands } from './commands/api/sync.js';
-export type { Commands, ReadCommands, ScanIterators, WriteCommands } from './commands/api/table.js';
+export type { Queued } from './commands/api/transaction.js';
 export { Transaction, TransactionError } from './commands/api/transaction.js';
 export type {
   Bit,
@@ -126,6 +126,7 @@ export type {
   MsetexOptions,
   SetOptions,
 } from './commands/families/strings.js';
+export type { Commands, ReadCommands, ScanIterators, WriteCommands } from './commands/families/table.js';
 export type { Parsed, SchemaIssue, SchemaResult, StandardSchema } from './commands/json/schema.js';
 export type { ComputeOptions, JsonValues } from './commands/json/values.js';
 export type {
@@ -136,7 +137,6 @@ export type {
   Fields,
   Iteration,
   OneOrMany,
-  Queued,
   Reply,
   Sync,
   Variant,

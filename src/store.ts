@@ -31,10 +31,10 @@ import { trackConnect } from './native/keyspace-clock.js';
 import type { TlsSource } from './net/tls-files.js';
 import { trueOrFalse, unknownName } from './option-checks.js';
 import type { Discovery } from './options/resp.js';
-import type { AclSetup } from './resp/acl/setup.js';
 import type { StoreServices } from './resp/client.js';
 import type { StoreConfig } from './resp/commands/config.js';
 import type { Endpoint, RespAddress } from './resp/server/endpoint.js';
+import type { AclSetup } from './resp/users/setup.js';
 import { Upstream } from './upstream/index.js';
 
 /** Options of {@link Store.upgrade}. */

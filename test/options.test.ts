@@ -6,7 +6,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import { Command } from 'commander';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { flagValuesOf, withFlags } from '../src/cli/flags.js';
+import { flagValuesOf, withFlags } from '../src/cli/common/flags.js';
 import { program } from '../src/cli/program.js';
 import { Health } from '../src/health.js';
 import { checkConnectOptions } from '../src/light-client/options.js';

@@ -4,8 +4,9 @@ import { describe, expect, test } from 'vitest';
 import {
   addonLoaders,
   crowdedFolders,
+  folderCycles,
   importDirections,
-  innerImportDirections,
+  importsAcrossThreads,
   mixedBuilds,
   nodeApiUses,
   rustImportDirections,
@@ -50,7 +51,7 @@ const RULES: readonly Rule[] = [
     broken: [
       file('src/raft/log.ts', "import { HoldfastError } from '../errors.js';"),
       file('src/raft/log.ts', "import { readFileSync } from 'node:fs';"),
-      file('src/commands/api/table.ts', "import type { Store } from '../../store.js';"),
+      file('src/commands/families/table.ts', "import type { Store } from '../../store.js';"),
       file('src/store.ts', "const { main } = await import('./cli/main.js');"),
       file('src/novelty/new.ts', ''),
     ],
@@ -61,15 +62,14 @@ const RULES: readonly Rule[] = [
   },
   {
     name: 'the code of the application and of the workers stays apart',
-    check: innerImportDirections,
+    check: importsAcrossThreads,
     broken: [
       file('src/cluster/app/peer.ts', "import { Sockets } from '../worker/sockets.js';"),
       file('src/cluster/worker/worker.ts', "import {\n  Peer,\n} from '../app/peer.js';"),
-      file('src/cluster/protocol.ts', "import { Session } from './shard/session.js';"),
-      file('src/cluster/novelty/new.ts', ''),
+      file('src/cluster/spread/app/borrow.ts', "import type { Sockets } from '../../worker/sockets.js';"),
     ],
     kept: [
-      file('src/cluster/protocol.ts', "import type { Session } from './shard/session.js';"),
+      file('src/cluster/app/peer.ts', "import { borrow } from '../spread/app/borrow.js';"),
       file('src/cluster/worker/worker.ts', "import { Session } from '../shard/session.js';"),
     ],
   },
@@ -311,6 +311,20 @@ test('no folder of the product has more than 25 files', () => {
   const crowd = Array.from({ length: 26 }, (_, n) => file(`native/src/heap/${n}.rs`, ''));
   expect(crowdedFolders(crowd)).toHaveLength(1);
   expect(crowdedFolders(crowd.slice(1))).toEqual([]);
+});
+
+describe('no folders import each other', () => {
+  test('is noticed when it is broken, also by a type or by way of a third folder', () => {
+    const open = [
+      file('src/resp/client.ts', "import type { User } from './acl/rules.js';"),
+      file('src/resp/acl/rules.ts', "import { GEO } from '../reference/groups/geo.js';"),
+      file('src/resp/reference/groups/geo.ts', "import { entry } from '../entry.js';"),
+    ];
+    expect(folderCycles(open)).toEqual([]);
+    const closedBy = (text: string) => folderCycles([...open, file('src/resp/reference/catalog.ts', text)]);
+    expect(closedBy("import type { Run } from '../command.js';")).toHaveLength(3);
+    expect(closedBy("export { GEO } from './groups/geo.js';")).toHaveLength(2);
+  });
 });
 
 describe('everything is in use', () => {

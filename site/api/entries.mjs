@@ -13,7 +13,7 @@ const ENTRIES = {
   'node-redis': 'holdfast/node-redis',
   'testing/index': 'holdfast/testing',
   'testing/ioredis-mock/index': 'holdfast/testing/ioredis-mock',
-  'console/index': 'holdfast/console',
+  console: 'holdfast/console',
 };
 
 const OPTIONS = {

@@ -7,10 +7,10 @@ import { open } from '../open/open.js';
 import { type Flag, optionsOf } from '../options/flags.js';
 import { canSendSignals, END_SIGNALS, SHELL_EXAMPLE, spawnCommand } from '../platform/processes.js';
 import type { RespAddress } from '../resp/server/endpoint.js';
-import { asUsage, describeFailure, EXIT } from './failure.js';
+import { asUsage, describeFailure, EXIT } from './common/failure.js';
+import { exitCodeAfter } from './common/interrupt.js';
+import { warn } from './common/output.js';
 import { GroupSignals } from './group-signals.js';
-import { exitCodeAfter } from './interrupt.js';
-import { warn } from './output.js';
 
 /** Each of these would otherwise end this process, and leave the command without its store. nodemon sends SIGUSR2. */
 const PASSED_SIGNALS = [...END_SIGNALS, 'SIGQUIT', 'SIGUSR2'] as const;

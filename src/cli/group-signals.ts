@@ -4,7 +4,7 @@ import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import type { Readable, Writable } from 'node:stream';
 import { Waiters } from '../base/wait.js';
 import { canSendSignals } from '../platform/processes.js';
-import { DUPLICATE_MS } from './interrupt.js';
+import { DUPLICATE_MS } from './common/interrupt.js';
 
 /**
  * A terminal sends Ctrl-C to all processes of the group, so a child has already received it. If it were passed on, a

@@ -2,10 +2,10 @@
 /** Entry point of the command line. */
 import { CommanderError } from 'commander';
 import { meansNo } from '../options/syntax.js';
-import { ignoreServiceLinks } from './arguments.js';
-import { describeFailure, EXIT, exitCodeOf } from './failure.js';
-import { Interrupted } from './interrupt.js';
-import { ignoreClosedStdout } from './output.js';
+import { ignoreServiceLinks } from './common/arguments.js';
+import { describeFailure, EXIT, exitCodeOf } from './common/failure.js';
+import { Interrupted } from './common/interrupt.js';
+import { ignoreClosedStdout } from './common/output.js';
 import { program } from './program.js';
 
 /** How long an interrupted process waits until its output is read. */

@@ -14,12 +14,12 @@ import {
 import { tooFewMembersText } from '../engine/moves.js';
 import { connectTyped, type StatusClient } from '../net/status-client.js';
 import type { PeerCredentials } from '../net/tls.js';
-import { type CredentialFlags, readCredentials } from './credentials.js';
-import { Interrupted, onInterrupt } from './interrupt.js';
+import { type CredentialFlags, readCredentials } from './common/credentials.js';
+import { Interrupted, onInterrupt } from './common/interrupt.js';
+import { printLine, warn } from './common/output.js';
+import { printable } from './common/printable.js';
+import { tableOf } from './common/table.js';
 import { requireOneProcess } from './one-process.js';
-import { printLine, warn } from './output.js';
-import { printable } from './printable.js';
-import { tableOf } from './table.js';
 
 /** Options of `holdfast members`. */
 export interface MembersOptions extends CredentialFlags {

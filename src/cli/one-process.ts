@@ -1,7 +1,7 @@
 /** Keeps a command that concerns one process from choosing a random one. */
 import { lookup } from 'node:dns/promises';
 import { formatAddress, parseAddress } from '../net/address.js';
-import { UsageError } from './failure.js';
+import { UsageError } from './common/failure.js';
 
 /**
  * Throws a `UsageError` if `address` has a DNS name with several IP addresses of one family, as the option `peers` can.

@@ -4,12 +4,13 @@ import type { MemberRequest } from '../engine/member-requests.js';
 import { withoutCredentials } from '../errors.js';
 import { limits } from '../limits.js';
 import { limitList, peerList } from '../options/syntax.js';
-import { address, addresses, entryList, parserOf, port, seconds, wholeNumber } from './arguments.js';
 import { backups, SURVIVOR_ARCHIVE_FLAGS } from './backups/program.js';
-import { withCredentials } from './credentials.js';
+import { address, addresses, entryList, parserOf, port, seconds, wholeNumber } from './common/arguments.js';
+import { withCredentials } from './common/credentials.js';
+import { flagsWithoutVariables, flagValuesOf, withFlags } from './common/flags.js';
+import type { Finish } from './common/help.js';
+import { examples } from './common/help.js';
 import { dev } from './dev/program.js';
-import { flagsWithoutVariables, flagValuesOf, withFlags } from './flags.js';
-import { examples, type Finish } from './help.js';
 import type { MembersOptions } from './members.js';
 import { rdb } from './rdb/program.js';
 import { skipUnsupportedFlag } from './rdb/unsupported.js';
@@ -24,7 +25,7 @@ const LISTED_MAX = 10_000;
 
 const { version } = createRequire(import.meta.url)('../../package.json') as { version: string };
 
-export type { Finish } from './help.js';
+export type { Finish } from './common/help.js';
 
 /** The options that make sense for a store in memory that lasts as long as one command. */
 const EXEC_OPTIONS = ['maxMemory', 'maxMemoryPolicy', 'notifyKeyspaceEvents', 'limits'];

@@ -12,11 +12,11 @@ import type { CollectionLimits } from '../native/collection-limits.js';
 import { open } from '../open/open.js';
 import { renameSync } from '../platform/files.js';
 import { type SurvivorArchiveFlags, survivorCheck } from './backups/survivor.js';
-import { type CredentialFlags, readCredentials } from './credentials.js';
-import { printLine } from './output.js';
+import { type CredentialFlags, readCredentials } from './common/credentials.js';
+import { printLine } from './common/output.js';
+import { entryTable, tableOf } from './common/table.js';
 import { consistencyRows } from './rdb/consistency.js';
 import { unsupportedLines } from './rdb/unsupported.js';
-import { entryTable, tableOf } from './table.js';
 
 /** Options of `holdfast recover`. */
 export interface RecoverCommandOptions extends CredentialFlags, SurvivorArchiveFlags {

@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createLogUpdate } from 'log-update';
 import { type Answer, type ClusterPicture, pictureOf } from '../monitoring/status-picture.js';
-import { Interrupted, onInterrupt } from './interrupt.js';
-import { exitWhenStdoutCloses } from './output.js';
+import { Interrupted, onInterrupt } from './common/interrupt.js';
+import { exitWhenStdoutCloses } from './common/output.js';
 
 /** Dependencies of {@link watchStatus}. */
 interface WatchDeps {

@@ -6,11 +6,11 @@ import { HoldfastError } from '../errors.js';
 import { type Answer, type ClusterPicture, parseAnswer, pictureOf } from '../monitoring/status-picture.js';
 import { connectClient, connectTyped } from '../net/status-client.js';
 import type { PeerCredentials } from '../net/tls.js';
-import { type CredentialFlags, readCredentials } from './credentials.js';
+import { type CredentialFlags, readCredentials } from './common/credentials.js';
+import { printLine } from './common/output.js';
+import { printable } from './common/printable.js';
+import { tableOf } from './common/table.js';
 import { requireOneProcess } from './one-process.js';
-import { printLine } from './output.js';
-import { printable } from './printable.js';
-import { tableOf } from './table.js';
 
 /** Options of `holdfast status`. */
 export interface StatusOptions extends CredentialFlags {

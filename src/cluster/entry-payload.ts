@@ -1,10 +1,10 @@
 /** Encodes request chunks, and decodes outcomes and entry payloads. `native/src/replica/entry_payload.rs` has the layout. */
+
 import { protocolError } from '../errors.js';
 import { viewOf, wordAt } from '../log/byte-cursor.js';
-import type { Argument, Encoded } from '../native/addon.js';
+import type { Argument, Encoded, NativeGroupTime } from '../native/addon.js';
 import type { Entry } from '../raft/types.js';
 import { RequestEncoder } from '../resp-codec/request-encoder.js';
-import type { GroupTime } from './shard/group-clock.js';
 
 const OUTAGE_PENDING = 2;
 const PAYLOAD_HEADER_BYTES = 48;
@@ -17,6 +17,9 @@ const LENGTH_BYTES = 4;
  * of the leader itself.
  */
 export type SessionId = number;
+
+/** The clocks in log entries, heartbeats and snapshots. */
+export type GroupTime = NativeGroupTime;
 
 const readU64 = (view: DataView, at: number): number =>
   view.getUint32(at + 4, true) * 0x1_0000_0000 + view.getUint32(at, true);

@@ -18,8 +18,8 @@ import type { WorkerSettings } from '../options/open.js';
 import type { Electorate } from '../raft/quorum.js';
 import type { MemberId, RaftStatus, SnapshotMark } from '../raft/types.js';
 import type { RequestOutcome } from './entry-payload.js';
-import type { Unlisted } from './members/listing.js';
 import type { ShardTimings } from './timings.js';
+import type { Unlisted } from './transport.js';
 
 /** The threads that send requests. Each has its own request ids, and its own queue of replies in the mailbox. */
 export const CallerId = { application: 0, respWorker: 1 } as const;

@@ -9,7 +9,29 @@ import type { PeerConnection } from '../net/peer-link.js';
 import type { Configuration } from '../raft/configuration.js';
 import type { Heartbeat, HeartbeatReply, MemberId, Message } from '../raft/types.js';
 import { type DigestReport, encodeDigestReport } from './comparison.js';
-import type { Listing } from './members/listing.js';
+
+/** What a process reports about its list of peers. */
+export interface Listing {
+  /** Where others reach the process. With discovery, it is empty until the process has found itself in the list. */
+  readonly address: string;
+  /** Whether the process relies on its list to have all voters. */
+  readonly isTrusted: boolean;
+  /** The addresses of a list that never changes. Missing for a DNS name or a function, and with `dir`. */
+  readonly addresses?: readonly string[] | undefined;
+  /** With discovery, its option `voters`. */
+  readonly voters?: number | undefined;
+}
+
+/** Why a process cannot vote. */
+export interface Unlisted {
+  readonly reason: string;
+  /**
+   * Set if the voters list the process, but its own fixed list lacks one of them. That happens when an operator shortens the
+   * lists before the members are removed. After further restarts, only the unlisted voters would be left, and the listed
+   * processes could found a second cluster without them. So such a process must not open.
+   */
+  readonly lacksVoter?: true;
+}
 
 /** A connected process. */
 export interface ConnectedPeer {

@@ -162,3 +162,8 @@ export function positive(value: number, name: string): number {
   if (count(value, name) === 0) throw new RangeError(`${name} must be at least 1`);
   return value;
 }
+
+/** Returns a string that is equal for equal keys. */
+export function keyId(key: Argument): string {
+  return Buffer.from(typeof key === 'object' ? key : String(key)).toString('latin1');
+}

@@ -7,6 +7,7 @@
  * - If a command fails, the promise rejects with its {@link HoldfastError}. In a transaction, the error is an
  *   item of the array of replies.
  */
+import type { HoldfastError } from '../errors.js';
 import type {
   Argument,
   CommandFact,
@@ -15,7 +16,6 @@ import type {
   ReplyEncoding,
   ReplyValue,
 } from '../native/addon.js';
-import type { AttemptRunner, BlockedClients, WaitEnd } from './blocking/blocked-clients.js';
 import type { Bulk } from './variants.js';
 
 /** Lets the caller cancel a request that has not yet left this process. */
@@ -57,9 +57,35 @@ export function copyArgv(argv: readonly Argument[]): Argument[] {
   return argv.map((argument) => (typeof argument === 'object' ? Buffer.from(argument) : argument));
 }
 
-/** Runs blocking commands, see {@link BlockedClients.wait}. */
-export interface BlockingExecutor {
-  wait(request: Request, runner: AttemptRunner<ReplyValue>, end?: WaitEnd): Promise<ReplyValue>;
+/** Runs the attempts of blocked clients, and interprets their replies. `T` is the type of a reply. */
+export interface AttemptRunner<T> {
+  /** Any handle of the keyspaces. `undefined` if the data is in another process, which then does the waiting. */
+  readonly handle: NativeHandle | undefined;
+  /** Identifies the format of the replies. Clients can exchange attempts only if their formats are equal. */
+  readonly format: string;
+  /** The database in which {@link run} runs requests. Default: 0. */
+  readonly database?: number;
+  /** The reply after the timeout. */
+  readonly nothing: T;
+  run(request: Request): T | Promise<T>;
+  /** Whether the attempt found nothing. */
+  isNothing(reply: T): boolean;
+  /** Returns the reply as a value. Throws if the reply is an error. */
+  valueOf(reply: T): ReplyValue;
+  /** Returns whether the client has disconnected. If so, its wait ends. */
+  hasGone?(): boolean;
+}
+
+/** What ends a wait. */
+export interface WaitEnd {
+  /** Milliseconds. `undefined`: no timeout. */
+  readonly timeoutMs?: number | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Runs blocking commands, as `BlockedClients.wait` describes. */
+export interface BlockingExecutor<T = ReplyValue> {
+  wait(request: Request, runner: AttemptRunner<T>, end?: WaitEnd): Promise<T>;
 }
 
 /** The watched keys of a single transaction. It ends with either `commit` or `release`. */
@@ -129,7 +155,12 @@ export interface EncodedExecutor {
   /** A handle of all keyspaces of the store. Its reads are linearizable. */
   readonly handle: NativeHandle;
   /** The callers that are blocked by commands such as `BLPOP`. */
-  readonly blockedClients: BlockedClients;
+  readonly blockedClients: BlockingExecutor<Encoded> & {
+    /** Whether a blocked caller has to see the pushes, so that they cannot run in a native pipeline. */
+    readonly awaitPushes: boolean;
+    /** Ends all waits with `error`, and refuses further ones. */
+    refuse(error: HoldfastError): void;
+  };
   /** Set if the data is spread. The keyspace of a shard in this process is then empty unless the process holds it. */
   readonly leaderReads?: LeaderReads | undefined;
   /** Runs a command. Returns the reply without a promise if it is available at once. */

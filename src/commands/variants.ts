@@ -1,10 +1,3 @@
-/**
- * Variants of the client API. One interface for each family of commands describes all of them: synchronous or
- * with promises, strings or Buffers, and queued in a transaction. The result of each method is `Reply<F, T>`,
- * where `F` is the variant.
- */
-import type { Transaction } from './api/transaction.js';
-
 /** A value: a string, or a Buffer in the `bytes` variants. */
 export type Bulk = string | Buffer;
 
@@ -35,20 +28,14 @@ export interface Async<B extends Bulk> extends Variant {
   readonly reply: 'promised';
 }
 
-/**
- * Methods add the command to a transaction and return the transaction. Its type contains the types of the
- * results.
- */
-export interface Queued<B extends Bulk, D extends Delivery, Results extends readonly unknown[]>
-  extends Variant {
-  /** Type of values. */
-  readonly bulk: B;
+/** Methods return an object for the next call, and the type of that object depends on the result of the method. */
+export interface Chained extends Variant {
   /** Results are returned by `exec`. */
   readonly reply: 'queued';
-  /** Whether `exec` returns the results or a promise. */
-  readonly delivery: D;
-  /** Types of the results of the commands queued before. */
-  readonly results: Results;
+  /** A parameter of `next`, which {@link Reply} fills in with the result of a method. */
+  readonly result: unknown;
+  /** What the method returns. */
+  readonly next: unknown;
 }
 
 /** Methods return nothing. The command runs at the commit of an optimistic transaction. */
@@ -64,8 +51,8 @@ export type Reply<F extends Variant, T> = F['reply'] extends 'now'
   ? T
   : F['reply'] extends 'promised'
     ? Promise<T>
-    : F extends Queued<infer B, infer D, infer Results>
-      ? Transaction<B, D, [...Results, T]>
+    : F extends Chained
+      ? (F & { readonly result: T })['next']
       : undefined;
 
 /** An iterator over items of type `T`: for `for` or, with promises, for `for await`. */

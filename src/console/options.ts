@@ -1,7 +1,9 @@
 /** The options of the console. */
 import type { IncomingMessage } from 'node:http';
 import { object, text, trueOrFalse, unknownNames } from '../option-checks.js';
-import { HOST } from './http/guard.js';
+
+/** A host name or an IP address, and an optional port. */
+export const HOST = /^(?:\[([\da-f:.]+)\]|([\w.-]+))(?::\d{1,5})?$/i;
 
 /** The options that `consoleHandler` and {@link serveConsole} have in common. */
 export interface ConsoleOptions {

@@ -7,10 +7,10 @@ import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import { native } from '../native/addon.js';
 import type { Consistency } from '../rdb/consistency.js';
+import { consistencyOfFile } from '../rdb/consistency.js';
 import { checkRdb, LIBRARY_SLOT, type RequestStats, records, requests } from '../rdb/index.js';
 import { readableTwice } from '../rdb/twice.js';
 import type { SkipUnsupported, UnsupportedKeys } from '../rdb/unsupported.js';
-import { consistencyOfFile } from '../rdb-tools/file-consistency.js';
 import type { ShardId } from './router.js';
 import { shardOfSlot } from './router.js';
 

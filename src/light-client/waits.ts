@@ -1,10 +1,9 @@
 /** Runs the blocking commands of a light client. The peer waits, and this process can end the wait. */
 import { unwatchAbort, watchAbort } from '../base/wait.js';
-import type { AttemptRunner, WaitEnd } from '../commands/blocking/blocked-clients.js';
 import { parseBlocking } from '../commands/blocking/blocking-request.js';
 import { LongTimer } from '../commands/blocking/long-timer.js';
 import { requestOf } from '../commands/client-api.js';
-import type { BlockingExecutor, Request } from '../commands/executor.js';
+import type { AttemptRunner, BlockingExecutor, Request, WaitEnd } from '../commands/executor.js';
 import { copyError, type HoldfastError } from '../errors.js';
 import type { Argument, ReplyValue } from '../native/addon.js';
 import { encodeCommand } from '../resp-codec/request-encoder.js';

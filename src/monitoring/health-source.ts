@@ -1,7 +1,7 @@
 /** What `Health` reads from each kind of store. */
 import type { Engine } from '../engine/engine.js';
 import type { HealthSource } from '../health.js';
-import type { Users } from '../resp/acl/users.js';
+import type { Users } from '../resp/users/users.js';
 import type { StoreEmitter } from './emitter.js';
 import type { StoreMetrics } from './metrics.js';
 import { formatPrometheus } from './prometheus.js';

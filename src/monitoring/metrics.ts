@@ -8,7 +8,7 @@ import type { Engine, LocalData } from '../engine/engine.js';
 import { largestShardOf } from '../engine/shard-memory.js';
 import type { CertificateStatus, StoreEvents } from '../events.js';
 import { type MaxMemoryPolicy, native } from '../native/addon.js';
-import type { SharedCounters } from '../resp/shared-counters.js';
+import type { SharedCounters } from '../resp/shared/shared-counters.js';
 
 /** The origin of a call: a method with a promise, `store.local`, `store.leased`, or a Redis client or light client. */
 export type CallSource = 'store' | 'local' | 'leased' | 'resp';

@@ -178,7 +178,7 @@ export interface NativeRdbConvert extends NativeRdbReader {
   readonly counts: number[];
 }
 
-/** Converts an RDB file to the facts that `rdb-tools/facts.ts` parses. */
+/** Converts an RDB file to the facts that `rdb/facts.ts` parses. */
 export interface NativeRdbFacts extends NativeRdbReader {
   take(): Buffer;
   readonly unsupported: NativeRdbUnsupported;
@@ -186,7 +186,7 @@ export interface NativeRdbFacts extends NativeRdbReader {
   finish(): void;
 }
 
-/** Writes an RDB file from the facts of `rdb-tools/facts.ts`. */
+/** Writes an RDB file from the facts of `rdb/facts.ts`. */
 export interface NativeRdbCompose {
   /** Reads complete facts, and returns the next bytes of the file. */
   push(facts: Uint8Array): Buffer;

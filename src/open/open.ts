@@ -86,7 +86,7 @@ export async function open(options: OpenOptions = {}): Promise<Store> {
 }
 
 async function openChecked(checked: CheckedOptions, attempt: Attempt): Promise<Store> {
-  const acl = checked.resp && (await (await import('../resp/acl/setup.js')).setupOf(checked.resp.access));
+  const acl = checked.resp && (await (await import('../resp/users/setup.js')).setupOf(checked.resp.access));
   checked.signal?.throwIfAborted();
   const events = new StoreEmitter(checked.self.name, checked);
   const engine = checked.replicated ? await peerEngine(checked, events, attempt) : memoryEngine(checked);

@@ -141,7 +141,7 @@ function reachableHostOf(host: string, { self, peers, isDiscovered, listen }: Su
   return peers.length === 0 ? '' : hostname();
 }
 
-/** Checks how the port for Redis clients is protected. `resp/acl/setup.ts` checks the rules of the users. */
+/** Checks how the port for Redis clients is protected. `resp/users/setup.ts` checks the rules of the users. */
 function checkAccess(resp: RespValues, insecure: boolean) {
   const { host, password, users, aclFile, tls } = resp;
   const { protectedMode = !insecure && tls?.caFile === undefined } = resp;

@@ -299,7 +299,7 @@ export const hashTags: Kind<readonly string[]> = {
   },
 };
 
-/** Users with rules of `ACL SETUSER`. `resp/acl/setup.ts` checks the rules. */
+/** Users with rules of `ACL SETUSER`. `resp/users/setup.ts` checks the rules. */
 export const userRules: Kind<Readonly<Record<string, string>>> = {
   description: 'name to rules',
   check(value, name) {

@@ -1,7 +1,7 @@
 /** Builds keys from the facts of a file. */
 
 import { HoldfastError } from '../errors.js';
-import { FACT, FactReader, KEY_FLAG } from './facts.js';
+import { FACT, FactReader, KEY_FLAG } from '../rdb/facts.js';
 import type {
   RdbBytes,
   RdbConsumer,
@@ -101,8 +101,7 @@ export class Decoder<B extends RdbBytes> {
   #fact(tag: number, reader: FactReader): void {
     switch (tag) {
       case FACT.header:
-        this.file.format = reader.u8() === 1 ? 'VALKEY' : 'REDIS';
-        this.file.version = reader.u32();
+        Object.assign(this.file, reader.header());
         return;
       case FACT.aux: {
         const field: [string, string] = [reader.text(), reader.text()];

@@ -2,7 +2,7 @@
 
 import { isMap, isUint8Array } from 'node:util/types';
 import { whole } from '../option-checks.js';
-import { FACT, type FactWriter, KEY_FLAG } from './facts.js';
+import { FACT, type FactWriter, KEY_FLAG } from '../rdb/facts.js';
 import type { RdbCount, RdbGroup, RdbStream, RdbWritten, RdbWrittenField, RdbWrittenKey } from './shapes.js';
 
 /** An RDB type for each type of value. The native writer selects the encoding for the version. */

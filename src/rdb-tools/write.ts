@@ -4,12 +4,12 @@ import { isMisuse } from '../base/kinds.js';
 import { nextTurn } from '../base/timers.js';
 import { native } from '../native/addon.js';
 import { asFailure } from '../rdb/corrupt.js';
+import { FACT, FactWriter } from '../rdb/facts.js';
 import { checkOptions } from '../rdb/options.js';
 import { pathOf } from '../rdb/source.js';
 import type { Watched } from '../rdb/watched.js';
 import { checkVersion } from './convert.js';
 import { writeHead, writeValue } from './encode.js';
-import { FACT, FactWriter } from './facts.js';
 import type { RdbWrittenKey } from './shapes.js';
 import { type OpenTarget, openTarget, type RdbTarget } from './target.js';
 

@@ -1,4 +1,5 @@
 /** Marks backups in which each shard has its own point in time, or which lack shards. */
+import { readAuxFields } from './aux-fields.js';
 
 /** The AUX field of such a file, with its value. */
 export const PER_SHARD_FIELD = ['holdfast-consistency', 'per-shard'] as const;
@@ -26,7 +27,7 @@ export interface Consistency {
 }
 
 /** Returns what the AUX fields of a file state about its consistency. */
-export function consistencyOf(aux: readonly (readonly [string, string])[]): Consistency {
+export function consistencyOf(aux: Iterable<readonly [string, string]>): Consistency {
   const [name, consistency] = PER_SHARD_FIELD;
   const fields = new Map(aux);
   const missingShards = fields.get(MISSING_SHARDS)?.split(',').map(Number);
@@ -34,4 +35,9 @@ export function consistencyOf(aux: readonly (readonly [string, string])[]): Cons
     ...(fields.get(name) === consistency && { consistency }),
     ...(missingShards && { missingShards }),
   };
+}
+
+/** Returns what an RDB file states about its consistency. */
+export async function consistencyOfFile(path: string): Promise<Consistency> {
+  return consistencyOf(await readAuxFields(path));
 }

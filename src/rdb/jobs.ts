@@ -3,7 +3,7 @@
 import { fileURLToPath } from 'node:url';
 import type { MessagePort } from 'node:worker_threads';
 import type { Shortage } from '../base/shortage.js';
-import type { NativeRdbRequestOptions } from '../native/addon.js';
+import type { Native, NativeRdbRequestOptions } from '../native/addon.js';
 
 /**
  * Values of a job's `state`. Both threads change it with `Atomics.compareExchange`, so a job is either started or
@@ -27,10 +27,13 @@ export interface Job<O = unknown> {
   readonly state: Int32Array;
 }
 
+type JoinerOptions = ConstructorParameters<Native['RdbJoin']>[0];
+
 /** What `worker.ts` does. */
 export type RdbOrder =
   | { kind: 'requests'; path: string; options: NativeRdbRequestOptions }
-  | { kind: 'check'; path: string; folder: string };
+  | { kind: 'check'; path: string; folder: string }
+  | { kind: 'join'; paths: readonly string[]; path: string; options: JoinerOptions; emptiesParts: boolean };
 
 /** Work for `worker.ts`. */
 export function rdbWork(order: RdbOrder): Work<RdbOrder> {

@@ -1,8 +1,14 @@
 /** The worker thread that reads RDB files. Piscina loads this module and calls its default export for each job. */
+
+import { truncate } from 'node:fs/promises';
+import { codeOf, messageOf } from '../base/kinds.js';
+import { HoldfastError } from '../errors.js';
+import { openPrivate } from '../files/private-files.js';
 import { native } from '../native/addon.js';
 import { checkFrom } from './check.js';
 import { type Client, readAll, serve } from './job-thread.js';
 import type { Job, RdbOrder } from './jobs.js';
+import { writeAll } from './new-file.js';
 import { openFile } from './source.js';
 
 async function requests(
@@ -19,7 +25,32 @@ async function check({ path, folder }: RdbOrder & { kind: 'check' }, client: Cli
   return checkFrom(await openFile(path, { signal: client.signal }), folder, client);
 }
 
+/** Writes the joined file in place and without a sync, so `path` must be temporary. */
+async function join(
+  { paths, path, options, emptiesParts }: RdbOrder & { kind: 'join' },
+  client: Client,
+): Promise<unknown> {
+  const joiner = new native.RdbJoin(options);
+  const out = await openPrivate(path, 'w');
+  try {
+    for (const part of paths) {
+      await readAll(part, client, (chunk) => writeAll(out, joiner.push(chunk)));
+      joiner.nextFile();
+      if (emptiesParts) await truncate(part);
+    }
+    await writeAll(out, joiner.finish());
+    return { keys: joiner.keys, bytes: (await out.stat()).size };
+  } catch (error) {
+    // The files have different formats, so the error belongs to none of them.
+    if (codeOf(error) === 'ERR') throw new HoldfastError('ERR', messageOf(error));
+    throw error;
+  } finally {
+    await out.close();
+  }
+}
+
 function run(order: RdbOrder, client: Client): Promise<unknown> {
+  if (order.kind === 'join') return join(order, client);
   return order.kind === 'check' ? check(order, client) : requests(order, client);
 }
 

@@ -3,10 +3,9 @@
 import { backOff } from '../base/backoff.js';
 import { performance } from '../base/timers.js';
 import { unwatchAbort, watchAbort } from '../base/wait.js';
-import type { AttemptRunner, WaitEnd } from '../commands/blocking/blocked-clients.js';
 import { parseBlocking } from '../commands/blocking/blocking-request.js';
 import { requestOf } from '../commands/client-api.js';
-import type { BlockingExecutor, Request } from '../commands/executor.js';
+import type { AttemptRunner, BlockingExecutor, Request, WaitEnd } from '../commands/executor.js';
 import type { HoldfastError } from '../errors.js';
 import type { ReplyValue } from '../native/addon.js';
 import { single } from './exchange.js';

@@ -4,7 +4,7 @@ import { native } from '../native/addon.js';
 import { parseSize } from '../option-checks.js';
 import { integerOf } from './command.js';
 import { IGNORED_DEFAULTS } from './ignored-settings.js';
-import { SharedValue, valueMemory } from './shared-value.js';
+import { SharedValue, valueMemory } from './shared/shared-value.js';
 
 const MiB = 1024 * 1024;
 const INT_MAX = 2 ** 31 - 1;

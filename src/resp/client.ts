@@ -4,20 +4,21 @@ import type { EncodedExecutor } from '../commands/executor.js';
 import type { StoreStatus } from '../engine/engine.js';
 import type { MemberReply } from '../engine/member-requests.js';
 import type { SaveServices } from '../engine/saves.js';
+import type { UpstreamStatus } from '../engine/upstream-status.js';
 import type { StoreEvents } from '../events.js';
 import type { Encoded, ReplyEncoding } from '../native/addon.js';
 import type { Discovery } from '../options/resp.js';
-import type { User } from './acl/rules.js';
-import type { Users } from './acl/users.js';
 import type { ClientLimits } from './client-limits.js';
 import type { ClientSettings } from './client-settings.js';
-import type { Inbox } from './commands/inbox.js';
-import type { ReplicaOfSettings, UpstreamServices } from './commands/replicaof.js';
-import type { Subscriptions } from './commands/subscriptions.js';
-import type { Tracking } from './commands/tracking.js';
-import type { SharedCounters } from './shared-counters.js';
-import type { SharedValue } from './shared-value.js';
-import type { Topology } from './topology/view.js';
+import type { Inbox } from './inbox.js';
+import type { Topology } from './nodes.js';
+import type { ReplicaOfSettings } from './replicaof-settings.js';
+import type { SharedCounters } from './shared/shared-counters.js';
+import type { SharedValue } from './shared/shared-value.js';
+import type { Subscriptions } from './subscriptions.js';
+import type { Tracking } from './tracking.js';
+import type { User } from './users/rules.js';
+import type { Users } from './users/users.js';
 
 /** How `CLIENT UNBLOCK` ends a wait: like a timeout, or with an error. */
 export type UnblockKind = 'TIMEOUT' | 'ERROR';
@@ -230,6 +231,14 @@ export class Client {
     this.expectsDebugger = false;
     this.monitor.stop?.();
   }
+}
+
+/** The functions of `Store.upstream`. */
+export interface UpstreamServices {
+  /** Resolves when the server has accepted the store as its replica. */
+  follow(url: string, replace: boolean): Promise<void>;
+  takeOver(force: boolean): Promise<boolean>;
+  upstreamStatus(): Promise<UpstreamStatus | undefined>;
 }
 
 /**

@@ -3,8 +3,8 @@
 import { shardOfSlot } from '../engine/router.js';
 import type { StreamPosition } from '../engine/upstream-status.js';
 import { HoldfastError } from '../errors.js';
+import { readAuxFields } from '../rdb/aux-fields.js';
 import { LIBRARY_SLOT, type RequestStats, type RequestsOptions, records, requests } from '../rdb/index.js';
-import { readRdb } from '../rdb-tools/read.js';
 import { BATCH_BYTES, REQUEST_BYTES_MAX, type RoutedRequest, type ShardWriter } from './shards.js';
 
 /** Options of {@link loadCopy}. */
@@ -23,7 +23,8 @@ export async function loadCopy(
   // The stream may extend the life of a key that has expired by the clock of this process.
   const options = { nowMs: 0, withLibraries: true, signal };
   await verify(path, options);
-  const position = { ...start, database: await selectedDatabase(path, signal) };
+  // A server that is a replica itself does not begin its stream with `SELECT`. The file names the database.
+  const position = { ...start, database: Number((await readAuxFields(path)).get('repl-stream-db') ?? 0) };
   await writer.begin(position, replace);
   let batch: RoutedRequest[] = [];
   let bytes = 0;
@@ -63,11 +64,4 @@ async function verify(path: string, options: RequestsOptions): Promise<void> {
     'NOT_SUPPORTED',
     `${what}, which holdfast cannot store (such keys: ${unsupported?.count})`,
   );
-}
-
-/** A server that is a replica itself does not begin its stream with `SELECT`. The file names the database. */
-async function selectedDatabase(path: string, signal: AbortSignal): Promise<number> {
-  const reading = readRdb(path, { oversized: 'omit', valueBytesMax: BATCH_BYTES, signal });
-  for await (const _ of reading) break;
-  return Number(new Map(reading.aux).get('repl-stream-db') ?? 0);
 }

@@ -11,7 +11,7 @@ import type { StoreEvents } from '../events.js';
 import { trueOrFalse, whole } from '../option-checks.js';
 import { type ClientTlsOptions, checkClientTls } from '../options/tls.js';
 import { parseRedisAddress, type RedisAddress, redisAt, redisLabel } from '../redis-client/redis-address.js';
-import type { UpstreamServices } from '../resp/commands/replicaof.js';
+import type { UpstreamServices } from '../resp/client.js';
 import { type LinkStatus, UpstreamLink } from './link.js';
 import { release, type ShardAccess } from './shards.js';
 

@@ -2,13 +2,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from 'holdfast';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import {
-  type AttemptRunner,
-  BlockedClients,
-  valueRunner,
-} from '../../dist/commands/blocking/blocked-clients.js';
+import { BlockedClients, valueRunner } from '../../dist/commands/blocking/blocked-clients.js';
 import { requestOf } from '../../dist/commands/client-api.js';
-import type { Attempt, Request } from '../../dist/commands/executor.js';
+import type { Attempt, AttemptRunner, Request } from '../../dist/commands/executor.js';
 import { type Argument, native, type ReplyValue } from '../../dist/native/addon.js';
 
 /** An attempt on its way to the log and back. */

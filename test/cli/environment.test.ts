@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { describeFailure } from '../../src/cli/failure.js';
+import { describeFailure } from '../../src/cli/common/failure.js';
 import { eventText, printingLog } from '../../src/cli/serve/event-log.js';
 import { Notifier } from '../../src/cli/serve/notifier.js';
 import { temporaryDirectory } from '../support/cluster.js';

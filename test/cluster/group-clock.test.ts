@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { GroupClock, type GroupTime } from '../../src/cluster/shard/group-clock.js';
+import type { GroupTime } from '../../src/cluster/entry-payload.js';
+import { GroupClock } from '../../src/cluster/shard/group-clock.js';
 import { encodeTime } from '../support/payloads.js';
 import { TestPeer, timeAt } from './test-peer.js';
 

@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Keyspace } from 'holdfast';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { systemIo } from '../../dist/cluster/shard/platform.js';
 import { SnapshotStore } from '../../dist/cluster/snapshot/snapshot-store.js';
-import { systemIo } from '../../dist/cluster/worker/platform.js';
 import { takeSnapshot } from '../../dist/rdb/index.js';
 
 const mark = { index: 7, term: 2 };

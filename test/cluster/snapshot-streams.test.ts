@@ -5,12 +5,12 @@
 import { randomBytes } from 'node:crypto';
 import { Keyspace } from 'holdfast';
 import { afterEach, expect, test, vi } from 'vitest';
+import { systemIo } from '../../dist/cluster/shard/platform.js';
 import { LogBudget } from '../../dist/cluster/snapshot/log-budget.js';
 import { ACK_TIMEOUT_MS } from '../../dist/cluster/snapshot/outgoing-transfer.js';
 import type { SnapshotsDeps } from '../../dist/cluster/snapshot/snapshot-deps.js';
 import { SnapshotStore } from '../../dist/cluster/snapshot/snapshot-store.js';
 import { Snapshots } from '../../dist/cluster/snapshot/snapshots.js';
-import { systemIo } from '../../dist/cluster/worker/platform.js';
 import { native } from '../../dist/native/addon.js';
 import { FrameKind } from '../../dist/net/codec/frame.js';
 import { decodeSnapshotChunk } from '../../dist/net/codec/snapshot-codec.js';

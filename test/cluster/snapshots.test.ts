@@ -6,12 +6,12 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { processClock } from '../../src/cluster/clock.js';
+import { systemIo } from '../../src/cluster/shard/platform.js';
 import { LogBudget } from '../../src/cluster/snapshot/log-budget.js';
 import { OutgoingTransfer } from '../../src/cluster/snapshot/outgoing-transfer.js';
 import type { SnapshotsDeps } from '../../src/cluster/snapshot/snapshot-deps.js';
 import { SnapshotStore } from '../../src/cluster/snapshot/snapshot-store.js';
 import { Snapshots } from '../../src/cluster/snapshot/snapshots.js';
-import { systemIo } from '../../src/cluster/worker/platform.js';
 import { FrameKind } from '../../src/net/codec/frame.js';
 import {
   decodeSnapshotAck,

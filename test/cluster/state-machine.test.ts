@@ -1,6 +1,6 @@
 /** How the worker of a shard learns that the apply thread has finished an entry. */
 import { afterEach, expect, test, vi } from 'vitest';
-import { processPlatform } from '../../src/cluster/worker/platform.js';
+import { processPlatform } from '../../src/cluster/shard/platform.js';
 import { type Argument, native } from '../../src/native/addon.js';
 import { wakeUpSocket } from '../../src/native/wake-up-socket.js';
 import { TestPeer } from './test-peer.js';

@@ -8,7 +8,7 @@ import { text } from 'node:stream/consumers';
 import { Health, open, type Store } from 'holdfast';
 import { type ConsoleHandlerOptions, consoleHandler, serveConsole } from 'holdfast/console';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { Api } from '../../dist/console/api.js';
+import { Api } from '../../dist/console/api/api.js';
 import { EDIT_ACTIONS } from '../../dist/console/keys/edits.js';
 import { REQUEST_BYTES_MAX, TOKEN_HEADER } from '../../dist/console/protocol.js';
 import { CATALOG } from '../../dist/resp/reference/catalog.js';

@@ -1,6 +1,6 @@
 /** What supervisors, terminals and sandboxes need from `holdfast serve`. */
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { onInterrupt } from '../../src/cli/interrupt.js';
+import { onInterrupt } from '../../src/cli/common/interrupt.js';
 import { run, start } from '../cli/run-cli.js';
 import { freeAddress, temporaryDirectory } from '../support/cluster.js';
 

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import type { Command } from 'commander';
 import { expect, test } from 'vitest';
-import { SECRET_VARIABLES } from '../../src/cli/arguments.js';
+import { SECRET_VARIABLES } from '../../src/cli/common/arguments.js';
 import { program } from '../../src/cli/program.js';
 import { ROOT } from '../support/markdown.js';
 

@@ -5,13 +5,13 @@ import { BlockedClients } from '../../src/commands/blocking/blocked-clients.js';
 import type { EncodedExecutor, ReadStrategy, Request } from '../../src/commands/executor.js';
 import { HoldfastError } from '../../src/errors.js';
 import { type Encoded, native } from '../../src/native/addon.js';
-import { Users } from '../../src/resp/acl/users.js';
 import { Client, type StoreServices } from '../../src/resp/client.js';
 import { ClientLimits } from '../../src/resp/client-limits.js';
 import { sharedClientSettings } from '../../src/resp/client-settings.js';
-import { ReplicaOfSettings } from '../../src/resp/commands/replicaof.js';
 import { type Dispatched, Dispatcher } from '../../src/resp/connection/dispatcher.js';
-import { SharedCounters } from '../../src/resp/shared-counters.js';
+import { ReplicaOfSettings } from '../../src/resp/replicaof-settings.js';
+import { SharedCounters } from '../../src/resp/shared/shared-counters.js';
+import { Users } from '../../src/resp/users/users.js';
 import { failure, thrownBy } from '../../src/resp-codec/encode.js';
 import { decodeReply } from '../../src/resp-codec/reply.js';
 

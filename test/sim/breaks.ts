@@ -1,7 +1,7 @@
 import { MemberChanges } from '../../src/cluster/members/member-changes.js';
 import { VersionChanges } from '../../src/cluster/members/version-changes.js';
+import { Alarm } from '../../src/cluster/shard/alarm.js';
 import { StateMachine } from '../../src/cluster/shard/state-machine.js';
-import { Alarm } from '../../src/cluster/worker/alarm.js';
 import { ShardWorker } from '../../src/cluster/worker/shard-worker.js';
 import { LogFile } from '../../src/log/log-file.js';
 import { LogState } from '../../src/log/log-state.js';

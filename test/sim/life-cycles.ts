@@ -6,8 +6,8 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { joined, type LifeCycleDeps, leave } from '../../src/cluster/app/life-cycle.js';
+import { FixedList } from '../../src/cluster/discovery/peer-list.js';
 import { KnownMembers } from '../../src/cluster/members/known-members.js';
-import { FixedList } from '../../src/cluster/members/peer-list.js';
 import type { MemberChange, MemberReply, MemberRequest } from '../../src/engine/member-requests.js';
 import { HoldfastError } from '../../src/errors.js';
 import { check } from './checkers/violation.js';

@@ -1,5 +1,5 @@
 import { closeSync, fstatSync, fsyncSync, openSync, readSync, renameSync, rmSync, writeSync } from 'node:fs';
-import type { OpenFile, SnapshotIo } from '../../src/cluster/worker/platform.js';
+import type { OpenFile, SnapshotIo } from '../../src/cluster/shard/platform.js';
 import { type NativeJob, type NativeSnapshot, native } from '../../src/native/addon.js';
 import type { saveSnapshot } from '../../src/rdb/index.js';
 import type { SnapshotToSave } from '../../src/rdb/save.js';

@@ -1,6 +1,7 @@
 /** Encodes session runs and entry payloads for tests, independently of the native code that does it in production. */
+
+import type { GroupTime } from '../../src/cluster/entry-payload.js';
 import { RequestWriter, type SessionId } from '../../src/cluster/entry-payload.js';
-import type { GroupTime } from '../../src/cluster/shard/group-clock.js';
 import { ByteReader, ByteWriter, viewOf } from '../../src/log/byte-cursor.js';
 import type { Argument } from '../../src/native/addon.js';
 import { beginFrame, endFrame, FrameKind } from '../../src/net/codec/frame.js';

@@ -19,7 +19,6 @@ const LAYERS: readonly (readonly string[])[] = [
   ['archive', 'net'],
   ['options'],
   ['keyspace', 'redis-client'],
-  ['rdb-tools'],
   ['engine'],
   ['cluster'],
   ['resp'],
@@ -28,28 +27,11 @@ const LAYERS: readonly (readonly string[])[] = [
   ['store'],
   ['open'],
   ['console'],
+  ['rdb-tools'],
   ['index', 'ioredis', 'node-redis', 'cli'],
   ['testing'],
 ];
 const LAYER_OF = new Map(LAYERS.flatMap((areas, layer) => areas.map((area) => [area, layer])));
-
-/**
- * The layers inside a folder, with '' for the files directly in it. They restrict only imports that exist at run time,
- * so a lower layer may name the type of an object that a higher one passes to it. The folders of `resp` that
- * implement commands call each other, and so are not listed.
- */
-const INNER_LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
-  cluster: [
-    [''],
-    ['shard', 'snapshot'],
-    ['spread'],
-    ['members'],
-    ['backup'],
-    ['roll-call', 'discovery', 'sharing'],
-    ['app', 'worker'],
-  ],
-  net: [['codec'], ['']],
-};
 
 /** The most files in one folder of `src` or `native/src`. A reader can no longer scan a longer list. */
 const FOLDER_FILES_MAX = 25;
@@ -65,7 +47,7 @@ const ENTRIES = [
   'src/index.ts',
   'src/ioredis.ts',
   'src/node-redis.ts',
-  'src/console/index.ts',
+  'src/console.ts',
   'src/rdb-tools.ts',
   'src/cli/main.ts',
   'src/console/page/main.tsx',
@@ -106,20 +88,56 @@ export function importDirections(file: SourceFile): string[] {
   });
 }
 
-/** Imports between the subfolders of one folder, such as from the application's thread into the code of a worker. */
-export function innerImportDirections(file: SourceFile): string[] {
-  const layers = isSource(file) ? INNER_LAYERS[areaOf(file.path)] : undefined;
-  if (layers === undefined) return [];
-  const subfolderOf = (path: string): string => posix.dirname(path).split('/')[2] ?? '';
-  const layerOf = (path: string): number => layers.findIndex((names) => names.includes(subfolderOf(path)));
-  if (layerOf(file.path) === -1) return [`${file.path}: ${subfolderOf(file.path)} has no layer`];
-  return specifiers(file.text, VALUE_IMPORT)
-    .map((specifier) => resolved(file, specifier))
-    .filter(
-      (target) => areaOf(target) === areaOf(file.path) && subfolderOf(target) !== subfolderOf(file.path),
-    )
-    .filter((target) => layerOf(target) >= layerOf(file.path))
-    .map((target) => `${file.path} may import only types from ${target}`);
+/** The files that `file` imports, with those of which it only imports types. */
+function importedFiles(file: SourceFile): string[] {
+  const relative = specifiers(file.text, IMPORT).filter((specifier) => specifier.startsWith('.'));
+  return relative.map((specifier) => resolved(file, specifier));
+}
+
+/** Imports between the code of the application's thread and that of the shard worker. */
+export function importsAcrossThreads(file: SourceFile): string[] {
+  const threadOf = (path: string) => /^src\/cluster\/(?:.*\/)?(app|worker)\//.exec(path)?.[1];
+  const thread = threadOf(file.path);
+  if (thread === undefined) return [];
+  return importedFiles(file)
+    .filter((target) => (threadOf(target) ?? thread) !== thread)
+    .map((target) => `${file.path} may not import ${target}, which runs on another thread`);
+}
+
+/**
+ * Returns the two sibling folders that an import connects. The files directly in a folder count as one more sibling.
+ */
+function siblingsOf(from: string, to: string): readonly [string, string] {
+  const [source = [], target = []] = [from, to].map((path) => posix.dirname(path).split('/'));
+  let common = 0;
+  while (common < source.length && source[common] === target[common]) common++;
+  const nameOf = (parts: string[]) =>
+    `${parts.slice(0, common + 1).join('/')}/${parts.length > common ? '**' : '*'}`;
+  return [nameOf(source), nameOf(target)];
+}
+
+/** Cycles between sibling folders at any depth, also of types. `LAYERS` has the stricter rule for the top of `src`. */
+export function folderCycles(files: readonly SourceFile[]): string[] {
+  /** For each folder: the siblings that it imports, each with one import as an example. */
+  const graph = new Map<string, Map<string, string>>();
+  for (const file of files.filter(isSource)) {
+    for (const target of importedFiles(file).filter((path) => areaOf(path) === areaOf(file.path))) {
+      const [from, to] = siblingsOf(file.path, target);
+      if (from === to || from === 'src/*' || to === 'src/*') continue;
+      graph.set(from, (graph.get(from) ?? new Map()).set(to, `${file.path} imports ${target}`));
+    }
+  }
+  return [...graph.keys()].flatMap((start) => {
+    // The loop also visits the entries that it adds, so this is a breadth-first search for the shortest way back.
+    const ways = new Map([[start, [] as string[]]]);
+    for (const [folder, way] of ways) {
+      for (const [next, example] of graph.get(folder) ?? []) {
+        if (next === start) return [`${start} is part of a cycle: ${[...way, example].join('; ')}`];
+        if (!ways.has(next)) ways.set(next, [...way, example]);
+      }
+    }
+    return [];
+  });
 }
 
 /** Folders of the product with too many files. */

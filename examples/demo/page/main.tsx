@@ -1,8 +1,8 @@
 /** The page of the demo is that of the console, built from its sources with one more screen. */
 import { render } from 'preact';
 import { App, SCREENS } from '../../../src/console/page/shell/app.js';
-import { stayConnected } from '../../../src/console/page/shell/connection.js';
-import { followAddress, hrefOf, navigate, route } from '../../../src/console/page/shell/route.js';
+import { stayConnected } from '../../../src/console/page/state/connection.js';
+import { followAddress, hrefOf, navigate, route } from '../../../src/console/page/state/route.js';
 import { DemoScreen } from './screen.js';
 
 const DEMO = { name: 'demo', title: 'Demo', icon: 'play', Content: DemoScreen } as const;

@@ -1,7 +1,7 @@
 /** The requests of the screen "Demo" to `live/server.ts`. */
 import { useEffect, useState } from 'preact/hooks';
-import { FailureError } from '../../../src/console/page/shell/api.js';
-import { token } from '../../../src/console/page/shell/token.js';
+import { FailureError } from '../../../src/console/page/state/api.js';
+import { token } from '../../../src/console/page/state/token.js';
 import { type DemoAction, type DemoState, TOKEN_HEADER } from '../live/protocol.js';
 
 const STATE_EVERY_MS = 250;

@@ -1,6 +1,7 @@
 /** The screen "Demo": the user breaks peers, and watches that no acknowledged write is lost. */
 import type { ComponentChild } from 'preact';
 import { useState } from 'preact/hooks';
+import type { Tone } from '../../../src/console/page/parts/controls.js';
 import {
   Badge,
   Button,
@@ -9,13 +10,12 @@ import {
   Notice,
   Scroll,
   Stat,
-  type Tone,
 } from '../../../src/console/page/parts/controls.js';
 import { compact, counted, whole } from '../../../src/console/page/parts/format.js';
 import { Icon } from '../../../src/console/page/parts/icon.js';
 import { Reason } from '../../../src/console/page/parts/load.js';
 import { Plot } from '../../../src/console/page/parts/plot.js';
-import { failureOf } from '../../../src/console/page/shell/api.js';
+import { failureOf } from '../../../src/console/page/state/api.js';
 import type { Failure } from '../../../src/console/protocol.js';
 import type { DemoAction, DemoState } from '../live/protocol.js';
 import { Cart, Leaderboard, MessagePush } from './applications.js';

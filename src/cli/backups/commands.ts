@@ -13,12 +13,12 @@ import {
   timeText,
 } from '../../cluster/backup/tools/moments.js';
 import { Verification } from '../../cluster/backup/tools/verify.js';
-import { systemIo } from '../../cluster/worker/platform.js';
-import { EXIT } from '../failure.js';
-import { printLine } from '../output.js';
-import { printable } from '../printable.js';
+import { systemIo } from '../../cluster/shard/platform.js';
+import { EXIT } from '../common/failure.js';
+import { printLine } from '../common/output.js';
+import { printable } from '../common/printable.js';
+import { tableOf } from '../common/table.js';
 import { counted } from '../rdb/run.js';
-import { tableOf } from '../table.js';
 import { type ArchiveFlags, mayRun, withArchive } from './run.js';
 
 /** The flags that name a moment. */

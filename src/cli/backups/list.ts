@@ -4,10 +4,10 @@ import type { StoredTimeline, Timelines } from '../../archive/timelines.js';
 import { ArchivedShard, type EntrySearch } from '../../cluster/backup/tools/archived-shard.js';
 import { timeText } from '../../cluster/backup/tools/moments.js';
 import type { ListedEntry } from '../../cluster/members/log-listing.js';
-import { EXIT } from '../failure.js';
-import { printLine } from '../output.js';
-import { printable } from '../printable.js';
-import { entryTable, tableOf } from '../table.js';
+import { EXIT } from '../common/failure.js';
+import { printLine } from '../common/output.js';
+import { printable } from '../common/printable.js';
+import { entryTable, tableOf } from '../common/table.js';
 import { type ArchiveFlags, mayRun, withArchive } from './run.js';
 
 /** The number of entries without `--count`. A search for a command ends at the first match, because it can read a week of log. */

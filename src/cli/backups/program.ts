@@ -1,9 +1,9 @@
 /** Defines the commands of `holdfast backups`. */
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { FLAGS, type Flag, variableOf } from '../../options/flags.js';
-import { entryList, time, wholeNumber } from '../arguments.js';
-import { withFlags } from '../flags.js';
-import { examples, type Finish } from '../help.js';
+import { entryList, time, wholeNumber } from '../common/arguments.js';
+import { withFlags } from '../common/flags.js';
+import { examples, type Finish } from '../common/help.js';
 
 const TIMELINE_MAX = 99_999_999;
 const LISTED_MAX = 10_000;

@@ -7,7 +7,7 @@ import { type StoredTimeline, Timelines } from '../../archive/timelines.js';
 import { native } from '../../native/addon.js';
 import { BACKUP_OPTIONS } from '../../options/backup-rows.js';
 import { variableOf } from '../../options/flags.js';
-import { asUsage, UsageError } from '../failure.js';
+import { asUsage, UsageError } from '../common/failure.js';
 import { runTool, type WorkOptions } from '../rdb/run.js';
 
 /** The flags that select the server of an archive, and the timeline in it. */

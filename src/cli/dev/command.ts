@@ -1,6 +1,6 @@
 /** `holdfast dev`: a single store with a port for Redis clients and a writable console. */
 import { resolve } from 'node:path';
-import type { ConsoleServer } from '../../console/index.js';
+import type { ConsoleServer } from '../../console.js';
 import { HoldfastError } from '../../errors.js';
 import { Health } from '../../health.js';
 import { formatAddress, isAnyAddress } from '../../net/address.js';
@@ -10,9 +10,9 @@ import type { Flag } from '../../options/flags.js';
 import type { OpenOptions } from '../../options/open.js';
 import type { RespAddress } from '../../resp/server/endpoint.js';
 import type { Store } from '../../store.js';
-import { hasDesktop, openInBrowser } from '../browser.js';
-import { asFileUse, UsageError } from '../failure.js';
-import { printLine } from '../output.js';
+import { hasDesktop, openInBrowser } from '../common/browser.js';
+import { asFileUse, UsageError } from '../common/failure.js';
+import { printLine } from '../common/output.js';
 import { type ConsoleAddressFlags, startConsole, storedToken, withoutToken } from '../serve/console.js';
 import { loggerOf, printingLog } from '../serve/event-log.js';
 import { type LifeCycle, runStore } from '../serve/life-cycle.js';

@@ -1,8 +1,8 @@
 /** The flags of `holdfast dev`. Its code is imported when it runs, so that `--help` does not load the addon. */
 import { Command, Option } from 'commander';
-import { port } from '../arguments.js';
-import { flagsWithoutVariables, flagValuesOf, withFlags } from '../flags.js';
-import { examples, type Finish } from '../help.js';
+import { port } from '../common/arguments.js';
+import { flagsWithoutVariables, flagValuesOf, withFlags } from '../common/flags.js';
+import { examples, type Finish } from '../common/help.js';
 import { consoleAddressFlags } from '../serve/program.js';
 import type { DevOptions } from './command.js';
 

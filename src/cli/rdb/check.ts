@@ -1,8 +1,8 @@
 import type { Checked } from '../../rdb/check.js';
 import { CorruptRdbError } from '../../rdb/corrupt.js';
 import { checkRdb } from '../../rdb/index.js';
-import { EXIT } from '../failure.js';
-import { printLine } from '../output.js';
+import { EXIT } from '../common/failure.js';
+import { printLine } from '../common/output.js';
 import { counted, runTool, sourceOf } from './run.js';
 import { unsupportedLines } from './unsupported.js';
 

@@ -1,7 +1,7 @@
 import type { RdbType } from '../../rdb/filter.js';
 import { type ConvertOptions, convertRdb } from '../../rdb-tools/convert.js';
-import { EXIT, UsageError } from '../failure.js';
-import { isClosedPipe, printLine } from '../output.js';
+import { EXIT, UsageError } from '../common/failure.js';
+import { isClosedPipe, printLine } from '../common/output.js';
 import { counted, runTool, sourceOf } from './run.js';
 import { unsupportedLines } from './unsupported.js';
 

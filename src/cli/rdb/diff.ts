@@ -1,7 +1,7 @@
 import { HoldfastError } from '../../errors.js';
 import { type Difference, diffRdb } from '../../rdb-tools/diff.js';
-import { EXIT, FileError } from '../failure.js';
-import { printAll } from '../output.js';
+import { EXIT, FileError } from '../common/failure.js';
+import { printAll } from '../common/output.js';
 import { runTool, shownKey, sourceOf, type WorkOptions } from './run.js';
 
 /**

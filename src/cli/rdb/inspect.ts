@@ -1,6 +1,6 @@
 import { inspectRdb, type Report, type SlotCounts, type TimesToLive } from '../../rdb-tools/inspect.js';
-import { printLine } from '../output.js';
-import { tableOf } from '../table.js';
+import { printLine } from '../common/output.js';
+import { tableOf } from '../common/table.js';
 import { runTool, shownText, sourceOf } from './run.js';
 
 /** Maximum length of a text from the file. Longer ones are cut. */

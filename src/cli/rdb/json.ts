@@ -1,5 +1,5 @@
 import { rdbJson } from '../../rdb-tools/json.js';
-import { printAll } from '../output.js';
+import { printAll } from '../common/output.js';
 import { runTool, sourceOf } from './run.js';
 
 /** `holdfast rdb json`: prints the keys and values of a file. Resolves to the exit code. */

@@ -1,7 +1,7 @@
 /** Defines the commands of `holdfast rdb`. */
 import { Command, InvalidArgumentError, Option } from 'commander';
-import { serverAddresses, wholeNumber } from '../arguments.js';
-import { examples, type Finish } from '../help.js';
+import { serverAddresses, wholeNumber } from '../common/arguments.js';
+import { examples, type Finish } from '../common/help.js';
 import type { ConvertCommandOptions } from './convert.js';
 import type { BackupOptions, RestoreOptions } from './remote.js';
 import { skipUnsupportedFlag } from './unsupported.js';

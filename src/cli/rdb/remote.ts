@@ -17,13 +17,13 @@ import {
   type RestoreReport,
   restoreRdb,
 } from '../../rdb-tools/remote/index.js';
-import { SECRET_VARIABLES } from '../arguments.js';
-import { readTls } from '../credentials.js';
-import { asUsage, FileError, UsageError } from '../failure.js';
-import { type EndSignal, Interrupted, onInterrupt } from '../interrupt.js';
-import { printLine } from '../output.js';
-import { printable } from '../printable.js';
-import { tableOf } from '../table.js';
+import { SECRET_VARIABLES } from '../common/arguments.js';
+import { readTls } from '../common/credentials.js';
+import { asUsage, FileError, UsageError } from '../common/failure.js';
+import { type EndSignal, Interrupted, onInterrupt } from '../common/interrupt.js';
+import { printLine } from '../common/output.js';
+import { printable } from '../common/printable.js';
+import { tableOf } from '../common/table.js';
 import { consistencyRows } from './consistency.js';
 import { progressOn } from './progress.js';
 import { unsupportedLines } from './unsupported.js';

@@ -4,9 +4,9 @@ import { basename } from 'node:path';
 import { HoldfastError } from '../../errors.js';
 import { closePool, type Watched } from '../../rdb/index.js';
 import type { RdbSource } from '../../rdb/source.js';
-import { FileError, UsageError } from '../failure.js';
-import { Interrupted, onInterrupt } from '../interrupt.js';
-import { printableJson } from '../printable.js';
+import { FileError, UsageError } from '../common/failure.js';
+import { Interrupted, onInterrupt } from '../common/interrupt.js';
+import { printableJson } from '../common/printable.js';
 import { progressOn } from './progress.js';
 
 /** A command in progress. */

@@ -5,9 +5,9 @@ import type { Flag } from '../../options/flags.js';
 import { checkOpenOptions, type OpenOptions, withKeptName } from '../../options/open.js';
 import { expandStatefulSet } from '../../options/stateful-set.js';
 import { DEFAULT_NAME, OPTIONS } from '../../options/table.js';
-import { incompletePeerTls } from '../credentials.js';
-import { asFileUse, asUsage, UsageError } from '../failure.js';
-import { warn } from '../output.js';
+import { incompletePeerTls } from '../common/credentials.js';
+import { asFileUse, asUsage, UsageError } from '../common/failure.js';
+import { warn } from '../common/output.js';
 import { runStore } from './life-cycle.js';
 import { Monitoring, type MonitoringOptions } from './monitoring.js';
 

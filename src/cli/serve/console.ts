@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { sleep } from '../../base/timers.js';
-import type { ConsoleServer, ServeConsoleOptions } from '../../console/index.js';
+import type { ConsoleServer, ServeConsoleOptions } from '../../console.js';
 import { HoldfastError } from '../../errors.js';
 import type { Health } from '../../health.js';
 import { hideFromGit } from '../../log/directory-lock.js';
@@ -13,9 +13,9 @@ import { lockUnlessTaken } from '../../native/file-lock.js';
 import { isLoopback } from '../../net/address.js';
 import { readSecret } from '../../options/environment.js';
 import { openForLocking } from '../../platform/files.js';
-import { SECRET_VARIABLES } from '../arguments.js';
-import { asFileUse, asUsage, UsageError } from '../failure.js';
-import { warn } from '../output.js';
+import { SECRET_VARIABLES } from '../common/arguments.js';
+import { asFileUse, asUsage, UsageError } from '../common/failure.js';
+import { warn } from '../common/output.js';
 import type { Fields } from './event-log.js';
 
 /** The file in a data directory that keeps the token, so that an open page still works after a restart. */
@@ -58,7 +58,7 @@ export async function startConsole(
   flags: ConsoleAddressFlags,
   options: ServeConsoleOptions,
 ): Promise<ConsoleServer> {
-  const { serveConsole } = await import('../../console/index.js');
+  const { serveConsole } = await import('../../console.js');
   // Node would listen on all addresses for an empty host.
   const host = flags.consoleHost || undefined;
   const address = {

@@ -1,7 +1,7 @@
 /** The log of `holdfast serve`. */
 import type { Logger, PeerStatus } from '../../events.js';
-import { printLine } from '../output.js';
-import { printableJson } from '../printable.js';
+import { printLine } from '../common/output.js';
+import { printableJson } from '../common/printable.js';
 
 /** The details of an event. */
 export type Fields = Readonly<Record<string, unknown>>;

@@ -2,8 +2,8 @@
 import type { HoldfastError } from '../../errors.js';
 import type { OpenOptions } from '../../options/open.js';
 import type { Store } from '../../store.js';
-import { asUsage } from '../failure.js';
-import { Interrupted, onInterrupt, reasonOf } from '../interrupt.js';
+import { asUsage } from '../common/failure.js';
+import { Interrupted, onInterrupt, reasonOf } from '../common/interrupt.js';
 
 /** A Redis client has ended the process. */
 class Shutdown extends Error {}

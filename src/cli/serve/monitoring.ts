@@ -4,7 +4,7 @@ import { HoldfastError } from '../../errors.js';
 import { open } from '../../open/open.js';
 import type { OpenOptions } from '../../options/open.js';
 import type { Store } from '../../store.js';
-import { UsageError } from '../failure.js';
+import { UsageError } from '../common/failure.js';
 import { type ConsoleFlags, checkConsoleFlags, LoggedConsole } from './console.js';
 import { type Log, loggerOf, printingLog } from './event-log.js';
 import { HttpServer } from './http-server.js';

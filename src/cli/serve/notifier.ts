@@ -7,8 +7,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import type { StoreEvents } from '../../events.js';
 import { SHELL } from '../../platform/processes.js';
-import { SECRET_VARIABLES } from '../arguments.js';
-import { UsageError } from '../failure.js';
+import { SECRET_VARIABLES } from '../common/arguments.js';
+import { UsageError } from '../common/failure.js';
 import { eventText, type Log } from './event-log.js';
 
 const NOTIFIED: readonly string[] = [

@@ -2,9 +2,9 @@
 import { Command, Option } from 'commander';
 import { FLAGS } from '../../options/flags.js';
 import { yesOrNo } from '../../options/syntax.js';
-import { parserOf, port, SECRET_VARIABLES, wordList } from '../arguments.js';
-import { flagValuesOf, withFlags, withVariable } from '../flags.js';
-import { examples, type Finish } from '../help.js';
+import { parserOf, port, SECRET_VARIABLES, wordList } from '../common/arguments.js';
+import { flagValuesOf, withFlags, withVariable } from '../common/flags.js';
+import { examples, type Finish } from '../common/help.js';
 import type { MonitoringOptions } from './monitoring.js';
 
 /** Returns the flags with which a console becomes reachable from another machine, or through a proxy. */

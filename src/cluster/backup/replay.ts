@@ -6,9 +6,9 @@ import { codeOf, messageOf } from '../../base/kinds.js';
 import { viewOf } from '../../log/byte-cursor.js';
 import type { LogIndex, SnapshotMark, Term } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
+import type { SnapshotIo } from '../shard/platform.js';
 import type { MachineState, StateMachine } from '../shard/state-machine.js';
 import { SnapshotStore } from '../snapshot/snapshot-store.js';
-import type { SnapshotIo } from '../worker/platform.js';
 
 const ENTRY_HEADER_BYTES = 12;
 /** How much is downloaded in advance. Small objects are limited by their number, because each one is a request. */

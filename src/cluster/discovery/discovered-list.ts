@@ -16,8 +16,8 @@ import type { PeerCredentials } from '../../net/tls.js';
 import { memberIdOf } from '../../raft/configuration.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
 import { type Clock, processClock, repeat } from '../clock.js';
-import type { FoundProcess, ListAnswer, PeerList } from '../members/peer-list.js';
 import { type AddressReader, checkAddresses } from './addresses.js';
+import type { FoundProcess, ListAnswer, PeerList } from './peer-list.js';
 
 /** What a {@link DiscoveredList} needs from its process. */
 export interface DiscoveryDeps {

@@ -1,12 +1,12 @@
 /** Creates the list of peers on the shard worker. */
 import type { PeerSource } from '../../options/discovery.js';
 import { processClock } from '../clock.js';
-import { FixedList, type PeerList } from '../members/peer-list.js';
 import type { WorkerSetup } from '../protocol.js';
 import { type AddressReader, checkAddresses } from './addresses.js';
 import { DiscoveredList, type DiscoveryDeps } from './discovered-list.js';
 import { dnsReader } from './dns-reader.js';
 import { functionReader } from './function-reader.js';
+import { FixedList, type PeerList } from './peer-list.js';
 
 /** Returns the list that the option `peers` describes. Call `start` when the `Link` listens. */
 export function peerListOf(

@@ -7,8 +7,8 @@
 import type { LinkTarget } from '../../net/link-targets.js';
 import { type Configuration, type Member, revisionOf } from '../../raft/configuration.js';
 import type { MemberId } from '../../raft/types.js';
+import type { PeerList } from '../discovery/peer-list.js';
 import type { PeerInfo } from '../protocol.js';
-import type { PeerList } from './peer-list.js';
 
 /** A running process, and whether it belongs to no cluster yet. */
 export type KnownProcess = Member & Pick<PeerInfo, 'isEmpty' | 'isReplica'>;

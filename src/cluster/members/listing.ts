@@ -5,10 +5,12 @@
  * lack them. When a, b and c start again while d and e pause, they found a second cluster. So where the list is trusted,
  * only a listed process gets a vote.
  */
+
 import { protocolError } from '../../errors.js';
 import type { Milliseconds } from '../../raft/types.js';
+import type { PeerList } from '../discovery/peer-list.js';
+import type { Listing, Unlisted } from '../transport.js';
 import { isAddress } from './founding.js';
-import type { PeerList } from './peer-list.js';
 
 /** The time that a process gets to reach itself at a listed address, beyond the lag of the list. */
 const OWN_ADDRESS_MS = 5_000;
@@ -18,18 +20,6 @@ export interface ListOptions {
   readonly recovery: 'automatic' | 'manual';
   readonly dir?: string | undefined;
   readonly listLagMs: Milliseconds;
-  readonly voters?: number | undefined;
-}
-
-/** What a process reports about its list of peers. */
-export interface Listing {
-  /** Where others reach the process. With discovery, it is empty until the process has found itself in the list. */
-  readonly address: string;
-  /** Whether the process relies on its list to have all voters. */
-  readonly isTrusted: boolean;
-  /** The addresses of a list that never changes. Missing for a DNS name or a function, and with `dir`. */
-  readonly addresses?: readonly string[] | undefined;
-  /** With discovery, its option `voters`. */
   readonly voters?: number | undefined;
 }
 
@@ -73,17 +63,6 @@ export function readListing({ address, isTrusted, addresses, voters }: Listing):
     addresses,
     voters: Number.isInteger(voters) ? voters : undefined,
   };
-}
-
-/** Why a process cannot vote. */
-export interface Unlisted {
-  readonly reason: string;
-  /**
-   * Set if the voters list the process, but its own fixed list lacks one of them. That happens when an operator shortens the
-   * lists before the members are removed. After further restarts, only the unlisted voters would be left, and the listed
-   * processes could found a second cluster without them. So such a process must not open.
-   */
-  readonly lacksVoter?: true;
 }
 
 /** Returns why `process` cannot vote beside `voters`, or undefined if it can. */

@@ -1,16 +1,14 @@
 /** Reads the members of a shard from the directory of a stopped peer. */
+
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { damaged } from '../../log/durable-file.js';
 import { type FoundingRecord, shardDirectory } from '../../log/identity.js';
 import { LogFile } from '../../log/log-file.js';
 import { SnapshotFiles } from '../../log/snapshot-files.js';
 import { type Configuration, decodeConfiguration } from '../../raft/configuration.js';
-import { readRdb } from '../../rdb-tools/read.js';
+import { readAuxFields } from '../../rdb/aux-fields.js';
 import { DROPPED_FIELD, MEMBERS_FIELD } from '../snapshot/snapshot-store.js';
 import { firstConfiguration } from './founding.js';
-
-/** A value of the snapshot is not needed, so a larger one is skipped. */
-const VALUE_BYTES_MAX = 64 * 1024;
 
 /** Returns the newest configuration in the files of a shard, or undefined if the peer has dropped the shard (rule H7). */
 export async function storedConfiguration(
@@ -29,14 +27,12 @@ export async function storedConfiguration(
   return text === undefined ? firstConfiguration(founding, shard) : JSON.parse(text);
 }
 
-/** Returns the AUX fields of an RDB file. They precede its first key. */
+/** Returns the AUX fields of a snapshot. */
 async function fieldsOf(path: string): Promise<Map<string, string>> {
-  const reading = readRdb(path, { oversized: 'omit', valueBytesMax: VALUE_BYTES_MAX });
   try {
-    for await (const _ of reading) break;
+    return await readAuxFields(path);
   } catch (error) {
     // A shard writes nothing that holdfast does not support, so a later RDB version, for example, is a changed byte.
     throw codeOf(error) === 'NOT_SUPPORTED' ? damaged(messageOf(error)) : error;
   }
-  return new Map(reading.aux);
 }

@@ -17,9 +17,9 @@ import {
 import { majority } from '../../raft/quorum.js';
 import type { MemberId } from '../../raft/types.js';
 import { membersOfRow } from '../spread/placement-table.js';
-import type { ConnectedPeer } from '../transport.js';
+import type { ConnectedPeer, Unlisted } from '../transport.js';
 import { diversityOf, filledUp, mostDiverse } from './diversity.js';
-import { type Unlisted, whyUnlisted } from './listing.js';
+import { whyUnlisted } from './listing.js';
 
 /** Departures that stay in the configuration although their processes are not connected. */
 const DEPARTURES_KEPT = 16;

@@ -15,7 +15,7 @@ import type { ShardId } from '../../engine/router.js';
 import { rollCallGenerationOf } from '../../raft/generation.js';
 import type { MemberId, Milliseconds, Position, SnapshotMark, Term } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
-import type { PeerList } from '../members/peer-list.js';
+import type { PeerList } from '../discovery/peer-list.js';
 import type { Network } from '../transport.js';
 import { type Answer, type Call, encodeRollCall, type RollCallMessage, type Subject } from './messages.js';
 import { type Positions, type ProcessesAt, positionsIn, type Roll, Round } from './round.js';

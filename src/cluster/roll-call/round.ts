@@ -1,6 +1,6 @@
 /** One round of questions to all listed processes, and what their answers allow (rules L1 and L2). */
 import type { MemberId, Milliseconds, Position } from '../../raft/types.js';
-import type { ListAnswer } from '../members/peer-list.js';
+import type { ListAnswer } from '../discovery/peer-list.js';
 import type { Answer, Subject } from './messages.js';
 
 /** Returns the running processes at an address: this one, or those that are connected. */

@@ -1,5 +1,5 @@
 /** Explains to users what a roll call waits for. */
-import type { PeerList } from '../members/peer-list.js';
+import type { PeerList } from '../discovery/peer-list.js';
 import type { ListWait } from '../protocol.js';
 import type { RollCallWait } from './roll-call.js';
 

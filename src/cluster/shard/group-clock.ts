@@ -1,10 +1,6 @@
-import type { NativeGroupTime } from '../../native/addon.js';
 import type { NativeShardLog } from '../../native/addon-log.js';
 import type { Clock } from '../clock.js';
-import { timeOf } from '../entry-payload.js';
-
-/** The clocks in log entries, heartbeats and snapshots. */
-export type GroupTime = NativeGroupTime;
+import { type GroupTime, timeOf } from '../entry-payload.js';
 
 /**
  * Reads the clock of a shard's log (rule D3), which `native/src/log/group_clock.rs` keeps. Only a leader may do that,

@@ -21,9 +21,8 @@ import type { DigestReport } from '../comparison.js';
 import type { SessionId } from '../entry-payload.js';
 import { heirOf, votersStatus, withoutReplicas } from '../followers.js';
 import type { CallerId, HostStatus, PostFromShard } from '../protocol.js';
-import type { SnapshotState } from '../snapshot/snapshot-store.js';
 import type { ShardTransport } from '../transport.js';
-import type { Alarm } from '../worker/alarm.js';
+import type { Alarm } from './alarm.js';
 import type { Barriers } from './barriers.js';
 import { type Allowance, compactIndex, lagBytes, type SentSnapshots, writeRate } from './compaction.js';
 import { Digests } from './digests.js';
@@ -36,7 +35,7 @@ import { Readiness } from './readiness.js';
 import { checkMessage, parsing, type ReplicatedLog } from './replicated-log.js';
 import { FullCopy, type ShardRole } from './role.js';
 import type { ShardLog } from './shard-log.js';
-import type { StateMachine } from './state-machine.js';
+import type { MachineState, StateMachine } from './state-machine.js';
 
 /** How soon a read barrier is sent again that the leader could not answer. */
 const RETRY_MS = 10;
@@ -307,7 +306,7 @@ export class ShardHost {
    */
   snapshotLoaded(
     mark: SnapshotMark,
-    { time, configuration }: Pick<SnapshotState, 'time' | 'configuration'>,
+    { time, configuration }: Pick<MachineState, 'time'> & { readonly configuration: Configuration },
   ): void {
     const now = this.#clock.now();
     this.raft.snapshotInstalled(now, mark, configuration);

@@ -1,7 +1,7 @@
 /** Where the bytes of a snapshot come from that a leader sends. */
 import { codeOf } from '../../base/kinds.js';
 import type { SnapshotMark } from '../../raft/types.js';
-import type { OpenFile, SnapshotIo } from '../worker/platform.js';
+import type { OpenFile, SnapshotIo } from '../shard/platform.js';
 
 /** Maximum size of a chunk (rule S4). */
 export const CHUNK_BYTES = 256 * 1024;

@@ -9,8 +9,8 @@ import type { NativeSnapshot } from '../../native/addon.js';
 import type { Configuration } from '../../raft/configuration.js';
 import type { SnapshotMark } from '../../raft/types.js';
 import { takeSnapshot } from '../../rdb/index.js';
+import type { SnapshotIo } from '../shard/platform.js';
 import type { MachineState } from '../shard/state-machine.js';
-import type { SnapshotIo } from '../worker/platform.js';
 import type { TakenSnapshot } from './shared-stream.js';
 
 /** The AUX fields that a snapshot must contain. So snapshots of other clusters and shards are refused. */

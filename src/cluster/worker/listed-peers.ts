@@ -2,11 +2,12 @@
 import { isDeepStrictEqual } from 'node:util';
 import { limits } from '../../limits.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
-import { type Listing, listedByMs, listingOf } from '../members/listing.js';
-import type { PeerList } from '../members/peer-list.js';
+import type { PeerList } from '../discovery/peer-list.js';
+import { listedByMs, listingOf } from '../members/listing.js';
 import type { HostEvent, ListWait, WorkerSetup } from '../protocol.js';
 import { RollCall, type RollCallDeps, type RollCallWait } from '../roll-call/roll-call.js';
 import { describeWait } from '../roll-call/wait-text.js';
+import type { Listing } from '../transport.js';
 
 /** How long the list must fail before the application is warned. A single lost query is no reason for that. */
 const LIST_FAILED_MS = 10_000;

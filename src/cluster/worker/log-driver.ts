@@ -6,8 +6,8 @@ import type { ShardId } from '../../engine/router.js';
 import type { NativeLogs } from '../../native/addon-log.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
+import type { Alarm } from '../shard/alarm.js';
 import type { Network } from '../transport.js';
-import type { Alarm } from './alarm.js';
 
 /** How long one turn of the event loop advances the logs, so that a replay delays no heartbeat or vote (rule G4). */
 const TURN_MS = 10;

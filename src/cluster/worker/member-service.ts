@@ -16,10 +16,10 @@ import { hasQuorum, majority } from '../../raft/quorum.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 import { readMembers } from '../members/founding.js';
-import { type Listing, readListing } from '../members/listing.js';
+import { readListing } from '../members/listing.js';
 import type { BackupReport, HostStatus, PeerInfo, ShardReport } from '../protocol.js';
 import { membersOfRow, rowOf } from '../spread/placement-table.js';
-import type { Network } from '../transport.js';
+import type { Listing, Network } from '../transport.js';
 import { failureOf } from './failure.js';
 import { readRespPort } from './resp-ports.js';
 

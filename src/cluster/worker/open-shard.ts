@@ -14,7 +14,10 @@ import { firstConfiguration } from '../members/founding.js';
 import { MemberChanges } from '../members/member-changes.js';
 import { VersionChanges } from '../members/version-changes.js';
 import type { Failure, PostFromShard, WorkerSetup } from '../protocol.js';
+import type { Alarm } from '../shard/alarm.js';
 import { GroupClock } from '../shard/group-clock.js';
+import type { Platform } from '../shard/platform.js';
+import { timedIo } from '../shard/platform.js';
 import type { ReplicatedLog } from '../shard/replicated-log.js';
 import { ShardHost, type ShardHostDeps } from '../shard/shard-host.js';
 import { type BytesAfter, DiskLog, MemoryLog, type StoredLog } from '../shard/shard-log.js';
@@ -29,11 +32,8 @@ import type { LeaderReports } from '../spread/leader-reports.js';
 import { Moves } from '../spread/moves.js';
 import { SpreadShard, type SpreadShardDeps } from '../spread/worker/spread-shard.js';
 import { SurvivorShard } from '../spread/worker/survivor-shard.js';
-import { timedIo } from '../timings.js';
 import { type Network, ShardTransport } from '../transport.js';
-import type { Alarm } from './alarm.js';
 import type { LogDriver } from './log-driver.js';
-import type { Platform } from './platform.js';
 
 /** Dependencies of {@link openShard}. */
 export interface ShardDeps {

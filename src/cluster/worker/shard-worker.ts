@@ -30,6 +30,8 @@ import type {
   WorkerSetup,
 } from '../protocol.js';
 import type { RollCallShard } from '../roll-call/roll-call.js';
+import { Alarm } from '../shard/alarm.js';
+import { type Platform, processPlatform } from '../shard/platform.js';
 import type { ReplicatedLog } from '../shard/replicated-log.js';
 import type { ShardHost } from '../shard/shard-host.js';
 import type { KeptShard } from '../sharing/take-over.js';
@@ -40,12 +42,10 @@ import { MoveEvents } from '../spread/worker/move-events.js';
 import { runSave } from '../spread/worker/saver.js';
 import { logEndOf } from '../spread/worker/survivor-shard.js';
 import type { Network } from '../transport.js';
-import { Alarm } from './alarm.js';
 import { failureOf } from './failure.js';
 import { LogDriver } from './log-driver.js';
 import { type OpenedShard, openShard } from './open-shard.js';
 import type { Move } from './placement.js';
-import { type Platform, processPlatform } from './platform.js';
 import { storedOf, syncsFirst } from './synced.js';
 
 /** If the two clocks diverge by this time between two ticks, the system was suspended. */

@@ -1,11 +1,11 @@
 /** The client API with promises. */
 
 import type { Argument, Bytes, NativeHandle, ReplyValue } from '../../native/addon.js';
-import { type AttemptRunner, valueRunner } from '../blocking/blocked-clients.js';
+import { valueRunner } from '../blocking/blocked-clients.js';
 import { failureOf } from '../call-error.js';
 import { argvOf, encodeRequest, install, RUN, requestOf } from '../client-api.js';
 import type { Definition } from '../definition.js';
-import type { Executor } from '../executor.js';
+import type { AttemptRunner, Executor } from '../executor.js';
 import {
   type BlockingCommands,
   type BlockingDefinition,
@@ -16,6 +16,7 @@ import type { FieldValue } from '../families/hashes.js';
 import type { KeyScanOptions } from '../families/keys.js';
 import { FIRST_PAGE, SCAN_OPTIONS, type ScanOptions, scanFrom } from '../families/scan.js';
 import type { ScoredMember } from '../families/sorted-sets.js';
+import { type Commands, reads, type ScanIterators, writes } from '../families/table.js';
 import { COMPUTATIONS, Computations } from '../json/computations.js';
 import type { Parsed, StandardSchema } from '../json/schema.js';
 import { JsonValues } from '../json/values.js';
@@ -26,7 +27,6 @@ import { Lock, type LockOptions } from './lock.js';
 import { METER, type Meter } from './meter.js';
 import { type TransactionBody, type TransactionOptions, transact } from './optimistic.js';
 import { printAsSummary } from './summary.js';
-import { type Commands, reads, type ScanIterators, writes } from './table.js';
 import { Transaction } from './transaction.js';
 
 // `install` below adds the methods that the interface declares.

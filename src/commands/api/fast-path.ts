@@ -28,9 +28,9 @@ import {
   type ZrangeOptions,
 } from '../families/sorted-sets.js';
 import { stringReads, stringWrites } from '../families/strings.js';
+import type { ReadCommands, WriteCommands } from '../families/table.js';
 import type { Bulk, Fields, Sync } from '../variants.js';
 import { isTraced, METER, type Meter } from './meter.js';
-import type { ReadCommands, WriteCommands } from './table.js';
 
 /** The native keyspace handle. A symbol, so that it is not part of the public API. */
 export const HANDLE = Symbol('handle');

@@ -3,8 +3,8 @@ import { HoldfastError } from '../../errors.js';
 import type { Argument, Bytes } from '../../native/addon.js';
 import { failureOf } from '../call-error.js';
 import { argvOf, requestOf } from '../client-api.js';
+import { reads } from '../families/table.js';
 import { METER, type Meter } from './meter.js';
-import { reads } from './table.js';
 
 /**
  * Overrides the inherited synchronous reads of `prototype`. The new methods record their calls, and add the command and

@@ -3,17 +3,17 @@
 import { backOff } from '../../base/backoff.js';
 import { HoldfastError } from '../../errors.js';
 import { native, type ReplyValue } from '../../native/addon.js';
-import { positive } from '../arguments.js';
+import { keyId, positive } from '../arguments.js';
 import { failureOf } from '../call-error.js';
 import { encodeRequest, install, RUN } from '../client-api.js';
 import type { Definition } from '../definition.js';
 import { copyArgv, type Request, type RequestRunner, type Watch } from '../executor.js';
+import { type ReadCommands, reads, type WriteCommands, writes } from '../families/table.js';
 import { checkNames, checkSignal } from '../options.js';
 import type { Async, Bulk, Deferred } from '../variants.js';
 import { failureOfAll } from './discarded.js';
-import { type ReadCommands, reads, type WriteCommands, writes } from './table.js';
 import { checkReplies } from './transaction.js';
-import { keyId, StoredWatch } from './watch.js';
+import { StoredWatch } from './watch.js';
 
 const ATTEMPTS = 100;
 

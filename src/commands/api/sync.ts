@@ -18,13 +18,19 @@ import type { FieldValue } from '../families/hashes.js';
 import type { KeyScanOptions } from '../families/keys.js';
 import { FIRST_PAGE, SCAN_OPTIONS, type ScanOptions, scanFrom } from '../families/scan.js';
 import type { ScoredMember } from '../families/sorted-sets.js';
+import {
+  type ReadCommands,
+  reads,
+  type ScanIterators,
+  type WriteCommands,
+  writes,
+} from '../families/table.js';
 import { checkNames } from '../options.js';
 import type { Bulk, Sync } from '../variants.js';
 import { type FastPathApi, fastReads, fastWrites, HANDLE, REFUSE } from './fast-path.js';
 import { Lock, type LockOptions } from './lock.js';
 import { type TransactionBody, type TransactionOptions, transact } from './optimistic.js';
 import { printAsSummary } from './summary.js';
-import { type ReadCommands, reads, type ScanIterators, type WriteCommands, writes } from './table.js';
 import { Transaction } from './transaction.js';
 
 /**

@@ -1,19 +1,32 @@
 /** Transactions: methods queue commands, and `exec` runs them atomically. */
+
 import { HoldfastError } from '../../errors.js';
 import type { Argument, Bytes, ReplyValue } from '../../native/addon.js';
 import { type CallSubject, subjectOf } from '../call-error.js';
 import { argvOf, encodeRequest, install, RUN, requestOf } from '../client-api.js';
 import type { Definition } from '../definition.js';
 import { copyArgv, type Request } from '../executor.js';
-import type { Bulk, Delivery, Queued } from '../variants.js';
+import { type Commands, reads, writes } from '../families/table.js';
+import type { Bulk, Chained, Delivery } from '../variants.js';
 import { failureOfAll } from './discarded.js';
-import { type Commands, reads, writes } from './table.js';
 
 /** The results of a transaction, or a promise of them. */
 export type Delivered<D extends Delivery, T> = D extends 'now' ? T : Promise<T>;
 
 /** Runs requests atomically. */
 export type RunTogether<D extends Delivery> = (requests: readonly Request[]) => Delivered<D, ReplyValue[]>;
+
+/**
+ * Methods add the command to a transaction and return the transaction. Its type contains the types of the
+ * results.
+ */
+export interface Queued<B extends Bulk, D extends Delivery, Results extends readonly unknown[]>
+  extends Chained {
+  /** Type of values. */
+  readonly bulk: B;
+  /** The transaction, with the result of one more command. */
+  readonly next: Transaction<B, D, [...Results, this['result']]>;
+}
 
 /** A queued command. */
 interface QueuedCommand {

@@ -1,15 +1,12 @@
 /** Watched keys. The watches themselves are replicated state: see `native/src/keyspace/changes/watch.rs`. */
+
 import { randomBytes } from 'node:crypto';
 import { HoldfastError } from '../../errors.js';
 import { limits } from '../../limits.js';
 import type { Argument, ReplyValue } from '../../native/addon.js';
+import { keyId } from '../arguments.js';
 import { requestOf } from '../client-api.js';
 import type { Request, RequestRunner, Watch } from '../executor.js';
-
-/** Returns a string that is equal for equal keys. */
-export function keyId(key: Argument): string {
-  return Buffer.from(typeof key === 'object' ? key : String(key)).toString('latin1');
-}
 
 /** The keys that a single transaction watches, and the requests for them. */
 export class Watcher {

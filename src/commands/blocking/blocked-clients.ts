@@ -25,29 +25,11 @@ import {
 import type { KeyspaceClock } from '../../native/keyspace-clock.js';
 import { type Waiter, wakeUpSocket } from '../../native/wake-up-socket.js';
 import { requestOf } from '../client-api.js';
-import { Attempt, type Request } from '../executor.js';
+import type { AttemptRunner, Request, WaitEnd } from '../executor.js';
+import { Attempt } from '../executor.js';
 import { type BlockingRequest, parseBlocking, type RunArgv } from './blocking-request.js';
 import { LongTimer } from './long-timer.js';
 import { type Push, pushOf } from './pushes.js';
-
-/** Runs the attempts of blocked clients, and interprets their replies. `T` is the type of a reply. */
-export interface AttemptRunner<T> {
-  /** Any handle of the keyspaces. `undefined` if the data is in another process, which then does the waiting. */
-  readonly handle: NativeHandle | undefined;
-  /** Identifies the format of the replies. Clients can exchange attempts only if their formats are equal. */
-  readonly format: string;
-  /** The database in which {@link run} runs requests. Default: 0. */
-  readonly database?: number;
-  /** The reply after the timeout. */
-  readonly nothing: T;
-  run(request: Request): T | Promise<T>;
-  /** Whether the attempt found nothing. */
-  isNothing(reply: T): boolean;
-  /** Returns the reply as a value. Throws if the reply is an error. */
-  valueOf(reply: T): ReplyValue;
-  /** Returns whether the client has disconnected. If so, its wait ends. */
-  hasGone?(): boolean;
-}
 
 /** Returns a runner for replies that are JavaScript values. */
 export function valueRunner(
@@ -76,13 +58,6 @@ function textOf(argument: Argument, database = 0): string {
 
 /** How long a timeout waits for the first attempt of a read. Without a leader, the wait still has to end. */
 const FIRST_ATTEMPT_MS = 1_000;
-
-/** What ends a wait. */
-export interface WaitEnd {
-  /** Milliseconds. `undefined`: no timeout. */
-  readonly timeoutMs?: number | undefined;
-  readonly signal?: AbortSignal | undefined;
-}
 
 /** A blocked client with any type of reply, as {@link BlockedClients} needs it. */
 interface AnyBlockedClient {

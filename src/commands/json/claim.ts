@@ -6,11 +6,12 @@
  * changes the row and deletes the key. With a lock, the old row would be stored after the deletion, and stay until it
  * expires. Here the deletion removes the claim. With a single key, shards and slots also need no special care.
  */
+
 import { randomUUID } from 'node:crypto';
 import type { Bytes } from '../../native/addon.js';
-import type { AsyncCommands } from '../api/async.js';
 import type { ExpiryOptions } from '../families/strings.js';
-import type { Bulk } from '../variants.js';
+import type { Commands } from '../families/table.js';
+import type { Async, Bulk } from '../variants.js';
 
 /** No JSON text starts with it. The id of the claim and the id of its owner follow, each after a colon. */
 const PREFIX = 'holdfast:computing';
@@ -30,7 +31,7 @@ export function claimIdOf(text: string | null): string | undefined {
 }
 
 /** Returns the string of `key`, which can be a claim. */
-export async function readText(commands: AsyncCommands<Bulk>, key: Bytes): Promise<string | null> {
+export async function readText(commands: Commands<Async<Bulk>>, key: Bytes): Promise<string | null> {
   return (await commands.get(key))?.toString() ?? null;
 }
 
@@ -38,13 +39,13 @@ export async function readText(commands: AsyncCommands<Bulk>, key: Bytes): Promi
 export class Claim {
   /** Stays the same when another process takes over, and so changes only if the key is written or deleted. */
   readonly id: string;
-  readonly #commands: AsyncCommands<Bulk>;
+  readonly #commands: Commands<Async<Bulk>>;
   readonly #key: Bytes;
   readonly #text: string;
   #mayBeStored = false;
 
   /** `id` is that of the claim to take over. Without it, the claim is new. */
-  constructor(commands: AsyncCommands<Bulk>, key: Bytes, id: string = randomUUID()) {
+  constructor(commands: Commands<Async<Bulk>>, key: Bytes, id: string = randomUUID()) {
     this.id = id;
     this.#commands = commands;
     this.#key = key;

@@ -1,13 +1,14 @@
 /** Lets the callers of `getOrCompute` in this process share their requests and their computation. */
+
 import { backOff } from '../../base/backoff.js';
 import { clearInterval, setInterval } from '../../base/timers.js';
 import { untilAborted } from '../../base/wait.js';
 import type { HoldfastError } from '../../errors.js';
 import type { Bytes } from '../../native/addon.js';
-import type { AsyncCommands } from '../api/async.js';
-import { keyId } from '../api/watch.js';
+import { keyId } from '../arguments.js';
 import type { ExpiryOptions } from '../families/strings.js';
-import type { Bulk } from '../variants.js';
+import type { Commands } from '../families/table.js';
+import type { Async, Bulk } from '../variants.js';
 import { Claim, claimIdOf, RENEW_MS } from './claim.js';
 import { Deadline } from './deadline.js';
 
@@ -34,7 +35,7 @@ class Attempt {
   readonly #ending = new AbortController();
 
   /** `seen` is the text in the key. `onClaimed` is called before the computation starts. */
-  constructor(commands: AsyncCommands<Bulk>, job: Job, seen: string | null, onClaimed: () => void) {
+  constructor(commands: Commands<Async<Bulk>>, job: Job, seen: string | null, onClaimed: () => void) {
     this.claim = new Claim(commands, job.key, claimIdOf(seen));
     this.#job = job;
     this.result = this.#run(seen, onClaimed);
@@ -86,11 +87,11 @@ class Attempt {
 
 /** The attempts of one client API. */
 export class Computations {
-  readonly #commands: AsyncCommands<Bulk>;
+  readonly #commands: Commands<Async<Bulk>>;
   /** By the id of the claim and the key. An attempt that stores a new claim is also listed without an id until it has it. */
   readonly #attempts = new Map<string, Attempt>();
 
-  constructor(commands: AsyncCommands<Bulk>) {
+  constructor(commands: Commands<Async<Bulk>>) {
     this.#commands = commands;
   }
 

@@ -1,14 +1,13 @@
 /** Typed values that are stored as JSON text in ordinary string keys. */
-
 import { untilAborted } from '../../base/wait.js';
 import { limits } from '../../limits.js';
 import type { Bytes } from '../../native/addon.js';
 import { whole } from '../../option-checks.js';
-import type { AsyncCommands } from '../api/async.js';
 import { bytes, positive } from '../arguments.js';
 import { type ExpiryOptions, stringWrites } from '../families/strings.js';
+import type { Commands } from '../families/table.js';
 import { checkNames, checkSignal } from '../options.js';
-import type { Bulk } from '../variants.js';
+import type { Async, Bulk } from '../variants.js';
 import { claimIdOf, readText } from './claim.js';
 import type { Computations, Job } from './computations.js';
 import { Deadline } from './deadline.js';
@@ -41,13 +40,13 @@ export interface ComputeOptions extends ExpiryOptions {
  * `Output`. Without a schema, that is the JSON form of `Input`, so a `Date` is a string. A schema can convert it back.
  */
 export class JsonValues<Input, Output = Parsed<Input>> {
-  readonly #commands: AsyncCommands<Bulk>;
+  readonly #commands: Commands<Async<Bulk>>;
   readonly #computations: Computations;
   readonly #schema: StandardSchema<Input, Output> | undefined;
 
   /** @internal */
   constructor(
-    commands: AsyncCommands<Bulk>,
+    commands: Commands<Async<Bulk>>,
     computations: Computations,
     schema: StandardSchema<Input, Output> | undefined,
   ) {

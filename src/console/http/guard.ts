@@ -1,9 +1,11 @@
 /** The checks that keep other web sites and other users of the machine away from the console. */
+
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
 import { isIP } from 'node:net';
 import { HoldfastError } from '../../errors.js';
 import type { ConsoleOptions } from '../options.js';
+import { HOST } from '../options.js';
 import { TOKEN_HEADER } from '../protocol.js';
 
 const POLICY = [
@@ -31,9 +33,6 @@ export const SECURITY_HEADERS: Readonly<Record<string, string>> = {
   'cache-control': 'no-store, no-transform',
   'x-accel-buffering': 'no',
 };
-
-/** A host name or an IP address, and an optional port. */
-export const HOST = /^(?:\[([\da-f:.]+)\]|([\w.-]+))(?::\d{1,5})?$/i;
 
 const forbidden = (reason: string) => new HoldfastError('FORBIDDEN', reason);
 

@@ -6,7 +6,7 @@ import { queueMicrotask, sleep } from '../../base/timers.js';
 import { within } from '../../base/wait.js';
 import { HoldfastError } from '../../errors.js';
 import type { Health } from '../../health.js';
-import { Api } from '../api.js';
+import { Api } from '../api/api.js';
 import { Input } from '../input.js';
 import type { ConsoleOptions } from '../options.js';
 import { API_PATH } from '../protocol.js';

@@ -2,7 +2,7 @@
 import { HoldfastError } from '../../errors.js';
 import { limits } from '../../limits.js';
 import { describeDenial } from '../../resp/acl/gate.js';
-import type { Grant, Permissions } from '../../resp/acl/permissions.js';
+import type { Grant, Permissions } from '../../resp/users/permissions.js';
 import { badRequest } from '../input.js';
 import type { Database, KeyType } from '../protocol.js';
 import { type Key, READS } from './source.js';

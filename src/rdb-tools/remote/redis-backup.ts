@@ -1,13 +1,13 @@
 /** Takes a backup of a holdfast peer, of a Redis server, or of all masters of a Redis Cluster as a single file. */
 import { HoldfastError } from '../../errors.js';
 import { MISSING_SHARDS, PER_SHARD_FIELD } from '../../rdb/consistency.js';
+import { joinFiles } from '../../rdb/join.js';
 import type { Output } from '../../rdb/output.js';
 import type { ReachOptions } from '../../redis-client/byte-source.js';
 import { type RedisAddress, redisLabel, serverAt } from '../../redis-client/redis-address.js';
 import { mastersOf, type SlotRange, slotRanges } from '../../redis-client/redis-slots.js';
 import { ask, connectedTo, type DumpOptions, patiently, takeDump } from '../../redis-client/replica.js';
 import { inspectRdb, type Report } from '../inspect.js';
-import { joinFiles } from '../join.js';
 import { type Addresses, firstContact } from './first-contact.js';
 
 /** Options of a backup. */

@@ -9,9 +9,9 @@ import { clearInterval, nextTurn as immediate, performance, setInterval, sleep }
 import { Waiters, within } from '../../base/wait.js';
 import { HoldfastError } from '../../errors.js';
 import type { Consistency } from '../../rdb/consistency.js';
+import { consistencyOfFile } from '../../rdb/consistency.js';
 import { checkRdb, type KeyFilter, type RequestStats, requests } from '../../rdb/index.js';
 import { readableTwice } from '../../rdb/twice.js';
-import { consistencyOfFile } from '../file-consistency.js';
 import { keysOf } from './records.js';
 import type { RedisTarget } from './redis-target.js';
 import { type RefusedKey, RestoreError, type RestoreReport } from './report.js';

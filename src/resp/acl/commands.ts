@@ -10,7 +10,6 @@ import { array, bulk, error, integer, nil, OK, record, set } from '../../resp-co
 import type { Client, ServerContext } from '../client.js';
 import {
   type CommandTable,
-  descriptionOf,
   excerpt,
   fitsArity,
   integerOf,
@@ -19,9 +18,8 @@ import {
   wrongSubcommand,
 } from '../command.js';
 import { CATALOG } from '../reference/catalog.js';
-import { describeDenial, disconnectDenied } from './gate.js';
-import { showLog } from './log.js';
-import { Permissions } from './permissions.js';
+import { descriptionOf } from '../reference/requests.js';
+import { Permissions } from '../users/permissions.js';
 import {
   CATEGORIES,
   describeSelector,
@@ -30,8 +28,10 @@ import {
   RuleError,
   SEPARATOR,
   type User,
-} from './rules.js';
-import { readUsers } from './setup.js';
+} from '../users/rules.js';
+import { readUsers } from '../users/setup.js';
+import { describeDenial, disconnectDenied } from './gate.js';
+import { showLog } from './log.js';
 
 const PASSWORD_BITS_MAX = 4096;
 const NO_FILE = error(

@@ -3,12 +3,13 @@ import { REDACTED } from '../../errors.js';
 import type { Denial } from '../../native/addon-activity.js';
 import * as encode from '../../resp-codec/encode.js';
 import type { Client, ServerContext } from '../client.js';
-import { descriptionOf, excerpt, nameOf, SYNTAX_ERROR } from '../command.js';
-import type { Gate } from '../connection/gates.js';
+import { excerpt, nameOf, SYNTAX_ERROR } from '../command.js';
+import type { Gate } from '../gate.js';
+import { descriptionOf } from '../reference/requests.js';
 import { onEveryThread } from '../threads.js';
+import type { Permissions } from '../users/permissions.js';
+import { TRUSTED } from '../users/users.js';
 import { logDenial } from './log.js';
-import type { Permissions } from './permissions.js';
-import { TRUSTED } from './users.js';
 
 const NO_AUTH = encode.error('NOAUTH Authentication required.');
 /** The reply to a client beyond loopback in protected mode. */

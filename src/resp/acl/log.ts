@@ -2,13 +2,15 @@
  * `ACL LOG`: the recent denials and failed logins of this process. A client without a password can cause any number of
  * them, so they must be cheap. Each thread therefore changes its own entries in place, and `ACL LOG` collects them.
  */
+
 import { native } from '../../native/addon.js';
 import type { Denial } from '../../native/addon-activity.js';
 import { array, bulk, double, error, integer, OK, record } from '../../resp-codec/encode.js';
 import type { Client, ServerContext } from '../client.js';
+import { describeClient } from '../client-list.js';
 import { integerOf, NOT_INTEGER, nameOf, wrongSubcommand } from '../command.js';
-import { describeClient } from '../commands/client-list.js';
 import { onEveryThread } from '../threads.js';
+import type { LogEntry } from '../users/users.js';
 
 /** An entry counts repetitions that follow each other within this time. */
 const GROUP_MS = 60_000;
@@ -21,18 +23,6 @@ const COUNTERS = {
   channel: 'deniedChannels',
 } as const;
 const SCRIPT_DENIAL = /^-ERR ACL failure in script: No permissions to \w+ the '(.*)' (command|key|channel)/;
-
-export interface LogEntry {
-  readonly id: number;
-  count: number;
-  readonly reason: keyof typeof COUNTERS;
-  readonly context: string;
-  readonly object: string;
-  readonly username: string;
-  client: string;
-  readonly createdAtMs: number;
-  updatedAtMs: number;
-}
 
 /** Counts and logs a denial or a failed login. */
 export function logDenial(

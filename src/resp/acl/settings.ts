@@ -1,6 +1,6 @@
 /** The settings of `CONFIG` that belong to users. They apply to this process. */
 import { REDACTED } from '../../errors.js';
-import type { Users } from './users.js';
+import type { Users } from '../users/users.js';
 
 /** Each denial searches the log for an earlier one of its kind. */
 const LOG_ENTRIES_MAX = 512;

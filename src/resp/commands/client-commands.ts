@@ -2,6 +2,7 @@
 
 import * as encode from '../../resp-codec/encode.js';
 import { BAD_CLIENT_NAME, type Client, clientName, type ServerContext, type UnblockKind } from '../client.js';
+import { describeClient, killClients, listClients } from '../client-list.js';
 import {
   type CommandTable,
   integerOf,
@@ -11,7 +12,6 @@ import {
   wrongSubcommand,
 } from '../command.js';
 import { onEveryThread } from '../threads.js';
-import { describeClient, killClients, listClients } from './client-list.js';
 import { pause, unpause } from './pause.js';
 import { getRedirect, setCaching, setTracking, trackingInfo } from './tracking-commands.js';
 

@@ -2,9 +2,10 @@
 import { native, type ReplyEncoding } from '../../native/addon.js';
 import { array, bulk, error, integer, map, nil, record, set, status } from '../../resp-codec/encode.js';
 import type { Client } from '../client.js';
-import { descriptionOf, excerpt, type Family, family, fitsArity, nameOf, SYNTAX_ERROR } from '../command.js';
+import { excerpt, type Family, family, fitsArity, nameOf, SYNTAX_ERROR } from '../command.js';
 import { CATALOG, COMMAND_LIST, type Description } from '../reference/catalog.js';
 import { findKeys, type KeySpec, keyRange } from '../reference/key-specs.js';
+import { descriptionOf } from '../reference/requests.js';
 import type { Parameter } from '../reference/syntax.js';
 
 /** Limits the size of a reply, because `COMMAND INFO` can name a command many times. */

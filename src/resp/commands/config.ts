@@ -14,8 +14,8 @@ import { ACL_SETTINGS } from '../acl/settings.js';
 import type { Client, ServerContext, Settings } from '../client.js';
 import { CLIENT_SETTINGS, withChanges } from '../client-settings.js';
 import { integerOf } from '../command.js';
-import { updateInboxLimits } from './inbox.js';
-import { activityId } from './statistics.js';
+import { updateInboxLimits } from '../inbox.js';
+import { activityId } from '../statistics.js';
 
 interface LocalSetting {
   readonly min: number;

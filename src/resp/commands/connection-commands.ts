@@ -21,6 +21,7 @@ import {
 } from '../command.js';
 import { type Description, serverCommandOf } from '../reference/catalog.js';
 import { REPLICATION } from '../replication/commands.js';
+import { resetStatistics } from '../statistics.js';
 import { CLUSTER_COMMANDS } from '../topology/cluster.js';
 import { SENTINEL } from '../topology/sentinel.js';
 import { CLIENT } from './client-commands.js';
@@ -34,7 +35,6 @@ import { MEMORY } from './memory.js';
 import { monitor } from './monitor.js';
 import { PERSISTENCE } from './persistence.js';
 import { replicaOf, upstreamOf, upstreamRole } from './replicaof.js';
-import { resetStatistics } from './statistics.js';
 import { changesPage, SUBSCRIPTION_COMMANDS } from './subscriptions.js';
 import { wait, waitAof } from './wait.js';
 

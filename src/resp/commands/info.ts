@@ -2,7 +2,7 @@
 
 import { createHash } from 'node:crypto';
 import { hostname, machine, release, type } from 'node:os';
-import { keyId } from '../../commands/api/watch.js';
+import { keyId } from '../../commands/arguments.js';
 import { parseBlocking } from '../../commands/blocking/blocking-request.js';
 import type { StoreStatus } from '../../engine/engine.js';
 import { wallMsOf } from '../../native/keyspace-clock.js';
@@ -10,15 +10,17 @@ import { mainThreadSeconds } from '../../platform/system.js';
 import { array, bulk, integer } from '../../resp-codec/encode.js';
 import type { Client, ServerContext } from '../client.js';
 import { maxClientsOf } from '../client-settings.js';
-import { nameOf, storeCommandOf } from '../command.js';
+import { nameOf } from '../command.js';
+import type { Node } from '../nodes.js';
+import { storeCommandOf } from '../reference/requests.js';
 import { redisReplicas, replicaFields } from '../replication/info.js';
-import { type Node, topologyOf } from '../topology/view.js';
+import { commandFields, errorFields, type Field, latencyFields, totalFields } from '../statistics.js';
+import { topologyOf } from '../topology/view.js';
 import { withDefaults } from './info-defaults.js';
 import { keyspaceFields } from './keyspace-info.js';
 import { memoryFields } from './memory.js';
 import { persistenceFields } from './persistence.js';
 import { upstreamOf, withUpstream } from './replicaof.js';
-import { commandFields, errorFields, type Field, latencyFields, totalFields } from './statistics.js';
 
 /**
  * The announced version of Redis, by which clients choose their commands. It is the newest one that has no commands beyond

@@ -3,8 +3,8 @@ import type { LeaderReads } from '../../commands/executor.js';
 import type { StoreStatus } from '../../engine/engine.js';
 import { native } from '../../native/addon.js';
 import type { Client, ServerContext } from '../client.js';
+import { type Field, sum } from '../statistics.js';
 import { confirmedInTime, lacksMajority, readableShards, topologyOf } from '../topology/view.js';
-import { type Field, sum } from './statistics.js';
 
 /** The sizes of each database of one shard. This is also the reply to `HOLDFAST.SIZES`. */
 type ShardSizes = readonly (readonly [keys: number, expires: number, averageTtlMs: number])[];

@@ -4,7 +4,7 @@ import type { CommandStatistics } from '../../native/addon-activity.js';
 import { array, bulk, error, integer, map, OK, record, verbatim } from '../../resp-codec/encode.js';
 import type { Client, ServerContext } from '../client.js';
 import { type CommandTable, excerpt, integerOf, nameOf, wrongSubcommand } from '../command.js';
-import { activityId, commandStatistics } from './statistics.js';
+import { activityId, commandStatistics } from '../statistics.js';
 
 /** The only event of the latency monitor. */
 const EVENT = 'command';

@@ -11,8 +11,8 @@ import type { KeyspaceCounters } from '../../native/addon-activity.js';
 import * as encode from '../../resp-codec/encode.js';
 import type { Client, ServerContext } from '../client.js';
 import type { CommandTable } from '../command.js';
+import { activityId, type Field, sum } from '../statistics.js';
 import { withDefaults } from './info-defaults.js';
-import { activityId, type Field, sum } from './statistics.js';
 
 const UNITS = 'BKMGT';
 /** `MEMORY DOCTOR` warns above this fraction of the limit. */

@@ -6,7 +6,7 @@ import { native } from '../../native/addon.js';
 import * as encode from '../../resp-codec/encode.js';
 import type { Client, ServerContext } from '../client.js';
 import { type CommandTable, nameOf, SYNTAX_ERROR } from '../command.js';
-import { type Field, shardTotals, sum } from './statistics.js';
+import { type Field, shardTotals, sum } from '../statistics.js';
 
 const SHUTDOWN_OPTIONS = ['SAVE', 'NOSAVE', 'NOW', 'FORCE', 'ABORT'];
 

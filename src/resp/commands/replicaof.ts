@@ -1,45 +1,10 @@
-/** `REPLICAOF`, its settings, and the replies of `INFO` and `ROLE` while the store follows a Redis server. */
+/** `REPLICAOF`, and the replies of `INFO` and `ROLE` while the store follows a Redis server. */
 import { storedStatus, type UpstreamStatus } from '../../engine/upstream-status.js';
 import { native } from '../../native/addon.js';
-import { redisLabel } from '../../redis-client/redis-address.js';
 import * as encode from '../../resp-codec/encode.js';
-import type { Client, ServerContext, Settings } from '../client.js';
+import type { Client, ServerContext } from '../client.js';
 import { integerOf, nameOf } from '../command.js';
-import type { Field } from './statistics.js';
-
-/** The functions of `Store.upstream`. */
-export interface UpstreamServices {
-  /** Resolves when the server has accepted the store as its replica. */
-  follow(url: string, replace: boolean): Promise<void>;
-  takeOver(force: boolean): Promise<boolean>;
-  upstreamStatus(): Promise<UpstreamStatus | undefined>;
-}
-
-/** The settings for the next `REPLICAOF`. The port and the in-process clients each have their own. */
-export class ReplicaOfSettings {
-  /** Whether a client has sent `REPLICAOF`, so that `INFO` has to ask the application's thread. */
-  isRequested = false;
-  readonly #values = new Map([
-    ['masterauth', ''],
-    ['masteruser', ''],
-    ['tls-replication', 'no'],
-  ]);
-
-  /** The values for `CONFIG GET`, without the password. */
-  get visible(): Settings {
-    return new Map([...this.#values, ['masterauth', '']]);
-  }
-
-  /** Stores the changes that belong to these settings. */
-  change(changes: Settings): void {
-    for (const [name, value] of this.#values) this.#values.set(name, changes.get(name) ?? value);
-  }
-
-  urlOf(host: string, port: number): string {
-    const [password, user, tls] = [...this.#values.values()].map(encodeURIComponent);
-    return `${tls === 'yes' ? 'rediss' : 'redis'}://${user}:${password}@${redisLabel({ host, port })}`;
-  }
-}
+import type { Field } from '../statistics.js';
 
 /** Runs `REPLICAOF host port [REPLACE]` and `REPLICAOF NO ONE [FORCE]`. */
 export async function replicaOf(argv: readonly Buffer[], _: Client, server: ServerContext): Promise<string> {

@@ -9,45 +9,11 @@ import { Topic } from '../../native/addon-subscriber.js';
 import * as encode from '../../resp-codec/encode.js';
 import { lateRefusal } from '../acl/gate.js';
 import type { Client, ServerContext } from '../client.js';
+import { type Kind, Subscriptions } from '../subscriptions.js';
 import { withOwnEvents } from '../topology/per-node.js';
-import { Inbox } from './inbox.js';
 
 /** The first letter of the commands for each kind of subscription. */
 const PREFIXES = { channel: '', pattern: 'p', shardChannel: 's' } as const;
-type Kind = keyof typeof PREFIXES;
-
-/** The subscriptions of a client that has at least one. */
-export class Subscriptions {
-  /** The names, with one character for each byte. */
-  readonly names: Readonly<Record<Kind, Set<string>>> = {
-    channel: new Set(),
-    pattern: new Set(),
-    shardChannel: new Set(),
-  };
-  readonly inbox: Inbox;
-  readonly #client: Client;
-
-  constructor(client: Client, server: ServerContext) {
-    this.#client = client;
-    this.inbox = new Inbox(client, server, {
-      asPush: () => client.protocol !== 2,
-      onMessages: (messages) => client.deliver(withOwnEvents(messages, client, server)),
-    });
-  }
-
-  count(kind: Kind): number {
-    return this.names[kind].size;
-  }
-
-  closeIfEmpty(): void {
-    if (Object.values(this.names).every(({ size }) => size === 0)) this.close();
-  }
-
-  close(): void {
-    this.inbox.close();
-    this.#client.subscriptions = undefined;
-  }
-}
 
 /** For a light client this is an ordinary reply, so that its only pushes are messages. */
 function confirmation(
@@ -70,7 +36,7 @@ function subscribe(
 ): string {
   // A transaction can end after its connection.
   if (!server.clients.has(client.id)) return '';
-  client.subscriptions ??= new Subscriptions(client, server);
+  client.subscriptions ??= new Subscriptions(client, server, withOwnEvents);
   const { subscriptions } = client;
   const replies = names.map((name) => {
     if (!subscriptions.inbox.subscriber.subscribe(Topic[kind], name))

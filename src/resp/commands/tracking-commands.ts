@@ -5,7 +5,7 @@ import * as encode from '../../resp-codec/encode.js';
 import { prefixRefusal, TRACKING_REQUEST } from '../acl/gate.js';
 import type { Client, ServerContext } from '../client.js';
 import { integerOf, nameOf } from '../command.js';
-import { redirect, Tracking, type TrackingOptions } from './tracking.js';
+import { redirect, Tracking, type TrackingOptions } from '../tracking.js';
 
 const FLAGS = ['bcast', 'optin', 'optout', 'noloop'];
 /** Each write is compared with all prefixes. */

@@ -1,11 +1,11 @@
 /** Blocking commands of Redis clients. */
 
-import type { AttemptRunner } from '../../commands/blocking/blocked-clients.js';
-import type { EncodedExecutor, Request } from '../../commands/executor.js';
+import type { AttemptRunner, EncodedExecutor } from '../../commands/executor.js';
 import type { Encoded, ReplyEncoding } from '../../native/addon.js';
 import * as encode from '../../resp-codec/encode.js';
 import { decodeOrThrow } from '../../resp-codec/reply.js';
 import type { Client, UnblockKind } from '../client.js';
+import type { ClientRequest } from '../command.js';
 
 const UNBLOCKED = encode.error('UNBLOCKED client unblocked via CLIENT UNBLOCK');
 const NOTHING: readonly Encoded[] = ['*-1\r\n', '$-1\r\n', '_\r\n'];
@@ -14,9 +14,6 @@ const NOTHING: readonly Encoded[] = ['*-1\r\n', '$-1\r\n', '_\r\n'];
 function nothing(protocol: ReplyEncoding): string {
   return protocol === 2 ? '*-1\r\n' : '_\r\n';
 }
-
-/** A request as a Redis client has sent it. */
-export type ClientRequest = Omit<Request, 'argv'> & { readonly argv: readonly Buffer[] };
 
 /** A blocking request of a Redis client. */
 export class BlockedRequest {

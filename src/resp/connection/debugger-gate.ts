@@ -6,7 +6,7 @@
 import * as encode from '../../resp-codec/encode.js';
 import type { Client } from '../client.js';
 import { nameOf } from '../command.js';
-import type { Gate } from './gates.js';
+import type { Gate } from '../gate.js';
 
 const NOT_RUN = encode.error(
   'ERR the script has not run, because it follows SCRIPT DEBUG and there is no debugger; debug it on a redis-server',

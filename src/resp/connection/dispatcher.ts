@@ -11,22 +11,24 @@ import { routeOf } from '../../engine/router.js';
 import { type HoldfastError, REDACTED, takesPassword } from '../../errors.js';
 import type { CommandFact, Encoded } from '../../native/addon.js';
 import * as encode from '../../resp-codec/encode.js';
-import { TRUSTED } from '../acl/users.js';
+import { ACL_GATE } from '../acl/gate.js';
 import type { Client, ServerContext } from '../client.js';
-import { descriptionOf, fitsArity, nameOf, storeCommandOf, wrongArity } from '../command.js';
+import { type ClientRequest, type Dispatched, fitsArity, nameOf, wrongArity } from '../command.js';
 import { connectionCommand, databaseOf, type OwnRequest } from '../commands/connection-commands.js';
 import { subscriberReply } from '../commands/subscriptions.js';
+import { DEFERRED, type Gate, type Refusal } from '../gate.js';
 import { serverCommandOf } from '../reference/catalog.js';
+import { descriptionOf, storeCommandOf } from '../reference/requests.js';
 import { executeOnOwnShards } from '../topology/per-node.js';
-import { DEFERRED, redirectionOf } from '../topology/redirect.js';
-import { type Blocked, BlockedRequest, blockedCommand, type ClientRequest } from './blocked.js';
-import { noteDebugRequest } from './debugger-gate.js';
-import { GATES, type Refusal } from './gates.js';
+import { REDIRECT_GATE, redirectionOf } from '../topology/redirect.js';
+import { TRUSTED } from '../users/users.js';
+import { type Blocked, BlockedRequest, blockedCommand } from './blocked.js';
+import { DEBUGGER_GATE, noteDebugRequest } from './debugger-gate.js';
 import { MessageBarrier } from './message-barrier.js';
 import { type Pipeline, Pipelines } from './pipeline.js';
 import { ReplyBudget } from './reply-budget.js';
 import { ShardOrder } from './shard-order.js';
-import { type Dispatched, Supervisor } from './supervisor.js';
+import { Supervisor } from './supervisor.js';
 import { TransactionQueue } from './transaction-queue.js';
 import { GOODBYE, Waits } from './waits.js';
 import { WatchedKeys } from './watched-keys.js';
@@ -34,6 +36,9 @@ import { WatchedKeys } from './watched-keys.js';
 const QUOTED_CHARACTERS_MAX = 128;
 
 export type { Dispatched };
+
+/** The gates, in the order of their checks. */
+const GATES: readonly Gate[] = [ACL_GATE, REDIRECT_GATE, DEBUGGER_GATE];
 
 /** Commands that control transactions or the connection, with their arity. The dispatcher itself runs them. */
 const CONTROLS: ReadonlyMap<string, number> = new Map(

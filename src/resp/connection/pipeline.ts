@@ -10,7 +10,7 @@ import { type CommandFact, type Encoded, type NativeHandle, native } from '../..
 import { PipelineState } from '../../native/pipeline.js';
 import * as encode from '../../resp-codec/encode.js';
 import type { Client } from '../client.js';
-import { descriptionOf } from '../command.js';
+import { descriptionOf } from '../reference/requests.js';
 import type { ReplyBudget } from './reply-budget.js';
 
 /** Requests that were started together. */

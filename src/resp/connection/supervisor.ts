@@ -9,15 +9,14 @@ import { splitArray } from '../../resp-codec/reply.js';
 import { logScriptDenial } from '../acl/log.js';
 import { withoutPasswords } from '../acl/redact.js';
 import type { Client, ServerContext } from '../client.js';
-import { carriedRequest, descriptionOf, fitsArity, nameOf } from '../command.js';
+import { type Dispatched, fitsArity, nameOf } from '../command.js';
 import { databaseOf } from '../commands/connection-commands.js';
 import { feedMonitors, feedScript } from '../commands/monitor.js';
 import { ClientPause } from '../commands/pause.js';
-import { activityId, sum } from '../commands/statistics.js';
 import type { Description } from '../reference/catalog.js';
+import { carriedRequest, descriptionOf } from '../reference/requests.js';
+import { activityId, sum } from '../statistics.js';
 
-/** A reply or a promise of it. `undefined`: the request must be dispatched again later. */
-export type Dispatched = Encoded | Promise<Encoded> | undefined;
 type Dispatch = (name: string, argv: readonly Buffer[]) => Dispatched;
 
 /** A request for a known command. */

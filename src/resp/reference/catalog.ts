@@ -5,10 +5,10 @@
  */
 import { factOf, subcommandOf } from '../../commands/facts.js';
 import type { Category, CommandFact, CommandFlag, CommandTip, KeyUse } from '../../native/addon-commands.js';
-import type { DispatchFlag, Entries, Entry, Version } from './entry.js';
 import { BITMAP } from './groups/bitmap.js';
 import { CLUSTER } from './groups/cluster.js';
 import { CONNECTION } from './groups/connection.js';
+import type { DispatchFlag, Entries, Entry, Version } from './groups/entry.js';
 import { GENERIC } from './groups/generic.js';
 import { GEO } from './groups/geo.js';
 import { HASH } from './groups/hash.js';

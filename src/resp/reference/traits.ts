@@ -5,7 +5,7 @@ import {
   type CommandFact,
   type CommandFlag,
 } from '../../native/addon-commands.js';
-import type { DispatchFlag } from './entry.js';
+import type { DispatchFlag } from './groups/entry.js';
 
 /** What a command declares, in its native row or else in its entry. */
 export interface Traits extends Pick<CommandFact, 'flags' | 'categories' | 'tips' | 'keyUses'> {

@@ -2,7 +2,7 @@
 import { native } from '../../native/addon.js';
 import { splitAddress } from '../../net/address.js';
 import type { ServerContext } from '../client.js';
-import { activityId, type Field } from '../commands/statistics.js';
+import { activityId, type Field } from '../statistics.js';
 
 /** A line `slave0` of `INFO`. */
 export interface ReplicaRow {

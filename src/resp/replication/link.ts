@@ -14,7 +14,7 @@ import { wakeUpSocket } from '../../native/wake-up-socket.js';
 import { formatAddress, splitAddress } from '../../net/address.js';
 import * as encode from '../../resp-codec/encode.js';
 import type { Client, ServerContext } from '../client.js';
-import { activityId } from '../commands/statistics.js';
+import { activityId } from '../statistics.js';
 import { type SnapshotFile, saveSnapshotFile, saveSpreadFile } from './snapshot-file.js';
 
 const TICK_MS = 1_000;

@@ -12,11 +12,11 @@ import { startThread } from '../../native/threads.js';
 import { formatAddress } from '../../net/address.js';
 import type { TlsMaterial } from '../../net/tls.js';
 import type { CheckedRespOptions } from '../../options/resp.js';
-import type { Users } from '../acl/users.js';
 import type { StoreServices } from '../client.js';
 import { sharedClientSettings } from '../client-settings.js';
-import { SharedCounters } from '../shared-counters.js';
-import type { ValueMemory } from '../shared-value.js';
+import { SharedCounters } from '../shared/shared-counters.js';
+import type { ValueMemory } from '../shared/shared-value.js';
+import type { Users } from '../users/users.js';
 import { MemorySocket } from './memory-socket.js';
 import { RespServer, type SharedSetup } from './server.js';
 

@@ -11,17 +11,17 @@ import { descriptorOf, writeText } from '../../net/socket-io.js';
 import type { Discovery } from '../../options/resp.js';
 import * as encode from '../../resp-codec/encode.js';
 import { PROTECTED } from '../acl/gate.js';
-import type { AclSetup } from '../acl/setup.js';
-import { TRUSTED, Users } from '../acl/users.js';
 import { Client, type ServerContext, type Settings, type StoreServices } from '../client.js';
 import { ClientLimits } from '../client-limits.js';
 import { descriptorCeiling } from '../client-settings.js';
-import { ReplicaOfSettings } from '../commands/replicaof.js';
-import { activityId } from '../commands/statistics.js';
 import { Connection } from '../connection/connection.js';
 import { Dispatcher } from '../connection/dispatcher.js';
-import type { SharedCounters } from '../shared-counters.js';
+import { ReplicaOfSettings } from '../replicaof-settings.js';
+import type { SharedCounters } from '../shared/shared-counters.js';
+import { activityId } from '../statistics.js';
 import { runTask } from '../threads.js';
+import type { AclSetup } from '../users/setup.js';
+import { TRUSTED, Users } from '../users/users.js';
 
 const TOO_MANY_CLIENTS = encode.error('ERR max number of clients reached');
 

@@ -14,7 +14,7 @@ import type { CheckedRespOptions } from '../../options/resp.js';
 import * as encode from '../../resp-codec/encode.js';
 import type { StoreServices } from '../client.js';
 import { sharedClientSettings } from '../client-settings.js';
-import { SharedCounters } from '../shared-counters.js';
+import { SharedCounters } from '../shared/shared-counters.js';
 import { TopologyWatcher } from '../topology/watcher.js';
 import type { ApplicationFunctions, RespAddress, RespWorkerSetup, WorkerFunctions } from './endpoint.js';
 import { listenOnPath, listenOnPort } from './listen.js';

@@ -13,9 +13,10 @@ import {
   NOT_INTEGER,
   type Run,
 } from '../command.js';
-import { sum } from '../commands/statistics.js';
+import type { Node, Topology } from '../nodes.js';
+import { sum } from '../statistics.js';
 import { keysInSlot } from './per-node.js';
-import { confirmedTopology, type Node, presentTopology, type Topology, whyNoMaster } from './view.js';
+import { confirmedTopology, presentTopology, whyNoMaster } from './view.js';
 
 type Describe = (topology: Topology, client: Client, server: ServerContext) => string;
 

@@ -10,7 +10,8 @@
 import { limits } from '../../limits.js';
 import { native } from '../../native/addon.js';
 import type { Client } from '../client.js';
-import { readableShards, type Topology } from './view.js';
+import type { Topology } from '../nodes.js';
+import { readableShards } from './view.js';
 
 /** The mark of a cursor whose scan includes all shards, so that no change of a master affects it. */
 export const ALL_SHARDS_MARK = 15;

@@ -15,8 +15,9 @@ import { type Encoded, native } from '../../native/addon.js';
 import * as encode from '../../resp-codec/encode.js';
 import { decodeMessages, decodeOrThrow, decodeReply, splitArray } from '../../resp-codec/reply.js';
 import type { Client, ServerContext } from '../client.js';
+import type { ClientRequest } from '../command.js';
 import { excerpt, nameOf } from '../command.js';
-import type { ClientRequest } from '../connection/blocked.js';
+import type { Topology } from '../nodes.js';
 import {
   ALL_SHARDS_MARK,
   coveredShards,
@@ -25,14 +26,7 @@ import {
   splitCursor,
   takesReplicaForMaster,
 } from './coverage.js';
-import {
-  lacksMajority,
-  passesBarrier,
-  presentTopology,
-  readableShards,
-  type Topology,
-  whyNoMaster,
-} from './view.js';
+import { lacksMajority, passesBarrier, presentTopology, readableShards, whyNoMaster } from './view.js';
 
 /** The cursor at which the scan of one shard begins and ends. */
 const FIRST_CURSOR = '0';

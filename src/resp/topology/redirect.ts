@@ -2,15 +2,18 @@
  * `MOVED` for the option `resp.cluster`. A request that passes is forwarded if necessary, so an outdated topology does no
  * harm. During an election, requests wait for the new leader.
  */
+
 import { shardOfSlot } from '../../engine/router.js';
 import { native } from '../../native/addon.js';
 import { formatNodeAddress } from '../../net/address.js';
 import * as encode from '../../resp-codec/encode.js';
 import type { Client, ServerContext } from '../client.js';
-import { descriptionOf, keysOf } from '../command.js';
-import type { Gate } from '../connection/gates.js';
+import type { Gate } from '../gate.js';
+import { DEFERRED } from '../gate.js';
+import type { Node } from '../nodes.js';
 import type { Description } from '../reference/catalog.js';
-import { lacksMajority, type Node, whyNoMaster } from './view.js';
+import { descriptionOf, keysOf } from '../reference/requests.js';
+import { lacksMajority, whyNoMaster } from './view.js';
 
 /** Each peer receives the messages of all shards. So a subscription need not move with the leader. */
 const SERVED_EVERYWHERE = ['ssubscribe', 'sunsubscribe'];
@@ -21,9 +24,6 @@ const SERVED_EVERYWHERE = ['ssubscribe', 'sunsubscribe'];
  * reads meanwhile. That also holds after `READWRITE`, which ioredis sends as soon as the replica leads any other shard.
  */
 const READ_REDIRECTION_MS = 1_000;
-
-/** The request waits until the topology is up to date. The watcher then resumes its connection. */
-export const DEFERRED = Symbol('deferred');
 
 /** Returns the node that `client` has to use for a shard, `'down'`, or `undefined` if this peer serves the request. */
 export function redirectionOf(

@@ -4,14 +4,8 @@ import { formatAddress } from '../../net/address.js';
 import { array, bulk, error, map, nilArray, OK, status } from '../../resp-codec/encode.js';
 import type { Client, ServerContext } from '../client.js';
 import { type Family, family, type Run } from '../command.js';
-import {
-  CONFIRM_MS,
-  confirmedTopology,
-  type Node,
-  presentTopology,
-  type Topology,
-  whyNoMaster,
-} from './view.js';
+import type { Node, Topology } from '../nodes.js';
+import { CONFIRM_MS, confirmedTopology, presentTopology, whyNoMaster } from './view.js';
 
 type Fields = Readonly<Record<string, string | number>>;
 type Answer = (client: Client, server: ServerContext) => Promise<string>;

@@ -11,48 +11,10 @@ import type { PeerStatus } from '../../events.js';
 import { type Address, isAnyAddress, parseAddress, splitAddress } from '../../net/address.js';
 import { majority } from '../../raft/quorum.js';
 import type { Client, ServerContext } from '../client.js';
+import type { Node, Topology } from '../nodes.js';
 
 /** How long a reply waits for the leaders. Clients ask another peer if this one names no master. */
 export const CONFIRM_MS = 1_000;
-
-/** A member or replica. Without a port that the clients of this peer can use, `port` is 0. */
-export interface Node extends Address {
-  readonly name: string;
-  /** 40 hex digits, the same on all peers and after a restart. */
-  readonly id: string;
-  /** Its port for other peers, or 0. */
-  readonly peerPort: number;
-  readonly isMember: boolean;
-  readonly up: boolean;
-  /** Its position in the log of shard 0. */
-  readonly offset: number;
-  /** The shards of which it is the master. */
-  readonly shards: number[];
-  /** Set if it is a replica, and there is a master. With spread data, it needs a copy of each shard of that master. */
-  master?: Node | undefined;
-}
-
-/** The view of one peer. */
-export interface Topology {
-  readonly self: Node;
-  /** All peers, ordered by name. */
-  readonly peers: readonly Node[];
-  /** The peers with a port. */
-  readonly nodes: readonly Node[];
-  /** The master of each shard, or `undefined` if it has none. */
-  readonly masters: readonly (Node | undefined)[];
-  /** The numbers of the connected members, and of the members that form a majority. */
-  readonly reached: number;
-  readonly quorum: number;
-  readonly status: StoreStatus;
-  /** Whether a node has a copy of a shard. Without the option `cluster`, each node serves all shards and counts as one. */
-  hasCopy(node: Node, shard: number): boolean;
-  /**
-   * With spread data: set while the status is read again after a change. Redirections wait meanwhile. During a move,
-   * the old leader could otherwise redirect a client to the new one, and the new one back, until the call fails.
-   */
-  readonly isOutdated?: boolean;
-}
 
 /**
  * Returns the topology for a status. The master of a shard is its leader. Without the option `cluster`, the leader of

@@ -2,8 +2,9 @@ import { native } from '../../native/addon.js';
 import { formatAddress } from '../../net/address.js';
 import * as encode from '../../resp-codec/encode.js';
 import type { Client, ServerContext } from '../client.js';
+import type { Node, Topology } from '../nodes.js';
 import { masterNameOf, replicasOf, sentinelsOf } from './sentinel.js';
-import { type Node, type Topology, topologyOf } from './view.js';
+import { topologyOf } from './view.js';
 
 /** A master, a replica or a sentinel in the messages of Sentinel. */
 interface Instance {

@@ -1,7 +1,7 @@
 /** The class that replaces ioredis-mock: a client of ioredis with a connection to a test store. */
 import type { ClusterNode, ClusterOptions, Command, NodeRole, Redis, RedisOptions } from 'ioredis';
 import { testGlobal } from '../../base/test-global.js';
-import { keepImmediatesRunning } from '../set-up/immediates.js';
+import { keepImmediatesRunning } from '../clock/immediates.js';
 import { HANDSHAKE_ENDS } from './call-order.js';
 import { ioredis } from './installed.js';
 import { type MockData, MockServer } from './server.js';

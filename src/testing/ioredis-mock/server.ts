@@ -4,8 +4,8 @@ import { isMap } from 'node:util/types';
 import { native } from '../../native/addon.js';
 import { record } from '../../option-checks.js';
 import { OPTIONS } from '../../options/table.js';
-import { runWrites, type TestData, type TestValue, type Write, writesOf } from '../data.js';
-import { TestRedis } from '../test-redis.js';
+import { runWrites, type TestData, type TestValue, type Write, writesOf } from '../server/data.js';
+import { TestRedis } from '../server/test-redis.js';
 import { CallOrder } from './call-order.js';
 
 /** Keys with their values, as in the option `data` of `testRedis`. A sorted set can also have the form of ioredis-mock. */

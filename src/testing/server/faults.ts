@@ -1,7 +1,7 @@
 /** The faults that a test has prepared for the next commands of Redis clients. */
 import { checkNames } from '../../commands/options.js';
 import { text, whole } from '../../option-checks.js';
-import { descriptionOf, keysOf } from '../../resp/command.js';
+import { descriptionOf, keysOf } from '../../resp/reference/requests.js';
 
 /** Selects the commands that a fault applies to. */
 export interface FaultOptions {

@@ -2,21 +2,21 @@
 import type { Duplex } from 'node:stream';
 import { native } from '../../native/addon.js';
 import { type Address, formatAddress } from '../../net/address.js';
-import { TRUSTED } from '../../resp/acl/users.js';
 import type { Client, ServerContext, Settings } from '../../resp/client.js';
 import { sharedClientSettings } from '../../resp/client-settings.js';
 import { allSettings, applySettings, settingsOf } from '../../resp/commands/config.js';
 import { endPause } from '../../resp/commands/pause.js';
-import { activityId, resetStatistics } from '../../resp/commands/statistics.js';
 import { MemorySocket } from '../../resp/server/memory-socket.js';
 import { RespServer } from '../../resp/server/server.js';
-import { SharedCounters } from '../../resp/shared-counters.js';
-import type { MemoryStore } from '../memory-store.js';
+import { SharedCounters } from '../../resp/shared/shared-counters.js';
+import { activityId, resetStatistics } from '../../resp/statistics.js';
+import { TRUSTED } from '../../resp/users/users.js';
 import { OWN_PORT } from '../network/addresses.js';
-import type { CheckedTestOptions } from '../options.js';
 import { CommandLog } from './command-log.js';
 import { TestDispatcher } from './dispatcher.js';
 import { Faults } from './faults.js';
+import type { MemoryStore } from './memory-store.js';
+import type { CheckedTestOptions } from './options.js';
 import { SentinelGroup } from './sentinel.js';
 
 /** Clients appear to connect from the ports that systems use for that. */

@@ -4,6 +4,7 @@ import { messageOf } from '../../base/kinds.js';
 import { testGlobal } from '../../base/test-global.js';
 import { formatAddress } from '../../net/address.js';
 import { REDIS_PORT } from '../../redis-client/redis-address.js';
+import { keepImmediatesRunning } from '../clock/immediates.js';
 import {
   type AddressPattern,
   patternOf,
@@ -12,8 +13,7 @@ import {
 } from '../network/addresses.js';
 import { freeAddresses, routeTo } from '../network/redirect.js';
 import { acceptMainInstances } from '../realm/classes.js';
-import { type StoreRoute, type StoreState, storeRoutes, TestRedis } from '../test-redis.js';
-import { keepImmediatesRunning } from './immediates.js';
+import { type StoreRoute, type StoreState, storeRoutes, TestRedis } from '../server/test-redis.js';
 
 /** The line that installs the redirect, for each test runner. */
 export const SET_UP_LINES = {

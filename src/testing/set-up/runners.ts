@@ -6,7 +6,7 @@ import { testGlobal } from '../../base/test-global.js';
 import { clearInterval, clearTimeout, nextTick, setInterval, setTimeout } from '../../base/timers.js';
 import { wakeUpSocket } from '../../native/wake-up-socket.js';
 import { network } from '../network/redirect.js';
-import { storeRoutes } from '../test-redis.js';
+import { storeRoutes } from '../server/test-redis.js';
 import { beginTestFile, endTestFile, presentStates, type States, wrongRunner } from './current.js';
 
 /** Jest ends a worker by force if it does not exit within 500 ms. */

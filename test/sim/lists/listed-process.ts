@@ -4,9 +4,9 @@
  */
 import { joined, type LifeCycleDeps, leave } from '../../../src/cluster/app/life-cycle.js';
 import { DiscoveredList } from '../../../src/cluster/discovery/discovered-list.js';
+import { FixedList } from '../../../src/cluster/discovery/peer-list.js';
 import { foundingOf } from '../../../src/cluster/members/founding.js';
 import { Membership } from '../../../src/cluster/members/membership.js';
-import { FixedList } from '../../../src/cluster/members/peer-list.js';
 import type { PeerInfo, WorkerSetup } from '../../../src/cluster/protocol.js';
 import type { RollCallShard } from '../../../src/cluster/roll-call/roll-call.js';
 import { failureOf } from '../../../src/cluster/worker/failure.js';

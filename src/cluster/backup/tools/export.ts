@@ -1,9 +1,9 @@
 /** Writes a moment of an archive as an RDB file. */
 import { resolve } from 'node:path';
+import { joinFiles } from '../../../rdb/join.js';
 import { fileFailure, Output } from '../../../rdb/output.js';
 import { DEFAULT_RDB_VERSION, needsNewerVersion, saveSnapshot, takeSnapshot } from '../../../rdb/save.js';
 import type { Watched } from '../../../rdb/watched.js';
-import { joinFiles } from '../../../rdb-tools/join.js';
 import { bytesOf } from '../replay.js';
 import type { Position } from './moments.js';
 import { type OfflineDeps, OfflineMachine } from './offline-machine.js';

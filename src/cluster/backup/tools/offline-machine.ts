@@ -3,8 +3,8 @@ import type { Step } from '../../../archive/history.js';
 import { native } from '../../../native/addon.js';
 import { checkLimits } from '../../../native/collection-limits.js';
 import { processClock } from '../../clock.js';
+import type { SnapshotIo } from '../../shard/platform.js';
 import { StateMachine } from '../../shard/state-machine.js';
-import type { SnapshotIo } from '../../worker/platform.js';
 import { Replay, type ReplayDeps } from '../replay.js';
 import type { ArchivedShard } from './archived-shard.js';
 

@@ -6,7 +6,7 @@ import type { Timelines } from '../../../archive/timelines.js';
 import { codeOf, messageOf } from '../../../base/kinds.js';
 import { digest } from '../../../rdb/index.js';
 import type { Watched } from '../../../rdb/watched.js';
-import type { SnapshotIo } from '../../worker/platform.js';
+import type { SnapshotIo } from '../../shard/platform.js';
 import type { ArchivedShard } from './archived-shard.js';
 import { incompleteText } from './moments.js';
 import { OfflineMachine } from './offline-machine.js';

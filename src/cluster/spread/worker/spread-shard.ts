@@ -8,13 +8,13 @@ import type { LogIndex, MemberId, Milliseconds, ReadState } from '../../../raft/
 import type { Clock } from '../../clock.js';
 import { type SessionId, splitGuestOutcomes } from '../../entry-payload.js';
 import type { HostStatus, PostFromShard } from '../../protocol.js';
+import type { Platform } from '../../shard/platform.js';
 import { parsing, type ReplicatedLog } from '../../shard/replicated-log.js';
 import type { ShardRole } from '../../shard/role.js';
 import type { ShardHost } from '../../shard/shard-host.js';
 import type { StateMachine } from '../../shard/state-machine.js';
 import type { Snapshots } from '../../snapshot/snapshots.js';
 import type { Network } from '../../transport.js';
-import type { Platform } from '../../worker/platform.js';
 import { partsOf } from '../budgets.js';
 import { ShardEvents } from '../events/shard-events.js';
 import type { LeaderReports } from '../leader-reports.js';

@@ -7,7 +7,7 @@ import { Badge, Button, Card, Dot, Notice, Scroll, State } from '../parts/contro
 import { clock, counted, latency, whole } from '../parts/format.js';
 import { Loaded, Reason, useLoad } from '../parts/load.js';
 import { Text } from '../parts/text.js';
-import { call, stream } from '../shell/api.js';
+import { call, stream } from '../state/api.js';
 import { type Feed, useFeed } from './feed.js';
 
 const POLL_MS = 2_000;

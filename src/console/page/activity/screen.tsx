@@ -3,8 +3,8 @@ import { SAMPLES_MAX, type Sample, STATE_EVERY_MS } from '../../protocol.js';
 import { Scroll, type Tone } from '../parts/controls.js';
 import { compact, latency, size, whole } from '../parts/format.js';
 import { Plot } from '../parts/plot.js';
-import { useWatched } from '../parts/watched.js';
-import { live } from '../shell/connection.js';
+import { live } from '../state/connection.js';
+import { useWatched } from '../state/watched.js';
 import { LiveCommands, PubSub, SlowLog } from './lists.js';
 
 /** A young process fills the plots sooner, because they start with this period and grow with the samples. */

@@ -4,8 +4,8 @@ import { Scroll, Stat } from '../parts/controls.js';
 import { counted, date, listed, period } from '../parts/format.js';
 import { Icon } from '../parts/icon.js';
 import { Text } from '../parts/text.js';
-import { useWatched } from '../parts/watched.js';
-import { connection, live } from '../shell/connection.js';
+import { connection, live } from '../state/connection.js';
+import { useWatched } from '../state/watched.js';
 import { healthOf } from './health.js';
 import { Connections, Events, Moves, Peers, Shards } from './tables.js';
 

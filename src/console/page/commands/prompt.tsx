@@ -3,8 +3,8 @@ import type { TargetedClipboardEvent } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { CommandHelp } from '../../protocol.js';
 import { Badge, Button } from '../parts/controls.js';
-import { useWatched } from '../parts/watched.js';
-import { useShortcuts } from '../shell/shortcuts.js';
+import { useShortcuts } from '../parts/shortcuts.js';
+import { useWatched } from '../state/watched.js';
 import { clear, history, promptOf, terminal } from './terminal.js';
 
 const SUGGESTIONS_MAX = 8;

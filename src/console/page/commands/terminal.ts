@@ -1,8 +1,8 @@
 /** The commands that the user has run, and their replies. They stay while another screen is open. */
 import type { CommandLine, Failure, Reply } from '../../protocol.js';
-import { Watched } from '../parts/watched.js';
-import { failureOf, OFFLINE, stream } from '../shell/api.js';
-import { saved } from '../shell/saved.js';
+import { failureOf, OFFLINE, stream } from '../state/api.js';
+import { saved } from '../state/saved.js';
+import { Watched } from '../state/watched.js';
 
 const ENTRIES_MAX = 100;
 /** The newest replies that are kept of `SUBSCRIBE` or `MONITOR`. */

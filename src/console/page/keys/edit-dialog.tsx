@@ -5,7 +5,7 @@ import { hexOf, parseHex } from '../parts/bytes.js';
 import { Choice } from '../parts/controls.js';
 import { Dialog } from '../parts/dialog.js';
 import { Text } from '../parts/text.js';
-import { call } from '../shell/api.js';
+import { call } from '../state/api.js';
 import { ADD, type Field, type Form, invalid } from './forms.js';
 
 /** The content of a field. */

@@ -20,7 +20,7 @@ import { counted, whole } from '../parts/format.js';
 import { Loaded, Reason, useLoad } from '../parts/load.js';
 import { Text } from '../parts/text.js';
 import { DateOf } from '../parts/time.js';
-import { call, failureOf } from '../shell/api.js';
+import { call, failureOf } from '../state/api.js';
 import { SearchBox } from './filter-bar.js';
 import { additionForm, COLLECTIONS, type Collection, invalid } from './forms.js';
 import type { ValueProps } from './key-pane.js';

@@ -5,8 +5,8 @@ import { type Database, KEY_TYPES, type KeyType } from '../../protocol.js';
 import { literalPattern } from '../parts/bytes.js';
 import { Choice } from '../parts/controls.js';
 import { Icon } from '../parts/icon.js';
-import { useWatched, Watched } from '../parts/watched.js';
-import { useShortcuts } from '../shell/shortcuts.js';
+import { useShortcuts } from '../parts/shortcuts.js';
+import { useWatched, Watched } from '../state/watched.js';
 import type { Filter } from './tree-model.js';
 
 /** Each search reads all keys, so it starts only after a pause in the typing. */

@@ -6,7 +6,7 @@ import { counted, size } from '../parts/format.js';
 import { Loaded, useLoad } from '../parts/load.js';
 import { Text } from '../parts/text.js';
 import { Age, Expiry } from '../parts/time.js';
-import { call } from '../shell/api.js';
+import { call } from '../state/api.js';
 import { CopyButton } from './copy-button.js';
 import { EditDialog } from './edit-dialog.js';
 import { Elements } from './elements.js';

@@ -7,7 +7,7 @@ import { counted, period, whole } from '../parts/format.js';
 import { type Load, Reason, useLoad } from '../parts/load.js';
 import { Text } from '../parts/text.js';
 import { DateOf, Expiry } from '../parts/time.js';
-import { call } from '../shell/api.js';
+import { call } from '../state/api.js';
 import type { ValueProps } from './key-pane.js';
 
 export function Unavailable({ what, failure }: { what: string; failure: Failure }) {

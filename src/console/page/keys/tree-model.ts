@@ -9,9 +9,9 @@ import {
   type TreeRequest,
 } from '../../protocol.js';
 import { after, hexOf, startsWith } from '../parts/bytes.js';
-import { Watched } from '../parts/watched.js';
-import { FailureError, failureOf, OFFLINE, stream } from '../shell/api.js';
-import { live } from '../shell/connection.js';
+import { FailureError, failureOf, OFFLINE, stream } from '../state/api.js';
+import { live } from '../state/connection.js';
+import { Watched } from '../state/watched.js';
 
 const SMALL_KEYS_MAX = 50_000;
 /** A scan of this number of keys is cheap enough to repeat every second. A larger store waits longer in proportion. */

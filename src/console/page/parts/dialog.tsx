@@ -2,7 +2,7 @@
 import type { ComponentChildren } from 'preact';
 import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { Failure } from '../../protocol.js';
-import { failureOf, OFFLINE } from '../shell/api.js';
+import { failureOf, OFFLINE } from '../state/api.js';
 import { Button, Notice } from './controls.js';
 import { Reason } from './load.js';
 

@@ -2,11 +2,11 @@
 import type { ComponentChildren } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import type { Failure } from '../../protocol.js';
-import { failureOf } from '../shell/api.js';
-import { connection } from '../shell/connection.js';
+import { failureOf } from '../state/api.js';
+import { connection } from '../state/connection.js';
+import { useWatched } from '../state/watched.js';
 import { Button, Loading, State } from './controls.js';
 import { Text } from './text.js';
-import { useWatched } from './watched.js';
 
 export interface Load<T> {
   /** The last result. It stays while the next one is loading, so that the screen does not flicker. */

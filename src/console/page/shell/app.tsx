@@ -10,13 +10,13 @@ import { KeysScreen } from '../keys/screen.js';
 import { Badge, Button, Dot, Loading, Notice, State } from '../parts/controls.js';
 import { clock } from '../parts/format.js';
 import { Icon, type IconName } from '../parts/icon.js';
+import { ShortcutList, useShortcuts } from '../parts/shortcuts.js';
 import { Text } from '../parts/text.js';
-import { useWatched } from '../parts/watched.js';
-import { type Connection, connection, isRefusal, live } from './connection.js';
+import { type Connection, connection, isRefusal, live } from '../state/connection.js';
+import { hrefOf, navigate, route } from '../state/route.js';
+import { switchTheme } from '../state/theme.js';
+import { useWatched } from '../state/watched.js';
 import { Gate } from './gate.js';
-import { hrefOf, navigate, route } from './route.js';
-import { ShortcutList, useShortcuts } from './shortcuts.js';
-import { switchTheme } from './theme.js';
 
 interface Screen {
   readonly name: string;

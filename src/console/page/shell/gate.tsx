@@ -3,7 +3,7 @@ import { useState } from 'preact/hooks';
 import type { Failure } from '../../protocol.js';
 import { Button, State } from '../parts/controls.js';
 import { Text } from '../parts/text.js';
-import { acceptToken, token, tokenIn } from './token.js';
+import { acceptToken, token, tokenIn } from '../state/token.js';
 
 function TokenForm() {
   const [text, setText] = useState('');

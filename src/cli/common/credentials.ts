@@ -1,0 +1,58 @@
+/** The flags for the secret and for TLS. */
+
+import type { Command } from 'commander';
+import type { PeerCredentials } from '../../net/tls.js';
+import type { TlsSource } from '../../net/tls-files.js';
+import { readSecret } from '../../options/environment.js';
+import { FLAGS } from '../../options/flags.js';
+import { SECRET_VARIABLES } from '../../options/table.js';
+import { checkPeerTls, type PeerTlsOptions } from '../../options/tls.js';
+import { asFileUse, asUsage, UsageError } from './failure.js';
+import { withFlags } from './flags.js';
+
+/** The flags of each command that uses the port of the peers. */
+export interface CredentialFlags {
+  secretFile?: string | undefined;
+  tlsCert?: string;
+  tlsKey?: string;
+  tlsCa?: string;
+  tlsPeerName?: string;
+}
+
+/** The options of `open()` that a command also needs to connect to a peer. */
+const CREDENTIAL_OPTIONS = ['secret', 'tls.certFile', 'tls.keyFile', 'tls.caFile', 'tls.peerName'];
+
+/** Adds the {@link CredentialFlags}. */
+export function withCredentials(command: Command): Command {
+  return withFlags(
+    command,
+    FLAGS.filter(({ option }) => CREDENTIAL_OPTIONS.includes(option)),
+  );
+}
+
+/** Returns the option `tls`. */
+export function peerTlsOf(flags: CredentialFlags): PeerTlsOptions | undefined {
+  const { tlsCert: certFile, tlsKey: keyFile, tlsCa: caFile, tlsPeerName: peerName } = flags;
+  if (certFile && keyFile && caFile) return { certFile, keyFile, caFile, peerName };
+  if ((certFile ?? keyFile ?? caFile ?? peerName) === undefined) return undefined;
+  throw incompletePeerTls();
+}
+
+/** Returns the error for a command that has only some of the flags for TLS between peers. */
+export function incompletePeerTls(): UsageError {
+  return new UsageError('TLS for the port of the peers needs --tls-cert, --tls-key and --tls-ca');
+}
+
+/** Reads the files of a TLS option. Its errors have the exit code for wrong usage. */
+export async function readTls(check: () => TlsSource | undefined): Promise<PeerCredentials['tls']> {
+  const source = await asUsage(check);
+  return asFileUse(() => source?.load());
+}
+
+/** Reads the secret and the certificates for a connection to a peer. */
+export async function readCredentials(flags: CredentialFlags): Promise<PeerCredentials> {
+  const secret = await asFileUse(() =>
+    readSecret(flags.secretFile, process.env[SECRET_VARIABLES.peers], 'secret'),
+  );
+  return { secret, tls: await readTls(() => checkPeerTls(peerTlsOf(flags), false)) };
+}

@@ -1,0 +1,60 @@
+/** Adds the flags of the table of options to commands, and reads their values. */
+import { type Command, Option } from 'commander';
+import { messageOf } from '../../base/kinds.js';
+import { parseVariable } from '../../options/environment.js';
+import { FLAGS, type Flag, variableOf } from '../../options/flags.js';
+import { parserOf } from './arguments.js';
+import { UsageError } from './failure.js';
+
+/** Returns an option with an environment variable that is named after its flag. */
+export function withVariable(flags: string, description: string): Option {
+  const option = new Option(flags, description);
+  return option.env(variableOf(option.name()));
+}
+
+function commanderOptionOf({ name, syntax, help, variable }: Flag): Option {
+  const option = new Option(syntax === undefined ? name : `${name} <${syntax.placeholder}>`, help());
+  if (syntax !== undefined) option.argParser(parserOf(syntax));
+  return variable === undefined ? option : option.env(variable);
+}
+
+/**
+ * Returns the flags of these options, for a command that ignores their variables. It runs beside an application, and
+ * variables such as `HOLDFAST_RESP_PORT` are meant for the store of that application.
+ */
+export function flagsWithoutVariables(options: readonly string[]): Flag[] {
+  return FLAGS.filter(({ option }) => options.includes(option)).map((flag) => ({
+    ...flag,
+    variable: undefined,
+  }));
+}
+
+/** Adds flags of the table to a command. */
+export function withFlags(command: Command, flags: readonly Flag[]): Command {
+  for (const flag of flags) command.addOption(commanderOptionOf(flag));
+  return command;
+}
+
+/** Returns the parsed value of each flag of the table that the arguments or the environment have set. */
+export function flagValuesOf(command: Command): Map<Flag, unknown> {
+  const values = new Map<Flag, unknown>();
+  for (const flag of FLAGS) {
+    const key = commanderOptionOf(flag).attributeName();
+    const source = command.getOptionValueSource(key) ?? 'default';
+    // Commander makes `true` the default of a flag such as `--no-protected-mode`. That must not replace the default of
+    // the option, which can depend on other options.
+    if (source === 'default' || (source === 'env' && isSwitchedOff(flag))) continue;
+    values.set(flag, command.getOptionValue(key));
+  }
+  return values;
+}
+
+/** Commander sets a switch as soon as its variable exists, so `HOLDFAST_FAIL_FAST=false` would enable the option. */
+function isSwitchedOff(flag: Flag): boolean {
+  if (flag.syntax !== undefined) return false;
+  try {
+    return parseVariable(flag, process.env) === false;
+  } catch (error) {
+    throw new UsageError(messageOf(error));
+  }
+}

@@ -1,0 +1,127 @@
+import { availableParallelism } from 'node:os';
+import { openArchive } from '../../archive/thread.js';
+import { addDuration, type Durations } from '../../base/histogram.js';
+import { codeOf } from '../../base/kinds.js';
+import { openPrivate } from '../../files/private-files.js';
+import type { VersionRange } from '../../log/entry-version.js';
+import { removedPath } from '../../log/snapshot-files.js';
+import { native } from '../../native/addon.js';
+import type { NativeLogs } from '../../native/addon-log.js';
+import { type WakeUps, wakeUpSocket } from '../../native/wake-up-socket.js';
+import { fsyncDirectory, rename, unlinkOpenFile } from '../../platform/files.js';
+import { Rules } from '../../raft/rules.js';
+import type { Limits } from '../../raft/types.js';
+import { loadFile, saveSnapshot } from '../../rdb/index.js';
+import { translated } from '../../rdb/native-jobs.js';
+import type { Writable } from '../../rdb/new-file.js';
+import { loadStream, saveStream } from '../../rdb/streams.js';
+import { type Clock, processClock } from '../clock.js';
+import { StateMachine } from '../shard/state-machine.js';
+import type { ShardTimings } from '../timings.js';
+
+/** An open snapshot file. */
+export interface OpenFile extends Writable {
+  stat(): Promise<{ readonly size: number }>;
+  read(
+    buffer: Buffer,
+    offset: number,
+    length: number,
+    position: number,
+  ): Promise<{ readonly buffer: Buffer; readonly bytesRead: number }>;
+  sync(): Promise<void>;
+  close(): Promise<void>;
+}
+
+/** The operations of snapshots that take time. */
+export interface SnapshotIo {
+  open(path: string, flags: 'r' | 'w'): Promise<OpenFile>;
+  rename(from: string, to: string): Promise<void>;
+  /** Does nothing if the file does not exist. */
+  remove(path: string): Promise<void>;
+  /** Makes names in the directory durable. */
+  syncDirectory(path: string): Promise<void>;
+  /** Writes the keys of a keyspace to a file. */
+  readonly save: typeof saveSnapshot;
+  /** Replaces the keys of a keyspace by those of a file. */
+  load(path: string, keyspace: number): Promise<{ readonly aux: readonly (readonly [string, string])[] }>;
+  /** The same two without a file. */
+  readonly saveStream: typeof saveStream;
+  readonly loadStream: typeof loadStream;
+  /** Whether a snapshot of the keyspace exists, so that no other one can be taken. */
+  isSaving(keyspace: number): boolean;
+}
+
+/** The clocks, files and native functions that the shards of a worker use. The simulator replaces them. */
+export interface Platform {
+  readonly clock: Clock;
+  readonly io: SnapshotIo;
+  /** The cluster versions of this release. */
+  readonly versions: VersionRange;
+  /** How many shards load their snapshots at the same time during a start. Default: 1. */
+  readonly parallelism?: number;
+  /** Decisions and limits of the Raft core. */
+  readonly raft: { readonly rules: Rules; readonly limits: Partial<Limits> };
+  /** Enables rule F8 with `fsync: 'always'`, because the simulator syncs each entry. Default: false. */
+  readonly readsWaitForSyncs?: boolean;
+  /** Reports that native code has events or subscriptions to send. Without it, shards exchange no events (rule H9). */
+  readonly wakeUps?: WakeUps | undefined;
+  /** Returns the archive of the option `backup`. It makes no request before the first call. */
+  readonly openArchive: typeof openArchive;
+  /** The most that the logs of all shards keep for the archive (rule B2). Default: 256 MiB. */
+  readonly archiveKeptBytesMax?: number | undefined;
+  /** Returns the logs of the store that has `replica` as its first shard. */
+  logs(replica: number | undefined): NativeLogs;
+  /** Returns the state machine with this id. */
+  machine(replica: number): StateMachine;
+}
+
+/** The file system of this machine. */
+export const systemIo: SnapshotIo = {
+  open: openPrivate,
+  rename,
+  remove: (path) =>
+    unlinkOpenFile(path, removedPath(path)).catch((error) => {
+      if (codeOf(error) !== 'ENOENT') throw error;
+    }),
+  syncDirectory: fsyncDirectory,
+  save: saveSnapshot,
+  load: loadFile,
+  saveStream,
+  loadStream,
+  isSaving: (keyspace) => translated(() => native.snapshotBusy([keyspace])),
+};
+
+/** The real clocks, files and native replicas of this process. */
+export const processPlatform: Platform = {
+  clock: processClock,
+  io: systemIo,
+  parallelism: availableParallelism(),
+  versions: native.clusterVersions,
+  raft: { rules: new Rules(), limits: {} },
+  wakeUps: wakeUpSocket,
+  openArchive,
+  logs: (replica) => native.logsOpen(replica, false),
+  machine: (replica) => new StateMachine(replica),
+};
+
+/** Returns file operations that measure each successful save and load. */
+export function timedIo({ io, clock }: Platform, timings: ShardTimings | undefined): SnapshotIo {
+  if (timings === undefined) return io;
+  const timed = <T>(durations: Durations, start: () => Promise<T>): Promise<T> => {
+    const startedAtMs = clock.now();
+    const work = start();
+    work.then(() => addDuration(durations, clock.now() - startedAtMs)).catch(() => {});
+    return work;
+  };
+  const timedStream = <S extends { ended: Promise<unknown> }>(durations: Durations, stream: S): S => {
+    void timed(durations, () => stream.ended);
+    return stream;
+  };
+  return {
+    ...io,
+    save: (...args) => timed(timings.save, () => io.save(...args)),
+    load: (...args) => timed(timings.load, () => io.load(...args)),
+    saveStream: (...args) => timedStream(timings.save, io.saveStream(...args)),
+    loadStream: (...args) => timedStream(timings.load, io.loadStream(...args)),
+  };
+}

@@ -1,0 +1,158 @@
+/** `holdfast/console`: a page in the browser that shows the keys, the cluster and the activity of a store. */
+import { once } from 'node:events';
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { messageOf } from './base/kinds.js';
+import { type AnyRequest, Router } from './console/http/router.js';
+import { type ConsoleHandlerOptions, checkOptions, type ServeConsoleOptions } from './console/options.js';
+import { TOKEN_PARAMETER } from './console/protocol.js';
+import { randomToken } from './console/token.js';
+import { HoldfastError } from './errors.js';
+import type { Health } from './health.js';
+import { formatAddress, isAnyAddress } from './net/address.js';
+import { text, whole } from './option-checks.js';
+import type { Store } from './store.js';
+
+export type { ConsoleHandlerOptions, ConsoleOptions, ServeConsoleOptions } from './console/options.js';
+
+const CONNECTIONS_MAX = 256;
+
+/** A request listener of `node:http`, a middleware of Express, and a hook or a route handler of Fastify. */
+export interface ConsoleHandler<Request = IncomingMessage> {
+  (
+    request: Request,
+    response: ServerResponse | { readonly raw: ServerResponse; hijack(): unknown },
+    next?: () => unknown,
+  ): void;
+  /**
+   * Ends the requests of open pages, which would delay the `close()` of the HTTP server. Never rejects.
+   *
+   * @example
+   * const { consoleHandler } = await import('holdfast/console');
+   * const handler = consoleHandler(store, { authorize: () => false });
+   * process.once('SIGTERM', () => handler.close());
+   */
+  close(): Promise<void>;
+}
+
+/** A console with its own port. */
+export interface ConsoleServer extends AsyncDisposable {
+  /** The address for the browser. It contains the token, so treat it like a password. */
+  readonly url: string;
+  readonly port: number;
+  /**
+   * Closes the port and all connections. Never rejects. It does not close the store.
+   *
+   * @example
+   * const { serveConsole } = await import('holdfast/console');
+   * const server = await serveConsole(store);
+   * process.once('SIGTERM', () => server.close());
+   */
+  close(): Promise<void>;
+}
+
+function healthOf(store: Store | Health): Health {
+  const health = (store as Store | undefined)?.health ?? (store as Health | undefined);
+  if (health?.watched === undefined)
+    throw new TypeError('store must be the result of `await open()`, or a Health');
+  return health;
+}
+
+/**
+ * Returns a handler that serves the console in the HTTP server of an application. To see the cluster while `open()` still
+ * waits for a majority, pass the `Health` of the option `health` instead of the store.
+ *
+ * With Express, write `app.use('/admin/store', handler)`. With Fastify, set `basePath`, and write
+ * `app.all('/admin/store*', handler)`. For other paths the handler calls `next`, and without `next` it replies with 404.
+ *
+ * @throws TypeError if `authorize` is missing, or for an unknown or invalid option.
+ * @example
+ * const { createServer } = await import('node:http');
+ * const { consoleHandler } = await import('holdfast/console');
+ * const handler = consoleHandler(store, {
+ *   basePath: '/admin/store',
+ *   hosts: ['shop.example.com'],
+ *   authorize: ({ headers }) => {
+ *     const session = /\bsession=(\w+)/.exec(headers.cookie ?? '')?.[1];
+ *     // A local read also works without a quorum, when the console is needed most.
+ *     return session !== undefined && store.local.hget(`session:${session}`, 'role') === 'admin';
+ *   },
+ * });
+ * createServer((request, response) => handler(request, response, () => response.end('the shop'))).listen(3000);
+ */
+export function consoleHandler<Request = IncomingMessage>(
+  store: Store | Health,
+  options: ConsoleHandlerOptions<Request>,
+): ConsoleHandler<Request> {
+  const health = healthOf(store);
+  if (typeof options?.authorize !== 'function')
+    throw new TypeError(
+      'authorize must be a function that returns true for the requests of an administrator',
+    );
+  const checked = checkOptions(options, ['authorize', 'basePath']);
+  const basePath = text(options.basePath ?? '/', 'basePath');
+  if (!basePath.startsWith('/')) throw new TypeError('basePath must start with /');
+  const router = new Router(health, {
+    ...checked,
+    authorize: options.authorize,
+    basePath: basePath.replace(/\/$/, ''),
+  });
+  const handler = (...[request, response, next]: Parameters<ConsoleHandler<Request>>) =>
+    router.handle(request as AnyRequest, response, next);
+  return Object.assign(handler, { close: () => router.close() });
+}
+
+/**
+ * Serves the console on its own port, protected by a token. `store` can be a `Health`, as for `consoleHandler`.
+ *
+ * @throws TypeError or RangeError at once, for an unknown or invalid option.
+ * @throws HoldfastError `IO` if the port cannot be used. Its `cause` is the error of the system, such as `EADDRINUSE`.
+ * @example
+ * const { serveConsole } = await import('holdfast/console');
+ * const { url } = await serveConsole(store, { port: 7380 });
+ * console.log(`the console is at ${url}`);
+ */
+export function serveConsole(
+  store: Store | Health,
+  options: ServeConsoleOptions = {},
+): Promise<ConsoleServer> {
+  const health = healthOf(store);
+  const checked = checkOptions(options, ['port', 'host', 'token']);
+  const [port, host] = [
+    whole(options.port ?? 0, 'port', 0, 65_535),
+    text(options.host ?? '127.0.0.1', 'host'),
+  ];
+  const token = text(options.token ?? randomToken(), 'token');
+  if (!/^[\w.~-]{16,}$/.test(token))
+    throw new TypeError('token must have at least 16 characters, and only letters, digits and . _ ~ -');
+  const hosts = [...(checked.hosts ?? []), host.toLowerCase()];
+  return listen(new Router(health, { ...checked, hosts, token, basePath: '' }), { host, port }, token);
+}
+
+async function listen(
+  router: Router,
+  address: { host: string; port: number },
+  token: string,
+): Promise<ConsoleServer> {
+  const server = createServer((request, response) => router.handle(request, response));
+  server.maxConnections = CONNECTIONS_MAX;
+  // A connection that cannot be accepted must not end the process.
+  server.on('error', () => {});
+  await once(server.listen(address), 'listening').catch(async (cause) => {
+    await router.close();
+    const reason = `cannot listen for the console on ${formatAddress(address)}: ${messageOf(cause)}`;
+    throw new HoldfastError('IO', reason, { cause });
+  });
+  const { port } = server.address() as AddressInfo;
+  const host = isAnyAddress(address.host) ? '127.0.0.1' : address.host;
+  const close = async (): Promise<void> => {
+    const closed = new Promise((resolve) => server.close(resolve));
+    server.closeAllConnections();
+    await Promise.all([closed, router.close()]);
+  };
+  const url = `http://${formatAddress({ host, port })}/#${TOKEN_PARAMETER}=${token}`;
+  // `console.log` and `JSON.stringify` must not print the token.
+  return Object.defineProperty({ url, port, close, [Symbol.asyncDispose]: close }, 'url', {
+    enumerable: false,
+  });
+}

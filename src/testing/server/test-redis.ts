@@ -1,0 +1,350 @@
+/** A store for one test or one test file, which Redis clients reach by an address. */
+
+import type { Duplex } from 'node:stream';
+import { isDeepStrictEqual } from 'node:util';
+import { testGlobal } from '../../base/test-global.js';
+import { HoldfastError } from '../../errors.js';
+import type { Keyspace } from '../../keyspace.js';
+import { native } from '../../native/addon.js';
+import { formatAddress } from '../../net/address.js';
+import { trueOrFalse } from '../../option-checks.js';
+import * as encode from '../../resp-codec/encode.js';
+import type { Store } from '../../store.js';
+import { durationMs } from '../clock/duration.js';
+import { keepImmediatesRunning } from '../clock/immediates.js';
+import { TestClock } from '../clock/index.js';
+import { type AddressPattern, OWN_PORT } from '../network/addresses.js';
+import { closeRealConnections, network, newHost, type Route, removeRoute } from '../network/redirect.js';
+import { adopt } from '../realm/results.js';
+import { contentOf, replaceContent, type Write } from './data.js';
+import { commandNameOf, type FaultOptions } from './faults.js';
+import { createMemoryStore } from './memory-store.js';
+import { type CheckedTestOptions, checkTestOptions, type TestRedisOptions } from './options.js';
+import { type Configuration, TestServer } from './server.js';
+
+const CLOSED =
+  'this test store is closed; close the client first, or call reset() instead of close() between tests';
+
+/** Options of {@link TestRedis.loseReply}. */
+export interface LoseReplyOptions extends FaultOptions {
+  /** Whether the connection closes after the command. With false, it stays silent until `reset()`. Default: true. */
+  disconnect?: boolean | undefined;
+}
+
+/** The keys of all databases and the function libraries at one moment. See {@link TestRedis.snapshot}. */
+export interface TestSnapshot {
+  /** The requests that create the content. Their form can change with each release. */
+  readonly writes: readonly Write[];
+}
+
+/** @internal The keys, users and settings of a store at one moment. */
+export interface StoreState extends TestSnapshot {
+  readonly configuration?: Configuration;
+}
+
+/** @internal The route of a store, with what the set-up files need to know about it. */
+export interface StoreRoute extends Route {
+  readonly redis: TestRedis;
+  /** Whether a set-up file has created the store for port 6379 and `REDIS_URL`. */
+  readonly isDefault: boolean;
+  /** The options as the caller has passed them. */
+  readonly options: TestRedisOptions;
+  /** Whether the store was created for an earlier test file with the same modules, and not asked for again yet. */
+  isInherited: boolean;
+  /** Ends the faults, so that no client keeps the process alive by waiting or reconnecting. */
+  endFaults(): void;
+}
+
+/** @internal Returns the routes of the open stores of this thread. */
+export const storeRoutes = (): StoreRoute[] => [...network().routes] as StoreRoute[];
+
+/**
+ * A store in memory for tests, from {@link testRedis} or {@link currentRedis}. It opens no port: connections of this
+ * thread to its addresses are redirected to it.
+ */
+export class TestRedis implements AsyncDisposable {
+  /** The address for a Redis client in this thread, such as `redis://127.77.0.1:16379`. It contains the `password`. */
+  readonly url: string;
+  /** The host of {@link url}. Each store has its own. */
+  readonly host: string;
+  /** The port of {@link url}. */
+  readonly port: number = OWN_PORT;
+  /** A client with the methods of a store, which return promises. Faults and {@link commands} do not apply to it. */
+  readonly client: Store;
+  /** The keys of database 0, with a synchronous method for each command. Faults and {@link commands} do not apply. */
+  readonly keys: Keyspace;
+  /** The clock of the store. It follows the `Date` of the test. */
+  readonly clock: TestClock;
+  readonly #options: CheckedTestOptions;
+  readonly #server: TestServer;
+  readonly #route: StoreRoute;
+
+  /** @internal Use {@link testRedis}. Only the store of a set-up file has `defaultPatterns`. */
+  constructor(options: TestRedisOptions, defaultPatterns?: () => readonly AddressPattern[]) {
+    const checked = checkTestOptions(options);
+    const global = testGlobal();
+    this.clock = new TestClock(global);
+    const memory = createMemoryStore(
+      { ...checked.keyspace, clock: this.clock },
+      checked.writes,
+      checked.seed,
+    );
+    const credentials = checked.password === undefined ? '' : `:${encodeURIComponent(checked.password)}@`;
+    this.host = newHost();
+    this.url = `redis://${credentials}${formatAddress(this)}`;
+    // `console.log` and `JSON.stringify` must not print the password.
+    Object.defineProperty(this, 'url', { enumerable: credentials === '' });
+    this.client = memory.store;
+    this.keys = memory.keys;
+    this.#options = checked;
+    this.#server = new TestServer(memory, this.host, checked);
+    this.#route = {
+      host: this.host,
+      patterns: defaultPatterns ?? (() => checked.patterns),
+      dial: (address) => this.#server.dial(address),
+      redis: this,
+      global,
+      realm: global.Object.prototype,
+      isDefault: defaultPatterns !== undefined,
+      options,
+      isInherited: false,
+      endFaults: () => this.#server.endFaults(),
+    };
+    // A store that the user lists takes precedence, also if its file runs before the set-up file.
+    network().routes[this.#route.isDefault ? 'unshift' : 'push'](this.#route);
+    closeRealConnections(this.#route.patterns());
+  }
+
+  /**
+   * Returns the commands that Redis clients have sent since the start or the last {@link reset}, oldest first. Each is an
+   * array of its name in upper case and its arguments as UTF-8. The store keeps the last 100,000 commands, up to 64 MiB.
+   *
+   * @param names - Selects commands by name. Default: all, including those with which clients open a connection.
+   * @throws TypeError for an unknown name.
+   * @example
+   * console.log(redis.commands('SET', 'DEL')); // [ [ 'SET', 'cart:42', '3', 'EX', '60' ] ]
+   */
+  commands(...names: string[]): string[][] {
+    return adopt(this.#server.commands.list(names.map(commandNameOf)));
+  }
+
+  /**
+   * Returns to the state at the start: the initial `data`, the seed, the time, the settings and the users. It removes all
+   * faults, recorded commands, statistics and function libraries.
+   *
+   * Clients stay connected, and keep their subscriptions. While there is a client, cached scripts stay too, because
+   * clients remember which scripts they have sent.
+   *
+   * @throws HoldfastError `CLOSED`.
+   * @example
+   * redis.reset(); // usually in `beforeEach`
+   */
+  reset(): void {
+    this.#checkOpen();
+    this.resetTo();
+  }
+
+  /** @internal Returns the present state, for {@link resetTo}. */
+  state(): StoreState {
+    return { ...this.snapshot(), configuration: this.#server.configuration() };
+  }
+
+  /** @internal Like {@link reset}, but to a later state than the first one. */
+  resetTo({ writes, configuration }: StoreState = this.#options): void {
+    const { seed } = this.#options;
+    this.clock.restore();
+    this.#server.reset(configuration);
+    if (!this.#server.hasClients) this.keys.call('SCRIPT', 'FLUSH');
+    if (seed !== undefined) native.keyspaceSeed(this.keys.id, seed);
+    replaceContent(this.keys, writes);
+  }
+
+  /**
+   * Returns a copy of the keys of all databases and of the function libraries, for {@link restore}. As in an RDB file,
+   * each key keeps the point in time at which it expires. O(N) for N bytes of data.
+   *
+   * @throws HoldfastError `CLOSED`.
+   * @example
+   * const seeded = redis.snapshot();
+   */
+  snapshot(): TestSnapshot {
+    this.#checkOpen();
+    return { writes: contentOf(this.keys) };
+  }
+
+  /**
+   * Replaces all keys and function libraries by those of a snapshot, which may come from another store. It does not move
+   * the clock, so keys that have expired meanwhile are missing.
+   *
+   * @throws TypeError if the argument is no snapshot. HoldfastError `CLOSED`.
+   * @example
+   * const seeded = redis.snapshot();
+   * redis.keys.del('cart:42');
+   * redis.restore(seeded);
+   */
+  restore(snapshot: TestSnapshot): void {
+    if (!Array.isArray(snapshot?.writes))
+      throw new TypeError(
+        'restore needs the result of snapshot(); to return to the initial data, call reset()',
+      );
+    this.#checkOpen();
+    replaceContent(this.keys, snapshot.writes);
+  }
+
+  /**
+   * Moves the time of the store and the `Date` of the test. Resolves when keys have expired, and clients have received
+   * the notifications and the timeouts. See {@link TestClock.advance}.
+   *
+   * @param duration - Milliseconds, or a text such as `'90s'` or `'7d'`.
+   * @example
+   * await redis.advance('7d');
+   */
+  advance(duration: number | string): Promise<void> {
+    this.#checkOpen();
+    return this.clock.advance(duration);
+  }
+
+  /**
+   * Replies to the next command with this name with an error, and does not run it. Inside `MULTI`, the transaction then
+   * fails. Returns a function that removes the fault.
+   *
+   * @param command - The name that the client sends, or `'*'` for any except those that open or close a connection.
+   * Commands inside a script are not affected.
+   * @param error - The text of the error. Its first word is the code.
+   * @throws TypeError for an unknown command or option.
+   * @example
+   * redis.fail('SET', 'OOM command not allowed when used memory > maxmemory', { times: 2 });
+   */
+  fail(command: string, error = 'ERR injected by the test', options: FaultOptions = {}): () => void {
+    if (typeof error !== 'string' || error === '')
+      throw new TypeError("the error must be a text, as in fail('GET', 'ERR text', { times: 2 })");
+    return this.#server.faults.add('fail', command, { kind: 'error', reply: encode.error(error) }, options);
+  }
+
+  /**
+   * Runs the next command with this name only after `duration` of real time. The later commands of its connection wait,
+   * too. Returns a function that removes the fault for the commands that have not arrived yet.
+   *
+   * @param duration - Milliseconds, or a text such as `'2s'`.
+   * @throws TypeError or RangeError for an unknown command or option, or an invalid duration.
+   * @example
+   * redis.delay('GET', 500, { key: 'price' });
+   */
+  delay(command: string, duration: number | string, options: FaultOptions = {}): () => void {
+    return this.#server.faults.add('delay', command, { kind: 'delay', ms: durationMs(duration) }, options);
+  }
+
+  /**
+   * Runs the next command with this name, but closes the connection instead of replying. The client cannot know that the
+   * command has run, and many clients send it again. Returns a function that removes the fault.
+   *
+   * @throws TypeError for an unknown command or option.
+   * @example
+   * redis.loseReply('INCR'); // ioredis reconnects, and increments a second time
+   */
+  loseReply(command: string, options: LoseReplyOptions = {}): () => void {
+    const disconnects = trueOrFalse(options?.disconnect ?? true, 'disconnect');
+    return this.#server.faults.add('loseReply', command, { kind: 'lostReply', disconnects }, options);
+  }
+
+  /**
+   * Closes the connections of all Redis clients, and refuses new ones with `ECONNREFUSED` until {@link up}. The keys stay.
+   *
+   * @example
+   * redis.down();
+   */
+  down(): void {
+    this.#server.setDown(true);
+  }
+
+  /**
+   * Accepts connections again after {@link down}. Clients reconnect by their own timers.
+   *
+   * @example
+   * redis.up();
+   */
+  up(): void {
+    this.#server.setDown(false);
+  }
+
+  /**
+   * Makes the replica the master. The sentinels publish `+switch-master`, the connections to both nodes close, and the
+   * old master refuses writes with `READONLY`. No data is lost. Clients find the new master by their own timers.
+   *
+   * @throws TypeError at once, if the store lacks the option `sentinel`. HoldfastError `CLOSED`.
+   * @example
+   * await using watched = await testRedis({ sentinel: 'mymaster', addresses: [26379] });
+   * await watched.failover();
+   */
+  failover(): Promise<void> {
+    const { group } = this.#server;
+    if (group === undefined)
+      throw new TypeError(
+        "failover needs sentinels: testRedis({ sentinel: 'mymaster', addresses: [26379] })",
+      );
+    this.#checkOpen();
+    return group.swap().then(() => this.#server.disconnectNodes());
+  }
+
+  /**
+   * Frees the store, and restores the `Date` of the test. Never rejects. Can be called several times.
+   *
+   * Clients are not disconnected, because they would reconnect forever and keep the process alive. They receive an error
+   * for each further command except `QUIT`. New connections to its addresses are refused, unless another store has them.
+   *
+   * @throws TypeError at once for the store of a set-up file, because the next test needs it.
+   * @example
+   * await redis.close(); // or declare it with `await using`
+   */
+  close(): Promise<void> {
+    if (this.#route.isDefault)
+      throw new TypeError('the set-up file closes the store of currentRedis(); to empty it, call reset()');
+    return this.closeWith(encode.error(`ERR ${CLOSED}`));
+  }
+
+  /** Calls {@link close}, for `await using`. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  /** @internal Like {@link close}. `reply` is the encoded reply to further commands, and can be empty. */
+  closeWith(reply: string): Promise<void> {
+    if (removeRoute(this.#route)) {
+      this.#server.close(reply);
+      this.clock.restore();
+      this.keys.close();
+    }
+    return this.client.close();
+  }
+
+  /** @internal Returns the client's end of a new connection, or `undefined` while the store is down or closed. */
+  connect(): Duplex | undefined {
+    return this.client.isClosed ? undefined : this.#server.dial(this);
+  }
+
+  #checkOpen(): void {
+    if (this.client.isClosed) throw new HoldfastError('CLOSED', 'the test store is closed');
+  }
+}
+
+/**
+ * Creates a store in memory for a test. Redis clients in this thread reach it by its `url`, and by its `addresses`.
+ *
+ * The addresses work as soon as the function returns. So a set-up file in CommonJS can call it without `await`.
+ *
+ * @throws TypeError or RangeError at once, for an unknown option or an invalid value.
+ * @example
+ * await using redis = await testRedis({ data: { 'cart:42': { 'sku-7': 3 } } });
+ * console.log(redis.url); // for the client of the code under test
+ * console.log(redis.keys.hget('cart:42', 'sku-7')); // '3'
+ */
+export function testRedis(options: TestRedisOptions = {}): Promise<TestRedis> {
+  keepImmediatesRunning(testGlobal());
+  // Without isolation, Vitest runs a set-up file again, but the application keeps its client of the first store.
+  const inherited = storeRoutes().find(
+    (route) => route.isInherited && isDeepStrictEqual(route.options, options),
+  );
+  if (inherited === undefined) return Promise.resolve(new TestRedis(options));
+  inherited.isInherited = false;
+  return Promise.resolve(inherited.redis);
+}
