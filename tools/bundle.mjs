@@ -28,7 +28,7 @@ const STARTS = {
   disk: 'log/disk-worker.ts',
   port: 'resp/server/worker.ts',
   endpoint: 'resp/server/endpoint.ts',
-  cli: 'cli/main.ts',
+  cli: 'cli/run.ts',
 };
 
 /** Returns `path` as it is written in an import or a URL. */

@@ -106,7 +106,7 @@ export class Archive {
     if (found === undefined) throw new HoldfastError('IO', `${to}/${names.archive} has disappeared`);
     if (found.format === FORMAT) return this.#objects(found.id);
     throw archiveError(
-      `${to} has the format ${found.format}, which this release lacks; use the release that wrote it`,
+      `${to} has format ${found.format}, which this release cannot read; use the release that wrote it`,
     );
   }
 
@@ -125,7 +125,7 @@ export class Archive {
   #checkMayBeEmpty(): void {
     const { to, mustExist, readOnly } = this.#options;
     if (mustExist || readOnly)
-      throw archiveError(`${to} contains no backups, but must exist. Check its spelling`);
+      throw archiveError(`${to} contains no backups, but is expected to. Check its spelling`);
   }
 
   #objects(archiveId: string): Objects {
@@ -199,7 +199,7 @@ export class Archive {
     await this.#storage.delete([name]);
     if (overwrites)
       throw archiveError(
-        `${to} overwrites objects despite If-None-Match, so two clusters could both own it. Use another server`,
+        `${to} ignores If-None-Match, so two clusters could overwrite each other's backups. Use another server`,
       );
     if (probe === undefined)
       throw new HoldfastError('IO', `${to} does not list an object that it has just stored`);
@@ -253,11 +253,13 @@ export class Archive {
   async stepsTo(archiveId: string, shard: number, point: RestorePoint): Promise<Step[]> {
     const objects = await this.open();
     if (objects.id !== archiveId)
-      throw archiveError(`${objects.to} is not the archive from which the cluster was founded`);
+      throw archiveError(
+        `${objects.to} is not the archive that the cluster is restored from; check backup.to`,
+      );
     const steps = await new ShardHistory(objects, shard).stepsTo(point);
     if (steps !== undefined) return steps;
     throw archiveError(
-      `shard ${shard} in timeline ${point.timeline} of ${objects.to} lacks an object before entry ${point.index}`,
+      `shard ${shard} in timeline ${point.timeline} of ${objects.to} cannot be restored: a file is missing before entry ${point.index}`,
     );
   }
 
@@ -270,7 +272,7 @@ export class Archive {
   async put(archiveId: string, name: string, content: Uint8Array): Promise<void> {
     if (await this.#objects(archiveId).put(name, content)) return;
     const reason = 'Two stores with copies of one directory use this archive. Stop one of them';
-    throw archiveError(`${this.#options.to}/${name} exists with another content. ${reason}`);
+    throw archiveError(`${this.#options.to}/${name} already exists with different content. ${reason}`);
   }
 
   /** Returns the newest status of a timeline. */

@@ -26,7 +26,7 @@ export function unlessDamaged(error: unknown): undefined {
 
 /** The remedy for an object that a restore needs, and that is missing or damaged. */
 export const PUT_BACK_OR_REWIND =
-  'Put the objects back, or accept the loss with `holdfast backups rewind --latest`';
+  'Put the files back, or accept the loss with `holdfast backups rewind --latest`';
 
 /** The objects of the archive with the id `id`. */
 export class Objects {
@@ -103,7 +103,7 @@ export class Objects {
   lostTimelineError(number: number, present: number): HoldfastError {
     const remedy = present > 0 ? PUT_BACK_OR_REWIND : 'Put it back, or use an empty archive';
     return archiveError(
-      `${this.to}/${names.timeline(number)} is missing, although its history is there. ${remedy}`,
+      `${this.to}/${names.timeline(number)} is missing, although the backups that it describes exist. ${remedy}`,
     );
   }
 
@@ -115,7 +115,8 @@ export class Objects {
       throw codeOf(error) === 'ARCHIVE' ? archiveError(`${messageOf(error)}. ${PUT_BACK_OR_REWIND}`) : error;
     });
     // The owner has replaced it by a newer one since the listing.
-    if (status === undefined) throw new HoldfastError('IO', `${this.to}/${newest.name} was just replaced`);
+    if (status === undefined)
+      throw new HoldfastError('IO', `${this.to}/${newest.name} was replaced while it was being read`);
     return { ...status, number: newest.number, storedAtMs: newest.storedAtMs };
   }
 }

@@ -78,8 +78,8 @@ async function incomplete(objects: Objects, history: ShardHistory, { number }: T
   const times = (await history.stepsTo(good))?.map((step) => ('wallMs' in step ? step.wallMs : 0));
   const wallMs = times?.findLast((time) => time > 0);
   const until =
-    wallMs === undefined ? 'has none of them' : `is complete only until ${new Date(wallMs).toISOString()}`;
+    wallMs === undefined ? 'cannot be restored' : `is complete only until ${new Date(wallMs).toISOString()}`;
   return archiveError(
-    `${where} lacks writes that its cluster has reported, and ${until}. ${PUT_BACK_OR_REWIND}`,
+    `${where} is missing writes that the cluster made, and ${until}. ${PUT_BACK_OR_REWIND}`,
   );
 }

@@ -82,7 +82,7 @@ export class Timelines {
     const next = { number, start, version, shards, limits, hashSecret, logId };
     if (await this.objects.putJson(names.timeline(number), next)) return next;
     throw archiveError(
-      `somebody else has just begun timeline ${number} of ${this.objects.to}, so nothing was changed. See \`holdfast backups list\``,
+      `another process has just created timeline ${number} of ${this.objects.to}, so nothing was changed. See \`holdfast backups list\``,
     );
   }
 

@@ -1,44 +1,6 @@
 #!/usr/bin/env node
-/** Entry point of the command line. */
-import { CommanderError } from 'commander';
-import { meansNo } from '../options/syntax.js';
-import { ignoreServiceLinks } from './common/arguments.js';
-import { describeFailure, EXIT, exitCodeOf } from './common/failure.js';
-import { Interrupted } from './common/interrupt.js';
-import { ignoreClosedStdout } from './common/output.js';
-import { program } from './program.js';
-
-/** How long an interrupted process waits until its output is read. */
-const FLUSH_MS = 500;
-
-function isVerbose(): boolean {
-  return process.argv.includes('--verbose') || !meansNo(process.env.HOLDFAST_DEBUG ?? '');
-}
-
-function fail(error: unknown): void {
-  if (error instanceof CommanderError) {
-    // Commander has already printed the error or the requested help.
-    process.exitCode = error.exitCode === 0 ? EXIT.fine : EXIT.usage;
-    return;
-  }
-  process.stderr.write(`${describeFailure(error, isVerbose())}\n`);
-  process.exitCode = exitCodeOf(error);
-  // Output may wait for a reader that never reads it.
-  if (error instanceof Interrupted) setTimeout(() => process.exit(), FLUSH_MS).unref();
-}
-
-async function main(): Promise<void> {
-  ignoreClosedStdout();
-  ignoreServiceLinks();
-  process.stderr.on('error', () => {});
-  const commands = program((exitCode) => {
-    process.exitCode = exitCode;
-  });
-  try {
-    await commands.parseAsync();
-  } catch (error) {
-    fail(error);
-  }
-}
-
-void main();
+/** Entry point of the command line. With a static import, Node.js would report a missing addon with a stack trace. */
+import('./run.js').catch((error: Error) => {
+  process.stderr.write(`${error.message}\n`);
+  process.exitCode = 1;
+});

@@ -93,7 +93,7 @@ function roleOf(
 ): string {
   if (isLeaving) return 'leaving member';
   if (hasVote) return 'member';
-  if (!isMember && peers.some((peer) => peer.isMember && peer.name === name)) return 'next member';
+  if (!isMember && peers.some((peer) => peer.isMember && peer.name === name)) return 'replacement';
   if (isMember) return 'member without a vote';
   return isReplica ? 'replica' : 'spare';
 }
@@ -121,11 +121,11 @@ export async function recoverPeerCommand(options: MembersOptions & RecoverOption
       return 0;
     }
     const since = Number.isFinite(stalenessMs)
-      ? ` They can only be from the last ${Math.ceil(stalenessMs / 1_000)} s.`
+      ? ` This affects at most the last ${Math.ceil(stalenessMs / 1_000)} s.`
       : '';
     printLine(`${name} is the only voter of a new cluster, and accepts writes.`);
     printLine(`Writes that ${name} did not receive are lost.${since}`);
-    printLine('Start the other members now. They copy the data and vote again.');
+    printLine('Start the other members now. They will copy the data and vote again.');
     return 0;
   } finally {
     await client.close();
@@ -141,7 +141,7 @@ function printRecovered(shards: readonly RecoveredShard[]): void {
   for (const { shard, warning } of shards)
     if (warning !== undefined) printLine(`Warning for shard ${shard}: ${warning}. A backup may be newer.`);
   printLine(
-    'These shards accept writes again. Start the lost members, or remove them, so that each gets its copies back.',
+    'These shards accept writes again. Start or remove the lost members, so that each shard gets all its copies again.',
   );
 }
 
@@ -166,7 +166,7 @@ function complete(client: StatusClient, request: MemberRequest, { timeoutMs }: M
 function interruptionText(request: MemberRequest, last: Waiting | undefined): string {
   const recorded = last && recordedText(request);
   if (recorded === undefined)
-    return 'interrupted. The change may be recorded already; `holdfast members list` shows that';
+    return 'interrupted. The change may still take effect; check with `holdfast members list`';
   return last?.moves?.left === undefined
     ? `interrupted. ${recorded}`
     : `the moves continue without this command; \`holdfast status\` shows their progress. ${recorded}`;

@@ -15,7 +15,7 @@ export async function requireOneProcess(address: string, command: string): Promi
     if (ips.size < 2) continue;
     const choices = Array.from(ips, (ip) => formatAddress({ host: ip, port })).sort();
     throw new UsageError(
-      `${command} concerns one process, but ${host} has several; set --peer to one of ${choices.join(', ')}`,
+      `${command} needs a single process, but ${host} has several addresses; set --peer to one of ${choices.join(', ')}`,
     );
   }
 }

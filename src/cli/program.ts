@@ -104,7 +104,7 @@ function members(finish: Finish): Command {
       )
       .option(
         '--timeout-ms <n>',
-        'milliseconds to wait until the request is complete, or until moves of shards advance',
+        'milliseconds to wait for the change; while shards move, the longest wait without progress',
         wholeNumber(1, TIMEOUT_MS_MAX),
         60_000,
       );
@@ -120,8 +120,8 @@ function members(finish: Finish): Command {
   sub('remove <name>', 'remove a member; its process continues as a spare').action((name, options) =>
     run({ action: 'remove', name }, options),
   );
-  sub('replace <name> <by>', 'pass the vote of a member to another running process').action(
-    (name, by, options) => run({ action: 'replace', name, by }, options),
+  sub('replace <name> <by>', 'replace a member with another running process').action((name, by, options) =>
+    run({ action: 'replace', name, by }, options),
   );
   sub('wait-safe <name>', 'wait until this peer can stop without making a shard unavailable').action(
     (name, options) => run({ action: 'stop', name }, options),
@@ -174,12 +174,12 @@ function recover(finish: Finish): Command {
     )
     .option(
       '--empty-shards <list>',
-      'with --peer and the option copies: shards without any copy, which start again without their keys; written as 3,7',
+      'with --peer and the option copies: shards that have lost all copies, and should start again empty; written as 3,7',
       (list: string) => list.split(',').map((shard) => wholeNumber(1, SHARDS_MAX - 1)(shard)),
     )
     .option(
       '--ignore-archive',
-      'continue although the archive cannot be read, or has newer writes than the survivor, and give them up',
+      'recover even if the archive cannot be read or has newer writes, which are then lost',
     )
     .option(
       '--list <n>',

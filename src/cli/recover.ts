@@ -50,7 +50,7 @@ export async function recoverCommand(dir: string, options: RecoverCommandOptions
       : await ofBackup(peer, backup, options),
   );
   printLine(`Start ${name} now: it is the only voter.`);
-  printLine('Then start the other members with empty directories. They copy the data and vote again.');
+  printLine('Then start the other members with empty directories. They will copy the data and vote again.');
   return 0;
 }
 

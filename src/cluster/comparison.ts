@@ -27,7 +27,7 @@ export interface DigestReport {
 /** The keys of this peer differ from those of a majority after the same entries. */
 export class DivergenceError extends HoldfastError {
   constructor(shard: number, index: LogIndex) {
-    const text = `the keys of shard ${shard} differ from those of a majority of the peers at entry ${index}`;
+    const text = `the keys of shard ${shard} on this peer differ from those on most other peers (log entry ${index})`;
     super('LOST_STATE', `${text}. When this peer is opened again, it copies the data from the others`);
   }
 }
@@ -35,7 +35,7 @@ export class DivergenceError extends HoldfastError {
 /** Returns the error of a peer that has lost an entry which it had acknowledged (rule I4). */
 export function lostEntryError(shard: number, index: LogIndex): HoldfastError {
   const message =
-    `this peer acknowledged entry ${index} of shard ${shard} and has lost it. The cause can be a power failure ` +
+    `this peer has lost a write that it had stored (shard ${shard}, log entry ${index}). The cause can be a power failure ` +
     "with fsync: 'everysec', or an older copy of its directory. When it is opened again, it copies the data from the others";
   return new HoldfastError('LOST_STATE', message);
 }

@@ -514,7 +514,7 @@ function checkLogs(dir: string, { founding, ends, lost }: IdentityRecord, isLoss
     const { position } = readWatermark(log);
     const end = ends[shard];
     if (end !== undefined && !reaches(position, end)) {
-      const text = `the log ended at byte ${end.bytes} of file ${end.sequence} when it was closed, but now it is different`;
+      const text = `the log ended at byte ${end.bytes} of file ${end.sequence} when it was closed, but has changed since`;
       throw corrupt(log, 0, text);
     }
   }

@@ -164,7 +164,11 @@ class Recovery {
     }
     if (!last) return;
     if (!this.#reachedWatermark) {
-      throw corrupt(path, segment.bytes, `the log ends here, but was durable up to byte ${watermark.bytes}`);
+      throw corrupt(
+        path,
+        segment.bytes,
+        `the log ends here, but was synced to disk up to byte ${watermark.bytes}`,
+      );
     }
     const syncedBytes = sequence === watermark.sequence ? watermark.bytes : 0;
     this.#unsynced = file.subarray(syncedBytes, segment.bytes);
@@ -188,7 +192,7 @@ class Recovery {
       const found = `shard ${header.shard} of cluster ${header.clusterId}`;
       throw new HoldfastError(
         'FOREIGN',
-        `${path} is of ${found}, not of shard ${shard} of cluster ${clusterId}`,
+        `${path} belongs to ${found}, not to shard ${shard} of cluster ${clusterId}`,
       );
     }
     if (header.sequence !== sequence)

@@ -101,7 +101,7 @@ export function headerCrc(file: Buffer): number {
  * @throws HoldfastError `CORRUPT`, `VERSION`
  */
 export function decodeHeader(path: string, file: Buffer): SegmentHeader {
-  if (file.length < segmentHeaderBytes) throw corrupt(path, 0, 'the header of the log file is cut short');
+  if (file.length < segmentHeaderBytes) throw corrupt(path, 0, 'the header of the log file is truncated');
   if (!file.subarray(0, MAGIC.length).equals(MAGIC)) throw corrupt(path, 0, 'this is not a log file');
   if (headerCrc(file) !== crc32(file.subarray(0, CRC_OFFSET))) {
     throw corrupt(path, 0, 'the header of the log file is damaged');

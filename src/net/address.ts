@@ -24,11 +24,10 @@ export function parseAddress(text: string): Address {
   const bad = (reason: string): TypeError =>
     new TypeError(`address ${withoutCredentials(String(JSON.stringify(text)))}: ${reason}`);
   if (typeof text !== 'string') throw bad('not a string');
-  if (text.includes('://')) throw bad('a URL is no address; write only host:port');
+  if (text.includes('://')) throw bad('expected host:port, not a URL');
   const bracketed = /^\[([^\]]*)\]:(.*)$/.exec(text);
   const colon = text.lastIndexOf(':');
-  if (/^\d{1,5}$/.test(text))
-    throw bad(`a port alone is no address; write host:port, such as 127.0.0.1:${text}`);
+  if (/^\d{1,5}$/.test(text)) throw bad(`the host is missing; write host:port, such as 127.0.0.1:${text}`);
   if (bracketed === null && colon < 0) throw bad('the port is missing, expected host:port');
   const host = bracketed?.[1] ?? text.slice(0, colon);
   const port = bracketed?.[2] ?? text.slice(colon + 1);

@@ -53,7 +53,7 @@ export function performHandshake(socket: Socket, options: SocketHandshakeOptions
   const handshake = new Handshake(options);
   const onTimeout = (): void =>
     connection.destroy(new HoldfastError('IO', `${label}: ${NO_HANDSHAKE} ${timeoutMs} ms`));
-  const onAbort = (): void => connection.destroy(new HoldfastError('ABORTED', `${label}: given up`));
+  const onAbort = (): void => connection.destroy(new HoldfastError('ABORTED', `${label}: cancelled`));
   const timer = startStepTimer(socket, timeoutMs, onTimeout);
   const cleanUp = (): void => {
     timer.stop();
@@ -142,7 +142,7 @@ export function withPortHint(error: HoldfastError, claimed: Hello | undefined): 
   if (claimed !== undefined || !isStranger) return error;
   return new HoldfastError(
     error.code,
-    `${error.message}; is this a port of \`peers\`, not one for Redis or HTTP?`,
+    `${error.message}; use the port in \`peers\`, not one for Redis or HTTP`,
   );
 }
 

@@ -14,7 +14,7 @@ export const BACKUP_OPTIONS = {
   },
   endpoint: {
     kind: kind.httpUrl,
-    defaultText: 'that of Amazon',
+    defaultText: 'Amazon S3',
     flag: '--backup-endpoint',
     help: 'URL of another S3 server, such as R2 or SeaweedFS',
   },
@@ -34,18 +34,18 @@ export const BACKUP_OPTIONS = {
     kind: kind.milliseconds(1_000, 3_650 * DAY_MS),
     default: 7 * DAY_MS,
     flag: '--backup-retention-ms',
-    help: 'milliseconds for which each moment can be restored',
+    help: 'how far back in time the data can be restored, in milliseconds',
   },
   mustExist: {
     kind: kind.boolean,
     default: false,
     flag: { name: '--backup-must-exist', isSwitch: true },
-    help: 'refuse to start from an empty archive, which is what a mistyped prefix looks like',
+    help: 'refuse to start if the archive is empty, so that a mistyped location is noticed',
   },
   readOnly: {
     kind: kind.boolean,
     default: false,
     flag: { name: '--backup-read-only', isSwitch: true },
-    help: 'start from the archive without writing to it and without waiting for its owner, as a staging system does',
+    help: 'restore from the archive but never write to it, even while its cluster runs; for a staging system',
   },
 } satisfies RowsOf<BackupOptions>;

@@ -30,7 +30,7 @@ export const DISCOVERY_OPTIONS = {
     isDerived: true,
     stores: DATA,
     flag: '--list-lag-ms',
-    help: 'milliseconds by which an answer for `peers` can be out of date, including all DNS caches; the same on every peer',
+    help: 'milliseconds by which the list from `peers` can be out of date, including all DNS caches; the same on every peer',
     details: 'It delays the first start and an automatic recovery. If it is too short, two clusters can form',
   },
   recovery: {
@@ -49,7 +49,7 @@ export const STATEFUL_SET_OPTIONS = {
     kind: kind.dnsName,
     required: true,
     flag: '--stateful-set-name',
-    help: 'name of a StatefulSet of Kubernetes, the pods of which are the peers; instead of `peers`',
+    help: 'name of the Kubernetes StatefulSet whose pods are the peers; instead of `peers`',
   },
   service: {
     kind: kind.dnsName,

@@ -287,7 +287,7 @@ export function checkOpenOptions(given: OpenOptions): CheckedOptions {
   const peerSource = peerSourceOf(values.peers);
   const discovered = peerSource && checkDiscovery(peerSource, values);
   if (discovered === undefined && values.voters !== undefined)
-    throw new TypeError('voters needs peers without names, such as a DNS name; each peer with a name votes');
+    throw new TypeError('voters needs peers without names, such as a DNS name; named peers all vote');
   const self = discovered ? { name: values.name ?? makeUpName(), address: '' } : checkSelf(values, peers);
   const listen = discovered?.listen ?? values.listen ?? (self.address === '' ? undefined : self.address);
   const replicated = values.peers !== undefined || values.dir !== undefined || values.backup !== undefined;
@@ -367,11 +367,11 @@ function checkCopies({ copies, shards, dir, role, clock }: Values, isClustered: 
   // A store without peers gets the same refusals, so that a test does not pass with options that fail in production.
   if (shards === 1)
     throw new TypeError(
-      'copies needs several shards, such as shards: 16, because every peer holds the first shard',
+      'copies needs several shards, such as shards: 16, because shard 0 is always on every peer',
     );
   // A replica never votes, so no shard depends on its data.
   if (dir === undefined && role !== 'replica') {
-    const reason = 'a shard would be lost with the few processes that hold it';
+    const reason = 'a shard would be lost if the few processes that hold it stopped';
     const remedy = "Set dir (--dir). A cache or a test can use a temporary directory with fsync: 'everysec'";
     throw new TypeError(`copies needs dir, because ${reason}. ${remedy}`);
   }

@@ -281,7 +281,7 @@ export const OPTIONS = {
     defaultText: 'none',
     stores: DATA,
     flag: '--hold',
-    help: 'with `copies`: hash tags such as `{config}`, the shards of which this process keeps in its memory',
+    help: 'with `copies`: hash tags such as `{config}` whose shards this process keeps in its memory',
     details: '`store.local` reads [only keys with these tags](../guides/reads.md#spread-data)',
   },
   fsync: {
@@ -317,7 +317,7 @@ export const OPTIONS = {
     default: false,
     stores: DATA,
     flag: { name: '--insecure', isSwitch: true, hasVariable: false },
-    help: 'allow listening beyond loopback without authentication, so that the whole network can use all data',
+    help: 'allow listening beyond loopback without authentication, which lets anyone on the network read and change all data',
   },
   resp: {
     kind: kind.group(RESP_OPTIONS),
@@ -408,7 +408,7 @@ export const OPTIONS = {
     defaultText: 'true; false for a replica',
     stores: DATA,
     flag: '--read-leases',
-    help: 'whether this process reads from its own memory while it follows; writes then wait for it',
+    help: 'whether this process reads from its own memory when it is not the leader; writes then wait for it',
     details: 'See [Read leases](../guides/reads.md)',
   },
   openTimeoutMs: {
@@ -425,7 +425,7 @@ export const OPTIONS = {
     default: 10_000,
     stores: DATA,
     flag: '--close-timeout-ms',
-    help: 'milliseconds that this peer may take to pass on its vote and upload its last writes when it stops',
+    help: 'milliseconds that this peer may take to hand over to the other peers and upload its last writes when it stops',
     details: 'See [Rolling deployments](../operations/members.md#rolling-deployments)',
   },
   replaceAfterMs: {
@@ -449,7 +449,7 @@ export const OPTIONS = {
     defaultText: '64 MiB, and more for large shards',
     stores: DATA,
     flag: '--snapshot-log-bytes',
-    help: 'size of the logs of all shards together at which the longest one is replaced by a snapshot',
+    help: 'total size of all logs at which the longest one is replaced by a snapshot',
     details: 'With `dir`, the default grows to a quarter of the data, but at most to 64 MiB for each shard',
   },
   timers: {
@@ -465,7 +465,7 @@ export const OPTIONS = {
     defaultText: 'none',
     stores: ['connect'],
     flag: false,
-    help: 'use the data of a peer at these addresses instead of a copy',
+    help: 'connect to a peer at these addresses as a client, without a copy of the data',
     details: 'See [Light clients](../guides/light-clients.md)',
   },
   username: {
@@ -496,7 +496,7 @@ export const OPTIONS = {
     defaultText: 'none',
     stores: ALL_STORES,
     flag: false,
-    help: 'logs every event; `console` and pino fit',
+    help: 'logs every event; accepts `console` or a pino logger',
     details: 'See [Logs](../operations/monitoring.md#logs)',
   },
   health: {

@@ -19,6 +19,6 @@ export const TIMER_OPTIONS = {
     'electionTimeoutMs',
     'a follower starts an election after a random time between this value and twice this value. At least `leaseMs`',
   ),
-  stepDownMs: timer('stepDownMs', 'a leader steps down when its lease has been over for this time'),
+  stepDownMs: timer('stepDownMs', 'a leader steps down this long after its lease has ended'),
   drift: timer('drift', 'largest deviation of a clock from real time, as a fraction below 0.5'),
 } satisfies RowsOf<Timers>;

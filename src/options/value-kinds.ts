@@ -276,8 +276,7 @@ export const respAddresses = oneOrMore('`host:port`, `redis://` address, path', 
       `${name} must be host:port, a redis:// address or a path; for credentials, set username and password`,
     );
   if (isSocketPath(given)) return checks.socketPath(given, name);
-  if (parseAddress(given).port === 0)
-    throw new TypeError(`${name}: port 0 is no address of a peer: ${given}`);
+  if (parseAddress(given).port === 0) throw new TypeError(`${name}: cannot connect to port 0: ${given}`);
   return given;
 });
 

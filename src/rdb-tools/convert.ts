@@ -113,5 +113,5 @@ function toolOptionsOf(options: ConvertOptions): NativeRdbConvertOptions {
 /** @throws RangeError for a version that cannot be written. */
 export function checkVersion(version: number): void {
   if (!RDB_VERSIONS.includes(version))
-    throw new RangeError(`version ${version} cannot be written; it is one of ${RDB_VERSIONS.join(', ')}`);
+    throw new RangeError(`version ${version} cannot be written; choose one of ${RDB_VERSIONS.join(', ')}`);
 }

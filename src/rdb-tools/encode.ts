@@ -32,7 +32,7 @@ export function writeHead(out: FactWriter, key: RdbWrittenKey): void {
   if (!Object.hasOwn(TYPE_BYTES, type)) throw new TypeError(`unknown type ${JSON.stringify(type)}`);
   whole(db, 'db', 0, DATABASE_MAX);
   whole(expireAtMs ?? 0, 'expireAtMs', Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
-  if (!isCount(idleS ?? 0)) throw new RangeError('idleS must be an integer from 0 on');
+  if (!isCount(idleS ?? 0)) throw new RangeError('idleS must be a non-negative integer');
   whole(freq ?? 0, 'freq', 0, FREQ_MAX);
   const flags =
     (expireAtMs === undefined ? 0 : KEY_FLAG.expiry) |

@@ -106,7 +106,7 @@ function checkLibraries(functions: readonly unknown[]): void {
     throw new TypeError('functions must be sources whose first line is like "#!lua name=mylib"');
   const twice = names.find((name, i) => names.indexOf(name) < i);
   if (twice !== undefined)
-    throw new TypeError(`functions must be different libraries: ${JSON.stringify(twice)} comes twice`);
+    throw new TypeError(`functions must be different libraries: ${JSON.stringify(twice)} occurs twice`);
 }
 
 function libraryName(source: unknown): string | undefined {

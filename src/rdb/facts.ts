@@ -150,7 +150,7 @@ export class FactWriter {
   id(id: string): void {
     const [, ms = '', seq = ''] = /^(\d{1,20})-(\d{1,20})$/.exec(id) ?? [];
     if (ms === '' || BigInt(ms) > U64_MAX || BigInt(seq) > U64_MAX)
-      throw new RangeError(`${JSON.stringify(id)} is no id of a stream entry`);
+      throw new RangeError(`${JSON.stringify(id)} is not a stream entry id`);
     this.i64(BigInt(ms));
     this.i64(BigInt(seq));
   }

@@ -45,7 +45,7 @@ export class Output {
    */
   async commit({ missingShards }: Consistency = {}): Promise<void> {
     if (missingShards !== undefined && (await hasContent(this.#path))) {
-      const text = `${this.#path} is left as it is, because the new file would lack the shards ${missingShards.join(', ')}`;
+      const text = `${this.#path} was not replaced, because the new file would lack the shards ${missingShards.join(', ')}`;
       throw new HoldfastError('ERR', `${text}, which have no majority. Name a new file to save the others`);
     }
     try {

@@ -14,7 +14,7 @@ export const DEFAULT_RDB_VERSION = 10;
 /** Throws a RangeError for a version that cannot be written. */
 export function checkVersion(version: number | undefined): void {
   if (version !== undefined && !RDB_VERSIONS.includes(version))
-    throw new RangeError(`version ${version} cannot be written; it is one of ${RDB_VERSIONS.join(', ')}`);
+    throw new RangeError(`version ${version} cannot be written; choose one of ${RDB_VERSIONS.join(', ')}`);
 }
 
 /** Whether a save has failed because its version cannot store a value. The text is from `native/src/rdb/write/mod.rs`. */

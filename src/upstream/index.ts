@@ -256,7 +256,7 @@ async function caughtUp({ started, ending }: Following, timeoutMs: number): Prom
   } catch (cause) {
     ending.signal.throwIfAborted();
     if (!timeout.aborted) {
-      const text = `cannot read the offset of ${messageOf(cause)}; if the server is lost, take over with force`;
+      const text = `cannot read the replication offset of ${messageOf(cause)}; if the server is lost, take over with force`;
       throw new HoldfastError(cause instanceof HoldfastError ? cause.code : 'IO', text, { cause });
     }
     throw new HoldfastError(
@@ -270,7 +270,7 @@ function detached({ peer, error }: UpstreamStatus, self: string): HoldfastError 
   const reason = error === undefined ? '' : ` (${error.message})`;
   const advice =
     peer === self
-      ? 'Follow it first'
+      ? 'Call follow() first'
       : `Take over on peer ${peer}, which had the connection last. If that peer no longer follows, follow here first`;
   return new HoldfastError(
     'DETACHED',

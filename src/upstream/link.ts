@@ -26,10 +26,10 @@ const CATCH_UP_POLL_MS = 2;
 
 const HINTS: Readonly<Record<string, string>> = {
   NOT_EMPTY:
-    'only if the server has the right data, use the option replace, which discards the data of the store',
+    'if you are sure that the server has the right data, set the option replace, which discards the data of the store',
   OOM: 'raise maxMemory, and follow again',
-  DIVERGED: 'follow again with the option replace for a new copy',
-  NOT_SUPPORTED: 'remove its use, and follow again with the option replace',
+  DIVERGED: 'follow again with the option replace, which copies all data again',
+  NOT_SUPPORTED: 'stop using it on the server, and follow again with the option replace',
   CROSSSLOT: 'use hash tags or one shard, and follow again with the option replace',
 };
 

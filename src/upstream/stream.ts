@@ -50,7 +50,7 @@ export class StreamDecoder {
     for (let argv = this.#next(); argv !== undefined; argv = this.#next()) {
       const offset = this.#received - this.#parser.bufferedBytes;
       if (offset - this.position.offset + this.#pending.length * REQUEST_OVERHEAD_BYTES > REQUEST_BYTES_MAX)
-        throw refusal('TOO_LARGE', argv, `or its transaction exceeds ${REQUEST_BYTES_MAX} bytes`);
+        throw refusal('TOO_LARGE', argv, `(or its transaction) exceeds ${REQUEST_BYTES_MAX} bytes`);
       this.#read(argv, offset);
       if (this.#isInTransaction) continue;
       for (const request of this.#pending) requests.push(request);
@@ -90,7 +90,7 @@ function databaseOf(argv: Argv): number {
 
 function shardOf(argv: Argv, shards: number): number | 'all' {
   const command = factOf(nameOf(argv[0]));
-  if (command === undefined) throw refusal('NOT_SUPPORTED', argv, 'is not a command of holdfast');
+  if (command === undefined) throw refusal('NOT_SUPPORTED', argv, 'is not supported by holdfast');
   if (command.keys === 'all') return 'all';
   try {
     const route = routeOf(argv, command, shards);

@@ -27,7 +27,7 @@ function unknownOption(argv: Argv, option: Buffer | undefined): HoldfastError {
   return refusal(
     'NOT_SUPPORTED',
     argv,
-    `has the option ${JSON.stringify(excerpt(option))}, which holdfast lacks`,
+    `has the option ${JSON.stringify(excerpt(option))}, which holdfast does not support`,
   );
 }
 

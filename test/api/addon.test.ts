@@ -59,6 +59,14 @@ test('an error names the platform without an addon, and says how to build one', 
   expect(printed).toContain('"npm run package" in a checkout');
 });
 
+test('without an addon, the command line prints only the message', () => {
+  const { status, stderr } = spawnSync(process.execPath, [join(folder, 'dist/cli/main.js'), 'status'], {
+    encoding: 'utf8',
+  });
+  expect(stderr).toMatch(/^holdfast has no prebuilt addon for .*\n$/);
+  expect(status).toBe(1);
+});
+
 test.runIf(platform === 'linux')('an error contains the reason why the addon does not load', () => {
   mkdirSync(join(folder, 'build'));
   const file = join(folder, 'build', `holdfast.linux-${arch}-gnu.node`);

@@ -119,7 +119,7 @@ describe('the moment before a FLUSHALL', () => {
     const onlyOne = await attempt(archive, 'rewind', ...before.map((word) => word.replace(/,.*/, '')));
     expect(onlyOne).toMatchObject({
       exitCode: 1,
-      stderr: expect.stringContaining('one entry in each shard'),
+      stderr: expect.stringContaining('its own entry in each shard'),
     });
     expect((await backups(archive, 'rewind', ...before)).match(/FLUSHALL/g)).toHaveLength(3);
     const problem = async () => (await store.status()).backup?.problem?.message ?? '';
@@ -223,7 +223,7 @@ describe('an archive with a snapshot', () => {
 
   test('is sound, and has the entries around a time', async () => {
     using archive = await prepared();
-    expect(await backups(archive, 'verify')).toMatch(/^sound: .* 1 snapshot equal to the replay/);
+    expect(await backups(archive, 'verify')).toMatch(/^sound: .* 1 snapshot matching the log/);
     const listing = await backups(archive, 'list', '--around', archive.times[1] ?? '', '--count', '1');
     expect(listing.match(/SET step \w+/g)).toEqual(['SET step second', 'SET step third']);
   });
@@ -234,12 +234,12 @@ describe('an archive with a snapshot', () => {
     expect(await backups(archive, 'list')).toMatch(/can be restored.*gap.*can be restored/s);
     expect(await exportedStep(archive, '--at', archive.times[0] ?? '')).toBe('first');
     expect(await exportedStep(archive, '--at', archive.times[3] ?? '')).toBe('fourth');
-    expect(await refused(archive, 'rewind', '--at', archive.times[2] ?? '')).toContain('is in a gap');
+    expect(await refused(archive, 'rewind', '--at', archive.times[2] ?? '')).toContain('has a gap');
     expect(await refused(archive, 'rewind', '--at', '2001-01-01 01:00+01:00')).toContain(
       '2001-01-01T00:00:00.000Z is before',
     );
     expect(await refused(archive, 'rewind', '--at', '2999-01-01T00:00Z')).toContain('in the future');
-    expect(await refused(archive, 'verify')).toContain('lacks the object before it');
+    expect(await refused(archive, 'verify')).toContain('cannot be used: the file before it');
   });
 
   test('that has lost its last writes is restored only after rewind --latest', async () => {
@@ -299,7 +299,7 @@ describe('an archive with a snapshot', () => {
     expect(await generationOf(rewound)).toBeGreaterThan(lostGeneration);
     await rewound.close();
     rmSync(join(archive.path, 'timelines'), { recursive: true });
-    await expect(archive.open()).rejects.toThrow('is missing, although its history is there');
+    await expect(archive.open()).rejects.toThrow('is missing, although the backups that it describes exist');
   });
 
   test('names each damaged or missing object', async () => {
@@ -326,7 +326,7 @@ describe('an archive with a snapshot', () => {
     await objects.storage.delete([name]);
     await objects.put(name, content);
     expect(await refused(archive, 'verify')).toContain(
-      `${archive.names(/\/snapshots\//)} differs from the replay`,
+      `${archive.names(/\/snapshots\//)} does not match the log`,
     );
   });
 });
@@ -386,7 +386,9 @@ test('a time after the last sign of life of the owner is refused, and the owner 
   await expect.poll(() => archive.names(/status\/\d+$|\/log\//).length, PATIENT).toBe(2);
   await store.set('step', 'not uploaded');
   await sleep(3);
-  expect(await refused(archive, 'rewind', '--at', new Date().toISOString())).toContain('is known only until');
+  expect(await refused(archive, 'rewind', '--at', new Date().toISOString())).toContain(
+    'has backups only until',
+  );
   const [clusterId = ''] =
     /(?<="clusterId":")\w+/.exec(readFileSync(join(archive.path, 'timelines/00000001'), 'utf8')) ?? [];
   expect(await backups(archive, 'take-over', '--cluster', clusterId)).toContain('already owns');

@@ -119,7 +119,7 @@ describe('an archive that cannot be restored', () => {
     [
       'a missing last object',
       (one) => rmSync(logs(one).at(-1) ?? ''),
-      /lacks writes that its cluster has reported/,
+      /is missing writes that the cluster made/,
     ],
     [
       'a foreign object',
@@ -213,7 +213,7 @@ describe('a founding', () => {
         reason.includes('The restore') && ending.abort(new Error(reason)),
     };
     await expect(open({ ...options, on, openTimeoutMs: 1_500, signal: ending.signal })).rejects.toThrow(
-      /is in use by process .* The restore begins in \d+ s if it stays silent$/,
+      /is in use by process .* The restore begins in \d+ s unless that cluster uploads again$/,
     );
     await holder.kill();
   });

@@ -374,7 +374,9 @@ describe('a server of S3', () => {
 
   test('that is a web server does not look like an empty archive', async () => {
     const { options } = await serve((response) => response.end('<html><body>Welcome</body></html>'));
-    await expect((await opened(options)).list('a/')).rejects.toMatchObject(failure('ARCHIVE', /no listing/));
+    await expect((await opened(options)).list('a/')).rejects.toMatchObject(
+      failure('ARCHIVE', /not an S3 object list/),
+    );
   });
 
   test('gets a put again after a conflict with a put that has failed', async () => {

@@ -192,7 +192,7 @@ describe('a cluster that already has data', () => {
       if (name === 'c')
         await expect
           .poll(() => archive.events.backupFailed.at(-1)?.message, PATIENT)
-          .toContain('lacks the option');
+          .toContain('has no backup option');
       expect(archive.names(/timelines/)).toEqual([]);
       await cluster.stop(name);
       await cluster.start(name, archive.options());
@@ -202,7 +202,7 @@ describe('a cluster that already has data', () => {
     const lacking = await cluster.start('c', { on: archive.options().on ?? {} });
     await expect
       .poll(() => archive.events.backupFailed.at(-1)?.message, PATIENT)
-      .toContain('this process lacks it');
+      .toContain('this process does not');
     const nextLeader = async () => {
       const leader = await cluster.leader();
       if (leader !== lacking) await leader.transfer(0, 'c');
@@ -399,7 +399,7 @@ describe('after the loss of the majority', () => {
       store.members.recover().catch(({ code, message }) => `${code} ${message}`);
     const isAway = /^ARCHIVE .*the directory does not exist.*--ignore-archive/;
     for (const store of [replica, survivor]) await expect.poll(() => refusal(store), PATIENT).toMatch(isAway);
-    await expect.poll(() => refusal(lacking), PATIENT).toMatch(/^ARCHIVE .*lacks the option backup/);
+    await expect.poll(() => refusal(lacking), PATIENT).toMatch(/^ARCHIVE .*has no backup option/);
     await survivor.members.recover({ ignoreArchive: true });
     expect(await survivor.incr('counter')).toBe(1);
   });

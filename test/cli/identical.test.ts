@@ -12,7 +12,7 @@ test('serve says why its port is closed while another process has the lock', SLO
   const serve = startInTest(['serve', '--dir', directory.path, '--resp-port', '0']);
   await printed(serve, / ready /);
   serve.child.kill('SIGTERM');
-  expect((await serve.ended).stderr).toContain(`another process has the lock of ${directory.path}`);
+  expect((await serve.ended).stderr).toContain(`${directory.path} is locked by another process`);
 });
 
 test('members list takes a spare for normal if the leader chooses the members', SLOW, async () => {

@@ -12,7 +12,7 @@ import { file, smallFile, stringKey } from '../rdb/build.js';
 
 const MAIN = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url));
 const WITHIN_MS = 30_000;
-const SOUND = /^sound: REDIS version \d+, 5 keys, \d+ bytes, checksum right\n$/;
+const SOUND = /^sound: REDIS version \d+, 5 keys, \d+ bytes, valid checksum\n$/;
 /** How long a command may take to end once it is told to. */
 const SOON_MS = 5_000;
 
@@ -134,7 +134,7 @@ describe('a pipe', { timeout: WITHIN_MS }, () => {
     expect(shell('holdfast rdb diff - - < small.rdb')).toEqual({
       status: 2,
       stdout: '',
-      stderr: expect.stringMatching(/^holdfast: USAGE: stdin can be one/),
+      stderr: expect.stringMatching(/^holdfast: USAGE: only one of the files can be stdin/),
     });
   });
 
@@ -142,7 +142,7 @@ describe('a pipe', { timeout: WITHIN_MS }, () => {
     const to = '--to localhost:1';
     expect(shell(`holdfast rdb restore - ${to} < small.rdb`)).toMatchObject({
       status: 2,
-      stderr: expect.stringMatching(/^holdfast: USAGE: a restore reads its file twice/),
+      stderr: expect.stringMatching(/^holdfast: USAGE: cannot restore from stdin/),
     });
     expect(shell(`holdfast rdb restore <(cat small.rdb) ${to}`)).toMatchObject({
       status: 2,
@@ -230,6 +230,6 @@ describe.skipIf(spawnSync('script', ['--version']).status !== 0)('a terminal', {
   it('is no place for a file', () => {
     const typed = `'${process.execPath}' '${MAIN}' rdb convert small.rdb -`;
     const { stdout } = spawnSync('script', ['-qec', typed, '/dev/null'], { cwd: dir, encoding: 'utf8' });
-    expect(stdout).toMatch(/^holdfast: USAGE: the new file would go to the terminal/);
+    expect(stdout).toMatch(/^holdfast: USAGE: cannot write an RDB file to the terminal/);
   });
 });

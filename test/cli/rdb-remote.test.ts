@@ -133,7 +133,7 @@ describe('a file that cannot be used', () => {
       ['restore', 'x', '--to', 'http://host:1'],
       /It must be host:port, or an address that begins with redis:/,
     ],
-    [['backup', '-', '--from', 'redis://host:1'], /USAGE: a backup is verified before it is there/],
+    [['backup', '-', '--from', 'redis://host:1'], /USAGE: cannot write a backup to stdout/],
     [['backup', 'x', '--from', 'redis://host:port'], /USAGE: the address is not redis:/],
   ])('nor is what cannot be meant asked for: %j', async (args, words) => {
     const { exitCode, stderr } = await run(['rdb', ...args], { HOLDFAST_REDIS_PASSWORD: 'p' });

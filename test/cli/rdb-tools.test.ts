@@ -111,7 +111,7 @@ describe('diff', () => {
     writeFileSync(path('one.rdb'), file(library('#!lua name=gone'), library('#!lua name=same')));
     writeFileSync(path('two.rdb'), file(library('#!lua name=same\n'), stringKey('key', 'v')));
     const { exitCode, stdout } = await rdb('diff', path('one.rdb'), path('two.rdb'));
-    const lines = ['+ key  string', '- gone  library of functions', '~ same  library of functions'];
+    const lines = ['+ key  string', '- gone  function library', '~ same  function library'];
     expect({ exitCode, stdout }).toEqual({
       exitCode: 1,
       stdout: `${lines.join('\n')}\n1 added, 1 removed, 1 changed\n`,

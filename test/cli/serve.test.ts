@@ -108,7 +108,7 @@ describe('serve and status', () => {
   it('point to the right port if that for Redis clients is used', { timeout: WITHIN_MS }, async () => {
     const [, address = ''] = /ready name=a resp=(\S+)/.exec(peers.get('a')?.stdout() ?? '') ?? [];
     const { stderr } = await run(['status', '--peer', address]);
-    expect(stderr).toContain('is this a port of `peers`');
+    expect(stderr).toContain('use the port in `peers`');
   });
 
   it('write log lines: words, or JSON', { timeout: WITHIN_MS }, async () => {

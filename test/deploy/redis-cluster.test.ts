@@ -76,7 +76,7 @@ describe.skipIf(redisVersion() === undefined)('the move to a Redis Cluster', () 
       await store.set('other', 'database');
       await store.call('MOVE', 'other', '1');
       await guide.run(BACKUP);
-      await expect(guide.run(RESTORE)).rejects.toThrow('other databases');
+      await expect(guide.run(RESTORE)).rejects.toThrow('not in database 0');
       await guide.run(`${RESTORE} --db 1 --prefix one: --on-conflict replace`);
       expect(await redis.get('one:other')).toBe('database');
 

@@ -53,7 +53,7 @@ describe('the answer', () => {
   const hang = () => new Promise<never>(() => {});
   test.each<[string, () => unknown, string]>([
     ['rejects', () => Promise.reject(new Error('no token')), 'no token'],
-    ['throws a value without a text', () => Promise.reject(Object.create(null)), 'without a text'],
+    ['throws a value without a text', () => Promise.reject(Object.create(null)), 'cannot be printed'],
     ['hangs', hang, 'no answer within 500 ms'],
     ['returns nothing', () => undefined, 'not an array'],
     ['returns no address', () => [], 'no address'],

@@ -178,7 +178,7 @@ describe('a peer', { timeout: 60_000 }, () => {
     renameSync(copy, cluster.dir(victim));
     const repair = vi.fn();
     const store = await cluster.start(victim, { on: { repair } });
-    const message = expect.stringMatching(/acknowledged entry \d+ of shard 0 and has lost it/);
+    const message = expect.stringMatching(/has lost a write that it had stored \(shard 0, log entry \d+\)/);
     expect(repair.mock.calls).toEqual([[{ path: expect.any(String), code: 'LOST_STATE', message }]]);
     expect(store.local.get('k')).toBe('acknowledged by the victim');
     // The copy is never used again, also not after a change of the leader.

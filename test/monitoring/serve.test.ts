@@ -185,7 +185,7 @@ describe('a notifier', () => {
     notifier.notify('fault', {});
     await eventually(() => received).toHaveLength(2);
     await notifier.close();
-    expect(failures).toContainEqual({ about: 'failover', reason: 'the process ends' });
+    expect(failures).toContainEqual({ about: 'failover', reason: 'the process is exiting' });
   });
 
   test.each([

@@ -29,7 +29,7 @@ describe('addresses', () => {
     ['10.0.0.256:7600', 'the host is not'],
     ['10.0.0:7600', 'the host is not'],
     ['a b:7600', 'the host is not'],
-    ['http://a:7600', 'a URL is no address'],
+    ['http://a:7600', 'not a URL'],
   ])('%j is none: %s', (text, reason) => {
     expect(() => parseAddress(text)).toThrow(TypeError);
     expect(() => parseAddress(text)).toThrow(reason);

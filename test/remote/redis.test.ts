@@ -161,7 +161,7 @@ describe.skipIf(version === undefined)('one Redis', () => {
     await client.flushall();
     expect(await restoreRdb(all, url, { db: 3 })).toMatchObject({ restored: 10, unwanted: 1 });
     await client.flushall();
-    await expect(restoreRdb(all, url)).rejects.toThrow(/other databases than 0 \(10 of 11\): .* --db/);
+    await expect(restoreRdb(all, url)).rejects.toThrow(/10 of its 11 keys are not in database 0; .* --db/);
     expect(await client.dbsize()).toBe(0);
     await expect(backupRdb(url, third, { version: 9 })).rejects.toThrow(TypeError);
   });

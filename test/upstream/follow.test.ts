@@ -66,7 +66,7 @@ describe.for(repetitions(['redis-server'], SERVERS))('following %s', { timeout: 
     await using store = await open({ dir: dir.path });
     await fails(store.set('k', 1), 'READONLY');
     await fails(store.upstream.takeOver(), 'DETACHED');
-    await expect(store.upstream.takeOver()).rejects.toThrow('the server. Follow it first');
+    await expect(store.upstream.takeOver()).rejects.toThrow('the server. Call follow() first');
     await store.upstream.follow(primary.url);
     await store.upstream.takeOver();
     expect([await store.exists('a'), await store.exists('b'), await primary.stat('sync_full')]).toEqual([

@@ -33,7 +33,7 @@ export function parseLocation(to: string | URL): string {
   const shown = JSON.stringify(withoutCredentials(text).replace(/\?.*/s, '?...'));
   throw new TypeError(
     `the location of an archive must be s3://bucket/prefix or a directory, not ${shown}. ` +
-      'Give the address of another server than S3 as endpoint, and credentials in the environment',
+      'For a server other than Amazon S3, set endpoint. Credentials belong in the environment',
   );
 }
 

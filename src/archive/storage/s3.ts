@@ -171,7 +171,7 @@ class S3Storage implements ObjectStorage {
     );
     // The SDK takes any reply with the status 200 for a listing, so a web server would look like an empty archive.
     if (page.IsTruncated === undefined || (page.IsTruncated && !page.NextContinuationToken))
-      throw this.#calls.error('ARCHIVE', action, `the reply is no listing of S3. ${CHECK_ENDPOINT}`);
+      throw this.#calls.error('ARCHIVE', action, `the reply is not an S3 object list. ${CHECK_ENDPOINT}`);
     return page;
   }
 

@@ -83,7 +83,7 @@ export async function verifyCommand(archive: string | undefined, flags: ArchiveF
   for (const problem of problems) printLine(printable(problem));
   const verdict = problems.length === 0 ? 'sound' : `damaged, with ${counted(problems.length, 'problem')}`;
   printLine(
-    `${verdict}: ${counted(objects, 'object')} with a right checksum, ${counted(snapshots, 'snapshot')} equal to the replay`,
+    `${verdict}: ${counted(objects, 'object')} with a valid checksum, ${counted(snapshots, 'snapshot')} matching the log`,
   );
   return problems.length === 0 ? EXIT.fine : EXIT.failed;
 }
@@ -108,14 +108,14 @@ export async function rewindCommand(archive: string | undefined, flags: MomentFl
       signal.throwIfAborted();
       const { number } = await timelines.rewind(positions.map(({ point }) => point));
       const running =
-        'The cluster that has owned the archive may still run. From now on, its writes are not archived.';
+        'The cluster that wrote this archive may still be running. From now on, its writes are not archived.';
       return [
         ...damageOf(timelines),
         table,
-        `Timeline ${number} begins with this state. All later writes are given up.`,
-        `To undo that within the retention, run: holdfast backups rewind ${archiveArguments({ ...flags, to: timelines.objects.to })} --timeline ${timelines.present.timeline.number} --latest`,
+        `Timeline ${number} begins with this state. A restore will not include any later write.`,
+        `To undo this before the old backups expire, run: holdfast backups rewind ${archiveArguments({ ...flags, to: timelines.objects.to })} --timeline ${timelines.present.timeline.number} --latest`,
         ...(mayRun(timelines.present) ? [running] : []),
-        'Now stop all peers, and then start them with empty directories. They restore this state.',
+        'Now stop all peers, and then start them with empty directories. They will restore this state.',
       ];
     },
   );
@@ -136,9 +136,11 @@ export async function takeOverCommand(
     const isDisplaced = clusterId !== flags.cluster && mayRun(timelines.present);
     return [
       ...damageOf(timelines),
-      `Cluster ${flags.cluster} may now begin timeline ${number}, with snapshots of its data.`,
-      ...(isDisplaced ? [`Cluster ${clusterId} may still run. Its writes are then no longer archived.`] : []),
-      'A running cluster does so within three upload intervals. Check that with `holdfast backups list`.',
+      `Cluster ${flags.cluster} may now upload its data to this archive, as timeline ${number}.`,
+      ...(isDisplaced
+        ? [`Cluster ${clusterId} may still be running. Its writes will no longer be archived.`]
+        : []),
+      'If it is running, its uploads begin within three upload intervals. Check that with `holdfast backups list`.',
     ];
   });
   printLine(lines.join('\n'));

@@ -47,7 +47,7 @@ async function searchText(shards: readonly ArchivedShard[], search: EntrySearch)
   const older = last.find(({ writtenAt }) => newestMs - writtenAt.getTime() > SAME_CALL_MS);
   const hint = older
     ? `The last of these entries in shard ${older.shard} belongs to an earlier call. If the newest call has not been uploaded there yet, repeat this.`
-    : `The state before the last of these entries in each shard is: --before ${last.map(({ shard, index }) => `${shard}:${index}`).join(',')}`;
+    : `To get the state before the last of these entries in each shard, use: --before ${last.map(({ shard, index }) => `${shard}:${index}`).join(',')}`;
   return `${entryTable(entries)}\n${hint}`;
 }
 

@@ -42,7 +42,7 @@ function onArchive(name: string, description: string): Command {
 function onTimeline(name: string, description: string): Command {
   return onArchive(name, description).option(
     '--timeline <n>',
-    'use the history up to the end of this timeline, as it was before a later rewind or restore (default: the present one)',
+    'use the backups of this timeline; each rewind or restore begins a new one (default: the newest)',
     wholeNumber(1, TIMELINE_MAX),
   );
 }
@@ -117,7 +117,7 @@ function verify(finish: Finish): Command {
 }
 
 function rewind(finish: Finish): Command {
-  const description = 'make an earlier state the one that the next empty cluster restores; deletes nothing';
+  const description = 'choose an earlier state for the next empty cluster to restore; deletes nothing';
   return withMoment(onTimeline('rewind', description))
     .addOption(
       new Option(
@@ -140,7 +140,10 @@ function rewind(finish: Finish): Command {
 }
 
 function takeOver(finish: Finish): Command {
-  return onArchive('take-over', 'let a cluster that has data upload to an archive which it does not own')
+  return onArchive(
+    'take-over',
+    'allow a cluster that already has data to upload to the archive of another cluster',
+  )
     .requiredOption('--cluster <id>', 'id of that cluster, as its error message shows it', clusterId)
     .addHelpText('after', examples('holdfast backups take-over --cluster 5f0c1d6e8a7b49c2b3d4e5f60718293a'))
     .action(async (archive, options) =>

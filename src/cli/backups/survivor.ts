@@ -47,6 +47,6 @@ async function refuseOlder(
         ? 'has none of its writes'
         : `is complete until ${timeText(newest.untilMs)}`;
     const remedy = 'To restore the archive instead, start all peers with empty directories';
-    throw new HoldfastError('ARCHIVE', `${text}, and ${timelines.objects.to} ${until}. ${remedy}`);
+    throw new HoldfastError('ARCHIVE', `${text}. The archive ${timelines.objects.to} ${until}. ${remedy}`);
   }
 }

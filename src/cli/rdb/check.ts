@@ -26,7 +26,7 @@ function jsonOf(result: object): string {
 
 function sentencesOf({ format, version, keys, bytes, checksum, unsupported }: Checked): string {
   const sum = {
-    right: 'checksum right',
+    right: 'valid checksum',
     disabled: 'written without a checksum',
     none: 'too old for a checksum',
   };

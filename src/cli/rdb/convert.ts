@@ -26,7 +26,9 @@ export async function convertCommand(
 ): Promise<number> {
   const isPrinted = to === '-';
   if (isPrinted && process.stdout.isTTY)
-    throw new UsageError('the new file would go to the terminal: name a file, or a program behind a pipe');
+    throw new UsageError(
+      'cannot write an RDB file to the terminal; name a file, or pipe the output to a program',
+    );
   const about = { verb: 'converting', path: from, isPrinting: isPrinted };
   const converted = await runTool(about, (watched) =>
     convertRdb(sourceOf(from), isPrinted ? process.stdout : to, { ...chosenBy(options), ...watched }),

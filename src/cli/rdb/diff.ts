@@ -56,7 +56,7 @@ async function* textLines(differences: AsyncIterable<Difference>, counts: Counts
 function textOf(difference: Difference): string {
   if (difference.library !== undefined) {
     const name = shownKey(Buffer.from(difference.library));
-    return `${SIGNS[difference.kind]} ${name}  library of functions`;
+    return `${SIGNS[difference.kind]} ${name}  function library`;
   }
   const { kind, db, key } = difference;
   const name = `${SIGNS[kind]} ${db === 0 ? '' : `[${db}] `}${shownKey(key)}`;

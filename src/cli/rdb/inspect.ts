@@ -38,10 +38,10 @@ function facts(report: Report): (string | number)[][] {
   return [
     ['format', `${report.format}, version ${report.version}`],
     ['bytes', report.bytes],
-    ...(report.trailingBytes === 0 ? [] : [['bytes behind the end', report.trailingBytes]]),
+    ...(report.trailingBytes === 0 ? [] : [['trailing bytes', report.trailingBytes]]),
     ['checksum', report.checksum],
     ['keys', report.keys],
-    ['with a time to live', `${report.expires}, of which ${report.expired} are over`],
+    ['with a time to live', `${report.expires}, of which ${report.expired} expired`],
     ['functions', report.functions],
     ...report.databases.map(({ db, keys }) => [`keys in database ${db}`, keys]),
     ...report.aux.map((pair) => pair.map(cell)),
@@ -72,8 +72,8 @@ function biggest(report: Report): string {
 }
 
 const LIVES: readonly [keyof TimesToLive, string][] = [
-  ['none', 'no end'],
-  ['past', 'over'],
+  ['none', 'no expiry'],
+  ['past', 'expired'],
   ['lessThanMinute', 'less than a minute'],
   ['lessThanHour', 'less than an hour'],
   ['lessThanDay', 'less than a day'],
@@ -90,13 +90,13 @@ function lives(times: TimesToLive): string {
 
 function libraries({ libraries: found }: Report): string {
   const rows = found.map(({ head, bytes }) => [cell(head), bytes]);
-  return tableOf(rows, { head: ['library of functions', 'bytes'], align: ['left', 'right'] });
+  return tableOf(rows, { head: ['function library', 'bytes'], align: ['left', 'right'] });
 }
 
 function modules({ modules: found }: Report): string {
   const rows = found.map(({ name, versions, keys, aux }) => [name, versions.join(', '), keys, aux]);
   return tableOf(rows, {
-    head: ['module', 'version', 'keys', 'data beside keys'],
+    head: ['module', 'version', 'keys', 'auxiliary records'],
     align: ['left', 'right', 'right', 'right'],
   });
 }
@@ -109,7 +109,7 @@ function slotRanges({ ranges }: SlotCounts): string {
 function heaviest({ heaviest: found, used }: SlotCounts): string {
   const rows = found.slice(0, SLOTS_SHOWN).map(({ slot, keys, bytes }) => [slot, keys, bytes]);
   return tableOf(rows, {
-    head: [`heaviest of ${used} slots`, 'keys', 'bytes'],
+    head: [`largest of ${used} slots`, 'keys', 'bytes'],
     align: ['left', 'right', 'right'],
   });
 }

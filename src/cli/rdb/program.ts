@@ -66,7 +66,7 @@ function json(finish: Finish): Command {
 function diff(finish: Finish): Command {
   return new Command('diff')
     .description(
-      'print the keys and libraries of functions that differ between two RDB files; exit with 1 if there are any',
+      'print the keys and function libraries that differ between two RDB files; exit with 1 if there are any',
     )
     .argument('<before>', FILE)
     .argument('<after>', FILE)
@@ -104,7 +104,7 @@ function convert(finish: Finish): Command {
     .option('--prefix <text>', PREFIX_MEANS)
     .addOption(skipUnsupportedFlag())
     .option('--strip-ttl', 'remove the expiry times of keys and of hash fields')
-    .option('--drop-functions', 'omit the libraries of functions, which RDB version 9 cannot store')
+    .option('--drop-functions', 'omit the function libraries, which RDB version 9 cannot store')
     .option('--json', 'print the summary as JSON')
     .addHelpText(
       'after',

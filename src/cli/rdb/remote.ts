@@ -108,7 +108,7 @@ export async function rdbRestoreCommand(path: string, options: RestoreOptions): 
 export async function rdbBackupCommand(path: string, options: BackupOptions): Promise<number> {
   const { from, rdbVersion, timeoutMs, retryMs, json = false } = options;
   if (path === '-')
-    throw new UsageError('a backup is verified before it is there, which stdout cannot be: name a file');
+    throw new UsageError('cannot write a backup to stdout, because it is verified first; name a file');
   const tls = await tlsFor(from, options);
   const bar = progressOn(`backing up to ${basename(path)}`, false);
   try {
@@ -124,7 +124,7 @@ export async function rdbBackupCommand(path: string, options: BackupOptions): Pr
           ...(rdbVersion !== undefined && { version: rdbVersion }),
           onProgress: ({ stage, done, total }) => {
             if (stage === 'transfer') bar.show(done, total ?? 0);
-            else bar.say('waiting for the other side to take a snapshot');
+            else bar.say('waiting for the server to take a snapshot');
           },
         }),
       ),
@@ -148,7 +148,7 @@ function readPassword(): string | undefined {
 /** Checks the file before anything is sent. */
 async function usable(path: string): Promise<void> {
   if (path === '-')
-    throw new UsageError('a restore reads its file twice, which stdin cannot be: name a file');
+    throw new UsageError('cannot restore from stdin, because the file is read twice; name a file');
   try {
     await access(path, constants.R_OK);
     await readableTwice(path);
@@ -183,8 +183,9 @@ async function tlsFor(addresses: readonly string[], flags: RemoteOptions) {
   const { cacert, cert, key } = flags;
   const isGiven = [cacert, cert, key].some((path) => path !== undefined);
   if (isGiven && !addresses.every((address) => /^rediss:/i.test(address)))
-    throw new UsageError('--cacert, --cert and --key are for rediss:// addresses');
-  if ((cert === undefined) !== (key === undefined)) throw new UsageError('--cert and --key belong together');
+    throw new UsageError('--cacert, --cert and --key need a rediss:// address');
+  if ((cert === undefined) !== (key === undefined))
+    throw new UsageError('--cert and --key must be used together');
   if (!isGiven) return undefined;
   const tls = { caFile: cacert, certFile: cert, keyFile: key };
   await readTls(() => checkClientTls(tls));
@@ -218,18 +219,18 @@ function renderRestore(report: RestoreReport): string {
   const rows = [
     ['keys in the file', report.keys],
     ['restored', report.restored],
-    ['skipped: there already', report.skipped],
-    ['there after an attempt without an answer', report.unsure],
+    ['skipped: already exists', report.skipped],
+    ['restored or already there (reply lost)', report.unsure],
     ['refused', report.refused],
     ['left out: expired', report.expired],
     ['left out: empty', report.empty],
-    ['left out: not asked for', report.unwanted],
+    ['left out: not selected', report.unwanted],
     ['left out: not supported', report.unsupported.count],
-    ['sent, without an answer', report.unanswered],
+    ['sent, but no reply', report.unanswered],
     ['not sent', report.unsent],
-    ['libraries of functions, restored', report.restoredFunctions],
-    ['libraries of functions, existing or left out', report.functions - report.restoredFunctions],
-    ["records of modules' data, not restored", report.moduleData],
+    ['function libraries, restored', report.restoredFunctions],
+    ['function libraries, existing or left out', report.functions - report.restoredFunctions],
+    ['module records, not restored', report.moduleData],
   ] as const;
   const [keys, restored, ...others] = rows;
   const shown = [keys, restored, ...others.filter(([, count]) => count > 0), ...consistencyRows(report)];
@@ -251,7 +252,9 @@ function renderBackup(report: BackupReport): string {
     ['checksum', checksum],
     ...(sources > 1 ? [['masters', sources]] : []),
     ...consistencyRows(report),
-    ...(stalenessMs === undefined ? [] : [['greatest age', `${(stalenessMs / 1000).toFixed(1)} s`]]),
+    ...(stalenessMs === undefined
+      ? []
+      : [['maximum age of the data', `${(stalenessMs / 1000).toFixed(1)} s`]]),
   ];
   return `${tableOf(rows)}\nin ${(durationMs / 1000).toFixed(1)} s`;
 }

@@ -26,7 +26,7 @@ let isStdinTaken = false;
 /** Returns the source for an argument. `-` stands for stdin, which can be used once. */
 export function sourceOf(path: string): RdbSource {
   if (path !== '-') return path;
-  if (isStdinTaken) throw new UsageError('stdin can be one of the files only');
+  if (isStdinTaken) throw new UsageError('only one of the files can be stdin');
   isStdinTaken = true;
   return process.stdin;
 }

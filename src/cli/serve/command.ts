@@ -53,7 +53,7 @@ function explainClosedPort({ dir, resp }: OpenOptions): (event: { hasLock: boole
   return ({ hasLock }) => {
     if (hasLock || resp === undefined) return;
     warn(
-      `another process has the lock of ${dir}. Redis clients can connect here only after that one has ended`,
+      `${dir} is locked by another process. Redis clients can connect here only after that process has ended`,
     );
   };
 }
@@ -76,7 +76,7 @@ function checkFlags({ name, role, peers, listen, secret, tls, resp, backup }: Op
   if (resp?.tls !== undefined && !(resp.tls.certFile && resp.tls.keyFile))
     throw new UsageError('TLS for Redis clients needs --resp-tls-cert and --resp-tls-key');
   if (backup !== undefined && backup.to === undefined)
-    throw new UsageError('the flags of the backup need --backup-to');
+    throw new UsageError('the other --backup-* flags need --backup-to');
   if (isPeer && secret === undefined && tls === undefined)
     warn('no secret and no TLS: every process that reaches the port can act as a peer');
 }

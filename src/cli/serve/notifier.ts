@@ -104,7 +104,7 @@ export class Notifier {
       }
       if (attempt + 1 < attempts) await sleep(pauseMs * 2 ** attempt, undefined, { signal }).catch(() => {});
     }
-    this.#failed(notification, signal.aborted ? 'the process ends' : reason);
+    this.#failed(notification, signal.aborted ? 'the process is exiting' : reason);
   }
 
   #failed({ event }: Notification, reason: string): void {

@@ -41,7 +41,7 @@ function withConsole(command: Command): Command {
     ),
     withVariable(
       '--console-user <name>',
-      'ACL user for all that the console reads or changes (default: none)',
+      'ACL user as which the console reads and changes data (default: none)',
     ),
     withVariable(
       '--console-password-file <file>',
@@ -80,7 +80,7 @@ function withMonitoring(command: Command): Command {
 export function serve(finish: Finish): Command {
   return withConsole(withMonitoring(withFlags(new Command('serve'), FLAGS)))
     .description(
-      'run a single store or a peer of a cluster; on SIGTERM, pass on its leadership and exit with 0',
+      'run a single store or a peer of a cluster; on SIGTERM, hand over its leadership and exit with 0',
     )
     .addHelpText(
       'after',

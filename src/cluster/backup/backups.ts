@@ -94,7 +94,7 @@ export class Backups {
     const ownership = new Ownership({
       ...shared,
       isRestored: () => this.#uploads?.haveBeenLed ?? false,
-      onEmpty: () => this.#warnOfEmpty('the cluster begins a new archive there. If it has had one'),
+      onEmpty: () => this.#warnOfEmpty('the cluster begins a new archive there. If you expected backups'),
     });
     if (role === 'member') this.#ownership = ownership;
     this.#check = new FoundingCheck({ ...shared, ownership, fail: (...args) => this.#fail(...args) });
@@ -128,13 +128,13 @@ export class Backups {
     const [unchecked] = ends.flatMap(({ shard, last }) => this.#whyUnchecked(shard, last) ?? []);
     if (unchecked !== undefined)
       throw archiveError(
-        `the archive may have newer writes than the surviving copy, but ${unchecked}. To recover regardless of the archive, repeat with ignoreArchive (--ignore-archive)`,
+        `cannot check whether the archive has newer writes than the surviving copy: ${unchecked}. To recover regardless of the archive, repeat with ignoreArchive (--ignore-archive)`,
       );
     const behind = ends[results.indexOf(true)];
     if (behind === undefined) return !results.includes(undefined);
     const text = `${this.#deps.settings.backup?.to} has newer writes in shard ${behind.shard} than the surviving copy; \`holdfast backups list\` shows until when`;
     const remedy =
-      'To restore them, start all peers with empty directories. To give them up, repeat with ignoreArchive (--ignore-archive)';
+      'To restore them, start all peers with empty directories. To discard them, repeat with ignoreArchive (--ignore-archive)';
     throw archiveError(`${text}. ${remedy}`);
   }
 
@@ -143,7 +143,7 @@ export class Backups {
     const { backup, self } = this.#deps.settings;
     if (backup !== undefined) return backup.readOnly ? undefined : this.#check?.whyUnread(shard, last);
     const other = this.#peers.find(() => true);
-    return other && `${self.name} lacks the option backup. Run the recovery on ${other.name}, which has it`;
+    return other && `${self.name} has no backup option. Run the recovery on ${other.name}, which has it`;
   }
 
   /** Adds the state of the archive to the record of a cluster that this process founds. */
@@ -163,7 +163,7 @@ export class Backups {
     const text = `${this.#deps.settings.backup?.to} contains no backups, so ${effect}`;
     this.#deps.emit({
       event: 'emptyArchive',
-      message: `${text}, check backup.to. Afterwards, set backup.mustExist`,
+      message: `${text}, check backup.to. Set backup.mustExist to make this an error`,
     });
   }
 
@@ -218,7 +218,7 @@ export class Backups {
     const other = this.#peers.find(({ timeline }) => timeline !== undefined);
     if (other === undefined) return;
     this.#told.state = 'lacking';
-    const text = `peer ${other.name} has the option backup, but this process lacks it, and could not restore the cluster`;
+    const text = `peer ${other.name} has the option backup, but this process does not, so it could not restore the data`;
     emit({ event: 'backupFailed', code: 'ARCHIVE', message: `${text}. Give all peers the same option` });
   }
 

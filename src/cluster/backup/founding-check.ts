@@ -85,13 +85,13 @@ export class FoundingCheck implements RollCallArchive {
       };
     if (plan === undefined || 'origin' in plan)
       return {
-        reason: `a new cluster begins when all of its peers have read ${options.to}`,
+        reason: `the new cluster starts when all its peers have read the archive ${options.to}`,
         endsByItself: false,
       };
     const text = `${options.to} belongs to the cluster of peer ${plan.owner}`;
     if (plan.isClosed || plan.statusNumber === this.#firstStatus)
       return {
-        reason: `${text}, which ${plan.isClosed ? 'has just closed, and may start again' : 'may still run'}. The restore begins in ${Math.ceil(plan.leftMs / 1000)} s if it stays silent`,
+        reason: `${text}, which ${plan.isClosed ? 'has just closed, and may start again' : 'may still run'}. The restore begins in ${Math.ceil(plan.leftMs / 1000)} s unless that cluster uploads again`,
         endsByItself: true,
       };
     return {
@@ -105,9 +105,7 @@ export class FoundingCheck implements RollCallArchive {
     if (ownership.failure?.code === 'ARCHIVE') fail(ownership.failure);
     const agreement = ownership.archiveId !== undefined && peers.agreement(founders, ownership.archiveId);
     if (typeof agreement === 'string')
-      fail(
-        archiveError(`a cluster cannot be founded with ${options.to}, because ${agreement}. ${SAME_ARCHIVE}`),
-      );
+      fail(archiveError(`cannot create a cluster with ${options.to}, because ${agreement}. ${SAME_ARCHIVE}`));
     return agreement === true;
   }
 
@@ -141,12 +139,12 @@ export class FoundingCheck implements RollCallArchive {
     const differences = [
       shards !== settings.shards && `shards: ${shards}, not ${settings.shards}`,
       limit && `limits.${limit.name}: ${limit.left}, not ${limit.right}`,
-      version > versions.newest && `the cluster version ${version}, which this release lacks`,
+      version > versions.newest && `cluster version ${version}, which this release does not support`,
     ];
     const difference = differences.find(Boolean);
     if (!difference) return;
     const remedy =
-      'Start with the same, or write a file with `holdfast backups export`, start with another archive, and `load` the file';
+      'Use the same settings, or run `holdfast backups export` and load the file into a store with another archive';
     throw archiveError(`${options.to} was written with ${difference}. ${remedy}`);
   }
 
@@ -154,7 +152,7 @@ export class FoundingCheck implements RollCallArchive {
   complete(founding: FoundingRecord): FoundingRecord {
     const plan = this.#plan;
     if (plan === undefined || !('origin' in plan))
-      throw archiveError(`another cluster has just taken ${this.#deps.options.to}`);
+      throw archiveError(`another cluster has just begun to use ${this.#deps.options.to}`);
     return { ...founding, origin: plan.origin, hashSecret: plan.timeline?.hashSecret ?? founding.hashSecret };
   }
 
@@ -168,7 +166,7 @@ export class FoundingCheck implements RollCallArchive {
     const isBehind = this.isBehind(shard, last);
     const text = `shard ${shard} has lost its majority, and ${options.to} has newer writes than any surviving process`;
     if (isBehind)
-      fail(archiveError(`${text}. Start all processes again, and they restore the archive`), true);
+      fail(archiveError(`${text}. Restart all processes, so that they restore from the archive`), true);
     return isBehind === false;
   }
 

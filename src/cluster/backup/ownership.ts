@@ -167,7 +167,7 @@ export class Ownership {
     const owner = peers.find(({ timeline }) => timeline !== undefined);
     const meanwhile =
       owner === undefined ? '' : ` Until then, peer ${owner.name} keeps uploading to its archive.`;
-    const text = `the uploads to ${options.to} begin when all voters have that archive, and ${agreement}.${meanwhile}`;
+    const text = `the uploads to ${options.to} begin when all members use that archive, but ${agreement}.${meanwhile}`;
     return `${text} This is expected during a deployment that changes backup.to, and ends with it. If none is under way: ${SAME_ARCHIVE}`;
   }
 
@@ -180,10 +180,10 @@ export class Ownership {
     if (newest === undefined) return this.#whyNotBegun(archiveId);
     const text = `nothing is uploaded to ${options.to}`;
     if (newest.owner !== undefined && network.founding?.ancestors?.includes(newest.owner.clusterId))
-      return `${text} until the cluster from which this one was recovered has been silent for six intervals`;
+      return `${text} until the cluster from before the recovery has uploaded nothing for six upload intervals`;
     const takeOver = `run \`holdfast backups take-over ${archiveArguments(options)} --cluster ${clusterId}\``;
     return newest.owner === undefined
       ? `${text}, because it was rewound. To get that state, stop all peers and start them with empty directories. To keep the present data, ${takeOver}`
-      : `${text}, because another cluster owns it, which peer ${newest.owner.name} has begun. If that one is not needed, stop it and ${takeOver}`;
+      : `${text}, because it belongs to another cluster, that of peer ${newest.owner.name}. If that cluster is not needed, stop it and ${takeOver}`;
   }
 }

@@ -65,7 +65,7 @@ export class BackupPeers {
       const name = this.#network.connected.get(id)?.name;
       const report = this.#reports.get(id);
       if (name === undefined || !this.#reports.has(id)) isKnown = false;
-      else if (report === undefined) return `peer ${name} lacks the option backup`;
+      else if (report === undefined) return `peer ${name} has no backup option`;
       else if (report.archiveId === undefined) isKnown = false;
       else if (report.archiveId !== archiveId) return `peer ${name} finds another archive at its backup.to`;
     }
@@ -75,4 +75,4 @@ export class BackupPeers {
 
 /** What to do about a result of {@link BackupPeers.agreement}. */
 export const SAME_ARCHIVE =
-  'Give all peers the same bucket, or a directory that they all share. One on each host would keep only a part of the data';
+  'Give all peers the same bucket, or a directory that they all share. A local directory on each host would get only part of the data';

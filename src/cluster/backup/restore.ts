@@ -142,8 +142,7 @@ export class Restore {
     const { shard, founding, machine, store } = empty;
     const { archive, clock, signal } = this.#deps;
     const [point, archiveId] = [points[shard], founding.origin?.archiveId ?? ''];
-    if (archive === undefined || point === undefined)
-      throw archiveError('this process lacks the option backup');
+    if (archive === undefined || point === undefined) throw archiveError('this process has no backup option');
     const steps = await this.#persist(empty, () => archive.calls.stepsTo(archiveId, shard, point));
     this.#totalBytes += bytesOf(steps);
     const get = (name: string) => this.#persist(empty, () => archive.calls.get(archiveId, name));

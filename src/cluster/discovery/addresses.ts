@@ -24,11 +24,11 @@ export interface AddressReader {
  * would overlook the process behind an entry that was skipped.
  */
 export function checkAddresses(answer: unknown): string[] {
-  if (!Array.isArray(answer)) throw new TypeError('the answer is not an array of host:port');
-  if (answer.length === 0) throw new RangeError('the answer has no address');
+  if (!Array.isArray(answer)) throw new TypeError('the result is not an array of host:port');
+  if (answer.length === 0) throw new RangeError('the result has no address');
   if (answer.length > ADDRESSES_MAX)
     throw new RangeError(
-      `the answer has ${answer.length} addresses, but at most ${ADDRESSES_MAX} are allowed`,
+      `the result has ${answer.length} addresses, but at most ${ADDRESSES_MAX} are allowed`,
     );
   const addresses = Array.from(answer, (text) => {
     const address = parseAddress(text);

@@ -169,7 +169,7 @@ export class DiscoveredList implements PeerList {
       this.#accept({ addresses: checkAddresses(await this.#reader.read(question.signal)), askedAtMs });
     } catch (error) {
       const reason = question.signal.aborted ? `no answer within ${answerMs} ms` : messageOf(error);
-      this.problem = `${this.#reader.label} gives no list of peers: ${reason}`;
+      this.problem = `cannot get the peers from ${this.#reader.label}: ${reason}`;
     }
     cancel();
     this.#question = undefined;

@@ -49,7 +49,7 @@ async function replyOf(listPeers: ListPeers, signal: AbortSignal): Promise<Reply
     try {
       return { problem: withoutCredentials(messageOf(error)).slice(0, PROBLEM_LENGTH_MAX) };
     } catch {
-      return { problem: 'it has thrown a value without a text' };
+      return { problem: 'it threw a value that cannot be printed' };
     }
   }
 }

@@ -50,7 +50,7 @@ export function encodeRollCall(message: RollCallMessage): Buffer {
 /** Decodes the body of a frame. Throws `PROTOCOL` if it is malformed. */
 export function decodeRollCall(body: Uint8Array): RollCallMessage {
   const message = decodeJson(body) as RollCallMessage | null;
-  if (message === null || !isValid(message)) throw protocolError('a malformed message of a roll call');
+  if (message === null || !isValid(message)) throw protocolError('a malformed election message');
   return message;
 }
 

@@ -17,18 +17,18 @@ export function describeWait(
   refusalAt: (address: string) => string | undefined,
 ): ListWait {
   const goal = wait.isFounding
-    ? 'no cluster was found, and a new one needs the answer of each process in peers'
-    : 'the cluster has no leader, and continues when each process in peers has answered';
+    ? 'no cluster was found, and a new one starts only when every process in the option peers has answered'
+    : 'the cluster has no leader, and continues when every process in the option peers has answered';
   switch (wait.for) {
     case 'list':
       return {
-        reason: `the addresses of the peers are unknown: ${list.problem ?? 'peers has not answered yet'}`,
+        reason: `the addresses of the peers are unknown: ${list.problem ?? 'the first lookup has not finished'}`,
         step: 'check the option peers',
       };
     case 'ownAddress':
       return {
-        reason: 'no leader was found, and no address in peers leads to this process',
-        step: 'if this lasts, check that peers lists this process even before it is ready, and the port in listen',
+        reason: 'no leader was found, and no address in the option peers leads to this process',
+        step: 'if this lasts, check the port in listen, and that peers lists this process even before it is ready',
       };
     case 'answers': {
       const detailAt = (address: string) =>
@@ -36,22 +36,22 @@ export function describeWait(
       return (
         describeRefusals(wait.addresses, refusalAt) ?? {
           reason: `${goal}, but no answer comes from ${namesOf(wait.addresses, detailAt)}`,
-          step: `start a process at each of these addresses, or remove the address from peers${wait.isFounding ? '' : '. If neither helps, run `holdfast recover --peer` for a survivor'}`,
+          step: `start a process at each of these addresses, or remove the address from peers${wait.isFounding ? '' : '. If neither helps, run `holdfast recover --peer` with the address of a process that has the data'}`,
         }
       );
     }
     case 'founders':
       return {
-        reason: `the first start needs ${voters ?? 'all listed'} processes that may vote, and peers has ${wait.count}`,
+        reason: `the first start needs ${voters ?? 'all listed'} processes that may vote, but the option peers has ${wait.count}`,
         step:
           voters === undefined
-            ? 'check the roles of the peers'
-            : 'start more processes, or lower voters. peers must give the address of each process, not that of a load balancer',
+            ? "check whether a process in peers has role: 'replica'"
+            : 'start more processes, or lower voters. The option peers must give the address of each process, not that of a load balancer',
       };
     case 'lag':
       return {
-        reason: `${goal}. All have answered, but the list may still lack one that has just started`,
-        step: 'this wait ends by itself. If peers is never out of date for that long, lower listLagMs',
+        reason: `${goal}. All have answered, but a process that has just started may not be listed yet`,
+        step: 'this wait ends by itself. If new processes always appear in peers sooner, lower listLagMs',
         untilMs: wait.untilMs,
       };
   }

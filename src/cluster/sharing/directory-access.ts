@@ -154,7 +154,7 @@ export class DirectoryAccess {
       this.#hasReachedSocket = peers.some(({ id, up }) => up && id === member?.id);
       if (this.#hasReachedSocket) break;
       const { error = 'no answer' } = peers.find(({ name, up }) => !up && name === member?.name) ?? {};
-      const text = `${this.#dir} is in use by ${this.#lock?.otherProcess()}, but that one does not reply on its socket (${error})`;
+      const text = `${this.#dir} is in use by ${this.#lock?.otherProcess()}, which does not reply on its socket (${error})`;
       this.reasonOfWaiting = `${text}. ${SOCKET_ADVICE}`;
     }
     this.reasonOfWaiting = undefined;
@@ -239,7 +239,7 @@ export class DirectoryAccess {
     } catch (error) {
       return failureOf(error);
     }
-    const text = `${this.#dir} no longer has the identity of the cluster that this process has joined`;
+    const text = `${this.#dir} no longer belongs to the cluster that this process has joined`;
     return { code: 'FOREIGN', message: `${text}; open the store again` };
   }
 
@@ -270,8 +270,8 @@ export class DirectoryAccess {
     const { takingOver } = this;
     const watcher = this.#watcher;
     if (takingOver === undefined) return;
-    const text = `the log in ${this.#dir} could not be written for ${this.#options.timeoutMs} ms during a take-over`;
-    const failure = { code: 'IO', message: `${text}; see the event disk, and open the store again` };
+    const text = `cannot take over ${this.#dir}: its log could not be written for ${this.#options.timeoutMs} ms`;
+    const failure = { code: 'IO', message: `${text}; check the disk, and open the store again` };
     const timer = setTimeout(() => watcher?.onError(failure), this.#options.timeoutMs);
     void takingOver.then(() => clearTimeout(timer));
   }
@@ -310,7 +310,9 @@ export class DirectoryAccess {
       await sleep(TRY_EVERY_MS.opening);
     const hasFailed = isDue();
     this.stopWatching();
-    return hasFailed ? `it is the last process of ${this.#dir}, but could not take over` : undefined;
+    return hasFailed
+      ? `it is the last process that uses ${this.#dir}, but could not take it over`
+      : undefined;
   }
 
   /**

@@ -117,6 +117,6 @@ function refuseLostEntry(stored: StoredLog, applied: SnapshotMark, term: Term): 
   const isCovered = mark.index > applied.index;
   if (isCovered ? mark.term >= applied.term : termAt(stored, applied.index) === applied.term) return;
   if (mark.index < applied.index && (entries.at(-1) ?? mark).term <= term) return;
-  const text = `this process has applied entry ${applied.index}, which the cluster has lost since`;
+  const text = `this process has a write that the cluster has since lost (log entry ${applied.index})`;
   throw new HoldfastError('FAULTED', `${text}; open the store again`);
 }

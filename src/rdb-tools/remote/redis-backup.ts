@@ -46,8 +46,8 @@ export async function dumpRedis(addresses: Addresses, output: Output, options: B
     return dumpMasters(address, [], output, { ...options, declarations });
   }
   if (version !== undefined)
-    throw new TypeError("option 'version' is for stores only: Redis writes its own version");
-  if (stale) throw new TypeError("option 'stale' is for stores only");
+    throw new TypeError("option 'version' needs a holdfast store: Redis writes its own version");
+  if (stale) throw new TypeError("option 'stale' needs a holdfast store");
   return dumpMasters(address, await clusterOf(address, options), output, options);
 }
 
@@ -124,7 +124,7 @@ async function unchanged(
       .join();
   const after = await clusterOf(address, options);
   if (text(after) === text(before)) return;
-  throw new HoldfastError('TRYAGAIN', `${redisLabel(address)}: slots moved during the backup`);
+  throw new HoldfastError('TRYAGAIN', `${redisLabel(address)}: slots moved during the backup; try again`);
 }
 
 /** Returns the masters and their slots, or an empty array if the server has all keys. */
@@ -148,7 +148,7 @@ async function settled(address: RedisAddress, options: ReachOptions): Promise<vo
     const nodes = String(await ask(source, ['CLUSTER', 'NODES']));
     const own = nodes.split('\n').find((line) => line.includes('myself'));
     if (own?.includes('[') !== true) return;
-    throw new HoldfastError('TRYAGAIN', `${source.label}: slots are being moved`);
+    throw new HoldfastError('TRYAGAIN', `${source.label}: slots are being moved; try again later`);
   } finally {
     source.close();
   }

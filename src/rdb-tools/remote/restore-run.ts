@@ -69,7 +69,7 @@ const SILENCE_MS = 60_000;
 const CUTS_MAX = 3;
 
 /** The reason for a key that broke the connection each time, although it was sent alone. */
-const CUT_OFF = `the server closed the connection each time (${CUTS_MAX}) the key was sent; the value may exceed its limit`;
+const CUT_OFF = `the server closed the connection in all ${CUTS_MAX} attempts to send this key; the value may exceed its limit`;
 
 /** Errors that end the restore, because they do not depend on the key. */
 const ENDING: ReadonlySet<string> = new Set(['OOM', 'NOAUTH', 'WRONGPASS']);
@@ -163,7 +163,7 @@ export class RestoreRun {
   }
 
   #manyDatabases(keys: number): HoldfastError {
-    const text = `it has keys in other databases than 0 (${keys} of ${this.#keys}): select a database with db or --db`;
+    const text = `${keys} of its ${this.#keys} keys are not in database 0; select a database with db or --db`;
     return new HoldfastError('ERR', `${this.#path}: ${text}`);
   }
 

@@ -13,7 +13,7 @@ const WAITED_MS_MAX = INTERVAL_MS / 2;
 /** Slows a restore down, so that a kill can hit it. */
 const RESTORE_DELAY_MS = 30;
 /** The refusal of rule B6, after the uploads have fallen behind by a whole status. */
-const REFUSAL = /lacks writes that its cluster has reported/;
+const REFUSAL = /is missing writes that the cluster made/;
 
 /** The plan of one round. */
 export interface Disaster {
@@ -150,7 +150,7 @@ class Series {
     this.#note('returns of an old cluster');
     old.access.heal();
     await old.until('the old cluster reports its successor', () =>
-      /another cluster owns it/.test(old.status?.backup?.problem?.message ?? ''),
+      /it belongs to another cluster/.test(old.status?.backup?.problem?.message ?? ''),
     );
     await old.close();
     old.deleteDirectories();

@@ -120,7 +120,7 @@ export class Disasters {
     const { process } = peer;
     const site = this.siteOf(peer);
     this.#world.trace(() => `${peer.id} is faulted: ${code}: ${message}`);
-    const isOutdated = /has newer writes than any surviving process|has just taken/.test(message);
+    const isOutdated = /has newer writes than any surviving process|has just begun to use/.test(message);
     const isRefused = /backups rewind/.test(message) && process?.network.founding === undefined;
     const isOvertaken = /cannot be restored/.test(message) && this.#isOvertaken(peer);
     const isExpected = code === 'LOST_STATE' || isOutdated || isRefused || isOvertaken;

@@ -49,7 +49,7 @@ export async function positionsAt(shards: readonly ArchivedShard[], moment: Mome
   for (const shard of shards) {
     const point = await pointOf(shard);
     const steps = await shard.history.stepsTo(point);
-    if (steps === undefined) throw archiveError(`${shard.where} lacks an object before entry ${point.index}`);
+    if (steps === undefined) throw archiveError(`${shard.where} lacks a file before entry ${point.index}`);
     positions.push({ shard, point, steps, wallMs: await shard.timeAfter(steps) });
   }
   return positions;
@@ -73,7 +73,7 @@ export async function intact(position: Position, mayGoBack: boolean, signal: Abo
       if (codeOf(error) !== 'ARCHIVE') throw error;
       if (step.kind === 'snapshot') throw damagedSnapshot(step, error);
       if (!mayGoBack || step.kind !== 'log')
-        throw archiveError(`${messageOf(error)}. Name an earlier moment, or use --latest`);
+        throw archiveError(`${messageOf(error)}. Choose an earlier time, or use --latest`);
       const before = steps.slice(0, at);
       const point = { timeline: step.timeline, end: step.from, index: step.from.index };
       return { shard, point, steps: before, wallMs: await shard.timeAfter(before) };
@@ -92,7 +92,7 @@ async function locatorOf(shards: readonly ArchivedShard[], moment: Moment): Prom
   if (moment.atMs <= nowMs) return (shard) => pointAt(shard, moment.atMs, true);
   throw new HoldfastError(
     'ERR',
-    `${timeText(moment.atMs)} is in the future, because it is now ${timeText(nowMs)}. Check the zone of the time`,
+    `${timeText(moment.atMs)} is in the future, because it is now ${timeText(nowMs)}. Check the time zone`,
   );
 }
 
@@ -100,21 +100,23 @@ async function newestSpan(shard: ArchivedShard): Promise<TimedSpan> {
   const [newest] = await shard.spans();
   if (newest !== undefined) return newest;
   throw archiveError(
-    `${shard.where} has no complete snapshot. Choose an earlier one with --timeline. ${SEE_LIST}`,
+    `${shard.where} has no complete snapshot. Choose an earlier timeline with --timeline. ${SEE_LIST}`,
   );
 }
 
 async function newestPoint(shard: ArchivedShard): Promise<RestorePoint> {
   const newest = await newestSpan(shard);
   if (await shard.isComplete()) return newest.tip;
-  throw archiveError(`${incompleteText(shard, newest)}. Name an earlier moment with --at`);
+  throw archiveError(`${incompleteText(shard, newest)}. Choose an earlier time with --at`);
 }
 
 /** Describes a shard that is not complete. `newest` is its newest span. */
 export function incompleteText({ where }: ArchivedShard, newest: TimedSpan | undefined): string {
   const until =
-    newest?.untilMs === undefined ? 'has none of them' : `is complete only until ${timeText(newest.untilMs)}`;
-  return `${where} lacks writes that its cluster has reported, and ${until}`;
+    newest?.untilMs === undefined
+      ? 'cannot be restored'
+      : `is complete only until ${timeText(newest.untilMs)}`;
+  return `${where} is missing writes that the cluster made, and ${until}`;
 }
 
 async function locatorBefore(
@@ -126,7 +128,7 @@ async function locatorBefore(
   for (const [number, index] of before) {
     const shard = shards[number];
     if (shard === undefined)
-      throw new HoldfastError('ERR', `the timeline has no shard ${number}: check --before`);
+      throw new HoldfastError('ERR', `the archived cluster has no shard ${number}: check --before`);
     // After a shard has lost writes, two spans can have this index. The operator has most likely seen the newer one.
     const log = (await shard.logs()).findLast(
       ({ from, untilIndex }) => from.index < index && index <= untilIndex,
@@ -150,11 +152,14 @@ async function timeForOthers(shard: ArchivedShard, log: LogStep, index: LogIndex
   const name = `entry ${shard.shard}:${index}`;
   const entry = (await shard.entriesOf(log)).find((one) => one.index === index && one.wallMs > 0);
   if (entry === undefined)
-    throw new HoldfastError('ERR', `${name} has no time for the other shards. Name an entry with requests`);
+    throw new HoldfastError(
+      'ERR',
+      `${name} has no timestamp at which to end the other shards. Choose a write`,
+    );
   const command = IN_EACH_SHARD.find((one) => listEntry(shard.shard, index, entry.payload, one));
   if (command === undefined) return entry.wallMs;
   const remedy = `Name all of them, as \`holdfast backups list --command ${command}\` prints them, or use --at`;
-  throw new HoldfastError('ERR', `${name} has a ${command}, which is one entry in each shard. ${remedy}`);
+  throw new HoldfastError('ERR', `${name} is a ${command}, which has its own entry in each shard. ${remedy}`);
 }
 
 /** The state before the first entry of an object does not depend on that object, which may be damaged. */
@@ -184,9 +189,11 @@ async function pointAt(shard: ArchivedShard, atMs: number, isExact: boolean): Pr
   }
   const next = spans[spans.indexOf(span) - 1];
   if (next === undefined)
-    throw archiveError(`${incompleteText(shard, span)}. Name that time or an earlier one`);
+    throw archiveError(`${incompleteText(shard, span)}. Choose that time or an earlier one`);
   const gap = `from ${timeText(span.untilMs ?? 0)} to ${timeText(next.fromMs ?? 0)}`;
-  throw archiveError(`${timeText(atMs)} is in a gap of ${shard.where}, ${gap}. Name a time outside of it`);
+  throw archiveError(
+    `${timeText(atMs)} cannot be restored: ${shard.where} has a gap ${gap}. Choose another time`,
+  );
 }
 
 /** Without an owner that may still write, the last state holds until now. */
@@ -196,8 +203,8 @@ function refuseUnknown(shard: ArchivedShard, span: TimedSpan, atMs: number): voi
   const knownMs = shard.knownUntilMs(span);
   if (atMs <= knownMs) return;
   const remedy =
-    'If the cluster runs, repeat this after three intervals. Otherwise name that time, or take the newest state';
-  throw archiveError(`${shard.where} is known only until ${timeText(knownMs)}. ${remedy}`);
+    'If the cluster is running, try again after three upload intervals. Otherwise choose that time, or the newest state';
+  throw archiveError(`${shard.where} has backups only until ${timeText(knownMs)}. ${remedy}`);
 }
 
 /** Returns the state before the first entry of `span` that is later than `atMs`, or undefined if there is no such entry. */
@@ -231,7 +238,7 @@ async function refuseGivenUp(shard: ArchivedShard, { steps }: TimedSpan, atMs: n
       const first = await new ArchivedShard(timelines, end, history).firstAfter(parent);
       if (first === undefined || first.writtenAt.getTime() > atMs) continue;
       throw archiveError(
-        `a rewind has given up the writes of ${timeText(atMs)} in ${shard.where}. Add --timeline ${number} to get them`,
+        `the writes at ${timeText(atMs)} were undone by a rewind, and are not in ${shard.where}. Add --timeline ${number} to get them`,
       );
     }
   }

@@ -56,7 +56,7 @@ export class Verification {
           await Promise.all(all.slice(at, at + DOWNLOADS).map((object) => this.#checkObject(object)));
         for (const { name, from } of await history.orphans(timeline.number))
           this.#problems.push(
-            `${this.#objects.to}/${name} lacks the object before it, which ends at entry ${from.index}`,
+            `${this.#objects.to}/${name} cannot be used: the file before it, up to entry ${from.index}, is missing`,
           );
       }
     }
@@ -96,7 +96,7 @@ export class Verification {
       await machine.replay(steps.slice(0, 1));
       if (replayed === (await digest(machine.id))) this.#equalSnapshots++;
       else if (replayed !== undefined)
-        this.#problems.push(`${from} differs from the replay of the entries before it`);
+        this.#problems.push(`${from} does not match the log entries before it`);
       await machine.replay(steps.slice(1));
       return await digest(machine.id);
     } catch (error) {
