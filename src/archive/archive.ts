@@ -253,13 +253,11 @@ export class Archive {
   async stepsTo(archiveId: string, shard: number, point: RestorePoint): Promise<Step[]> {
     const objects = await this.open();
     if (objects.id !== archiveId)
-      throw archiveError(
-        `${objects.to} is not the archive that the cluster is restored from; check backup.to`,
-      );
+      throw archiveError(`${objects.to} is not the archive that this cluster was started from`);
     const steps = await new ShardHistory(objects, shard).stepsTo(point);
     if (steps !== undefined) return steps;
     throw archiveError(
-      `shard ${shard} in timeline ${point.timeline} of ${objects.to} cannot be restored: a file is missing before entry ${point.index}`,
+      `shard ${shard} in timeline ${point.timeline} of ${objects.to} lacks a file before entry ${point.index}`,
     );
   }
 

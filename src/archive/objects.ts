@@ -115,8 +115,7 @@ export class Objects {
       throw codeOf(error) === 'ARCHIVE' ? archiveError(`${messageOf(error)}. ${PUT_BACK_OR_REWIND}`) : error;
     });
     // The owner has replaced it by a newer one since the listing.
-    if (status === undefined)
-      throw new HoldfastError('IO', `${this.to}/${newest.name} was replaced while it was being read`);
+    if (status === undefined) throw new HoldfastError('IO', `${this.to}/${newest.name} was just replaced`);
     return { ...status, number: newest.number, storedAtMs: newest.storedAtMs };
   }
 }

@@ -78,7 +78,7 @@ async function incomplete(objects: Objects, history: ShardHistory, { number }: T
   const times = (await history.stepsTo(good))?.map((step) => ('wallMs' in step ? step.wallMs : 0));
   const wallMs = times?.findLast((time) => time > 0);
   const until =
-    wallMs === undefined ? 'cannot be restored' : `is complete only until ${new Date(wallMs).toISOString()}`;
+    wallMs === undefined ? 'is not usable' : `is complete only until ${new Date(wallMs).toISOString()}`;
   return archiveError(
     `${where} is missing writes that the cluster made, and ${until}. ${PUT_BACK_OR_REWIND}`,
   );

@@ -64,7 +64,7 @@ export async function loadKeys(
   await readableTwice(path);
   const { keys: totalKeys, lastDatabase, unsupported } = await checkRdb(path, watched);
   if (lastDatabase >= limits.databases) {
-    const text = `${path}: it has keys in database ${lastDatabase}, and a store has 0 to 15: select one with restoreRdb()`;
+    const text = `${path} has keys in database ${lastDatabase}, but a store has only 0 to 15; select one with the option db of restoreRdb()`;
     throw new HoldfastError('NOT_SUPPORTED', text);
   }
   const reading = { ...watched, nowMs, skipUnsupported, withLibraries: true };

@@ -8,7 +8,7 @@ export function lacksMajority(peers: readonly Pick<PeerStatus, 'hasVote' | 'up'>
 }
 
 function awaitedBy(member: PeerStatus, peers: readonly PeerStatus[]): string {
-  if (member.up) return `the end of the process at ${member.address}`;
+  if (member.up) return `the process at ${member.address} to stop`;
   if (!lacksMajority(peers)) return 'its vote, which it gets when it has copied the data';
   const absent = peers.filter(({ hasVote, up }) => hasVote && !up).map(({ name }) => name);
   return `a majority that can give it a vote: start ${absent.join(' or ')} with the previous data, or use \`holdfast recover\``;

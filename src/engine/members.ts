@@ -43,7 +43,7 @@ export async function untilDone(
       const recorded = hasBegun ? recordedText(request) : undefined;
       const failure = recorded === undefined ? failureText(request) : 'the change is not complete';
       const text = hasMoves
-        ? `the moves of shards have not advanced for ${timeoutMs} ms: ${reply.reason}. They continue when the cause is corrected`
+        ? `moving the shards has made no progress for ${timeoutMs} ms: ${reply.reason}. It continues when the cause is corrected`
         : `${failure} after ${timeoutMs} ms: ${reply.reason}`;
       throw new HoldfastError('TIMEOUT', recorded === undefined ? text : `${text}. ${recorded}`);
     }
@@ -66,9 +66,9 @@ export function recordedText(request: MemberRequest): string | undefined {
 }
 
 function failureText(request: MemberRequest): string {
-  if (request.action === 'upgrade') return 'the cluster version has not risen';
+  if (request.action === 'upgrade') return 'the upgrade is not complete';
   if (!('name' in request)) return 'the request is not complete';
-  return `${request.name} ${request.action === 'stop' ? 'cannot stop safely' : 'is not changed'}`;
+  return `${request.name} ${request.action === 'stop' ? 'cannot stop safely' : 'is unchanged'}`;
 }
 
 /** Options of {@link Members.recover}. */

@@ -61,7 +61,7 @@ export function progressText(progress: MoveProgress): string | undefined {
 
 function amountText({ sentBytes, totalBytes, lag }: MoveProgress): string | undefined {
   if (sentBytes === undefined) return lag ? `${lag} log entries to copy` : undefined;
-  if (totalBytes === undefined) return 'the leader prepares a snapshot';
+  if (totalBytes === undefined) return 'the leader is preparing a snapshot';
   return `${Math.floor(sentBytes / MB)} of about ${Math.ceil(Math.max(sentBytes, totalBytes) / MB)} MB sent`;
 }
 

@@ -205,7 +205,7 @@ export class Connection {
       // The rest of the message can quote the password.
       const [foreign] = /^(NOPROTO[a-z ]*|ERR unknown command)/.exec(refusal.message) ?? [];
       throw foreign
-        ? protocolError(`this is no peer of a compatible version (${foreign})`)
+        ? protocolError(`this is not a holdfast peer of a compatible version (${foreign})`)
         : thrownBy(refusal);
     }
     clearTimeout(this.#greeting);

@@ -64,7 +64,7 @@ export function checkConnectOptions(given: OpenOptions): ConnectOptions {
     );
   const refused = refusedNames(OPTIONS, options, kind);
   if (refused.length > 0)
-    throw new TypeError(`with ${kind}, this process is no peer and has no option ${refused.join(', ')}`);
+    throw new TypeError(`with ${kind}, this process is not a peer, and has no option ${refused.join(', ')}`);
   const {
     name = 'client',
     connect,

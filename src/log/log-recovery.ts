@@ -164,11 +164,7 @@ class Recovery {
     }
     if (!last) return;
     if (!this.#reachedWatermark) {
-      throw corrupt(
-        path,
-        segment.bytes,
-        `the log ends here, but was synced to disk up to byte ${watermark.bytes}`,
-      );
+      throw corrupt(path, segment.bytes, `the log ends here, but was synced up to byte ${watermark.bytes}`);
     }
     const syncedBytes = sequence === watermark.sequence ? watermark.bytes : 0;
     this.#unsynced = file.subarray(syncedBytes, segment.bytes);

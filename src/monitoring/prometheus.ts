@@ -73,7 +73,7 @@ function addStore(store: StoreMetrics, add: Add): void {
   for (const { command, source, calls, failed, latency } of store.commands) {
     add('commands_total', 'Calls of a command.', calls, { command, source });
     add('command_failures_total', 'Failed calls of a command.', failed, { command, source });
-    add('command_duration_seconds', 'Time until the reply.', latency, { command, source });
+    add('command_duration_seconds', 'Duration of a command.', latency, { command, source });
   }
   for (const { code, source, count } of store.errors)
     add('errors_total', 'Failed calls by error code.', count, { code, source });
@@ -87,7 +87,7 @@ function addStore(store: StoreMetrics, add: Add): void {
   );
   add('backup_failing', 'Whether uploads to the archive fail.', backup && backup.problem !== undefined);
   for (const { expiresAtMs, option, path } of store.certificates)
-    add('certificate_expiry_timestamp_seconds', 'Unix time of the expiry.', seconds(expiresAtMs), {
+    add('certificate_expiry_timestamp_seconds', 'Expiry of a TLS certificate.', seconds(expiresAtMs), {
       option,
       path,
     });
@@ -103,8 +103,8 @@ function addKeyspace(keyspace: KeyspaceMetrics, add: Add): void {
   add('memory_bytes', 'Memory of keys, values and their tables in this process.', keyspace.memoryBytes);
   add('memory_limit_bytes', 'The memory limit, or 0.', keyspace.maxMemory, { policy });
   const { usedBytes, budgetBytes } = keyspace.largestShard ?? {};
-  add('largest_shard_bytes', 'With spread data: memory of the largest shard in this process.', usedBytes);
-  add('shard_limit_bytes', 'With spread data: the part of the memory limit for each shard.', budgetBytes, {
+  add('largest_shard_bytes', 'With copies: memory of the largest shard in this process.', usedBytes);
+  add('shard_limit_bytes', 'With copies: the part of the memory limit for each shard.', budgetBytes, {
     policy,
   });
   add('expired_keys_total', 'Keys removed because they expired.', keyspace.expiredKeys);
@@ -131,7 +131,7 @@ function addCluster(cluster: ClusterMetrics, self: string, add: Add): void {
   );
   add('cluster_version', 'The cluster version in use.', cluster.version?.current);
   add('cluster_version_available', 'The newest version that a peer supports.', cluster.version?.available);
-  add('staleness_seconds', 'The greatest possible age of the data.', seconds(cluster.stalenessMs));
+  add('staleness_seconds', 'The maximum age of the data in this process.', seconds(cluster.stalenessMs));
   add('send_queue_bytes', 'Bytes that wait to be sent to other peers.', cluster.sendQueueBytes);
   add('commit_duration_seconds', 'Time until a majority has stored a log entry.', cluster.commit);
   add('fsync_duration_seconds', 'Time to sync the log.', cluster.fsync);
@@ -193,7 +193,7 @@ function addShard(shard: ShardMetrics, add: Add): void {
   add('shard_elections_total', 'Elections with a winner, including transfers.', shard.elections);
   const { leaderLease, readLease, barrier } = shard.reads;
   for (const [by, reads] of Object.entries({ leader_lease: leaderLease, read_lease: readLease, barrier }))
-    add('shard_reads_total', 'Linearizable reads. Only those after a barrier have used the network.', reads, {
+    add('shard_reads_total', 'Linearizable reads. Only barrier reads have asked another peer.', reads, {
       by,
     });
   for (const [remote, entries] of Object.entries(shard.lag))

@@ -110,10 +110,7 @@ export class Dialer {
       leaveMs: limits.linkCloseMs,
       onHello: (claimed) => {
         if (claimed.name !== this.#name)
-          return new HoldfastError(
-            this.#host.isDiscovered ? REPLACED : 'FOREIGN',
-            `expected ${label}, but found another name`,
-          );
+          return new HoldfastError(this.#host.isDiscovered ? REPLACED : 'FOREIGN', `expected ${label}`);
         // After the proof, the other side would replace its working connections by this one.
         if (this.#owner.isTaken(claimed)) return new HoldfastError('IO', 'it is connected already');
         this.#provedTo = claimed.incarnation;

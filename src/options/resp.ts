@@ -151,9 +151,7 @@ function checkAccess(resp: RespValues, insecure: boolean) {
   if (isOpenToAll && protectedMode && !insecure) {
     const choices =
       'set resp.password (--resp-password-file), resp.aclFile (--acl-file) or insecure (--insecure)';
-    throw new TypeError(
-      `every process that reaches resp.host ${host} could read and change all data; ${choices}`,
-    );
+    throw new TypeError(`every process that reaches resp.host ${host} has full access; ${choices}`);
   }
   return { password, users, aclFile, protectedMode };
 }

@@ -71,10 +71,10 @@ export class ClientLimits {
     if (inputBytes <= limits.respSmallInputBytes) return;
     const { maxInputBytes } = this.#server.clientSettings.get();
     if (client.user === undefined && !client.origin.isInProcess) {
-      const message = `the client has sent more than ${limits.respSmallInputBytes} bytes in advance without logging in`;
+      const message = `the client has sent more than ${limits.respSmallInputBytes} bytes of requests without logging in`;
       this.#drop(client, 'inputDisconnections', message);
     } else if (inputBytes > maxInputBytes) {
-      const message = `the client has sent more than ${maxInputBytes} bytes in advance; ${INPUT_ADVICE}`;
+      const message = `the client has sent more than ${maxInputBytes} bytes of unprocessed requests; ${INPUT_ADVICE}`;
       this.#drop(client, 'inputDisconnections', message);
     } else {
       this.#withLargeInput.add(client.id);
@@ -97,7 +97,7 @@ export class ClientLimits {
       if (bytes > (largest?.connection.inputBytes ?? 0)) largest = client;
     }
     if (largest === undefined || totalBytes <= bytesMax) return;
-    const reason = `all clients together have sent more than ${bytesMax} bytes in advance, and this one the most`;
+    const reason = `all clients together have sent more than ${bytesMax} bytes of unprocessed requests, and this one the most`;
     this.#drop(largest, 'inputDisconnections', `${reason}; ${INPUT_ADVICE}`);
   }
 

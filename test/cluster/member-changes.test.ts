@@ -59,7 +59,7 @@ it('adding a voter is complete only when its new process has the vote', () => {
   expect(changes.request({ action: 'add', name: 'p3' })).toEqual({
     done: false,
     hasBegun: true,
-    reason: 'p3 copies the data',
+    reason: 'p3 is copying the data',
   });
   run();
   expect(changes.request({ action: 'add', name: 'p3' }).done).toBe(true);
@@ -98,7 +98,7 @@ describe('a departure (C12)', () => {
       leave(id);
       run();
     }
-    const waits = { done: false, reason: 'the new process of p2 still copies the data' };
+    const waits = { done: false, reason: 'the new process of p2 is copying the data' };
     expect([leave(2), leave(3)]).toEqual([waits, waits]);
   });
 
@@ -110,7 +110,7 @@ describe('a departure (C12)', () => {
     run();
     expect(leave()).toMatchObject({ reason: 'the leader is not connected to all processes yet' });
     connected.set(4, { ...(connected.get(2) ?? expect.fail('not connected')), id: 4 });
-    expect(leave()).toMatchObject({ reason: 'the new process of p2 still copies the data' });
+    expect(leave()).toMatchObject({ reason: 'the new process of p2 is copying the data' });
   });
 
   it('of a needed voter waits until the leader knows each process that could be its successor', () => {

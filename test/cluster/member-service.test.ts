@@ -61,7 +61,7 @@ describe('whether a peer may stop', () => {
     const service = serviceOf(['a', 'b', 'c']);
     service.reported([{ ...REPORT, ...votersStatus(cluster.raft(1)) }]);
     const reply = await service.request({ action: 'stop', name: 'b' });
-    expect(reply).toEqual({ done: false, reason: 'shard 0 still changes its members' });
+    expect(reply).toEqual({ done: false, reason: 'shard 0 is still changing its members' });
   });
 
   it('is false on a starting process that only knows the ids of the founders', async () => {

@@ -230,7 +230,7 @@ describe('of two clusters that meet (C16)', () => {
         b.membership.checkPeer(hello(a)),
       ]);
       expect([a.failures, b.failures]).toEqual([failures, []]);
-      const areReported = refusals.slice(2).map((refusal) => refusal?.message.includes('younger cluster'));
+      const areReported = refusals.slice(2).map((refusal) => refusal?.message.includes('newer cluster'));
       expect(areReported).toEqual([ofYounger, ofOlder]);
     },
   );

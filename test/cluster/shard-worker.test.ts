@@ -178,7 +178,7 @@ test.each([
 test('a broken invariant during a request of an operator faults the store', async () => {
   const { worker } = await TestPeer.leader({ voters: 1 });
   const fault = vi.spyOn(worker, 'fault');
-  expect(() => worker.change({ action: 'recover' })).toThrow('only the survivor');
+  expect(() => worker.change({ action: 'recover' })).toThrow('cannot be forwarded');
   expect(fault).not.toHaveBeenCalled();
   vi.spyOn(worker.host(0) as ShardHost, 'transfer').mockImplementation(() => {
     throw new InvariantError('broken on purpose');

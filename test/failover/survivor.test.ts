@@ -22,7 +22,7 @@ test('the survivor is backed up with --stale, and continues as a new cluster wit
   const [address, path] = [cluster.address('a'), join(dir.path, 'data.rdb')];
   const backup = ['rdb', 'backup', path, '--from', await cluster.respAddress('a')];
   expect((await run(backup)).stderr).toMatch(/NO_QUORUM.*--stale/s);
-  expect((await run([...backup, '--stale'])).stdout).toMatch(/maximum age of the data\W+\d+\.\d s/);
+  expect((await run([...backup, '--stale'])).stdout).toMatch(/maximum age\W+\d+\.\d s/);
   using keyspace = new Keyspace();
   await keyspace.load(path);
   expect(keyspace.get('k')).toBe('kept');

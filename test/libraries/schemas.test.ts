@@ -18,7 +18,7 @@ test('the types and the conversions come from the schema', async () => {
   expect([user, await users.get('ann')]).toEqual(Array(2).fill({ name: 'Ann', tags: [], seenAt }));
   // @ts-expect-error A tag must be a string.
   const refused = users.set('bob', { name: 'Bob', tags: [1], seenAt: seenAt.toISOString() });
-  await expect(refused).rejects.toThrow('the value for "bob" does not fit the schema at tags.0: ');
+  await expect(refused).rejects.toThrow('the value for "bob" does not match the schema at tags.0: ');
 });
 
 test('a value that no reader could accept is refused when it is written', async () => {

@@ -180,7 +180,7 @@ describe('open', () => {
     const error = await failure(() => open({ connect: [nothing, other], openTimeoutMs: 200, on }));
     expect(error.code).toBe('NO_QUORUM');
     expect(error.message).toContain(`${nothing} (connect ECONNREFUSED`);
-    expect(error.message).toContain(`${other} (this is no peer`);
+    expect(error.message).toContain(`${other} (this is not a holdfast peer`);
     expect(refused).toContainEqual(expect.objectContaining({ name: other, code: 'PROTOCOL' }));
   });
 

@@ -267,7 +267,7 @@ test('a peer that leads no shard is a replica, and a Unix domain socket serves a
     .toEqual([expect.stringMatching(`^${id} 127.0.0.1:${portOf(c)}@\\d+ slave ${masterId} `)]);
   expect(await infoOf(replica)).toMatchObject({ role: 'slave', master_port: String(portOf(a)) });
   expect((await replica.keys('*')).sort()).toEqual(KEYS);
-  expect(await ask(replica, 'DBSIZE')).toMatch(/^TRYAGAIN this peer is no master/);
+  expect(await ask(replica, 'DBSIZE')).toMatch(/^TRYAGAIN this peer is not a master/);
   expect(await ask(replica, 'FLUSHALL')).toMatch(/^READONLY/);
   await replica.readonly();
   expect(await replica.dbsize()).toBe(await master.dbsize());

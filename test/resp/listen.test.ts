@@ -59,10 +59,10 @@ test('the socket of a dead process is replaced, by one of several stores', async
   await stores[0]?.close();
 });
 
-test('a file that is no socket is refused and remains', async () => {
+test('a file that is not a socket is refused and remains', async () => {
   writeFileSync(path, 'text');
   const error = await failure(() => open({ resp: { path } }));
-  expect(error).toMatchObject({ code: 'IO', message: expect.stringContaining('is no socket') });
+  expect(error).toMatchObject({ code: 'IO', message: expect.stringContaining('is not a socket') });
   expect(existsSync(path)).toBe(true);
   const missing = join(directory.path, 'none', 'app.sock');
   expect(await failure(() => open({ resp: { path: missing } }))).toMatchObject({ code: 'IO' });

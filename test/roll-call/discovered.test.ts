@@ -151,7 +151,7 @@ test.each([0, 11_000])(
       code: 'FOREIGN',
       message: expect.stringContaining('a second cluster'),
     });
-    await expect.poll(() => refusals.join(), SOON).toContain('the younger cluster refuses all calls');
+    await expect.poll(() => refusals.join(), SOON).toContain('the newer cluster refuses all calls');
     expect(await returned.get('k')).toBe('older');
     await Promise.all([returned.close(), younger.close()]);
   },

@@ -24,7 +24,7 @@ test('a cluster continues after one member has closed and another one was killed
   await expect.poll(() => votersOf(cluster.peer('b')), SOON).toEqual(['a', 'b', 'c']);
   const events = await cluster.peer('c').ask<StoreEvents['rollCall'][0][]>('rollCalls');
   expect(events.map(({ shard, leader }) => `${shard} ${leader}`).sort()).toEqual(['0 c', '1 c', '2 c']);
-  expect(events[0]?.message).toContain('can be lost');
+  expect(events[0]?.message).toContain('may be lost');
   expect(new Set(await cluster.settled()).size).toBe(1);
 });
 

@@ -79,7 +79,7 @@ test('the last of the old processes reports that only unlisted ones stay behind'
   warnings.length = 0;
   await Promise.all(old.map((store) => store.close()));
   expect(warnings).toEqual([
-    expect.stringMatching(/closes without passing on its vote: the option peers of/),
+    expect.stringMatching(/closes without handing over its vote: the option peers of/),
   ]);
 });
 

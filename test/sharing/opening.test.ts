@@ -42,7 +42,7 @@ describe('a second process', () => {
     expect(await store.safeToStop()).toBe(true);
     expect(await first.ask('safeToStop')).toBe(true);
     await expect(open({ dir: workers.dir })).rejects.toThrow(/is in use by this process/);
-    await expect(store.members.recover()).rejects.toThrow(/another process has the lock/);
+    await expect(store.members.recover()).rejects.toThrow(/is locked by another process/);
     await workers.end(first, 'kill');
     await store.set('k', 'w');
     expect(await (await workers.start()).ask('call', 'GET', 'k')).toBe('w');

@@ -91,7 +91,7 @@ describe('a change of the members', () => {
   it('rejects with the reason when they are stuck', async () => {
     await expect(change([moving({ left: 2 }), moving({ left: 2 })])).rejects.toMatchObject({
       code: 'TIMEOUT',
-      message: expect.stringContaining('have not advanced for 1 ms: the cause'),
+      message: expect.stringContaining('has made no progress for 1 ms: the cause'),
     });
   });
 });
@@ -148,7 +148,7 @@ describe('the reports of a leader', () => {
     expect(moves.status(placed('a'))).toEqual([]);
     expect(moves.replyWhileMoving(placed('a'), 'c', () => true)).toEqual({
       done: false,
-      reason: 'a copies shard 1 again after its restart (1 of about 9 MB sent, 1 move left)',
+      reason: 'a is copying shard 1 again after its restart (1 of about 9 MB sent, 1 move left)',
       moves: { left: 1, transfer: '1.7.2', sentBytes: 1e6 },
     });
     reports.add(report({}));
@@ -169,7 +169,7 @@ describe('the reports of a leader', () => {
 
 it.each([
   [true, /^the change is not complete after 1 ms: d is away\. .* d stays a member\. To undo it, remove d$/],
-  [false, /^d is not changed after 1 ms: d is away$/],
+  [false, /^d is unchanged after 1 ms: d is away$/],
 ])('the timeout of an addition reports whether it is recorded: %s', async (hasBegun, message) => {
   const ask = async () => ({ done: false, reason: 'd is away', hasBegun }) as const;
   await expect(untilDone({ action: 'add', name: 'd' }, ask, 1)).rejects.toThrow(message);

@@ -154,6 +154,6 @@ describe('the plan of a recovery', () => {
     expect(planRecoveries(DECIDED, [unproven], [])).toMatchObject([
       { id: 4, isEmpty: false, warning: expect.stringContaining('has not caught up') },
     ]);
-    expect(() => planRecoveries(DECIDED, [unproven], [1])).toThrow('cannot be given up');
+    expect(() => planRecoveries(DECIDED, [unproven], [1])).toThrow('cannot be emptied');
   });
 });

@@ -108,7 +108,7 @@ describe('the recovery of a shard', { timeout: 180_000 }, () => {
     const opening = cluster.start(name, { hold: [KEY] });
     await meet(cluster, name);
     await asked.incr(tagOf(0, 2));
-    await expect(asked.members.recover({ emptyShards: [1] })).rejects.toThrow('cannot be given up');
+    await expect(asked.members.recover({ emptyShards: [1] })).rejects.toThrow('cannot be emptied');
     const { stdout } = await run(['recover', '--peer', cluster.address(asked.name)]);
     expect(stdout).toContain(`Warning for shard 1: ${name} has no vote`);
     await opening;
@@ -125,9 +125,7 @@ describe('the recovery of a shard', { timeout: 180_000 }, () => {
     await store.save(backup);
     await lose(cluster, lost);
     await expect(store.members.recover()).rejects.toThrow(`no copy is left of shard 2 (on ${lost})`);
-    await expect(store.members.recover({ emptyShards: [1, 2] })).rejects.toThrow(
-      'shard 1 cannot be given up',
-    );
+    await expect(store.members.recover({ emptyShards: [1, 2] })).rejects.toThrow('shard 1 cannot be emptied');
     const { stdout } = await run(['recover', '--peer', cluster.address(store.name), '--empty-shards', '2']);
     expect(stdout).toMatch(/2\W+\w\W+all keys/);
     expect(await valuesOf(store)).toEqual(TAGS.with(2, null as never));

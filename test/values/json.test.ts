@@ -77,7 +77,7 @@ describe.each([
   const visits = store.json(schema);
   const refusal = {
     code: 'INVALID_VALUE',
-    message: 'the value for "k" does not fit the schema at at: expected a string',
+    message: 'the value for "k" does not match the schema at at: expected a string',
     cause: [{ message: 'expected a string' }],
   };
 

@@ -137,9 +137,7 @@ export async function takeOverCommand(
     return [
       ...damageOf(timelines),
       `Cluster ${flags.cluster} may now upload its data to this archive, as timeline ${number}.`,
-      ...(isDisplaced
-        ? [`Cluster ${clusterId} may still be running. Its writes will no longer be archived.`]
-        : []),
+      ...(isDisplaced ? [`Cluster ${clusterId} may still run. Its writes will no longer be archived.`] : []),
       'If it is running, its uploads begin within three upload intervals. Check that with `holdfast backups list`.',
     ];
   });

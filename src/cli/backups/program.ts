@@ -140,10 +140,7 @@ function rewind(finish: Finish): Command {
 }
 
 function takeOver(finish: Finish): Command {
-  return onArchive(
-    'take-over',
-    'allow a cluster that already has data to upload to the archive of another cluster',
-  )
+  return onArchive('take-over', 'let a cluster that has data upload to the archive of another cluster')
     .requiredOption('--cluster <id>', 'id of that cluster, as its error message shows it', clusterId)
     .addHelpText('after', examples('holdfast backups take-over --cluster 5f0c1d6e8a7b49c2b3d4e5f60718293a'))
     .action(async (archive, options) =>

@@ -26,9 +26,7 @@ export async function convertCommand(
 ): Promise<number> {
   const isPrinted = to === '-';
   if (isPrinted && process.stdout.isTTY)
-    throw new UsageError(
-      'cannot write an RDB file to the terminal; name a file, or pipe the output to a program',
-    );
+    throw new UsageError('cannot write an RDB file to the terminal; name a file, or use a pipe');
   const about = { verb: 'converting', path: from, isPrinting: isPrinted };
   const converted = await runTool(about, (watched) =>
     convertRdb(sourceOf(from), isPrinted ? process.stdout : to, { ...chosenBy(options), ...watched }),

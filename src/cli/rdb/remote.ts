@@ -184,8 +184,7 @@ async function tlsFor(addresses: readonly string[], flags: RemoteOptions) {
   const isGiven = [cacert, cert, key].some((path) => path !== undefined);
   if (isGiven && !addresses.every((address) => /^rediss:/i.test(address)))
     throw new UsageError('--cacert, --cert and --key need a rediss:// address');
-  if ((cert === undefined) !== (key === undefined))
-    throw new UsageError('--cert and --key must be used together');
+  if ((cert === undefined) !== (key === undefined)) throw new UsageError('--cert and --key need each other');
   if (!isGiven) return undefined;
   const tls = { caFile: cacert, certFile: cert, keyFile: key };
   await readTls(() => checkClientTls(tls));
@@ -252,9 +251,7 @@ function renderBackup(report: BackupReport): string {
     ['checksum', checksum],
     ...(sources > 1 ? [['masters', sources]] : []),
     ...consistencyRows(report),
-    ...(stalenessMs === undefined
-      ? []
-      : [['maximum age of the data', `${(stalenessMs / 1000).toFixed(1)} s`]]),
+    ...(stalenessMs === undefined ? [] : [['maximum age', `${(stalenessMs / 1000).toFixed(1)} s`]]),
   ];
   return `${tableOf(rows)}\nin ${(durationMs / 1000).toFixed(1)} s`;
 }

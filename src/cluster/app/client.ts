@@ -382,7 +382,7 @@ function noMemory(): HoldfastError {
 
 function replyGone(): HoldfastError {
   const text =
-    'the request took effect, but its reply was lost with the connection to the leader, or among too many long replies';
+    'the request took effect, but its reply was lost: the connection to the leader broke, or too many long replies were waiting';
   return new HoldfastError('TIMEOUT', text, { mayTakeEffect: true });
 }
 

@@ -96,7 +96,7 @@ export async function leave(
     else if (clock.now() - reachedAtMs >= isolatedMs || peers.every(({ id, up }) => id === self.id || !up))
       return hasVote && !self.isDurable ? 'no majority of the voters is connected' : undefined;
     if (clock.now() >= deadlineMs) {
-      const reason = reply.done ? `shard ${late.shard} still changes its members` : reply.reason;
+      const reason = reply.done ? `shard ${late.shard} is still changing its members` : reply.reason;
       return hasVote ? `${reason} after ${timeoutMs} ms` : undefined;
     }
     if (!reply.done) reply = (await askUntil(deps, self, deadlineMs)) ?? reply;

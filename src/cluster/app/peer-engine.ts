@@ -109,7 +109,7 @@ export class PeerEngine implements Engine, Cluster {
       onUnsafeClose: (reason) => this.#warnOfUnsafeClose(reason),
       onNotUploaded: (reason) => {
         const text = `peer ${options.self.name} closes without sending its last writes to ${options.backup?.to}: ${reason}`;
-        this.#warn('unsafeClose', 'HOLDFAST_UNSAFE_CLOSE', { message: `${text}. A restore would lack them` });
+        this.#warn('unsafeClose', 'HOLDFAST_UNSAFE_CLOSE', { message: `${text}. A restore would miss them` });
       },
       onAbandoned: () => this.#abandon(),
       onFault: (error) => {
@@ -420,9 +420,9 @@ export class PeerEngine implements Engine, Cluster {
     const { self } = this.#options;
     const effect =
       this.dir === undefined
-        ? 'Its copy of the data ends with it. Keep the other peers running, and check them with `holdfast status`'
+        ? 'Its copy of the data is lost. Keep the other peers running, and check them with `holdfast status`'
         : 'Keep its directory until `holdfast status` shows a leader and the vote of any successor, because the others may need its vote';
-    const message = `peer ${self.name} closes without passing on its vote: ${reason}. ${effect}`;
+    const message = `peer ${self.name} closes without handing over its vote: ${reason}. ${effect}`;
     // A failed open() reports its own error.
     if (this.#isOpen) this.#warn('unsafeClose', 'HOLDFAST_UNSAFE_CLOSE', { message });
     else this.#deliver('unsafeClose', { message });
@@ -487,7 +487,7 @@ export class PeerEngine implements Engine, Cluster {
 
   #reportRollCall(shard: number, leader: string): void {
     const text = `shard ${shard} had lost the majority of its voters, and continues with the data of ${leader}`;
-    const message = `${text}. Writes of the dead processes that ${leader} had not received can be lost`;
+    const message = `${text}. Writes that had not reached ${leader} may be lost`;
     this.#deliver('rollCall', { shard, leader, message });
   }
 

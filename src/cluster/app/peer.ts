@@ -225,7 +225,7 @@ export class Peer {
     const slot = key === undefined ? 0 : native.slotOf(typeof key === 'object' ? key : String(key));
     const leader = this.nameOf(this.#leaders[shardOfSlot(slot, this.#options.shards)] ?? 0);
     const where = leader === undefined ? 'its shard has no leader' : `${leader} leads its shard`;
-    return new HoldfastError('NOT_LEASED', `this peer holds no lease for the key: ${where}`);
+    return new HoldfastError('NOT_LEASED', `store.leased needs a lease for this key, but ${where}`);
   }
 
   /**
@@ -262,7 +262,7 @@ export class Peer {
     // A process without the lock has no vote, so the cluster can always do without it.
     const own = name !== undefined && request.action === 'stop' ? { ...request, name } : request;
     if (name !== undefined && request.action === 'recover') {
-      const text = `another process has the lock of ${this.#options.dir}, and only that one can recover the cluster`;
+      const text = `${this.#options.dir} is locked by another process, and only that one can recover the cluster`;
       return Promise.reject(
         new HoldfastError('ERR', `${text}; call recover() there, or stop all and run \`holdfast recover\``),
       );

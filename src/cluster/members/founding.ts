@@ -155,5 +155,5 @@ function fields(value: unknown): Readonly<Record<string, unknown>> {
 }
 
 function malformed(): Error {
-  return protocolError('an invalid founding record');
+  return protocolError('an invalid description of the cluster');
 }

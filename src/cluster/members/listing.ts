@@ -56,7 +56,7 @@ export function listedByMs(listing: Listing, { listLagMs }: ListOptions, started
 export function readListing({ address, isTrusted, addresses, voters }: Listing): Listing {
   const isList = addresses === undefined || Array.isArray(addresses);
   if (!isList || typeof address !== 'string' || !isAddress(address))
-    throw protocolError('an invalid listing');
+    throw protocolError('an invalid list of peers');
   return {
     address,
     isTrusted: isTrusted === true,

@@ -248,7 +248,7 @@ export class MemberChanges {
       };
     }
     this.#change(configuration, next);
-    return waiting('a majority has not stored the recovery yet');
+    return waiting('a majority has not confirmed the recovery yet');
   }
 
   /** H5: a change that is complete in shard 0 also waits for the moves that it causes. */
@@ -280,7 +280,7 @@ export class MemberChanges {
       this.#isAvailable(configuration),
     );
     const shard = this.#deps.moves?.shardOf(configuration, member);
-    const last = shard === undefined ? 'is being removed' : `the leader of shard ${shard} must confirm that`;
+    const last = shard === undefined ? 'is being removed' : `waits for the leader of shard ${shard}`;
     return moving ?? waiting(`${member.name} has no shard left, and ${last}`);
   }
 
@@ -301,7 +301,7 @@ export class MemberChanges {
 
   /** C12: returns whether a process may end. After its departure is logged, {@link tick} passes its vote on. */
   #leave(configuration: Configuration, { id, isDurable, connected }: LeaveRequest): MemberReply {
-    if (this.#logDepartures(configuration)) return waiting('a majority has not stored the departure yet');
+    if (this.#logDepartures(configuration)) return waiting('a majority has not confirmed its exit yet');
     const succession = this.#succession(configuration);
     const { members } = configuration;
     if (!votersOf(configuration).includes(id)) return DONE;
@@ -319,7 +319,7 @@ export class MemberChanges {
     const [successor] = members
       .filter((member) => (isDispensable ? member.id === id : succession.isVacant(member)))
       .flatMap((member) => succession.successorsOf(member));
-    if (successor !== undefined) return waiting(`the new process of ${successor.name} still copies the data`);
+    if (successor !== undefined) return waiting(`the new process of ${successor.name} is copying the data`);
     // The last copy takes the only vote with it, although other processes have the data. Its application must learn that.
     const unlisted = isDurable ? undefined : succession.whyUnlisted(() => true);
     return unlisted === undefined ? DONE : waiting(unlisted.reason);
@@ -347,7 +347,7 @@ export class MemberChanges {
     // A peer with a later release may request an action that this one lacks. It must not be taken for a
     // removal (rule V3).
     if (request.action !== 'remove')
-      throw new HoldfastError('VERSION', `the leader's release has no action ${request.action}`);
+      throw new HoldfastError('VERSION', `the release of the leader does not support ${request.action}`);
     if (member === undefined) return DONE;
     if (members.length === 1) throw refused(`${member.name} is the only member`);
     if (this.#deps.moves !== undefined) return this.#retire(configuration, member);
@@ -381,14 +381,14 @@ export class MemberChanges {
       const { isLeaving: _, ...staying } = member;
       this.#start(configuration, configuration.members.with(configuration.members.indexOf(member), staying));
     } else if (member.id !== 0 && (process === undefined || process.id === member.id)) return DONE;
-    return waiting(process === undefined ? this.#whyMissing(name) : `${name} copies the data`);
+    return waiting(process === undefined ? this.#whyMissing(name) : `${name} is copying the data`);
   }
 
   #promote(configuration: Configuration, name: string, member: Member | undefined): MemberReply {
     if (member !== undefined) return this.#add(configuration, { action: 'add', name }, member);
     const process = this.#processOf(name);
     if (process === undefined) return waiting(this.#whyMissing(name));
-    if (!isCurrent(this.#deps.host.raft, process.id)) return waiting(`${name} copies the data`);
+    if (!isCurrent(this.#deps.host.raft, process.id)) return waiting(`${name} is copying the data`);
     const target = [...configuration.members, process];
     return this.#start(configuration, target) ?? waiting(`${this.#absent(target)} must be connected first`);
   }
@@ -416,7 +416,7 @@ export class MemberChanges {
     if (heir !== undefined) throw refused(`${by} is a member already`);
     const process = this.#processOf(by);
     if (process === undefined) return waiting(this.#whyMissing(by));
-    if (!isCurrent(this.#deps.host.raft, process.id)) return waiting(`${by} copies the data`);
+    if (!isCurrent(this.#deps.host.raft, process.id)) return waiting(`${by} is copying the data`);
     if (this.#deps.moves !== undefined) return this.#retire(configuration, member, [process]);
     const target = members.map((other) => (other === member ? process : other));
     return this.#start(configuration, target) ?? waiting(`${this.#absent(target)} must be connected first`);

@@ -31,7 +31,7 @@ const SAME_OPTION = 'Start each process with the value that the cluster had at i
 const SAME_STORAGE =
   "Either all processes that may vote have dir, or none. Only one with role: 'replica' can differ";
 const LISTED_RIVAL =
-  ', and peers has listed it for longer than listLagMs. If that is mutual, the younger cluster refuses all calls';
+  ', but has been in peers for longer than listLagMs. If each lists the other, the newer cluster refuses all calls';
 
 /** One of the two processes has sent the previous cluster id. With the code `IO`, they soon connect again. */
 const RECOVERED: Refusal = { code: 'IO', message: 'the cluster was recovered', isMutual: true };
@@ -246,9 +246,9 @@ export class Membership implements RollCallFounding {
     const isFounding = hello.clusterId === zeroId && this.#founding === undefined;
     const bothFound = isFounding && canFound(hello) && canFound(this.#deps);
     if (bothFound && this.#hasEmptyNamesake(hello))
-      return foreign(hello, 'runs twice; until the cluster is founded, each process needs its own name');
+      return foreign(hello, 'runs twice; at the first start, each process needs its own name');
     return bothFound && hello.peersDigest !== peersDigest
-      ? foreign(hello, 'has a different list of peers, so they cannot found a cluster')
+      ? foreign(hello, 'has a different list of peers, so the two cannot form a cluster')
       : this.#checkVersions(hello);
   }
 
@@ -338,7 +338,7 @@ export class Membership implements RollCallFounding {
       fail(error);
       return {
         code: 'VERSION',
-        message: `the release of peer ${this.#deps.self().name} lacks cluster version ${hello.clusterVersion}`,
+        message: `the release of peer ${this.#deps.self().name} does not support cluster version ${hello.clusterVersion}`,
       };
     }
     const { oldest, newest } = hello.versions;

@@ -162,9 +162,9 @@ export async function refuseMajority(members: readonly Member[], options: Recove
   const voters = members.filter(({ id }) => id !== 0);
   const running = voters.filter((voter) => voter.name === name || up.includes(voter.name));
   if (up.length === 0 || running.length < majority(voters.length)) return;
-  const text = `${up.join(', ')} can be reached, and with ${name} this is a majority of the members`;
+  const text = `${up.join(', ')} can be reached, so with ${name} the cluster still has a majority`;
   const hint = 'If the others have lost their data or elect no leader, stop them and repeat';
-  throw new HoldfastError('ERR', `${text}: start ${name} instead. ${hint}`);
+  throw new HoldfastError('ERR', `${text}: start ${name} instead of recovering it. ${hint}`);
 }
 
 /** Checks the log of a shard, and returns its end without the entries from `before` on. */
@@ -181,7 +181,7 @@ function readEnd(
     const text = `the log of shard ${shard} in ${dir} does not contain entry ${before}`;
     const reason =
       lastIndex < mark.index
-        ? `the snapshot has applied all up to ${mark.index}`
+        ? `a snapshot has replaced all entries up to ${mark.index}`
         : `it ends at ${log.lastIndex}`;
     throw new HoldfastError('ERR', `${text}, because ${reason}. See its entries with --list`);
   }

@@ -19,14 +19,14 @@ export function remedyOf(
   if (quorumOf(configuration, (id) => Number(isRunning(id))) === 1) return undefined;
   const absent = configuration.members.filter(({ id }) => id !== 0 && !isRunning(id));
   const names = absent.map(({ name }) => name).join(', ');
-  const voters = `Voters without a connection: ${names || 'those before the last change'}`;
+  const voters = `Unreachable members: ${names || 'those before the last change'}`;
   const state =
     network.listProblem === undefined
       ? voters
       : `${voters}. Repair the list of peers first, because no process can take their place without it (${network.listProblem})`;
   const { isTrusted, addresses } = network.listing ?? {};
   if (!hasDirectories && isTrusted && absent.every(({ address }) => addresses?.includes(address) ?? true))
-    return `${state}. If they have died, the cluster continues when each address in peers answers`;
+    return `${state}. If they have died, the cluster continues once each address in the option peers answers`;
   const recover = 'run `holdfast recover --peer` with the address of a process that has the data';
   return hasDirectories
     ? `${state}. Start them with their previous directories, or if those are lost, ${recover}`
@@ -36,7 +36,7 @@ export function remedyOf(
 /** Explains `NO_QUORUM` to a process that shares `dir` with the only member. Its user has no peers that could be missing. */
 export function silentHolderOf(dir: string): { readonly reason: string; readonly remedy: string } {
   return {
-    reason: `${dir} is in use by ${lockHolder(dir)}, but that one does not reply`,
+    reason: `${dir} is in use by ${lockHolder(dir)}, which does not reply`,
     remedy: 'That process must not be paused. If it hangs, end it, so that another one takes over',
   };
 }

@@ -68,7 +68,7 @@ export function reasonToYield(process: Hello, rival: Hello): HoldfastError | und
   return new HoldfastError(
     'FOREIGN',
     `${process.name} runs a second cluster, while the first one still works on ${rival.name}. ` +
-      'Writes to the second cluster are not in the first. To join it, see to it that peers has all members, and start ' +
+      'Writes to the second cluster are not in the first. To join the first, list all members in peers, and start ' +
       `${process.name} again without data (with an empty directory, if it has one)`,
   );
 }

@@ -61,7 +61,7 @@ export class VersionChanges {
     if (blockedBy.length > 0)
       return { done: false, reason: blockedBy.map(({ name, reason }) => `${name} ${reason}`).join('; ') };
     if (available > versionOf(configuration)) this.#propose({ current: available });
-    return { done: false, reason: 'a majority has not stored the new version yet' };
+    return { done: false, reason: 'a majority has not confirmed the new version yet' };
   }
 
   /** Returns the applied version, and what prevents a higher one. */

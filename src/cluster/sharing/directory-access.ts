@@ -310,9 +310,7 @@ export class DirectoryAccess {
       await sleep(TRY_EVERY_MS.opening);
     const hasFailed = isDue();
     this.stopWatching();
-    return hasFailed
-      ? `it is the last process that uses ${this.#dir}, but could not take it over`
-      : undefined;
+    return hasFailed ? `it is the last process in ${this.#dir}, but could not take it over` : undefined;
   }
 
   /**

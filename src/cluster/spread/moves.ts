@@ -128,7 +128,7 @@ export class Moves {
     const obstacle = move && obstacleOf(move);
     const refill = refills.find((one) => this.#progressOf(configuration, one).transfer) ?? refills[0];
     if (refill !== undefined && !(move?.isRunning && obstacle === undefined))
-      return replyOf(`${refill.to} copies shard ${refill.shard} again after its restart`, refill);
+      return replyOf(`${refill.to} is copying shard ${refill.shard} again after its restart`, refill);
     if (move === undefined) return undefined;
     if (obstacle === undefined) return replyOf(activityText(move), move);
     return { done: false, reason: `cannot move ${moveText(move)}: ${obstacle}`, moves: { left } };

@@ -37,7 +37,7 @@ export function planRecoveries(
   const empty = plan.filter(({ isEmpty }) => isEmpty).map(({ shard }) => shard);
   const kept = emptyShards.find((shard) => !empty.includes(shard));
   if (kept !== undefined)
-    throw refused(`shard ${kept} cannot be given up, because it is no shard without a reachable copy`);
+    throw refused(`shard ${kept} cannot be emptied: that is only for shards that have lost all copies`);
   if (plan.length === 0 && !includesFirst)
     throw refused('all shards reach a majority of their voters, so the cluster needs no recovery');
   const isRecorded = (shard: ShardId) =>
@@ -195,9 +195,9 @@ export function gapOf(
     const other = members.find(({ id }) => id === missing)?.name;
     if (other === undefined && members.every((member) => member.name !== asker))
       throw refused(
-        `${asker} is no member, so it cannot ask a running spare for its copies. Repeat this on a member, such as ${name}`,
+        `${asker} is not a member, so it cannot reach all processes that may have data. Repeat this on a member, such as ${name}`,
       );
-    return `${name} is connected to ${other ?? 'a spare'}, but the asked process is not. Repair that connection, or ask ${name}`;
+    return `${name} is connected to ${other ?? 'a spare'}, but the process that you asked is not. Repair that connection, or ask ${name}`;
   }
   return undefined;
 }
@@ -241,7 +241,7 @@ function noCopyError(
   return refused(
     `no copy is left of ${describeShards(decided, shards)}, so nothing was recovered. Start one of these members with ` +
       `its directory. If the cluster has an archive (the option backup), start all peers with empty directories to restore it. ` +
-      `Otherwise give up the keys with emptyShards: [${shards.join(', ')}] (--empty-shards ${shards.join()}), ` +
+      `Otherwise discard the keys with emptyShards: [${shards.join(', ')}] (--empty-shards ${shards.join()}), ` +
       `and restore a backup.${rescue}`,
   );
 }

@@ -9,8 +9,8 @@ const NATIVE_CODES: ReadonlySet<unknown> = new Set(['CLOSED', 'CORRUPT', 'FAULTE
 /** Converts an error so that it can be sent to another thread. */
 export function failureOf(error: unknown): Failure {
   if (error instanceof HoldfastError) return { code: error.code, message: error.message };
-  if (!isError(error)) return { code: 'FAULTED', message: `a broken invariant: ${String(error)}` };
+  if (!isError(error)) return { code: 'FAULTED', message: `internal error: ${String(error)}` };
   if ('code' in error && error.code === 'LOST_STATE') return { code: error.code, message: LOST_COMMIT };
   const code = 'code' in error && NATIVE_CODES.has(error.code) ? String(error.code) : 'FAULTED';
-  return { code, message: code === 'FAULTED' ? `a broken invariant: ${error.message}` : error.message };
+  return { code, message: code === 'FAULTED' ? `internal error: ${error.message}` : error.message };
 }

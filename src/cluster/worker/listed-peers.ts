@@ -139,8 +139,8 @@ export class ListedPeers {
     if (untilMs === undefined) return undefined;
     return {
       reason:
-        'this process has joined the cluster, but peers does not have its address yet, so it cannot get a vote',
-      step: "this wait ends by itself. A process that peers never lists opens at once with role: 'replica'",
+        'this process has joined the cluster, but the option peers does not list it yet, so it cannot get a vote',
+      step: "this wait ends by itself. If peers will never list this process, set role: 'replica'",
       untilMs,
     };
   }

@@ -151,7 +151,7 @@ export class MemberService {
     if (missing !== undefined) return `shard ${missing} has no leader`;
     const reports = shards.flatMap((shard) => this.#reports.get(shard) ?? []);
     const changing = reports.find(({ current }) => current.length === 0);
-    return changing === undefined ? reports : `shard ${changing.shard} still changes its members`;
+    return changing === undefined ? reports : `shard ${changing.shard} is still changing its members`;
   }
 
   #hasLeader(shard: ShardId): boolean {
@@ -192,7 +192,7 @@ export class MemberService {
       const voters = votersOf({ ...members, members: membersOfRow(members, report.shard) });
       return report.revision < revision || voters.some((id) => !report.voters.includes(id));
     });
-    return late === undefined ? { done: true } : waiting(`shard ${late.shard} still changes its members`);
+    return late === undefined ? { done: true } : waiting(`shard ${late.shard} is still changing its members`);
   }
 
   /** Returns `reply` when each of its recorded shards has a leader in the new generation. */
@@ -208,7 +208,7 @@ export class MemberService {
     const shards = this.#voters();
     if (typeof shards === 'string') return waiting(shards);
     const late = shards.find((report) => report.version.current < version);
-    return late === undefined ? { done: true, version } : waiting(`shard ${late.shard} does not use it yet`);
+    return late === undefined ? { done: true, version } : waiting(`shard ${late.shard} has not upgraded yet`);
   }
 
   /**

@@ -126,7 +126,7 @@ export class Sockets implements Network {
       shard: (shard) => owner.rollCallShard(shard),
       archive: () => owner.backups().rollCall,
       keepOnly: (ids) =>
-        this.#link?.keepOnly(ids, new HoldfastError('IO', 'a roll call has ended its connections')),
+        this.#link?.keepOnly(ids, new HoldfastError('IO', 'an election has reset the connections')),
       guard: (work) => this.#guardFounding(work),
       emit: (event) => owner.emit(event),
     });

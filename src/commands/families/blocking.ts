@@ -172,7 +172,7 @@ function waitOptions(method: string, options: WaitOptions | undefined, others: s
   checkNames(method, options, ['timeoutMs', 'signal', ...others]);
   const { timeoutMs, signal } = options;
   if (timeoutMs !== undefined)
-    whole(timeoutMs, "option 'timeoutMs'", 1, Number.MAX_SAFE_INTEGER, 'leave it out to wait for ever');
+    whole(timeoutMs, "option 'timeoutMs'", 1, Number.MAX_SAFE_INTEGER, 'leave it out to wait forever');
   checkSignal(signal);
   return { timeoutMs, signal };
 }

@@ -105,7 +105,7 @@ export function parse(key: Bytes, text: string): unknown {
     return JSON.parse(text);
   } catch (cause) {
     // The message of the cause quotes the value, which must not reach a log.
-    throw invalidValue(key, 'is no JSON', cause);
+    throw invalidValue(key, 'is not valid JSON', cause);
   }
 }
 
@@ -114,7 +114,7 @@ export function outputOf<Output>(key: Bytes, result: SchemaResult<Output>): Outp
   if (!result.issues) return result.value;
   const { message, path = [] } = result.issues[0] ?? { message: 'no reason' };
   const place = Array.from(path, (part) => String(typeof part === 'object' ? part.key : part)).join('.');
-  throw invalidValue(key, `does not fit the schema${place && ` at ${place}`}: ${message}`, result.issues);
+  throw invalidValue(key, `does not match the schema${place && ` at ${place}`}: ${message}`, result.issues);
 }
 
 function invalidValue(key: Bytes, reason: string, cause: unknown): HoldfastError {

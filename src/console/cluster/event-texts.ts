@@ -19,12 +19,12 @@ const TEXTS: { readonly [E in keyof StoreEvents]: (detail: StoreEvents[E][0]) =>
     lost ? `The quorum is lost. Missing: ${namesOf(missing)}` : 'The quorum is back',
   shardQuorum: ({ shard, lost, members, missing }) =>
     lost
-      ? `Shard ${shard} of ${members.join(', ')} has lost its majority. Missing: ${namesOf(missing)}`
+      ? `Shard ${shard} (on ${members.join(', ')}) has lost its majority. Missing: ${namesOf(missing)}`
       : `Shard ${shard} has a majority again`,
   move: (move) =>
     `The move of ${moveText(move)} ${move.state === 'cancelled' ? 'is' : 'has'} ${move.state}, with ${move.left} more to follow`,
   tooFewMembers: ({ message }) => message,
-  waiting: ({ reason }) => `open() waits: ${reason}`,
+  waiting: ({ reason }) => `open() is waiting: ${reason}`,
   voters: ({ voters, members }) => `${voters.length} of ${members.length} members vote: ${voters.join(', ')}`,
   unsafeClose: ({ message }) => message,
   rollCall: ({ message }) => message,
@@ -35,9 +35,9 @@ const TEXTS: { readonly [E in keyof StoreEvents]: (detail: StoreEvents[E][0]) =>
   disk: ({ full, lacks = 'space' }) =>
     full ? `The log cannot be written for lack of ${lacks}` : 'The log can be written again',
   repair: ({ path, message }) =>
-    `The data is copied from the others, and the old files are in ${path}: ${message}`,
+    `The data is being copied from the other peers, and the old files are in ${path}: ${message}`,
   directory: ({ hasLock }) =>
-    hasLock ? 'This process has taken over the directory' : 'The directory is left to another process',
+    hasLock ? 'This process has taken over the directory' : 'Another process has the directory',
   takeOverFailed: ({ message }) => `This process cannot take over its directory: ${message}`,
   certificate: ({ option }) => `New connections use the new certificate of ${option}`,
   certificateFailed: ({ option, message }) => `The certificate of ${option} cannot be used: ${message}`,
@@ -46,8 +46,8 @@ const TEXTS: { readonly [E in keyof StoreEvents]: (detail: StoreEvents[E][0]) =>
       ? 'The store has taken over from Redis'
       : `Following ${news.server}: ${news.state}`,
   followFailed: ({ message }) => `Following Redis has failed: ${message}`,
-  backup: ({ to }) => `Uploads to ${to} work`,
-  backupFailed: ({ message }) => `Uploads to the archive fail: ${message}`,
+  backup: ({ to }) => `Uploads to ${to} are working`,
+  backupFailed: ({ message }) => `Uploads to the archive are failing: ${message}`,
   emptyArchive: ({ message }) => message,
   restore: ({ shard, isDone }) =>
     `Shard ${shard} ${isDone ? 'was restored' : 'is being restored'} from the archive`,

@@ -63,7 +63,7 @@ export class Exchange {
     try {
       return JSON.parse(body.toString());
     } catch {
-      throw badRequest('the body is no JSON');
+      throw badRequest('the body is not valid JSON');
     }
   }
 

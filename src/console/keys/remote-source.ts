@@ -48,7 +48,7 @@ function startingWith(prefix: Buffer): Buffer {
 /** The keys of another process, read through a connection that belongs to one request. */
 export class RemoteSource implements KeySource {
   /** What to do about elements that are too large for a page. */
-  protected readonly sizeAdvice: string = 'only the console of a peer can cut such elements';
+  protected readonly sizeAdvice: string = 'use the console of a peer, which can show long elements in parts';
   /** Whether the user may learn the number of all keys, which the progress of a scan reveals. */
   protected mayCountKeys = true;
   readonly #connection: Connection;

@@ -80,7 +80,7 @@ async function removeStale(path: string): Promise<void> {
   const file = lstatSync(path, { throwIfNoEntry: false });
   if (file === undefined) return;
   if (!file.isSocket())
-    throw unusable(path, 'the file exists and is no socket; remove it or choose another path');
+    throw unusable(path, 'the file exists and is not a socket; remove it or choose another path');
   await refuseUsed(path);
   rmSync(path, { force: true });
 }

@@ -44,7 +44,7 @@ const PARTLY_WRITTEN = encode.error(
   'ERR the masters have changed while the command ran, so it may have missed a shard; read the slots again, and repeat it',
 );
 const NO_MASTER_TO_COUNT = encode.error(
-  'TRYAGAIN this peer is no master; read the slots again, or send READONLY to count the keys of its master',
+  'TRYAGAIN this peer is not a master; read the slots again, or send READONLY to count the keys of its master',
 );
 
 /** Runs a request on the shards of this master. After `READONLY`, a replica reads the shards of its master. */

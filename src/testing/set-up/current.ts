@@ -25,9 +25,7 @@ export const SET_UP_LINES = {
 /** Returns the error for a set-up file that another test runner has loaded. */
 export function wrongRunner(file: keyof typeof SET_UP_LINES): TypeError {
   const others = Object.entries(SET_UP_LINES).flatMap(([name, line]) => (name === file ? [] : line));
-  return new TypeError(
-    `holdfast/testing/${file} does not work with this test runner; use ${others.join(', or ')}`,
-  );
+  return new TypeError(`holdfast/testing/${file} is for another test runner; use ${others.join(', or ')}`);
 }
 
 /** Reads the variables for each connection, because a later set-up file or a test may change them to a real server. */

@@ -308,7 +308,7 @@ export function describeBlocking(open: Open): void {
     });
 
     test('misuse is thrown at once', () => {
-      expect(misuse(() => on.db.blpop('q', { timeoutMs: 0 })).message).toContain('for ever');
+      expect(misuse(() => on.db.blpop('q', { timeoutMs: 0 })).message).toContain('forever');
       expect(misuse(() => on.db.blpop('q', { timeoutMs: 1.5 }))).toBeInstanceOf(RangeError);
       expect(misuse(() => on.db.blpop('q', { timeoutMs: wrong('1') }))).toBeInstanceOf(TypeError);
       expect(misuse(() => on.db.blpop('q', { signal: wrong({}) })).message).toContain('signal');

@@ -113,9 +113,7 @@ async function newestPoint(shard: ArchivedShard): Promise<RestorePoint> {
 /** Describes a shard that is not complete. `newest` is its newest span. */
 export function incompleteText({ where }: ArchivedShard, newest: TimedSpan | undefined): string {
   const until =
-    newest?.untilMs === undefined
-      ? 'cannot be restored'
-      : `is complete only until ${timeText(newest.untilMs)}`;
+    newest?.untilMs === undefined ? 'is not usable' : `is complete only until ${timeText(newest.untilMs)}`;
   return `${where} is missing writes that the cluster made, and ${until}`;
 }
 
@@ -152,10 +150,7 @@ async function timeForOthers(shard: ArchivedShard, log: LogStep, index: LogIndex
   const name = `entry ${shard.shard}:${index}`;
   const entry = (await shard.entriesOf(log)).find((one) => one.index === index && one.wallMs > 0);
   if (entry === undefined)
-    throw new HoldfastError(
-      'ERR',
-      `${name} has no timestamp at which to end the other shards. Choose a write`,
-    );
+    throw new HoldfastError('ERR', `${name} has no time for the other shards. Choose a write`);
   const command = IN_EACH_SHARD.find((one) => listEntry(shard.shard, index, entry.payload, one));
   if (command === undefined) return entry.wallMs;
   const remedy = `Name all of them, as \`holdfast backups list --command ${command}\` prints them, or use --at`;
@@ -191,9 +186,7 @@ async function pointAt(shard: ArchivedShard, atMs: number, isExact: boolean): Pr
   if (next === undefined)
     throw archiveError(`${incompleteText(shard, span)}. Choose that time or an earlier one`);
   const gap = `from ${timeText(span.untilMs ?? 0)} to ${timeText(next.fromMs ?? 0)}`;
-  throw archiveError(
-    `${timeText(atMs)} cannot be restored: ${shard.where} has a gap ${gap}. Choose another time`,
-  );
+  throw archiveError(`${timeText(atMs)} cannot be restored: ${shard.where} has a gap ${gap}`);
 }
 
 /** Without an owner that may still write, the last state holds until now. */

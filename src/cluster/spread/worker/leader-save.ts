@@ -76,9 +76,9 @@ export class LeaderSave {
    */
   prepare(): SaveReply {
     const { host, machine, store, snapshots, clock } = this.#deps;
-    if (!this.leads) return replyOf('refused', 'it does not serve as the leader');
+    if (!this.leads) return replyOf('refused', 'it is not the leader');
     // All other shards would pause until this entry ends, and probably in vain.
-    if (host.applyingMs > pauseMsMax(host.raft)) return replyOf('refused', 'it executes a long command');
+    if (host.applyingMs > pauseMsMax(host.raft)) return replyOf('refused', 'it is running a long command');
     this.#checkSpace();
     const now = clock.now();
     if (now - this.#beganAtMs < POSTPONED_MS_MAX) snapshots.postponedUntilMs = now + pauseMsMax(host.raft);
@@ -140,7 +140,7 @@ export class LeaderSave {
     const file = this.#file;
     if (file === undefined || 'state' in file) return file ?? replyOf('wait');
     const chunk = await file.next();
-    if (chunk === undefined) return replyOf('refused', 'its file has ended early');
+    if (chunk === undefined) return replyOf('refused', 'its snapshot is truncated');
     return { state: 'done', sizeBytes: file.sizeBytes, bytes: chunk.data };
   }
 
@@ -175,7 +175,7 @@ export class LeaderSave {
   #refusal(): SaveReply | undefined {
     if (!this.leads) return replyOf('refused', 'it no longer leads the shard');
     if (this.#cancelPauseTimer !== undefined) return undefined;
-    return replyOf('refused', 'it has continued its writes, because a leader or a long command was too slow');
+    return replyOf('refused', 'it has resumed its writes, because the other shards took too long to pause');
   }
 
   #endPause(): void {
