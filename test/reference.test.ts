@@ -122,7 +122,7 @@ describe('the documentation lists', () => {
   });
 
   test('no existing command as unsupported', () => {
-    const [, unsupported = ''] = textOf('docs/reference/commands.md').split('\n### Missing commands\n');
+    const [, unsupported = ''] = textOf('docs/reference/commands.md').split('\n## Missing commands\n');
     const commands = native.commandTable().map(({ name }) => name.toUpperCase());
     const missing = unsupported.split('\n##')[0]?.match(/`[A-Z]+/g) ?? [];
     expect(missing.length).toBeGreaterThan(3);

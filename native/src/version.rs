@@ -1,5 +1,5 @@
 //! Cluster versions. Each log entry contains a version, and all peers execute the entry by the rules of this version
-//! (rule V1). So two releases can run in one cluster. `docs/operations/members.md` explains which changes need a new version.
+//! (rule V1). So two releases can run in one cluster. `CONTRIBUTING.md` explains which changes need a new version.
 //!
 //! | Version | Change |
 //! |---|---|

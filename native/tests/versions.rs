@@ -296,7 +296,7 @@ fn add_missing(version: u16, commands: &mut BTreeMap<String, Recorded>) {
 
 /// Panics if the rows of a version differ from the recorded commands.
 fn compare<'a>(version: u16, rows: impl Iterator<Item = &'a Spec>, mut commands: BTreeMap<String, Recorded>) {
-    let advice = "docs/operations/members.md explains how to change a command";
+    let advice = "CONTRIBUTING.md explains how to change a command";
     for spec in rows {
         let Some(recorded) = commands.remove(spec.name) else {
             panic!("{} is not in {}: {advice}", spec.name, path(version).display());

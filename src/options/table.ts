@@ -167,7 +167,7 @@ export const RESP_OPTIONS = {
     defaultText: '`resp.host`, or the host in `peers`',
     flag: '--resp-announce-host',
     help: 'host to which Sentinel and cluster clients are sent for this peer',
-    details: 'See [Sentinel and cluster clients](../guides/redis-clients.md#options)',
+    details: 'See [Sentinel and cluster clients](../guides/redis-clients.md#announced-addresses)',
   },
   announcePort: {
     kind: kind.port(1),
@@ -282,7 +282,7 @@ export const OPTIONS = {
     stores: DATA,
     flag: '--hold',
     help: 'with `copies`: hash tags such as `{config}` whose shards this process keeps in its memory',
-    details: '`store.local` reads [only keys with these tags](../guides/reads.md#spread-data)',
+    details: '`store.local` reads [only keys with these tags](../guides/spread-data.md#synchronous-reads)',
   },
   fsync: {
     kind: kind.choice('mode', ['always', 'everysec']),

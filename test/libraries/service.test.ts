@@ -9,7 +9,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { expect, onTestFailed, onTestFinished, test } from 'vitest';
 import { parseAllDocuments } from 'yaml';
-import { ROOT } from '../support/markdown.js';
+import { Guide } from '../deploy/guide.js';
+import { blocksOf, ROOT } from '../support/markdown.js';
 import { freePort } from '../support/ports.js';
 import type { Pod } from './kubernetes/pod.js';
 import { LocalStatefulSet } from './kubernetes/stateful-set.js';
@@ -23,6 +24,19 @@ test('the example service passes its own tests', { timeout: 120_000 }, async ({ 
   const args = ['--test', '--test-reporter=tap', 'app.test.js'];
   const { stdout } = await promisify(execFile)(process.execPath, args, { cwd: SERVICE, signal });
   expect(stdout).toMatch(/^# pass [1-9]/m);
+});
+
+test('the commands of its README get an order back after all processes are lost', {
+  timeout: 180_000,
+}, async () => {
+  await using guide = new Guide();
+  for (const port of [3001, 3002, 3003, 7601, 7602, 7603]) await guide.movePort(port);
+  const blocks = blocksOf(read('README.md').split('## Lose all three processes')[1] ?? '');
+  const script = blocks.map(({ text }) => text).join('echo the second block\n');
+  const local = script.replaceAll(/\d{4}/g, (port) => guide.replaced.get(port) ?? port);
+  const terminal = guide.start('sh -c "cd $SERVICE; $SCRIPT"', { SERVICE, SCRIPT: local, TMPDIR: guide.cwd });
+  expect(await terminal.ended, terminal.output).toBe(0);
+  expect(terminal.output.split('the second block')[1]).toContain('{"items":{"tea":2}');
 });
 
 /** Applies the manifest with the command of the Dockerfile. Only the ports differ, because they may be in use here. */

@@ -13,7 +13,7 @@ type Patch = readonly [file: string, text: string, replacement: string];
 
 const FREQUENT_COMPARISONS: Patch = ['cluster/comparison.ts', 'EVERY_ENTRIES = 1024', 'EVERY_ENTRIES = 16'];
 
-/** One change of each kind in docs/operations/members.md. The cargo feature `next-version` adds the commands. */
+/** One change of each kind in CONTRIBUTING.md. The cargo feature `next-version` adds the commands. */
 const NEXT_RELEASE: readonly Patch[] = [
   [
     'native/collection-limits.ts',

@@ -106,7 +106,7 @@ it('this release has a small golden file', () => {
   expect(statSync(OWN).size).toBeLessThan(64 * 1024);
 });
 
-describe.each(readdirSync(GOLDEN))('%s (see "Change a format" in docs/operations/members.md)', (name) => {
+describe.each(readdirSync(GOLDEN))('%s (see "Change a format" in CONTRIBUTING.md)', (name) => {
   const golden: Golden = JSON.parse(gunzipSync(readFileSync(join(GOLDEN, name))).toString());
 
   it('has a snapshot and a log that lead to the same keys', async () => {
