@@ -151,7 +151,7 @@ export type {
   VersionStatus,
 } from './engine/cluster-status.js';
 export { type ShardStatus, StoreReads, type StoreStatus } from './engine/engine.js';
-export type { LoadProgress, StoreLoadOptions, StoreLoadResult } from './engine/load.js';
+export type { LoadOptions, LoadProgress, LoadResult } from './engine/load.js';
 export type { Members, RecoveredShard, RecoverOptions, Recovery } from './engine/members.js';
 export type { MoveProgress } from './engine/moves.js';
 export type { StoreSaveOptions, StoreSaveResult } from './engine/saves.js';
@@ -187,7 +187,7 @@ export type { StatefulSetOptions } from './options/stateful-set.js';
 export type { ClientTlsOptions, PeerTlsOptions, RespTlsOptions } from './options/tls.js';
 export type { Role, Timers } from './raft/types.js';
 export type { Consistency } from './rdb/consistency.js';
-export type { KeyFilter, LoadOptions, LoadResult, SaveOptions, SaveResult } from './rdb/index.js';
+export type { SaveOptions, SaveResult } from './rdb/index.js';
 export type { SkipUnsupported, UnsupportedKey, UnsupportedKeys } from './rdb/unsupported.js';
 export type { RespAddress } from './resp/server/endpoint.js';
 export { Store, type UpgradeOptions } from './store.js';

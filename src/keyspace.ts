@@ -6,14 +6,14 @@ import type { OneOrMore } from './commands/arguments.js';
 import { BlockedClients } from './commands/blocking/blocked-clients.js';
 import { checkNames, checkPath } from './commands/options.js';
 import type { Flag } from './commands/variants.js';
+import { checkLoadArguments, type LoadOptions, type LoadResult, loadKeys } from './engine/load.js';
 import { HoldfastError } from './errors.js';
 import type { ChangeFeed, Feed, Message } from './feeds/feed.js';
 import { type ChangesOptions, type FeedBulk, type FeedOptions, Feeds } from './feeds/feeds.js';
 import { localSources } from './feeds/local-sources.js';
-import { type Bytes, type NativeStatistics, native } from './native/addon.js';
+import { type Bytes, type NativeHandle, type NativeStatistics, native } from './native/addon.js';
 import type { CollectionLimits } from './native/collection-limits.js';
 import { attachPlain, KeyspaceClock } from './native/keyspace-clock.js';
-import { trueOrFalse } from './option-checks.js';
 import {
   type ClockOptions,
   type MemoryOptions,
@@ -22,15 +22,8 @@ import {
 } from './options/keyspace.js';
 import { checkValues, namesFor } from './options/rows.js';
 import { OPTIONS } from './options/table.js';
-import {
-  Jobs,
-  type LoadOptions,
-  type LoadResult,
-  loadFile,
-  type SaveOptions,
-  type SaveResult,
-  saveFile,
-} from './rdb/index.js';
+import { Jobs, type SaveOptions, type SaveResult, saveFile } from './rdb/index.js';
+import { decodeArguments } from './resp-codec/request-parser.js';
 
 /** Options of a {@link Keyspace}. Unknown options throw. */
 export interface KeyspaceOptions extends MemoryOptions, NotificationOptions, ClockOptions {
@@ -71,6 +64,7 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
   readonly id: number;
   /** The same commands on the same data, with Buffers instead of strings. */
   readonly bytes: SyncCommands<Buffer>;
+  readonly #buffers: NativeHandle<Buffer>;
   readonly #release: () => void;
   readonly #created: boolean;
   readonly #jobs = new Jobs();
@@ -96,6 +90,7 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
     super({ handle: strings, bytes: false, refusal: closed, blockedClients });
     this.id = id;
     this.bytes = new SyncCommands({ handle: buffers, bytes: true, refusal: closed, blockedClients });
+    this.#buffers = buffers;
     this.#created = !attached;
     this.#clock = clock;
     this.#feeds = new Feeds(() => {
@@ -201,23 +196,23 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
   }
 
   /**
-   * Replaces the content of the keyspace by that of an RDB file. Another thread does the work. All threads
-   * see the old content until the file is loaded completely, or if loading fails. Expired keys are skipped.
+   * Adds the keys of an RDB file, as `Store.load` does. Existing keys with the same names are replaced, other keys are
+   * kept, and expired keys are skipped. The file is checked first: if it is damaged, or contains unsupported keys or keys
+   * of databases above 15, nothing changes. To get exactly the content of the file, call `flushall` before.
    *
    * @throws TypeError at once, if the path is invalid or an option is unknown.
-   * @throws HoldfastError `CORRUPT` with the file, the reason and the offset; `NOT_SUPPORTED` for a key that
-   * holdfast cannot store, unless `skipUnsupported` is set; `IO`; `CLOSED`, also if the
+   * @throws HoldfastError `CORRUPT` with the file, the reason and the offset; `NOT_SUPPORTED` for such databases, and
+   * for a key that holdfast cannot store, unless `skipUnsupported` is set; `IO`; `OOM`; `CLOSED`, also if the
    * keyspace is closed meanwhile. An aborted `signal` rejects with its reason.
    * @example
    * await keyspace.load('dump.rdb');
    */
   load(path: string | URL, options: LoadOptions = {}): Promise<LoadResult> {
-    const file = checkPath(path);
-    checkNames('load', options, ['onProgress', 'signal', 'db', 'skipUnsupported']);
-    trueOrFalse(options.skipUnsupported ?? false, 'skipUnsupported');
+    const file = checkLoadArguments(path, options);
     if (this.#closed) return Promise.reject(closed());
     this.#clock?.update();
-    return this.#jobs.run(options, (watched) => loadFile(file, this.id, watched));
+    const restore = async (_shard: number, request: Buffer) => this.#buffers.call(decodeArguments(request));
+    return this.#jobs.run(options, (watched) => loadKeys(file, 1, restore, watched, this.#clock?.nowMs()));
   }
 
   /**
@@ -233,7 +228,7 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
    */
   save(path: string | URL, options: SaveOptions = {}): Promise<SaveResult> {
     const file = checkPath(path);
-    checkNames('save', options, ['onProgress', 'signal', 'aux', 'exact', 'version', 'compress']);
+    checkNames('save', options, ['onProgress', 'signal', 'version', 'compress']);
     if (this.#closed) return Promise.reject(closed());
     this.#clock?.update();
     return this.#jobs.run(options, (watched) => saveFile([this.id], file, watched));

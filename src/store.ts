@@ -1,7 +1,6 @@
 /** The public `Store`. `commands/` contains the commands, `cluster/` runs them. */
 
 import type { EventEmitter } from 'node:events';
-import { resolve } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { isMisuse, messageOf } from './base/kinds.js';
 import { queueMicrotask } from './base/timers.js';
@@ -13,7 +12,7 @@ import { COMPUTATIONS } from './commands/json/computations.js';
 import { checkNames, checkPath } from './commands/options.js';
 import type { Flag } from './commands/variants.js';
 import type { Engine, StoreReads, StoreStatus } from './engine/engine.js';
-import type { StoreLoadOptions, StoreLoadResult } from './engine/load.js';
+import { checkLoadArguments, type LoadOptions, type LoadResult } from './engine/load.js';
 import { Members, untilDone } from './engine/members.js';
 import { EngineParts } from './engine/parts.js';
 import { Saves, type StoreSaveOptions, type StoreSaveResult } from './engine/saves.js';
@@ -29,7 +28,7 @@ import { dataMetrics, type StoreMetrics } from './monitoring/metrics.js';
 import { type Bytes, native } from './native/addon.js';
 import { trackConnect } from './native/keyspace-clock.js';
 import type { TlsSource } from './net/tls-files.js';
-import { trueOrFalse, unknownName } from './option-checks.js';
+import { unknownName } from './option-checks.js';
 import type { Discovery } from './options/resp.js';
 import type { StoreServices } from './resp/client.js';
 import type { StoreConfig } from './resp/commands/config.js';
@@ -259,11 +258,9 @@ export class Store extends ServerCommands implements AsyncDisposable {
    * @example
    * await store.load('dump.rdb');
    */
-  load(path: string | URL, options: StoreLoadOptions = {}): Promise<StoreLoadResult> {
-    const file = checkPath(path);
-    checkNames('load', options, ['onProgress', 'signal', 'skipUnsupported']);
-    trueOrFalse(options.skipUnsupported ?? false, 'skipUnsupported');
-    return this.#unlessClosed(() => this.#parts.load(resolve(file), options));
+  load(path: string | URL, options: LoadOptions = {}): Promise<LoadResult> {
+    const file = checkLoadArguments(path, options);
+    return this.#unlessClosed(() => this.#parts.load(file, options));
   }
 
   /**

@@ -18,7 +18,7 @@ import type { PeerCredentials } from '../net/tls.js';
 import type { Role } from '../raft/types.js';
 import type { Watched } from '../rdb/watched.js';
 import type { ClusterMetrics, MoveStatus, SnapshotCounts, VersionStatus } from './cluster-status.js';
-import type { StoreLoadOptions, StoreLoadResult } from './load.js';
+import type { LoadOptions, LoadResult } from './load.js';
 import type { MemberReply, MemberRequest } from './member-requests.js';
 
 /** The state of a shard on one peer. */
@@ -207,7 +207,7 @@ export interface Engine {
   readonly remote?: RemoteData | undefined;
   status?(): Promise<StoreStatus>;
   /** Writes the keys of an RDB file to the store. */
-  readonly load?: ((path: string, options: StoreLoadOptions) => Promise<StoreLoadResult>) | undefined;
+  readonly load?: ((path: string, options: LoadOptions) => Promise<LoadResult>) | undefined;
 }
 
 /** A copy of the data in the memory of this process. */

@@ -1,11 +1,14 @@
-/** Loads an RDB file into an open store. Each key becomes a `RESTORE` request to its shard. */
+/** Loads an RDB file into a store or a keyspace. Each key becomes a `RESTORE` request to its shard. */
 
 import { stat } from 'node:fs/promises';
+import { resolve } from 'node:path';
 import { performance } from '../base/timers.js';
 import { Waiters } from '../base/wait.js';
+import { checkNames, checkPath } from '../commands/options.js';
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import { native } from '../native/addon.js';
+import { trueOrFalse } from '../option-checks.js';
 import type { Consistency } from '../rdb/consistency.js';
 import { consistencyOfFile } from '../rdb/consistency.js';
 import { checkRdb, LIBRARY_SLOT, type RequestStats, records, requests } from '../rdb/index.js';
@@ -25,8 +28,8 @@ export interface LoadProgress {
   readonly totalKeys: number;
 }
 
-/** Options of `Store.load`. */
-export interface StoreLoadOptions extends SkipUnsupported {
+/** Options of `load`. */
+export interface LoadOptions extends SkipUnsupported {
   /** Called repeatedly and at the end. An exception ends the load. */
   onProgress?: (progress: LoadProgress) => void;
   /** Stops the load. Acknowledged keys remain. */
@@ -34,7 +37,7 @@ export interface StoreLoadOptions extends SkipUnsupported {
 }
 
 /** The result of a load. */
-export interface StoreLoadResult extends Consistency {
+export interface LoadResult extends Consistency {
   /** Number of loaded keys. Existing keys with the same names were replaced. */
   readonly keys: number;
   /** Number of records that modules of Redis keep outside of values, such as search indexes. They are skipped. */
@@ -47,6 +50,14 @@ export interface StoreLoadResult extends Consistency {
   readonly durationMs: number;
 }
 
+/** Throws a `TypeError` for wrong arguments of the method `load`. Returns the absolute path. */
+export function checkLoadArguments(path: string | URL, options: LoadOptions): string {
+  const file = checkPath(path);
+  checkNames('load', options, ['onProgress', 'signal', 'skipUnsupported']);
+  trueOrFalse(options.skipUnsupported ?? false, 'skipUnsupported');
+  return resolve(file);
+}
+
 /**
  * Loads all keys and libraries of a file. The whole file is verified first, so a damaged one changes nothing. Rejects with
  * the first error of a request. Keys that were acknowledged before it remain. Keys that have expired at `nowMs` are
@@ -56,9 +67,9 @@ export async function loadKeys(
   path: string,
   shards: number,
   send: (shard: ShardId, resp: Buffer) => Promise<unknown>,
-  { onProgress, signal, skipUnsupported = false }: StoreLoadOptions,
+  { onProgress, signal, skipUnsupported = false }: LoadOptions,
   nowMs = native.wallMs(),
-): Promise<StoreLoadResult> {
+): Promise<LoadResult> {
   const startedMs = performance.now();
   const watched = signal === undefined ? {} : { signal };
   await readableTwice(path);

@@ -5,7 +5,7 @@ import type { Sources } from '../feeds/sources.js';
 import { native } from '../native/addon.js';
 import { NO_READS } from '../native/read-handle.js';
 import { type Engine, type LocalData, StoreReads, type StoreStatus } from './engine.js';
-import type { StoreLoadOptions, StoreLoadResult } from './load.js';
+import type { LoadOptions, LoadResult } from './load.js';
 import type { MemberReply, MemberRequest } from './member-requests.js';
 import { type Feature, refusalOf } from './refusals.js';
 
@@ -36,7 +36,7 @@ export class EngineParts {
     return this.#engine.status?.() ?? this.#refuse('peers');
   }
 
-  load(path: string, options: StoreLoadOptions): Promise<StoreLoadResult> {
+  load(path: string, options: LoadOptions): Promise<LoadResult> {
     return this.#engine.load?.(path, options) ?? this.#refuse('load');
   }
 

@@ -7,7 +7,7 @@ import type { LocalData, Spread } from './engine.js';
 import { ShardVisits } from './shard-visits.js';
 
 /** Options of `Store.save`. */
-export interface StoreSaveOptions extends Omit<SaveOptions, 'aux' | 'exact'> {
+export interface StoreSaveOptions extends SaveOptions {
   /**
    * Only with `copies`: saves the shards that this process holds as they are, also without a majority. They can lack the
    * last writes. It copies the other shards from their leaders, and leaves out those without a majority: see

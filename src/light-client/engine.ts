@@ -7,7 +7,7 @@ import { within } from '../base/wait.js';
 import { checkArgumentBytes } from '../cluster/app/executor.js';
 import type { Executor, Request } from '../commands/executor.js';
 import type { Engine, RemoteData, StoreStatus } from '../engine/engine.js';
-import { loadKeys, type StoreLoadOptions, type StoreLoadResult } from '../engine/load.js';
+import { type LoadOptions, type LoadResult, loadKeys } from '../engine/load.js';
 import { HoldfastError } from '../errors.js';
 import type { StoreEvents } from '../events.js';
 import type { Sources } from '../feeds/sources.js';
@@ -84,7 +84,7 @@ export class LightEngine implements Engine, RemoteData {
     return openWithin(this.#options, this.#client.start(), (ms) => this.#client.unreachable(ms));
   }
 
-  load(path: string, options: StoreLoadOptions): Promise<StoreLoadResult> {
+  load(path: string, options: LoadOptions): Promise<LoadResult> {
     const send = (_: number, resp: Buffer) =>
       this.#client.call({ resp: Buffer.from(resp), writes: true, bytes: true }).promise;
     return loadKeys(path, 1, send, options);

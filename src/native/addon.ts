@@ -480,11 +480,8 @@ export interface Native
    * exists. Throws `ERR` for a key that the RDB version cannot store.
    */
   snapshotCut(keyspaces: readonly number[], options?: NativeSnapshotOptions): NativeSnapshot | null;
-  /**
-   * Starts a job that replaces the content of a keyspace by that of an RDB file, or of its database `db`. The
-   * progress is in bytes.
-   */
-  loadJob(keyspace: number, path: string, db?: number, skipUnsupported?: boolean): NativeJob<NativeLoaded>;
+  /** Starts a job that replaces the content of a keyspace by that of an RDB file. The progress is in bytes. */
+  loadJob(keyspace: number, path: string): NativeJob<NativeLoaded>;
   /** The same for a pipe with about `bytes` bytes. The keyspace changes only after the end of the pipe. */
   loadPipeJob(keyspace: number, pipe: NativeRdbPipe, bytes: number): NativeJob<NativeLoaded>;
   /** Starts a job that returns the same as `digest`. */

@@ -3,12 +3,12 @@
  * neither block the caller nor fill the memory.
  */
 import { resolve } from 'node:path';
-import { type Bytes, type NativeRdbRequestStats, native } from '../native/addon.js';
+import { type Bytes, type NativeLoaded, type NativeRdbRequestStats, native } from '../native/addon.js';
 import { type KeyFilter, nativeFilter } from './filter.js';
 import { rdbWork } from './jobs.js';
 import { resultOf, translated, whenFree } from './native-jobs.js';
 import { pieces } from './pieces.js';
-import type { SkipUnsupported, UnsupportedKeys } from './unsupported.js';
+import type { SkipUnsupported } from './unsupported.js';
 import type { Watched } from './watched.js';
 
 export { checkRdb } from './check.js';
@@ -18,49 +18,17 @@ export { closePool } from './pool.js';
 export { type SaveOptions, type SaveResult, saveFile, saveSnapshot, takeSnapshot } from './save.js';
 export type { Watched } from './watched.js';
 
-/** Options for loading an RDB file. */
-export interface LoadOptions extends Watched, SkipUnsupported {
-  /** Load only the keys of this database, as database 0. Default: databases 0 to 15 keep their numbers. */
-  db?: number;
-}
-
-/** The result of loading an RDB file. */
-export interface LoadResult {
-  /** Number of loaded keys. */
-  keys: number;
-  /** Number of expired keys, which are skipped. */
-  expired: number;
-  /** Number of empty collections, which are skipped. */
-  empty: number;
-  /** Number of keys in other databases, which are skipped. */
-  otherDatabases: number;
-  /** Number of records that modules of Redis keep outside of values, such as search indexes. They are skipped. */
-  moduleData: number;
-  /** The keys that `skipUnsupported` has left out. */
-  unsupported: UnsupportedKeys;
-  /** Metadata of the file, in its order. */
-  aux: [string, string][];
-  /** Size of the file up to the end of its checksum. */
-  bytes: number;
-  /** Duration in milliseconds. */
-  durationMs: number;
-}
-
 /**
- * Replaces the content of a keyspace by that of an RDB file. Expired keys are skipped. If the file is damaged
- * or loading is aborted, the keyspace does not change.
+ * Replaces the content of a keyspace by that of an RDB file, such as a snapshot. Expired keys are skipped. If the
+ * file is damaged or loading is aborted, the keyspace does not change.
  *
  * @param keyspaceId - `keyspace.id`
  * @throws HoldfastError `CORRUPT` with the file, the reason and the offset; `NOT_SUPPORTED`; `IO`; `CLOSED`.
  */
-export function loadFile(path: string, keyspaceId: number, options: LoadOptions = {}): Promise<LoadResult> {
+export function loadFile(path: string, keyspaceId: number, watched: Watched = {}): Promise<NativeLoaded> {
   const file = resolve(path);
-  return whenFree(options.signal, async () => {
-    const startMs = native.boottimeMs();
-    const job = translated(() => native.loadJob(keyspaceId, file, options.db, options.skipUnsupported));
-    const loaded = await resultOf(job, file, options);
-    return { ...loaded, durationMs: native.boottimeMs() - startMs };
-  });
+  const start = () => translated(() => native.loadJob(keyspaceId, file));
+  return whenFree(watched.signal, () => resultOf(start(), file, watched));
 }
 
 /**

@@ -73,7 +73,7 @@ export class Jobs {
   readonly #running = new Map<AbortController, Promise<unknown>>();
 
   /** Calls `start` with a signal that also aborts when the keyspace or store is closed. */
-  run<O extends Watched, T>(options: O, start: (options: O) => Promise<T>): Promise<T> {
+  run<O extends Pick<Watched, 'signal'>, T>(options: O, start: (options: O) => Promise<T>): Promise<T> {
     const ending = new AbortController();
     const signals = options.signal === undefined ? [ending.signal] : [ending.signal, options.signal];
     const job = start({ ...options, signal: AbortSignal.any(signals) });

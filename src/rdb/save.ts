@@ -24,13 +24,6 @@ export function needsNewerVersion(error: unknown): boolean {
 
 /** Options for saving an RDB file. */
 export interface SaveOptions extends Watched {
-  /** Metadata of the file as pairs of name and value. Default: none. */
-  aux?: readonly (readonly [string, string | Uint8Array])[];
-  /**
-   * Keep the encoding of every value, and include expired keys. For files that only holdfast loads. Default:
-   * false.
-   */
-  exact?: boolean;
   /**
    * RDB version, 9 to 12. It determines which servers can load the file. Default: 10, for Redis 7.0 and
    * later.
@@ -69,7 +62,7 @@ export interface SnapshotToSave {
 export function saveFile(
   keyspaces: readonly number[],
   path: string,
-  options: SaveOptions = {},
+  options: SaveOptions & NativeSnapshotOptions = {},
 ): Promise<SaveResult> {
   const { onProgress: _, signal: __, ...nativeOptions } = options;
   checkVersion(nativeOptions.version);

@@ -145,11 +145,12 @@ describe('a keyspace', () => {
       for (let i = 0; i < 1000; i++) one.set(`key:${i}`, `${i}`);
       one.zadd('z', { a: 1.5 });
       one.hset('h', { f: 'v' });
-      two.set('gone', 'by loading');
+      two.mset({ kept: 'by loading', 'key:0': 'is replaced' });
       expect(await one.save(path)).toMatchObject({ keys: 1002 });
       const seen: number[] = [];
-      const loaded = await two.load(path, { onProgress: (done) => seen.push(done) });
-      expect(loaded).toMatchObject({ keys: 1002, expired: 0 });
+      const loaded = await two.load(path, { onProgress: ({ keys }) => seen.push(keys) });
+      expect(loaded).toMatchObject({ keys: 1002 });
+      expect(two.getdel('kept')).toBe('by loading');
       expect(two.digest()).toBe(one.digest());
       expect(seen).toEqual([...seen].sort((a, b) => a - b));
       writeFileSync(path, readFileSync(path).subarray(0, -20));

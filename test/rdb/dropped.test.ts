@@ -6,7 +6,7 @@ import { Readable } from 'node:stream';
 import { Keyspace, open } from 'holdfast';
 import { checkRdb, convertRdb, diffRdb, rdbJson, restoreRdb, writeRdb } from 'holdfast/rdb';
 import { afterAll, describe, expect, onTestFinished, test } from 'vitest';
-import { closePool, requests } from '../../dist/rdb/index.js';
+import { closePool, loadFile, requests } from '../../dist/rdb/index.js';
 import { run } from '../cli/run-cli.js';
 import { freePeers } from '../support/cluster.js';
 import { startPrimary } from '../upstream/support.js';
@@ -85,7 +85,8 @@ test('a library that cannot be loaded refuses its file', async () => {
   using keyspace = new Keyspace();
   const path = temporary.path('library.rdb');
   await writeRdb(path, [{ key: 'k', type: 'string', value: 'v' }], { functions: ['#!lua name=l\nnot Lua'] });
-  await expect(keyspace.load(path)).rejects.toMatchObject({
+  await expect(keyspace.load(path)).rejects.toThrow('Error compiling function');
+  await expect(loadFile(path, keyspace.id)).rejects.toMatchObject({
     ...refusal('--drop-functions'),
     code: 'NOT_SUPPORTED',
   });

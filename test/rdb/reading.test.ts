@@ -157,15 +157,12 @@ describe('a file made by hand', () => {
     expect(keyspace.handle.call(['DBSIZE'])).toBe(1);
   });
 
-  test('with several databases loads the one that is asked for', async () => {
+  test('with a database above 15 is refused', async () => {
     using temporary = new Temporary();
     using keyspace = new Local();
     const path = temporary.path('databases.rdb');
     writeFileSync(path, file(stringKey('a', '0'), Buffer.of(0xfe, 16), stringKey('b', '2')));
     await expect(loadFile(path, keyspace.id)).rejects.toThrow('database 16');
-    const stats = await loadFile(path, keyspace.id, { db: 16 });
-    expect(stats).toMatchObject({ keys: 1, otherDatabases: 1 });
-    expect(keyspace.handle.get('b')).toBe('2');
   });
 
   test('is inspected', async () => {

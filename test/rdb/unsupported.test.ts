@@ -122,7 +122,6 @@ describe('a key that holdfast cannot store', SLOW, () => {
     const [path, out] = [temporary.path('in.rdb'), temporary.path('out.rdb')];
     await convertRdb(PATH, out, { match: 'session:*' });
     expect(await keysIn(out)).toEqual(['session:1', 'session:2']);
-    expect(await keyspace.load(PATH, { db: 2 })).toMatchObject({ otherDatabases: 7 });
     writeFileSync(path, file(Buffer.of(0xfd, 1, 0, 0, 0), arrayKey('old'), stringKey('k', 'v')));
     for (const target of [keyspace, store])
       expect(await target.load(path)).toMatchObject({ keys: 1, unsupported: { count: 0 } });

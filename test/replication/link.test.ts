@@ -6,6 +6,7 @@ import { promisify } from 'node:util';
 import fc from 'fast-check';
 import { Keyspace, open } from 'holdfast';
 import { test as anyTest, describe, expect, onTestFinished } from 'vitest';
+import { loadFile } from '../../dist/rdb/index.js';
 import { start } from '../cli/run-cli.js';
 import { ask, infoOf } from '../resp/ask.js';
 import { RawClient, request } from '../resp/raw-client.js';
@@ -67,7 +68,7 @@ describe.for(SERVERS)('%s', { timeout: 60_000 }, (program) => {
     // A peer installs the snapshot of its leader in the same way. A load ends the stream after the keys, and again after the
     // libraries. A replica that connected between the two would need two snapshots.
     process.kill(server.pid, 'SIGSTOP');
-    await keyspace.load(join(dir.path, 'old.rdb'));
+    await loadFile(join(dir.path, 'old.rdb'), keyspace.id);
     process.kill(server.pid, 'SIGCONT');
     await replica.expectEqual();
     expect((await infoOf(source)).sync_full).toBe('2');

@@ -4,6 +4,7 @@ import { Keyspace, type OpenOptions, open, type Store } from 'holdfast';
 import { restoreRdb } from 'holdfast/rdb';
 import { Redis } from 'ioredis';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { loadFile } from '../../dist/rdb/index.js';
 import { TestCluster, temporaryDirectory } from '../support/cluster.js';
 import { redisVersion, startRedis } from '../support/redis.js';
 import { repliesOf } from './raw-client.js';
@@ -103,6 +104,9 @@ test.skipIf(redisVersion() === undefined)(
     using keyspace = new Keyspace();
     keyspace.set('old', 'v');
     keyspace.call('MOVE', 'old', 7);
+    await loadFile(file, keyspace.id);
+    expect(await keyspace.digest()).toBe(digest);
+    keyspace.flushall();
     await keyspace.load(file);
     expect(await keyspace.digest()).toBe(digest);
 

@@ -2,6 +2,7 @@
 import { join } from 'node:path';
 import { Keyspace, open } from 'holdfast';
 import { describe, expect, test } from 'vitest';
+import { loadFile } from '../../dist/rdb/index.js';
 import { temporaryDirectory } from '../support/cluster.js';
 import { startPrimary } from '../upstream/support.js';
 
@@ -79,7 +80,9 @@ describe('the top level of a library', () => {
 
     using directory = temporaryDirectory();
     await source.save(join(directory.path, 'dump.rdb'));
-    await expect(target.load(join(directory.path, 'dump.rdb'))).rejects.toThrow('loading the libraries');
+    await expect(loadFile(join(directory.path, 'dump.rdb'), target.id)).rejects.toThrow(
+      'loading the libraries',
+    );
     expect(target.functionList()).toEqual([]);
   });
 });

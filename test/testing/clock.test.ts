@@ -103,7 +103,7 @@ describe('a frozen clock', () => {
     await store.flushall();
     await clock.advance('1h');
     expect(await store.load(path)).toMatchObject({ keys: 1 });
-    expect(await keyspace.load(path)).toMatchObject({ keys: 1, expired: 1 });
+    expect(await keyspace.load(path)).toMatchObject({ keys: 1 });
     expect([await store.pttl('day'), keyspace.pttl('day')]).toEqual([23 * HOUR_MS, 23 * HOUR_MS]);
   });
 });
