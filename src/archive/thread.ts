@@ -30,7 +30,7 @@ export function openArchive(options: CheckedBackupOptions): OpenArchive {
       name: 'holdfast-archive',
       workerData: options,
     });
-    const link = new ThreadLink<object, ArchiveThread>(worker, {});
+    const link = ThreadLink.over<object, ArchiveThread>(worker, {});
     worker.on('error', ({ message }: Error) => {
       running = undefined;
       link.refuse(new HoldfastError('IO', `the thread of the archive has failed: ${message}`));

@@ -12,7 +12,7 @@ if (parentPort === null) throw new Error('this file is the entry of a worker thr
 const options: CheckedBackupOptions = workerData;
 let opening: Promise<Archive> | undefined;
 
-new ThreadLink<ArchiveThread, object>(parentPort, {
+ThreadLink.over<ArchiveThread, object>(parentPort, {
   call: async (name, args) => {
     opening ??= openStorage(options).then((storage) => new Archive(storage, options));
     const archive = await opening.catch((error: unknown) => {

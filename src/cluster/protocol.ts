@@ -51,13 +51,7 @@ export type ToShard =
   | { readonly type: 'borrow'; readonly shard: ShardId; readonly change: 1 | -1 }
   /** With spread data: saves all shards, and posts each {@link SaveNotice} to `port`. Closing the port aborts the save. */
   | { readonly type: 'save'; readonly shard: 0; readonly job: SaveJob; readonly port: MessagePort }
-  | { readonly type: 'compact'; readonly shard: ShardId }
-  | {
-      readonly type: 'transfer';
-      readonly id: number;
-      readonly shard: ShardId;
-      readonly to: MemberId | undefined;
-    };
+  | { readonly type: 'compact'; readonly shard: ShardId };
 
 /** A save of all shards at the same moment (rule H12). */
 export interface SaveJob {
@@ -71,26 +65,35 @@ export type SaveNotice =
   | { readonly type: 'progress'; readonly done: number }
   | { readonly type: 'end'; readonly failure: Failure | undefined };
 
-/** From the application's thread to the shard worker. */
-export type ToWorker =
-  | ToShard
-  | { readonly type: 'status'; readonly id: number }
-  /** Requests a change of the members. The leader of shard 0 replies. */
-  | { readonly type: 'members'; readonly id: number; readonly request: MemberRequest }
+/** The functions of the shard worker, which other threads call through a `ThreadLink`. */
+export interface WorkerCalls {
+  /** Returns the state of all shards, and the bytes that wait to be sent to other peers. */
+  status(): { readonly shards: readonly HostStatus[]; readonly sendQueueBytes: number };
+  /** Requests a change of the members from the leader of shard 0. */
+  changeMembers(request: MemberRequest): Promise<MemberReply>;
+  /** Transfers the leadership of a shard. Returns false if this peer does not lead it, or if no peer can take over. */
+  transfer(shard: ShardId, to: MemberId | undefined): boolean;
   /** The certificates have changed. */
-  | { readonly type: 'tls'; readonly tls: TlsMaterial }
+  setTls(tls: TlsMaterial): void;
   /** The port for Redis clients is open, or about to close. */
-  | { readonly type: 'resp'; readonly resp: RespPort | undefined }
-  /** This process has got the lock of its directory, and continues as the member with this setup (rule W3). */
-  | { readonly type: 'takeOver'; readonly id: number; readonly setup: WorkerSetup }
-  | { readonly type: 'drain' }
-  /** Requests the last uploads of a process that closes (rule B8). */
-  | { readonly type: 'flush'; readonly id: number; readonly timeoutMs: number }
+  setResp(resp: RespPort | undefined): void;
   /** This peer has caught up in all shards. */
-  | { readonly type: 'caughtUp' }
+  caughtUp(): void;
+  /** C13: resolves when this process has its vote, or when none is due to it. */
+  joined(): Promise<void>;
+  /** W3: this process has got the lock of its directory, and continues as the member. Returns why it remains a replica. */
+  takeOver(setup: WorkerSetup): Promise<Failure | undefined>;
+  /** The store closes. Resolves when this peer leads no shard and has no pending request. */
+  drain(): Promise<void>;
+  /** C12: waits until the cluster can do without this process. Returns why it ends with a vote that it should have passed on. */
+  leave(isShared: boolean, timeoutMs: number): Promise<string | undefined>;
+  /** B8: makes the last uploads of a process that closes. Returns the reason if some are missing. */
+  flush(timeoutMs: number): Promise<string | undefined>;
   /** Another thread has failed, so the store is faulted. */
-  | { readonly type: 'fault'; readonly failure: Failure }
-  | { readonly type: 'stop' };
+  fault(failure: Failure): void;
+  /** Ends the worker, which first sends the notice `stopped`. */
+  stop(): void;
+}
 
 /** This peer belongs to a cluster. */
 export interface Founded {
@@ -336,7 +339,7 @@ export type HostEvent =
       readonly message: string;
     };
 
-/** From the shard worker to the application's thread. */
+/** What the shard worker sends besides the replies to {@link WorkerCalls}. */
 export type FromWorker =
   /** The outcomes of reads. */
   | {
@@ -360,28 +363,15 @@ export type FromWorker =
       readonly count: number;
       readonly failure: Failure | undefined;
     }
-  | {
-      readonly type: 'status';
-      readonly id: number;
-      readonly shards: readonly HostStatus[];
-      readonly sendQueueBytes: number;
-    }
-  | { readonly type: 'members'; readonly id: number; readonly reply: MemberReply | Failure }
   /** The processes that the worker knows. Sent after each change. */
   | { readonly type: 'peers'; readonly peers: readonly PeerInfo[] }
-  | { readonly type: 'transferred'; readonly id: number; readonly begun: boolean }
   | Founded
   | { readonly type: 'ready'; readonly shard: ShardId }
   /** With spread data: this process has caught up with a shard, or ceases to follow it. */
   | { readonly type: 'holds'; readonly shard: ShardId; readonly isHeld: boolean }
   | { readonly type: 'event'; readonly event: HostEvent }
   | { readonly type: 'fault'; readonly failure: Failure }
-  /** The reply to `takeOver`. With a `failure`, this process is still a replica. */
-  | { readonly type: 'tookOver'; readonly id: number; readonly failure: Failure | undefined }
-  /** The reply to `flush`, with the reason if uploads are missing. */
-  | { readonly type: 'flushed'; readonly id: number; readonly reason: string | undefined }
-  | { readonly type: 'drained' }
-  /** The reply to `stop`. The worker no longer uses the directory or the keys, and is about to end. */
+  /** The worker no longer uses the directory or the keys, and is about to end. */
   | { readonly type: 'stopped' };
 
 /**

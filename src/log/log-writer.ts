@@ -1,4 +1,5 @@
 import type { MessagePort } from 'node:worker_threads';
+import { type Deferred, deferred } from '../base/wait.js';
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import type { LogIndex, SnapshotMark } from '../raft/types.js';
@@ -36,21 +37,19 @@ export class LogWriter {
   #lastSeq = 0;
   #logBytes = 0;
   #failure: HoldfastError | undefined;
-  #threadEnded = false;
-  #closing: Promise<void> | undefined;
-  #closed: (() => void) | undefined;
-  #opened:
-    | { resolve: (recovered: RecoveredShard) => void; reject: (error: HoldfastError) => void }
-    | undefined;
+  #isClosing = false;
+  /** Resolves when the disk thread has closed the log, or has ended. */
+  readonly #closed = deferred();
+  /** Set until the log is open. */
+  #opened: Deferred<RecoveredShard> | undefined;
 
   private constructor(options: LogWriterOptions) {
     this.#options = options;
     this.#queueBytesMax = options.queueBytesMax ?? limits.logQueueBytesMax;
     options.port.on('message', (reply: DiskReply) => this.#receive(reply));
     options.port.on('close', () => {
-      this.#threadEnded = true;
       this.#fail(new HoldfastError('FAULTED', 'the disk thread has ended'));
-      this.#closed?.();
+      this.#closed.resolve();
     });
   }
 
@@ -62,11 +61,9 @@ export class LogWriter {
   static async open(options: LogWriterOptions): Promise<{ writer: LogWriter; recovered: RecoveredShard }> {
     const writer = new LogWriter(options);
     const { dir, shard, clusterId, versions } = options;
-    const recovered = await new Promise<RecoveredShard>((resolve, reject) => {
-      writer.#opened = { resolve, reject };
-      writer.#send({ type: 'open', dir, shard, clusterId, versions });
-    });
-    return { writer, recovered };
+    writer.#opened = deferred();
+    writer.#send({ type: 'open', dir, shard, clusterId, versions });
+    return { writer, recovered: await writer.#opened.promise };
   }
 
   /** Bytes that are not durable yet. */
@@ -116,32 +113,26 @@ export class LogWriter {
    * durable.
    */
   compact(index: LogIndex): void {
-    if (this.#failure === undefined && this.#closing === undefined) this.#send({ type: 'compact', index });
+    if (this.#failure === undefined && !this.#isClosing) this.#send({ type: 'compact', index });
   }
 
   /** Calls `LogFile.erase` after all queued records are durable. */
   erase(): void {
-    if (this.#failure === undefined && this.#closing === undefined) this.#send({ type: 'erase' });
+    if (this.#failure === undefined && !this.#isClosing) this.#send({ type: 'erase' });
   }
 
   /**
    * Resolves when all queued records are durable and the log is closed, or when that has failed. Idempotent.
    */
   close(): Promise<void> {
-    this.#closing ??= new Promise((resolve) => {
-      if (this.#threadEnded) {
-        resolve();
-        return;
-      }
-      this.#closed = resolve;
-      this.#send({ type: 'close' });
-    });
-    return this.#closing;
+    if (!this.#isClosing) this.#send({ type: 'close' });
+    this.#isClosing = true;
+    return this.#closed.promise;
   }
 
   #accept(seq: number): void {
     if (this.#failure !== undefined) throw this.#failure;
-    if (this.#closing !== undefined) throw new HoldfastError('CLOSED', 'the log is closed');
+    if (this.#isClosing) throw new HoldfastError('CLOSED', 'the log is closed');
     if (seq <= this.#lastSeq) throw new RangeError(`sequence ${seq} follows ${this.#lastSeq}`);
   }
 
@@ -170,10 +161,8 @@ export class LogWriter {
         this.#fail(new HoldfastError(reply.code, reply.message));
         return;
       case 'closed':
-        this.#threadEnded = true;
-        if (this.#closing === undefined)
-          this.#fail(new HoldfastError('CLOSED', 'the disk thread was closed'));
-        this.#closed?.();
+        if (!this.#isClosing) this.#fail(new HoldfastError('CLOSED', 'the disk thread was closed'));
+        this.#closed.resolve();
         this.#options.port.close();
     }
   }
@@ -191,7 +180,7 @@ export class LogWriter {
     this.#opened = undefined;
     if (opened !== undefined) opened.reject(error);
     // While the log closes, an error matters only if queued records have not become durable.
-    else if (this.#closing === undefined || this.#queue.length > 0) this.#options.onError(error);
+    else if (!this.#isClosing || this.#queue.length > 0) this.#options.onError(error);
     if (opened !== undefined) void this.close();
   }
 }

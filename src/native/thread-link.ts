@@ -1,9 +1,15 @@
-/** Calls between two threads. They start in their order. */
-import type { MessagePort, Worker } from 'node:worker_threads';
+/**
+ * Calls between two threads, which start in their order. To add one, declare a method in the interface of the thread that
+ * executes it, and implement it there.
+ */
+
+import { isPromise } from 'node:util/types';
+import type { MessagePort, Transferable, Worker } from 'node:worker_threads';
 import { codeOf, isError, messageOf } from '../base/kinds.js';
+import { type Deferred, deferred } from '../base/wait.js';
 import { copyError, HoldfastError } from '../errors.js';
 
-/** With this number of pending calls, further ones are rejected with `BUSY`. */
+/** By default, with this number of pending calls, further ones are rejected with `BUSY`. */
 const PENDING_CALLS_MAX = 10_000;
 
 /** The functions that a thread offers. Arguments and results are structured clones. */
@@ -15,64 +21,100 @@ interface SentError extends Pick<HoldfastError, 'code' | 'message' | 'mayTakeEff
   readonly causeCode?: string | undefined;
 }
 
-type LinkMessage =
-  | { readonly id: number; readonly name: string; readonly args: never[] }
+/** A call or its reply. A call without an `id` gets no reply. */
+export type LinkMessage =
+  | { readonly id?: number; readonly name: string; readonly args: unknown[] }
   | { readonly id: number; readonly result: unknown }
   | { readonly id: number; readonly error: SentError };
 
+type Post = (message: LinkMessage, transfer?: readonly Transferable[]) => void;
+type Result<F extends (...args: never[]) => unknown> = Promise<Awaited<ReturnType<F>>>;
+
 /** One end of the link. `Own` and `Other` are the functions of this thread and of the other one. */
 export class ThreadLink<Own extends Functions<Own>, Other extends Functions<Other>> {
-  readonly #port: MessagePort | Worker;
+  readonly #post: Post;
   readonly #functions: Own;
-  readonly #pending = new Map<number, { resolve(result: unknown): void; reject(error: unknown): void }>();
+  readonly #pendingMax: number;
+  readonly #pending = new Map<number, Deferred<unknown>>();
   #lastId = 0;
   #refusal: HoldfastError | undefined;
 
-  constructor(port: MessagePort | Worker, functions: Own) {
-    this.#port = port;
+  /** For a port that also carries other messages. Its owner passes those of the link to {@link receive}. */
+  constructor(post: Post, functions: Own, pendingMax = PENDING_CALLS_MAX) {
+    this.#post = post;
     this.#functions = functions;
-    port.on('message', (message: LinkMessage) => this.#receive(message));
+    this.#pendingMax = pendingMax;
+  }
+
+  /** Returns a link that has `port` for itself. */
+  static over<Own extends Functions<Own>, Other extends Functions<Other>>(
+    port: MessagePort | Worker,
+    functions: Own,
+  ): ThreadLink<Own, Other> {
+    const link = new ThreadLink<Own, Other>(
+      (message, transfer) => port.postMessage(message, transfer),
+      functions,
+    );
+    port.on('message', (message: LinkMessage) => link.receive(message));
+    return link;
   }
 
   /** Calls a function of the other thread. Rejects with its error, or with `BUSY`. */
-  call<Name extends keyof Other>(
-    name: Name,
-    ...args: Parameters<Other[Name]>
-  ): Promise<Awaited<ReturnType<Other[Name]>>> {
-    return new Promise((resolve, reject) => {
-      if (this.#refusal !== undefined) throw copyError(this.#refusal);
-      if (this.#pending.size >= PENDING_CALLS_MAX) {
-        throw new HoldfastError('BUSY', `${PENDING_CALLS_MAX} calls wait for a busy thread; try again later`);
-      }
-      const id = ++this.#lastId;
-      this.#port.postMessage({ id, name, args });
-      this.#pending.set(id, { resolve, reject });
-    });
+  call<Name extends keyof Other & string>(name: Name, ...args: Parameters<Other[Name]>): Result<Other[Name]> {
+    return this.callWith([], name, ...args);
   }
 
-  /** Rejects all pending and further calls. */
+  /** Like {@link call}, and transfers `ports`, which are part of the arguments. */
+  callWith<Name extends keyof Other & string>(
+    ports: readonly Transferable[],
+    name: Name,
+    ...args: Parameters<Other[Name]>
+  ): Result<Other[Name]> {
+    const reply = deferred<Awaited<ReturnType<Other[Name]>>>();
+    try {
+      if (this.#refusal !== undefined) throw copyError(this.#refusal);
+      if (this.#pending.size >= this.#pendingMax)
+        throw new HoldfastError('BUSY', `${this.#pendingMax} calls wait for a busy thread; try again later`);
+      this.#post({ id: ++this.#lastId, name, args }, ports);
+      this.#pending.set(this.#lastId, reply);
+    } catch (error) {
+      reply.reject(error);
+    }
+    return reply.promise;
+  }
+
+  /** Calls a function of the other thread without a reply, also after {@link refuse}. An exception is uncaught there. */
+  tell<Name extends keyof Other & string>(name: Name, ...args: Parameters<Other[Name]>): void {
+    this.#post({ name, args });
+  }
+
+  /** Rejects all pending and further calls. The first error stays, so that a fault is still reported after `close()`. */
   refuse(error: HoldfastError): void {
-    this.#refusal = error;
+    this.#refusal ??= error;
     for (const { reject } of this.#pending.values()) reject(error);
     this.#pending.clear();
   }
 
-  #receive(message: LinkMessage): void {
-    const { id } = message;
+  /** Handles a message of the other end. */
+  receive(message: LinkMessage): void {
     if ('name' in message) {
-      void this.#run(id, message.name as keyof Own, message.args);
+      const run = () => this.#functions[message.name as keyof Own](...(message.args as never[]));
+      if (message.id === undefined) run();
+      else void this.#reply(message.id, run);
       return;
     }
-    if ('error' in message) this.#pending.get(id)?.reject(receivedError(message.error));
-    else this.#pending.get(id)?.resolve(message.result);
-    this.#pending.delete(id);
+    if ('error' in message) this.#pending.get(message.id)?.reject(receivedError(message.error));
+    else this.#pending.get(message.id)?.resolve(message.result);
+    this.#pending.delete(message.id);
   }
 
-  async #run(id: number, name: keyof Own, args: never[]): Promise<void> {
+  /** A result that is no promise is sent at once, so that no later message of this thread overtakes it. */
+  async #reply(id: number, run: () => unknown): Promise<void> {
     try {
-      this.#port.postMessage({ id, result: await this.#functions[name](...args) });
+      const result = run();
+      this.#post({ id, result: isPromise(result) ? await result : result });
     } catch (thrown) {
-      this.#port.postMessage({ id, error: sentError(thrown) });
+      this.#post({ id, error: sentError(thrown) });
     }
   }
 }

@@ -99,7 +99,7 @@ describe('the answer', () => {
     list.start();
     await sleep(200);
     await list.close();
-    const received = Array.from({ length: 3 }, () => receiveMessageOnPort(blocked)?.message);
+    const received = Array.from({ length: 3 }, () => receiveMessageOnPort(blocked)?.message.name);
     expect(received).toEqual(['ask', 'cancel', undefined]);
   });
 

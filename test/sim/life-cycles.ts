@@ -5,9 +5,9 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import { joined, type LifeCycleDeps, leave } from '../../src/cluster/app/life-cycle.js';
 import { FixedList } from '../../src/cluster/discovery/peer-list.js';
 import { KnownMembers } from '../../src/cluster/members/known-members.js';
+import { joined, type LifeCycleDeps, leave } from '../../src/cluster/members/life-cycle.js';
 import type { MemberChange, MemberReply, MemberRequest } from '../../src/engine/member-requests.js';
 import { HoldfastError } from '../../src/errors.js';
 import { check } from './checkers/violation.js';

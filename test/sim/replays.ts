@@ -66,7 +66,7 @@ const ACTS: Readonly<Record<HandOver, (world: World, leader: Peer) => Promise<vo
     for (const id of network.connected.keys()) placement.reported(id, placement.reach);
     await until(world, 'the balance', () => {
       for (const move of placement.moves(leader.id, worker.status(), clock.now()))
-        leader.run(move.shard, () => worker.transfer(move));
+        leader.run(move.shard, () => worker.transfer(move.shard, move.to));
       return ledBy(world, leader).length < world.swarm.shards;
     });
   },

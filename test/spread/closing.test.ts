@@ -1,6 +1,6 @@
 /** What `close()` waits for, above all with spread data (rule C12). */
 import { describe, expect, it } from 'vitest';
-import { type LifeCycleDeps, leave } from '../../src/cluster/app/life-cycle.js';
+import { type LifeCycleDeps, leave } from '../../src/cluster/members/life-cycle.js';
 import type { HostStatus, PeerInfo } from '../../src/cluster/protocol.js';
 
 const SELF = { id: 1, runId: 'run', isDurable: true };

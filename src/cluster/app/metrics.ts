@@ -54,8 +54,8 @@ export class PeerMetrics {
   > {
     this.#query ??= this.#ask();
     const status = await this.#query;
-    const { peers, timings, syncDurations, sendQueueBytes } = this.#peer;
-    const total = (name: keyof ShardTimings) => histogramOf(...timings.map((shard) => shard[name]));
+    const { peers, shards, threads, sendQueueBytes } = this.#peer;
+    const total = (name: keyof ShardTimings) => histogramOf(...shards.timings.map((shard) => shard[name]));
     return {
       isDiskFull: this.#isDiskFull,
       peers: peers.map(peerStatusOf),
@@ -65,7 +65,7 @@ export class PeerMetrics {
       backup: status?.backup,
       sendQueueBytes,
       commit: total('commit'),
-      fsync: histogramOf(syncDurations),
+      fsync: histogramOf(threads.syncDurations),
       failover: histogramOf(this.#failovers),
       snapshotSave: total('save'),
       snapshotLoad: total('load'),
@@ -94,7 +94,7 @@ export class PeerMetrics {
 
   #dataOf(shard: ShardId): ShardData | undefined {
     try {
-      const { keys, memoryBytes } = native.statistics(this.#peer.replicas[shard] ?? 0);
+      const { keys, memoryBytes } = native.statistics(this.#peer.shards.replicas[shard] ?? 0);
       return { keys, memoryBytes };
     } catch {
       // The store was closed after its worker had replied.
@@ -104,7 +104,7 @@ export class PeerMetrics {
 
   #readsOf(shard: ShardId): ReadCounts {
     try {
-      return native.replicaReads(this.#peer.replicas[shard] ?? 0);
+      return native.replicaReads(this.#peer.shards.replicas[shard] ?? 0);
     } catch {
       // The store was closed after its worker had replied.
       return { leaderLease: 0, readLease: 0, barrier: 0 };

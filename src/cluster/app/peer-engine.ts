@@ -122,7 +122,7 @@ export class PeerEngine implements Engine, Cluster {
     });
     this.spread = options.copies === undefined ? undefined : spreadOf(this.#peer, options.copies);
     this.#metrics = new PeerMetrics(this.#peer, () => this.status());
-    for (const id of this.#peer.replicas) native.setKeyspaceEvents(id, options.notifyKeyspaceEvents);
+    for (const id of this.#peer.shards.replicas) native.setKeyspaceEvents(id, options.notifyKeyspaceEvents);
     const send = (shard: number, resp: Buffer) => this.#peer.client(shard).encoded(resp);
     this.load = (path, watched) => loadKeys(path, options.shards, send, watched);
     this.data = this.#localData();
@@ -131,11 +131,11 @@ export class PeerEngine implements Engine, Cluster {
   #localData(): LocalData {
     const peer = this.#peer;
     return {
-      keyspaces: peer.replicas,
+      keyspaces: peer.shards.replicas,
       local: this.#reads(
         'local',
         () => peer.notReady(),
-        () => peer.staleness(),
+        () => peer.shards.staleness(),
       ),
       leased: this.#reads(
         'leased',
@@ -143,13 +143,13 @@ export class PeerEngine implements Engine, Cluster {
         () => 0,
       ),
       encodedExecutor: () => new ReplicatedEncodedExecutor(this.#executorDeps('lasting', false)),
-      readOnLeader: this.spread && readOnLeaderOf(peer.replicas.map((_, shard) => peer.client(shard))),
+      readOnLeader: this.spread && readOnLeaderOf(peer.shards.replicas.map((_, shard) => peer.client(shard))),
       writeShard: (shard, argv) => peer.client(shard).request(argv, decodeText),
     };
   }
 
   get shardPort(): MessagePort | undefined {
-    return this.#peer.shardPort;
+    return this.#peer.threads.shardPort;
   }
 
   executor(bytes: boolean): Executor {
@@ -162,10 +162,10 @@ export class PeerEngine implements Engine, Cluster {
   #executorDeps(lifetime: 'application' | 'lasting', bytes: boolean): ExecutorDeps {
     const attach = (mode: HandleMode): NativeHandle<Bulk> =>
       bytes
-        ? native.attach(this.#peer.replicas, mode, true)
-        : native.attach(this.#peer.replicas, mode, false);
+        ? native.attach(this.#peer.shards.replicas, mode, true)
+        : native.attach(this.#peer.shards.replicas, mode, false);
     return {
-      clients: this.#peer.clients,
+      clients: this.#peer.worker.mailbox.clients,
       afterBarrier: this.#held('lasting', attach('afterBarrier')),
       linearizable: this.#held(lifetime, attach('linearizable')),
       blockedClients: this.#blockedClients,
@@ -277,17 +277,17 @@ export class PeerEngine implements Engine, Cluster {
   }
 
   announceResp(resp: RespPort | undefined): void {
-    this.#peer.announceResp(resp);
+    this.#peer.worker.tell('setResp', resp);
   }
 
   compactLogs(): void {
-    this.#peer.compactLogs();
+    for (const shard of this.#peer.shards.replicas.keys()) this.#peer.worker.post({ type: 'compact', shard });
   }
 
   transfer(shard: number, to: string | undefined): Promise<boolean> {
     const peer = this.#peer.peers.find(({ name }) => name === to);
     if (to !== undefined && peer === undefined) throw new TypeError(`there is no peer ${JSON.stringify(to)}`);
-    return this.#peer.transfer(shard, peer?.id);
+    return this.#peer.worker.call('transfer', shard, peer?.id);
   }
 
   hasMember(name: string): boolean {
@@ -312,8 +312,8 @@ export class PeerEngine implements Engine, Cluster {
 
   #reads(mode: HandleMode, why: Why, staleness: () => number): StoreReads {
     const slots = mode === 'local' ? heldSlotsOf(this.#options) : undefined;
-    const strings = this.#held('application', native.attach(this.#peer.replicas, mode, false, slots));
-    const buffers = this.#held('application', native.attach(this.#peer.replicas, mode, true, slots));
+    const strings = this.#held('application', native.attach(this.#peer.shards.replicas, mode, false, slots));
+    const buffers = this.#held('application', native.attach(this.#peer.shards.replicas, mode, true, slots));
     return new StoreReads(strings, buffers, why, staleness);
   }
 
@@ -342,7 +342,8 @@ export class PeerEngine implements Engine, Cluster {
    * nothing by starting again. A process that takes part in roll calls stays, because its log may be the newest one.
    */
   get #isOrphaned(): boolean {
-    const { id, hasData, peers } = this.#peer;
+    const { id, shards, peers } = this.#peer;
+    const hasData = shards.ready.size > 0;
     if (this.#options.recovery === 'automatic' && this.#options.role === 'member') return false;
     const others = peers.filter((peer) => peer.hasVote && peer.id !== id);
     return (
@@ -363,7 +364,7 @@ export class PeerEngine implements Engine, Cluster {
       id: this.#peer.id,
       peers: this.#known,
       hasLeaders: this.hasQuorum,
-      hasData: this.#peer.isReady,
+      hasData: this.#peer.shards.isReady,
       awaited: this.#awaited,
       copies: this.#options.copies,
       hasDirectory: this.dir !== undefined,

@@ -1,16 +1,24 @@
 /**
  * Reads the addresses of all processes from a function of the application. The function cannot be copied to the shard worker,
- * so the worker asks the application's thread through a port of its own. Each `ask` gets exactly one reply.
+ * so the worker asks the application's thread through a port of its own.
  */
-import { once } from 'node:events';
+
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
 import { messageOf } from '../../base/kinds.js';
+import { untilAborted } from '../../base/wait.js';
 import { withoutCredentials } from '../../errors.js';
+import { ThreadLink } from '../../native/thread-link.js';
 import type { ListPeers } from '../../options/discovery.js';
 import { type AddressReader, checkAddresses } from './addresses.js';
 
-type Question = 'ask' | 'cancel';
 type Reply = { readonly addresses: readonly string[] } | { readonly problem: string };
+
+/** The functions of the application's thread. */
+interface ListCalls {
+  ask(): Promise<Reply>;
+  /** Aborts the running `ask`, which then rejects at once. */
+  cancel(): void;
+}
 
 /** The error of an HTTP client can contain a whole page, and the problem is repeated in logs. */
 const PROBLEM_LENGTH_MAX = 300;
@@ -22,21 +30,14 @@ const PROBLEM_LENGTH_MAX = 300;
 export function serveListPeers(listPeers: ListPeers): MessagePort {
   const { port1: port, port2 } = new MessageChannel();
   let running: AbortController | undefined;
-  const finish = (reply: Reply): void => {
-    running = undefined;
-    port.postMessage(reply);
+  const cancel = () => running?.abort();
+  const ask = (): Promise<Reply> => {
+    running = new AbortController();
+    return untilAborted(replyOf(listPeers, running.signal), running.signal).finally(() => {
+      running = undefined;
+    });
   };
-  const cancel = (): void => {
-    running?.abort();
-    if (running !== undefined) finish({ problem: 'the call was aborted' });
-  };
-  const ask = async (): Promise<void> => {
-    const call = new AbortController();
-    running = call;
-    const reply = await replyOf(listPeers, call.signal);
-    if (running === call) finish(reply);
-  };
-  port.on('message', (question: Question) => (question === 'ask' ? void ask() : cancel()));
+  ThreadLink.over<ListCalls, object>(port, { ask, cancel });
   port.on('close', cancel).unref();
   return port2;
 }
@@ -56,25 +57,22 @@ async function replyOf(listPeers: ListPeers, signal: AbortSignal): Promise<Reply
 
 /** Runs on the shard worker. `port` is the result of {@link serveListPeers}. */
 export function functionReader(port: MessagePort): AddressReader {
-  let isReplyDue = false;
-  const send = (question: Question) => port.postMessage(question);
-  port.on('message', () => {
-    isReplyDue = false;
-  });
+  const link = ThreadLink.over<object, ListCalls>(port, {});
+  let previous: Promise<unknown> = Promise.resolve();
   return {
     label: 'the function in peers',
     async read(signal) {
       // The reply to a cancelled question is too old for this one. Waiting for it also keeps questions from piling up
       // while the application's thread is blocked.
-      if (isReplyDue) await once(port, 'message', { signal });
-      isReplyDue = true;
-      send('ask');
-      const [reply]: Reply[] = await once(port, 'message', { signal }).catch((error) => {
-        send('cancel');
+      await untilAborted(previous, signal);
+      const asking = link.call('ask');
+      previous = asking.catch(() => {});
+      const reply = await untilAborted(asking, signal).catch((error) => {
+        link.tell('cancel');
         throw error;
       });
-      if (reply !== undefined && 'addresses' in reply) return reply.addresses;
-      throw new Error(reply?.problem);
+      if ('addresses' in reply) return reply.addresses;
+      throw new Error(reply.problem);
     },
     close: () => port.close(),
   };

@@ -45,7 +45,6 @@ import type { Network } from '../transport.js';
 import { failureOf } from './failure.js';
 import { LogDriver } from './log-driver.js';
 import { type OpenedShard, openShard } from './open-shard.js';
-import type { Move } from './placement.js';
 import { storedOf, syncsFirst } from './synced.js';
 
 /** If the two clocks diverge by this time between two ticks, the system was suspended. */
@@ -218,8 +217,7 @@ export class ShardWorker {
       else if (message.type === 'withdraw')
         this.driver.afterRequests(() => host.withdraw(message.caller, message.ids));
       else if (message.type === 'barrier') host.barrier();
-      else if (message.type === 'compact') this.#shards.get(message.shard)?.snapshots?.request();
-      else this.#post({ type: 'transferred', id: message.id, begun: host.transfer(message.to) });
+      else this.#shards.get(message.shard)?.snapshots?.request();
     });
   }
 
@@ -275,9 +273,13 @@ export class ShardWorker {
     });
   }
 
-  /** Transfers a shard if this peer still leads it. */
-  transfer({ shard, to }: Move): void {
-    this.#guard(() => this.host(shard)?.transfer(to));
+  /** Transfers a shard if this peer still leads it, and returns whether that has begun. Without `to`, it picks the peer. */
+  transfer(shard: ShardId, to: MemberId | undefined): boolean {
+    let hasBegun = false;
+    this.#guard(() => {
+      hasBegun = this.host(shard)?.transfer(to) ?? false;
+    });
+    return hasBegun;
   }
 
   /** Changes the members, the cluster version or the leader, if this process leads shard 0. */

@@ -2,15 +2,19 @@
  * The entry point of the worker thread that has all shards and the sockets. Connects a {@link ShardWorker} to the
  * application's thread and to the other peers.
  */
+
 import { isDeepStrictEqual } from 'node:util';
-import { parentPort, workerData } from 'node:worker_threads';
+import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
 import { digestOf } from '../../base/digest.js';
 import { queueMicrotask } from '../../base/timers.js';
-import type { MemberRequest } from '../../engine/member-requests.js';
+import { type Deferred, deferred } from '../../base/wait.js';
+import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import { tooFewMembersText } from '../../engine/moves.js';
+import { HoldfastError } from '../../errors.js';
 import type { StoreEvents } from '../../events.js';
 import { type FoundingLimits, type FoundingRecord, Identity } from '../../log/identity.js';
 import { native } from '../../native/addon.js';
+import { type LinkMessage, ThreadLink } from '../../native/thread-link.js';
 import { listenForWakeUps } from '../../native/wake-up-socket.js';
 import { retryWhileInUse } from '../../net/address-in-use.js';
 import { type Configuration, type Member, memberIdOf, versionOf } from '../../raft/configuration.js';
@@ -19,8 +23,18 @@ import { type Caller, Callers, isShardReply } from '../callers.js';
 import { processClock } from '../clock.js';
 import type { RequestOutcome } from '../entry-payload.js';
 import { checkTimers, foundingOf, newId } from '../members/founding.js';
+import { joined, type LifeCycleDeps, leave } from '../members/life-cycle.js';
 import { Membership } from '../members/membership.js';
-import { CallerId, type Failure, type FromWorker, type ToWorker, type WorkerSetup } from '../protocol.js';
+import {
+  CallerId,
+  type Failure,
+  type Founded,
+  type FromWorker,
+  type PeerInfo,
+  type ToShard,
+  type WorkerCalls,
+  type WorkerSetup,
+} from '../protocol.js';
 import { closePorts, type Prepared, prepareTakeOver } from '../sharing/preparation.js';
 import type { ConnectedPeer } from '../transport.js';
 import { failureOf } from './failure.js';
@@ -52,16 +66,68 @@ let reportedVoters: StoreEvents['voters'][0] | undefined;
 let stayingCount: number | undefined;
 /** During a take-over: handles the messages that have arrived meanwhile. */
 let postponed: (() => void)[] | undefined;
-/** Whether the application has begun to close the store. */
-let isDraining = false;
+/** Set when the application has begun to close the store. */
+let drained: Deferred | undefined;
+/** Set after a fault, and when the worker stops. */
+let hasEnded = false;
+/** What the application was last told about this process and the others. */
+let founded: Founded | undefined;
+let peers: readonly PeerInfo[] = [];
 let { worker, network } = start();
 const stopListening = listenForWakeUps(
   () => worker.driver.logs.listen(),
   () => worker.driver.wake(),
   (error) => worker.fault(failureOf(error)),
 );
-port.on('message', (message: ToWorker) => receive(message, toApplication));
-setup.respPort?.on('message', (message: ToWorker) => receive(message, toRespWorker));
+
+const calls: WorkerCalls = {
+  status: () => ({ shards: worker.status(), sendQueueBytes: network.queuedBytes }),
+  changeMembers,
+  transfer: (shard, to) => worker.transfer(shard, to),
+  setTls: (tls) => network.setTls(tls),
+  setResp: (resp) => network.setResp(resp),
+  caughtUp: () => identity?.caughtUp(),
+  joined: () => joined(lifeCycle),
+  takeOver,
+  drain: () => {
+    drained = deferred();
+    void drain();
+    return drained.promise;
+  },
+  leave: leaveCluster,
+  flush: (timeoutMs) => worker.backups.flush(timeoutMs),
+  fault: (failure) => worker.fault(failure),
+  stop: () => void stop(),
+};
+const lifeCycle: LifeCycleDeps = {
+  clock: processClock,
+  isDiscovered: settings.isDiscovered,
+  status: async () => {
+    if (postponed !== undefined) await new Promise<void>((resolve) => postponed?.push(resolve));
+    // Otherwise the wait would keep this thread alive.
+    if (hasEnded) throw new HoldfastError('CLOSED', 'the store is closed');
+    return worker.status();
+  },
+  peers: () => peers,
+  ask: changeMembers,
+};
+serve(port, toApplication);
+if (setup.respPort !== undefined) serve(setup.respPort, toRespWorker);
+
+/** Handles the calls and the messages of one thread. They share a port, so that they keep their order. */
+function serve(from: MessagePort, caller: Caller): void {
+  const link = new ThreadLink<WorkerCalls, object>((reply) => from.postMessage(reply), calls);
+  const receive = (message: ToShard | LinkMessage): void => {
+    const isFault = 'name' in message && message.name === 'fault';
+    if (postponed !== undefined && !isFault) postponed.push(() => receive(message));
+    else if (!('type' in message)) link.receive(message);
+    else {
+      callers.get(message.shard)?.accept(caller, message);
+      worker.application(message);
+    }
+  };
+  from.on('message', receive);
+}
 
 function post(message: FromWorker, decoded?: readonly RequestOutcome[]): void {
   if (message.type === 'abandoned' && message.caller !== undefined)
@@ -73,71 +139,29 @@ function post(message: FromWorker, decoded?: readonly RequestOutcome[]): void {
     toRespWorker(message);
 }
 
-function receive(message: ToWorker, caller: Caller): void {
-  if (postponed !== undefined && message.type !== 'fault') {
-    postponed.push(() => receive(message, caller));
-    return;
-  }
-  switch (message.type) {
-    case 'takeOver':
-      void takeOver(message.id, message.setup);
-      break;
-    case 'status':
-      caller({
-        type: 'status',
-        id: message.id,
-        shards: worker.status(),
-        sendQueueBytes: network.queuedBytes,
-      });
-      break;
-    case 'members':
-      void changeMembers(message.id, message.request);
-      break;
-    case 'fault':
-      worker.fault(message.failure);
-      break;
-    case 'tls':
-      network.setTls(message.tls);
-      break;
-    case 'resp':
-      network.setResp(message.resp);
-      break;
-    case 'caughtUp':
-      identity?.caughtUp();
-      break;
-    case 'drain':
-      void drain();
-      break;
-    case 'flush':
-      void worker.backups
-        .flush(message.timeoutMs)
-        .then((reason) => post({ type: 'flushed', id: message.id, reason }));
-      break;
-    case 'stop':
-      void stop();
-      break;
-    default:
-      callers.get(message.shard)?.accept(caller, message);
-      worker.application(message);
-  }
+function changeMembers(request: MemberRequest): Promise<MemberReply> {
+  return network.service.request(request).catch((error) => {
+    const { code, message } = failureOf(error);
+    throw new HoldfastError(code, message);
+  });
 }
 
-async function changeMembers(id: number, request: MemberRequest): Promise<void> {
-  const reply = await network.service.request(request).catch(failureOf);
-  post({ type: 'members', id, reply });
+async function leaveCluster(isShared: boolean, timeoutMs: number): Promise<string | undefined> {
+  if (founded === undefined) return undefined;
+  const self = { id: founded.self, runId: setup.runId, isDurable: settings.dir !== undefined, isShared };
+  return leave(lifeCycle, self, { timeoutMs, isolatedMs: founded.founding.timers.electionTimeoutMs });
 }
 
 /** A take-over ends the wait of the suspended worker without a reply, and then calls this function again. */
 async function drain(): Promise<void> {
   const draining = worker;
-  isDraining = true;
   network.leave();
   await draining.drain();
-  if (draining === worker && postponed === undefined) post({ type: 'drained' });
+  if (draining === worker && postponed === undefined) drained?.resolve();
 }
 
-/** W3: continues as the member of the directory, or replies why this process remains a replica. */
-async function takeOver(id: number, next: WorkerSetup): Promise<void> {
+/** W3: continues as the member of the directory, or returns why this process remains a replica. */
+async function takeOver(next: WorkerSetup): Promise<Failure | undefined> {
   let isDeclined = false;
   let prepared: Prepared;
   try {
@@ -148,11 +172,10 @@ async function takeOver(id: number, next: WorkerSetup): Promise<void> {
   } catch (error) {
     isDeclined = true;
     closePorts(next);
-    post({ type: 'tookOver', id, failure: failureOf(error) });
-    return;
+    return failureOf(error);
   }
   await continueAsMember(next, prepared);
-  post({ type: 'tookOver', id, failure: undefined });
+  return undefined;
 }
 
 /** Ends the run as a replica, and starts one as the member, with the same memory and sessions. An error faults the store. */
@@ -178,11 +201,12 @@ async function continueAsMember(next: WorkerSetup, prepared: Prepared): Promise<
   }
   postponed = undefined;
   for (const handle of messages) handle();
-  if (isDraining) void drain();
+  if (drained !== undefined) void drain();
 }
 
 /** The thread ends when no port or timer is left. */
 async function stop(): Promise<void> {
+  hasEnded = true;
   const isClean = await worker.stop();
   await network.close();
   identity?.close(isClean);
@@ -241,7 +265,7 @@ function start(previous?: Suspended): { worker: ShardWorker; network: Sockets; b
   const worker: ShardWorker = new ShardWorker(setup, network, post, onFault, previous?.platform);
   const started = (founding: FoundingRecord): Promise<void> => {
     checkTimers(founding, settings.givenTimers);
-    const founded = { type: 'founded', founding, self: id, restarted, isSameBoot, incomplete } as const;
+    founded = { type: 'founded', founding, self: id, restarted, isSameBoot, incomplete };
     network.membersChanged();
     post(founded);
     return worker.begin(founded, previous?.kept);
@@ -272,13 +296,14 @@ function newFounding(members: readonly Member[], version: number): FoundingRecor
 
 /** A faulted store closes its connections, so that the other peers notice it at once. */
 function onFault({ code, message }: Failure): void {
+  hasEnded = true;
   if (code === 'LOST_STATE') identity?.lose(message);
   void network.close();
 }
 
 /** Returns what this process states about its options and its release in a handshake. */
 function describeProcess() {
-  const { role, peers, shards, copies, zone, voters, dir } = settings;
+  const { role, shards, copies, zone, voters, dir } = settings;
   const { runId, lostData } = setup;
   return {
     role,
@@ -290,7 +315,7 @@ function describeProcess() {
     syncsFirst: syncsFirst(settings),
     runId,
     lostData,
-    peersDigest: digestOf(settings.isDiscovered ? { voters } : peers),
+    peersDigest: digestOf(settings.isDiscovered ? { voters } : settings.peers),
     versions: native.clusterVersions,
   };
 }
@@ -311,13 +336,16 @@ function socketsOwner(recover: SocketsOwner['recover']): SocketsOwner {
     up: (peer) => connected(peer, true),
     down: (peer) => connected(peer, false),
     refused: reportRefusal,
-    peers: (known) => post({ type: 'peers', peers: known }),
+    peers: (known) => {
+      peers = known;
+      post({ type: 'peers', peers });
+    },
     members: storeConfiguration,
     change: (request) => worker.change(request),
     recover,
     status: () => worker.status(),
     reported: (shards) => worker.reported(shards),
-    transfer: (move) => worker.transfer(move),
+    transfer: ({ shard, to }) => void worker.transfer(shard, to),
     rollCallShard: (shard) => worker.rollCallShard(shard),
     backups: () => worker.backups,
     emit: (event) => post({ type: 'event', event }),

@@ -116,7 +116,7 @@ export class Endpoint {
       workerData: setup,
       transferList: shardPort === undefined ? [] : [shardPort],
     });
-    const link = new ThreadLink<ApplicationFunctions, WorkerFunctions>(worker, {
+    const link = ThreadLink.over<ApplicationFunctions, WorkerFunctions>(worker, {
       store: (name, args) => Reflect.apply(this.#store[name], this.#store, args),
       task: (name, args) => this.#server.runTask(name, args),
     });

@@ -32,7 +32,7 @@ const listeners: Server[] = [];
 let acceptor: Acceptor | undefined;
 /** Set when the port is open. `listen` is called again if only the path has failed. */
 let address: RespAddress | undefined;
-const link = new ThreadLink<WorkerFunctions, ApplicationFunctions>(parentPort, {
+const link = ThreadLink.over<WorkerFunctions, ApplicationFunctions>(parentPort, {
   listen,
   setTls: (tls) => acceptor?.setTls(tls),
   endPortClients: () => watcher.endPortClients(),

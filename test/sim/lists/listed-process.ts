@@ -2,10 +2,11 @@
  * The parts of a process that find its cluster: the real `Sockets`, `Membership`, list of peers and roll call. This file
  * connects them as `src/cluster/worker/worker.ts` does, and opens and closes the store as `src/cluster/app/peer.ts` does.
  */
-import { joined, type LifeCycleDeps, leave } from '../../../src/cluster/app/life-cycle.js';
+
 import { DiscoveredList } from '../../../src/cluster/discovery/discovered-list.js';
 import { FixedList } from '../../../src/cluster/discovery/peer-list.js';
 import { foundingOf } from '../../../src/cluster/members/founding.js';
+import { joined, type LifeCycleDeps, leave } from '../../../src/cluster/members/life-cycle.js';
 import { Membership } from '../../../src/cluster/members/membership.js';
 import type { PeerInfo, WorkerSetup } from '../../../src/cluster/protocol.js';
 import type { RollCallShard } from '../../../src/cluster/roll-call/roll-call.js';
@@ -209,7 +210,7 @@ export class ListedProcess {
       },
       status: () => process.worker.status(),
       reported: (shards) => process.worker.reported(shards),
-      transfer: (move) => process.worker.transfer(move),
+      transfer: ({ shard, to }) => void process.worker.transfer(shard, to),
       rollCallShard: (shard) => this.#watched(shard),
       emit: (event) => this.#world.trace(() => `${this.#peer.id} reports ${JSON.stringify(event)}`),
       failed: (error) => process.worker.fault(failureOf(error)),

@@ -33,7 +33,7 @@ async function attemptLimit(
 
 /** Returns the part of a cluster for spread data. */
 export function spreadOf(
-  peer: Pick<Peer, 'client' | 'nameOf' | 'status' | 'stalenessOf' | 'tell'>,
+  peer: Pick<Peer, 'client' | 'nameOf' | 'status' | 'shards' | 'tell'>,
   copies: number,
 ): Spread {
   return {
@@ -65,7 +65,7 @@ export function spreadOf(
       try {
         // The worker handles this query after the line above, so it cannot drop the shard after its reply.
         const isHeld = (await peer.status())[shard]?.isHeld;
-        const stalenessMs = peer.stalenessOf(shard);
+        const stalenessMs = peer.shards.staleness([shard]);
         if (!isHeld) return undefined;
         await work();
         return stalenessMs;

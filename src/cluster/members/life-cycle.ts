@@ -1,6 +1,6 @@
 /**
- * What `open()` and `close()` wait for, so that a deployment needs no other signal (rules C12 to C14). Both only ask the
- * shard worker and wait, so the simulator runs the same code.
+ * What `open()` and `close()` wait for, so that a deployment needs no other signal (rules C12 to C14). The shard worker
+ * runs both. They only look at the shards and wait, so the simulator runs the same code.
  */
 
 import { delay, within } from '../../base/wait.js';

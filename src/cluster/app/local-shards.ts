@@ -1,0 +1,61 @@
+import { heldSlotsOf } from '../../engine/held-slots.js';
+import { type ShardId, shardOfSlot } from '../../engine/router.js';
+import { native } from '../../native/addon.js';
+import type { CheckedOptions } from '../../options/open.js';
+import type { MemberId } from '../../raft/types.js';
+import { newTimings, type ShardTimings } from '../timings.js';
+
+/** The shards in the memory of this process, and what the application's thread knows of them without asking the worker. */
+export class LocalShards {
+  /** Native ids of the replicas, by shard. */
+  readonly replicas: readonly number[];
+  /** The shared memory in which the shard worker records durations. */
+  readonly timings: readonly ShardTimings[];
+  /** See `WorkerSetup.freshness`. */
+  readonly freshness: Float64Array;
+  /** The leader of each shard, or 0 while none is known. */
+  readonly leaders: MemberId[];
+  /** The shards in which this process has caught up. */
+  readonly ready = new Set<ShardId>();
+  /** The shards that this process holds for its whole life. */
+  readonly #lasting: readonly ShardId[];
+
+  constructor(options: CheckedOptions) {
+    const { shards: count, memoryLimit, limits } = options;
+    const shards = Array.from({ length: count }, (_, shard) => shard);
+    const first = native.replicaCreate(memoryLimit, undefined, limits);
+    this.replicas = [first, ...shards.slice(1).map(() => native.replicaCreate(memoryLimit, first, limits))];
+    for (const [shard, id] of this.replicas.entries()) native.replicaSetShard(id, shard, count);
+    this.timings = shards.map(newTimings);
+    this.freshness = new Float64Array(new SharedArrayBuffer(8 * count));
+    this.leaders = shards.map(() => 0);
+    const held = heldSlotsOf(options)?.map((slot) => shardOfSlot(slot, count));
+    this.#lasting = held === undefined ? shards : [0, ...held];
+  }
+
+  /** Whether this process has caught up in all shards. */
+  get isReady(): boolean {
+    return this.ready.size === this.replicas.length;
+  }
+
+  /**
+   * Returns the greatest possible age of `shards` in milliseconds, or Infinity if it is unknown. By default, the shards
+   * count that `store.local` can read, and shard 0.
+   */
+  staleness(shards = this.#lasting): number {
+    const freshMs = Math.min(...shards.map((shard) => this.freshness[shard] ?? 0));
+    return freshMs === 0 ? Number.POSITIVE_INFINITY : Math.max(0, native.boottimeMs() - freshMs);
+  }
+
+  /** Refuses all further reads from the memory. A worker that has failed may not have revoked its leases itself. */
+  revokeLeases(): void {
+    for (const replica of this.replicas) {
+      native.replicaSetLease(replica, 0);
+      native.replicaSetReady(replica, false);
+    }
+  }
+
+  close(): void {
+    for (const replica of this.replicas) native.replicaClose(replica);
+  }
+}

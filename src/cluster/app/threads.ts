@@ -1,0 +1,100 @@
+/** Starts and stops the threads of a peer: the shard worker, and with the lock of a directory the disk thread. */
+import { MessageChannel, type MessagePort, type Transferable, type Worker } from 'node:worker_threads';
+import { newDurations } from '../../base/histogram.js';
+import { deferred, firstEvent, within } from '../../base/wait.js';
+import { limits } from '../../limits.js';
+import { DiskThread, type DiskThreadOptions } from '../../log/disk-thread.js';
+import { startThread } from '../../native/threads.js';
+import type { CheckedOptions } from '../../options/open.js';
+import type { FromWorker, WorkerSetup } from '../protocol.js';
+import type { WorkerLink } from './worker-link.js';
+
+/** How long the worker may take to stop, or to reply after the time limit of a step. */
+const STOP_MS = 5_000;
+
+/** The threads of one peer. */
+export class Threads {
+  /** The shared memory in which the disk thread records durations. */
+  readonly syncDurations = newDurations();
+  /** For the worker of the Redis clients: the port to the shard worker. */
+  shardPort: MessagePort | undefined;
+  disk: DiskThread | undefined;
+  readonly #options: CheckedOptions;
+  readonly #link: WorkerLink;
+  #worker: Worker | undefined;
+  /** Resolves when the worker no longer uses the directory or the keys. */
+  readonly #stopped = deferred();
+
+  constructor(options: CheckedOptions, link: WorkerLink) {
+    this.#options = options;
+    this.#link = link;
+  }
+
+  get hasWorker(): boolean {
+    return this.#worker !== undefined;
+  }
+
+  startDisk(owner: Pick<DiskThreadOptions, 'lock' | 'onFull' | 'onError'>): void {
+    const { fsync, snapshotLogBytes = limits.snapshotLogBytes, shards } = this.#options;
+    // Compaction removes only whole files. If they were much larger than a shard's part of `snapshotLogBytes`,
+    // most snapshots would free no space.
+    const partBytes = Math.ceil(snapshotLogBytes / shards);
+    const segmentBytes = Math.min(limits.logSegmentBytes, Math.max(limits.logBlockBytes, partBytes));
+    this.disk = new DiskThread({ ...owner, syncDurations: this.syncDurations, fsync, segmentBytes });
+  }
+
+  /** The end of the worker is reported to `onNotice` as a fault, which the owner ignores if it has closed the store. */
+  startWorker(setup: WorkerSetup, onNotice: (notice: FromWorker) => void): void {
+    const channel = this.#options.resp && new MessageChannel();
+    this.shardPort = channel?.port1;
+    const workerData: WorkerSetup = { ...setup, respPort: channel?.port2 };
+    const worker = startThread(new URL('../worker/worker.js', import.meta.url), {
+      name: `holdfast-${this.#options.self.name}-shards`,
+      workerData,
+      transferList: portsOf(workerData),
+    });
+    const fault = (message: string) => onNotice({ type: 'fault', failure: { code: 'FAULTED', message } });
+    this.#link.connect(worker, (notice) =>
+      notice.type === 'stopped' ? this.#stopped.resolve() : onNotice(notice),
+    );
+    worker.on('error', (cause: Error) => fault(`a worker failed: ${cause.message}`));
+    worker.on('exit', () => {
+      this.#stopped.resolve();
+      fault('a worker ended');
+    });
+    this.#worker = worker;
+  }
+
+  /** Resolves when no thread uses the directory or the keys any more. */
+  async stop(): Promise<void> {
+    this.disk?.stopWaiting();
+    if (this.#worker !== undefined && this.#worker.threadId !== -1) await this.#stopWorker(this.#worker);
+    await this.disk?.close();
+  }
+
+  /**
+   * A thread cannot end before its own threads, and that of the archive not before its system calls. On a hanging mount, those
+   * return only with the mount, and even `terminate` waits for them. So after {@link STOP_MS}, the notice `stopped` is sufficient.
+   */
+  async #stopWorker(worker: Worker): Promise<void> {
+    this.#link.tell('stop');
+    await within(firstEvent(worker, 'exit'), STOP_MS, { onLate: () => void worker.terminate() });
+    await this.#stopped.promise;
+  }
+}
+
+/** Returns the ports that have to be transferred with `setup`. */
+export function portsOf({ respPort, listPort, shards }: WorkerSetup): Transferable[] {
+  return [respPort, listPort, ...shards.map(({ disk }) => disk)].filter((port) => port !== undefined);
+}
+
+/** Waits for a step of `close()` that ends after `timeoutMs` by itself, and resolves to why it has failed. */
+export function unlessHung(
+  step: Promise<string | undefined>,
+  timeoutMs: number,
+): Promise<string | undefined> {
+  const onLate = () => 'its worker threads do not reply';
+  const limitMs = Math.min(timeoutMs + STOP_MS, limits.timerMsMax);
+  // A faulted store has closed its connections, and has reported the fault. For the others it has crashed.
+  return within(step, limitMs, { onLate }).catch(() => undefined);
+}

@@ -1,0 +1,51 @@
+/** What connects a thread that sends requests to the shard worker: the mailbox for writes, and the port for the rest. */
+import type { MessagePort, Transferable, Worker } from 'node:worker_threads';
+import type { HoldfastError } from '../../errors.js';
+import { limits } from '../../limits.js';
+import { type LinkMessage, ThreadLink } from '../../native/thread-link.js';
+import { isShardReply } from '../callers.js';
+import type { CallerId, FromWorker, PeerInfo, ToShard, WorkerCalls } from '../protocol.js';
+import { Mailbox } from './mailbox.js';
+
+/** The end in the application's thread, or in the worker for Redis clients. */
+export class WorkerLink extends ThreadLink<object, WorkerCalls> {
+  readonly mailbox: Mailbox;
+  /** The members and the connected replicas, as the worker has last reported them. */
+  peers: readonly PeerInfo[] = [];
+  #port: MessagePort | Worker | undefined;
+
+  /** @param replicas - The native ids of all shards. */
+  constructor(replicas: readonly number[], caller: CallerId) {
+    // Each pending `WAITAOF` asks for the status, so the limit is that of the application's calls.
+    super((message, transfer) => this.post(message, transfer), {}, limits.pendingCallsMax);
+    this.mailbox = new Mailbox(replicas, caller, (message, transfer) => this.post(message, transfer));
+  }
+
+  /** Begins to use the port. `onNotice` receives the messages that are no replies. */
+  connect(port: MessagePort | Worker, onNotice: (notice: FromWorker) => void): void {
+    this.#port = port;
+    const { clients } = this.mailbox;
+    port.on('message', (message: FromWorker | LinkMessage) => {
+      this.mailbox.takeReplies();
+      if (!('type' in message)) return this.receive(message);
+      if (isShardReply(message)) return clients[message.shard]?.receive(message);
+      if (message.type === 'peers') this.peers = message.peers;
+      else if (message.type === 'holds') {
+        const client = clients[message.shard];
+        if (client !== undefined) client.isHeld = message.isHeld;
+      }
+      onNotice(message);
+    });
+  }
+
+  /** Sends a message, unless the worker has not been started. */
+  post(message: ToShard | LinkMessage, transfer?: readonly Transferable[]): void {
+    this.#port?.postMessage(message, transfer);
+  }
+
+  /** Rejects all pending and further requests and calls. */
+  override refuse(error: HoldfastError): void {
+    this.mailbox.refuse(error);
+    super.refuse(error);
+  }
+}
