@@ -96,10 +96,18 @@ export interface Configuration {
 /** A row of member names for each shard. That of shard 0 is empty, because all members hold it. */
 export type PlacementTable = readonly (readonly string[])[];
 
-/** Returns a configuration of shard 0 without the fields that the other shards do not have. */
-export function withoutTables(configuration: Configuration): Configuration {
-  const { copies: _, placement: __, recoveries: ___, ...others } = configuration;
-  return others;
+/** The parts of a configuration of shard 0 that determine the placement. */
+export type Placed = Pick<Configuration, 'members' | 'placement' | 'copies'>;
+
+/** Returns the names of the members that should hold a shard. Without spread data, and for shard 0, these are all. */
+export function rowOf({ members, placement }: Placed, shard: number): readonly string[] {
+  return (shard === 0 ? undefined : placement?.[shard]) ?? members.map(({ name }) => name);
+}
+
+/** Returns the members that should hold a shard. A row can also name a member that a spare has replaced. */
+export function membersOfRow(placed: Placed, shard: number): Member[] {
+  const row = rowOf(placed, shard);
+  return placed.members.filter(({ name }) => row.includes(name));
 }
 
 /** Returns the number of the decision of shard 0 that a configuration contains. */

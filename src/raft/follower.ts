@@ -158,8 +158,7 @@ export class Follower {
   snapshotInstalled(mark: SnapshotMark, configuration: Configuration): void {
     const core = this.#core;
     core.installing = undefined;
-    core.holding.isDropped = false;
-    core.holding.noteUse();
+    core.holding.restore();
     core.log.restore(mark, configuration);
     this.#replySnapshot(true, mark.index);
   }

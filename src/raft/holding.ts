@@ -17,8 +17,7 @@ const QUIET_MS = 1_000;
 export class Holding {
   readonly #core: Core;
   readonly isSpread: boolean;
-  /** Whether the host wants the log. Undefined while it does not know yet, so that nothing is copied or dropped. */
-  isWanted: boolean | undefined;
+  #isWanted: boolean | undefined;
   #isDropped = false;
   /** The process follows the log until it knows whether the entries up to this index are committed. */
   #openIndex: LogIndex;
@@ -27,10 +26,15 @@ export class Holding {
   constructor(core: Core, { isSpread = false, isDropped = false, now }: RaftOptions) {
     this.#core = core;
     this.isSpread = isSpread;
-    this.isWanted = isSpread ? undefined : true;
-    this.isDropped = isDropped;
+    this.#isWanted = isSpread ? undefined : true;
+    this.#setDropped(isDropped);
     this.#openIndex = core.log.lastIndex;
     this.#usedAt = now;
+  }
+
+  /** Whether the host wants the log. Undefined while it does not know yet, so that nothing is copied or dropped. */
+  get isWanted(): boolean | undefined {
+    return this.#isWanted;
   }
 
   /** Whether the data was dropped. Entries cannot be applied then, and `commit` stays until a snapshot is loaded. */
@@ -38,18 +42,29 @@ export class Holding {
     return this.#isDropped;
   }
 
-  set isDropped(isDropped: boolean) {
+  /** The host has freed the data. */
+  drop(): void {
+    this.#setDropped(true);
+  }
+
+  /** The host has loaded a snapshot. */
+  restore(): void {
+    this.#setDropped(false);
+    this.noteUse();
+  }
+
+  #setDropped(isDropped: boolean): void {
     this.#isDropped = isDropped;
     this.#core.log.set(Condition.dropped, isDropped);
   }
 
   /**
    * Whether this process requests the log. A voter does so until it knows that its removal is committed. After a restart or
-   * {@link settle}, a process also follows until its entries are applied, because a drop cannot remove entries that may be uncommitted.
+   * {@link want}, a process also follows until its entries are applied, because a drop cannot remove entries that may be uncommitted.
    */
   get needsLog(): boolean {
     const { commit, log } = this.#core;
-    if (this.isWanted === true || this.mayVote) return true;
+    if (this.#isWanted === true || this.mayVote) return true;
     return !this.isDropped && commit < Math.min(this.#openIndex, log.lastIndex);
   }
 
@@ -67,7 +82,7 @@ export class Holding {
   /** Whether this process has data that it does not need, and is at rest. */
   get mayDrop(): boolean {
     const { role, installing, applied, log } = this.#core;
-    if (this.isWanted !== false || this.isDropped || this.needsLog) return false;
+    if (this.#isWanted !== false || this.isDropped || this.needsLog) return false;
     const isAtRest = role === 'follower' && installing === undefined && applied === log.lastIndex;
     return isAtRest && applied > 0 && this.#isQuiet;
   }
@@ -77,11 +92,13 @@ export class Holding {
   }
 
   /**
-   * Requests the log again if its last entries prevent the drop. A process that has ceased to follow learns of their commit
-   * from the heartbeats of the leader that has sent them. If that leader fails first, only an `append` of the next one can
-   * confirm or replace these entries. Without it, their values would stay in the files for ever.
+   * Records whether the host wants the log. In any case, the process requests it again if its last entries prevent the drop.
+   * A process that has ceased to follow learns of their commit from the heartbeats of the leader that has sent them. If that
+   * leader fails first, only an `append` of the next one can confirm or replace these entries. Without it, their values would
+   * stay in the files for ever.
    */
-  settle(): void {
+  want(isWanted: boolean): void {
+    this.#isWanted = isWanted;
     if (this.#isQuiet) this.#openIndex = this.#core.log.lastIndex;
   }
 

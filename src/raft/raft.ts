@@ -343,6 +343,11 @@ export class Raft {
     return this.#core.holding;
   }
 
+  /** Whether this process is a voter, or may still be one. */
+  get mayVote(): boolean {
+    return this.#core.holding.mayVote;
+  }
+
   /** Returns the size of all entries after `index`. */
   bytesAfter(index: LogIndex): number {
     return this.#core.log.native.bytesAfter(index);

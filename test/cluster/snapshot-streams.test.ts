@@ -15,7 +15,6 @@ import { native } from '../../dist/native/addon.js';
 import { FrameKind } from '../../dist/net/codec/frame.js';
 import { decodeSnapshotChunk } from '../../dist/net/codec/snapshot-codec.js';
 import type { Departure } from '../../dist/raft/configuration.js';
-import type { Holding } from '../../dist/raft/holding.js';
 import { takeSnapshot } from '../../dist/rdb/index.js';
 import { TestClock } from './test-clock.js';
 
@@ -106,8 +105,8 @@ class Peer {
         return 0;
       },
       snapshotLoaded: () => note('loaded'),
+      role: { lacksEntry: (index) => index > this.applied, snapshotFields: () => ({}) },
       raft: {
-        holding: { isSpread: false, isDropped: false } as Holding,
         base: this.base,
         followers: () => [],
         members: { configuration: { ...configuration, departures: this.departures }, committed: true },

@@ -22,7 +22,6 @@ import {
   encodeSnapshotOffer,
   type SnapshotAck,
 } from '../../src/net/codec/snapshot-codec.js';
-import type { Holding } from '../../src/raft/holding.js';
 import type { SnapshotMark } from '../../src/raft/types.js';
 import { until } from '../net/links.js';
 
@@ -98,8 +97,8 @@ const setUp = (overrides: Overrides = {}) => {
       compact: () => note('compact'),
       limitWrites: () => 0,
       snapshotLoaded: () => note('loaded'),
+      role: { lacksEntry: (index) => index > parts.machine.applied, snapshotFields: () => ({}) },
       raft: {
-        holding: { isSpread: false, isDropped: false } as Holding,
         base: { index: 0, term: 0 },
         followers: () => [],
         members: { configuration: { members: [], outgoing: [] }, committed: true },

@@ -44,18 +44,18 @@ describe('a replica', () => {
   it('drops a shard only when a leader has settled its last entries (H7)', () => {
     const cluster = new Cluster({ peers: 3, replicas: 1, isSpread: true });
     const { holding } = cluster.raft(4);
-    holding.isWanted = true;
+    holding.want(true);
     cluster.elect(1);
     cluster.run(200);
     cluster.propose(1, 'only on 4');
     cluster.deliver(to(4));
-    holding.isWanted = false;
+    holding.want(false);
     cluster.crash(1);
     cluster.disconnect(1);
     cluster.elect(2);
     cluster.run(2_000);
     expect([cluster.log(4), holding.mayDrop]).toEqual(['1 1', false]);
-    holding.settle();
+    holding.want(false);
     cluster.run(2_000);
     expect([cluster.log(4), holding.mayDrop]).toEqual([cluster.log(2), true]);
   });

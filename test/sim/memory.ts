@@ -1,7 +1,7 @@
 /** The memory of simulated shards, and the checks of rule H10. */
-import { rowOf, targetOf } from '../../src/cluster/spread/placement-table.js';
+import { targetOf } from '../../src/cluster/spread/placement-table.js';
 import type { ShardMemory } from '../../src/native/addon-spread.js';
-import { type Configuration, isNew, type PlacementTable } from '../../src/raft/configuration.js';
+import { type Configuration, isNew, type PlacementTable, rowOf } from '../../src/raft/configuration.js';
 import { check } from './checkers/violation.js';
 import type { World } from './world.js';
 

@@ -1,8 +1,7 @@
 /** Whether a process takes itself for connected to a quorum, when a peer is lost in the middle of a change (rule C1). */
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { rowOf } from '../../src/cluster/spread/placement-table.js';
 import { refuseIfWorking } from '../../src/cluster/worker/survivor.js';
-import { type Configuration, revisionOf, withOnlyVoter } from '../../src/raft/configuration.js';
+import { type Configuration, revisionOf, rowOf, withOnlyVoter } from '../../src/raft/configuration.js';
 import { TIMERS } from '../../src/raft/limits.js';
 import type { Peer } from './peer.js';
 import type { Process } from './process.js';

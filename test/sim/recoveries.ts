@@ -1,9 +1,10 @@
 /** Schedules in which a shard loses its majority, and operators recover it (rule H11). */
-import { rowOf } from '../../src/cluster/spread/placement-table.js';
+
 import { gapOf, planRecoveries } from '../../src/cluster/spread/recovery-plan.js';
 import type { PlannedRecovery, Survey } from '../../src/engine/member-requests.js';
 import { HoldfastError } from '../../src/errors.js';
 import type { Configuration } from '../../src/raft/configuration.js';
+import { rowOf } from '../../src/raft/configuration.js';
 import { generationOf, type ShardRecovery } from '../../src/raft/generation.js';
 import { majority } from '../../src/raft/quorum.js';
 import { check } from './checkers/violation.js';

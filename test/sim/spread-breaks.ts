@@ -1,9 +1,10 @@
 /** Deliberate defects in the rules for spread data. */
+
+import { LeaderReports } from '../../src/cluster/leader-reports.js';
 import { MemberChanges } from '../../src/cluster/members/member-changes.js';
 import { Barriers } from '../../src/cluster/shard/barriers.js';
 import { ShardHost } from '../../src/cluster/shard/shard-host.js';
 import { partsOf } from '../../src/cluster/spread/budgets.js';
-import { LeaderReports } from '../../src/cluster/spread/leader-reports.js';
 import { Moves } from '../../src/cluster/spread/moves.js';
 import { plannedMoves, withMove } from '../../src/cluster/spread/placement-table.js';
 import { LeaderReads } from '../../src/cluster/spread/worker/leader-reads.js';
@@ -224,7 +225,7 @@ export const SPREAD_DEFECTS = {
     text: 'H7: a process continues its log after a drop, without a snapshot',
     symptom: /exactly once|equal states|fresh \w+ read/,
     install: receives((message, { holding }) => {
-      if (holding.isWanted) holding.isDropped = false;
+      if (holding.isWanted && holding.isDropped) holding.restore();
       return message;
     }),
     flavour: 'calmMoves',

@@ -2,14 +2,16 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { firstConfiguration } from '../../src/cluster/members/founding.js';
-import { membersOfRow, plannedMoves, rowOf } from '../../src/cluster/spread/placement-table.js';
+import { plannedMoves } from '../../src/cluster/spread/placement-table.js';
 import { shardReportOf } from '../../src/cluster/worker/member-service.js';
 import type { MemberRequest } from '../../src/engine/member-requests.js';
 import {
   type Configuration,
   decodeConfiguration,
   electorateOf,
+  membersOfRow,
   type PlacementTable,
+  rowOf,
   votersOf,
 } from '../../src/raft/configuration.js';
 import { generationOf, startOf } from '../../src/raft/generation.js';

@@ -1,11 +1,12 @@
 /** How the parts of the memory limit restrict changes of the members, and the order of their moves (rule H10). */
 import { describe, expect, it, vi } from 'vitest';
+import { LeaderReports } from '../../src/cluster/leader-reports.js';
 import { memoryConflict, partsOf } from '../../src/cluster/spread/budgets.js';
-import { LeaderReports } from '../../src/cluster/spread/leader-reports.js';
 import { Moves } from '../../src/cluster/spread/moves.js';
-import { firstPlacement, membersOfRow, plannedMoves } from '../../src/cluster/spread/placement-table.js';
+import { firstPlacement, plannedMoves } from '../../src/cluster/spread/placement-table.js';
 import type { MaxMemoryPolicy } from '../../src/native/addon.js';
 import type { Configuration, Member } from '../../src/raft/configuration.js';
+import { membersOfRow } from '../../src/raft/configuration.js';
 
 // Planning all removals takes some seconds on a busy machine.
 vi.setConfig({ testTimeout: 120_000 });

@@ -1,7 +1,7 @@
 /** How a change of the members decides between moves that advance and moves that are stuck. */
 import { describe, expect, it } from 'vitest';
+import { LeaderReports } from '../../src/cluster/leader-reports.js';
 import type { ShardReport } from '../../src/cluster/protocol.js';
-import { LeaderReports } from '../../src/cluster/spread/leader-reports.js';
 import { Moves } from '../../src/cluster/spread/moves.js';
 import {
   awaitsVoter,

@@ -2,12 +2,11 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   firstPlacement,
-  type Placed,
   plannedMoves,
   targetOf,
   withMove,
 } from '../../src/cluster/spread/placement-table.js';
-import type { Member, PlacementTable } from '../../src/raft/configuration.js';
+import type { Member, Placed, PlacementTable } from '../../src/raft/configuration.js';
 
 const membersOf = (count: number, zones = 0): Member[] =>
   Array.from({ length: count }, (_, at) => ({

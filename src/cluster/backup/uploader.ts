@@ -5,12 +5,12 @@ import { compareMarks, NO_ENTRY, names, OBJECT_BYTES, type SnapshotFacts } from 
 import type { CheckedBackupOptions } from '../../archive/options.js';
 import { generationOf } from '../../raft/generation.js';
 import type { LogIndex, MemberId, Milliseconds, SnapshotMark, Term } from '../../raft/types.js';
+import type { LeaderReports } from '../leader-reports.js';
 import type { Failure, ShardBackup, ShardReport } from '../protocol.js';
 import type { ReplicatedLog } from '../shard/replicated-log.js';
 import type { ShardHost } from '../shard/shard-host.js';
 import type { SnapshotsDeps } from '../snapshot/snapshot-deps.js';
 import type { Snapshots } from '../snapshot/snapshots.js';
-import type { LeaderReports } from '../spread/leader-reports.js';
 import { SnapshotUpload } from './snapshot-upload.js';
 import { Task } from './task.js';
 
@@ -172,7 +172,7 @@ export class Uploader {
    * or is left to a leader that continues.
    */
   flush(continues: Continues): boolean {
-    if (!this.#mayUpload || this.#isLeftToLeader(continues)) return true;
+    if (!this.#shard.host.role.mayUpload || this.#isLeftToLeader(continues)) return true;
     if (this.#flushed === undefined || this.#isSealed) this.#flushed = this.#applied;
     if (this.#isSealed && this.#shard.host.applying) return false;
     const { tip, isRestorable } = this.#chain?.state ?? {};
@@ -211,7 +211,8 @@ export class Uploader {
     this.#hear();
     if (this.#isLed) this.#ledAtMs = clock.now();
     const isDeserted = clock.now() - this.#ledAtMs >= this.#deps.options.intervalMs / 2;
-    const isResponsible = this.#mayUpload && (host.leads || isDeserted || this.#flushed !== undefined);
+    const isResponsible =
+      this.#shard.host.role.mayUpload && (host.leads || isDeserted || this.#flushed !== undefined);
     const { term } = host.raft;
     if (!isResponsible || this.#chain?.target !== target || this.#chain?.term !== term) void this.stop();
     if (!isResponsible || target === undefined) return;
@@ -233,11 +234,6 @@ export class Uploader {
     const snapshot = this.#chain?.snapshot;
     this.#chain = undefined;
     await snapshot?.cancel();
-  }
-
-  get #mayUpload(): boolean {
-    const { holding } = this.#shard.host.raft;
-    return !holding.isDropped && (holding.mayVote || this.#shard.host.leads);
   }
 
   /** Whether the shard has a leader that uploads. A new leader counts until its first report says otherwise. */

@@ -5,11 +5,11 @@ import type { ShardId } from '../../engine/router.js';
 import { HoldfastError, protocolError } from '../../errors.js';
 import type { FoundingLimits, FoundingRecord } from '../../log/identity.js';
 import { parseAddress } from '../../net/address.js';
-import { type Configuration, type Member, votersOf } from '../../raft/configuration.js';
+import { type Configuration, type Member, membersOfRow, votersOf } from '../../raft/configuration.js';
 import type { FirstShardRecovery } from '../../raft/generation.js';
 import type { MemberId, Timers } from '../../raft/types.js';
 import { processClock } from '../clock.js';
-import { firstPlacement, membersOfRow } from '../spread/placement-table.js';
+import { firstPlacement } from '../spread/placement-table.js';
 
 /** The most ancestors in a founding record. They are part of each hello, whose size is limited. */
 const ANCESTORS_MAX = 8;

@@ -24,7 +24,6 @@ import {
   revisionOf,
   votersOf,
   withOnlyVoter,
-  withoutTables,
   withoutVote,
 } from '../../raft/configuration.js';
 import { majority } from '../../raft/quorum.js';
@@ -33,11 +32,6 @@ import type { Clock } from '../clock.js';
 import { isCurrent, readiestOf } from '../followers.js';
 import type { HostStatus, Standing } from '../protocol.js';
 import type { ShardHost } from '../shard/shard-host.js';
-import type { MemoryConflict } from '../spread/budgets.js';
-import type { Moves } from '../spread/moves.js';
-import { rowOf } from '../spread/placement-table.js';
-import { withRecoveries } from '../spread/recovery-plan.js';
-import { awaitsVoter, nextOfRow } from '../spread/row-members.js';
 import type { Network } from '../transport.js';
 import { remedyOf } from './remedy.js';
 import { type RunningProcess, Succession } from './succession.js';
@@ -61,24 +55,18 @@ export interface MemberChangesDeps {
   readonly voters?: number | undefined;
   /** Whether the voters have no directories, so that one which has ended never returns. Default: false. */
   readonly isVolatile?: boolean;
-  /** Set in shard 0 of a cluster with spread data. */
-  readonly moves?: Moves | undefined;
-  /** With spread data: returns why the shards would not fit into the memory of these members, or undefined. */
-  readonly memoryConflict?: (
-    current: Configuration,
-    members: readonly Member[],
-  ) => MemoryConflict | undefined;
 }
 
-/** The members of one shard: changes them while this process leads, and reports whether this process has a vote. */
+/**
+ * The members of one shard: changes them while this process leads, and reports whether this process has a vote.
+ * With the option `copies`, `SpreadMembers` extends it.
+ */
 export class MemberChanges {
   readonly #deps: MemberChangesDeps;
   /** Since when this leader has had no connection to a process with the name of a member. */
   #awaySinceMs = new Map<string, number>();
   /** The members after a recovery, until they are in the log. */
   #recovered: Configuration | undefined;
-  /** Whether this process has begun the last step of a change of the voters, and has not reported its end. */
-  #isCompleting = false;
   /** The departures that this leader has been asked for, and has not logged yet. */
   readonly #departing = new Map<MemberId, Departure>();
 
@@ -101,37 +89,24 @@ export class MemberChanges {
     if (shard === 0 && host.ready && configuration.outgoing.length === 0) network.setMembers(configuration);
     this.#noteAbsent(host.leads ? configuration.members : [], clock.now());
     if (!host.leads) return;
-    const isJoint = configuration.outgoing.length > 0;
-    if (this.#isCompleting && !isJoint && host.raft.holding.isSpread) network.reportVoters?.();
-    this.#isCompleting = isJoint;
+    this.lead(configuration);
+  }
+
+  /** Makes the next step on the leader, whose members are committed. */
+  protected lead(current: Configuration): void {
+    const { shard, network } = this.#deps;
     // A committed joint configuration is always completed first, whichever leader has begun it (rule C1).
-    if (isJoint) this.#change(configuration, { ...configuration, outgoing: [] });
-    else if (shard === 0) this.#decide(configuration);
-    else this.#follow(configuration, network.members);
+    if (current.outgoing.length > 0) this.change(current, { ...current, outgoing: [] });
+    else if (shard === 0) this.decide(current);
+    else this.#follow(current, network.members);
   }
 
-  /**
-   * Makes the next change of shard 0. Departures come first, so that no vote goes to a process that closes. Votes come
-   * before moves, because a deployment waits for them.
-   */
-  #decide(current: Configuration): void {
-    if (this.#logDepartures(current)) return;
-    const members = this.#nextMembers(current);
-    if (this.#start(current, members)?.done === false) return;
-    const next = this.#deps.moves?.next(current, this.#isAvailable(current));
-    if (next !== undefined) this.#begin(current, { ...next, revision: revisionOf(current) + 1 });
+  /** Makes the next change of shard 0, and returns whether one has begun. Departures come first, so that no vote goes to a process that closes. */
+  protected decide(current: Configuration): boolean {
+    return this.#logDepartures(current) || this.start(current, this.#nextMembers(current))?.done === false;
   }
 
-  /** Returns a test of whether a member has a running process that votes and does not close. */
-  #isAvailable(configuration: Configuration): (member: Member) => boolean {
-    const succession = this.#succession(configuration);
-    return (member) => !succession.isVacant(member);
-  }
-
-  /**
-   * Section 2.17: replaces the members without a majority. All shards get the same configuration, which is safe only because it has
-   * no placement table. A running process with `copies` follows rule H13 instead, and never calls this.
-   */
+  /** Section 2.17: replaces the members without a majority. All shards get the same configuration. */
   recover(configuration: Configuration): void {
     this.#recovered = configuration;
     this.tick();
@@ -170,31 +145,23 @@ export class MemberChanges {
 
   /** Returns what `open()` and `close()` wait for. */
   status(): Pick<HostStatus, 'standing' | 'unlisted' | 'revision' | 'hasMajority' | 'awaitsVoter'> {
-    const { host, self, network, shard } = this.#deps;
+    const { host, self, network } = this.#deps;
     const { commit, leader } = host.raft.status();
     const committed = host.raft.configurationAt(commit);
     const isConnected = (id: MemberId) => Number(id === self.id || network.isUp(id));
-    const isRunning = (id: MemberId) => isConnected(id) === 1;
-    const standing = this.#standingIn(committed);
+    const standing = this.standingIn(committed);
     const unlisted =
-      standing === 'spare' && this.#succession(committed).whyUnlisted(({ id }) => id === self.id);
+      standing === 'spare' && this.succession(committed).whyUnlisted(({ id }) => id === self.id);
     return {
       ...(unlisted && { unlisted }),
-      ...(host.raft.holding.isSpread && {
-        awaitsVoter: awaitsVoter(committed, network.members, shard, isRunning),
-      }),
       standing,
       revision: committed.outgoing.length === 0 ? revisionOf(committed) : 0,
       hasMajority: network.isUp(leader) || quorumOf(host.raft.members.configuration, isConnected) === 1,
     };
   }
 
-  #standingIn(committed: Configuration): Standing {
-    const { self, host, network, shard } = this.#deps;
-    if (host.raft.holding.isSpread) {
-      if (network.members === undefined) return 'joining';
-      if (!rowOf(network.members, shard).includes(self.name)) return 'guest';
-    }
+  protected standingIn(committed: Configuration): Standing {
+    const { self, host, network } = this.#deps;
     if (!host.ready) return 'joining';
     const { outgoing, members } = committed;
     const member = members.find(({ name }) => name === self.name);
@@ -204,7 +171,7 @@ export class MemberChanges {
       return outgoing.length === 0 || outgoing.includes(self.id) ? 'voter' : 'joining';
     // A single store that was opened under a new name is a voter, but its member has the old name for a moment.
     if (votersOf(committed).includes(self.id)) return 'joining';
-    return network.awaitsListing || this.#succession(committed).isVoteDue ? 'joining' : 'spare';
+    return network.awaitsListing || this.succession(committed).isVoteDue ? 'joining' : 'spare';
   }
 
   /**
@@ -220,7 +187,7 @@ export class MemberChanges {
       this.#departing.set(id, { id, runId, isDurable });
     }
     if (!committed || configuration.outgoing.length > 0) return waiting('another change is in progress');
-    if (request.action === 'recoverShards') return this.#recoverShards(configuration, request);
+    if (request.action === 'recoverShards') return this.recoverShards(configuration, request);
     const reply =
       request.action === 'leave'
         ? this.#leave(configuration, request)
@@ -233,55 +200,13 @@ export class MemberChanges {
     const hasBegun = isRecorded(request, committed.members);
     if (request.hasBegun && !hasBegun)
       throw refused(`the request to ${request.action} ${request.name} was cancelled by another change`);
-    const reply = this.#afterMoves(committed, request, this.#request(committed, request));
+    const reply = this.#validate(committed, request);
     return reply.done || !hasBegun ? reply : { ...reply, hasBegun };
   }
 
-  /** H11: records the recoveries. The reply contains those that count, because another operator may have been faster. */
-  #recoverShards(configuration: Configuration, { plan }: RecoverShardsRequest): MemberReply {
-    const next = withRecoveries(configuration, plan);
-    if (next === undefined) {
-      const { recoveries = [] } = configuration;
-      return {
-        done: true,
-        recorded: recoveries.filter(({ shard }) => plan.some((one) => one.shard === shard)),
-      };
-    }
-    this.#change(configuration, next);
-    return waiting('a majority has not confirmed the recovery yet');
-  }
-
-  /** H5: a change that is complete in shard 0 also waits for the moves that it causes. */
-  #afterMoves(configuration: Configuration, request: MemberChange, reply: MemberReply): MemberReply {
-    const name = request.action === 'replace' ? request.by : request.name;
-    const { moves } = this.#deps;
-    if (moves === undefined) return reply;
-    if (reply.done)
-      return moves.replyWhileMoving(configuration, name, this.#isAvailable(configuration)) ?? reply;
-    return reply.moves === undefined
-      ? moves.replyWhileJoining(reply.reason, this.#processOf(name)?.id)
-      : reply;
-  }
-
-  /** H5: marks a member, after which its shards move away and {@link Moves} removes it. */
-  #retire(configuration: Configuration, member: Member, added: readonly Member[] = []): MemberReply {
-    const members = configuration.members.map((other): Member => {
-      return other === member ? { ...member, isLeaving: true } : other;
-    });
-    const target = [...members, ...added];
-    if (target.every((other) => other.isLeaving || other.id === 0))
-      throw refused(`no other member with a vote could take the shards of ${member.name}`);
-    const reply =
-      this.#start(configuration, target) ?? waiting(`${this.#absent(target)} must be connected first`);
-    if (!reply.done) return reply;
-    const moving = this.#deps.moves?.replyWhileMoving(
-      configuration,
-      member.name,
-      this.#isAvailable(configuration),
-    );
-    const shard = this.#deps.moves?.shardOf(configuration, member);
-    const last = shard === undefined ? 'is being removed' : `waits for the leader of shard ${shard}`;
-    return moving ?? waiting(`${member.name} has no shard left, and ${last}`);
+  /** Records a plan of `members.recover()`. Where all members have all shards, the survivor makes none. */
+  protected recoverShards(_configuration: Configuration, _request: RecoverShardsRequest): MemberReply {
+    throw refused('only the survivor itself can recover');
   }
 
   /**
@@ -294,15 +219,15 @@ export class MemberChanges {
     for (const { id, runId } of current.departures ?? [])
       if (this.#departing.get(id)?.runId === runId) this.#departing.delete(id);
     if (this.#departing.size === 0) return false;
-    const departures = this.#succession(current).withDepartures([...this.#departing.values()]);
-    this.#change(current, { ...current, departures, revision: revisionOf(current) + 1 });
+    const departures = this.succession(current).withDepartures([...this.#departing.values()]);
+    this.change(current, { ...current, departures, revision: revisionOf(current) + 1 });
     return true;
   }
 
   /** C12: returns whether a process may end. After its departure is logged, {@link tick} passes its vote on. */
   #leave(configuration: Configuration, { id, isDurable, connected }: LeaveRequest): MemberReply {
     if (this.#logDepartures(configuration)) return waiting('a majority has not confirmed its exit yet');
-    const succession = this.#succession(configuration);
+    const succession = this.succession(configuration);
     const { members } = configuration;
     if (!votersOf(configuration).includes(id)) return DONE;
     if (!isDeepStrictEqual(this.#nextMembers(configuration), members))
@@ -325,22 +250,23 @@ export class MemberChanges {
     return unlisted === undefined ? DONE : waiting(unlisted.reason);
   }
 
-  #request(configuration: Configuration, request: MemberChange): MemberReply {
-    const { members } = configuration;
-    const member = members.find(({ name }) => name === request.name);
+  #validate(configuration: Configuration, request: MemberChange): MemberReply {
+    const member = configuration.members.find(({ name }) => name === request.name);
     if (this.#deps.voters !== undefined && request.action !== 'replace')
       throw refused(
         'the peers have no names, so the leader chooses the members. Change the option voters instead',
       );
     if (request.action !== 'remove')
       this.#refuseReplica(request.action === 'replace' ? request.by : request.name);
-    const requested = this.#requested(members, request);
-    // The caller repeats its request until all shards have moved. A change that has begun is not refused any more.
-    const hasBegun = request.action === 'add' || request.action === 'promote' ? member : member?.isLeaving;
-    const memory =
-      hasBegun || requested === members ? undefined : this.#deps.memoryConflict?.(configuration, requested);
-    if (memory?.isPending) return waiting(memory.reason);
-    if (memory !== undefined) throw refused(memory.reason);
+    return this.carryOut(configuration, request, member);
+  }
+
+  /** Makes the next step of a valid request about `member`. */
+  protected carryOut(
+    configuration: Configuration,
+    request: MemberChange,
+    member: Member | undefined,
+  ): MemberReply {
     if (request.action === 'add') return this.#add(configuration, request, member);
     if (request.action === 'promote') return this.#promote(configuration, request.name, member);
     if (request.action === 'replace') return this.#replace(configuration, request, member);
@@ -349,21 +275,16 @@ export class MemberChanges {
     if (request.action !== 'remove')
       throw new HoldfastError('VERSION', `the release of the leader does not support ${request.action}`);
     if (member === undefined) return DONE;
-    if (members.length === 1) throw refused(`${member.name} is the only member`);
-    if (this.#deps.moves !== undefined) return this.#retire(configuration, member);
-    const others = members.filter((other) => other !== member);
-    return this.#start(configuration, others) ?? waiting(`${this.#absent(others)} must be connected first`);
+    if (configuration.members.length === 1) throw refused(`${member.name} is the only member`);
+    return this.remove(configuration, member);
   }
 
-  /**
-   * Returns the members that would result from a request, so that a change without enough memory is refused before
-   * it starts. A new member is only known while its process is connected.
-   */
-  #requested(members: readonly Member[], request: MemberChange): readonly Member[] {
-    const others = members.filter(({ name }) => name !== request.name);
-    if (request.action === 'remove') return others;
-    const process = this.#processOf(request.action === 'replace' ? request.by : request.name);
-    return process === undefined ? members : [...others.filter(({ name }) => name !== process.name), process];
+  /** Removes `member`. The process `heir` takes its place. */
+  protected remove(configuration: Configuration, member: Member, heir?: Member): MemberReply {
+    return this.startWhenConnected(
+      configuration,
+      configuration.members.flatMap((other) => (other === member ? (heir ?? []) : other)),
+    );
   }
 
   #add(
@@ -371,26 +292,29 @@ export class MemberChanges {
     { name, address }: Extract<MemberRequest, { action: 'add' }>,
     member: Member | undefined,
   ): MemberReply {
-    const process = this.#processOf(name);
+    const process = this.processOf(name);
     // The member is added without a vote, which needs no joint configuration. Its process receives the vote
     // in a later tick, when it has the data (rule C3).
     if (member === undefined) {
       const added = { name, address: address ?? process?.address ?? '', id: 0 };
-      this.#start(configuration, [...configuration.members, added]);
-    } else if (member.isLeaving) {
-      const { isLeaving: _, ...staying } = member;
-      this.#start(configuration, configuration.members.with(configuration.members.indexOf(member), staying));
+      this.start(configuration, [...configuration.members, added]);
     } else if (member.id !== 0 && (process === undefined || process.id === member.id)) return DONE;
-    return waiting(process === undefined ? this.#whyMissing(name) : `${name} is copying the data`);
+    return this.awaitProcess(name);
+  }
+
+  /** Returns the reply while the member `name` waits for its vote. */
+  protected awaitProcess(name: string): MemberReply {
+    return waiting(
+      this.processOf(name) === undefined ? this.#whyMissing(name) : `${name} is copying the data`,
+    );
   }
 
   #promote(configuration: Configuration, name: string, member: Member | undefined): MemberReply {
     if (member !== undefined) return this.#add(configuration, { action: 'add', name }, member);
-    const process = this.#processOf(name);
+    const process = this.processOf(name);
     if (process === undefined) return waiting(this.#whyMissing(name));
     if (!isCurrent(this.#deps.host.raft, process.id)) return waiting(`${name} is copying the data`);
-    const target = [...configuration.members, process];
-    return this.#start(configuration, target) ?? waiting(`${this.#absent(target)} must be connected first`);
+    return this.startWhenConnected(configuration, [...configuration.members, process]);
   }
 
   #refuseReplica(name: string): void {
@@ -406,29 +330,25 @@ export class MemberChanges {
     { name, by }: Extract<MemberRequest, { action: 'replace' }>,
     member: Member | undefined,
   ): MemberReply {
-    const { members } = configuration;
-    const heir = members.find((other) => other.name === by);
+    const heir = configuration.members.find((other) => other.name === by);
     // The caller repeats its request until it is done. If `name` is gone and `by` votes, an earlier call has
     // made the change.
     if (member === undefined && heir !== undefined && heir.id !== 0) return DONE;
     if (member === undefined) throw refused(`${name} is not a member`);
-    if (heir !== undefined && member.isLeaving) return this.#retire(configuration, member);
     if (heir !== undefined) throw refused(`${by} is a member already`);
-    const process = this.#processOf(by);
+    const process = this.processOf(by);
     if (process === undefined) return waiting(this.#whyMissing(by));
     if (!isCurrent(this.#deps.host.raft, process.id)) return waiting(`${by} is copying the data`);
-    if (this.#deps.moves !== undefined) return this.#retire(configuration, member, [process]);
-    const target = members.map((other) => (other === member ? process : other));
-    return this.#start(configuration, target) ?? waiting(`${this.#absent(target)} must be connected first`);
+    return this.remove(configuration, member, process);
   }
 
   /** Returns why no process of this name can get a vote. */
   #whyMissing(name: string): string {
-    const unlisted = this.#succession().whyUnlisted((process) => process.name === name);
+    const unlisted = this.succession().whyUnlisted((process) => process.name === name);
     return unlisted?.reason ?? `${name} is not connected. Start it with the addresses of the members`;
   }
 
-  #succession(configuration = this.#deps.host.raft.members.configuration): Succession {
+  protected succession(configuration = this.#deps.host.raft.members.configuration): Succession {
     const { network, host, clock, voters, isVolatile = false } = this.#deps;
     const now = clock.now();
     return new Succession(configuration, {
@@ -462,7 +382,7 @@ export class MemberChanges {
     // option must not add members, because it would undo a removal.
     if (second === undefined && first?.address === '' && self.address !== '')
       return peers.map(({ name, address }) => ({ name, address, id: name === self.name ? self.id : 0 }));
-    return this.#succession(configuration).next();
+    return this.succession(configuration).next();
   }
 
   /**
@@ -474,12 +394,13 @@ export class MemberChanges {
    */
   #follow(current: Configuration, decided: Configuration | undefined): void {
     if (decided === undefined || revisionOf(decided) < revisionOf(current)) return;
-    const { placement } = decided;
-    const { version: _, ...all } = withoutTables(decided);
-    const next = placement === undefined ? all : { ...all, members: this.#nextOfRow(current, decided) };
-    const isDone =
-      revisionOf(next) === revisionOf(current) && isDeepStrictEqual(next.members, current.members);
-    if (isDone || this.#begin(current, next) || placement !== undefined) return;
+    const { version: _, ...next } = decided;
+    this.adopt(current, next);
+  }
+
+  /** Begins the change from `current` to the members that shard 0 has decided. */
+  protected adopt(current: Configuration, next: Configuration): void {
+    if (hasReached(current, next) || this.begin(current, next)) return;
     // A new voter has the data of shard 0, but still copies this shard, which can take minutes. A process without a
     // directory cannot wait that long to end. So it leaves first, and the new voter follows in a second step.
     const voters = votersOf(current);
@@ -487,39 +408,31 @@ export class MemberChanges {
       !isDurable && voters.includes(id) && !votersOf(next).includes(id);
     const members = next.members.map((member) => (voters.includes(member.id) ? member : withoutVote(member)));
     if (next.departures?.some(leaves) && votersOf({ members }).length > 0)
-      this.#begin(current, { ...next, members });
-  }
-
-  #nextOfRow(current: Configuration, decided: Configuration): readonly Member[] {
-    const { shard, self, host, network } = this.#deps;
-    return nextOfRow(current, decided, shard, {
-      hasData: (id) => isCurrent(host.raft, id),
-      isRunning: (id) => id === self.id || network.isUp(id),
-    });
+      this.begin(current, { ...next, members });
   }
 
   #noteAbsent(members: readonly Member[], now: number): void {
-    const absent = members.filter(({ name }) => this.#processOf(name) === undefined);
+    const absent = members.filter(({ name }) => this.processOf(name) === undefined);
     this.#awaySinceMs = new Map(absent.map(({ name }) => [name, this.#awaySinceMs.get(name) ?? now]));
   }
 
-  #processOf(name: string): Member | undefined {
-    return this.#succession().processOf(name);
+  protected processOf(name: string): Member | undefined {
+    return this.succession().processOf(name);
   }
 
   /** Starts a change of shard 0 if it is safe. Returns undefined if it is not, or not yet. */
-  #start(current: Configuration, members: readonly Member[]): MemberReply | undefined {
+  protected start(current: Configuration, members: readonly Member[]): MemberReply | undefined {
     if (isDeepStrictEqual(members, current.members)) return DONE;
-    const hasBegun = this.#begin(current, { ...current, members, revision: revisionOf(current) + 1 });
+    const hasBegun = this.begin(current, { ...current, members, revision: revisionOf(current) + 1 });
     return hasBegun ? waiting('the members are being changed') : undefined;
   }
 
   /** Appends `next`, as a joint configuration if it has other voters. Returns false if this is not safe. */
-  #begin(current: Configuration, next: Configuration): boolean {
+  protected begin(current: Configuration, next: Configuration): boolean {
     const [before, after] = [votersOf(current), votersOf(next)];
     const isEqual = before.length === after.length && before.every((id) => after.includes(id));
     if (!isEqual && !this.#isSafe(before, after)) return false;
-    this.#change(current, { ...next, outgoing: isEqual ? [] : before });
+    this.change(current, { ...next, outgoing: isEqual ? [] : before });
     return true;
   }
 
@@ -541,7 +454,7 @@ export class MemberChanges {
    * timeout (rule C6). Without such a member, this leader appends only the joint configuration, in which a
    * new voter can then take over.
    */
-  #change(current: Configuration, next: Configuration): void {
+  protected change(current: Configuration, next: Configuration): void {
     const { host, network, self } = this.#deps;
     const staying = votersOf(next);
     const heirs = votersOf(current).filter((id) => staying.includes(id) && network.isUp(id));
@@ -550,10 +463,17 @@ export class MemberChanges {
     else if (staying.includes(self.id) || next.outgoing.length > 0) host.change(next);
   }
 
-  #absent(members: readonly Member[]): string {
+  /** Like {@link start}, and names the missing processes if the change is not safe yet. */
+  protected startWhenConnected(current: Configuration, members: readonly Member[]): MemberReply {
     const absent = members.filter(({ id }) => id !== this.#deps.self.id && !this.#deps.network.isUp(id));
-    return absent.map(({ name }) => name).join(', ') || 'a majority';
+    const names = absent.map(({ name }) => name).join(', ') || 'a majority';
+    return this.start(current, members) ?? waiting(`${names} must be connected first`);
   }
+}
+
+/** Whether a shard has the members and the revision of `next`. */
+export function hasReached(current: Configuration, next: Configuration): boolean {
+  return revisionOf(next) === revisionOf(current) && isDeepStrictEqual(next.members, current.members);
 }
 
 /** Whether `members` contain the change, although votes and shards may still have to follow. */
@@ -563,5 +483,5 @@ function isRecorded(change: MemberChange, members: readonly Member[]): boolean {
   return change.action === 'remove' ? !stays(change.name) : stays(change.name);
 }
 
-const waiting = (reason: string): MemberReply => ({ done: false, reason });
-const refused = (message: string): HoldfastError => new HoldfastError('ERR', message);
+export const waiting = (reason: string): MemberReply => ({ done: false, reason });
+export const refused = (message: string): HoldfastError => new HoldfastError('ERR', message);

@@ -11,12 +11,12 @@ import {
   isNew,
   type Member,
   memberOf,
+  membersOfRow,
   votersOf,
   withoutVote,
 } from '../../raft/configuration.js';
 import { majority } from '../../raft/quorum.js';
 import type { MemberId } from '../../raft/types.js';
-import { membersOfRow } from '../spread/placement-table.js';
 import type { ConnectedPeer, Unlisted } from '../transport.js';
 import { diversityOf, filledUp, mostDiverse } from './diversity.js';
 import { whyUnlisted } from './listing.js';

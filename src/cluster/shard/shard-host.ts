@@ -31,9 +31,8 @@ import { LongEntries } from './long-entries.js';
 import { Observer } from './observer.js';
 import { OwnRequests } from './own-requests.js';
 import { ReadLeaseHost } from './read-lease-host.js';
-import { Readiness } from './readiness.js';
 import { checkMessage, parsing, type ReplicatedLog } from './replicated-log.js';
-import { FullCopy, type ShardRole } from './role.js';
+import { ShardRole } from './role.js';
 import type { ShardLog } from './shard-log.js';
 import type { MachineState, StateMachine } from './state-machine.js';
 
@@ -94,14 +93,13 @@ export interface ShardHostDeps {
 export class ShardHost {
   readonly shard: ShardId;
   readonly raft: Raft;
+  readonly observer: Observer;
   role: ShardRole;
   readonly #deps: ShardHostDeps;
   readonly #clock: Clock;
   readonly #own: OwnRequests;
   readonly #readLease: ReadLeaseHost;
-  readonly #observer: Observer;
   readonly #longEntries: LongEntries;
-  readonly #readiness: Readiness;
   readonly #digests: Digests;
   #processing = false;
   #stopped = false;
@@ -115,23 +113,22 @@ export class ShardHost {
   constructor(deps: ShardHostDeps) {
     this.shard = deps.shard;
     this.raft = deps.raft;
-    this.role = new FullCopy(deps.raft);
+    this.role = new ShardRole(deps);
     this.#deps = deps;
     this.#clock = deps.clock;
-    this.#readiness = new Readiness(deps);
     this.#digests = new Digests(deps);
     this.#own = new OwnRequests(deps);
     this.#readLease = new ReadLeaseHost(deps);
-    this.#observer =
+    this.observer =
       deps.kept?.observer ?? new Observer(deps.shard, (event) => deps.post({ type: 'event', event }));
     this.#longEntries = new LongEntries(deps);
     this.#seenApplied = this.applied;
     deps.log.onDurable = (persist) => deps.guard(() => this.#durable(persist));
   }
 
-  /** Whether this peer has caught up since it started. With spread data, false again when it ceases to follow the log. */
+  /** Whether this peer has caught up since it started. */
   get ready(): boolean {
-    return this.#readiness.isReady;
+    return this.role.isReady;
   }
 
   /** The index of the last applied entry. */
@@ -150,9 +147,9 @@ export class ShardHost {
     const now = this.#observe();
     this.raft.tick(now);
     this.#retryAtMs = Number.POSITIVE_INFINITY;
-    this.#own.tick(now, this.#observer.silentMs(now));
+    this.#own.tick(now, this.observer.silentMs(now));
     this.role.tick(now);
-    if (this.raft.isInContact) this.#observer.heard(this.raft.term, now);
+    if (this.raft.isInContact) this.observer.heard(this.raft.term, now);
     this.#recordCommits();
     this.#digests.propose();
     this.#digests.reportLosses();
@@ -319,7 +316,7 @@ export class ShardHost {
   /** A snapshot covers the log up to `mark`. Removes the entries that no follower needs. */
   compact(mark: SnapshotMark, allowance: Allowance, sent: SentSnapshots): void {
     const followed = withoutReplicas(this.raft, this.#deps.transport, sent);
-    const index = this.raft.holding.isDropped ? mark.index : compactIndex(followed, mark, allowance, sent);
+    const index = compactIndex(followed, mark, allowance, sent);
     for (const part of [this.raft, this.#deps.machine]) part.compact(index);
   }
 
@@ -341,8 +338,8 @@ export class ShardHost {
       shard: this.shard,
       leased: this.#leaseUntilMs > now,
       hasReadLease: this.#readLease.isValid(now),
-      ready: this.#readiness.isReady,
-      silentMs: status.role === 'leader' ? 0 : this.#observer.silentMs(now),
+      ready: this.role.isReady,
+      silentMs: status.role === 'leader' ? 0 : this.observer.silentMs(now),
       logBytes: this.#deps.log.bytes,
       snapshotIndex: this.#deps.log.mark.index,
       durable: this.raft.durable,
@@ -367,7 +364,7 @@ export class ShardHost {
     this.#stopped = true;
     this.#deps.machine.publishLease(0);
     this.#deps.machine.publishReadLease(0);
-    return { barriers: this.#own.barriers, observer: this.#observer, isReady: this.ready };
+    return { barriers: this.#own.barriers, observer: this.observer, isReady: this.ready };
   }
 
   /** The log has left an entry to another thread. */
@@ -392,7 +389,7 @@ export class ShardHost {
       for (let ready = this.raft.ready(now); ready !== undefined; ready = this.raft.ready(now))
         this.#handleReady(ready);
       this.#publishFreshness();
-      this.#readiness.observe();
+      this.role.observeReadiness();
       this.#own.flush(this.role);
       this.#prepareSleep(now);
     } finally {
@@ -422,7 +419,7 @@ export class ShardHost {
     if (ready.leaseUntil !== undefined) {
       this.#leaseUntilMs = ready.leaseUntil;
       this.#deps.machine.publishLease(ready.leaseUntil);
-      this.#readiness.observe();
+      this.role.observeReadiness();
     }
     if (ready.readLease !== undefined) this.#readLease.publish(ready.readLease);
     if (ready.status !== undefined) this.#statusChanged(ready.status);
@@ -451,11 +448,11 @@ export class ShardHost {
     if (replicated.get(Field.isPaused) === 1) {
       if (replicated.native.isAtComparison()) this.#digests.applied(applied);
       this.role.entryApplied(applied);
-      this.#observer.applied(replicated.get(Field.appliedTerm), now, this.ready);
+      this.observer.applied(replicated.get(Field.appliedTerm), now, this.ready);
       replicated.native.resume(now);
     }
     alarm.changed();
-    this.#readiness.observe();
+    this.role.observeReadiness();
     this.#own.endBarriers();
     this.role.advanced([]);
   }
@@ -467,7 +464,7 @@ export class ShardHost {
   }
 
   #statusChanged(status: RaftStatus): void {
-    if (!this.#observer.status(status)) return;
+    if (!this.observer.status(status)) return;
     this.#digests.clear();
     this.role.leaderChanged();
     this.#own.resend();
@@ -479,23 +476,20 @@ export class ShardHost {
     const appends = replicated.get(Field.appends);
     if (appends !== this.#seenAppends) {
       const at = replicated.get(Field.appendAt);
-      this.#observer.tick(at);
-      this.#observer.heard(this.raft.term, at);
+      this.observer.tick(at);
+      this.observer.heard(this.raft.term, at);
       this.#seenAppends = appends;
     }
     const now = this.#clock.now();
-    this.#observer.tick(now);
+    this.observer.tick(now);
     return now;
   }
 
   #beforeHeartbeat(message: Heartbeat, now: Milliseconds): void {
     this.#readLease.beforeHeartbeat(now);
     if (message.term < this.raft.term) return;
-    this.#readiness.heard(message);
-    this.role.heardCommit(message.commit);
-    // A process that lacks the shard applies no entry that could show it that a new leader serves.
-    if (this.role.isGuest) this.#observer.applied(message.term, now, false);
-    this.#observer.heard(message.term, now);
+    this.role.heard(message, now);
+    this.observer.heard(message.term, now);
   }
 
   /** Publishes for the application's thread how old the memory of this shard is at most (section 2.6.4). */

@@ -4,6 +4,7 @@ import type { Raft } from '../../raft/raft.js';
 import type { LogIndex, MemberId, SnapshotMark } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 import type { Failure } from '../protocol.js';
+import type { ShardRole } from '../shard/role.js';
 import type { ShardHost } from '../shard/shard-host.js';
 import type { ShardLog } from '../shard/shard-log.js';
 import type { StateMachine } from '../shard/state-machine.js';
@@ -17,11 +18,11 @@ export interface SnapshotsHost
     ShardHost,
     'applying' | 'holdApply' | 'releaseApply' | 'compact' | 'limitWrites' | 'snapshotLoaded'
   > {
+  readonly role: Pick<ShardRole, 'lacksEntry' | 'snapshotFields'>;
   readonly raft: Pick<
     Raft,
     | 'status'
     | 'base'
-    | 'holding'
     | 'followers'
     | 'members'
     | 'bytesAfter'
@@ -83,7 +84,7 @@ export function describeApplied({ machine, host }: SnapshotsDeps): {
 } {
   const mark = { index: machine.applied, term: machine.appliedTerm };
   const configuration = host.raft.configurationAt(mark.index);
-  return { mark, state: { ...machine.save(), configuration, isDropped: host.raft.holding.isDropped } };
+  return { mark, state: { ...machine.save(), configuration, ...host.role.snapshotFields() } };
 }
 
 /**

@@ -152,14 +152,9 @@ export class SnapshotReceiver {
   #isNewer({ term, mark }: SnapshotOffer): boolean {
     const { host, clock } = this.#deps;
     if (term < host.raft.status().term) return false;
-    if (this.#isNeeded(mark)) return true;
+    if (host.role.lacksEntry(mark.index)) return true;
     host.raft.installSnapshot(clock.now(), mark);
     return false;
-  }
-
-  #isNeeded({ index }: SnapshotMark): boolean {
-    const { host, machine } = this.#deps;
-    return index > machine.applied || (index === machine.applied && host.raft.holding.isDropped);
   }
 
   /**
@@ -172,7 +167,7 @@ export class SnapshotReceiver {
     if (incoming === undefined || incoming.isComplete) return;
     const silent = this.#deps.clock.now() - incoming.heardAtMs > ACK_TIMEOUT_MS;
     const isDeposed = incoming.offer.term < this.#deps.host.raft.status().term;
-    if (!silent && !isDeposed && this.#isNeeded(incoming.offer.mark)) return;
+    if (!silent && !isDeposed && this.#deps.host.role.lacksEntry(incoming.offer.mark.index)) return;
     this.#reject(incoming, 'the transfer is stale');
   }
 
@@ -303,7 +298,7 @@ export class SnapshotReceiver {
    */
   #hasAppliedLostEntry(mark: SnapshotMark, { terms }: SnapshotState): boolean {
     const { applied, appliedTerm } = this.#deps.machine;
-    if (this.#deps.host.raft.holding.isDropped || generationOf(mark.term) > generationOf(appliedTerm))
+    if (this.#deps.host.role.lacksEntry(applied) || generationOf(mark.term) > generationOf(appliedTerm))
       return false;
     const start = terms.findLast(({ index }) => index <= applied);
     return start !== undefined && start.term !== appliedTerm;

@@ -12,14 +12,12 @@ import {
   decodeSnapshotAck,
   decodeSnapshotChunk,
   decodeSnapshotOffer,
-  encodeSnapshotAck,
   encodeSnapshotChunk,
   encodeSnapshotOffer,
   type SnapshotAck,
 } from '../../net/codec/snapshot-codec.js';
 import type { LogIndex, MemberId, SnapshotMark } from '../../raft/types.js';
 import { isCurrent } from '../followers.js';
-import type { Copying, TransferAttempts } from '../protocol.js';
 import { ApplyPause } from './apply-pause.js';
 import type { LogUsage } from './log-budget.js';
 import { ACK_TIMEOUT_MS, OutgoingTransfer } from './outgoing-transfer.js';
@@ -41,30 +39,22 @@ const LIMIT_EVERY_MS = 100;
 const FULL_WAIT_MS = 5;
 /** How often an empty chunk is sent while the next one is not ready. Far below {@link ACK_TIMEOUT_MS}. */
 const KEEP_ALIVE_MS = 5_000;
-/** The number with which a leader refuses a snapshot that it has not offered. Transfers count from 1. */
-const NO_TRANSFER = 0;
 
-/** The snapshots of one shard. */
+/** The snapshots of one shard. With the option `copies`, `SpreadSnapshots` extends them. */
 export class Snapshots {
   readonly statistics: SnapshotStatistics;
   /** H12: until this time, neither the size of the log nor an upload starts a snapshot, because a save of all shards is about to take one. */
   postponedUntilMs = 0;
   readonly #deps: SnapshotsDeps;
   readonly #streams: StreamQueue;
-  readonly #receiver: SnapshotReceiver;
-  readonly #outgoing = new Map<MemberId, OutgoingTransfer>();
+  protected readonly receiver: SnapshotReceiver;
+  protected readonly outgoing = new Map<MemberId, OutgoingTransfer>();
   /**
    * For each follower, the index of the snapshot that it receives or has received over its current connection.
    * The log is kept from there on, and writes may slow down. So a follower that waits for a snapshot has no entry.
    */
-  readonly #sent = new Map<MemberId, LogIndex>();
+  protected readonly sent = new Map<MemberId, LogIndex>();
   #retryAtMs = 0;
-  /** Why the last snapshot has failed. */
-  #failure = '';
-  /** The followers that know of that failure. */
-  readonly #informed = new Set<MemberId>();
-  /** Whether the log and the files still have the data that {@link drop} has freed. */
-  #isDropUnsaved = false;
   #limitedAtMs = 0;
   readonly #usage: LogUsage;
   /** The value of `LogBudget.compactions` when this log was last shortened. */
@@ -72,8 +62,6 @@ export class Snapshots {
   /** The fraction of the budget above which this shard takes its next snapshot. */
   #dueFraction: number;
   #isRequested = false;
-  /** With spread data: why the last transfer to a follower has failed, while that follower still needs a snapshot. */
-  readonly #refusals = new Map<MemberId, string>();
   #transfers = 0;
   /** The snapshot that is being taken. The work of {@link runAlone} has no path. */
   #taking: Promise<string | undefined> | undefined;
@@ -88,16 +76,12 @@ export class Snapshots {
     this.statistics = new SnapshotStatistics(deps.clock);
     const guarded: SnapshotsDeps = { ...deps, guard: (work) => this.#guard(work) };
     this.#streams = new StreamQueue(guarded, this.statistics);
-    this.#receiver = new SnapshotReceiver({
+    this.receiver = new SnapshotReceiver({
       ...guarded,
       track: (work) => this.#track(work),
       taking: () => this.#taking,
     });
     this.#dueFraction = this.#randomDueFraction();
-    if (!deps.host.raft.holding.isDropped) return;
-    // H7: the last run may have ended after it had stored the snapshot without keys, and before it removed the older files.
-    deps.log.erase();
-    this.#runReporting(deps.store.keepOnly(deps.log.mark));
   }
 
   /**
@@ -107,83 +91,53 @@ export class Snapshots {
   tick(): void {
     const { shard, log, machine, store, host, clock, budget } = this.#deps;
     if (this.#closed) return;
-    this.#receiver.tick();
+    this.receiver.tick();
     this.#streams.tick();
     const now = clock.now();
     if (now - this.#limitedAtMs >= LIMIT_EVERY_MS) {
       this.#limitedAtMs = now;
-      this.#forgetGuests();
-      this.#forgetReplicas();
-      this.#forgetRefusals();
-      this.#usage.lagBytes = host.limitWrites(this.#sent, budget.allowanceOf(shard));
+      this.forgetFollowers();
+      this.#usage.lagBytes = host.limitWrites(this.sent, budget.allowanceOf(shard));
     }
     this.#usage.bytes = log.bytes;
     this.#usage.coverableBytes = 0;
-    if (this.#taking !== undefined || this.#receiver.isReceiving || now < this.#retryAtMs) return;
+    if (this.#taking !== undefined || this.receiver.isReceiving || now < this.#retryAtMs) return;
     if (this.#trimmedAt !== budget.compactions && host.raft.base.index < log.mark.index) this.#trim(log.mark);
-    const isDue = machine.applied > log.mark.index && this.#isDue();
-    if (!isDue && !(this.#isDropUnsaved && host.raft.holding.isDropped)) return;
+    if (!this.isDue()) return;
     this.#isRequested = false;
     this.#usage.coverableBytes = 0;
     this.#dueFraction = this.#randomDueFraction();
     // A peer without a directory reads nothing after a restart, so its log is compacted without a snapshot.
-    if (store.isDurable) this.#runReporting(this.#take().then(() => {}));
-    else this.#runReporting(this.#compact({ index: machine.applied, term: machine.appliedTerm }));
+    if (store.isDurable) this.runReporting(this.#take().then(() => {}));
+    else this.runReporting(this.#compact({ index: machine.applied, term: machine.appliedTerm }));
   }
 
-  /**
-   * H7: frees the keys, unless a snapshot uses them. The next tick replaces the files by a snapshot without keys. After a
-   * crash before that, the previous files are still complete, and the process drops the shard again.
-   */
-  drop(): void {
-    const { host, machine } = this.#deps;
-    if (this.#closed || this.#pendingWork.size > 0 || this.#receiver.isReceiving) return;
-    host.raft.holding.isDropped = true;
-    machine.drop();
-    this.#isDropUnsaved = true;
+  /** Whether no snapshot is taken, sent or received, and a further one may begin. */
+  protected get isIdle(): boolean {
+    return !this.#closed && this.#pendingWork.size === 0 && !this.receiver.isReceiving;
   }
 
   /** Starts `work`, which writes a snapshot, unless another one is taken or transferred. The caller then tries again. */
   runAlone(work: (signal: AbortSignal) => Promise<void>): void {
-    const isBusy = this.#pendingWork.size > 0 || this.#receiver.isReceiving;
-    if (this.#closed || isBusy || this.#deps.clock.now() < this.#retryAtMs) return;
+    if (!this.isIdle || this.#deps.clock.now() < this.#retryAtMs) return;
     const done = work(this.#closing.signal).finally(() => {
       this.#taking = undefined;
     });
     this.#taking = done.then(() => undefined);
-    this.#runReporting(this.#taking.then(() => {}));
+    this.runReporting(this.#taking.then(() => {}));
   }
 
   /** C9: the log is kept for a replica only until it has caught up after its snapshot. */
-  #forgetReplicas(): void {
+  protected forgetFollowers(): void {
     const { transport, host } = this.#deps;
-    for (const id of this.#sent.keys())
-      if (transport.isReplica(id) && !this.#outgoing.has(id) && isCurrent(host.raft, id))
-        this.#sent.delete(id);
-  }
-
-  #forgetRefusals(): void {
-    for (const id of this.#refusals.keys()) {
-      const follower = this.#deps.host.raft.followers().find((one) => one.id === id);
-      if (follower === undefined || follower.state === 'replicate') this.#refusals.delete(id);
-    }
-  }
-
-  /** A process that no longer follows must not slow down the writes by its old position when it asks again. */
-  #forgetGuests(): void {
-    const { raft } = this.#deps.host;
-    if (!raft.holding.isSpread || this.#sent.size === 0) return;
-    const following = raft.followers().map(({ id }) => id);
-    for (const id of this.#sent.keys()) {
-      if (following.includes(id)) continue;
-      this.#sent.delete(id);
-      this.#outgoing.get(id)?.end();
-    }
+    for (const id of this.sent.keys())
+      if (transport.isReplica(id) && !this.outgoing.has(id) && isCurrent(host.raft, id)) this.sent.delete(id);
   }
 
   /** Returns whether this shard should take a snapshot now, and records how much of its log that would cover. */
-  #isDue(): boolean {
+  protected isDue(): boolean {
     const { shard, log, host, machine, budget, isOutdated } = this.#deps;
+    if (machine.applied <= log.mark.index) return false;
     if ((this.#isRequested || isOutdated(log.mark)) && budget.mayBeginSave) return true;
     if (this.isPostponed) return false;
     if (budget.total('bytes') <= budget.bytesMax * (1 - LIMIT_SPREAD)) return false;
@@ -220,7 +174,7 @@ export class Snapshots {
 
   /** Whether a snapshot is being received or loaded. */
   get isReceiving(): boolean {
-    return this.#receiver.isReceiving;
+    return this.receiver.isReceiving;
   }
 
   /**
@@ -229,91 +183,57 @@ export class Snapshots {
    */
   get needsKeyspace(): boolean {
     const { budget } = this.#deps;
-    const isAwaited = [...this.#outgoing.keys()].some((to) => !this.#sent.has(to));
+    const isAwaited = [...this.outgoing.keys()].some((to) => !this.sent.has(to));
     const isOverdue = this.#taking !== undefined && budget.total('bytes') > OVERDUE_BYTES + budget.bytesMax;
-    return isAwaited || isOverdue || this.#receiver.isReceiving;
+    return isAwaited || isOverdue || this.receiver.isReceiving;
   }
 
   /** Sends a snapshot to a follower. */
   send(to: MemberId): void {
     // The end of an open transfer also answers this request. The Raft core then probes, and decides again.
-    if (this.#closed || this.#outgoing.has(to)) return;
+    if (this.#closed || this.outgoing.has(to)) return;
     // A snapshot has just failed, probably on a full disk. Followers must not trigger another attempt before
     // the pause ends.
     if (this.#deps.clock.now() < this.#retryAtMs && !isEnding(this.#deps)) {
-      this.#refuse(to);
-      this.#guard(() => this.#failed(to));
+      this.refuse(to);
       return;
     }
-    this.#sent.delete(to);
+    this.sent.delete(to);
     const outgoing = new OutgoingTransfer(++this.#transfers, to, this.#deps.clock);
-    this.#outgoing.set(to, outgoing);
-    this.#runReporting(this.#send(outgoing));
+    this.outgoing.set(to, outgoing);
+    this.runReporting(this.#send(outgoing));
   }
 
-  /** H1: a follower that has borrowed the shard receives no offer, and would otherwise wait for one without an end. */
-  #refuse(to: MemberId): void {
-    const { shard, host, transport } = this.#deps;
-    if (!host.raft.holding.isSpread) return;
-    const reason = `the leader cannot take a snapshot (${this.#failure})`;
-    this.#refusals.set(to, reason);
-    // Raft asks several times a second. The follower counts the refusals, and must outlast a single failure.
-    if (this.#informed.has(to)) return;
-    this.#informed.add(to);
-    const refusal = { transfer: NO_TRANSFER, offset: 0, creditBytes: 0, state: 'refused', reason } as const;
-    transport.snapshot(to, encodeSnapshotAck(shard, refusal));
-  }
-
-  /** Returns the progress of the transfer to a follower, or undefined if there is none. */
-  progressOf(to: MemberId): Omit<Copying, 'id'> | undefined {
-    const outgoing = this.#outgoing.get(to);
-    if (outgoing === undefined) return undefined;
-    const { transfer, sentBytes, totalBytes } = outgoing;
-    return { transfer, sentBytes, totalBytes };
-  }
-
-  /** See {@link Copying.failure}. */
-  failureOf(to: MemberId): string | undefined {
-    return this.#refusals.get(to);
-  }
-
-  /** See {@link SnapshotReceiver.attempts}. */
-  get attempts(): TransferAttempts {
-    return this.#receiver.attempts;
+  /** Declines to send a snapshot now. The Raft core asks again. */
+  protected refuse(to: MemberId): void {
+    this.#guard(() => this.#failed(to));
   }
 
   /** Handles a frame of a transfer. */
   frame(from: MemberId, kind: FrameKind, body: Buffer): void {
     if (this.#closed) return;
-    if (kind === FrameKind.snapshotAck) this.#onAck(from, decodeSnapshotAck(body));
-    else if (kind === FrameKind.snapshotOffer) this.#receiver.onOffer(from, decodeSnapshotOffer(body));
-    else if (kind === FrameKind.snapshotChunk) this.#receiver.onChunk(from, decodeSnapshotChunk(body));
+    if (kind === FrameKind.snapshotAck) this.onAck(from, decodeSnapshotAck(body));
+    else if (kind === FrameKind.snapshotOffer) this.receiver.onOffer(from, decodeSnapshotOffer(body));
+    else if (kind === FrameKind.snapshotChunk) this.receiver.onChunk(from, decodeSnapshotChunk(body));
   }
 
-  #onAck(from: MemberId, ack: SnapshotAck): void {
-    const outgoing = this.#outgoing.get(from);
-    // Only the first refusal has the reason. The later ones reply to chunks that were already under way.
-    const isFirst = outgoing?.transfer === ack.transfer && !outgoing.hasEnded;
-    if (ack.state === 'refused' && isFirst && this.#deps.host.raft.holding.isSpread)
-      this.#refusals.set(from, ack.reason);
-    if (ack.transfer === NO_TRANSFER) this.#receiver.onRefusal(ack.reason);
-    else outgoing?.onAck(ack);
+  protected onAck(from: MemberId, ack: SnapshotAck): void {
+    this.outgoing.get(from)?.onAck(ack);
   }
 
   /** The connections to a peer are closed, so its transfers end. */
   peerDown(peer: MemberId): void {
-    this.#sent.delete(peer);
-    this.#informed.delete(peer);
-    this.#outgoing.get(peer)?.end();
-    this.#receiver.peerDown(peer);
+    this.sent.delete(peer);
+    this.outgoing.get(peer)?.end();
+    this.receiver.peerDown(peer);
   }
 
   /** Ends all transfers. Resolves when no file is in use any more. */
   async close(): Promise<void> {
     this.#closed = true;
     this.#closing.abort(new HoldfastError('CLOSED', 'the store is closed'));
-    for (const outgoing of this.#outgoing.values()) outgoing.end();
-    this.#receiver.close();
+    for (const outgoing of this.outgoing.values()) outgoing.end();
+    this.receiver.close();
     while (this.#pendingWork.size > 0) await Promise.allSettled(this.#pendingWork);
   }
 
@@ -349,14 +269,16 @@ export class Snapshots {
 
   /** Records `mark` in the log, and removes the entries that no follower needs. */
   async #compact(mark: SnapshotMark): Promise<void> {
-    const { shard, log, budget, host } = this.#deps;
+    const { shard, log, budget } = this.#deps;
     const { bytes } = log;
     await log.setMark(mark);
     budget.compacted(shard, bytes);
     this.#trim(mark);
-    if (host.raft.holding.isDropped) log.erase();
-    else log.compact(mark.index);
-    this.#isDropUnsaved = false;
+    this.shortenFiles(mark);
+  }
+
+  protected shortenFiles(mark: SnapshotMark): void {
+    this.#deps.log.compact(mark.index);
   }
 
   /**
@@ -364,12 +286,16 @@ export class Snapshots {
    * shards, because a shard whose writes have ended would otherwise keep its part of the budget forever.
    */
   #trim(mark: SnapshotMark): void {
+    this.#trimmedAt = this.#deps.budget.compactions;
+    this.removeEntries(mark);
+  }
+
+  protected removeEntries(mark: SnapshotMark): void {
     const { shard, host, budget } = this.#deps;
-    this.#trimmedAt = budget.compactions;
     host.compact(
       mark,
       { ...budget.allowanceOf(shard), archivedIndex: this.#deps.archivedIndex?.() },
-      this.#sent,
+      this.sent,
     );
   }
 
@@ -385,7 +311,7 @@ export class Snapshots {
       const isSent = source !== undefined && (await this.#stream(outgoing, source).finally(source.close));
       if (isSent && (await outgoing.waitUntilDurable())) sent = source.mark;
     } finally {
-      this.#outgoing.delete(outgoing.to);
+      this.outgoing.delete(outgoing.to);
       this.#guard(() => {
         if (sent !== undefined) host.raft.snapshotSent(clock.now(), outgoing.to, sent);
         else this.#failed(outgoing.to);
@@ -394,10 +320,8 @@ export class Snapshots {
   }
 
   async #open(outgoing: OutgoingTransfer): Promise<SnapshotSource | undefined> {
-    const { log, store, host, machine } = this.#deps;
-    // A follower that has dropped its data accepts none from before its commit index (rule H7).
-    const needsNewest = host.raft.followers().some(({ id, lacksData }) => id === outgoing.to && lacksData);
-    const indexMin = needsNewest ? machine.applied : 0;
+    const { log, store } = this.#deps;
+    const indexMin = this.oldestIndexFor(outgoing.to);
     // A peer without a directory compacts its log without a file, so it takes the snapshot only now.
     if (!store.isDurable) return this.#streams.open(outgoing, indexMin);
     let path = log.mark.index >= indexMin ? store.pathOf(log.mark) : undefined;
@@ -405,10 +329,15 @@ export class Snapshots {
     return openFileSource(store.io, path, log.mark);
   }
 
+  /** Returns the lowest index of a snapshot that the follower accepts. */
+  protected oldestIndexFor(_to: MemberId): LogIndex {
+    return 0;
+  }
+
   /** The follower has no snapshot. The Raft core asks for the end of its log, and may request another one. */
   #failed(to: MemberId): void {
     const { host, clock, log } = this.#deps;
-    this.#sent.delete(to);
+    this.sent.delete(to);
     host.raft.snapshotFailed(clock.now(), to, log.mark);
   }
 
@@ -417,7 +346,7 @@ export class Snapshots {
     const { shard, self, host } = this.#deps;
     const { transfer, to } = outgoing;
     const { mark, sizeBytes } = source;
-    this.#sent.set(to, mark.index);
+    this.sent.set(to, mark.index);
     outgoing.totalBytes = sizeBytes;
     const term = host.raft.status().term;
     const header = new Uint8Array();
@@ -482,7 +411,7 @@ export class Snapshots {
    * A failed snapshot does not fault the store, because the log is still complete. The disk may have space
    * for the log but not for a snapshot.
    */
-  #runReporting(work: Promise<void>): void {
+  protected runReporting(work: Promise<void>): void {
     this.#track(work);
     work.catch((error: unknown) => {
       if (this.#closed) return;
@@ -491,12 +420,14 @@ export class Snapshots {
       if (code === 'FAULTED') this.#deps.fault({ code, message });
       else {
         this.#retryAtMs = this.#deps.clock.now() + RETRY_MS;
-        this.#failure = messageOf(error);
-        this.#informed.clear();
+        this.failedWith(error);
         this.#deps.failed({ code: 'IO', message: `${message}; the next try is in ${RETRY_MS / 1000} s` });
       }
     });
   }
+
+  /** Called when a snapshot has failed, and the pause before the next one begins. */
+  protected failedWith(_error: unknown): void {}
 
   #guard(work: () => void): void {
     if (!this.#closed) this.#deps.guard(work);

@@ -3,9 +3,9 @@
  * process leads the shard, and the fullest member stays within the limit.
  */
 import type { ShardMemory } from '../../native/addon-spread.js';
-import type { Configuration, Member, PlacementTable } from '../../raft/configuration.js';
-import type { LeaderReports } from './leader-reports.js';
-import { type Placed, type PlannedMove, targetOf, withMove } from './placement-table.js';
+import type { Configuration, Member, Placed, PlacementTable } from '../../raft/configuration.js';
+import type { LeaderReports } from '../leader-reports.js';
+import { type PlannedMove, targetOf, withMove } from './placement-table.js';
 
 /** Why the members must not change. */
 export interface MemoryConflict {

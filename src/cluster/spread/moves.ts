@@ -6,19 +6,18 @@ import type { MoveStatus } from '../../engine/cluster-status.js';
 import type { MemberReply } from '../../engine/member-requests.js';
 import { activityText, type MoveProgress, moveText, progressText } from '../../engine/moves.js';
 import type { ShardId } from '../../engine/router.js';
-import { type Configuration, isNew, type Member, type PlacementTable } from '../../raft/configuration.js';
-import type { MemberId } from '../../raft/types.js';
-import { excessAfter, firstThatFits } from './budgets.js';
-import type { LeaderReports } from './leader-reports.js';
 import {
+  type Configuration,
+  isNew,
+  type Member,
   membersOfRow,
-  movesBetween,
-  movesTo,
-  type PlannedMove,
+  type PlacementTable,
   rowOf,
-  targetOf,
-  withMove,
-} from './placement-table.js';
+} from '../../raft/configuration.js';
+import type { MemberId } from '../../raft/types.js';
+import type { LeaderReports } from '../leader-reports.js';
+import { excessAfter, firstThatFits } from './budgets.js';
+import { movesBetween, movesTo, type PlannedMove, targetOf, withMove } from './placement-table.js';
 import { RowRevisions } from './row-revisions.js';
 
 /** Whether a member has a running process that votes in shard 0 and does not close. */

@@ -3,7 +3,7 @@
  * plans the same moves from the same configuration. There are no scores and no measurements: a table that fits never changes.
  */
 import type { ShardId } from '../../engine/router.js';
-import { type Configuration, isNew, type Member, type PlacementTable } from '../../raft/configuration.js';
+import { isNew, type Member, type Placed, type PlacementTable } from '../../raft/configuration.js';
 import { invariant } from '../../raft/invariant.js';
 
 /** The change of one row. Without `from` the row grows, and without `to` it shrinks. */
@@ -11,20 +11,6 @@ export interface PlannedMove {
   readonly shard: ShardId;
   readonly from?: string | undefined;
   readonly to?: string | undefined;
-}
-
-/** The parts of a configuration of shard 0 that determine the placement. */
-export type Placed = Pick<Configuration, 'members' | 'placement' | 'copies'>;
-
-/** Returns the names of the members that should hold a shard. Without spread data, and for shard 0, these are all. */
-export function rowOf({ members, placement }: Placed, shard: ShardId): readonly string[] {
-  return (shard === 0 ? undefined : placement?.[shard]) ?? members.map(({ name }) => name);
-}
-
-/** Returns the members that should hold a shard. A row can also name a member that a spare has replaced. */
-export function membersOfRow(placed: Placed, shard: ShardId): Member[] {
-  const row = rowOf(placed, shard);
-  return placed.members.filter(({ name }) => row.includes(name));
 }
 
 /** Returns the table of a new cluster. */

@@ -3,7 +3,7 @@ import { NO_ENTRY } from '../../archive/layout.js';
 import type { Connections, PlannedRecovery, ShardCopy, Survey } from '../../engine/member-requests.js';
 import type { ShardId } from '../../engine/router.js';
 import { HoldfastError } from '../../errors.js';
-import { type Configuration, revisionOf } from '../../raft/configuration.js';
+import { type Configuration, revisionOf, rowOf } from '../../raft/configuration.js';
 import {
   GENERATIONS_PER_CLUSTER,
   generationOf,
@@ -13,7 +13,6 @@ import {
 } from '../../raft/generation.js';
 import { hasQuorum } from '../../raft/quorum.js';
 import type { MemberId, SnapshotMark } from '../../raft/types.js';
-import { rowOf } from './placement-table.js';
 
 /** What one process has of one shard. */
 type Found = ShardCopy & Omit<Survey, 'shards'>;

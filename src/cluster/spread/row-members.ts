@@ -3,14 +3,15 @@ import type { ShardId } from '../../engine/router.js';
 import {
   type Configuration,
   type Member,
+  membersOfRow,
   revisionOf,
+  rowOf,
   votersOf,
   withoutVote,
 } from '../../raft/configuration.js';
 import type { Electorate } from '../../raft/quorum.js';
 import type { MemberId } from '../../raft/types.js';
 import type { ShardReport } from '../protocol.js';
-import { membersOfRow, rowOf } from './placement-table.js';
 
 /** What the leader of a shard knows about the processes. */
 export interface LeaderView {

@@ -3,14 +3,15 @@
 import type { ShardId } from '../../engine/router.js';
 import { type FoundingRecord, shardDirectory } from '../../log/identity.js';
 import type { NativeLogOptions } from '../../native/addon-log.js';
-import { memberOf } from '../../raft/configuration.js';
 import { LIMITS } from '../../raft/limits.js';
 import { Log } from '../../raft/log.js';
 import { Raft } from '../../raft/raft.js';
 import type { MemberId, RaftOptions } from '../../raft/types.js';
 import type { Backups } from '../backup/backups.js';
 import { newestTime } from '../entry-payload.js';
+import type { LeaderReports } from '../leader-reports.js';
 import { firstConfiguration } from '../members/founding.js';
+import type { MemberChangesDeps } from '../members/member-changes.js';
 import { MemberChanges } from '../members/member-changes.js';
 import { VersionChanges } from '../members/version-changes.js';
 import type { Failure, PostFromShard, WorkerSetup } from '../protocol.js';
@@ -19,6 +20,7 @@ import { GroupClock } from '../shard/group-clock.js';
 import type { Platform } from '../shard/platform.js';
 import { timedIo } from '../shard/platform.js';
 import type { ReplicatedLog } from '../shard/replicated-log.js';
+import type { ShardRole } from '../shard/role.js';
 import { ShardHost, type ShardHostDeps } from '../shard/shard-host.js';
 import { type BytesAfter, DiskLog, MemoryLog, type StoredLog } from '../shard/shard-log.js';
 import type { StateMachine } from '../shard/state-machine.js';
@@ -27,11 +29,7 @@ import type { LogBudget } from '../snapshot/log-budget.js';
 import type { SnapshotsDeps } from '../snapshot/snapshot-deps.js';
 import { type SnapshotState, SnapshotStore } from '../snapshot/snapshot-store.js';
 import { Snapshots } from '../snapshot/snapshots.js';
-import { memoryConflict } from '../spread/budgets.js';
-import type { LeaderReports } from '../spread/leader-reports.js';
-import { Moves } from '../spread/moves.js';
-import { SpreadShard, type SpreadShardDeps } from '../spread/worker/spread-shard.js';
-import { SurvivorShard } from '../spread/worker/survivor-shard.js';
+import { openSpreadShard } from '../spread/worker/open-spread-shard.js';
 import { type Network, ShardTransport } from '../transport.js';
 import type { LogDriver } from './log-driver.js';
 
@@ -58,7 +56,8 @@ export interface ShardDeps {
   readonly alarm: Alarm;
   readonly driver: LogDriver;
   readonly budget: LogBudget;
-  readonly unsavedBytes: SpreadShardDeps['unsavedBytes'];
+  /** Returns the roles of this process in all open shards. */
+  readonly roles: () => readonly ShardRole[];
   readonly reports: LeaderReports;
   readonly backups: Pick<Backups, 'restore' | 'add' | 'neededAfter'>;
   readonly post: PostFromShard;
@@ -73,10 +72,6 @@ export interface OpenedShard {
   readonly snapshots: Snapshots;
   readonly members: MemberChanges;
   readonly versions: VersionChanges;
-  /** Set with spread data. */
-  readonly spread: SpreadShard | undefined;
-  /** Set with spread data in shard 0. */
-  readonly moves: Moves | undefined;
   /** Ends transfers and closes the log. The host must be stopped. */
   close(): Promise<void>;
 }
@@ -110,8 +105,23 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
   });
   const transport = new ShardTransport(shard, deps.network);
   const sendSnapshot = (to: MemberId): void => snapshots.send(to);
-  const host = newHost(deps, { raft, replicated, machine, log, transport, groupClock, sendSnapshot });
-  const changes = newChanges(deps, host, machine, groupClock);
+  const host: ShardHost = newHost(deps, {
+    raft,
+    replicated,
+    machine,
+    log,
+    transport,
+    groupClock,
+    sendSnapshot,
+  });
+  const changing = changesDeps(deps, host);
+  const { rollbackWindowMs } = settings;
+  const versions = new VersionChanges({
+    ...changing,
+    groupClock,
+    versions: platform.versions,
+    rollbackWindowMs,
+  });
   const parts: SnapshotsDeps = {
     shard,
     self: deps.self,
@@ -124,21 +134,26 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
     fault,
     guard,
     budget: deps.budget,
-    isOutdated: (mark) => changes.versions.hasRisenSince(mark.index),
+    isOutdated: (mark) => versions.hasRisenSince(mark.index),
     archivedIndex: () => deps.backups.neededAfter(shard),
     failed: (failure) => post({ type: 'event', event: { event: 'snapshotFailed', shard, ...failure } }),
   };
-  const snapshots = new Snapshots(parts);
-  const spread = newSpread(deps, { ...parts, host, machine, replicated }, snapshots);
+  const { members, snapshots } =
+    founding.copies === undefined
+      ? { members: new MemberChanges(changing), snapshots: new Snapshots(parts) }
+      : openSpreadShard(
+          { ...deps, ...parts, kept: undefined, settings, raft, host, machine, replicated },
+          changing,
+        );
   deps.backups.add({ ...parts, host, replicated, snapshots, reports: deps.reports });
   return {
     host,
     replicated,
     snapshots,
-    spread,
-    ...changes,
+    members,
+    versions,
     close: async () => {
-      await Promise.all([host.holdApply(), spread?.close()]);
+      await Promise.all([host.holdApply(), host.role.close()]);
       await snapshots.close();
       await log.close();
     },
@@ -180,19 +195,6 @@ async function load(
   const state = await store.loadAt(stored.mark, machine.id);
   machine.restore(stored.mark, state);
   return { stored, state, isRestored: true };
-}
-
-/** Returns undefined without spread data. */
-function newSpread(
-  deps: ShardDeps,
-  parts: SnapshotsDeps & Pick<SpreadShardDeps, 'host' | 'machine' | 'replicated'>,
-  snapshots: Snapshots,
-): SpreadShard | undefined {
-  if (deps.founding.copies === undefined) return undefined;
-  const { settings } = deps.setup;
-  const member = memberOf({ ...settings.self, id: deps.self, zone: settings.zone });
-  const survivor = new SurvivorShard({ ...parts, member, snapshots, network: deps.network });
-  return new SpreadShard({ ...deps, ...parts, settings, snapshots, survivor });
 }
 
 /** H1: every process holds shard 0. */
@@ -290,16 +292,10 @@ function newHost(
   });
 }
 
-function newChanges(
-  deps: ShardDeps,
-  host: ShardHost,
-  machine: Pick<StateMachine, 'memory'>,
-  groupClock: GroupClock,
-): Pick<OpenedShard, 'members' | 'versions' | 'moves'> {
+function changesDeps(deps: ShardDeps, host: ShardHost): MemberChangesDeps & { readonly host: ShardHost } {
   const { shard, network, setup } = deps;
-  const { clock, versions } = deps.platform;
   const { settings } = setup;
-  const { replaceAfterMs, rollbackWindowMs } = settings;
+  const { replaceAfterMs, voters, peers } = settings;
   const self = {
     ...settings.self,
     id: deps.self,
@@ -307,21 +303,17 @@ function newChanges(
     runId: setup.runId,
     ...(settings.zone !== undefined && { zone: settings.zone }),
   };
-  const shared = { self, shard, host, clock, network };
-  const moves = shard === 0 && deps.founding.copies !== undefined ? new Moves(deps.reports) : undefined;
+  const isVolatile = !(deps.founding.isDurable ?? settings.dir !== undefined);
   return {
-    moves,
-    members: new MemberChanges({
-      ...shared,
-      moves,
-      replaceAfterMs,
-      voters: settings.voters,
-      isVolatile: !(deps.founding.isDurable ?? settings.dir !== undefined),
-      peers: settings.peers,
-      memoryConflict: (current, members) =>
-        moves && memoryConflict(current, members, machine.memory(), deps.reports),
-    }),
-    versions: new VersionChanges({ ...shared, groupClock, versions, rollbackWindowMs }),
+    self,
+    shard,
+    host,
+    clock: deps.platform.clock,
+    network,
+    replaceAfterMs,
+    voters,
+    isVolatile,
+    peers,
   };
 }
 

@@ -10,16 +10,16 @@ import type { ShardId } from '../../engine/router.js';
 import { HoldfastError, protocolError } from '../../errors.js';
 import { FrameKind } from '../../net/codec/frame.js';
 import { decodeSnapshotOffer } from '../../net/codec/snapshot-codec.js';
-import { type Configuration, electorateOf, revisionOf } from '../../raft/configuration.js';
+import { type Configuration, electorateOf } from '../../raft/configuration.js';
 import { InvariantError } from '../../raft/invariant.js';
 import type { MemberId, Message } from '../../raft/types.js';
 import { Backups } from '../backup/backups.js';
 import { decodeDigestReport } from '../comparison.js';
 import { heirOf } from '../followers.js';
+import { LeaderReports } from '../leader-reports.js';
 import { firstLedBy } from '../members/founding.js';
 import { silentHolderOf } from '../members/remedy.js';
 import type {
-  Copying,
   Failure,
   Founded,
   FromWorker,
@@ -36,11 +36,6 @@ import type { ReplicatedLog } from '../shard/replicated-log.js';
 import type { ShardHost } from '../shard/shard-host.js';
 import type { KeptShard } from '../sharing/take-over.js';
 import { LogBudget } from '../snapshot/log-budget.js';
-import { LeaderReports } from '../spread/leader-reports.js';
-import type { Moves } from '../spread/moves.js';
-import { MoveEvents } from '../spread/worker/move-events.js';
-import { runSave } from '../spread/worker/saver.js';
-import { logEndOf } from '../spread/worker/survivor-shard.js';
 import type { Network } from '../transport.js';
 import { failureOf } from './failure.js';
 import { LogDriver } from './log-driver.js';
@@ -73,8 +68,6 @@ export class ShardWorker {
   readonly #post: PostFromShard;
   readonly #reports: LeaderReports;
   readonly #budget: LogBudget;
-  readonly #unsavedBytes = new Map<ShardId, number>();
-  readonly #moveEvents: MoveEvents;
   readonly #shards = new Map<ShardId, OpenedShard>();
   readonly #onFault: (failure: Failure) => void;
   /** Messages that arrived before all shards were open. Undefined afterwards. */
@@ -103,7 +96,6 @@ export class ShardWorker {
     this.#platform = platform;
     this.#reports = new LeaderReports(platform.clock);
     this.#budget = new LogBudget(setup.settings.snapshotLogBytes, setup.shards.length);
-    this.#moveEvents = new MoveEvents(this.#reports, (event) => post({ type: 'event', event }));
     this.alarm = new Alarm(platform.clock, (maintains) => this.#try(() => this.#tick(maintains)));
     this.driver = new LogDriver({
       logs: platform.logs(setup.shards[0]?.replica),
@@ -186,7 +178,7 @@ export class ShardWorker {
         alarm: this.alarm,
         driver: this.driver,
         budget: this.#budget,
-        unsavedBytes: this.#unsavedBytes,
+        roles: () => [...this.#shards.values()].map(({ host }) => host.role),
         reports: this.#reports,
         backups: this.backups,
         fault: (failure) => this.fault(failure),
@@ -207,17 +199,15 @@ export class ShardWorker {
       this.#earlyMessages.push(() => this.application(message));
       return;
     }
-    const { host, spread } = this.#shards.get(message.shard) ?? {};
+    const host = this.host(message.shard);
     if (host === undefined) return;
     this.#guard(() => {
-      if (message.type === 'borrow') spread?.borrow(message.change);
-      else if (message.type === 'save') runSave([...this.#shards.values()], message.job, message.port);
-      else if (message.type === 'reads') spread?.read(message.count, message.requests);
       // A blocking pop with a timeout of 1 ms must still find an element that is there, so it is sent if it can be.
-      else if (message.type === 'withdraw')
+      if (message.type === 'withdraw')
         this.driver.afterRequests(() => host.withdraw(message.caller, message.ids));
       else if (message.type === 'barrier') host.barrier();
-      else this.#shards.get(message.shard)?.snapshots?.request();
+      else if (message.type === 'compact') this.#shards.get(message.shard)?.snapshots?.request();
+      else host.role.application(message);
     });
   }
 
@@ -243,7 +233,7 @@ export class ShardWorker {
     }
     this.#guard(() => {
       const opened = this.#shards.get(shard) ?? unknownShard(shard);
-      if (opened.spread?.frame(from, kind, body)) return;
+      if (opened.host.role.frame(from, kind, body)) return;
       if (kind === FrameKind.proposeReply) opened.host.refused(from);
       else if (kind === FrameKind.propose) opened.host.proposal(from, body);
       else if (kind === FrameKind.digest)
@@ -255,9 +245,9 @@ export class ShardWorker {
   /** The connections to a peer are established. */
   up(peer: MemberId): void {
     this.#guard(() => {
-      for (const { host, spread } of this.#shards.values()) {
+      for (const { host } of this.#shards.values()) {
         host.peerUp(peer);
-        spread?.peerUp(peer);
+        host.role.peerUp(peer);
       }
     });
   }
@@ -265,10 +255,10 @@ export class ShardWorker {
   /** The connections to a peer are closed. */
   down(peer: MemberId): void {
     this.#guard(() => {
-      for (const { host, snapshots, spread } of this.#shards.values()) {
+      for (const { host, snapshots } of this.#shards.values()) {
         snapshots.peerDown(peer);
         host.peerDown(peer);
-        spread?.peerDown(peer);
+        host.role.peerDown(peer);
       }
     });
   }
@@ -338,17 +328,17 @@ export class ShardWorker {
 
   /** Returns the state of all shards. */
   status(): readonly HostStatus[] {
-    return [...this.#shards.values()].map(({ host, members, versions, spread, moves, snapshots }) => {
+    return [...this.#shards.values()].map(({ host, members, versions, snapshots }) => {
       const status = { ...host.status(), ...members.status() };
       const report = this.#reports.get(status.shard);
       // A process that closes waits until all shards have recorded its departure. If it still loads a
       // snapshot, its own log would show that only much later, so the report of the leader counts instead.
       if (!status.ready) status.revision = Math.max(status.revision, report?.revision ?? 0);
       const own = host.raft.followers().map(({ id, match }) => [id, match] as const);
-      // With spread data, a leader also receives its own reports. If it read them here, it would repeat the first forever.
+      // A leader also receives its own reports. If it read them here, it would repeat the first forever.
       const ofLeader = status.role !== 'leader' && report?.term === status.term ? report : undefined;
       const matches = ofLeader?.matches ?? own;
-      const { isCompacting, statistics, attempts } = snapshots;
+      const { isCompacting, statistics } = snapshots;
       const synced = storedOf({ ...status, matches }, ofLeader).filter(([id]) =>
         id === status.id ? syncsFirst(this.#setup.settings) : this.#network.connected.get(id)?.syncsFirst,
       );
@@ -360,55 +350,15 @@ export class ShardWorker {
         isCompacting,
         snapshots: statistics.counts,
         ...this.backups.statusOf(status.shard),
-        ...(spread && {
-          ...spread.status(),
-          awaitsMove: spread.awaitsMove,
-          isEligible:
-            host.raft.holding.mayVote || (host.raft.holding.hasLog && this.#network.isUp(status.leader)),
-          logEnd: logEndOf(host),
-          attempts,
-        }),
-        ...(spread && host.leads && { copying: this.#copyingOf(status.shard, host) }),
-        ...(moves && { ...this.#placementOf(host, moves), copiesWanted: this.#setup.settings.copies }),
+        ...host.role.status(),
       };
-    });
-  }
-
-  /**
-   * After a restart, the commit index of shard 0 is that of its snapshot until a leader announces a newer one. The table at this
-   * index can be of any age, and its differences from the present voters would look like moves.
-   */
-  #placementOf({ raft, ready }: ShardHost, moves: Moves): Pick<HostStatus, 'moves' | 'storedTable'> {
-    if (ready) return { moves: moves.status(raft.configurationAt(raft.status().commit)) };
-    const { configuration } = raft.members;
-    return {
-      moves: [],
-      storedTable: { revision: revisionOf(configuration), rows: configuration.placement ?? [] },
-    };
-  }
-
-  #copyingOf(shard: ShardId, { raft }: ShardHost): Copying[] {
-    const { commit } = raft.status();
-    return raft.followers().flatMap(({ id, votes, match }) => {
-      if (votes || this.#network.connected.get(id)?.role === 'replica') return [];
-      const snapshots = this.#shards.get(shard)?.snapshots;
-      const progress = snapshots?.progressOf(id) ?? { lag: Math.max(0, commit - match) };
-      return { id, ...progress, failure: snapshots?.failureOf(id) };
     });
   }
 
   /** A process has reported the shards that it leads. */
   reported(reports: readonly ShardReport[]): void {
     this.#reports.add(reports);
-    // The leader of shard 0 may have waited for the end of a move.
-    if (this.#shards.get(0)?.moves !== undefined && this.host(0)?.leads) this.alarm.changed();
-    this.#observeMoves();
-  }
-
-  #observeMoves(): void {
-    const { host, moves } = this.#shards.get(0) ?? {};
-    if (moves !== undefined && host?.ready)
-      this.#moveEvents.observe(host.raft.configurationAt(host.raft.status().commit), moves);
+    this.host(0)?.role.reported();
   }
 
   /**
@@ -418,8 +368,8 @@ export class ShardWorker {
   async drain(): Promise<void> {
     const hosts = [...this.#shards.values()].map(({ host }) => host);
     const over = () => this.#faulted || this.#stopping;
-    const isBusy = ({ host, spread }: OpenedShard) =>
-      host.hasPending || spread?.hasPending || (host.leads && heirOf(host.raft) !== undefined);
+    const isBusy = ({ host }: OpenedShard) =>
+      host.hasPending || host.role.hasPending || (host.leads && heirOf(host.raft) !== undefined);
     const busy = () => !over() && [...this.#shards.values()].some(isBusy);
     this.#try(() => this.driver.takeRequests());
     this.backups.beginClose();
@@ -489,23 +439,20 @@ export class ShardWorker {
     this.#onFault(failure);
   }
 
-  /**
-   * Completes the error of a call. With spread data, it names its shard and the members, because the other shards may still
-   * work. Otherwise it names the way back to a majority.
-   */
+  /** Completes the error of a call with its shard, or with the way back to a majority. */
   #located(message: FromWorker): FromWorker {
     const isFailedRead = message.type === 'barriers' && message.failure?.code === 'NO_QUORUM';
     if (message.type !== 'abandoned' && !isFailedRead) return message;
-    const { spread, members } = this.#shards.get(message.shard) ?? {};
+    const { host, members } = this.#shards.get(message.shard) ?? {};
     const { joined } = this.#setup;
     const hasNoPeers = joined !== undefined && (this.#network.members ?? joined.identity).members.length <= 1;
     const { reason, remedy } = hasNoPeers
       ? silentHolderOf(joined.dir)
-      : { reason: undefined, remedy: spread === undefined ? members?.remedy() : undefined };
+      : { reason: undefined, remedy: members?.remedy() };
     if (message.type === 'abandoned')
       return {
         ...message,
-        abandoned: message.abandoned.map((one) => ({ ...one, where: spread?.describe(), reason, remedy })),
+        abandoned: message.abandoned.map((one) => ({ ...one, where: host?.role.describe(), reason, remedy })),
       };
     const { failure } = message;
     return failure && remedy
@@ -516,15 +463,15 @@ export class ShardWorker {
   #tick(maintains: boolean): void {
     const wasSuspended = this.#wasSuspended();
     const now = this.#platform.clock.now();
-    for (const { host, snapshots, members, versions, spread } of this.#shards.values()) {
+    for (const { host, snapshots, members, versions } of this.#shards.values()) {
       if (wasSuspended) host.stepDown('the host was suspended');
-      if (maintains) spread?.maintain();
+      if (maintains) host.role.maintain();
       if (maintains) for (const part of [snapshots, members, versions]) part.tick();
       const { wakeAt } = host;
       if (maintains || now >= wakeAt) host.tick();
       else this.alarm.set(wakeAt);
     }
-    if (maintains) this.#observeMoves();
+    if (maintains) this.host(0)?.role.maintained();
     this.driver.advanceSoon();
   }
 

@@ -22,8 +22,8 @@ const SPARE_BYTES = 16 * 1024 * 1024;
 /** The parts of a shard that a {@link LeaderSave} uses. */
 export interface LeaderSaveDeps {
   readonly shard: ShardId;
-  /** Shared by all shards of the process: the expected size of each file that a save has prepared and not completed yet. */
-  readonly unsavedBytes: Map<ShardId, number>;
+  /** The expected size of the file that a save has prepared and not completed yet, and its sum over all shards. */
+  readonly unsaved: { bytes: number; total(): number };
   readonly host: Pick<ShardHost, 'raft' | 'leads' | 'applyingMs' | 'holdApply' | 'releaseApply' | 'flush'>;
   readonly machine: Pick<StateMachine, 'id' | 'applied' | 'appliedTerm'>;
   readonly store: Pick<SnapshotStore, 'io' | 'freeBytes' | 'draftPath' | 'remove'>;
@@ -87,7 +87,7 @@ export class LeaderSave {
 
   /** Stops applying entries, and takes the snapshot. The pause ends by itself if {@link resume} does not follow. */
   async pause(format: SaveFormat): Promise<SaveReply> {
-    const { shard, unsavedBytes, host, machine, snapshots, clock } = this.#deps;
+    const { unsaved, host, machine, snapshots, clock } = this.#deps;
     if (this.#cancelPauseTimer !== undefined || this.hasSnapshot)
       return replyOf('refused', 'it was asked twice for the same snapshot');
     this.#cancelPauseTimer = clock.after(pauseMsMax(host.raft), () => this.#endPause());
@@ -103,7 +103,7 @@ export class LeaderSave {
       .catch(failureReplyOf)
       .then((file) => {
         this.#file = file;
-        unsavedBytes.delete(shard);
+        unsaved.bytes = 0;
       });
     return replyOf('done');
   }
@@ -146,11 +146,11 @@ export class LeaderSave {
 
   /** Ends the pause at once. Resolves when the keys are no longer read, and the file is gone. */
   async end(): Promise<void> {
-    const { shard, unsavedBytes, snapshots } = this.#deps;
+    const { unsaved, snapshots } = this.#deps;
     if (!this.hasSnapshot) {
       // The log may be compacted before the next attempt postpones that again.
       snapshots.postponedUntilMs = 0;
-      unsavedBytes.delete(shard);
+      unsaved.bytes = 0;
     }
     this.#endPause();
     this.#barrier?.resolve(false);
@@ -164,10 +164,10 @@ export class LeaderSave {
    * the same time, so the last one to be prepared checks their sum. The memory of the keys stands for the size of a file.
    */
   #checkSpace(): void {
-    const { shard, unsavedBytes, machine, store } = this.#deps;
-    unsavedBytes.set(shard, native.statistics(machine.id).memoryBytes);
+    const { unsaved, machine, store } = this.#deps;
+    unsaved.bytes = native.statistics(machine.id).memoryBytes;
     const free = store.freeBytes();
-    const needed = [...unsavedBytes.values()].reduce((sum, bytes) => sum + bytes, SPARE_BYTES);
+    const needed = unsaved.total() + SPARE_BYTES;
     if (free >= needed) return;
     throw new HoldfastError('IO', `its disk has ${free} free bytes, and the save needs ${needed}`);
   }

@@ -1,9 +1,10 @@
 /** Turns the changes of the placement table, and the reports of the leaders, into the event `move`. */
 import type { Configuration, PlacementTable } from '../../../raft/configuration.js';
+import { rowOf } from '../../../raft/configuration.js';
+import type { LeaderReports } from '../../leader-reports.js';
 import type { HostEvent } from '../../protocol.js';
-import type { LeaderReports } from '../leader-reports.js';
 import type { Moves } from '../moves.js';
-import { movesBetween, type PlannedMove, rowOf } from '../placement-table.js';
+import { movesBetween, type PlannedMove } from '../placement-table.js';
 
 type MoveEvent = Extract<HostEvent, { event: 'move' }>;
 

@@ -32,12 +32,7 @@ type Shard = Pick<SpreadShard, 'saves' | 'describe' | 'isIsolated'>;
 class Interruption extends Error {}
 
 /** Runs a job until it has ended, or the application has closed `port`. Reports the progress and the result there. */
-export function runSave(
-  opened: readonly { spread: Shard | undefined }[],
-  job: SaveJob,
-  port: MessagePort,
-): void {
-  const shards = opened.flatMap(({ spread }) => spread ?? []);
+export function runSave(shards: readonly Shard[], job: SaveJob, port: MessagePort): void {
   const ending = new AbortController();
   const notify = (notice: SaveNotice) => port.postMessage(notice);
   // A port without a listener for messages does not learn that the other end was closed.

@@ -1,24 +1,27 @@
-import { type ShardId, shardOfSlot } from '../../../engine/router.js';
+import { shardOfSlot } from '../../../engine/router.js';
 import { native } from '../../../native/addon.js';
 import { FrameKind } from '../../../net/codec/frame.js';
 import type { WorkerSettings } from '../../../options/open.js';
-import { electorateOf, type PlacementTable, votersOf } from '../../../raft/configuration.js';
+import {
+  electorateOf,
+  membersOfRow,
+  type PlacementTable,
+  rowOf,
+  votersOf,
+} from '../../../raft/configuration.js';
 import { type Electorate, hasQuorum } from '../../../raft/quorum.js';
-import type { LogIndex, MemberId, Milliseconds, ReadState } from '../../../raft/types.js';
-import type { Clock } from '../../clock.js';
+import type { Heartbeat, LogIndex, MemberId, Milliseconds, ReadState } from '../../../raft/types.js';
 import { type SessionId, splitGuestOutcomes } from '../../entry-payload.js';
-import type { HostStatus, PostFromShard } from '../../protocol.js';
+import type { LeaderReports } from '../../leader-reports.js';
+import type { Copying, HostStatus, ToShard } from '../../protocol.js';
 import type { Platform } from '../../shard/platform.js';
 import { parsing, type ReplicatedLog } from '../../shard/replicated-log.js';
-import type { ShardRole } from '../../shard/role.js';
+import { type RoleDeps, ShardRole } from '../../shard/role.js';
 import type { ShardHost } from '../../shard/shard-host.js';
-import type { StateMachine } from '../../shard/state-machine.js';
-import type { Snapshots } from '../../snapshot/snapshots.js';
+import type { SnapshotState } from '../../snapshot/snapshot-store.js';
 import type { Network } from '../../transport.js';
 import { partsOf } from '../budgets.js';
 import { ShardEvents } from '../events/shard-events.js';
-import type { LeaderReports } from '../leader-reports.js';
-import { membersOfRow, rowOf } from '../placement-table.js';
 import { countsPredecessor, replacesLostVote } from '../row-members.js';
 import {
   decodePiece,
@@ -32,40 +35,39 @@ import { LeaderReads } from './leader-reads.js';
 import { Outbox } from './outbox.js';
 import { OwnReads } from './own-reads.js';
 import { SaveRequests, type SaveRequestsDeps } from './save-requests.js';
-import type { SurvivorShard } from './survivor-shard.js';
+import { runSave } from './saver.js';
+import type { SpreadSnapshots } from './spread-snapshots.js';
+import { logEndOf, type SurvivorShard } from './survivor-shard.js';
 
 /** How soon outcomes are sent that wait for a connection. Free space in it causes no event. */
 const RETRY_MS = 2;
 const NO_TABLE: PlacementTable = [];
 
 /** Dependencies of a {@link SpreadShard}. */
-export interface SpreadShardDeps {
-  readonly shard: ShardId;
+export interface SpreadShardDeps extends RoleDeps {
   readonly self: MemberId;
   /** Whether the process has started with the directory of an earlier run, and so has kept its id. */
   readonly restarted: boolean;
   readonly settings: Pick<WorkerSettings, 'self' | 'hold' | 'shards' | 'timeoutMs' | 'failFast'>;
   readonly host: ShardHost;
-  readonly machine: StateMachine;
   readonly replicated: ReplicatedLog;
-  readonly snapshots: Pick<Snapshots, 'drop'> & SaveRequestsDeps['snapshots'];
+  readonly snapshots: SpreadSnapshots;
   readonly store: SaveRequestsDeps['store'];
-  readonly unsavedBytes: SaveRequestsDeps['unsavedBytes'];
+  /** Returns the roles of this process in all open shards. */
+  readonly roles: () => readonly ShardRole[];
   readonly survivor: Pick<SurvivorShard, 'maintain'>;
   readonly network: Network;
   readonly reports: LeaderReports;
-  readonly clock: Clock;
   readonly platform: Pick<Platform, 'wakeUps'>;
-  readonly post: PostFromShard;
   readonly guard: (work: () => void) => void;
 }
 
 /**
- * What a shard needs beyond its host in a cluster with spread data (rules H1 to H13). It decides whether this process holds the
+ * The role of a process in a shard of a cluster with spread data (rules H1 to H13). It decides whether this process holds the
  * shard, sends its reads to the leader, and on the leader serves the processes that lack the shard.
  */
-export class SpreadShard implements ShardRole {
-  readonly seesEntries = true;
+export class SpreadShard extends ShardRole {
+  override readonly seesEntries = true;
   /** Missing for shard 0, which every process holds. */
   readonly events: ShardEvents | undefined;
   readonly saves: SaveRequests;
@@ -78,6 +80,10 @@ export class SpreadShard implements ShardRole {
   readonly #pieces = new Map<MemberId, Pieces>();
   /** Whether the option `hold` names a key of this shard. */
   readonly #isPinned: boolean;
+  readonly #unsaved = {
+    bytes: 0,
+    total: (): number => this.#shards.reduce((sum, one) => sum + one.#unsaved.bytes, 0),
+  };
   /** The table from which the memory limit of the shard was computed. */
   #table: PlacementTable | undefined;
   /** A former leader still sends the outcomes of its own entries, because the sessions forget very long replies (rule X2). */
@@ -88,6 +94,7 @@ export class SpreadShard implements ShardRole {
   #retryAtMs = Number.POSITIVE_INFINITY;
 
   constructor(deps: SpreadShardDeps) {
+    super(deps);
     const { shard, settings, host, machine, network, clock, post } = deps;
     this.#deps = deps;
     this.#isPinned = (settings.hold ?? []).some(
@@ -109,34 +116,32 @@ export class SpreadShard implements ShardRole {
       send: (to, outcomes) => this.#sendOutcomes(to, outcomes),
       guard: (work) => this.#guard(work),
     });
-    this.saves = new SaveRequests(deps);
+    this.saves = new SaveRequests({ ...deps, unsaved: this.#unsaved });
     this.#divideLimit();
     const { wakeUps } = deps.platform;
     if (shard !== 0 && wakeUps !== undefined)
       this.events = new ShardEvents({ ...deps, wakeUps, shards: settings.shards, replica: machine.id });
-    host.role = this;
     if (shard === 0) post({ type: 'holds', shard, isHeld: true });
     else machine.setGuests([]);
   }
 
   /** Whether reads of this process have no outcome yet, or outcomes for other processes have not left. */
-  get hasPending(): boolean {
+  override get hasPending(): boolean {
     return this.#ownReads.hasPending || this.#leaderReads.isBusy || !this.#outbox.isEmpty;
   }
 
-  get wakeAt(): Milliseconds {
+  override get wakeAt(): Milliseconds {
     return Math.min(this.#ownReads.wakeAt, this.#retryAtMs);
   }
 
   /** H1, H7: follows the log if this process needs the shard, and otherwise drops its data. */
-  maintain(): void {
+  override maintain(): void {
     const { shard, settings, host, network, snapshots, post } = this.#deps;
     this.#divideLimit();
     const isRecovering = this.#deps.survivor.maintain();
     if (shard === 0 || network.members === undefined) return;
     const isRequired = this.#isPinned || rowOf(network.members, shard).includes(settings.self.name);
-    host.raft.holding.isWanted = isRequired || isRecovering || this.#borrowers > 0;
-    host.raft.holding.settle();
+    host.raft.holding.want(isRequired || isRecovering || this.#borrowers > 0);
     host.flush();
     this.#chooseOutcomes();
     this.events?.maintain();
@@ -148,22 +153,54 @@ export class SpreadShard implements ShardRole {
     if (host.raft.holding.mayDrop && !this.#leaderReads.isBusy && !this.saves.isBusy) snapshots.drop();
   }
 
-  /** A caller begins or ceases to need the shard in the memory of this process. */
-  borrow(change: 1 | -1): void {
-    this.#borrowers += change;
-    this.maintain();
+  /** H1: a process ceases to be ready when it no longer follows the log. */
+  override observeReadiness(): void {
+    const { holding } = this.#deps.raft;
+    if (holding.isSpread && (holding.isDropped || !holding.needsLog)) this.resetReadiness();
+    else super.observeReadiness();
+  }
+
+  protected override postReadiness(): void {
+    const { shard, post } = this.#deps;
+    if (shard !== 0) post({ type: 'holds', shard, isHeld: this.isReady });
+    super.postReadiness();
+  }
+
+  override get mayUpload(): boolean {
+    return !this.#deps.raft.holding.isDropped && super.mayUpload;
+  }
+
+  /** H7: after a drop, the keyspace also lacks the last applied entry. No snapshot before that one is accepted. */
+  override lacksEntry(index: LogIndex): boolean {
+    return super.lacksEntry(this.#deps.raft.holding.isDropped ? index + 1 : index);
+  }
+
+  override snapshotFields(): Pick<SnapshotState, 'isDropped'> {
+    return { isDropped: this.#deps.raft.holding.isDropped };
+  }
+
+  override application(message: ToShard): void {
+    if (message.type === 'reads') this.#read(message.count, message.requests);
+    else if (message.type === 'save') runSave(this.#shards, message.job, message.port);
+    else if (message.type === 'borrow') {
+      this.#borrowers += message.change;
+      this.maintain();
+    }
+  }
+
+  get #shards(): SpreadShard[] {
+    return this.#deps.roles().filter((role) => role instanceof SpreadShard);
   }
 
   /** Accepts reads of this process. */
-  read(count: number, requests: Uint8Array): void {
+  #read(count: number, requests: Uint8Array): void {
     this.beforeRequests();
     this.#ownReads.add(count, requests);
     this.#failIfIsolated();
     this.#deps.host.flush();
   }
 
-  /** Handles a frame. Returns false if the host or the snapshots have to do that. */
-  frame(from: MemberId, kind: FrameKind, body: Buffer): boolean {
+  override frame(from: MemberId, kind: FrameKind, body: Buffer): boolean {
     if (this.events?.frame(from, kind, body) || this.saves.frame(from, kind, body)) return true;
     if (kind === FrameKind.propose) this.#setGuest(from, undefined);
     if (kind === FrameKind.guestPropose) this.#proposal(from, body);
@@ -174,13 +211,13 @@ export class SpreadShard implements ShardRole {
     return true;
   }
 
-  peerUp(peer: MemberId): void {
+  override peerUp(peer: MemberId): void {
     if (peer === this.#deps.host.raft.status().leader) this.#ownReads.resend();
     this.events?.update();
     this.#deps.host.flush();
   }
 
-  peerDown(peer: MemberId): void {
+  override peerDown(peer: MemberId): void {
     this.#setGuest(peer, undefined);
     this.#leaderReads.forget(peer);
     this.#outbox.clear(peer);
@@ -190,7 +227,7 @@ export class SpreadShard implements ShardRole {
     this.#failIfIsolated();
   }
 
-  tick(now: Milliseconds): void {
+  override tick(now: Milliseconds): void {
     const { host, settings } = this.#deps;
     this.#retryAtMs = Number.POSITIVE_INFINITY;
     this.#outbox.flush();
@@ -205,7 +242,7 @@ export class SpreadShard implements ShardRole {
   }
 
   /** H3: sends the outcomes of an entry to the processes that do not apply it. */
-  entryApplied(index: LogIndex): void {
+  override entryApplied(index: LogIndex): void {
     const { machine, replicated } = this.#deps;
     // Before the outcomes: a caller must not find its own write missing from its cache.
     this.events?.entryApplied(index);
@@ -224,26 +261,51 @@ export class SpreadShard implements ShardRole {
     this.#retryLater();
   }
 
-  heardCommit(commit: LogIndex): void {
-    this.events?.noteApplied(commit);
+  override heard(message: Heartbeat, now: Milliseconds): void {
+    super.heard(message, now);
+    this.events?.noteApplied(message.commit);
+    // A guest applies no entry that could show it that a new leader serves.
+    if (this.isGuest) this.#deps.host.observer.applied(message.term, now, false);
   }
 
-  advanced(reads: readonly ReadState[]): void {
+  override advanced(reads: readonly ReadState[]): void {
     this.#chooseOutcomes();
     this.#leaderReads.advance(reads);
     this.saves.advanced(reads);
     this.#retryLater();
   }
 
-  leaderChanged(): void {
+  override leaderChanged(): void {
     this.#guestsUntil = this.#deps.host.raft.status().lastIndex;
     this.#leaderReads.leaderChanged();
     this.events?.update();
     this.#ownReads.resend();
   }
 
-  /** Returns the fields of the status that differ from those of the host. The log of a guest has outdated members. */
-  status(): Partial<HostStatus> {
+  override status(): Partial<HostStatus> {
+    const { host, network, snapshots } = this.#deps;
+    const { holding, leader } = host.raft;
+    return {
+      ...this.#membersStatus(),
+      awaitsMove: this.awaitsMove,
+      isEligible: holding.mayVote || (holding.hasLog && network.isUp(leader)),
+      logEnd: logEndOf(host),
+      attempts: snapshots.attempts,
+      ...(host.leads && { copying: this.#copying() }),
+    };
+  }
+
+  #copying(): Copying[] {
+    const { raft, network, snapshots } = this.#deps;
+    const { commit } = raft.status();
+    return raft
+      .followers()
+      .filter(({ id, votes }) => !votes && network.connected.get(id)?.role !== 'replica')
+      .map(({ id, match }) => snapshots.copyingOf(id, Math.max(0, commit - match)));
+  }
+
+  /** The log of a guest has outdated members, so it takes them from the reports of the leader. */
+  #membersStatus(): Partial<HostStatus> {
     const { shard, host, reports, network } = this.#deps;
     const { holding, members } = host.raft;
     const isLacked = holding.isWanted === false && !holding.mayVote;
@@ -310,13 +372,12 @@ export class SpreadShard implements ShardRole {
   }
 
   /** Returns the shard and its members, for the error of a call. */
-  describe(): string {
+  override describe(): string {
     const { shard } = this.#deps;
-    return `shard ${shard} (on ${this.status().copies?.join(', ') ?? 'unknown members'})`;
+    return `shard ${shard} (on ${this.#membersStatus().copies?.join(', ') ?? 'unknown members'})`;
   }
 
-  /** Resolves when no other thread reads the keys. */
-  async close(): Promise<void> {
+  override async close(): Promise<void> {
     this.events?.close();
     await Promise.all([this.#leaderReads.close(), this.saves.close()]);
   }
@@ -343,16 +404,16 @@ export class SpreadShard implements ShardRole {
     return shard !== 0 && !host.ready && !host.leads;
   }
 
-  get seesRequests(): boolean {
+  override get seesRequests(): boolean {
     return this.events !== undefined;
   }
 
-  beforeRequests(): void {
+  override beforeRequests(): void {
     this.events?.beforeRequests();
   }
 
   /** The log of a guest has outdated voters, so the Raft core cannot tell. */
-  get isIsolated(): boolean {
+  override get isIsolated(): boolean {
     const { shard, host, network, reports } = this.#deps;
     if (host.ready || host.raft.holding.mayVote || network.members === undefined) return host.raft.isolated;
     if (network.isUp(host.raft.status().leader)) return false;

@@ -75,7 +75,7 @@ export class SurvivorShard {
     if (raft.installSnapshot(clock.now(), start) === 'refused') return;
     if (isEmpty) {
       // The process may have received the first entries of the log. They would look like all of the data.
-      raft.holding.isDropped = true;
+      raft.holding.drop();
       machine.drop();
     }
     const state = { ...machine.save(), configuration: this.#configuration(start) };

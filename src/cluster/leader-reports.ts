@@ -1,7 +1,7 @@
-import type { ShardId } from '../../engine/router.js';
-import type { Milliseconds } from '../../raft/types.js';
-import type { Clock } from '../clock.js';
-import type { ShardReport } from '../protocol.js';
+import type { ShardId } from '../engine/router.js';
+import type { Milliseconds } from '../raft/types.js';
+import type { Clock } from './clock.js';
+import type { ShardReport } from './protocol.js';
 
 /** A shard without a report for this time has no leader that this process can reach. Leaders report twice a second. */
 const SILENT_MS = 3_000;

@@ -1,0 +1,65 @@
+/** Creates the parts of a shard that differ with spread data. */
+import type { WorkerSettings } from '../../../options/open.js';
+import { memberOf, revisionOf } from '../../../raft/configuration.js';
+import type { MemberChangesDeps } from '../../members/member-changes.js';
+import type { HostStatus } from '../../protocol.js';
+import type { SnapshotsDeps } from '../../snapshot/snapshot-deps.js';
+import type { Moves } from '../moves.js';
+import { MoveEvents } from './move-events.js';
+import { SpreadMembers } from './spread-members.js';
+import { SpreadShard, type SpreadShardDeps } from './spread-shard.js';
+import { SpreadSnapshots } from './spread-snapshots.js';
+import { SurvivorShard } from './survivor-shard.js';
+
+type Parts = SnapshotsDeps &
+  Omit<SpreadShardDeps, 'snapshots' | 'survivor'> & { readonly settings: WorkerSettings };
+
+/** Also replaces the role of the host. */
+export function openSpreadShard(parts: Parts, changing: MemberChangesDeps) {
+  const { shard, self, settings, host, machine, reports } = parts;
+  const members = new SpreadMembers({ ...changing, machine, reports });
+  const snapshots = new SpreadSnapshots(parts);
+  const member = memberOf({ ...settings.self, id: self, zone: settings.zone });
+  const deps = { ...parts, snapshots, survivor: new SurvivorShard({ ...parts, member, snapshots }) };
+  host.role = shard === 0 ? new FirstShard(deps, members.moves) : new SpreadShard(deps);
+  return { members, snapshots };
+}
+
+/** Shard 0 has the placement table, and so reports the moves. */
+class FirstShard extends SpreadShard {
+  readonly #deps: Parts;
+  readonly #moves: Moves;
+  readonly #moveEvents: MoveEvents;
+
+  constructor(deps: Parts & SpreadShardDeps, moves: Moves) {
+    super(deps);
+    this.#deps = deps;
+    this.#moves = moves;
+    this.#moveEvents = new MoveEvents(deps.reports, (event) => deps.post({ type: 'event', event }));
+  }
+
+  override reported(): void {
+    // The leader may have waited for the end of a move.
+    if (this.#deps.host.leads) this.#deps.alarm.changed();
+    this.maintained();
+  }
+
+  override maintained(): void {
+    const { raft } = this.#deps;
+    if (this.isReady) this.#moveEvents.observe(raft.configurationAt(raft.status().commit), this.#moves);
+  }
+
+  /**
+   * After a restart, the commit index of shard 0 is that of its snapshot until a leader announces a newer one. The table at this
+   * index can be of any age, and its differences from the present voters would look like moves.
+   */
+  override status(): Partial<HostStatus> {
+    const { raft, settings } = this.#deps;
+    const status = { ...super.status(), copiesWanted: settings.copies };
+    if (this.isReady)
+      return { ...status, moves: this.#moves.status(raft.configurationAt(raft.status().commit)) };
+    const { configuration } = raft.members;
+    const storedTable = { revision: revisionOf(configuration), rows: configuration.placement ?? [] };
+    return { ...status, moves: [], storedTable };
+  }
+}

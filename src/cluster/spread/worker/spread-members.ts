@@ -1,0 +1,179 @@
+import type { MemberChange, MemberReply, RecoverShardsRequest } from '../../../engine/member-requests.js';
+import { type Configuration, type Member, revisionOf, rowOf } from '../../../raft/configuration.js';
+import type { MemberId } from '../../../raft/types.js';
+import { isCurrent } from '../../followers.js';
+import type { LeaderReports } from '../../leader-reports.js';
+import {
+  hasReached,
+  MemberChanges,
+  type MemberChangesDeps,
+  refused,
+  waiting,
+} from '../../members/member-changes.js';
+import type { Standing } from '../../protocol.js';
+import type { StateMachine } from '../../shard/state-machine.js';
+import { memoryConflict } from '../budgets.js';
+import { Moves } from '../moves.js';
+import { withRecoveries } from '../recovery-plan.js';
+import { awaitsVoter, nextOfRow } from '../row-members.js';
+
+interface Deps extends MemberChangesDeps {
+  readonly reports: LeaderReports;
+  readonly machine: Pick<StateMachine, 'memory'>;
+}
+
+/** The members of a shard with spread data. Shard 0 also changes the placement table (rule H5), and the others follow their rows (H6). */
+export class SpreadMembers extends MemberChanges {
+  /** Only shard 0 uses them. */
+  readonly moves: Moves;
+  readonly #deps: Deps;
+  /** Whether this process has begun the last step of a change of the voters, and has not reported its end. */
+  #isCompleting = false;
+
+  constructor(deps: Deps) {
+    super(deps);
+    this.#deps = deps;
+    this.moves = new Moves(deps.reports);
+  }
+
+  /** The error of a call names the members of its shard instead. */
+  override remedy(): undefined {}
+
+  override status(): ReturnType<MemberChanges['status']> {
+    const { shard, host, network } = this.#deps;
+    if (shard === 0) return super.status();
+    const committed = host.raft.configurationAt(host.raft.status().commit);
+    return {
+      ...super.status(),
+      awaitsVoter: awaitsVoter(committed, network.members, shard, this.#isRunning),
+    };
+  }
+
+  protected override standingIn(committed: Configuration): Standing {
+    const { shard, self, network } = this.#deps;
+    if (shard === 0) return super.standingIn(committed);
+    if (network.members === undefined) return 'joining';
+    return rowOf(network.members, shard).includes(self.name) ? super.standingIn(committed) : 'guest';
+  }
+
+  /** The next move waits for the report of the new voters. */
+  protected override lead(current: Configuration): void {
+    const isJoint = current.outgoing.length > 0;
+    if (this.#isCompleting && !isJoint && this.#deps.shard !== 0) this.#deps.network.reportVoters?.();
+    this.#isCompleting = isJoint;
+    super.lead(current);
+  }
+
+  /** Votes come before moves, because a deployment waits for them. */
+  protected override decide(current: Configuration): boolean {
+    if (super.decide(current)) return true;
+    const next = this.moves.next(current, this.#isAvailable(current));
+    return next !== undefined && this.begin(current, { ...next, revision: revisionOf(current) + 1 });
+  }
+
+  /** Only shard 0 has the tables. */
+  protected override adopt(current: Configuration, decided: Configuration): void {
+    const { shard, host } = this.#deps;
+    const { copies: _, placement: __, recoveries: ___, ...shared } = decided;
+    const view = { hasData: (id: MemberId) => isCurrent(host.raft, id), isRunning: this.#isRunning };
+    const next = { ...shared, members: nextOfRow(current, decided, shard, view) };
+    if (!hasReached(current, next)) this.begin(current, next);
+  }
+
+  /** H11: records the recoveries. The reply contains those that count, because another operator may have been faster. */
+  protected override recoverShards(
+    configuration: Configuration,
+    { plan }: RecoverShardsRequest,
+  ): MemberReply {
+    const next = withRecoveries(configuration, plan);
+    if (next === undefined) {
+      const { recoveries = [] } = configuration;
+      return {
+        done: true,
+        recorded: recoveries.filter(({ shard }) => plan.some((one) => one.shard === shard)),
+      };
+    }
+    this.change(configuration, next);
+    return waiting('a majority has not confirmed the recovery yet');
+  }
+
+  /** H5: a change that is complete in shard 0 also waits for the moves that it causes. */
+  protected override carryOut(
+    configuration: Configuration,
+    request: MemberChange,
+    member: Member | undefined,
+  ): MemberReply {
+    const name = request.action === 'replace' ? request.by : request.name;
+    const reply =
+      this.#checkMemory(configuration, request, member) ??
+      (member?.isLeaving ? this.#whileLeaving(configuration, request, member) : undefined) ??
+      super.carryOut(configuration, request, member);
+    if (reply.done)
+      return this.moves.replyWhileMoving(configuration, name, this.#isAvailable(configuration)) ?? reply;
+    return reply.moves === undefined
+      ? this.moves.replyWhileJoining(reply.reason, this.processOf(name)?.id)
+      : reply;
+  }
+
+  /** H10: throws if the shards would not fit into the members after a change. Returns a reply while that is unknown. */
+  #checkMemory(
+    current: Configuration,
+    request: MemberChange,
+    member: Member | undefined,
+  ): MemberReply | undefined {
+    const requested = this.#requested(current.members, request);
+    // The caller repeats its request until all shards have moved. A change that has begun is not refused any more.
+    const hasBegun = request.action === 'add' || request.action === 'promote' ? member : member?.isLeaving;
+    if (hasBegun || requested === current.members) return undefined;
+    const conflict = memoryConflict(current, requested, this.#deps.machine.memory(), this.#deps.reports);
+    if (conflict !== undefined && !conflict.isPending) throw refused(conflict.reason);
+    return conflict && waiting(conflict.reason);
+  }
+
+  /** Returns the members that would result from a request. A new member is only known while its process is connected. */
+  #requested(members: readonly Member[], request: MemberChange): readonly Member[] {
+    const others = members.filter(({ name }) => name !== request.name);
+    if (request.action === 'remove') return others;
+    const process = this.processOf(request.action === 'replace' ? request.by : request.name);
+    return process === undefined ? members : [...others.filter(({ name }) => name !== process.name), process];
+  }
+
+  /** Handles a request about a member whose shards still move away: a repeated replacement, or the end of its removal. */
+  #whileLeaving(
+    configuration: Configuration,
+    request: MemberChange,
+    member: Member,
+  ): MemberReply | undefined {
+    const { members } = configuration;
+    if (request.action === 'replace')
+      return members.some(({ name }) => name === request.by) ? this.remove(configuration, member) : undefined;
+    if (request.action !== 'add' && request.action !== 'promote') return undefined;
+    const { isLeaving: _, ...staying } = member;
+    this.start(configuration, members.with(members.indexOf(member), staying));
+    return this.awaitProcess(member.name);
+  }
+
+  /** H5: only marks the member. Its shards then move away, and {@link Moves} removes it. */
+  protected override remove(configuration: Configuration, member: Member, heir?: Member): MemberReply {
+    const marked = configuration.members.map(
+      (other): Member => (other === member ? { ...member, isLeaving: true } : other),
+    );
+    const target = heir === undefined ? marked : [...marked, heir];
+    if (target.every((other) => other.isLeaving || other.id === 0))
+      throw refused(`no other member with a vote could take the shards of ${member.name}`);
+    const reply = this.startWhenConnected(configuration, target);
+    if (!reply.done) return reply;
+    const moving = this.moves.replyWhileMoving(configuration, member.name, this.#isAvailable(configuration));
+    const shard = this.moves.shardOf(configuration, member);
+    const last = shard === undefined ? 'is being removed' : `waits for the leader of shard ${shard}`;
+    return moving ?? waiting(`${member.name} has no shard left, and ${last}`);
+  }
+
+  /** Returns a test of whether a member has a running process that votes and does not close. */
+  #isAvailable(configuration: Configuration): (member: Member) => boolean {
+    const succession = this.succession(configuration);
+    return (member) => !succession.isVacant(member);
+  }
+
+  readonly #isRunning = (id: MemberId): boolean => id === this.#deps.self.id || this.#deps.network.isUp(id);
+}
