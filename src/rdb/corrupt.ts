@@ -11,7 +11,7 @@ export class CorruptRdbError extends HoldfastError {
   readonly path: string;
 
   constructor(path: string, reason: string, offset: number) {
-    super('CORRUPT', `${path === '' ? '' : `${path}: `}${reason} at offset ${offset}`);
+    super('CORRUPT', `${path === '' ? '' : `${path}: `}${reason} (offset ${offset})`);
     this.path = path;
     this.reason = reason;
     this.offset = offset;

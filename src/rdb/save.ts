@@ -19,7 +19,7 @@ export function checkVersion(version: number | undefined): void {
 
 /** Whether a save has failed because its version cannot store a value. The text is from `native/src/rdb/write/mod.rs`. */
 export function needsNewerVersion(error: unknown): boolean {
-  return codeOf(error) === 'ERR' && /RDB version \d+ has no form for/.test(messageOf(error));
+  return codeOf(error) === 'ERR' && /which RDB version \d+ cannot store/.test(messageOf(error));
 }
 
 /** Options for saving an RDB file. */

@@ -123,7 +123,10 @@ describe('a pipe', { timeout: WITHIN_MS }, () => {
   it('and a device are no place for a new file', () => {
     execFileSync('mkfifo', [path('place')]);
     const { status, stderr } = shell('holdfast rdb convert small.rdb place');
-    expect({ status, stderr }).toEqual({ status: 2, stderr: 'holdfast: IO: place: it is no file\n' });
+    expect({ status, stderr }).toEqual({
+      status: 2,
+      stderr: 'holdfast: IO: place: it is not a regular file\n',
+    });
     expect(readdirSync(dir).filter((name) => name.startsWith('place'))).toEqual(['place']);
   });
 
@@ -154,7 +157,7 @@ describe('a pipe', { timeout: WITHIN_MS }, () => {
     const cut = rdb(['check', '-'], smallFile().subarray(0, 40));
     expect(cut.stdout.toString()).toMatch(/^damaged at offset 40: file ends/);
     expect(rdb(['inspect', '-'], Buffer.from('hello\n')).stderr.toString()).toMatch(
-      /it is not an RDB file at offset 0/,
+      /it is not an RDB file \(offset 0\)/,
     );
   });
 });

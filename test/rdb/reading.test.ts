@@ -89,7 +89,7 @@ describe('files of real servers', () => {
   test.each(brokenFiles())('%s is refused', async (path) => {
     const refused = mayBeValid(path)
       ? { code: 'NOT_SUPPORTED' }
-      : { code: 'CORRUPT', message: expect.stringMatching(/ at offset \d+$/) };
+      : { code: 'CORRUPT', message: expect.stringMatching(/ \(offset \d+\)$/) };
     await expect(inspectOrJson(path)).rejects.toMatchObject(refused);
     await expect(inspectOrJson(path)).rejects.toThrow(basename(path));
     using keyspace = new Local();
@@ -104,7 +104,7 @@ describe('files of real servers', () => {
     expect(keyspace.handle.call(['DBSIZE'])).toBe(0);
     const record = Buffer.concat([payload.subarray(0, 1), text('k'), payload.subarray(1, -10)]);
     const bytes = file(record);
-    expect(() => canonical(bytes, () => bytes.length)).toThrow(/ at offset \d+$/);
+    expect(() => canonical(bytes, () => bytes.length)).toThrow(/ \(offset \d+\)$/);
   });
 });
 
@@ -153,7 +153,7 @@ describe('a file made by hand', () => {
     bytes.writeUInt8(bytes.readUInt8(last) ^ 1, last);
     const path = temporary.path('wrong.rdb');
     writeFileSync(path, bytes);
-    await expect(loadFile(path, keyspace.id)).rejects.toThrow(/wrong\.rdb: checksum is .* at offset \d+$/);
+    await expect(loadFile(path, keyspace.id)).rejects.toThrow(/wrong\.rdb: checksum is .* \(offset \d+\)$/);
     expect(keyspace.handle.call(['DBSIZE'])).toBe(1);
   });
 

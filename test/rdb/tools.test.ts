@@ -111,7 +111,7 @@ describe('files of real servers', () => {
       const { code, offset, reason, message } = refusal as CorruptRdbError;
       expect({ code, offset }).toEqual({ code: 'CORRUPT', offset: expect.any(Number) });
       expect(offset).toBeLessThanOrEqual(statSync(path).size);
-      expect(message).toContain(`${reason} at offset ${offset}`);
+      expect(message).toContain(`${reason} (offset ${offset})`);
     }
   });
 });
@@ -399,13 +399,13 @@ describe('writing', () => {
   });
 
   test.each<[string, RdbWrittenKey[], string | RegExp]>([
-    ['a key twice', [keys[0], keys[0]] as RdbWrittenKey[], "key 'n' comes twice"],
+    ['a key twice', [keys[0], keys[0]] as RdbWrittenKey[], "key 'n' occurs twice"],
     [
       'fields that expire before version 12',
       [keys[6] as RdbWrittenKey],
       "'timed' is a hash with fields that",
     ],
-    ['a member twice', [{ key: 'k', type: 'set', value: ['a', 'a'] }], "'a' comes twice"],
+    ['a member twice', [{ key: 'k', type: 'set', value: ['a', 'a'] }], "'a' occurs twice"],
     [
       'no number',
       [{ key: 'k', type: 'zset', value: [{ member: 'm', score: Number.NaN }] }],
@@ -416,9 +416,9 @@ describe('writing', () => {
     ['no type', [{ key: 'k', type: 'constructor', value: '' } as unknown as RdbWrittenKey], 'unknown type'],
     ['no idle time', [{ key: 'k', type: 'string', value: '', idleS: -1 }], 'idleS must be'],
     ['no idle time', [{ key: 'k', type: 'string', value: '', idleS: 2n ** 64n - 1n }], 'idleS must be'],
-    ['a group twice', [streamOf([group('g'), group('f'), group('g')])], "group 'g' comes twice"],
-    ['a pending entry twice', [streamOf([twice])], 'pending entry 1-1 comes twice'],
-    ['a consumer twice', [streamOf([group('g', 'c', 'c')])], "consumer 'c' comes twice"],
+    ['a group twice', [streamOf([group('g'), group('f'), group('g')])], "group 'g' occurs twice"],
+    ['a pending entry twice', [streamOf([twice])], 'pending entry 1-1 occurs twice'],
+    ['a consumer twice', [streamOf([group('g', 'c', 'c')])], "consumer 'c' occurs twice"],
     ['no database', [{ key: 'k', db: -1, type: 'string', value: '' }], /db must be/],
     [
       'no id',

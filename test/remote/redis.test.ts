@@ -421,7 +421,7 @@ describe.skipIf(version === undefined)('a Redis Cluster', () => {
     load(2, 2);
     await expect(backupRdb(url, out)).rejects.toMatchObject({
       code: 'ERR',
-      message: expect.stringMatching(/^the library of functions 'mylib' is not the same on all masters/),
+      message: expect.stringMatching(/^the function library 'mylib' differs between the masters/),
     });
     for (const i of cluster.ports.keys()) cli(i, 'function', 'flush');
   });

@@ -67,7 +67,7 @@ test('INFO counts snapshots, and DEBUG RELOAD is refused', async () => {
       aof_last_rewrite_time_sec: expect.stringMatching(/^\d+$/),
       aof_current_rewrite_time_sec: '-1',
     });
-  expect(await ask(redis, 'DEBUG RELOAD')).toMatch(/^ERR only its log/);
+  expect(await ask(redis, 'DEBUG RELOAD')).toMatch(/^ERR a store with a log cannot be reloaded/);
 });
 
 test('a redirection is broken as soon as its client has quit', async () => {

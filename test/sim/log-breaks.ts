@@ -146,7 +146,7 @@ export const LOG_DEFECTS = {
     swarm: { peers: 3, faultEveryMs: 1e9, apply: { slowChance: 0.1, slowMs: 200 } },
   },
   'no-session-dedup': {
-    text: 'X2: a request that comes twice is executed twice',
+    text: 'X2: a request that occurs twice is executed twice',
     symptom: /exactly once/,
     install: forgetfulLeader,
     flavour: 'returningHolders',

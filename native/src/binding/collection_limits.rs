@@ -59,7 +59,7 @@ pub fn with_limits(keyspace: Keyspace, limits: Option<CollectionLimits>) -> Resu
         return Ok(keyspace);
     };
     let Some(limits) = LimitsRef::of(limits.into()) else {
-        let text = "this process has had too many different limits of collections".to_string();
+        let text = "this process has used too many different values of limits; restart it".to_string();
         return Err(Refused::new("ERR", text));
     };
     Ok(keyspace.limited(limits))

@@ -24,7 +24,7 @@ pub fn kill_script(id: u32) -> Result<Option<String>, Refused> {
 #[napi(catch_unwind)]
 pub fn reload_values(id: u32) -> Result<Option<String>, Refused> {
     const HAS_LOG: &str =
-        "ERR only its log may change this store; run BGREWRITEAOF and restart the peer instead";
+        "ERR a store with a log cannot be reloaded in place; run BGREWRITEAOF and restart the peer instead";
     let keyspace = &find(id)?.keyspace;
     Ok(if keyspace.follows_log() {
         Some(HAS_LOG.into())

@@ -187,7 +187,8 @@ impl Db<'_> {
             limits.is_some() || !keyspace.follows_log(),
             "too many different limits"
         );
-        let refusal = Status::Text("ERR this process has had too many different limits of collections");
+        let refusal =
+            Status::Text("ERR this process has used too many different values of limits; restart it");
         keyspace.limits.set(limits.ok_or(refusal)?);
         // All segments report their memory when the command ends.
         keyspace.budget.set_limit(settings.memory);

@@ -121,7 +121,7 @@ impl Joiner {
         if version > self.options.version {
             let wanted = self.options.version;
             return Err(format!(
-                "version {version} cannot go into a file of version {wanted}"
+                "data of RDB version {version} cannot be written to a file of version {wanted}"
             ));
         }
         Ok(())
@@ -142,7 +142,7 @@ impl Joiner {
             Some(written) if written == source => return Ok(()),
             Some(_) => {
                 let reason = format!(
-                    "the library of functions {} is not the same on all masters, and one file holds one: load the same everywhere",
+                    "the function library {} differs between the masters; load the same version on all of them",
                     quoted(name)
                 );
                 self.conflict = Some(reason.clone());

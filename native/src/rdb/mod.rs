@@ -81,7 +81,7 @@ impl std::fmt::Display for RdbError {
         if self.is_unsupported {
             return f.write_str(&self.reason);
         }
-        write!(f, "{} at offset {}", self.reason, self.offset)
+        write!(f, "{} (offset {})", self.reason, self.offset)
     }
 }
 

@@ -97,10 +97,10 @@ pub fn rewrite(body: &[u8], magic: Magic, version: u32) -> Result<Vec<u8>, Strin
         Built::Value(_) => {
             let needed = format::OLDEST_FIELD_EXPIRY_VERSION;
             return Err(format!(
-                "a hash with fields that expire, which RDB version {version} has no form for; version {needed} has"
+                "a hash with fields that expire needs RDB version {needed}, not {version}"
             ));
         }
-        Built::Nothing => return Err("nothing is in it".into()),
+        Built::Nothing => return Err("the value is empty".into()),
     }
     Ok(seal(encoder.out, version as u16))
 }

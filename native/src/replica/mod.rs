@@ -48,7 +48,7 @@ use request::Request;
 
 /// The reply to a part that executes nothing. The caller sees it only if earlier parts are missing.
 const INCOMPLETE: Status = Status::Text(
-    "SESSION_EXPIRED the peers forgot the first part of the request while this process was cut off",
+    "SESSION_EXPIRED this process was disconnected for too long while it sent a large request; send it again",
 );
 
 /// The reply to a write that the version of the entry does not contain.

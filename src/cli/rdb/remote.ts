@@ -170,7 +170,7 @@ function asOfFile(error: unknown): unknown {
   const isOfFile =
     cause instanceof Error
       ? 'path' in cause || isFull(cause)
-      : /: it is (a directory|no file)$/.test(message);
+      : /: it is (a directory|not a regular file)$/.test(message);
   return isOfFile ? new FileError(error.code, message, { cause }) : error;
 }
 

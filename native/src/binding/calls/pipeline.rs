@@ -205,7 +205,7 @@ fn execute(
         Err(Unwound::OutOfMemory) if !shard.keyspace.is_faulted() => NO_MEMORY,
         Err(_) => {
             shard.keyspace.set_faulted();
-            Status::Text("FAULTED an invariant of the keyspace is broken")
+            Status::Text("FAULTED an internal error of holdfast has stopped the keyspace")
         }
     };
     out.truncate(start);

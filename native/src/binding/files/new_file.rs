@@ -28,7 +28,7 @@ fn answer<T>(outcome: io::Result<T>) -> Answer<T> {
 
 /// Runs `work` on a thread of Node.js, where a panic would end the process.
 fn run<T>(work: impl FnOnce() -> io::Result<T>) -> napi::Result<io::Result<T>> {
-    Ok(caught(work).unwrap_or_else(|_| Err(io::Error::other("an invariant of the native code is broken"))))
+    Ok(caught(work).unwrap_or_else(|_| Err(io::Error::other("internal error in the addon of holdfast"))))
 }
 
 /// A file with a temporary name. It is deleted by `remove`, or when its thread ends, unless it has got its

@@ -76,7 +76,7 @@ pub struct RdbSnapshot {
 
 impl RdbSnapshot {
     fn snapshot(&self) -> Result<Shared, Refused> {
-        find(self.id).ok_or_else(|| closed("the snapshot was given up"))
+        find(self.id).ok_or_else(|| closed("the snapshot was cancelled"))
     }
 
     /// Starts a job that runs `write`, and its helpers. `write` returns the size, or `None` if it was cancelled.

@@ -30,4 +30,7 @@ pub type Outcome = Result<napi_value, Failure>;
 /// A released handle was used, or the id of a closed keyspace.
 pub const CLOSED: Failure = Failure::Condition("CLOSED", "the keyspace is closed");
 /// A keyspace was used after a command had panicked in it.
-pub const FAULTED: Failure = Failure::Condition("FAULTED", "an invariant of the keyspace is broken");
+pub const FAULTED: Failure = Failure::Condition(
+    "FAULTED",
+    "an internal error of holdfast has stopped the keyspace",
+);

@@ -68,7 +68,7 @@ pub(in crate::binding) use finalize;
 
 /// The error that reports a panic. The panic hook has printed the details.
 pub fn panicked() -> Refused {
-    Refused::new("FAULTED", "an invariant of the native code is broken".to_string())
+    Refused::new("FAULTED", "internal error in the addon of holdfast".to_string())
 }
 
 /// Whether handles have a function that panics, for tests.

@@ -124,10 +124,10 @@ pub fn kill_script(phase: &AtomicU8) -> CommandResult {
     match phase.compare_exchange(KILLABLE, KILLED, Relaxed, Relaxed) {
         Err(IDLE) => Err(NOT_BUSY),
         Err(WRITING) => Err(Status::Text(
-            "UNKILLABLE the script has written; it ends at its limit of steps at the latest",
+            "UNKILLABLE the script has already written data; it stops at lua-time-limit at the latest",
         )),
         Err(REPLICATED) => Err(Status::Text(
-            "UNKILLABLE the script is in the log, so every peer must finish it; it ends at its limit of steps at the latest",
+            "UNKILLABLE the script is replicated, so every peer must finish it; it stops at lua-time-limit at the latest",
         )),
         _ => Ok(Reply::OK),
     }

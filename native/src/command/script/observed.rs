@@ -52,8 +52,8 @@ const UNDECLARED_USAGE: Status = Status::Text(
 );
 
 const SPREAD_USAGE: Status = Status::Text(
-    "ERR with `copies`, the caller of a script may lack the shard and its access times, so a script that may write \
-     cannot read them; use EVAL_RO or the flag no-writes",
+    "ERR with `copies`, a script that may write cannot read access times, because its caller may not have \
+     the shard; use EVAL_RO or the flag no-writes",
 );
 
 /// Facts as their kind, name and value in turn.

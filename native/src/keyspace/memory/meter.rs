@@ -25,7 +25,7 @@ pub const WRITTEN_BYTES_PER_STEP: usize = 4;
 pub const ELEMENT_STEPS: usize = 8;
 
 const NO_ROOM: Status = Status::Text(
-    "OOM the command would exceed 'maxmemory' by more than the margin; write less in one call, or raise the limit",
+    "OOM the command would exceed 'maxmemory' by too much; write less in one call, or raise the limit",
 );
 
 /// The sender of a command, which selects its limits.

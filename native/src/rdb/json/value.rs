@@ -115,7 +115,7 @@ impl Collected {
     fn sorted(&mut self, is_set: bool, format: JsonFormat, writer: &mut Writer) -> Result<(), String> {
         self.rows.sort_unstable_by(|a, b| a.0.cmp(&b.0));
         if let Some(duplicates) = self.rows.windows(2).find(|pair| pair[0].0 == pair[1].0) {
-            return Err(format!("{} comes twice", quoted(&duplicates[0].0)));
+            return Err(format!("{} occurs twice", quoted(&duplicates[0].0)));
         }
         if format == JsonFormat::Canonical || is_set {
             writer.open(b'[');

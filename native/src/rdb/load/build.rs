@@ -289,7 +289,7 @@ fn duplicate_error(event: Event<'_>) -> String {
     let (what, element) = match event {
         Event::Pair(field, _) | Event::ExpiringPair { field, .. } => ("field", field),
         Event::Element(member) | Event::Scored(member, _) => ("member", member),
-        _ => return "element comes twice".into(),
+        _ => return "element occurs twice".into(),
     };
-    format!("{what} {} comes twice", quoted(&element.to_cow()))
+    format!("{what} {} occurs twice", quoted(&element.to_cow()))
 }

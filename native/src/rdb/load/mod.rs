@@ -307,7 +307,7 @@ impl Loader {
         };
         pool.end();
         if pool.has_failed() {
-            return Err("a value before this is damaged".into());
+            return Err("an earlier value is damaged".into());
         }
         Ok(())
     }

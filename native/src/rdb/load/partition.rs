@@ -145,7 +145,7 @@ impl PartitionBuilder {
 impl ValueSink {
     fn check(&self, key: &Key, name: &[u8]) -> Result<(), String> {
         if self.staging_table.contains(key.hash, name) {
-            return Err("key comes twice".into());
+            return Err("key occurs twice".into());
         }
         build::check_length(name)
     }

@@ -99,7 +99,7 @@ impl StreamBuilder {
                 if let Some(group) = &mut self.group
                     && group.unowned.insert(id, (delivered_at_ms, deliveries)).is_some()
                 {
-                    return Err(format!("pending entry {id} comes twice in its group"));
+                    return Err(format!("pending entry {id} occurs twice in its group"));
                 }
             }
             StreamEvent::Consumer {

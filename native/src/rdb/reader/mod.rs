@@ -504,7 +504,7 @@ impl Reader {
         }
         let key = cursor.bytes()?;
         if self.options.refuse_duplicate_keys && self.is_duplicate(&key) {
-            return bad_at(from, format!("key {} comes twice", quoted(&key)));
+            return bad_at(from, format!("key {} occurs twice", quoted(&key)));
         }
         self.key_offset = from;
         let attributes = std::mem::take(&mut self.attributes);
@@ -547,7 +547,7 @@ impl Reader {
         if stored != 0 && stored != computed {
             return bad_at(
                 from,
-                format!("checksum is {stored:016x}, the bytes give {computed:016x}"),
+                format!("checksum is {stored:016x}, but should be {computed:016x}"),
             );
         }
         let state = if stored == 0 {

@@ -175,7 +175,7 @@ impl StreamBody {
         };
         let pending = cursor.length()?;
         if !self.group_names.insert(name.to_bytes().into_owned()) {
-            return bad_at(from, "consumer group comes twice");
+            return bad_at(from, "consumer group occurs twice");
         }
         self.pending = pending;
         self.claims.clear();
@@ -201,7 +201,7 @@ impl StreamBody {
         let id = pending_id(cursor)?;
         let (delivered_at_ms, deliveries) = (cursor.i64()?, cursor.length()?);
         if self.claims.insert(id, false).is_some() {
-            return bad_at(from, format!("pending entry {id} comes twice in its group"));
+            return bad_at(from, format!("pending entry {id} occurs twice in its group"));
         }
         self.pending -= 1;
         if self.pending == 0 {
@@ -227,7 +227,7 @@ impl StreamBody {
         };
         let pending = cursor.length()?;
         if !self.consumer_names.insert(name.to_bytes().into_owned()) {
-            return bad_at(from, "consumer comes twice in its group");
+            return bad_at(from, "consumer occurs twice in its group");
         }
         self.pending = pending;
         self.consumers -= 1;
@@ -290,7 +290,7 @@ impl StreamBody {
             Some(true) => {
                 return bad_at(
                     from,
-                    format!("released entry {id} has a consumer, or comes twice"),
+                    format!("released entry {id} has a consumer, or occurs twice"),
                 );
             }
             Some(claimed) => *claimed = true,
@@ -361,7 +361,7 @@ fn pending_id(cursor: &mut Cursor<'_>) -> Parsed<StreamId> {
     let from = cursor.offset();
     match raw_id(cursor.take(16)?) {
         Some(id) => Ok(id),
-        None => bad_at(from, "entry id is cut"),
+        None => bad_at(from, "entry id is truncated"),
     }
 }
 

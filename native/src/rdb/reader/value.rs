@@ -416,7 +416,7 @@ fn emit_entries<'a, S: Sink + ?Sized>(
 fn partner<'a>(entries: &mut impl Entries<'a>) -> Result<Element<'a>, Fault> {
     match entries.next_entry()? {
         Some(entry) => Ok(entry),
-        None => Fault::new(entries.at(), "last entry has no partner"),
+        None => Fault::new(entries.at(), "last field or member has no value"),
     }
 }
 

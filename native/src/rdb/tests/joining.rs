@@ -99,7 +99,7 @@ fn libraries_of_one_name_have_to_be_the_same() {
     assert!(joined(&[own.clone(), others, own.clone()], 10, Filter::default(), 9).is_ok());
     let newer = with(b"#!lua name=mylib\nreturn 2");
     let error = joined(&[own, newer], 10, Filter::default(), 9).expect_err("one name");
-    assert!(error.contains("'mylib' is not the same"), "{error}");
+    assert!(error.contains("'mylib' differs between the masters"), "{error}");
 }
 
 /// The id of a module in a record.

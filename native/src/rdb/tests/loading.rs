@@ -42,7 +42,7 @@ impl Sink for DirectSink {
                     .db_for(head.key)
                     .in_database(self.database, |db| db.exists(head.key))
                 {
-                    return Err("key comes twice".into());
+                    return Err("key occurs twice".into());
                 }
                 self.key = head.key.to_vec();
                 self.expiry = head.expire_at_ms.map_or(Expiry::Never, Expiry::At);

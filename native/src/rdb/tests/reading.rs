@@ -35,7 +35,7 @@ fn short_keys_are_distinguished() {
     let mut reader = Reader::default();
     reader
         .push(&file(&records), &mut Ignore)
-        .expect("no key comes twice");
+        .expect("no key occurs twice");
     reader.finish().expect("is valid");
 }
 
@@ -93,7 +93,7 @@ fn errors_contain_key_and_offset_and_persist() {
     let error = reader.push(&bytes, &mut json).expect_err("was read");
     assert_eq!(
         error.to_string(),
-        "key 'k\\x00' (set, type 2): unknown string encoding 0xff at offset 24"
+        "key 'k\\x00' (set, type 2): unknown string encoding 0xff (offset 24)"
     );
     assert_eq!(reader.push(b"", &mut json), Err(error.clone()));
     assert_eq!(reader.finish(), Err(error));
@@ -112,8 +112,8 @@ fn errors_shorten_long_keys() {
     let key = [&[0][..], &long, &text(b"v")].concat();
     let set = [&[2][..], &text(b"k"), &[2], &long, &long].concat();
     for bytes in [file(&[&key, &key]), file(&[&set])] {
-        let refusal = read(&bytes).expect_err("something comes twice");
-        assert!(refusal.reason.ends_with("...' comes twice"));
+        let refusal = read(&bytes).expect_err("something occurs twice");
+        assert!(refusal.reason.ends_with("...' occurs twice"));
         assert!(refusal.reason.len() < 400, "{} characters", refusal.reason.len());
     }
 }

@@ -87,7 +87,7 @@ fn invalid_arrays_and_streams_are_damage() {
         (&[&stream, &group, &[0, 0], HUGE, &id], "is not pending"),
         (
             &[&stream, &group, &[1], &id, &delivery, &[0, 2], &id, &id],
-            "comes twice",
+            "occurs twice",
         ),
         (
             &[&stream, &group, &[1], &id, &delivery, &[0, 0]],

@@ -73,7 +73,7 @@ impl Check {
         self.counts.last_database = self.counts.last_database.max(head.db);
         let known = self.keys.add(digest::of_key(head.db, head.key), head.offset);
         if note(known, &mut self.failure)? {
-            return Err(format!("key {} comes twice", quoted(head.key)));
+            return Err(format!("key {} occurs twice", quoted(head.key)));
         }
         Ok(())
     }
@@ -84,7 +84,7 @@ impl Check {
         }
         let known = self.members.add(digest::of_element(member), self.offset);
         if note(known, &mut self.failure)? {
-            return Err(format!("{} comes twice", quoted(&member.to_cow())));
+            return Err(format!("{} occurs twice", quoted(&member.to_cow())));
         }
         Ok(())
     }
@@ -95,7 +95,7 @@ impl Check {
             return Ok(());
         }
         match note(self.members.finish(), &mut self.failure)? {
-            Some(_) => Err("a member or field comes twice".into()),
+            Some(_) => Err("a member or field occurs twice".into()),
             None => Ok(()),
         }
     }
@@ -103,7 +103,7 @@ impl Check {
     fn end(&mut self, checksum: ChecksumState) -> Result<(), String> {
         self.counts.checksum = Some(checksum);
         match note(self.keys.finish(), &mut self.failure)? {
-            Some(offset) => Err(format!("the key at offset {offset} has come before")),
+            Some(offset) => Err(format!("the key at offset {offset} is a duplicate")),
             None => Ok(()),
         }
     }

@@ -68,7 +68,7 @@ impl Names {
         if is_new {
             return Ok(());
         }
-        Err(format!("{what} {} comes twice", quoted(&name.to_cow())))
+        Err(format!("{what} {} occurs twice", quoted(&name.to_cow())))
     }
 }
 
@@ -124,7 +124,7 @@ impl Compose {
         }
         match self.keys.finish() {
             Err(error) => Err(format!("temporary file: {error}")),
-            Ok(Some(number)) => Err(format!("key number {number} has come before")),
+            Ok(Some(number)) => Err(format!("key number {number} is a duplicate")),
             Ok(None) => Ok(self.file.finish()),
         }
     }
@@ -165,7 +165,7 @@ impl Compose {
         let key = fact.bytes()?.to_vec();
         let known = self.keys.add(digest::of_key(db, &key), self.count + 1);
         if known.map_err(|error| format!("temporary file: {error}"))? {
-            return Err(format!("key {} comes twice", quoted(&key)));
+            return Err(format!("key {} occurs twice", quoted(&key)));
         }
         let value = match rdb_type {
             format::MODULE_2 => CurrentValue::Module(Vec::new()),
@@ -219,7 +219,7 @@ fn check_module(raw: &[u8]) -> Result<(), String> {
         let mut cursor = Cursor::new(&raw[read..], read as u64);
         let complete = match body.step(&mut cursor, &mut Ignore) {
             Ok(complete) => complete,
-            Err(Stop::Need(_)) => return Err("the module's value is cut".into()),
+            Err(Stop::Need(_)) => return Err("the module's value is truncated".into()),
             Err(Stop::Bad(error)) => return Err(error.to_string()),
         };
         read += cursor.read();

@@ -54,7 +54,7 @@ impl FileWriter {
     pub fn function(&mut self, source: &[u8]) -> Result<(), String> {
         if self.version < format::OLDEST_FUNCTION_VERSION {
             return Err(format!(
-                "a library of functions ({}) has no form in RDB version {}; version {} has one",
+                "a function library ({}) cannot be stored in RDB version {}; use version {}",
                 first_line(source),
                 self.version,
                 format::OLDEST_FUNCTION_VERSION

@@ -342,10 +342,10 @@ fn check_notices_what_comes_twice() {
         end.expect_err("was found sound").to_string()
     };
     let twice = |rdb_type: u8, value: &[u8]| refusal(&[&record(&[], rdb_type, "k", value)]);
-    assert!(twice(2, &[2, 1, b'a', 1, b'a']).contains("'a' comes twice"));
-    assert!(twice(4, &[2, 0xc0, 7, 1, b'v', 1, b'7', 1, b'v']).contains("'7' comes twice"));
+    assert!(twice(2, &[2, 1, b'a', 1, b'a']).contains("'a' occurs twice"));
+    assert!(twice(4, &[2, 0xc0, 7, 1, b'v', 1, b'7', 1, b'v']).contains("'7' occurs twice"));
     let key = record(&[], 0, "k", &text(b"v"));
-    assert!(refusal(&[&key, &key]).contains("key 'k' comes twice"));
+    assert!(refusal(&[&key, &key]).contains("key 'k' occurs twice"));
     let other = [&key[..], &[0xfe, 1], &key].concat();
     let (check, end) = feed(Check::new(folder()), &file(&[&other]), 7);
     end.expect("is valid");
@@ -404,7 +404,7 @@ fn facts_that_make_no_file_are_refused() {
     assert!(refusal(&[facts::END_KEY]).contains("no key"));
     assert!(refusal(&[facts::STRING, 9, 0, 0, 0, 1]).contains("cut"));
     assert!(refusal(&[facts::STRING, 0, 0, 0, 0]).contains("without a key"));
-    assert!(refusal(&[&key(0)[..], &[facts::END_KEY], &key(0)].concat()).contains("comes twice"));
+    assert!(refusal(&[&key(0)[..], &[facts::END_KEY], &key(0)].concat()).contains("occurs twice"));
     let module = [&key(7)[..], &[facts::MODULE, 2, 0, 0, 0, 1, 9]].concat();
     assert!(
         refusal(&module).contains("key 'k': unknown piece 9"),

@@ -99,7 +99,7 @@ impl std::fmt::Display for Unwritable {
         let needed = format::OLDEST_FIELD_EXPIRY_VERSION;
         write!(
             f,
-            "{} is a hash with fields that expire, which RDB version {version} has no form for; version {needed} has",
+            "{} is a hash with fields that expire, which RDB version {version} cannot store; use version {needed}",
             quoted(key)
         )
     }

@@ -35,7 +35,11 @@ impl NewFile {
     pub fn create(path: &Path) -> io::Result<NewFile> {
         let old = fs::metadata(path).ok();
         if let Some(old) = old.as_ref().filter(|old| !old.is_file()) {
-            let what = if old.is_dir() { "a directory" } else { "no file" };
+            let what = if old.is_dir() {
+                "a directory"
+            } else {
+                "not a regular file"
+            };
             return Err(io::Error::other(format!("it is {what}")));
         }
         let target = resolve_links(path)?;
@@ -143,5 +147,5 @@ fn resolve_links(path: &Path) -> io::Result<PathBuf> {
         // A relative link starts at its own folder, which may be a link as well.
         target = fs::canonicalize(folder_of(&target))?.join(next);
     }
-    Err(io::Error::other("its links have no end"))
+    Err(io::Error::other("too many levels of symbolic links"))
 }
