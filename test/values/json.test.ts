@@ -62,7 +62,7 @@ describe('values', () => {
   test('other strings and types reject, without their content in the message', async () => {
     await store.set('k', 'password');
     await store.sadd('set', 'a');
-    const expected = { code: 'INVALID_VALUE', key: 'k', message: 'the value for "k" is no JSON' };
+    const expected = { code: 'INVALID_VALUE', key: 'k', message: 'the value for "k" is not valid JSON' };
     await expect(store.json().get('k')).rejects.toMatchObject(expected);
     await expect(store.json().getOrCompute('k', () => 1)).rejects.toMatchObject(expected);
     await expect(store.json().getOrCompute('set', () => 1)).rejects.toMatchObject({ code: 'WRONGTYPE' });
