@@ -2,7 +2,7 @@
 import { rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { lastEntries } from '../cluster/members/log-listing.js';
-import { type RecoverOptions, recoverCluster, refuseMajority } from '../cluster/members/recover.js';
+import { type RecoverOptions, recoverCluster, refuseMajority } from '../cluster/offline/recover.js';
 import { HoldfastError } from '../errors.js';
 import { mkdirPrivateSync } from '../files/private-files.js';
 import { DirectoryLock } from '../log/directory-lock.js';

@@ -110,6 +110,23 @@ export function membersOfRow(placed: Placed, shard: number): Member[] {
   return placed.members.filter(({ name }) => row.includes(name));
 }
 
+/** Returns the members of each row. Without spread data, all shards share one. */
+export function rowsOf(placed: Placed): Member[][] {
+  return (placed.placement ?? [[]]).map((_, shard) => membersOfRow(placed, shard));
+}
+
+/** Returns the configuration with which the log of a shard begins, from the founding record of its cluster. */
+export function firstConfiguration(
+  founding: Placed & { readonly version: number },
+  shard = 0,
+): Configuration {
+  const { version, copies, placement } = founding;
+  const first = { members: membersOfRow(founding, shard), outgoing: [], version: { current: version } };
+  return shard === 0 && copies !== undefined && placement !== undefined
+    ? { ...first, copies, placement }
+    : first;
+}
+
 /** Returns the number of the decision of shard 0 that a configuration contains. */
 export function revisionOf({ revision = 0 }: Configuration): number {
   return revision;

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { continuedFounding, foundingOf, recoveredFounding } from '../../src/cluster/members/founding.js';
+import { foundingOf, recoveredFounding } from '../../src/cluster/members/founding.js';
 import { Membership } from '../../src/cluster/members/membership.js';
+import { continuedFounding } from '../../src/cluster/spread/founding.js';
 import type { FoundingRecord } from '../../src/log/identity.js';
 import type { Hello, PeerRole } from '../../src/net/handshake.js';
 import { memberIdOf } from '../../src/raft/configuration.js';

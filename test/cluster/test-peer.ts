@@ -8,6 +8,7 @@ import { type Platform, processPlatform } from '../../src/cluster/shard/platform
 import type { ReplicatedLog } from '../../src/cluster/shard/replicated-log.js';
 import type { ShardHost } from '../../src/cluster/shard/shard-host.js';
 import { StateMachine } from '../../src/cluster/shard/state-machine.js';
+import { withPlacement } from '../../src/cluster/spread/founding.js';
 import type { Network } from '../../src/cluster/transport.js';
 import { ShardWorker } from '../../src/cluster/worker/shard-worker.js';
 import { type Argument, native } from '../../src/native/addon.js';
@@ -203,7 +204,8 @@ export class TestPeer {
     const { shards, timers, limits, copies } = this.#setup.settings;
     const names = ['a', 'b', 'c'].slice(0, this.#options.voters);
     const members = names.map((name, at) => ({ id: at + 1, name, address: `127.0.0.1:${at + 1}` }));
-    const founding = foundingOf(members, { shards, timers, version: 1, limits: { ...limits } }, copies);
+    const full = foundingOf(members, { shards, timers, version: 1, limits: { ...limits } });
+    const founding = copies === undefined ? full : withPlacement(full, copies);
     await this.worker.begin({
       type: 'founded',
       founding,

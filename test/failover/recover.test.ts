@@ -2,7 +2,7 @@
 import { cpSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { recoverCluster } from '../../src/cluster/members/recover.js';
+import { recoverCluster } from '../../src/cluster/offline/recover.js';
 import { run } from '../cli/run-cli.js';
 import { freeAddress, TestCluster } from '../support/cluster.js';
 

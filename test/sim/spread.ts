@@ -1,7 +1,6 @@
 /** Schedules with spread data (rules H1 to H13): the reports of the leaders, faults that concern moves, and their checks. */
 
 import { isDeepStrictEqual } from 'node:util';
-import { firstConfiguration } from '../../src/cluster/members/founding.js';
 import { plannedMoves } from '../../src/cluster/spread/placement-table.js';
 import { shardReportOf } from '../../src/cluster/worker/member-service.js';
 import type { MemberRequest } from '../../src/engine/member-requests.js';
@@ -9,6 +8,7 @@ import {
   type Configuration,
   decodeConfiguration,
   electorateOf,
+  firstConfiguration,
   membersOfRow,
   type PlacementTable,
   rowOf,

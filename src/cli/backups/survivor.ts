@@ -3,7 +3,7 @@ import { compareMarks } from '../../archive/layout.js';
 import type { Timelines } from '../../archive/timelines.js';
 import { ArchivedShard } from '../../cluster/backup/tools/archived-shard.js';
 import { timeText } from '../../cluster/backup/tools/moments.js';
-import type { RecoveredShard, RecoverOptions } from '../../cluster/members/recover.js';
+import type { RecoveredShard, RecoverOptions } from '../../cluster/offline/recover.js';
 import { HoldfastError } from '../../errors.js';
 import type { FoundingRecord } from '../../log/identity.js';
 import { withArchive } from './run.js';

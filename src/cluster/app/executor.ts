@@ -29,8 +29,8 @@ import {
 } from '../../native/addon.js';
 import { withSameTouch } from '../../native/no-touch.js';
 import { readAllShards } from '../spread/app/all-shards.js';
-import { spreadScripts } from '../spread/app/script-spreader.js';
 import { type Decode, decodeBytes, decodeText, type ShardClient } from './client.js';
+import { loadOnOtherShards } from './script-loads.js';
 
 /** Maximum size of all arguments together, as `proto-max-bulk-len` of Redis for each of them. */
 const ARGUMENTS_BYTES_MAX = 512 * 1024 * 1024;
@@ -71,7 +71,7 @@ function run<R>(deps: ExecutorDeps, operation: Operation<R>, strategy: ReadStrat
   const writes = requests.some(({ command }) => command.write);
   if (deps.isSpread && route === 'all' && !writes) return readSpread(deps, operation, strategy);
   if (writes || strategy === 'log') {
-    if (deps.clients.length > 1) spreadScripts(deps.clients, requests, route);
+    if (deps.clients.length > 1) loadOnOtherShards(deps.clients, requests, route);
     const replies = clientsOf(deps, route, requests[0]?.shards).map((client) => operation.send(client));
     if (writes) deps.blockedClients.follow(requests);
     const [first] = replies;

@@ -1,15 +1,12 @@
 /** Creates founding records, and checks those that other peers send. */
 import { randomBytes } from 'node:crypto';
-import { digestOf } from '../../base/digest.js';
 import type { ShardId } from '../../engine/router.js';
 import { HoldfastError, protocolError } from '../../errors.js';
 import type { FoundingLimits, FoundingRecord } from '../../log/identity.js';
 import { parseAddress } from '../../net/address.js';
-import { type Configuration, type Member, membersOfRow, votersOf } from '../../raft/configuration.js';
-import type { FirstShardRecovery } from '../../raft/generation.js';
+import { firstConfiguration, type Member, votersOf } from '../../raft/configuration.js';
 import type { MemberId, Timers } from '../../raft/types.js';
 import { processClock } from '../clock.js';
-import { firstPlacement } from '../spread/placement-table.js';
 
 /** The most ancestors in a founding record. They are part of each hello, whose size is limited. */
 const ANCESTORS_MAX = 8;
@@ -23,15 +20,10 @@ export function newId(): string {
 export function foundingOf(
   members: readonly Member[],
   settings: Pick<FoundingRecord, 'shards' | 'timers' | 'limits' | 'version' | 'isDurable'>,
-  copies?: number,
 ): FoundingRecord {
   const clusterId = newId();
   const foundedAtMs = Math.floor(processClock.wall());
-  const spread = copies !== undefined && {
-    copies,
-    placement: firstPlacement(members, settings.shards, copies),
-  };
-  return { clusterId, logId: clusterId, hashSecret: newId(), foundedAtMs, members, ...settings, ...spread };
+  return { clusterId, logId: clusterId, hashSecret: newId(), foundedAtMs, members, ...settings };
 }
 
 /** Returns the record of the cluster that continues with the logs of a survivor (section 2.17). */
@@ -40,30 +32,9 @@ export function recoveredFounding(previous: FoundingRecord, members: readonly Me
   return { ...kept, clusterId: newId(), ancestors: ancestorsAfter(previous), members };
 }
 
-function ancestorsAfter({ clusterId, ancestors = [] }: FoundingRecord): string[] {
+/** Returns the ancestors of the cluster that follows a recovery. */
+export function ancestorsAfter({ clusterId, ancestors = [] }: FoundingRecord): string[] {
   return [clusterId, ...ancestors].slice(0, ANCESTORS_MAX);
-}
-
-/**
- * H13: returns the record of the cluster that continues all logs, after a recovery of shard 0. The first members stay, because
- * the logs begin with them. The id is not random, so two operators who choose the same survivor create one cluster.
- */
-export function continuedFounding(
-  previous: FoundingRecord,
-  { id, generation, surveyed }: Omit<FirstShardRecovery, 'joinable'>,
-): FoundingRecord {
-  const clusterId = digestOf([previous.clusterId, id, generation]);
-  const recovery = { id, generation, surveyed, joinable: (previous.recovery?.joinable ?? 0) + 1 };
-  return { ...previous, clusterId, ancestors: ancestorsAfter(previous), recovery };
-}
-
-/** Returns the configuration with which the log of a shard begins. */
-export function firstConfiguration(founding: FoundingRecord, shard: ShardId = 0): Configuration {
-  const { members, version, copies, placement } = founding;
-  const first = { members, outgoing: [], version: { current: version } };
-  if (copies === undefined || placement === undefined) return first;
-  if (shard === 0) return { ...first, copies, placement };
-  return { ...first, members: membersOfRow({ members, placement }, shard) };
 }
 
 /**

@@ -484,4 +484,6 @@ function isRecorded(change: MemberChange, members: readonly Member[]): boolean {
 }
 
 export const waiting = (reason: string): MemberReply => ({ done: false, reason });
+/** The reply to a recovery while the archive is read, which may have newer writes. */
+export const READING_ARCHIVE = waiting('the archive has not replied yet');
 export const refused = (message: string): HoldfastError => new HoldfastError('ERR', message);

@@ -11,7 +11,7 @@ import {
   isNew,
   type Member,
   memberOf,
-  membersOfRow,
+  rowsOf,
   votersOf,
   withoutVote,
 } from '../../raft/configuration.js';
@@ -142,9 +142,8 @@ export class Succession {
    * no measure for the others: it can spare one of five members, although that one has the only copy of another shard.
    */
   keepsMajorities(id: MemberId): boolean {
-    const { placement = [[]] } = this.#configuration;
-    return [...placement.keys()].every((shard) => {
-      const voters = membersOfRow(this.#configuration, shard).filter((member) => member.id !== 0);
+    return rowsOf(this.#configuration).every((row) => {
+      const voters = row.filter((member) => member.id !== 0);
       const staying = voters.filter((member) => !this.isVacant(member));
       return voters.every((member) => member.id !== id) || staying.length >= majority(voters.length);
     });

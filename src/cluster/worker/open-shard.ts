@@ -3,6 +3,7 @@
 import type { ShardId } from '../../engine/router.js';
 import { type FoundingRecord, shardDirectory } from '../../log/identity.js';
 import type { NativeLogOptions } from '../../native/addon-log.js';
+import { firstConfiguration } from '../../raft/configuration.js';
 import { LIMITS } from '../../raft/limits.js';
 import { Log } from '../../raft/log.js';
 import { Raft } from '../../raft/raft.js';
@@ -10,7 +11,6 @@ import type { MemberId, RaftOptions } from '../../raft/types.js';
 import type { Backups } from '../backup/backups.js';
 import { newestTime } from '../entry-payload.js';
 import type { LeaderReports } from '../leader-reports.js';
-import { firstConfiguration } from '../members/founding.js';
 import type { MemberChangesDeps } from '../members/member-changes.js';
 import { MemberChanges } from '../members/member-changes.js';
 import { VersionChanges } from '../members/version-changes.js';

@@ -36,11 +36,13 @@ import {
   type WorkerSetup,
 } from '../protocol.js';
 import { closePorts, type Prepared, prepareTakeOver } from '../sharing/preparation.js';
+import { withPlacement } from '../spread/founding.js';
+import { generationsOf, recoverSpread } from '../spread/worker/recovery.js';
 import type { ConnectedPeer } from '../transport.js';
 import { failureOf } from './failure.js';
 import { ShardWorker, type Suspended } from './shard-worker.js';
 import { Sockets, type SocketsOwner } from './sockets.js';
-import { generationsOf, handleRecovery } from './survivor.js';
+import { recoverSurvivor } from './survivor.js';
 import { syncsFirst } from './synced.js';
 
 /**
@@ -259,8 +261,11 @@ function start(previous?: Suspended): { worker: ShardWorker; network: Sockets; b
     membership,
     members: (identity ?? setup.joined?.identity)?.members ?? [],
   };
-  const recover: SocketsOwner['recover'] = (request) =>
-    handleRecovery({ setup, self: known.self, identity, membership, network, worker }, request);
+  const recover: SocketsOwner['recover'] = (request) => {
+    const survivor = { setup, self: known.self, identity, membership, network, worker };
+    const isSpread = request.action === 'survey' || membership.founding?.copies !== undefined;
+    return isSpread ? recoverSpread(survivor, request) : recoverSurvivor(survivor, request);
+  };
   const network: Sockets = new Sockets(setup, known, socketsOwner(recover));
   const worker: ShardWorker = new ShardWorker(setup, network, post, onFault, previous?.platform);
   const started = (founding: FoundingRecord): Promise<void> => {
@@ -291,7 +296,8 @@ function faultSoon(faulted: ShardWorker, error: unknown): void {
 function newFounding(members: readonly Member[], version: number): FoundingRecord {
   const { shards, timers, copies, dir } = settings;
   const fixed = { shards, timers, limits: { ...settings.limits }, version, isDurable: dir !== undefined };
-  return worker.backups.completeFounding(foundingOf(members, fixed, copies));
+  const founding = foundingOf(members, fixed);
+  return worker.backups.completeFounding(copies === undefined ? founding : withPlacement(founding, copies));
 }
 
 /** A faulted store closes its connections, so that the other peers notice it at once. */

@@ -5,10 +5,9 @@ import { damaged } from '../../log/durable-file.js';
 import { type FoundingRecord, shardDirectory } from '../../log/identity.js';
 import { LogFile } from '../../log/log-file.js';
 import { SnapshotFiles } from '../../log/snapshot-files.js';
-import { type Configuration, decodeConfiguration } from '../../raft/configuration.js';
+import { type Configuration, decodeConfiguration, firstConfiguration } from '../../raft/configuration.js';
 import { readAuxFields } from '../../rdb/aux-fields.js';
 import { DROPPED_FIELD, MEMBERS_FIELD } from '../snapshot/snapshot-store.js';
-import { firstConfiguration } from './founding.js';
 
 /** Returns the newest configuration in the files of a shard, or undefined if the peer has dropped the shard (rule H7). */
 export async function storedConfiguration(

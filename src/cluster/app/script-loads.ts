@@ -3,10 +3,10 @@
  * `EVALSHA` with any keys. In a transaction or a pipeline, they cannot recover from `NOSCRIPT`.
  */
 import { createHash } from 'node:crypto';
-import type { Request } from '../../../commands/executor.js';
-import { runsScript, withoutCaller } from '../../../commands/script-caller.js';
-import type { Route } from '../../../engine/router.js';
-import type { ShardClient } from '../../app/client.js';
+import type { Request } from '../../commands/executor.js';
+import { runsScript, withoutCaller } from '../../commands/script-caller.js';
+import type { Route } from '../../engine/router.js';
+import type { ShardClient } from './client.js';
 
 const REMEMBERED_MAX = 10_000;
 
@@ -17,7 +17,7 @@ const sentTo = new WeakMap<ShardClient, Set<string>>();
  * Sends `SCRIPT LOAD` to the other shards for each new script in `requests`. It must be called before they
  * are sent to `route`. Any later `EVALSHA` of this thread then follows the load in the log of its shard.
  */
-export function spreadScripts(
+export function loadOnOtherShards(
   clients: readonly ShardClient[],
   requests: readonly Request[],
   route: Route,

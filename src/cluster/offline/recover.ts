@@ -18,10 +18,10 @@ import {
 } from '../../raft/configuration.js';
 import { majority } from '../../raft/quorum.js';
 import { newestTime } from '../entry-payload.js';
+import { recoveredFounding } from '../members/founding.js';
+import { type ListedEntry, listEntries } from '../members/log-listing.js';
 import { firstPlacement } from '../spread/placement-table.js';
 import { missingShardsError } from '../spread/recovery-plan.js';
-import { recoveredFounding } from './founding.js';
-import { type ListedEntry, listEntries } from './log-listing.js';
 import { storedConfiguration } from './stored-configuration.js';
 
 /** Options of {@link recoverCluster}. */

@@ -1,0 +1,24 @@
+/** The founding records of a cluster with spread data. */
+import { digestOf } from '../../base/digest.js';
+import type { FoundingRecord } from '../../log/identity.js';
+import type { FirstShardRecovery } from '../../raft/generation.js';
+import { ancestorsAfter } from '../members/founding.js';
+import { firstPlacement } from './placement-table.js';
+
+/** Adds the first placement table to the record of a new cluster. */
+export function withPlacement(founding: FoundingRecord, copies: number): FoundingRecord {
+  return { ...founding, copies, placement: firstPlacement(founding.members, founding.shards, copies) };
+}
+
+/**
+ * H13: returns the record of the cluster that continues all logs, after a recovery of shard 0. The first members stay, because
+ * the logs begin with them. The id is not random, so two operators who choose the same survivor create one cluster.
+ */
+export function continuedFounding(
+  previous: FoundingRecord,
+  { id, generation, surveyed }: Omit<FirstShardRecovery, 'joinable'>,
+): FoundingRecord {
+  const clusterId = digestOf([previous.clusterId, id, generation]);
+  const recovery = { id, generation, surveyed, joinable: (previous.recovery?.joinable ?? 0) + 1 };
+  return { ...previous, clusterId, ancestors: ancestorsAfter(previous), recovery };
+}

@@ -1,0 +1,134 @@
+/** `store.members.recover()` with spread data, where each shard without a majority is recovered by itself (rules H11 and H13). */
+import type {
+  LeaderlessRequest,
+  MemberReply,
+  MemberRequest,
+  PlannedRecovery,
+  RecoverRequest,
+  Survey,
+} from '../../../engine/member-requests.js';
+import { native } from '../../../native/addon.js';
+import { type Configuration, type Member, revisionOf } from '../../../raft/configuration.js';
+import { generationOf, startOf } from '../../../raft/generation.js';
+import type { MemberId } from '../../../raft/types.js';
+import type { Backups } from '../../backup/backups.js';
+import { READING_ARCHIVE, waiting } from '../../members/member-changes.js';
+import type { Membership } from '../../members/membership.js';
+import type { HostStatus, WorkerSetup } from '../../protocol.js';
+import type { ShardHost } from '../../shard/shard-host.js';
+import type { Network } from '../../transport.js';
+import { continuedFounding } from '../founding.js';
+import {
+  continuedEnds,
+  gapOf,
+  lateSurvivor,
+  planFirstShard,
+  planRecoveries,
+  surveyedGenerations,
+} from '../recovery-plan.js';
+
+/** The parts of the process that an operator has asked. */
+interface Survivor {
+  readonly setup: WorkerSetup;
+  readonly self: Member;
+  readonly membership: Membership;
+  readonly network: Network & {
+    readonly service: { askProcess(to: MemberId, request: MemberRequest): Promise<MemberReply> };
+  };
+  readonly worker: {
+    readonly backups: Backups;
+    host(shard: number): ShardHost | undefined;
+    rollCallShard(shard: number): object | undefined;
+    status(): readonly HostStatus[];
+  };
+}
+
+/** Handles the request of an operator, or the survey of the process that plans the recovery. */
+export function recoverSpread(
+  survivor: Survivor,
+  request: LeaderlessRequest,
+): MemberReply | Promise<MemberReply> {
+  return request.action === 'survey'
+    ? { done: true, survey: surveyOf(survivor) }
+    : recover(survivor, request);
+}
+
+/** Begins the recovery of shard 0 if it needs one. Otherwise plans those of the other shards, and changes nothing. */
+async function recover(survivor: Survivor, request: RecoverRequest): Promise<MemberReply> {
+  const { self, membership, network, worker } = survivor;
+  const { emptyShards = [], survivors } = request;
+  const { founding } = membership;
+  const begun = founding?.recovery;
+  const decided = network.members;
+  // A process that waits in `open()` knows no committed members.
+  const newest = decided ?? worker.host(0)?.raft.members.configuration;
+  if (founding === undefined || newest === undefined)
+    return waiting(`${self.name} has not opened its shards yet`);
+  const surveys = await surveyAll(survivor, newest);
+  if (typeof surveys === 'string') return waiting(surveys);
+  if (membership.founding !== founding) return waiting('another recovery has begun');
+  if (survivors === undefined && !membership.isSettled)
+    return waiting(
+      `${self.name} has just lost a connection or joined a recovery, and waits for the others to connect again`,
+    );
+  const late = lateSurvivor(survivors ?? [], surveys);
+  if (late !== undefined)
+    return waiting(`shard 0 is recovered, but ${late} has not connected to all others again`);
+  const isAllowed = (plan: readonly PlannedRecovery[]) =>
+    request.ignoreArchive || worker.backups.allowsRecovery(continuedEnds(plan, surveys));
+  const first = planFirstShard(newest, surveys, begun);
+  if (first === undefined) {
+    if (decided === undefined || revisionOf(decided) < startOf(begun?.generation ?? 0).term)
+      return waiting(`${self.name} has not caught up with shard 0 yet`);
+    const plan = planRecoveries(decided, surveys, emptyShards, survivors !== undefined);
+    return isAllowed(plan) ? { done: true, plan } : READING_ARCHIVE;
+  }
+  if (first.generation === first.replaces || survivors !== undefined)
+    return waiting('shard 0 has no leader yet');
+  // This throws if a shard has no copy, so that the operator can still start another survivor before anything has changed.
+  const others = planRecoveries(newest, surveys, emptyShards, true);
+  if (!isAllowed([first, ...others])) return READING_ARCHIVE;
+  const surveyed = surveyedGenerations(founding.shards, surveys);
+  membership.continueAs(continuedFounding(founding, { ...first, surveyed }));
+  const voting = surveys.filter(({ mayVote }) => mayVote);
+  return {
+    done: true,
+    plan: [first],
+    survivors: voting.map(({ id, name, connected }) => ({ id, name, connected })),
+  };
+}
+
+/** H13: returns the generation of this process's term in each shard, or undefined until all of them are open. */
+export function generationsOf(worker: Survivor['worker'], shards: number): number[] | undefined {
+  const opened = worker.status().toSorted((a, b) => a.shard - b.shard);
+  // Until a shard can vote, messages that have arrived early can still raise its term.
+  if (opened.length < shards || worker.rollCallShard(0) === undefined) return undefined;
+  return opened.map(({ term }) => generationOf(term));
+}
+
+/** Asks all connected processes what they have, because any of them may have the newest copy. Returns a reason if one is missing. */
+async function surveyAll(survivor: Survivor, members: Configuration): Promise<Survey[] | string> {
+  const { network, membership, setup } = survivor;
+  const others = [...network.connected.values()].filter(({ id }) => membership.sharesCluster(id));
+  const replies = await Promise.all(
+    others.map(({ id }) => network.service.askProcess(id, { action: 'survey' })),
+  );
+  const surveys = [...replies.map((reply) => (reply.done ? reply.survey : undefined)), surveyOf(survivor)];
+  const silent = surveys.findIndex((survey) => survey?.shards.length !== setup.settings.shards);
+  if (silent >= 0) return `${(others[silent] ?? survivor.self).name} has not reported its shards`;
+  const complete = surveys.filter((survey) => survey !== undefined);
+  return gapOf(members, complete, survivor.self.name) ?? complete;
+}
+
+function surveyOf({ self, setup, membership, network, worker }: Survivor): Survey {
+  const shards = worker.status().flatMap(({ shard, term, logEnd }) => {
+    if (logEnd === undefined) return [];
+    const freshMs = setup.freshness[shard] ?? 0;
+    const stalenessMs = freshMs > 0 ? Math.ceil(native.boottimeMs() - freshMs) : undefined;
+    return { ...logEnd, shard, term, stalenessMs };
+  });
+  const connected = [...network.connected.values()]
+    .filter(({ id, role }) => role !== 'replica' && membership.sharesCluster(id))
+    .map(({ id }) => id);
+  return { id: self.id, name: self.name, mayVote: setup.settings.role === 'member', connected, shards };
+}
