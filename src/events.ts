@@ -169,7 +169,7 @@ export interface StoreEvents {
    * as a replica. Or it has taken over, but cannot listen on the address of `resp`. In both cases it tries again by itself.
    * Damaged files are repaired by the next process that opens the directory.
    */
-  takeOverFailed: [{ readonly code: string; readonly message: string }];
+  directoryFailed: [{ readonly code: string; readonly message: string }];
   /** The files of a TLS option have changed, and new connections use them. */
   certificate: [CertificateStatus];
   /** The files of a TLS option cannot be used, or its certificate has expired. The previous content stays in use. */
@@ -260,7 +260,7 @@ export const EVENTS = [
   'disk',
   'repair',
   'directory',
-  'takeOverFailed',
+  'directoryFailed',
   'certificate',
   'certificateFailed',
   'follow',

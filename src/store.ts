@@ -299,13 +299,8 @@ export class Store extends ServerCommands implements AsyncDisposable {
   }
 
   /**
-   * Transfers the leadership of a shard to another peer. Without `to`, the peer that can lead soonest becomes
-   * the leader. Returns false if this peer does not lead the shard, or if no peer can take over.
-   *
-   * @throws RangeError for an unknown shard, TypeError for an unknown peer, both at once.
-   * @throws HoldfastError `CLOSED`, or the error of a faulted store.
-   * @example
-   * if (await store.transfer(0, 'b')) console.log('shard 0 was handed over to b');
+   * @internal Transfers the leadership of a shard to `to`, or to the peer that can lead soonest. Returns false if this peer
+   * does not lead the shard, or if no peer can take over. Tests use it to place a leader.
    */
   transfer(shard = 0, to?: string): Promise<boolean> {
     return this.#unlessClosed(() => {
@@ -413,7 +408,7 @@ export class Store extends ServerCommands implements AsyncDisposable {
         await this.#withEndpoint((endpoint) => endpoint.listen(resp, onFault, onUnusable));
     };
     const onUnusable = ({ code, message }: HoldfastError) =>
-      this.#events.emit('takeOverFailed', { code, message });
+      this.#events.emit('directoryFailed', { code, message });
     const onTakeOverFailed = (error: unknown): void => {
       if (this.isClosed || this.#fault !== undefined) return;
       onFault(error instanceof HoldfastError ? error : new HoldfastError('FAULTED', messageOf(error)));

@@ -161,7 +161,7 @@ describe('null', () => {
 
   test('selects a default value', () => {
     const options = fromJson(`{
-      "name": null, "shards": null, "fsync": null, "timeoutMs": null, "maxMemorySamples": null, "username": null,
+      "name": null, "shards": null, "fsync": null, "timeoutMs": null, "maxMemoryPolicy": null, "username": null,
       "timers": { "leaseMs": null }, "limits": { "luaTimeLimit": null }, "resp": { "path": "socket", "host": null }
     }`);
     expect(checkOpenOptions(options)).toEqual(checkOpenOptions({ resp: { path: 'socket' } }));
@@ -247,9 +247,9 @@ describe('the flags of serve', () => {
 
   test('reach nested options, in the unit of the option', () => {
     const line =
-      '--resp-tls-ca ca --resp-cluster yes --no-protected-mode --backup-interval-ms 2000 --max-memory 1kb --insecure';
+      '--resp-tls-ca ca --resp-cluster yes --backup-interval-ms 2000 --max-memory 1kb --insecure';
     expect(optionsFor(line)).toEqual({
-      resp: { tls: { caFile: 'ca' }, cluster: true, protectedMode: false },
+      resp: { tls: { caFile: 'ca' }, cluster: true },
       backup: { intervalMs: 2_000 },
       maxMemory: 1_024,
       insecure: true,

@@ -196,7 +196,7 @@ async function change(client: AnyPeer, request: MemberRequest, { timeoutMs }: Me
   const print = reasonPrinter();
   let begun: Waiting | undefined;
   const listening = onInterrupt((signal) => {
-    if (request.action !== 'stop') warn(interruptionText(request, begun));
+    warn(interruptionText(request, begun));
     process.exit(new Interrupted(signal).exitCode);
   });
   const ask = async (members: MemberRequest): Promise<MemberReply> => {
@@ -249,7 +249,6 @@ export async function membersCommand(
     const before = (await client.status()) as PeerReply;
     if (request?.action === 'remove') warnUnlessMember(before.peers, request.name);
     if (request !== undefined) await change(client, request, options);
-    if (request?.action === 'stop') return 0;
     printMembers(request === undefined ? before : ((await client.status()) as PeerReply));
     if (request === undefined && !before.isDiscovered) explainSpares(before.peers);
     return 0;

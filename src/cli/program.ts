@@ -123,9 +123,6 @@ function members(finish: Finish): Command {
   sub('replace <name> <by>', 'replace a member with another running process').action((name, by, options) =>
     run({ action: 'replace', name, by }, options),
   );
-  sub('wait-safe <name>', 'wait until this peer can stop without making a shard unavailable').action(
-    (name, options) => run({ action: 'stop', name }, options),
-  );
   return command.addHelpText('after', examples('holdfast members add d 10.0.0.4:7600 --peer 10.0.0.1:7600'));
 }
 
@@ -170,7 +167,7 @@ function recover(finish: Finish): Command {
         'address of a surviving peer that still runs, instead of <dir>; it need not stop',
       )
         .argParser(address)
-        .conflicts(['name', 'backup', 'peers', 'shards', 'copies', 'limits', 'before', 'list']),
+        .conflicts(['name', 'rdb', 'peers', 'shards', 'copies', 'limits', 'before', 'list']),
     )
     .option(
       '--empty-shards <list>',
@@ -191,7 +188,7 @@ function recover(finish: Finish): Command {
       'drop a log entry that crashes or blocks the peers, and all later entries; written as index or shard:index,...',
       entryList,
     );
-  return withFlags(withBackupOptions(command), SURVIVOR_ARCHIVE_FLAGS)
+  return withFlags(withRdbOptions(command), SURVIVOR_ARCHIVE_FLAGS)
     .option(
       '--timeout-ms <n>',
       'milliseconds to wait for each other member, to check that it is really gone',
@@ -203,35 +200,35 @@ function recover(finish: Finish): Command {
       examples(
         'holdfast recover /var/lib/holdfast --name a --secret-file /etc/holdfast/secret',
         'holdfast recover --peer 10.0.0.1:7600 --secret-file /etc/holdfast/secret',
-        'holdfast recover data-a --name a --backup dump.rdb --peers a=10.0.0.1:7600,b=10.0.0.2:7600,c=10.0.0.3:7600',
+        'holdfast recover data-a --name a --rdb dump.rdb --peers a=10.0.0.1:7600,b=10.0.0.2:7600,c=10.0.0.3:7600',
       ),
     )
     .action(async (dir, options) => finish(await runRecover(dir, options, command)));
 }
 
 /** Adds the options with which `holdfast recover` makes a new cluster of a backup. */
-function withBackupOptions(command: Command): Command {
+function withRdbOptions(command: Command): Command {
   return command
-    .option('--backup <file>', 'RDB file with the data of the new cluster; <dir> must be empty')
-    .addOption(skipUnsupportedFlag('with --backup: '))
+    .option('--rdb <file>', 'RDB file with the data of the new cluster; <dir> must be empty')
+    .addOption(skipUnsupportedFlag('with --rdb: '))
     .option(
       '--peers <list>',
-      'with --backup: all members of the new cluster, as a=host:port,b=host:port,...',
+      'with --rdb: all members of the new cluster, as a=host:port,b=host:port,...',
       parserOf(peerList),
     )
     .option(
       '--shards <n>',
-      'with --backup: number of shards of the new cluster (default: 1)',
+      'with --rdb: number of shards of the new cluster (default: 1)',
       wholeNumber(1, SHARDS_MAX),
     )
     .option(
       '--copies <n>',
-      'with --backup: number of members that keep each shard (default: all)',
+      'with --rdb: number of members that keep each shard (default: all)',
       wholeNumber(1, limits.copiesMax),
     )
     .option(
       '--limits <list>',
-      'with --backup: limits of compact encodings and of scripts, as for serve (default: as in Redis)',
+      'with --rdb: limits of compact encodings and of scripts, as for serve (default: as in Redis)',
       parserOf(limitList),
     );
 }
@@ -242,22 +239,22 @@ async function runRecover(
   options: RecoverCommandOptions & { peer?: string; emptyShards?: number[] },
   command: Command,
 ): Promise<number> {
-  const { backup, peer, peers, shards, copies, limits, name } = options;
+  const { rdb: file, peer, peers, shards, copies, limits, name } = options;
   if (peer !== undefined && dir === undefined) {
     const { recoverPeerCommand } = await import('./members.js');
     return recoverPeerCommand({ ...options, peer: [peer] });
   }
   if (dir === undefined) command.error('error: name a stopped peer by <dir>, or a running one by --peer');
-  if (backup === undefined && (peers ?? shards ?? copies ?? limits) !== undefined)
-    command.error('error: --peers, --shards, --copies and --limits need --backup');
-  if (backup === undefined && options.skipUnsupported)
-    command.error('error: --skip-unsupported needs --backup');
+  if (file === undefined && (peers ?? shards ?? copies ?? limits) !== undefined)
+    command.error('error: --peers, --shards, --copies and --limits need --rdb');
+  if (file === undefined && options.skipUnsupported)
+    command.error('error: --skip-unsupported needs --rdb');
   if (options.emptyShards !== undefined) command.error('error: --empty-shards needs --peer');
-  if ([backup, options.before, options.list].filter((given) => given !== undefined).length > 1)
-    command.error('error: use only one of --backup, --before and --list');
-  if (backup !== undefined && name === undefined) command.error('error: --backup needs --name');
-  if (backup !== undefined && peers?.[name ?? ''] === undefined)
-    command.error(`error: --backup needs --peers with the address of ${name}`);
+  if ([file, options.before, options.list].filter((given) => given !== undefined).length > 1)
+    command.error('error: use only one of --rdb, --before and --list');
+  if (file !== undefined && name === undefined) command.error('error: --rdb needs --name');
+  if (file !== undefined && peers?.[name ?? ''] === undefined)
+    command.error(`error: --rdb needs --peers with the address of ${name}`);
   const { recoverCommand } = await import('./recover.js');
   return recoverCommand(dir, options);
 }

@@ -22,7 +22,7 @@ import { unsupportedLines } from './rdb/unsupported.js';
 export interface RecoverCommandOptions extends CredentialFlags, SurvivorArchiveFlags {
   name?: string;
   timeoutMs: number;
-  backup?: string;
+  rdb?: string;
   skipUnsupported?: true;
   before?: ReadonlyMap<number, number>;
   list?: number;
@@ -34,7 +34,7 @@ export interface RecoverCommandOptions extends CredentialFlags, SurvivorArchiveF
 
 /** Recovers the directory, and prints what may be lost. Resolves to the exit code. */
 export async function recoverCommand(dir: string, options: RecoverCommandOptions): Promise<number> {
-  const { timeoutMs, backup, before, list } = options;
+  const { timeoutMs, rdb: backup, before, list } = options;
   if (list !== undefined) {
     printLine(entryTable(lastEntries(dir, list)));
     return 0;
@@ -55,7 +55,7 @@ export async function recoverCommand(dir: string, options: RecoverCommandOptions
 }
 
 function noStore(dir: string): HoldfastError {
-  return new HoldfastError('ERR', `${dir} contains no store: check the path, or use --backup`);
+  return new HoldfastError('ERR', `${dir} contains no store: check the path, or use --rdb`);
 }
 
 async function ofSurvivor(peer: RecoverOptions): Promise<string> {
@@ -84,7 +84,7 @@ async function ofBackup(
     if (storeFiles(peer.dir).length > 0)
       throw new HoldfastError(
         'ERR',
-        `${peer.dir} contains a store: use an empty directory, or omit --backup`,
+        `${peer.dir} contains a store: use an empty directory, or omit --rdb`,
       );
     // After a failure or a signal the directory remains, so that the peer does not start without the data.
     removeStaging();

@@ -272,7 +272,7 @@ export interface PeerInfo {
   readonly hasVote: boolean;
   /** Set for a running process that belongs to no cluster yet, and so has no data. */
   readonly isEmpty?: true;
-  /** Set for a running process with `role: 'replica'`. Unlike a spare, it cannot become a member. */
+  /** Set for a running process with `replica: true`. Unlike a spare, it cannot become a member. */
   readonly isReplica?: true;
   readonly zone?: string;
   readonly isLeaving?: true;
@@ -317,7 +317,7 @@ export type HostEvent =
   | ({ readonly event: 'disk' } & DiskNotice)
   | { readonly event: 'slowEntry'; readonly shard: ShardId; readonly index: number }
   | ({ readonly event: 'directory' } & StoreEvents['directory'][0])
-  | ({ readonly event: 'takeOverFailed' } & StoreEvents['takeOverFailed'][0])
+  | ({ readonly event: 'directoryFailed' } & StoreEvents['directoryFailed'][0])
   | { readonly event: 'repair'; readonly path: string }
   | { readonly event: 'rollCall'; readonly shard: ShardId; readonly leader: MemberId }
   /** What a process without a leader or a vote expects of the listed processes. Undefined when that wait is over. */

@@ -87,7 +87,7 @@ export interface ShardCopy extends LogEnd, Pick<PlannedRecovery, 'shard' | 'stal
 export interface Survey {
   readonly id: MemberId;
   readonly name: string;
-  /** False for a process with `role: 'replica'`. */
+  /** False for a process with `replica: true`. */
   readonly mayVote: boolean;
   /** The connected processes of the cluster, except replicas. */
   readonly connected: readonly MemberId[];

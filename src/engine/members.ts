@@ -197,7 +197,7 @@ export class Members {
 
   /**
    * Makes a member of a running process that has no vote. Unlike {@link add}, it changes nothing until the process
-   * has copied the data. Rejects with `ERR` for a process with `role: 'replica'`.
+   * has copied the data. Rejects with `ERR` for a process with `replica: true`.
    *
    * @example
    * await store.members.promote('d'); // d runs already, and has no vote yet

@@ -22,7 +22,7 @@ export interface WaitaofOptions {
   /** Whether to wait for the disk of this peer. For a light client, that is the peer which serves it. Default: true. */
   local?: boolean | undefined;
   /** The number of other peers to wait for. Default: 0. */
-  replicas?: number | undefined;
+  peers?: number | undefined;
   /** Milliseconds after which the call returns the numbers that were reached, at least 1. Default: 10,000. */
   timeoutMs?: number | undefined;
 }
@@ -32,7 +32,7 @@ export interface SyncedCopies {
   /** Whether the disk of this peer has. */
   local: boolean;
   /** The number of other peers that have. */
-  replicas: number;
+  peers: number;
 }
 
 /** The commands of a store that run outside of its log. Transactions and scripts cannot contain them. */
@@ -57,16 +57,16 @@ export abstract class ServerCommands extends AsyncCommands<string> {
    * @throws HoldfastError `ERR` on a peer with `fsync: 'everysec'`, and for `local` on a peer without `dir`;
    * `NOT_SUPPORTED` on Redis; the errors of a read.
    * @example
-   * const { local, replicas } = await store.waitaof({ replicas: 1 });
-   * if (!local || replicas < 1) throw new Error('the payment is not on two disks yet');
+   * const { local, peers } = await store.waitaof({ peers: 1 });
+   * if (!local || peers < 1) throw new Error('the payment is not on two disks yet');
    */
   waitaof(options?: WaitaofOptions): Promise<SyncedCopies> {
-    checkNames('waitaof', options ?? {}, ['local', 'replicas', 'timeoutMs']);
-    const { local = true, replicas = 0, timeoutMs = TIMEOUT_MS } = options ?? {};
+    checkNames('waitaof', options ?? {}, ['local', 'peers', 'timeoutMs']);
+    const { local = true, peers = 0, timeoutMs = TIMEOUT_MS } = options ?? {};
     return this.#waitaof([
       'WAITAOF',
       Number(trueOrFalse(local, "option 'local'")),
-      count(replicas, "option 'replicas'"),
+      count(peers, "option 'peers'"),
       positive(timeoutMs, "option 'timeoutMs'"),
     ]);
   }
@@ -76,8 +76,8 @@ export abstract class ServerCommands extends AsyncCommands<string> {
     if (this.#kind === 'redis') throw refusalOf(this.#kind, 'syncs');
     // The command covers what its peer has applied. After a read of all shards, that includes the writes of other peers.
     await this.dbsize();
-    const [local, replicas] = (await this.#ask(argv)) as [number, number];
-    return { local: local === 1, replicas };
+    const [local, peers] = (await this.#ask(argv)) as [number, number];
+    return { local: local === 1, peers };
   }
 
   /** Runs a command on a connection of its own, because it delays all later requests of its connection. */

@@ -476,13 +476,13 @@ function refuseLogs(dir: string, reason: string, matters: (log: string) => boole
 }
 
 /**
- * Throws if `holdfast recover --backup` was interrupted in `dir`. The directory would otherwise start an
+ * Throws if `holdfast recover --rdb` was interrupted in `dir`. The directory would otherwise start an
  * empty cluster, although the operator expects the data of the backup.
  */
 function refuseUnfinishedRecovery(dir: string): void {
   const staging = join(dir, RECOVERY_STAGING);
   if (!existsSync(staging)) return;
-  const text = `${staging} exists, so \`holdfast recover --backup\` has not finished`;
+  const text = `${staging} exists, so \`holdfast recover --rdb\` has not finished`;
   throw new HoldfastError('IO', `${text}: repeat that command, or use an empty directory`);
 }
 

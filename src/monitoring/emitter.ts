@@ -46,7 +46,7 @@ export class StoreEmitter extends EventEmitter<StoreEvents> {
     diagnostics.publish(message);
     // No call rejects for this event, so without a listener the process would look healthy while its member is missing.
     if (
-      message.event === 'takeOverFailed' &&
+      message.event === 'directoryFailed' &&
       this.#logger === undefined &&
       this.listenerCount(message.event) === 0
     )

@@ -5,6 +5,9 @@ import type { Size } from '../option-checks.js';
 import { type Checked, isSet } from './rows.js';
 import type { OPTIONS } from './table.js';
 
+/** The default of `maxmemory-samples` in Redis. */
+const EVICTION_SAMPLES = 5;
+
 /** Limits the memory of keys and values. */
 export interface MemoryOptions {
   /**
@@ -40,13 +43,6 @@ export interface MemoryOptions {
    * Redis: `maxmemory-policy`.
    */
   maxMemoryPolicy?: MaxMemoryPolicy | undefined;
-  /**
-   * Number of keys that are compared to select one for eviction, 1 to 64. Default: 5. With 10 the choice is
-   * close to exact.
-   *
-   * Redis: `maxmemory-samples`.
-   */
-  maxMemorySamples?: number | undefined;
 }
 
 /** Enables keyspace notifications. */
@@ -79,10 +75,6 @@ export function memoryLimitOf(
   given: MemoryOptions,
   checked: Checked<typeof OPTIONS, 'keyspace'>,
 ): NativeMemoryLimit | undefined {
-  if (!isSet(given.maxMemory ?? given.maxMemoryPolicy ?? given.maxMemorySamples)) return undefined;
-  return {
-    bytes: checked.maxMemory ?? 0,
-    policy: checked.maxMemoryPolicy,
-    samples: checked.maxMemorySamples,
-  };
+  if (!isSet(given.maxMemory ?? given.maxMemoryPolicy)) return undefined;
+  return { bytes: checked.maxMemory ?? 0, policy: checked.maxMemoryPolicy, samples: EVICTION_SAMPLES };
 }

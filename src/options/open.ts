@@ -14,6 +14,7 @@ import type { PeerRole } from '../net/handshake.js';
 import type { LinkPeer } from '../net/link.js';
 import type { TlsSource } from '../net/tls-files.js';
 import { type Duration, object, type Size, unknownNames } from '../option-checks.js';
+import { TIMERS } from '../raft/limits.js';
 import type { Timers } from '../raft/types.js';
 import {
   checkDiscovery,
@@ -33,6 +34,7 @@ import { type CheckedRespOptions, checkResp, type RespOptions } from './resp.js'
 import { type Checked, checkValues, isSet, refusedNames } from './rows.js';
 import { expandStatefulSet, type StatefulSetOptions } from './stateful-set.js';
 import { DEFAULT_NAME, OPTIONS } from './table.js';
+import type { TimerOptions } from './timer-rows.js';
 import { type ClientTlsOptions, checkPeerTls, type PeerTlsOptions } from './tls.js';
 
 /**
@@ -99,11 +101,11 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
    */
   statefulSet?: StatefulSetOptions | undefined;
   /**
-   * `'member'`: this process can have a vote. `'replica'`: it never has one. A replica has a full copy of the data
-   * with synchronous reads, sends writes to the leaders, and can start and stop at any time. It needs `peers`,
-   * but need not be among them. Default: `'member'`.
+   * Makes this process a replica, which never has a vote. A replica has a full copy of the data with synchronous reads,
+   * sends writes to the leaders, and can start and stop at any time. It needs `peers`, but need not be among them.
+   * Default: false.
    */
-  role?: PeerRole | undefined;
+  replica?: boolean | undefined;
   /**
    * Directory for the log and for snapshots. It is created if missing, with a `.gitignore`. Each member needs its own.
    * Processes on one machine that open the same directory share its member, and each has all data in its memory. Default:
@@ -127,7 +129,7 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
   insecure?: boolean | undefined;
   /**
    * Time in milliseconds after which a spare takes the vote of a member that is away. A spare is a running process
-   * with `role: 'member'` that is not a member. The same on every peer. Default: never, or 30,000 if `peers` has
+   * that is neither a member nor a replica. The same on every peer. Default: never, or 30,000 if `peers` has
    * no names.
    */
   replaceAfterMs?: Duration | undefined;
@@ -196,7 +198,7 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
    * Timers of elections and leases, fixed at the first start of the cluster. Only for connections slower than a
    * local network.
    */
-  timers?: Partial<Timers>;
+  timers?: TimerOptions;
   /**
    * Size of the logs of all shards together at which the longest one is replaced by a snapshot. Default: 64 MiB. With
    * `dir`, the default grows to a quarter of the data, but at most to 64 MiB for each shard.
@@ -231,7 +233,10 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
 export type StoreListeners = { [E in keyof StoreEvents]?: (...args: StoreEvents[E]) => void };
 
 /** The options of a store in this process with their defaults, each checked by itself. */
-type Values = Checked<typeof OPTIONS, 'data'>;
+type Values = Omit<Checked<typeof OPTIONS, 'data'>, 'replica' | 'timers'> & {
+  readonly role: PeerRole;
+  readonly timers: Timers;
+};
 
 /** The options of a store in this process with all defaults, and with what follows from several of them together. */
 export interface CheckedOptions extends Omit<Values, 'name' | 'peers' | 'statefulSet' | 'tls' | 'resp'> {
@@ -280,7 +285,7 @@ export function workerSettingsOf(options: CheckedOptions) {
 export function checkOpenOptions(given: OpenOptions): CheckedOptions {
   checkNames(given);
   const options = expandStatefulSet(given);
-  const values = checkValues(OPTIONS, options, 'data');
+  const values = valuesOf(options);
   const peers = Object.entries(hasNames(values.peers) ? values.peers : {})
     .map(([name, address]) => ({ name, address }))
     .sort((a, b) => (a.name < b.name ? -1 : 1));
@@ -320,6 +325,11 @@ export function checkOpenOptions(given: OpenOptions): CheckedOptions {
     memoryLimit: memoryLimitOf(options, values),
     resp: values.resp && checkResp(values.resp, options.resp ?? {}, surroundings),
   };
+}
+
+function valuesOf(options: OpenOptions): Values {
+  const { replica, timers, ...values } = checkValues(OPTIONS, options, 'data');
+  return { ...values, role: replica ? 'replica' : 'member', timers: { ...TIMERS, ...timers } };
 }
 
 /** Replaces a made-up name with the one that `dir` keeps. Throws `IO` if the directory cannot be used. */
@@ -381,7 +391,7 @@ function checkCopies({ copies, shards, dir, role, clock }: Values, isClustered: 
 function checkSelf({ name: given, role }: Values, peers: readonly LinkPeer[]): LinkPeer {
   const name = given ?? (role === 'replica' ? `replica-${randomBytes(4).toString('hex')}` : DEFAULT_NAME);
   const self = peers.find((peer) => peer.name === name);
-  if (role === 'replica' && peers.length === 0) throw new TypeError("role: 'replica' needs peers");
+  if (role === 'replica' && peers.length === 0) throw new TypeError("replica: true needs peers");
   if (self !== undefined || role === 'replica' || peers.length === 0) return self ?? { name, address: '' };
   const names = peers.map((peer) => peer.name).join(', ');
   if (given === undefined)
@@ -389,8 +399,7 @@ function checkSelf({ name: given, role }: Values, peers: readonly LinkPeer[]): L
   throw new TypeError(`name ${JSON.stringify(name)} is not among the peers: ${names}`);
 }
 
-function checkTimers({ drift, heartbeatMs, leaseMs, electionTimeoutMs }: Timers): void {
-  if (drift >= 0.5) throw new RangeError('timers.drift must be below 0.5');
+function checkTimers({ heartbeatMs, leaseMs, electionTimeoutMs }: Timers): void {
   if (leaseMs < 3 * heartbeatMs)
     throw new RangeError('timers.leaseMs must be at least three times timers.heartbeatMs');
   if (electionTimeoutMs < leaseMs)

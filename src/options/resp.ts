@@ -34,11 +34,6 @@ export interface RespOptions {
    */
   aclFile?: string | URL | undefined;
   /**
-   * Whether clients beyond loopback are refused while `default` needs no password. Default: true, unless `insecure` or
-   * `resp.tls.caFile` is set.
-   */
-  protectedMode?: boolean | undefined;
-  /**
    * The host that `SENTINEL`, `CLUSTER` and `INFO` name for this port on all peers. Needs `port`. Default: `host`, or
    * the host of this peer in `peers` if the port listens on all addresses.
    */
@@ -144,11 +139,11 @@ function reachableHostOf(host: string, { self, peers, isDiscovered, listen }: Su
 /** Checks how the port for Redis clients is protected. `resp/users/setup.ts` checks the rules of the users. */
 function checkAccess(resp: RespValues, insecure: boolean) {
   const { host, password, users, aclFile, tls } = resp;
-  const { protectedMode = !insecure && tls?.caFile === undefined } = resp;
+  const protectedMode = !insecure && tls?.caFile === undefined;
   if (users !== undefined && aclFile !== undefined)
     throw new TypeError('set either resp.users or resp.aclFile');
   const isOpenToAll = (password ?? users ?? aclFile ?? tls) === undefined && !isLoopback(host);
-  if (isOpenToAll && protectedMode && !insecure) {
+  if (isOpenToAll && !insecure) {
     const choices =
       'set resp.password (--resp-password-file), resp.aclFile (--acl-file) or insecure (--insecure)';
     throw new TypeError(`every process that reaches resp.host ${host} has full access; ${choices}`);

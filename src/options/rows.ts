@@ -29,7 +29,7 @@ export interface FlagDetails<T> {
   readonly help?: string;
   /** Replaces the syntax of the kind. */
   readonly syntax?: Syntax<T>;
-  /** The flag takes no value. It sets its option to true, or to false if its name starts with `--no-`. */
+  /** The flag takes no value. It sets its option to true. */
   readonly isSwitch?: true;
   /**
    * False for a switch that lowers the security. A process can inherit a variable from an image or a shell. It would

@@ -24,7 +24,7 @@ export interface StatefulSetOptions {
 }
 
 /**
- * Replaces the option `statefulSet` with `name`, `peers`, `role` and `listen`. Throws a `TypeError` if this process is
+ * Replaces the option `statefulSet` with `name`, `peers`, `replica` and `listen`. Throws a `TypeError` if this process is
  * neither a pod of the StatefulSet nor a replica.
  */
 export function expandStatefulSet(given: OpenOptions): OpenOptions {
@@ -49,13 +49,13 @@ export function expandStatefulSet(given: OpenOptions): OpenOptions {
   // Kubernetes removes the pods with the highest ordinals first. They have no vote, so that scaling down to `members`
   // never costs the majority.
   const isPod = /^(.*)-\d+$/.exec(name)?.[1] === set.name;
-  if (isPod && (options.role ?? 'replica') === 'replica')
-    return { ...announcing(options, `${name}.${set.service}`), name, peers, role: 'replica' };
-  if (options.role === 'replica') return { ...options, name, peers };
+  if (isPod && options.replica !== false)
+    return { ...announcing(options, `${name}.${set.service}`), name, peers, replica: true };
+  if (options.replica) return { ...options, name, peers };
   const source = options.name === name ? 'name' : 'the host name';
   throw new TypeError(
     `${source} ${JSON.stringify(name)} is not among the members of the StatefulSet: ${members.join(', ')}. ` +
-      "Correct statefulSet, or set role: 'replica' for a process without a vote, such as a pod of a Deployment",
+      "Correct statefulSet, or set replica: true for a process without a vote, such as a pod of a Deployment",
   );
 }
 

@@ -7,7 +7,6 @@
  */
 import { limits } from '../limits.js';
 import { checkLimits } from '../native/collection-limits.js';
-import { TIMERS } from '../raft/limits.js';
 import { BACKUP_OPTIONS } from './backup-rows.js';
 import { DISCOVERY_DEFAULTS, DISCOVERY_OPTIONS, STATEFUL_SET_OPTIONS } from './member-rows.js';
 import type { OpenOptions } from './open.js';
@@ -150,18 +149,6 @@ export const RESP_OPTIONS = {
     flag: '--acl-file',
     help: 'file with the users of Redis clients and their permissions, in the ACL format of Redis',
   },
-  protectedMode: {
-    kind: kind.boolean,
-    defaultText: '`true`, unless `insecure` or `resp.tls.caFile` is set',
-    isDerived: true,
-    flag: {
-      name: '--no-protected-mode',
-      isSwitch: true,
-      hasVariable: false,
-      help: 'serve Redis clients from other machines although they need no password',
-    },
-    help: 'refuse clients from other machines while the user `default` needs no password',
-  },
   announceHost: {
     kind: kind.reachableHost,
     defaultText: '`resp.host`, or the host in `peers`',
@@ -228,15 +215,15 @@ export const OPTIONS = {
     defaultText: 'none',
     stores: DATA,
     flag: false,
-    help: 'derives `name`, `peers`, `role` and `listen` from a StatefulSet and the host name',
+    help: 'derives `name`, `peers`, `replica` and `listen` from a StatefulSet and the host name',
     details: 'See [Deploy an application](../operations/applications.md#members-from-a-statefulset)',
   },
-  role: {
-    kind: kind.choice('role', ['member', 'replica']),
-    default: 'member',
+  replica: {
+    kind: kind.boolean,
+    default: false,
     stores: DATA,
-    flag: '--role',
-    help: 'a member has the data and a vote, and a replica only the data',
+    flag: { name: '--replica', isSwitch: true },
+    help: 'keep a copy of the data, but never vote, so that this process can start and stop at any time',
     details: 'See [Replicas](../operations/members.md#replicas)',
   },
   dir: {
@@ -352,13 +339,6 @@ export const OPTIONS = {
     flag: '--max-memory-policy',
     help: 'which keys are evicted at `maxMemory`; the same on every peer',
   },
-  maxMemorySamples: {
-    kind: kind.integer(1, 64),
-    default: 5,
-    stores: DATA_AND_KEYSPACE,
-    flag: '--max-memory-samples',
-    help: 'number of keys that are sampled for each eviction; the same on every peer',
-  },
   notifyKeyspaceEvents: {
     kind: kind.eventLetters,
     default: '',
@@ -454,7 +434,7 @@ export const OPTIONS = {
   },
   timers: {
     kind: kind.group(TIMER_OPTIONS, 'timer'),
-    default: TIMERS,
+    isDerived: true,
     defaultText: 'see [Timers](#timers)',
     stores: DATA,
     flag: false,

@@ -4,8 +4,11 @@ import type { Timers } from '../raft/types.js';
 import type { RowsOf } from './rows.js';
 import * as kind from './value-kinds.js';
 
+/** The timers of elections and leases that an application can set, in milliseconds. */
+export interface TimerOptions extends Partial<Pick<Timers, 'heartbeatMs' | 'leaseMs' | 'electionTimeoutMs'>> {}
+
 /** The Raft core has the defaults, because it also runs without `open()`. */
-const timer = (name: keyof Timers, help: string) =>
+const timer = (name: keyof TimerOptions, help: string) =>
   ({ kind: kind.positiveNumber, default: TIMERS[name], flag: false, help }) as const;
 
 /** The rows of the option `timers`. */
@@ -19,6 +22,4 @@ export const TIMER_OPTIONS = {
     'electionTimeoutMs',
     'a follower starts an election after a random time between this value and twice this value. At least `leaseMs`',
   ),
-  stepDownMs: timer('stepDownMs', 'a leader steps down this long after its lease has ended'),
-  drift: timer('drift', 'largest deviation of a clock from real time, as a fraction below 0.5'),
-} satisfies RowsOf<Timers>;
+} satisfies RowsOf<TimerOptions>;

@@ -130,7 +130,6 @@ describe('authentication', () => {
     await repliesOf(port, 'AUTH pw; ACL SETUSER default nopass');
     for (const argv of [['AUTH', 'default', 'x'], ['PING']])
       expect(await early.ask(argv)).toMatch(/^-DENIED/);
-    expect(await ping(portOf(await storeWith({ protectedMode: false })))).toMatch(/PONG/);
     expect(await ping(portOf(await storeWith({}, { insecure: true })))).toMatch(/PONG/);
   });
 

@@ -26,8 +26,6 @@ describe('options about memory', () => {
     [{ maxMemory: 1.5 }, RangeError],
     [{ maxMemory: '1 megabyte' }, TypeError],
     [{ maxMemoryPolicy: 'lru' }, TypeError],
-    [{ maxMemorySamples: 0 }, RangeError],
-    [{ maxMemorySamples: 65 }, RangeError],
     [{ maxmemory: 5 }, TypeError],
   ])('%j are refused', async (options, kind) => {
     const error = misuse(() => new Keyspace(wrong(options)));
@@ -39,7 +37,7 @@ describe('options about memory', () => {
   test('are told by memory()', () => {
     using unlimited = new Keyspace();
     expect(unlimited.memory()).toMatchObject({ maxMemory: 0, maxMemoryPolicy: 'noeviction' });
-    using limited = new Keyspace({ maxMemory: MIB, maxMemoryPolicy: 'allkeys-lru', maxMemorySamples: 10 });
+    using limited = new Keyspace({ maxMemory: MIB, maxMemoryPolicy: 'allkeys-lru' });
     expect(limited.memory()).toMatchObject({ maxMemory: MIB, maxMemoryPolicy: 'allkeys-lru' });
   });
 });

@@ -147,7 +147,7 @@ describe('a cluster that closes', () => {
     await using cluster = await TestCluster.open({ names, durable: true, ...options });
     const leader = await cluster.leader();
     await expect.poll(async () => (await backupOf(leader))?.timeline, PATIENT).toBe(1);
-    await using replica = await open({ peers: cluster.options('a').peers, role: 'replica' });
+    await using replica = await open({ peers: cluster.options('a').peers, replica: true });
     let acknowledged = 0;
     const write = async () => {
       for (;;) acknowledged = await replica.incr('counter');
@@ -326,7 +326,7 @@ describe('after the loss of the majority', () => {
         opened: peer.ask('open', { peers, listen: peers[at], voters: 1, listLagMs: 0, ...options }),
       };
     };
-    const [lost, replica] = [start(0, { backup }), start(1, { role: 'replica' })];
+    const [lost, replica] = [start(0, { backup }), start(1, { replica: true })];
     await Promise.all([lost.opened, replica.opened]);
     await lost.peer.ask('call', 'SET', 'k', 'archived');
     await archived({ status: () => lost.peer.ask('status') });
@@ -334,7 +334,7 @@ describe('after the loss of the majority', () => {
     const member = start(0, { backup });
     await expect.poll(() => replica.peer.ask('fault'), PATIENT).toMatchObject({ code: 'ARCHIVE' });
     await replica.peer.kill();
-    await Promise.all([member.opened, start(1, { role: 'replica' }).opened]);
+    await Promise.all([member.opened, start(1, { replica: true }).opened]);
     expect(await member.peer.ask('call', 'GET', 'k')).toBe('archived');
   });
 
@@ -388,7 +388,7 @@ describe('after the loss of the majority', () => {
     await using replica = await openGuest(cluster);
     await using lacking = await open({
       peers: cluster.options('a').peers,
-      role: 'replica',
+      replica: true,
       shards: 2,
       copies: 2,
     });

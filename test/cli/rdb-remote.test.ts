@@ -41,7 +41,7 @@ describe('a file that lacks shards', () => {
       ['rdb', 'restore', path, '--to', cluster.respAddress('a'), '--match', 'none'],
       env,
     );
-    const flags = ['--name', 'a', '--peers', 'a=127.0.0.1:1', '--backup', path];
+    const flags = ['--name', 'a', '--peers', 'a=127.0.0.1:1', '--rdb', path];
     const recovered = await run(['recover', temporary.path('recovered'), ...flags]);
     for (const { stdout } of [restored, recovered]) expect(stdout).toMatch(/NOT in the file\W+1, 3\b/);
   });

@@ -11,7 +11,7 @@ const WITHIN_MS = 60_000;
 const SECRET = 'correct horse battery staple';
 const NAMES = ['a', 'b', 'c'] as const;
 const LIMITS = [
-  ...['--max-memory', '64mb', '--max-memory-policy', 'volatile-ttl', '--max-memory-samples', '7'],
+  ...['--max-memory', '64mb', '--max-memory-policy', 'volatile-ttl'],
   ...['--limits', 'hash-max-listpack-entries=2,zset-max-listpack-value=3'],
 ];
 
@@ -132,7 +132,7 @@ describe('serve and status', () => {
       const settings = await other.config('GET', ...memory, 'ZSET-MAX-LISTPACK-*', 'appendonly');
       expect(settings).toEqual([
         ...['appendonly', 'yes', 'maxmemory', String(64 * 1024 ** 2), 'maxmemory-policy', 'volatile-ttl'],
-        ...['maxmemory-samples', '7'],
+        ...['maxmemory-samples', '5'],
         ...['zset-max-listpack-entries', '128', 'zset-max-listpack-value', '3'],
       ]);
       await one.hset('cart', { a: 1, b: 2, c: 3 });

@@ -94,7 +94,7 @@ describe('wrong usage', () => {
       ['serve', '--max-memory-policy', 'lru'],
       'Allowed choices are noeviction, allkeys-lru',
     ],
-    ['samples out of bounds', ['serve', '--max-memory-samples', '65'], 'an integer from 1 to 64.'],
+    ['voters out of bounds', ['serve', '--voters', '10'], 'an integer from 1 to 9.'],
     ['a limit without a number', ['serve', '--limits', 'hash-max-listpack-entries'], 'is not name=number.'],
     [
       'an unknown limit',

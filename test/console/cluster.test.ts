@@ -110,7 +110,7 @@ test('the screen explains what open() waits for, and why it has failed', { timeo
 test('a frozen peer is shown as down, and does not stop the screen', { timeout: 60_000 }, async () => {
   await using cluster = await ProcessCluster.open({ secret: 'a secret of the test' });
   const peers = Object.fromEntries(['a', 'b', 'c'].map((name) => [name, cluster.address(name)]));
-  await using replica = await open({ name: 'r', role: 'replica', peers, secret: 'a secret of the test' });
+  await using replica = await open({ name: 'r', replica: true, peers, secret: 'a secret of the test' });
   const client = await consoleOf(replica);
   await client.cluster(isHealthy);
   cluster.peer('c').signal('SIGSTOP');

@@ -163,7 +163,7 @@ describe('statefulSet', () => {
   });
 
   test('names a replica after its host, so that it finds its directory after a restart', () => {
-    expect(check({ role: 'replica' })).toMatchObject({
+    expect(check({ replica: true })).toMatchObject({
       self: { name: hostname().split('.')[0] },
       peers: PEERS,
     });
@@ -176,9 +176,9 @@ describe('statefulSet', () => {
 
   test.each<[OpenOptions, string]>([
     [{}, `the host name "${hostname().split('.')[0]}" is not among the members`],
-    [{ name: 'shop-5d8f7c9b4-24567' }, "set role: 'replica'"],
+    [{ name: 'shop-5d8f7c9b4-24567' }, "set replica: true"],
     [{ name: 'shop' }, 'name "shop" is not among the members'],
-    [{ name: 'shop-3', role: 'member' }, 'shop-0, shop-1, shop-2.'],
+    [{ name: 'shop-3', replica: false }, 'shop-0, shop-1, shop-2.'],
     [{ name: 'shop-0', peers: { a: 'h:1' } }, 'set either peers or statefulSet'],
     [{ name: 'shop-0', secret: undefined }, 'could act as a peer'],
     [{ statefulSet: { name: 'shop' } as never }, 'service (--stateful-set-service)'],
@@ -205,7 +205,7 @@ describe('statefulSet', () => {
     const { members } = cluster.store('a');
     const voters = async () =>
       (await members.list()).filter(({ hasVote }) => hasVote).map(({ name }) => name);
-    await (await cluster.start('d', { role: 'replica' })).set('key', 'value');
+    await (await cluster.start('d', { replica: true })).set('key', 'value');
     await cluster.stop('d');
 
     // A higher `members` alone changes no vote.
@@ -218,7 +218,7 @@ describe('statefulSet', () => {
     await cluster.stop('d');
     const refusals: string[] = [];
     const opening = cluster.start('d', {
-      role: 'replica',
+      replica: true,
       on: { refused: ({ message }) => refusals.push(message) },
     });
     await expect.poll(() => refusals.join(), LONG).toContain('holdfast members remove d');

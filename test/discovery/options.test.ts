@@ -57,8 +57,8 @@ describe('peers without names', () => {
   });
 
   test('let a replica listen only where it is told to', () => {
-    expect(check({ role: 'replica' }).listen).toBeUndefined();
-    expect(check({ role: 'replica', listen: '127.0.0.1:1' }).listen).toBe('127.0.0.1:1');
+    expect(check({ replica: true }).listen).toBeUndefined();
+    expect(check({ replica: true, listen: '127.0.0.1:1' }).listen).toBe('127.0.0.1:1');
   });
 
   test.each<[OpenOptions, string]>([

@@ -34,7 +34,7 @@ test('a function leads members and a replica to each other, and can fail later',
   };
   const resp = { port: 0, host: '0.0.0.0', password: 'p' };
   const members = await Promise.all(addresses.map((listen) => openInTest({ peers, listen, resp })));
-  const replica = await openInTest({ peers, role: 'replica' });
+  const replica = await openInTest({ peers, replica: true });
   failures = 0;
   await expect.poll(() => failures).toBeGreaterThan(0);
   await replica.set('key', 'value');

@@ -125,7 +125,7 @@ test('a replica of a single member repairs different keys at its next start', {
   await member.members.remove('b');
   using marker = new Keyspace();
   const on = { fault: vi.fn(), repair: vi.fn() };
-  const options = { role: 'replica', dir: cluster.dir('r'), fsync: 'everysec', on } as const;
+  const options = { replica: true, dir: cluster.dir('r'), fsync: 'everysec', on } as const;
   const replica = await cluster.start('r', options);
   await Promise.all(Array.from({ length: 2_000 }, (_, i) => replica.set(`k${i}`, 'v')));
   await corrupt(marker.id + 1);

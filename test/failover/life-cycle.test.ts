@@ -216,7 +216,7 @@ describe('a single store', () => {
 
 test('a replica does not prevent a new cluster, and is faulted', async () => {
   const { again, founders } = await found(['a', 'b', 'c']);
-  const replica = await again('r', { role: 'replica' });
+  const replica = await again('r', { replica: true });
   const fault = new Promise((resolve) => replica.on('fault', resolve));
   await Promise.all(founders.map((store) => store.close()));
   const [a] = await Promise.all(['a', 'b', 'c'].map((name) => again(name)));

@@ -59,7 +59,7 @@ describe('a lock', PATIENT, () => {
     await using cluster = await openVoter();
     const { peers } = cluster.options('a');
     const dir = cluster.dir('a');
-    await using replica = await open({ peers, role: 'replica' });
+    await using replica = await open({ peers, replica: true });
     await (await replica.lock('job', HOUR)).release();
     await cluster.stop('a');
     const waiting = replica.lock('job', HOUR);
@@ -124,7 +124,7 @@ describe('a replica', PATIENT, () => {
     await using cluster = await openVoter({ snapshotLogBytes: 20_000 });
     const replica = new PeerProcess(temporary.path);
     await using _ = { [Symbol.asyncDispose]: () => replica.kill() };
-    await replica.ask('open', { peers: cluster.options('a').peers, role: 'replica' });
+    await replica.ask('open', { peers: cluster.options('a').peers, replica: true });
     await replica.ask('call', 'SET', 'k', 'kept');
     const lose = prepareLoss(cluster);
     if (isLost) await replica.ask('call', 'SET', 'k', 'lost');
@@ -155,10 +155,10 @@ test('a roll call that loses writes ends their locks, positions and replicas', {
   using temporary = temporaryDirectory();
   await using cluster = await ProcessCluster.open({ durable: false, resp: { port: 0 } });
   const peers = Object.fromEntries(cluster.names.map((name) => [name, cluster.address(name)]));
-  await using current = await open({ peers, role: 'replica' });
+  await using current = await open({ peers, replica: true });
   const lagging = new PeerProcess(temporary.path);
   await using _ = { [Symbol.asyncDispose]: () => lagging.kill() };
-  await lagging.ask('open', { peers, role: 'replica' });
+  await lagging.ask('open', { peers, replica: true });
   await (await current.lock('job', HOUR)).release();
   const kept = current.changes().position;
   await lagging.ask('call', 'INCR', 'n');

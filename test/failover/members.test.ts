@@ -77,7 +77,7 @@ describe('a replica', () => {
   test('has all data, sends writes to the leaders, and has no vote (C9)', async () => {
     await using cluster = await TestCluster.open({ shards: 2 });
     await cluster.store('a').set('k', '1');
-    const replicas = await Promise.all([1, 2].map(() => join(cluster, { role: 'replica' })));
+    const replicas = await Promise.all([1, 2].map(() => join(cluster, { replica: true })));
     for (const replica of replicas) {
       expect(replica.local.get('k')).toBe('1');
       await replica.incr('n');
@@ -121,7 +121,7 @@ describe('store.members', () => {
   test('a spare replaces a member that stays away, which can be promoted again (C8)', async () => {
     await using cluster = await TestCluster.open({ replaceAfterMs: 1_000, recovery: 'manual' });
     const a = cluster.store('a');
-    await join(cluster, { name: 'reader', role: 'replica' });
+    await join(cluster, { name: 'reader', replica: true });
     await join(cluster, { name: 'd', peers: { ...cluster.options('a').peers, d: await freeAddress() } });
     await cluster.stop('c');
     await expect.poll(() => namesOf(a), { timeout: 30_000 }).toEqual(['a', 'b', 'd']);

@@ -118,8 +118,8 @@ describe('in a cluster of three', () => {
 
   test('a replica holds a lease only if its options ask for one', async () => {
     const { peers } = cluster.options('a');
-    await using plain = await open({ role: 'replica', peers: peers ?? {} });
-    await using holder = await open({ role: 'replica', peers: peers ?? {}, readLeases: true });
+    await using plain = await open({ replica: true, peers: peers ?? {} });
+    await using holder = await open({ replica: true, peers: peers ?? {}, readLeases: true });
     await servedByLease(holder, 1, () => Promise.all([plain.get('a'), holder.get('a')]));
     await sleep(200);
     expect(await readsOf(plain, () => plain.get('a'))).toEqual({ readLease: 0, barrier: 1 });

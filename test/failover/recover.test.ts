@@ -68,7 +68,7 @@ test(
 
 test('a replica becomes a new cluster when all members are lost', TIMEOUT, async () => {
   await using cluster = await TestCluster.open({ durable: true });
-  await (await cluster.start('r', { role: 'replica' })).set('k', 'v');
+  await (await cluster.start('r', { replica: true })).set('k', 'v');
   await Promise.all(['a', 'b', 'c', 'r'].map((name) => cluster.stop(name)));
   for (const name of cluster.names) rmSync(cluster.dir(name), { recursive: true });
   await recover(cluster, 'r');
@@ -101,7 +101,7 @@ test('a backup becomes a new cluster when no peer is left', TIMEOUT, async () =>
   await cluster.store('b').save(backup);
   const peers = cluster.names.map((name) => `${name}=${cluster.address(name)}`).join();
   const restore = (file = backup) =>
-    run(['recover', cluster.dir('a'), '--name', 'a', '--backup', file, '--peers', peers, '--shards', '2']);
+    run(['recover', cluster.dir('a'), '--name', 'a', '--rdb', file, '--peers', peers, '--shards', '2']);
   const destroy = async (name: string) => {
     await cluster.stop(name);
     rmSync(cluster.dir(name), { recursive: true });
@@ -113,7 +113,7 @@ test('a backup becomes a new cluster when no peer is left', TIMEOUT, async () =>
   });
   await Promise.all(['b', 'c'].map(destroy));
   expect((await restore(`${backup}.missing`)).stderr).toContain('ENOENT');
-  await expect(cluster.start('a')).rejects.toThrow('`holdfast recover --backup` has not finished');
+  await expect(cluster.start('a')).rejects.toThrow('`holdfast recover --rdb` has not finished');
   expect(await restore()).toMatchObject({ exitCode: 0, stdout: expect.stringContaining('Loaded 3 keys') });
   expect(await restore()).toMatchObject({ exitCode: 1, stderr: expect.stringContaining('contains a store') });
 

@@ -42,7 +42,6 @@ describe('options', () => {
       { name: 'a', peers, timers: { electionTimeoutMs: 10 } },
       /at least timers.leaseMs/,
     ],
-    ['clocks that drift by half', { name: 'a', peers, timers: { drift: 0.9 } }, /timers.drift must be below/],
     ['a listener that is none', { on: { leader: true } }, /on.leader must be a function/],
     ['a listener of nothing', { on: { leaders: () => {} } }, /unknown event 'leaders'/],
     ['options that are none', null, /options must be an object/],

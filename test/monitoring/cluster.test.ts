@@ -54,7 +54,7 @@ describe('the text for Prometheus', () => {
       shards: 2,
       tls: new Authority(dir.path).issue(),
     });
-    await cluster.start('copy', { role: 'replica' });
+    await cluster.start('copy', { replica: true });
     await using single = await open({ name: 'a "b"\n\\', resp: { port: 0 } });
     await using saved = await open({
       name: 'saved',

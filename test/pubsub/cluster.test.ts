@@ -28,7 +28,7 @@ async function untilCounted(stores: readonly Store[], channel: string, count: nu
 
 test('members and replicas receive messages, and count the subscribers of all', async () => {
   const replica = (name: string) =>
-    open({ name, role: 'replica', shards: 2, peers: { a: cluster.address('a') } });
+    open({ name, replica: true, shards: 2, peers: { a: cluster.address('a') } });
   await using first = await replica('r1');
   const feeds = await Promise.all([...cluster.stores, first].map((store) => store.subscribe('all')));
   await using second = await replica('r2');

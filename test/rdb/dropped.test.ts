@@ -53,7 +53,7 @@ describe('an append-only file', { timeout: 60_000 }, () => {
     using temporary = new Temporary();
     const path = temporary.path('appendonly.aof');
     writeFileSync(path, followedBy(COMMAND));
-    const flags = ['--name', 'a', '--peers', 'a=127.0.0.1:1', '--backup', path];
+    const flags = ['--name', 'a', '--peers', 'a=127.0.0.1:1', '--rdb', path];
     expect(await run(['recover', temporary.path('data'), ...flags])).toMatchObject({
       exitCode: 1,
       stderr: expect.stringContaining('use the result of its SAVE'),

@@ -197,7 +197,7 @@ describe('a key that holdfast cannot store', SLOW, () => {
       'a',
       '--peers',
       'a=127.0.0.1:1',
-      '--backup',
+      '--rdb',
       PATH,
     ];
     for (const command of [['rdb', 'convert', PATH, out], recover])

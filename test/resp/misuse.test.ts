@@ -74,7 +74,7 @@ const hasIpv6 = Object.values(networkInterfaces()).some((all) =>
 );
 
 test.runIf(hasIpv6)('IPv6 addresses of clients have brackets', async () => {
-  const store = await storeWith({ host: '::', protectedMode: false });
+  const store = await storeWith({ host: '::' }, { insecure: true });
   const port = portOf(store);
   for (const [host, shown] of [
     ['::1', '[::1]'],

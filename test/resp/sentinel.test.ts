@@ -159,7 +159,7 @@ test('a replica is no sentinel, and a member forwards for a leader without a por
   await using cluster = await TestCluster.open();
   await cluster.stop('b');
   const b = await cluster.start('b', { resp: { port: 0 } });
-  await using replica = await open({ ...cluster.options('r'), role: 'replica', resp: { port: 0 } });
+  await using replica = await open({ ...cluster.options('r'), replica: true, resp: { port: 0 } });
   await allKnow(cluster, 2);
   await lead(cluster, 'a');
   const redis = ending(new Redis({ sentinels: [addressOf(replica)], name }));

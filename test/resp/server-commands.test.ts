@@ -23,7 +23,7 @@ describe('waitaof', () => {
     await cluster.stop('b');
     const everySecond = await cluster.start('b', { fsync: 'everysec' });
     const { peers } = cluster.options('a');
-    await using replica = await open({ name: 'r', role: 'replica', shards: 2, ...(peers && { peers }) });
+    await using replica = await open({ name: 'r', replica: true, shards: 2, ...(peers && { peers }) });
     await using light = await open({ connect: cluster.respAddress('a') });
     await cluster.store('a').set('k', 'v');
     for (const local of [true, false])
@@ -33,10 +33,10 @@ describe('waitaof', () => {
     // After WAIT, this peer knows that b and the replica have the write, so only their options keep them from counting.
     expect(await clientOf(cluster.store('a').respAddress?.port).wait(3, 0)).toBe(3);
     for (const store of [cluster.store('a'), cluster.store('c'), light])
-      expect(await store.waitaof({ replicas: 1, ...PATIENT })).toEqual({ local: true, replicas: 1 });
-    expect(await replica.waitaof({ local: false, replicas: 2, ...PATIENT })).toEqual({
+      expect(await store.waitaof({ peers: 1, ...PATIENT })).toEqual({ local: true, peers: 1 });
+    expect(await replica.waitaof({ local: false, peers: 2, ...PATIENT })).toEqual({
       local: false,
-      replicas: 2,
+      peers: 2,
     });
   });
 
@@ -44,10 +44,10 @@ describe('waitaof', () => {
     using dir = temporaryDirectory();
     for (let run = 0; run < 2; run++) {
       await using store = await open({ dir: dir.path });
-      expect(await store.waitaof(PATIENT)).toEqual({ local: true, replicas: 0 });
+      expect(await store.waitaof(PATIENT)).toEqual({ local: true, peers: 0 });
       const before = (await store.metrics()).cluster?.fsync.count ?? 0;
       await store.set('k', run);
-      expect(await store.waitaof(PATIENT)).toEqual({ local: true, replicas: 0 });
+      expect(await store.waitaof(PATIENT)).toEqual({ local: true, peers: 0 });
       expect((await store.metrics()).cluster?.fsync.count).toBeGreaterThan(before);
     }
   });

@@ -110,7 +110,7 @@ test('a new process at the address of a dead one causes no warning', async () =>
 
 test('a process that has found nobody does not claim that all peers are connected', async () => {
   const [listen, dead] = [await freeAddress(), await freeAddress()];
-  const reason = await firstReason({ peers: () => [dead], listen, role: 'replica' });
+  const reason = await firstReason({ peers: () => [dead], listen, replica: true });
   expect(reason).toMatch(/^this peer has not found a cluster/);
 });
 

@@ -24,7 +24,7 @@ it('is not ready while it has lost a shard that works for the others', { timeout
       for (const store of stores) await store.close();
     },
   };
-  await using guest = await open({ ...options, name: 'cut-off-guest', role: 'replica' });
+  await using guest = await open({ ...options, name: 'cut-off-guest', replica: true });
   const leader = (await guest.status()).shards[0]?.leader;
   const other = members.find(({ name }) => name !== leader);
 

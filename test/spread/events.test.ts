@@ -304,7 +304,7 @@ it('loses and repeats no event while leaders change, shards move and a member st
 /** Opens a guest in this process. */
 function guestOf(cluster: ProcessCluster, options: OpenOptions): Promise<Store> {
   const peers = Object.fromEntries(cluster.names.map((name) => [name, cluster.address(name)]));
-  return open({ ...options, peers, role: 'replica', resp: { port: 0 } });
+  return open({ ...options, peers, replica: true, resp: { port: 0 } });
 }
 
 it('loses and repeats no event when a leader is killed', async () => {

@@ -8,7 +8,7 @@ import type { TestCluster } from '../support/cluster.js';
 export async function openGuestEngine(
   cluster: TestCluster,
 ): Promise<{ engine: PeerEngine } & AsyncDisposable> {
-  const options = checkOpenOptions({ ...cluster.options('guest'), dir: undefined, role: 'replica' });
+  const options = checkOpenOptions({ ...cluster.options('guest'), dir: undefined, replica: true });
   const engine = new PeerEngine(options, new StoreEmitter('guest', options), {
     timeoutMs: options.openTimeoutMs,
   });

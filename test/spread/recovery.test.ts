@@ -159,7 +159,7 @@ describe('the recovery of a whole cluster with spread data', { timeout: 180_000 
       join(dir.path, 'x'),
       '--name',
       'x',
-      '--backup',
+      '--rdb',
       backup,
       ...flags,
     ]);

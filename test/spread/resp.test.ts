@@ -114,9 +114,9 @@ describe('three members with two copies', () => {
       expect(replies).toEqual([1, [expect.toSatisfy((synced) => synced >= local), 1]]);
       await expect.poll(waitingLonger(redis, 2), PATIENT).toBe(1);
     }
-    expect(await cluster.store('a').waitaof({ replicas: 1, timeoutMs: 60_000 })).toEqual({
+    expect(await cluster.store('a').waitaof({ peers: 1, timeoutMs: 60_000 })).toEqual({
       local: true,
-      replicas: 1,
+      peers: 1,
     });
   });
 

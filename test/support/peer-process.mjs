@@ -54,7 +54,7 @@ const answers = {
     on.emptyArchive = () => {};
     on.rollCall = (event) => rollCalls.push(event);
     on.directory = (event) => ({ hasLock } = event);
-    on.takeOverFailed = (event) => failedTakeOvers.push(event);
+    on.directoryFailed = (event) => failedTakeOvers.push(event);
     on.fault = ({ code, message }) => (fault = { code, message });
     openedFromMs = nowMs();
     const log = ({ store: _, event, ...fields }) =>

@@ -17,7 +17,7 @@ export function openSpread(options: Omit<ClusterOptions, 'durable'> = {}): Promi
 /** Opens a process without a vote, which lacks all shards but shard 0. The caller closes it. */
 export function openGuest(cluster: TestCluster, more: OpenOptions = {}): Promise<Store> {
   const { name: _, dir: __, ...options } = cluster.options('guest');
-  return open({ ...options, role: 'replica', ...more });
+  return open({ ...options, replica: true, ...more });
 }
 
 /** Starts a further process, which `members.add(name)` can make a member. The cluster closes it. */

@@ -23,7 +23,7 @@ describe('peers with TLS', WITHIN, () => {
   it('replicate with a replica, and fail over', async () => {
     await using cluster = await TestCluster.open({ tls });
     const chained = new Authority(dir, authority).issue({ usages: 'clientAuth' });
-    const replica = await cluster.start('r', { role: 'replica', tls: chained });
+    const replica = await cluster.start('r', { replica: true, tls: chained });
     const large = 'x'.repeat(1 << 20);
     await replica.set('key', large);
     await cluster.stop((await cluster.leader()).name);
@@ -50,7 +50,7 @@ describe('peers with TLS', WITHIN, () => {
     onTestFinished(() => void tap.close());
     await once(tap.listen(parseAddress(peers.main ?? '')), 'listening');
     await using _member = await open({ peers, listen, ...options });
-    await using replica = await open({ peers, role: 'replica', ...options });
+    await using replica = await open({ peers, replica: true, ...options });
     await replica.set('key', 'confidential');
     expect(wire.includes('confidential')).toBe(isReadable);
   });
@@ -123,7 +123,7 @@ describe('peers with TLS', WITHIN, () => {
     const ask = (credentials: object) => connectClient(cluster.address('a'), credentials);
     await expect(ask({ secret, tls: showing(tls) })).rejects.toMatchObject(failure('does not use TLS'));
     // A replica accepts no connections, so it has to fall back to plain TCP.
-    const replica = await cluster.start('r', { role: 'replica', tls: { ...tls, optional: true } });
+    const replica = await cluster.start('r', { replica: true, tls: { ...tls, optional: true } });
     let writes = 0;
     for (const step of [{ tls: { ...tls, optional: true } }, { tls, secret: undefined }]) {
       for (const name of cluster.names) {
@@ -170,7 +170,7 @@ describe('peers with TLS', WITHIN, () => {
       join(dir, 'b'),
       '--name',
       'b',
-      '--backup',
+      '--rdb',
       file,
       '--peers',
       `a=${address},b=b:1`,

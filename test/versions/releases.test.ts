@@ -66,7 +66,7 @@ describe('this release and the next one', { timeout: 90_000 }, () => {
 
   it('keep the window without directories, and wait for connected replicas', async () => {
     await using cluster = await TestCluster.open({}, { a: next, b: next });
-    await cluster.start('r', { role: 'replica' });
+    await cluster.start('r', { replica: true });
     const c = await deploy(cluster, 'c', next);
     await soon(() => versionOf(c)).toEqual({
       current: 1,
@@ -79,7 +79,7 @@ describe('this release and the next one', { timeout: 90_000 }, () => {
     for (const name of cluster.names) await deploy(cluster, name, next);
     expect(await versionOf(cluster.store('c'))).toMatchObject({ current: 1, rollbackUntilMs });
     expect(await cluster.store('c').upgrade()).toBe(2);
-    await expect(cluster.start('r', { role: 'replica' })).rejects.toMatchObject(OUTDATED);
+    await expect(cluster.start('r', { replica: true })).rejects.toMatchObject(OUTDATED);
   });
 
   it('raise the version after the window, take snapshots, and leave refused files unchanged', async () => {

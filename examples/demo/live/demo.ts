@@ -169,7 +169,7 @@ export class LiveDemo implements AsyncDisposable {
       },
     };
     const founding = await this.#cluster.founding();
-    this.#store = await open({ ...founding, name: OWN_NAME, role: 'replica', signal, health, on });
+    this.#store = await open({ ...founding, name: OWN_NAME, replica: true, signal, health, on });
     await prepareKeys(this.#store, this.#rounds.current.keys);
     await receiveMessages(this.#store, OWN_NAME, this.#tell);
   }

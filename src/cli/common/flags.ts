@@ -41,8 +41,6 @@ export function flagValuesOf(command: Command): Map<Flag, unknown> {
   for (const flag of FLAGS) {
     const key = commanderOptionOf(flag).attributeName();
     const source = command.getOptionValueSource(key) ?? 'default';
-    // Commander makes `true` the default of a flag such as `--no-protected-mode`. That must not replace the default of
-    // the option, which can depend on other options.
     if (source === 'default' || (source === 'env' && isSwitchedOff(flag))) continue;
     values.set(flag, command.getOptionValue(key));
   }

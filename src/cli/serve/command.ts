@@ -66,9 +66,9 @@ async function withMadeUpName(options: OpenOptions): Promise<OpenOptions> {
 }
 
 /** Refuses flags that lack another one. `open()` would refuse most of them too, but with the names of its options. */
-function checkFlags({ name, role, peers, listen, secret, tls, resp, backup }: OpenOptions): void {
+function checkFlags({ name, replica, peers, listen, secret, tls, resp, backup }: OpenOptions): void {
   const isPeer = peers !== undefined || listen !== undefined;
-  if (hasNames(peers) && name === undefined && role !== 'replica')
+  if (hasNames(peers) && name === undefined && !replica)
     throw new UsageError('--peers needs --name');
   if (!isPeer && resp === undefined)
     throw new UsageError('no client could reach the store: add --resp-port, --resp-path or --peers');

@@ -19,7 +19,7 @@ const NOTIFIED: readonly string[] = [
   'disk',
   'repair',
   'unsafeClose',
-  'takeOverFailed',
+  'directoryFailed',
   'listFailed',
   'backupFailed',
   'emptyArchive',

@@ -276,7 +276,7 @@ export class Peer {
       hasData: () => this.shards.isReady,
       peers: () => this.worker.peers,
       takeOver: () => this.#takeOver(),
-      onDeclined: (failure) => this.#event({ event: 'takeOverFailed', ...failure }),
+      onDeclined: (failure) => this.#event({ event: 'directoryFailed', ...failure }),
       onAbandoned: () => this.#deps.onAbandoned(),
       onError: (failure) => this.#fault(failure),
     });

@@ -321,7 +321,7 @@ export class MemberChanges {
     const processes = [...this.#deps.network.connected.values()];
     if (!processes.some((peer) => peer.name === name && peer.role === 'replica')) return;
     throw refused(
-      `${name} has role: 'replica' and never votes. Start it without this option, and with its address in peers`,
+      `${name} has replica: true and never votes. Start it without this option, and with its address in peers`,
     );
   }
 

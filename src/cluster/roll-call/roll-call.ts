@@ -70,7 +70,7 @@ export interface RollCallArchive {
 /** Dependencies of a {@link RollCall}. */
 export interface RollCallDeps {
   readonly self: MemberId;
-  /** False for a process with `role: 'replica'`. */
+  /** False for a process with `replica: true`. */
   readonly mayLead: boolean;
   /** Whether this process takes part in roll calls of shards. Each process takes part in a founding. */
   readonly heals: boolean;
