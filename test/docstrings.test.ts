@@ -1,6 +1,7 @@
 /** The examples in the docstrings: each public method that is no Redis command has one, and all of them compile. */
 import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { open } from 'holdfast';
 import { expect, onTestFinished, test } from 'vitest';
 import { makeProject, ROOT, typeErrorsOf } from './support/markdown.js';
 
@@ -70,4 +71,23 @@ test('all examples pass the type check', { timeout: 60_000 }, () => {
   );
   expect(programs.length).toBeGreaterThan(50);
   expect(typeErrorsOf(project, programs)).toEqual({ status: 0, stdout: '' });
+});
+
+test('a library can export the result of each method, which its declarations must name', {
+  timeout: 60_000,
+}, async () => {
+  const project = makeProject();
+  onTestFinished(() => rmSync(project, { recursive: true, force: true }));
+  await using store = await open();
+  const names = new Set<string>();
+  for (let owner: object = store; owner !== Object.prototype; owner = Object.getPrototypeOf(owner))
+    for (const name of Object.getOwnPropertyNames(owner)) names.add(name);
+  const lines = [...names].map((name) => `export const _${name} = result('${name}');`);
+  const text = `import type { Store } from 'holdfast';
+    type ResultOf<Member> = Member extends (...args: never) => infer Result ? Result : Member;
+    declare function result<Name extends string>(name: Name): Name extends keyof Store ? ResultOf<Store[Name]> : never;
+    ${lines.join('\n')}`;
+  expect(lines.length).toBeGreaterThan(200);
+  const errors = typeErrorsOf(project, [{ place: 'results', text }], ['--declaration']);
+  expect(errors).toEqual({ status: 0, stdout: '' });
 });

@@ -246,8 +246,7 @@ describe('the flags of serve', () => {
   });
 
   test('reach nested options, in the unit of the option', () => {
-    const line =
-      '--resp-tls-ca ca --resp-cluster yes --backup-interval-ms 2000 --max-memory 1kb --insecure';
+    const line = '--resp-tls-ca ca --resp-cluster yes --backup-interval-ms 2000 --max-memory 1kb --insecure';
     expect(optionsFor(line)).toEqual({
       resp: { tls: { caFile: 'ca' }, cluster: true },
       backup: { intervalMs: 2_000 },

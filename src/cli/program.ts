@@ -247,8 +247,7 @@ async function runRecover(
   if (dir === undefined) command.error('error: name a stopped peer by <dir>, or a running one by --peer');
   if (file === undefined && (peers ?? shards ?? copies ?? limits) !== undefined)
     command.error('error: --peers, --shards, --copies and --limits need --rdb');
-  if (file === undefined && options.skipUnsupported)
-    command.error('error: --skip-unsupported needs --rdb');
+  if (file === undefined && options.skipUnsupported) command.error('error: --skip-unsupported needs --rdb');
   if (options.emptyShards !== undefined) command.error('error: --empty-shards needs --peer');
   if ([file, options.before, options.list].filter((given) => given !== undefined).length > 1)
     command.error('error: use only one of --rdb, --before and --list');

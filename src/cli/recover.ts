@@ -82,10 +82,7 @@ async function ofBackup(
   const lock = DirectoryLock.acquire(peer.dir);
   try {
     if (storeFiles(peer.dir).length > 0)
-      throw new HoldfastError(
-        'ERR',
-        `${peer.dir} contains a store: use an empty directory, or omit --rdb`,
-      );
+      throw new HoldfastError('ERR', `${peer.dir} contains a store: use an empty directory, or omit --rdb`);
     // After a failure or a signal the directory remains, so that the peer does not start without the data.
     removeStaging();
     mkdirPrivateSync(dir);

@@ -391,7 +391,7 @@ function checkCopies({ copies, shards, dir, role, clock }: Values, isClustered: 
 function checkSelf({ name: given, role }: Values, peers: readonly LinkPeer[]): LinkPeer {
   const name = given ?? (role === 'replica' ? `replica-${randomBytes(4).toString('hex')}` : DEFAULT_NAME);
   const self = peers.find((peer) => peer.name === name);
-  if (role === 'replica' && peers.length === 0) throw new TypeError("replica: true needs peers");
+  if (role === 'replica' && peers.length === 0) throw new TypeError('replica: true needs peers');
   if (self !== undefined || role === 'replica' || peers.length === 0) return self ?? { name, address: '' };
   const names = peers.map((peer) => peer.name).join(', ');
   if (given === undefined)

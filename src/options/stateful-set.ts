@@ -55,7 +55,7 @@ export function expandStatefulSet(given: OpenOptions): OpenOptions {
   const source = options.name === name ? 'name' : 'the host name';
   throw new TypeError(
     `${source} ${JSON.stringify(name)} is not among the members of the StatefulSet: ${members.join(', ')}. ` +
-      "Correct statefulSet, or set replica: true for a process without a vote, such as a pod of a Deployment",
+      'Correct statefulSet, or set replica: true for a process without a vote, such as a pod of a Deployment',
   );
 }
 

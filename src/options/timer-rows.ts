@@ -5,7 +5,8 @@ import type { RowsOf } from './rows.js';
 import * as kind from './value-kinds.js';
 
 /** The timers of elections and leases that an application can set, in milliseconds. */
-export interface TimerOptions extends Partial<Pick<Timers, 'heartbeatMs' | 'leaseMs' | 'electionTimeoutMs'>> {}
+export interface TimerOptions
+  extends Partial<Pick<Timers, 'heartbeatMs' | 'leaseMs' | 'electionTimeoutMs'>> {}
 
 /** The Raft core has the defaults, because it also runs without `open()`. */
 const timer = (name: keyof TimerOptions, help: string) =>

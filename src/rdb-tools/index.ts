@@ -6,14 +6,10 @@ export { type ErrorCode, HoldfastError } from '../errors.js';
 export { type Checked, type CheckOptions, checkRdb } from '../rdb/check.js';
 export { CorruptRdbError } from '../rdb/corrupt.js';
 export type { RdbType } from '../rdb/filter.js';
-export { closePool } from '../rdb/pool.js';
-export { RDB_VERSIONS } from '../rdb/save.js';
 export type { RdbSource } from '../rdb/source.js';
-export type { SkipUnsupported, UnsupportedKey, UnsupportedKeys } from '../rdb/unsupported.js';
-export type { Watched } from '../rdb/watched.js';
+export type { UnsupportedKey, UnsupportedKeys } from '../rdb/unsupported.js';
 export { type Converted, type ConvertOptions, convertRdb } from './convert.js';
 export {
-  type Change,
   type Difference,
   type DiffOptions,
   type DiffSide,
@@ -30,8 +26,7 @@ export {
   type TimesToLive,
 } from './inspect.js';
 export { type JsonOptions, rdbJson } from './json.js';
-export { type Oversized, RdbReading, type ReadOptions, readRdb } from './read.js';
-export { RDB_TYPES } from './selection.js';
+export { type RdbReading, type ReadOptions, readRdb } from './read.js';
 export type * from './shapes.js';
 export type { RdbTarget } from './target.js';
 export { type WriteOptions, type Written, writeRdb } from './write.js';

@@ -1,6 +1,9 @@
 /** Arguments that a method does not take: JavaScript would drop them, and with them data. */
-import { AsyncCommands, Keyspace, open, ReadOnlyCommands, SyncCommands, Transaction } from 'holdfast';
+import { Keyspace, open } from 'holdfast';
 import { afterAll, expect, test } from 'vitest';
+import { AsyncCommands } from '../../dist/commands/api/async.js';
+import { ReadOnlyCommands, SyncCommands } from '../../dist/commands/api/sync.js';
+import { Transaction } from '../../dist/commands/api/transaction.js';
 import { misuse } from './suite/subject.js';
 
 const keyspace = new Keyspace();

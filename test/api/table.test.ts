@@ -3,8 +3,9 @@
  * commands in `docs/reference/commands.md`.
  */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { Keyspace, ReadOnlyCommands, SyncCommands } from 'holdfast';
+import { Keyspace } from 'holdfast';
 import { describe, expect, test } from 'vitest';
+import { ReadOnlyCommands, SyncCommands } from '../../dist/commands/api/sync.js';
 import { RUNS_SCRIPT } from '../../dist/commands/script-caller.js';
 import { native } from '../../dist/native/addon.js';
 import { CATEGORIES, COMMAND_FLAGS, COMMAND_TIPS, KEY_FLAGS } from '../../dist/native/addon-commands.js';

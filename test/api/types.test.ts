@@ -8,7 +8,6 @@ import {
   Keyspace,
   type LcsMatches,
   type PendingEntry,
-  type PendingRange,
   type PendingSummary,
   type RankedScore,
   type ReadOnlyCommands,
@@ -17,6 +16,7 @@ import {
   type SyncCommands,
 } from 'holdfast';
 import { expect, expectTypeOf, test } from 'vitest';
+import type { PendingRange } from '../../dist/commands/families/stream-groups.js';
 
 function synchronous(db: Keyspace): void {
   expectTypeOf(db.get('k')).toEqualTypeOf<string | null>();

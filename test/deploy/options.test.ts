@@ -176,7 +176,7 @@ describe('statefulSet', () => {
 
   test.each<[OpenOptions, string]>([
     [{}, `the host name "${hostname().split('.')[0]}" is not among the members`],
-    [{ name: 'shop-5d8f7c9b4-24567' }, "set replica: true"],
+    [{ name: 'shop-5d8f7c9b4-24567' }, 'set replica: true'],
     [{ name: 'shop' }, 'name "shop" is not among the members'],
     [{ name: 'shop-3', replica: false }, 'shop-0, shop-1, shop-2.'],
     [{ name: 'shop-0', peers: { a: 'h:1' } }, 'set either peers or statefulSet'],

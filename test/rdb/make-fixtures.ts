@@ -9,8 +9,9 @@
  */
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { closePool, rdbJson } from 'holdfast/rdb';
+import { rdbJson } from 'holdfast/rdb';
 import { Redis } from 'ioredis';
+import { closePool } from '../../dist/rdb/index.js';
 import { comparable } from '../differential/compare.js';
 import { temporaryDirectory } from '../support/cluster.js';
 import { missingServers, startRedis } from '../support/redis.js';

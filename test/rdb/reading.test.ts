@@ -4,9 +4,9 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
 import { native } from '../../dist/native/addon.js';
-import { loadFile } from '../../dist/rdb/index.js';
+import { closePool, loadFile } from '../../dist/rdb/index.js';
 import { openSource } from '../../dist/rdb/source.js';
-import { closePool, inspectRdb, rdbJson } from '../../dist/rdb-tools.js';
+import { inspectRdb, rdbJson } from '../../dist/rdb-tools.js';
 import { SeededRandom } from '../support/random.js';
 import { file, sealed, smallFile, stringKey, text } from './build.js';
 import {

@@ -12,10 +12,10 @@ import {
 import { PassThrough, Readable, Writable } from 'node:stream';
 import { pathToFileURL } from 'node:url';
 import { afterAll, describe, expect, expectTypeOf, test } from 'vitest';
+import { closePool } from '../../dist/rdb/index.js';
 import {
   CorruptRdbError,
   checkRdb,
-  closePool,
   convertRdb,
   diffRdb,
   inspectRdb,

@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import { Keyspace, open } from 'holdfast';
 import {
   checkRdb,
-  closePool,
   convertRdb,
   diffRdb,
   inspectRdb,
@@ -15,7 +14,7 @@ import {
 } from 'holdfast/rdb';
 import { afterAll, describe, expect, onTestFinished, test } from 'vitest';
 import { native } from '../../dist/native/addon.js';
-import { loadFile } from '../../dist/rdb/index.js';
+import { closePool, loadFile } from '../../dist/rdb/index.js';
 import { run } from '../cli/run-cli.js';
 import { redisVersion } from '../support/redis.js';
 import { startPrimary } from '../upstream/support.js';

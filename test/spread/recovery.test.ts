@@ -154,15 +154,7 @@ describe('the recovery of a whole cluster with spread data', { timeout: 180_000 
 
     const peers = await freePeers(['x', 'y', 'z']);
     const flags = ['--shards', '4', '--copies', '2', '--peers', `x=${peers.x},y=${peers.y},z=${peers.z}`];
-    const recovered = await run([
-      'recover',
-      join(dir.path, 'x'),
-      '--name',
-      'x',
-      '--rdb',
-      backup,
-      ...flags,
-    ]);
+    const recovered = await run(['recover', join(dir.path, 'x'), '--name', 'x', '--rdb', backup, ...flags]);
     expect(recovered).toMatchObject({ exitCode: 0 });
     const options = { ...PATIENT, peers, shards: 4, copies: 2, closeTimeoutMs: 100 };
     await using x = await open({ ...options, name: 'x', dir: join(dir.path, 'x') });

@@ -58,6 +58,7 @@ export const fileName = (place: string): string => place.replaceAll(/\W/g, '-');
 export function typeErrorsOf(
   project: string,
   programs: readonly { readonly place: string; readonly text: string }[],
+  moreFlags: readonly string[] = [],
 ): { status: number | null; stdout: string } {
   const files = programs.map(({ place, text }) => {
     const file = join(project, `${fileName(place)}.ts`);
@@ -66,6 +67,9 @@ export function typeErrorsOf(
   });
   const flags = '--noEmit --strict --module nodenext --target es2023 --types node --skipLibCheck'.split(' ');
   const tsc = join(ROOT, 'node_modules', '.bin', 'tsc');
-  const { status, stdout } = spawnSync(tsc, [...flags, ...files], { cwd: project, encoding: 'utf8' });
+  const { status, stdout } = spawnSync(tsc, [...flags, ...moreFlags, ...files], {
+    cwd: project,
+    encoding: 'utf8',
+  });
   return { status, stdout };
 }

@@ -68,8 +68,7 @@ async function withMadeUpName(options: OpenOptions): Promise<OpenOptions> {
 /** Refuses flags that lack another one. `open()` would refuse most of them too, but with the names of its options. */
 function checkFlags({ name, replica, peers, listen, secret, tls, resp, backup }: OpenOptions): void {
   const isPeer = peers !== undefined || listen !== undefined;
-  if (hasNames(peers) && name === undefined && !replica)
-    throw new UsageError('--peers needs --name');
+  if (hasNames(peers) && name === undefined && !replica) throw new UsageError('--peers needs --name');
   if (!isPeer && resp === undefined)
     throw new UsageError('no client could reach the store: add --resp-port, --resp-path or --peers');
   if (tls !== undefined && !(tls.certFile && tls.keyFile && tls.caFile)) throw incompletePeerTls();

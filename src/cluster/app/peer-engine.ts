@@ -392,7 +392,7 @@ export class PeerEngine implements Engine, Cluster {
       throw new HoldfastError('FOREIGN', `${unlisted.reason}, which has a vote. ${remedy}`);
     }
     const remedy = isDiscovered
-      ? "Check that peers lists each process even before it is ready. If it should have no vote, set replica: true"
+      ? 'Check that peers lists each process even before it is ready. If it should have no vote, set replica: true'
       : "Give all processes the same peers. If addresses change, set peers to a DNS name or a function, or set recovery: 'manual' on all processes";
     const message = `peer ${self.name} has the data, but cannot get a vote: ${unlisted.reason}. ${remedy}`;
     this.#warn('unlisted', 'HOLDFAST_UNLISTED', { message });

@@ -29,7 +29,7 @@ import {
 
 const SAME_OPTION = 'Start each process with the value that the cluster had at its first start';
 const SAME_STORAGE =
-  "Either all processes that may vote have dir, or none. Only one with replica: true can differ";
+  'Either all processes that may vote have dir, or none. Only one with replica: true can differ';
 const LISTED_RIVAL =
   ', but has been in peers for longer than listLagMs. If each lists the other, the newer cluster refuses all calls';
 

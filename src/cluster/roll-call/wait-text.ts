@@ -45,7 +45,7 @@ export function describeWait(
         reason: `the first start needs ${voters ?? 'all listed'} processes that may vote, but the option peers has ${wait.count}`,
         step:
           voters === undefined
-            ? "check whether a process in peers has replica: true"
+            ? 'check whether a process in peers has replica: true'
             : 'start more processes, or lower voters. The option peers must give the address of each process, not that of a load balancer',
       };
     case 'lag':

@@ -140,7 +140,7 @@ export class ListedPeers {
     return {
       reason:
         'this process has joined the cluster, but the option peers does not list it yet, so it cannot get a vote',
-      step: "this wait ends by itself. If peers will never list this process, set replica: true",
+      step: 'this wait ends by itself. If peers will never list this process, set replica: true',
       untilMs,
     };
   }

@@ -2,20 +2,12 @@
  * What the command suites run on. They are written once, over the promised surface; a synchronous keyspace fits as it is,
  * because `await` and `for await` take plain values, too.
  */
-import type {
-  Argument,
-  Async,
-  AsyncCommands,
-  BlockingCommands,
-  Bulk,
-  Bytes,
-  Commands,
-  ReplyValue,
-  ScanIterators,
-  Transaction,
-} from 'holdfast';
+import type { Argument, AsyncCommands, Bytes, ReplyValue, Transaction } from 'holdfast';
 import { HoldfastError } from 'holdfast';
 import { afterAll, beforeAll, beforeEach } from 'vitest';
+import type { BlockingCommands } from '../../../dist/commands/families/blocking.js';
+import type { Commands, ScanIterators } from '../../../dist/commands/families/table.js';
+import type { Async, Bulk } from '../../../dist/commands/variants.js';
 
 /** A surface under test. */
 export interface Surface<B extends Bulk>
