@@ -423,9 +423,9 @@ describe('writing', () => {
     [
       'no id',
       [{ key: 'k', type: 'stream', value: { entries: [], lastId: '5', groups: [] } }],
-      '"5" is no id',
+      '"5" is not a stream entry id',
     ],
-    ['bytes that no module wrote', [{ key: 'k', type: 'module', value: { raw: Buffer.of(1) } }], /cut/],
+    ['bytes that no module wrote', [{ key: 'k', type: 'module', value: { raw: Buffer.of(1) } }], /truncated/],
   ])('refuses %s', async (_, refused, message) => {
     using temporary = new Temporary();
     await expect(writeRdb(temporary.path('out.rdb'), refused)).rejects.toThrow(message);
