@@ -30,12 +30,11 @@ function serviceOf(up: readonly string[], deps: Partial<MemberServiceDeps> = {})
   });
   const service = new MemberService({
     shardCount: 1,
-    network: { send: () => true, members: undefined },
+    network: { send: () => true, members: undefined, connected: new Map() },
     leader: () => 'self',
     change: () => ({ done: true }),
     recover: () => ({ done: true }),
     peers: () => peers,
-    areOthersStopping: () => false,
     clock: { ...processClock, now: () => 0 },
     ...deps,
   });
@@ -81,7 +80,10 @@ it('a request waits longer after the reply of the leader was late', async () => 
     }, 1_100);
     return true;
   };
-  const service = serviceOf([], { network: { send, members: undefined }, leader: () => 2 });
+  const service = serviceOf([], {
+    network: { send, connected: new Map(), members: undefined },
+    leader: () => 2,
+  });
   const isDone = async () => {
     const reply = service.request({ action: 'transfer', name: 'b' });
     await new Promise<void>((resolve) => {
@@ -93,7 +95,7 @@ it('a request waits longer after the reply of the leader was late', async () => 
 });
 
 it('a change is complete when this process and all shards have the revision of the leader', async () => {
-  const network = { send: () => true, members: configurationOf([1, 2, 3]) };
+  const network = { send: () => true, connected: new Map(), members: configurationOf([1, 2, 3]) };
   const service = serviceOf(['a', 'b', 'c'], { network, change: () => ({ done: true, revision: 1 }) });
   const isDone = async () => (await service.request({ action: 'remove', name: 'c' })).done;
   expect(await isDone()).toBe(false);

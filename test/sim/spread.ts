@@ -2,7 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { plannedMoves } from '../../src/cluster/spread/placement-table.js';
-import { shardReportOf } from '../../src/cluster/worker/member-service.js';
+import { shardReportOf } from '../../src/cluster/worker/reports.js';
 import type { MemberRequest } from '../../src/engine/member-requests.js';
 import {
   type Configuration,

@@ -1,11 +1,17 @@
 /** Connects the list of peers and the roll calls of a process to its sockets and its application. */
+
 import { isDeepStrictEqual } from 'node:util';
 import { limits } from '../../limits.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
-import type { PeerList } from '../discovery/peer-list.js';
+import type { peerListOf } from '../discovery/index.js';
 import { listedByMs, listingOf } from '../members/listing.js';
 import type { HostEvent, ListWait, WorkerSetup } from '../protocol.js';
-import { RollCall, type RollCallDeps, type RollCallWait } from '../roll-call/roll-call.js';
+import {
+  RollCall,
+  type RollCallDeps,
+  type RollCallFounding,
+  type RollCallWait,
+} from '../roll-call/roll-call.js';
 import { describeWait } from '../roll-call/wait-text.js';
 import type { Listing } from '../transport.js';
 
@@ -16,20 +22,20 @@ const REFUSAL_MS = 2 * limits.linkRefusedRetryMs;
 
 /** Dependencies of {@link ListedPeers}. */
 export interface ListedPeersDeps
-  extends Pick<
-    RollCallDeps,
-    'self' | 'list' | 'clock' | 'network' | 'founding' | 'shard' | 'archive' | 'keepOnly' | 'guard'
-  > {
+  extends Pick<RollCallDeps, 'self' | 'clock' | 'network' | 'shard' | 'archive' | 'keepOnly' | 'guard'> {
+  readonly list: ReturnType<typeof peerListOf>;
   readonly settings: WorkerSetup['settings'];
+  readonly founding: RollCallFounding & { start(): void };
   readonly emit: (event: HostEvent) => void;
 }
 
 /** What follows from the list of peers for one process. */
 export class ListedPeers {
   readonly rollCall: RollCall;
-  readonly list: PeerList;
+  readonly list: ListedPeersDeps['list'];
   readonly #deps: ListedPeersDeps;
   readonly #startedAtMs: Milliseconds;
+  #cancelFounding: (() => void) | undefined;
   #reportedWait: ListWait | undefined;
   /** Set while the list cannot be read. */
   #outage: { readonly sinceMs: Milliseconds; isReported: boolean } | undefined;
@@ -51,6 +57,24 @@ export class ListedPeers {
       listLagMs,
       onContinued: (shard, leader) => deps.emit({ event: 'rollCall', shard, leader }),
     });
+  }
+
+  /** Allows this process to found a cluster after `delayMs`. */
+  foundAfter(delayMs: number): void {
+    this.#cancelFounding = this.#deps.clock.after(delayMs, () => {
+      this.#deps.founding.start();
+      this.tick();
+    });
+  }
+
+  /** Begins or continues a roll call, because the list or the connections have changed. */
+  tick(): void {
+    this.#deps.guard(() => this.rollCall.tick());
+  }
+
+  stop(): void {
+    this.#cancelFounding?.();
+    this.rollCall.stop();
   }
 
   get listing(): Listing {

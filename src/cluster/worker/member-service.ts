@@ -7,20 +7,16 @@ import { deferred, within } from '../../base/wait.js';
 import type { LeaderlessRequest, MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import type { ShardId } from '../../engine/router.js';
 import { HoldfastError } from '../../errors.js';
-import type { RespPort } from '../../events.js';
 import { FrameKind } from '../../net/codec/frame.js';
 import { decodeJson, encodeJson } from '../../net/codec/json-body.js';
-import { type Configuration, membersOfRow, revisionOf, rowOf, votersOf } from '../../raft/configuration.js';
+import { membersOfRow, revisionOf, rowOf, votersOf } from '../../raft/configuration.js';
 import { generationOf } from '../../raft/generation.js';
 import { hasQuorum, majority } from '../../raft/quorum.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
-import { readMembers } from '../members/founding.js';
-import { readListing } from '../members/listing.js';
-import type { BackupReport, HostStatus, PeerInfo, ShardReport } from '../protocol.js';
-import type { Listing, Network } from '../transport.js';
+import type { PeerInfo, ShardReport } from '../protocol.js';
+import type { Network } from '../transport.js';
 import { failureOf } from './failure.js';
-import { readRespPort } from './resp-ports.js';
 
 /** A report that is older than this does not count. Leaders report twice a second. */
 const REPORT_MS_MAX = 2_000;
@@ -32,7 +28,7 @@ export interface MemberServiceDeps {
   readonly shardCount: number;
   /** Whether each shard has its own voters. */
   readonly isSpread?: boolean;
-  readonly network: Pick<Network, 'send' | 'members'>;
+  readonly network: Pick<Network, 'send' | 'members' | 'connected'>;
   /** Returns the leader of shard 0. `'self'` is this process, 0 is none. */
   readonly leader: () => MemberId | 'self';
   /** Handles a request on the leader of shard 0. */
@@ -41,8 +37,6 @@ export interface MemberServiceDeps {
   readonly recover: (request: LeaderlessRequest) => MemberReply | Promise<MemberReply>;
   /** Returns the known processes. */
   readonly peers: () => readonly PeerInfo[];
-  /** Whether each connected process has reported {@link MemberService.isStopping}. */
-  readonly areOthersStopping: () => boolean;
   readonly clock: Pick<Clock, 'now' | 'after'>;
 }
 
@@ -50,6 +44,8 @@ export interface MemberServiceDeps {
 export class MemberService {
   /** Whether this process has finished its work, and stays only as long as another one needs its vote. */
   isStopping = false;
+  /** The connected processes that have reported {@link isStopping}. */
+  readonly stopping = new Set<MemberId>();
   readonly #deps: MemberServiceDeps;
   readonly #reports = new Map<ShardId, ShardReport & { readonly atMs: Milliseconds }>();
   readonly #pending = new Map<number, { readonly to: MemberId; readonly end: (reply: unknown) => void }>();
@@ -123,6 +119,7 @@ export class MemberService {
 
   /** A process is no longer connected, so it will not reply. */
   down(peer: MemberId): void {
+    this.stopping.delete(peer);
     for (const { to, end } of this.#pending.values()) if (to === peer) end(noLeader);
   }
 
@@ -216,7 +213,8 @@ export class MemberService {
    */
   #mayStop(name: string, isStopping: boolean): MemberReply {
     this.isStopping ||= isStopping;
-    return isStopping && this.#deps.areOthersStopping() ? { done: true } : this.#canStop(name);
+    const areOthersStopping = [...this.#deps.network.connected.keys()].every((id) => this.stopping.has(id));
+    return isStopping && areOthersStopping ? { done: true } : this.#canStop(name);
   }
 
   /** Whether each shard keeps a majority if this peer stops. */
@@ -251,63 +249,3 @@ export class MemberService {
 
 const waiting = (reason: string): MemberReply => ({ done: false, reason });
 const noLeader = waiting('shard 0 has no leader');
-
-/** What a process reports about itself to all connected ones. */
-export interface Report {
-  /** The cluster that it belongs to now. It may have joined or founded one after the handshake. */
-  readonly clusterId: string;
-  /** How many other members it reaches. */
-  readonly reach: number;
-  /**
-   * With spread data: how many members of shard 0 it reaches, including itself if it is one. Unlike `reach`, it omits
-   * spares. Only members connect to a spare, so each replica would otherwise appear to be cut off.
-   */
-  readonly voters?: number | undefined;
-  /** The shards that it leads. */
-  readonly shards: readonly ShardReport[];
-  /** Its port for Redis clients. */
-  readonly resp: RespPort | undefined;
-  /** See {@link MemberService.isStopping}. */
-  readonly isStopping?: boolean;
-  /** The newest members that it knows. Only in the first report of a connection, and after a change. */
-  readonly members?: Configuration | undefined;
-  /** Its address and its list of peers. It is sent together with `members`. */
-  readonly listing?: Listing | undefined;
-  /** Missing if it lacks the option `backup`. */
-  readonly backup?: BackupReport | undefined;
-}
-
-/** Returns what the leader of a shard reports. */
-export function shardReportOf(status: HostStatus): ShardReport {
-  const { shard, term, voters, joint, current, matches, durable, revision, commit, copies, copying } = status;
-  const memory = { usedBytes: status.usedBytes, memoryLimit: status.memoryLimit };
-  const version = { current: status.version.current };
-  return {
-    shard,
-    term,
-    voters,
-    joint,
-    current,
-    matches,
-    durable,
-    revision,
-    commit,
-    copies,
-    ...memory,
-    copying,
-    backup: status.backup,
-    version,
-  };
-}
-
-/** Decodes a report. Throws `PROTOCOL` if it is malformed. */
-export function decodeReport(body: Buffer): Report {
-  const report = decodeJson(body) as Report;
-  const members = report.members && { ...report.members, members: readMembers(report.members.members) };
-  return {
-    ...report,
-    members,
-    listing: report.listing && readListing(report.listing),
-    resp: readRespPort(report.resp),
-  };
-}

@@ -27,6 +27,11 @@ export interface Move {
 
 /** The view of one process. */
 export class Placement {
+  /**
+   * Set when this process will close soon. It then reports that it reaches no member. It has handed over its shards,
+   * and would otherwise look like the best target for the next transfer.
+   */
+  isLeaving = false;
   /** Connected members, and since when. */
   readonly #up = new Map<MemberId, Milliseconds>();
   /** How many members each connected member reaches, as it reported. */
@@ -37,7 +42,7 @@ export class Placement {
 
   /** How many other members this process reaches. */
   get reach(): number {
-    return this.#up.size;
+    return this.isLeaving ? 0 : this.#up.size;
   }
 
   /** A member is connected. */

@@ -1,4 +1,5 @@
-/** The connections of the shard worker to the other peers, and the reports that the processes exchange on them. */
+/** The connections of the shard worker to the other peers. Passes each frame and each change to the part that needs it. */
+
 import type { LeaderlessRequest, MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import type { ShardId } from '../../engine/router.js';
 import { HoldfastError, protocolError } from '../../errors.js';
@@ -8,30 +9,29 @@ import type { FoundingRecord } from '../../log/identity.js';
 import { type Frame, FrameKind } from '../../net/codec/frame.js';
 import { decodeJson, encodeJson } from '../../net/codec/json-body.js';
 import { decodeHeartbeatReplies, decodeHeartbeats, decodeMessage } from '../../net/codec/message-codec.js';
-import { zeroId } from '../../net/handshake.js';
 import type { LinkTarget } from '../../net/link-targets.js';
 import type { PeerConnection } from '../../net/peer-link.js';
 import type { TlsMaterial } from '../../net/tls.js';
 import { type Configuration, type Member, memberOf, versionOf } from '../../raft/configuration.js';
 import type { Heartbeat, HeartbeatReply, MemberId, Message } from '../../raft/types.js';
-import type { Backups } from '../backup/backups.js';
 import { repeat } from '../clock.js';
 import { readFounding } from '../members/founding.js';
 import { KnownMembers } from '../members/known-members.js';
 import type { Membership } from '../members/membership.js';
-import type { HostEvent, HostStatus, PeerInfo, ShardReport, WorkerSetup } from '../protocol.js';
-import { decodeRollCall, type RollCallMessage } from '../roll-call/messages.js';
+import type { PeerInfo, WorkerSetup } from '../protocol.js';
+import { decodeRollCall } from '../roll-call/messages.js';
 import type { RollCallShard } from '../roll-call/roll-call.js';
 import { type DirectorySocket, directorySocketOf } from '../sharing/directory-socket.js';
 import type { ConnectedPeer, Listing, Network } from '../transport.js';
 import { ListedPeers } from './listed-peers.js';
-import { decodeReport, MemberService, type Report, shardReportOf } from './member-service.js';
+import { MemberService } from './member-service.js';
 import { type Move, Placement } from './placement.js';
-import { RespPorts } from './resp-ports.js';
+import { Reports, type ReportsOwner } from './reports.js';
+import { Roster } from './roster.js';
 import { type PeerLinks, processSockets, type SocketsPlatform } from './sockets-platform.js';
 
 /** Handles the messages and events of the connections. */
-export interface SocketsOwner {
+export interface SocketsOwner extends ReportsOwner {
   /** See `LinkOptions.onBytes`. */
   offer(from: MemberId, bytes: Buffer, start: number, end: number): number;
   message(shard: ShardId, message: Message): void;
@@ -48,54 +48,37 @@ export interface SocketsOwner {
   change(request: MemberRequest): MemberReply;
   /** Handles the requests of a recovery that need no leader. */
   recover(request: LeaderlessRequest): MemberReply | Promise<MemberReply>;
-  /** Returns the state of all shards. */
-  status(): readonly HostStatus[];
-  /** Another peer has reported the shards that it leads. */
-  reported(shards: readonly ShardReport[]): void;
   /** Transfers the leadership of a shard. */
   transfer(move: Move): void;
   /** Returns a shard for a roll call, or undefined until the shards are open. */
   rollCallShard(shard: ShardId): RollCallShard | undefined;
-  backups(): Pick<Backups, 'rollCall' | 'report' | 'heard'>;
-  emit(event: HostEvent): void;
   /** The founding record could not be stored. */
   failed(error: unknown): void;
 }
 
 /** How often members exchange the number of members that they reach, and shards are transferred. */
-const PLACEMENT_EVERY_MS = 500;
+const MAINTENANCE_EVERY_MS = 500;
 
 /** The connections to other peers. */
 export class Sockets implements Network {
-  readonly #membership: Membership;
-  readonly #owner: SocketsOwner;
-  /** Undefined while this process has nobody to connect to, and nobody can connect to it. */
-  #link: PeerLinks | undefined;
-  readonly #setup: WorkerSetup;
-  readonly #directory: DirectorySocket | undefined;
-  readonly #platform: SocketsPlatform;
   readonly connected = new Map<MemberId, ConnectedPeer>();
-  /** The connected processes that have reported `isStopping`. */
-  readonly #stopping = new Set<MemberId>();
-  readonly #placement = new Placement();
-  readonly #respPorts = new RespPorts();
-  readonly #subscribers: ReturnType<SocketsPlatform['subscribers']>;
-  #self: Member;
   readonly listed: ListedPeers;
-  readonly #list: ReturnType<SocketsPlatform['list']>;
-  #tls: TlsMaterial | undefined;
   readonly known: KnownMembers;
   readonly service: MemberService;
-  #announced = '';
-  #leaving = false;
-  #isCutOff = false;
-  /** With spread data: what each connected process has reported as {@link Report.voters}. */
-  readonly #votersOf = new Map<MemberId, number>();
-  /** What all connected processes have received. */
-  #reportedState: string | undefined;
-  readonly #isReplica: boolean;
-  #cancelPlacement: (() => void) | undefined;
-  #cancelFounding: (() => void) | undefined;
+  readonly #roster: Roster;
+  readonly #reports: Reports;
+  readonly #placement = new Placement();
+  readonly #subscribers: ReturnType<SocketsPlatform['subscribers']>;
+  readonly #membership: Membership;
+  readonly #owner: SocketsOwner;
+  readonly #setup: WorkerSetup;
+  readonly #platform: SocketsPlatform;
+  readonly #directory: DirectorySocket | undefined;
+  /** Undefined while this process has nobody to connect to, and nobody can connect to it. */
+  #link: PeerLinks | undefined;
+  #self: Member;
+  #tls: TlsMaterial | undefined;
+  #cancelMaintenance: (() => void) | undefined;
 
   constructor(
     setup: WorkerSetup,
@@ -111,10 +94,9 @@ export class Sockets implements Network {
       credentials: () => ({ secret: setup.secret, tls: this.#tls }),
       isUp: (id) => this.isUp(id),
       isUrgent: () => this.listed.isUrgent,
-      onChange: () => this.listChanged(),
+      onChange: () => this.#listChanged(),
       onRefused: (error) => owner.refused(undefined, error),
     });
-    this.#list = list;
     this.known = new KnownMembers(this.#self, list, members);
     this.listed = new ListedPeers({
       self: self.id,
@@ -130,7 +112,6 @@ export class Sockets implements Network {
       guard: (work) => this.#guardFounding(work),
       emit: (event) => owner.emit(event),
     });
-    this.#isReplica = setup.settings.role === 'replica';
     this.#membership = membership;
     this.service = new MemberService({
       shardCount: setup.settings.shards,
@@ -139,11 +120,28 @@ export class Sockets implements Network {
       leader: () => this.#leader(),
       change: (request) => owner.change(request),
       recover: (request) => owner.recover(request),
-      peers: () => this.#infos(),
-      areOthersStopping: () => [...this.connected.keys()].every((peer) => this.#stopping.has(peer)),
+      peers: () => this.#roster.list(),
       clock: platform.clock,
     });
     this.#owner = owner;
+    const parts = { connected: this.connected, membership, known: this.known };
+    this.#roster = new Roster({
+      ...parts,
+      self: () => this.#self,
+      isReplica: setup.settings.role === 'replica',
+      errorOf: (name) => this.#link?.statistics().get(name)?.lastError,
+      onChange: (peers) => owner.peers(peers),
+    });
+    this.#reports = new Reports({
+      ...parts,
+      self: self.id,
+      network: this,
+      owner,
+      service: this.service,
+      placement: this.#placement,
+      roster: this.#roster,
+      dialMembers: () => this.#dialMembers(),
+    });
     this.#subscribers = platform.subscribers(
       setup.shards.map(({ replica }) => replica),
       this,
@@ -154,23 +152,35 @@ export class Sockets implements Network {
       this.#targets().every(({ address }) => address === '');
     this.#setup = setup;
     this.#directory = directorySocketOf(setup);
-    this.#link = isAlone && !this.#directory?.dials ? undefined : this.#newLink(setup);
+    this.#link = isAlone && !this.#directory?.dials ? undefined : this.#newLink();
   }
 
   /** Listens and connects to the peers. Rejects with `IO` if the process cannot listen on its address. */
   async start(): Promise<void> {
     await this.#link?.start();
-    this.#list.start();
+    this.listed.list.start();
     this.#maintainDirectory();
-    this.announce();
-    this.#cancelPlacement = repeat(this.#platform.clock, PLACEMENT_EVERY_MS, () => {
-      this.#maintainDirectory();
-      this.#transferShards();
-      this.#membership.admit();
-      this.#subscribers.send();
-      this.listed.report();
-    });
+    this.#roster.announce();
+    this.#cancelMaintenance = repeat(this.#platform.clock, MAINTENANCE_EVERY_MS, () => this.#maintain());
     this.#guardFounding(() => this.listed.rollCall.start());
+    this.listed.report();
+  }
+
+  #maintain(): void {
+    this.#maintainDirectory();
+    const statuses = this.#owner.status();
+    this.#reports.send(statuses);
+    // While a member is missing, the error of its last connection attempt changes without an event, so it is
+    // polled here.
+    if (!this.known.members?.every(({ id }) => id === this.#self.id || this.isUp(id)))
+      this.#roster.announce();
+    if (!this.#placement.isLeaving) {
+      this.#reports.checkCutOff();
+      for (const move of this.#placement.moves(this.#self.id, statuses, this.#platform.clock.now()))
+        this.#owner.transfer(move);
+    }
+    this.#membership.admit();
+    this.#subscribers.send();
     this.listed.report();
   }
 
@@ -178,23 +188,11 @@ export class Sockets implements Network {
   #maintainDirectory(): void {
     this.#directory?.maintain((socket) => {
       if (this.#link === undefined) {
-        this.#link = this.#newLink(this.#setup);
+        this.#link = this.#newLink();
         this.#link.start().catch((error) => this.#owner.failed(error));
       }
       this.#link.admitLocal?.(socket);
     });
-  }
-
-  /** Allows this process to found a cluster after `delayMs`. */
-  foundAfter(delayMs: number): void {
-    this.#cancelFounding = this.#platform.clock.after(delayMs, () => {
-      this.#membership.start();
-      this.#tickRollCall();
-    });
-  }
-
-  #tickRollCall(): void {
-    this.#guardFounding(() => this.listed.rollCall.tick());
   }
 
   get founding(): FoundingRecord | undefined {
@@ -206,7 +204,7 @@ export class Sockets implements Network {
   }
 
   get listProblem(): string | undefined {
-    return this.#list.problem;
+    return this.listed.list.problem;
   }
 
   get awaitsListing(): boolean {
@@ -222,24 +220,28 @@ export class Sockets implements Network {
     return this.known.targets(this.listed.needsList);
   }
 
+  #dialMembers(): void {
+    this.#link?.setPeers(this.#targets());
+  }
+
   /** The list has other addresses, or other processes were found at them. One of them can be this process. */
-  listChanged(): void {
+  #listChanged(): void {
     const { ownAddress: address } = this.listed.list;
-    if (address !== this.#self.address) {
+    if (address === this.#self.address) this.#dialMembers();
+    else {
       this.#self = { ...this.#self, address };
       this.membersChanged();
-    } else this.#link?.setPeers(this.#targets());
-    this.#tickRollCall();
+    }
+    this.listed.tick();
     this.listed.report();
   }
 
   /** Closes all connections. */
   async close(): Promise<void> {
-    this.#cancelPlacement?.();
-    this.#cancelFounding?.();
-    this.listed.rollCall.stop();
+    this.#cancelMaintenance?.();
+    this.listed.stop();
     this.#subscribers.close();
-    const closed = Promise.all([this.#list.close(), this.#link?.close()]);
+    const closed = Promise.all([this.listed.list.close(), this.#link?.close()]);
     this.#directory?.close();
     await closed;
   }
@@ -251,9 +253,9 @@ export class Sockets implements Network {
 
   /** Reports the port of this process for Redis clients. */
   setResp(resp: RespPort | undefined): void {
-    this.#respPorts.set(this.#self, resp);
-    this.#reportNews();
-    this.announce();
+    this.#roster.respPorts.set(this.#self, resp);
+    this.#reports.sendComplete();
+    this.#roster.announce();
   }
 
   isUp(peer: MemberId): boolean {
@@ -276,7 +278,7 @@ export class Sockets implements Network {
   expectMembers(members: Configuration): void {
     if (members === this.known.expected) return;
     this.known.expected = members;
-    this.#link?.setPeers(this.#targets());
+    this.#dialMembers();
   }
 
   /** This process continues as the only voter of a new cluster. The caller informs the shards. */
@@ -289,32 +291,9 @@ export class Sockets implements Network {
 
   /** Connects to the known members, and reports them. The others accept messages of a new member only after this report. */
   membersChanged(): void {
-    this.#link?.setPeers(this.#targets());
-    this.#reportNews();
-    this.announce();
-  }
-
-  /** Reports the known processes if something has changed. */
-  announce(): void {
-    const peers = this.#infos();
-    const text = JSON.stringify(peers);
-    if (text !== this.#announced) this.#owner.peers(peers);
-    this.#announced = text;
-  }
-
-  /** Returns the members and the other running processes. */
-  #infos(): PeerInfo[] {
-    const marked = (process: Member, isReplica: boolean, clusterId: string | undefined) => ({
-      ...process,
-      ...(clusterId === zeroId && { isEmpty: true as const }),
-      ...(isReplica && { isReplica }),
-    });
-    const others = [...this.connected.values()].map((peer) => {
-      return marked(memberOf(peer), peer.role === 'replica', this.#membership.helloOf(peer.id)?.clusterId);
-    });
-    const processes = [marked(this.#self, this.#isReplica, this.#membership.clusterId), ...others];
-    const errorOf = (name: string) => this.#link?.statistics().get(name)?.lastError;
-    return this.#respPorts.addTo(this.known.describe(processes, errorOf));
+    this.#dialMembers();
+    this.#reports.sendComplete();
+    this.#roster.announce();
   }
 
   /** Returns the leader of shard 0. */
@@ -344,68 +323,14 @@ export class Sockets implements Network {
     return this.#link?.sendHeartbeat(shard, message) ?? false;
   }
 
-  /**
-   * Reports that this process reaches no member, because it will close soon. It has handed over its shards,
-   * and would otherwise look like the best target for the next transfer.
-   */
+  /** Tells the others that this process will close soon, so that they transfer no shard to it. */
   leave(): void {
-    this.#leaving = true;
-    this.#report();
+    this.#placement.isLeaving = true;
+    this.#reports.send();
   }
 
   reportVoters(): void {
-    this.#report();
-  }
-
-  /** Sends a complete report to all connected processes. */
-  #reportNews(): void {
-    this.#reportedState = undefined;
-    this.#report();
-  }
-
-  /**
-   * Sends this process's report to all connected ones. A leader sends it regularly, because receivers discard
-   * an old one. Any other process sends it only after a change, or if a connection was too full for the last
-   * one.
-   */
-  #report(statuses = this.#owner.status()): void {
-    const reach = this.#leaving ? 0 : this.#placement.reach;
-    const led = statuses.filter(({ role }) => role === 'leader').map(shardReportOf);
-    const { isStopping } = this.service;
-    const voters = this.#voters;
-    const backup = this.#owner.backups().report;
-    const state = JSON.stringify([reach, isStopping, voters, backup]);
-    if (led.length === 0 && state === this.#reportedState) return;
-    const frame = encodeJson(FrameKind.report, {
-      clusterId: this.#membership.clusterId,
-      reach,
-      voters,
-      shards: led,
-      isStopping,
-      backup,
-      resp: this.#respPorts.of(this.#self.id),
-      ...(this.#reportedState === undefined && { members: this.known.newest, listing: this.listing }),
-    } satisfies Report);
-    this.#reportedState = state;
-    for (const peer of this.connected.keys())
-      if (!this.send(peer, 'control', frame)) this.#reportedState = undefined;
-    this.service.reported(led);
-    // The leader of shard 0 also needs the voters of the shards that its own process leads (rule H5).
-    if (this.known.committed?.placement !== undefined) this.#owner.reported(led);
-  }
-
-  #transferShards(): void {
-    const statuses = this.#owner.status();
-    this.#report(statuses);
-    // While a member is missing, the error of its last connection attempt changes without an event, so it is
-    // polled here.
-    if (!this.known.members?.every(({ id }) => id === this.#self.id || this.isUp(id))) this.announce();
-    if (this.#leaving) return;
-    const isCutOff = [...this.#votersOf.values()].some((count) => count > (this.#voters ?? count));
-    if (isCutOff !== this.#isCutOff) this.#owner.emit({ event: 'cutOff', isCutOff });
-    this.#isCutOff = isCutOff;
-    for (const move of this.#placement.moves(this.#self.id, statuses, this.#platform.clock.now()))
-      this.#owner.transfer(move);
+    this.#reports.send();
   }
 
   /** Sends the founding record. */
@@ -414,7 +339,7 @@ export class Sockets implements Network {
     this.listed.rollCall.admit(to, terms);
     this.#link?.send(to, 'control', encodeJson(FrameKind.founding, founding));
     // The receiver drops the members that it has heard before, because they could be those of another cluster.
-    this.#reportNews();
+    this.#reports.sendComplete();
   }
 
   /** Closes the connections to a process, with this reason. */
@@ -422,7 +347,8 @@ export class Sockets implements Network {
     this.#link?.disconnect(id, error);
   }
 
-  #newLink(setup: WorkerSetup): PeerLinks {
+  #newLink(): PeerLinks {
+    const setup = this.#setup;
     return this.#platform.link({
       peers: this.#targets(),
       route: (targets) => this.#directory?.route(targets) ?? targets,
@@ -453,8 +379,8 @@ export class Sockets implements Network {
           newest: versions.newest,
         });
         this.#guardFounding(() => this.#membership.up({ name, address, role, ...hello }));
-        this.announce();
-        this.#tickRollCall();
+        this.#roster.announce();
+        this.listed.tick();
       },
       onDown: (peer) => this.#disconnect(peer),
       onRefused: (name, error) => {
@@ -468,27 +394,26 @@ export class Sockets implements Network {
   #connect(peer: ConnectedPeer): void {
     this.connected.set(peer.id, peer);
     if (peer.role !== 'replica') this.#placement.up(peer.id, this.#platform.clock.now());
-    this.announce();
+    this.#roster.announce();
     this.#owner.up(peer);
     this.#subscribers.up(peer);
     // The new process needs the members to find the leaders, and the port before it replies to its first Redis client.
-    this.#reportNews();
+    this.#reports.sendComplete();
   }
 
   #disconnect(id: MemberId): void {
     const peer = this.connected.get(id);
     if (peer === undefined) return;
     this.connected.delete(id);
-    this.#stopping.delete(id);
     this.#placement.down(id);
-    this.#votersOf.delete(id);
+    this.#reports.down(id);
     this.#subscribers.down(id);
-    this.#respPorts.down(id);
+    this.#roster.respPorts.down(id);
     this.known.down(id);
     this.service.down(id);
     this.#owner.down(peer);
     this.#membership.down(id);
-    this.announce();
+    this.#roster.announce();
   }
 
   /** Replies to the command-line tool. */
@@ -498,15 +423,20 @@ export class Sockets implements Network {
     const shards = this.#owner.status();
     const { shards: shardCount, isDiscovered } = settings;
     const waitsFor = shards.length === 0 ? this.listed.wait?.reason : undefined;
-    return { name: this.#self.name, peers: this.#infos(), shardCount, shards, isDiscovered, waitsFor };
+    return { name: this.#self.name, peers: this.#roster.list(), shardCount, shards, isDiscovered, waitsFor };
   }
 
   #receive(from: MemberId, frame: Frame): void {
-    if (frame.kind === FrameKind.report) this.#reported(from, decodeReport(frame.body));
+    if (frame.kind === FrameKind.report) this.#reports.received(from, frame.body);
     else if (frame.kind === FrameKind.subscribers) this.#subscribers.received(from, frame.body);
-    else if (frame.kind === FrameKind.founding) this.#founding(from, readFounding(decodeJson(frame.body)));
-    else if (frame.kind === FrameKind.rollCall) this.#rollCall(from, decodeRollCall(frame.body));
-    else if (this.#membership.sharesCluster(from)) this.#receiveWithinCluster(from, frame);
+    else if (frame.kind === FrameKind.founding) {
+      // A malformed frame must throw outside of the guard, so that it only closes its connection.
+      const founding = readFounding(decodeJson(frame.body));
+      this.#guardFounding(() => this.#membership.received(from, founding));
+    } else if (frame.kind === FrameKind.rollCall) {
+      const message = decodeRollCall(frame.body);
+      this.#guardFounding(() => this.listed.rollCall.receive(from, message));
+    } else if (this.#membership.sharesCluster(from)) this.#receiveWithinCluster(from, frame);
   }
 
   #receiveWithinCluster(from: MemberId, frame: Frame): void {
@@ -533,54 +463,7 @@ export class Sockets implements Network {
     }
   }
 
-  /** See {@link Report.voters}. */
-  get #voters(): number | undefined {
-    const { members, placement } = this.members ?? {};
-    return placement && members?.filter(({ id }) => id === this.#self.id || this.isUp(id)).length;
-  }
-
-  #reported(from: MemberId, report: Report): void {
-    const { clusterId, reach, shards, resp, isStopping, members, listing } = report;
-    const membership = this.#membership;
-    const before = membership.helloOf(from)?.clusterId;
-    membership.stated(from, clusterId);
-    const sender = this.connected.get(from);
-    if (sender === undefined) return;
-    if (listing !== undefined) this.connected.set(from, { ...sender, address: listing.address, listing });
-    this.#owner.backups().heard(from, report.backup);
-    const hasNewPort = this.#respPorts.set(sender, resp);
-    this.#placement.reported(from, reach);
-    if (report.voters !== undefined) this.#votersOf.set(from, report.voters);
-    if (isStopping === true) this.#stopping.add(from);
-    // A process without a cluster uses the members of a voter or of a working cluster. If only a replica is
-    // left of a cluster that has ended, its members are outdated, and are ignored.
-    const { isVoter, isServing } = membership.helloOf(from)?.cluster ?? {};
-    const isRelevant = membership.sharesCluster(from) || (!membership.founding && (isVoter || isServing));
-    if (members !== undefined && isRelevant) {
-      this.known.heard(from, members);
-      this.#link?.setPeers(this.#targets());
-    }
-    if (hasNewPort || listing !== undefined || before !== clusterId) this.announce();
-    // A process can ignore the members in a report until it belongs to the cluster, so the next report repeats them.
-    if (before !== clusterId) this.#reportedState = undefined;
-    if (!membership.sharesCluster(from)) return;
-    this.service.reported(shards);
-    this.#owner.reported(shards);
-    membership.admit();
-  }
-
-  #rollCall(from: MemberId, message: RollCallMessage): void {
-    this.#guardFounding(() => this.listed.rollCall.receive(from, message));
-  }
-
-  #founding(from: MemberId, founding: FoundingRecord): void {
-    this.#guardFounding(() => this.#membership.received(from, founding));
-  }
-
-  /**
-   * Runs a step that may store a founding record. If that fails, for example on a full disk, the store is
-   * faulted.
-   */
+  /** Runs a step that may store a founding record. If that fails, for example on a full disk, the store is faulted. */
   #guardFounding(work: () => void): void {
     try {
       work();

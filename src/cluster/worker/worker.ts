@@ -281,7 +281,7 @@ function start(previous?: Suspended): { worker: ShardWorker; network: Sockets; b
   const begun = retryWhileInUse(() => network.start(), previous !== undefined)
     .then(() => {
       worker.backups.start();
-      return founding ? started(founding) : network.foundAfter(foundingDelayMs());
+      return founding ? started(founding) : network.listed.foundAfter(foundingDelayMs());
     })
     .catch((error) => worker.fault(failureOf(error)));
   return { worker, network, begun };

@@ -71,7 +71,7 @@ export class ListedProcess {
     await this.sockets.start();
     this.#process.worker.backups.start();
     const { founding } = this.membership;
-    if (founding === undefined) this.sockets.foundAfter(FOUND_AFTER_MS);
+    if (founding === undefined) this.sockets.listed.foundAfter(FOUND_AFTER_MS);
     else this.#begin(founding);
     const hasJoined = this.#ready().then((isReady) => {
       if (isReady) this.#identity?.caughtUp();

@@ -1,0 +1,205 @@
+/** The reports that each process sends to all connected ones: its shards, the members that it knows, and its ports. */
+
+import type { RespPort } from '../../events.js';
+import { FrameKind } from '../../net/codec/frame.js';
+import { decodeJson, encodeJson } from '../../net/codec/json-body.js';
+import type { Configuration } from '../../raft/configuration.js';
+import type { MemberId } from '../../raft/types.js';
+import type { Backups } from '../backup/backups.js';
+import { readMembers } from '../members/founding.js';
+import type { KnownMembers } from '../members/known-members.js';
+import { readListing } from '../members/listing.js';
+import type { Membership } from '../members/membership.js';
+import type { BackupReport, HostEvent, HostStatus, ShardReport } from '../protocol.js';
+import type { ConnectedPeer, Listing, Network } from '../transport.js';
+import type { MemberService } from './member-service.js';
+import type { Placement } from './placement.js';
+import { readRespPort } from './resp-ports.js';
+import type { Roster } from './roster.js';
+
+/** What a process reports about itself to all connected ones. */
+export interface Report {
+  /** The cluster that it belongs to now. It may have joined or founded one after the handshake. */
+  readonly clusterId: string;
+  /** How many other members it reaches. */
+  readonly reach: number;
+  /**
+   * With spread data: how many members of shard 0 it reaches, including itself if it is one. Unlike `reach`, it omits
+   * spares. Only members connect to a spare, so each replica would otherwise appear to be cut off.
+   */
+  readonly voters?: number | undefined;
+  /** The shards that it leads. */
+  readonly shards: readonly ShardReport[];
+  /** Its port for Redis clients. */
+  readonly resp: RespPort | undefined;
+  /** See {@link MemberService.isStopping}. */
+  readonly isStopping?: boolean;
+  /** The newest members that it knows. Only in the first report of a connection, and after a change. */
+  readonly members?: Configuration | undefined;
+  /** Its address and its list of peers. It is sent together with `members`. */
+  readonly listing?: Listing | undefined;
+  /** Missing if it lacks the option `backup`. */
+  readonly backup?: BackupReport | undefined;
+}
+
+/** What {@link Reports} needs of the shards and the application. */
+export interface ReportsOwner {
+  /** Returns the state of all shards. */
+  status(): readonly HostStatus[];
+  /** Another peer has reported the shards that it leads. */
+  reported(shards: readonly ShardReport[]): void;
+  backups(): Pick<Backups, 'rollCall' | 'report' | 'heard'>;
+  emit(event: HostEvent): void;
+}
+
+/** The parts of a process that a report is made from, and that learn from the reports of others. */
+export interface ReportsDeps {
+  readonly self: MemberId;
+  readonly network: Pick<Network, 'send' | 'listing'>;
+  readonly connected: Map<MemberId, ConnectedPeer>;
+  readonly owner: ReportsOwner;
+  readonly membership: Membership;
+  readonly known: KnownMembers;
+  readonly service: MemberService;
+  readonly placement: Placement;
+  readonly roster: Roster;
+  /** Connects to the members that `known` has now. */
+  readonly dialMembers: () => void;
+}
+
+/** Sends the reports of this process, and passes on the content of those that it receives. */
+export class Reports {
+  readonly #deps: ReportsDeps;
+  /** What all connected processes have received. Undefined if the next report must be complete. */
+  #sentState: string | undefined;
+  /** With spread data: what each connected process has reported as {@link Report.voters}. */
+  readonly #votersOf = new Map<MemberId, number>();
+  #isCutOff = false;
+
+  constructor(deps: ReportsDeps) {
+    this.#deps = deps;
+  }
+
+  /** Sends a report that also has the members and the listing. */
+  sendComplete(): void {
+    this.#sentState = undefined;
+    this.send();
+  }
+
+  /**
+   * Sends this process's report to all connected ones. A leader sends it regularly, because receivers discard
+   * an old one. Any other process sends it only after a change, or if a connection was too full for the last
+   * one.
+   */
+  send(statuses = this.#deps.owner.status()): void {
+    const { self, network, connected, owner, membership, known, service, placement, roster } = this.#deps;
+    const shards = statuses.filter(({ role }) => role === 'leader').map(shardReportOf);
+    const own = {
+      reach: placement.reach,
+      voters: this.#voters,
+      isStopping: service.isStopping,
+      backup: owner.backups().report,
+    };
+    const state = JSON.stringify(own);
+    if (shards.length === 0 && state === this.#sentState) return;
+    const frame = encodeJson(FrameKind.report, {
+      ...own,
+      clusterId: membership.clusterId,
+      shards,
+      resp: roster.respPorts.of(self),
+      ...(this.#sentState === undefined && { members: known.newest, listing: network.listing }),
+    } satisfies Report);
+    this.#sentState = state;
+    for (const peer of connected.keys())
+      if (!network.send(peer, 'control', frame)) this.#sentState = undefined;
+    service.reported(shards);
+    // The leader of shard 0 also needs the voters of the shards that its own process leads (rule H5).
+    if (known.committed?.placement !== undefined) owner.reported(shards);
+  }
+
+  /** Handles the report of another process. Throws `PROTOCOL` if it is malformed. */
+  received(from: MemberId, body: Buffer): void {
+    const { connected, owner, membership, known, service, placement, roster } = this.#deps;
+    const { clusterId, reach, voters, shards, resp, isStopping, members, listing, backup } =
+      decodeReport(body);
+    const before = membership.helloOf(from)?.clusterId;
+    membership.stated(from, clusterId);
+    const sender = connected.get(from);
+    if (sender === undefined) return;
+    if (listing !== undefined) connected.set(from, { ...sender, address: listing.address, listing });
+    owner.backups().heard(from, backup);
+    const hasNewPort = roster.respPorts.set(sender, resp);
+    placement.reported(from, reach);
+    if (voters !== undefined) this.#votersOf.set(from, voters);
+    if (isStopping === true) service.stopping.add(from);
+    // A process without a cluster uses the members of a voter or of a working cluster. If only a replica is
+    // left of a cluster that has ended, its members are outdated, and are ignored.
+    const { isVoter, isServing } = membership.helloOf(from)?.cluster ?? {};
+    const isRelevant = membership.sharesCluster(from) || (!membership.founding && (isVoter || isServing));
+    if (members !== undefined && isRelevant) {
+      known.heard(from, members);
+      this.#deps.dialMembers();
+    }
+    if (hasNewPort || listing !== undefined || before !== clusterId) roster.announce();
+    // A process can ignore the members in a report until it belongs to the cluster, so the next report repeats them.
+    if (before !== clusterId) this.#sentState = undefined;
+    if (!membership.sharesCluster(from)) return;
+    service.reported(shards);
+    owner.reported(shards);
+    membership.admit();
+  }
+
+  /** A process is no longer connected. */
+  down(id: MemberId): void {
+    this.#votersOf.delete(id);
+  }
+
+  /** With spread data: tells the application when another process begins or ceases to reach more members than this one. */
+  checkCutOff(): void {
+    const isCutOff = [...this.#votersOf.values()].some((count) => count > (this.#voters ?? count));
+    if (isCutOff !== this.#isCutOff) this.#deps.owner.emit({ event: 'cutOff', isCutOff });
+    this.#isCutOff = isCutOff;
+  }
+
+  /** See {@link Report.voters}. */
+  get #voters(): number | undefined {
+    const { self, connected, known } = this.#deps;
+    const { members, placement } = known.committed ?? {};
+    return placement && members?.filter(({ id }) => id === self || connected.has(id)).length;
+  }
+}
+
+/** Returns what the leader of a shard reports. */
+export function shardReportOf(status: HostStatus): ShardReport {
+  const { shard, term, voters, joint, current, matches, durable, revision, commit, copies, copying } = status;
+  const memory = { usedBytes: status.usedBytes, memoryLimit: status.memoryLimit };
+  const version = { current: status.version.current };
+  return {
+    shard,
+    term,
+    voters,
+    joint,
+    current,
+    matches,
+    durable,
+    revision,
+    commit,
+    copies,
+    ...memory,
+    copying,
+    backup: status.backup,
+    version,
+  };
+}
+
+/** Decodes a report. Throws `PROTOCOL` if it is malformed. */
+export function decodeReport(body: Buffer): Report {
+  const report = decodeJson(body) as Report;
+  const members = report.members && { ...report.members, members: readMembers(report.members.members) };
+  return {
+    ...report,
+    members,
+    listing: report.listing && readListing(report.listing),
+    resp: readRespPort(report.resp),
+  };
+}
