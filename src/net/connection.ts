@@ -14,14 +14,6 @@ export interface ConnectionOwner {
   readonly take?: FrameTaker | undefined;
   /** Called once. `error` is the reason, or undefined if the other side closed the connection normally. */
   closed(error: HoldfastError | undefined): void;
-  /** All queued frames are written. */
-  drained(): void;
-}
-
-/** Counters of a connection. */
-export interface Traffic {
-  bytesSent: number;
-  bytesReceived: number;
 }
 
 const pingFrame = encodeFrame(FrameKind.ping, noShard, Buffer.alloc(0));
@@ -30,7 +22,7 @@ const pingFrame = encodeFrame(FrameKind.ping, noShard, Buffer.alloc(0));
 export class Connection {
   /** Describes the other side in errors. */
   label: string;
-  readonly traffic: Traffic = { bytesSent: 0, bytesReceived: 0 };
+  bytesReceived = 0;
   readonly #socket: Socket;
   readonly #decoder: FrameDecoder;
   #owner: ConnectionOwner;
@@ -85,7 +77,6 @@ export class Connection {
     this.#callbacks.push(done);
     this.#unsentBytes += frame.length;
     this.#queuedBytes += frame.length;
-    this.traffic.bytesSent += frame.length;
   }
 
   /**
@@ -94,7 +85,6 @@ export class Connection {
    */
   sendNow(bytes: Buffer, length: number, done: () => void): boolean {
     const written = this.#queuedBytes === 0 && !this.#closed ? writeStart(this.#socket, bytes, length) : 0;
-    this.traffic.bytesSent += written;
     if (written < length) this.send(Buffer.from(bytes.subarray(written, length)), done);
     return written === length;
   }
@@ -128,7 +118,6 @@ export class Connection {
   #written(bytes: number, callbacks: readonly ((() => void) | undefined)[]): void {
     this.#queuedBytes -= bytes;
     for (const done of callbacks) done?.();
-    if (!this.#closed && this.#queuedBytes === 0) this.#owner.drained();
   }
 
   /** Sends a ping if nothing was sent for `idleMs`. */
@@ -165,14 +154,14 @@ export class Connection {
   #receiveInPlace(bytes: Buffer, length: number): number {
     const taken = this.#decoder.isBetweenFrames ? this.#take(bytes, 0, length) : 0;
     if (taken > 0) this.#receivedAt = performance.now();
-    this.traffic.bytesReceived += taken;
+    this.bytesReceived += taken;
     return taken;
   }
 
   #receive(chunk: Buffer): void {
     if (this.#closed) return;
     this.#receivedAt = performance.now();
-    this.traffic.bytesReceived += chunk.length;
+    this.bytesReceived += chunk.length;
     try {
       this.#decoder.push(chunk, this.#deliver, this.#take);
     } catch (error) {

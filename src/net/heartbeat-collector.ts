@@ -10,8 +10,6 @@ import type { Connection } from './connection.js';
  * ones, so a slow peer receives no old heartbeats.
  */
 export class HeartbeatCollector {
-  /** Heartbeats and replies that were replaced before they were sent. */
-  replaced = 0;
   readonly #heartbeats = new Map<number, Heartbeat>();
   readonly #replies = new Map<number, HeartbeatReply>();
   #connection: Connection | undefined;
@@ -31,8 +29,6 @@ export class HeartbeatCollector {
   }
 
   add(shard: number, message: Heartbeat | HeartbeatReply): void {
-    const waiting = message.type === 'heartbeat' ? this.#heartbeats : this.#replies;
-    if (waiting.has(shard)) this.replaced += 1;
     if (message.type === 'heartbeat') this.#heartbeats.set(shard, message);
     else this.#replies.set(shard, message);
     this.#scheduled ??= setImmediate(() => this.#send());

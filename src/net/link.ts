@@ -37,7 +37,7 @@ import { REPLACED } from './dialer.js';
 import { type ConnectionRole, encodeRefusal, type Hello, zeroId } from './handshake.js';
 import { type LinkLimits, linkPeersMax } from './limits.js';
 import { assignTargets, type LinkPeer, type LinkTarget, leadsTo } from './link-targets.js';
-import { type PeerConnection, PeerLink, type PeerLinkHost, type PeerStatistics } from './peer-link.js';
+import { type PeerConnection, PeerLink, type PeerLinkHost } from './peer-link.js';
 import { MutualRefusal, performHandshake } from './socket-handshake.js';
 import { withSharedReadBuffer } from './socket-io.js';
 import { StatusServer } from './status-server.js';
@@ -94,8 +94,6 @@ export interface LinkOptions {
    * is undefined if it is unknown, and for clients. It is not proved. Reported again after each retry.
    */
   readonly onRefused: (name: string | undefined, error: HoldfastError) => void;
-  /** A connection that has refused a frame is empty again. */
-  readonly onDrain?: (peer: MemberId, connection: PeerConnection) => void;
   /** Handles status requests. The result is sent as JSON. */
   readonly status?: (request: unknown) => unknown;
   /** Replaces single values of `limits`. */
@@ -142,7 +140,7 @@ export class Link {
   }
 
   #newHost(options: LinkOptions): PeerLinkHost {
-    const { secret, random, hello, onFrame, onRefused, onDrain = () => {} } = options;
+    const { secret, random, hello, onFrame, onRefused } = options;
     return {
       secret,
       localSecret: options.localSecret,
@@ -151,7 +149,6 @@ export class Link {
       onBytes: options.onBytes ?? ((_from, _bytes, start) => start),
       onFrame,
       onRefused,
-      onDrain,
       isDiscovered: options.isDiscovered ?? false,
       limits: this.#limits,
       tls: () => this.#tls,
@@ -281,7 +278,8 @@ export class Link {
 
   /** The bytes that wait to be sent to all peers. */
   get queuedBytes(): number {
-    return [...this.#connected.values()].reduce((sum, peer) => sum + peer.statistics.queuedBytes, 0);
+    const peers = [...this.#connected.values()];
+    return peers.reduce((sum, peer) => sum + peer.queuedBytes('control') + peer.queuedBytes('bulk'), 0);
   }
 
   /**
@@ -312,12 +310,12 @@ export class Link {
     return this.#connected.has(peer);
   }
 
-  /** Returns counters for each peer that is connected or in `peers`, by name. Of namesakes, the one in `peers` counts. */
-  statistics(): Map<string, PeerStatistics> {
+  /** Returns why the last connection failed, for each name that is connected or in `peers`. Of namesakes, the one in `peers` counts. */
+  lastErrors(): Map<string, string | undefined> {
     const dialedLast = [...this.#peers].sort(
       ([, a], [, b]) => Number(a !== undefined) - Number(b !== undefined),
     );
-    return new Map(dialedLast.map(([peer]) => [peer.name, peer.statistics]));
+    return new Map(dialedLast.map(([peer]) => [peer.name, peer.lastError]));
   }
 
   /**

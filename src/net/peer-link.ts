@@ -6,7 +6,7 @@ import type { Heartbeat, HeartbeatReply, MemberId } from '../raft/types.js';
 import type { Address } from './address.js';
 import { type Frame, FrameKind, splitFrames } from './codec/frame.js';
 import { decodeBye } from './codec/json-body.js';
-import type { Connection, Traffic } from './connection.js';
+import type { Connection } from './connection.js';
 import { Dialer, REPLACED } from './dialer.js';
 import type { ConnectionRole, Hello } from './handshake.js';
 import { HeartbeatCollector } from './heartbeat-collector.js';
@@ -40,28 +40,10 @@ export interface PeerLinkHost {
   readonly onUp: (peer: PeerLink, hello: Hello) => void;
   readonly onDown: (peer: MemberId, reason: HoldfastError | undefined) => void;
   readonly onRefused: (name: string | undefined, error: HoldfastError) => void;
-  readonly onDrain: (peer: MemberId, connection: PeerConnection) => void;
   /** A connection is closing. The promise resolves when it is closed. */
   readonly onLeaving: (closed: Promise<void>) => void;
   /** The peer is not connected, and this process does not connect to it. */
   readonly onUnused: (peer: PeerLink) => void;
-}
-
-/** Counters of the connections to one peer. */
-export interface PeerStatistics extends Readonly<Traffic> {
-  readonly up: boolean;
-  /** How often the connections were established again. */
-  readonly reconnects: number;
-  /**
-   * Frames that were refused because the queue was full, or dropped before both connections were established.
-   */
-  readonly dropped: number;
-  /** Heartbeats and replies that were replaced by newer ones before they were sent. */
-  readonly heartbeatsReplaced: number;
-  /** Bytes queued in this process now. */
-  readonly queuedBytes: number;
-  /** Why the last connection or attempt failed. */
-  readonly lastError: string | undefined;
 }
 
 /**
@@ -71,10 +53,11 @@ export interface PeerStatistics extends Readonly<Traffic> {
  */
 export class PeerLink {
   readonly name: string;
+  /** Why the last connection or attempt failed. */
+  lastError: string | undefined;
   readonly #host: PeerLinkHost;
   readonly #dialer: Dialer;
   readonly #heartbeats = new HeartbeatCollector();
-  readonly #closedTraffic: Traffic = { bytesSent: 0, bytesReceived: 0 };
   #control: Connection | undefined;
   #bulk: Connection | undefined;
   /** The identity of the process that is connected, or was connected last. */
@@ -84,18 +67,13 @@ export class PeerLink {
   #accepted = 0;
   /** Frames for `bulk` that are not written to its socket yet. */
   readonly #waiting = new RoundRobinQueue();
-  /** Connections that have refused a frame since they were last empty. */
-  readonly #refusing = new Set<PeerConnection>();
   readonly #probe = new PathProbe();
   /** Expires when heartbeats and their replies have stopped. */
   #stallTimer: NodeJS.Timeout | undefined;
   #up = false;
-  #lastError: string | undefined;
   readonly #supersededRuns: string[] = [];
   /** Frames received on `control` before `bulk` was established. */
   #earlyFrames: Frame[] = [];
-  #connects = 0;
-  #dropped = 0;
 
   constructor(name: string, host: PeerLinkHost) {
     this.name = name;
@@ -123,21 +101,8 @@ export class PeerLink {
     return (this.process?.incarnation ?? this.#dialer.provedTo) === incarnation;
   }
 
-  get statistics(): PeerStatistics {
-    const sum = { ...this.#closedTraffic };
-    for (const { traffic } of this.#connections()) add(sum, traffic);
-    return {
-      ...sum,
-      up: this.#up,
-      reconnects: Math.max(0, this.#connects - 1),
-      dropped: this.#dropped,
-      heartbeatsReplaced: this.#heartbeats.replaced,
-      lastError: this.#lastError,
-      queuedBytes: this.#queuedBytes('control') + this.#queuedBytes('bulk'),
-    };
-  }
-
-  #queuedBytes(role: PeerConnection): number {
+  /** The bytes that wait in this process for one of the connections. */
+  queuedBytes(role: PeerConnection): number {
     if (role === 'control') return this.#control?.queuedBytes ?? 0;
     return (this.#bulk?.queuedBytes ?? 0) + this.#waiting.bytes;
   }
@@ -147,16 +112,12 @@ export class PeerLink {
    * Otherwise a long frame might wait forever while short frames are accepted.
    */
   hasCapacity(role: PeerConnection, bytesMax = this.#host.limits.linkQueueBytesMax): boolean {
-    return this.#queuedBytes(role) < bytesMax;
+    return this.queuedBytes(role) < bytesMax;
   }
 
   /** Queues a frame. Returns false if it is refused. */
   send(role: PeerConnection, frame: Uint8Array): boolean {
-    if (!this.hasCapacity(role)) {
-      this.#refusing.add(role);
-      this.#dropped += 1;
-      return false;
-    }
+    if (!this.hasCapacity(role)) return false;
     if (role === 'control') this.#control?.send(frame);
     else if (this.#waiting.bytes === 0 && this.#isBulkFree) this.#bulk?.send(frame, this.#sendBulk);
     else {
@@ -202,10 +163,10 @@ export class PeerLink {
     const { address } = this.#dialer;
     if (control === undefined || address === undefined || this.#probe.isRunning) return;
     if (control.silentMs < silentMs) return;
-    const startedAtBytes = control.traffic.bytesReceived;
+    const startedAtBytes = control.bytesReceived;
     // One connection can recover long before the other one, so one more attempt follows.
     let attemptsLeft = 1;
-    const isNeeded = () => control.traffic.bytesReceived === startedAtBytes || attemptsLeft-- > 0;
+    const isNeeded = () => control.bytesReceived === startedAtBytes || attemptsLeft-- > 0;
     this.#probe.start(address, isNeeded, (wasCut) => {
       if (wasCut) control.destroy(new HoldfastError('IO', `${this.#label}: the network was cut`));
     });
@@ -273,10 +234,6 @@ export class PeerLink {
       closed: (error) => {
         if (connection === this.#control || connection === this.#bulk) this.#fail(error);
       },
-      drained: () => {
-        const role = connection === this.#control ? 'control' : 'bulk';
-        if (this.#up && this.#refusing.delete(role)) this.#host.onDrain(this.id, role);
-      },
     };
   }
 
@@ -292,7 +249,6 @@ export class PeerLink {
 
   #setUp(hello: Hello): void {
     this.#up = true;
-    this.#connects += 1;
     this.#dialer.reset();
     this.#heartbeats.attach(this.#control);
     this.#host.onUp(this, hello);
@@ -313,8 +269,6 @@ export class PeerLink {
       this.#host.onFrame(this.id, frame);
     } else if (this.#earlyFrames.length < this.#host.limits.linkEarlyFramesMax) {
       this.#earlyFrames.push(frame);
-    } else {
-      this.#dropped += 1;
     }
   }
 
@@ -322,7 +276,7 @@ export class PeerLink {
   #fail(error: HoldfastError | undefined): void {
     if (error !== undefined && error.code !== 'IO' && error.code !== REPLACED)
       this.#host.onRefused(this.name, error);
-    this.#lastError = error?.message ?? this.#lastError;
+    this.lastError = error?.message ?? this.lastError;
     this.#drop(error);
     this.#retry(error);
   }
@@ -345,13 +299,9 @@ export class PeerLink {
     clearTimeout(this.#stallTimer);
     this.#stallTimer = undefined;
     this.#earlyFrames = [];
-    this.#refusing.clear();
     this.#waiting.clear();
     this.#heartbeats.attach(undefined);
-    for (const connection of connections) {
-      connection.destroy();
-      add(this.#closedTraffic, connection.traffic);
-    }
+    for (const connection of connections) connection.destroy();
     if (!this.#up) return;
     this.#up = false;
     this.#host.onDown(this.id, reason);
@@ -391,9 +341,4 @@ export class PeerLink {
 /** Whether `own` chooses the connections if both processes dial at the same time. Exactly one of the two does. */
 function decides(own: Hello, other: Hello): boolean {
   return own.name === other.name ? own.incarnation < other.incarnation : own.name < other.name;
-}
-
-function add(sum: Traffic, { bytesSent, bytesReceived }: Traffic): void {
-  sum.bytesSent += bytesSent;
-  sum.bytesReceived += bytesReceived;
 }

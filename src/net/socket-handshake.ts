@@ -101,7 +101,6 @@ export function performHandshake(socket: Socket, options: SocketHandshakeOptions
       cleanUp();
       onFailed(error ?? new HoldfastError('IO', `${label}: closed during the handshake`), handshake.claimed);
     },
-    drained() {},
   });
   if (options.dial !== undefined) connection.send(handshake.start());
   signal?.addEventListener('abort', onAbort);

@@ -113,7 +113,6 @@ class Client implements StatusClient {
     const owner = {
       frame: (frame: Frame) => this.#receive(frame),
       closed: (error: HoldfastError | undefined) => this.#onClosed(error),
-      drained: () => {},
     };
     connection.setOwner(owner, this.#label, limits.frameBytesMax);
   }

@@ -46,11 +46,7 @@ export class StatusServer {
     const closed = (): void => {
       this.#clients.delete(client);
     };
-    client.setOwner(
-      { frame, closed, drained: () => {} },
-      `status client ${client.label}`,
-      this.#limits.frameBytesMax,
-    );
+    client.setOwner({ frame, closed }, `status client ${client.label}`, this.#limits.frameBytesMax);
   }
 
   tick(late: boolean): void {

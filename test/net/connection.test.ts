@@ -17,7 +17,7 @@ async function connected(): Promise<{ sender: Connection; other: Socket }> {
     for (const end of [socket, other]) end.destroy();
     server.close();
   });
-  return { sender: new Connection(socket, 'other', MiB, { frame() {}, closed() {}, drained() {} }), other };
+  return { sender: new Connection(socket, 'other', MiB, { frame() {}, closed() {} }), other };
 }
 
 const frameOf = (shard: number, bytes: number): Buffer =>
@@ -55,7 +55,6 @@ test('`sendNow` copies the rest of a partial write, and later frames do not over
   const [received] = await Promise.all([other.toArray(), sender.closeWith(frameOf(99, 1), 30_000)]);
   const expected = Buffer.concat([...frames, frameOf(99, 1)]);
   expect(Buffer.concat(received).equals(expected)).toBe(true);
-  expect(sender.traffic.bytesSent).toBe(expected.length);
 });
 
 test('the senders of frames that are lost with the connection are informed', async () => {

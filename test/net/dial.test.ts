@@ -44,7 +44,7 @@ describe('simultaneous dials', () => {
     dial(a, 'b', toB);
     await until(() => toB.holds);
     dial(b, 'a', toA);
-    await until(() => /another connection was faster/.test(b.link.statistics().get('a')?.lastError ?? ''));
+    await until(() => /another connection was faster/.test(b.link.lastErrors().get('a') ?? ''));
     toB.release();
     await until(() => areUp(pair));
     expectOneConnection(pair);
@@ -61,7 +61,7 @@ describe('simultaneous dials', () => {
     toA.release();
     toB.release();
     await until(() => areUp(pair));
-    expect(a.link.statistics().get('b')?.lastError).toBeUndefined();
+    expect(a.link.lastErrors().get('b')).toBeUndefined();
     expectOneConnection(pair);
   });
 

@@ -37,12 +37,8 @@ describe('a link to another process', { timeout: 30_000 }, () => {
   });
 
   it('refuses more than its limit while the process is stopped, and delivers all that it took when it goes on', async () => {
-    const drained: string[] = [];
     const linkQueueBytesMax = 1_000_000;
-    const { a, child } = await withChild({
-      limits: { linkQueueBytesMax },
-      onDrain: (_peer, connection) => drained.push(connection),
-    });
+    const { a, child } = await withChild({ limits: { linkQueueBytesMax } });
     child.kill('SIGSTOP');
     const frame = encodeFrame(FrameKind.propose, 0, Buffer.alloc(50_000));
     let taken = 0;
@@ -50,14 +46,11 @@ describe('a link to another process', { timeout: 30_000 }, () => {
       taken += 1;
       await new Promise(setImmediate);
     }
-    const { queuedBytes, dropped } = a.link.statistics().get('b') ?? {};
+    const { queuedBytes } = a.link;
     expect(queuedBytes).toBeGreaterThanOrEqual(linkQueueBytesMax);
     expect(queuedBytes).toBeLessThan(linkQueueBytesMax + frame.length);
-    expect(dropped).toBe(1);
-    expect(drained).toEqual([]);
     child.kill('SIGCONT');
     await until(() => a.frames.length === taken, 'all answers', 10_000);
-    expect(drained).toEqual(['bulk']);
     expect(a.link.send(2, 'bulk', frame)).toBe(true);
     expect(a.events).toEqual(['up 2']);
   });
@@ -68,7 +61,7 @@ describe('a link to another process', { timeout: 30_000 }, () => {
     });
     child.kill('SIGSTOP');
     await until(() => !a.link.isUp(2), 'down');
-    expect(a.link.statistics().get('b')?.lastError).toMatch(/^peer b.*(silent for|no handshake)/);
+    expect(a.link.lastErrors().get('b')).toMatch(/^peer b.*(silent for|no handshake)/);
     child.kill('SIGCONT');
     await until(() => a.link.isUp(2), 'up');
   });

@@ -49,9 +49,6 @@ describe('link', () => {
       }
       expect(events.toSorted()).toEqual(events.filter((event) => event.startsWith('up')).toSorted());
     }
-    const statistics = cluster[0]?.link.statistics().get('b');
-    expect(statistics).toMatchObject({ up: true, reconnects: 0, dropped: 0 });
-    expect(statistics?.bytesSent).toBeGreaterThanOrEqual(100 * propose('0').length);
   });
 
   it('copies the frames of the log that wait for a busy connection, and keeps their order', async () => {
@@ -101,7 +98,7 @@ describe('link', () => {
     a.link.send(2, 'bulk', encodeFrame(FrameKind.propose, 2, Buffer.from('short')));
     await until(() => b.frames.length === 51);
     expect(b.frames.findIndex(({ frame }) => frame.shard === 2)).toBeLessThan(5);
-    expect(a.link.statistics().get('b')?.queuedBytes).toBe(0);
+    expect(a.link.queuedBytes).toBe(0);
   });
 
   it('sends all heartbeats of a turn in one frame, the newest of each shard', async () => {
@@ -131,7 +128,6 @@ describe('link', () => {
     ]);
     expect(carried).toEqual([0, 1, 2, 3, 4, 5, 6, 7].map((shard) => [shard, 3]));
     expect(decodeHeartbeatReplies(replies?.body ?? Buffer.alloc(0))).toHaveLength(1);
-    expect(a.link.statistics().get('b')?.heartbeatsReplaced).toBe(16);
     await sleep(20);
     expect(b.frames).toHaveLength(2);
   });
@@ -149,15 +145,14 @@ describe('link', () => {
     await again.link.start();
     await until(() => a.link.isUp(2) && again.link.isUp(1));
     expect(a.events).toEqual(['up 2', 'down 2', 'up 2']);
-    expect(a.link.statistics().get('b')).toMatchObject({ reconnects: 1 });
   });
 
   it('waits for a peer that starts later', async () => {
     const peers = await members(2);
     const a = makePeer(peers, 1);
     await a.link.start();
-    await until(() => a.link.statistics().get('b')?.lastError !== undefined);
-    expect(a.link.statistics().get('b')?.lastError).toMatch(/^peer b at .*ECONNREFUSED/);
+    await until(() => a.link.lastErrors().get('b') !== undefined);
+    expect(a.link.lastErrors().get('b')).toMatch(/^peer b at .*ECONNREFUSED/);
     const b = makePeer(peers, 2);
     await b.link.start();
     await until(() => a.link.isUp(2) && b.link.isUp(1));

@@ -36,9 +36,9 @@ describe('a process that is not in the list of peers', () => {
     expect(replica.link.address).toBeUndefined();
     expect(a.link.send(2, 'bulk', encodeFrame(FrameKind.propose, 0, Buffer.alloc(1)))).toBe(true);
     await until(() => replica.frames.length === 1);
-    expect([...a.link.statistics().keys()]).toEqual(['b']);
+    expect([...a.link.lastErrors().keys()]).toEqual(['b']);
     await replica.link.close();
-    await until(() => a.link.statistics().size === 0);
+    await until(() => a.link.lastErrors().size === 0);
     expect(a.events).toEqual(['up 2', 'down 2']);
   });
 
@@ -74,7 +74,7 @@ describe('a changed list of peers', () => {
     expect(a.events).toEqual(['up 2', 'up 3']);
     await b.link.close();
     await until(() => !a.link.isUp(2));
-    expect([...a.link.statistics().keys()]).toEqual(['c']);
+    expect([...a.link.lastErrors().keys()]).toEqual(['c']);
   });
 
   it('ends attempts to reach a peer that is no longer listed, or has another address', async () => {
@@ -86,11 +86,11 @@ describe('a changed list of peers', () => {
     });
     const b = makePeer(peers, 2, { peers: [] });
     await Promise.all([a.link.start(), b.link.start()]);
-    await until(() => a.link.statistics().get('b')?.lastError !== undefined);
+    await until(() => a.link.lastErrors().get('b') !== undefined);
     a.link.setPeers([]);
-    expect(a.link.statistics().size).toBe(0);
+    expect(a.link.lastErrors().size).toBe(0);
     a.link.setPeers([nowhere]);
-    await until(() => a.link.statistics().get('b')?.lastError !== undefined);
+    await until(() => a.link.lastErrors().get('b') !== undefined);
     a.link.setPeers([peers[1]]);
     await until(() => a.link.isUp(2));
   });

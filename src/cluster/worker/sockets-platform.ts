@@ -19,7 +19,7 @@ export type PeerLinks = Pick<
   | 'sendHeartbeat'
   | 'hasCapacity'
   | 'queuedBytes'
-  | 'statistics'
+  | 'lastErrors'
 > &
   // Only real processes can connect to the socket in a directory.
   Partial<Pick<Link, 'admitLocal'>>;

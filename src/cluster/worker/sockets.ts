@@ -129,7 +129,7 @@ export class Sockets implements Network {
       ...parts,
       self: () => this.#self,
       isReplica: setup.settings.role === 'replica',
-      errorOf: (name) => this.#link?.statistics().get(name)?.lastError,
+      errorOf: (name) => this.#link?.lastErrors().get(name),
       onChange: (peers) => owner.peers(peers),
     });
     this.#reports = new Reports({

@@ -58,7 +58,7 @@ export class VirtualLink implements PeerLinks {
 
   setTls(): void {}
 
-  statistics(): ReturnType<PeerLinks['statistics']> {
+  lastErrors(): Map<string, string> {
     return new Map();
   }
 
