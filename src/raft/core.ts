@@ -15,7 +15,6 @@ import type {
   MemberId,
   Milliseconds,
   RaftOptions,
-  ReadState,
   Role,
   SnapshotMark,
   Term,
@@ -33,8 +32,6 @@ export class Core {
   readonly random: () => number;
   readonly time: () => Uint8Array;
   readonly leaseReads: boolean;
-  /** P1: whether a power failure can remove acknowledged entries. */
-  readonly unsynced: boolean;
   readonly log: Log;
   readonly output: Output;
   /** The latest time passed by the host. Never decreases. */
@@ -50,7 +47,6 @@ export class Core {
   readonly delay: Delay = new Delay(this);
   readonly holding: Holding;
   #installing: SnapshotMark | undefined;
-  readonly reads: ReadState[] = [];
 
   constructor(options: RaftOptions, rules: Rules) {
     this.id = options.id;
@@ -60,7 +56,6 @@ export class Core {
     this.random = options.random;
     this.time = options.time ?? (() => NO_TIME);
     this.leaseReads = options.leaseReads ?? true;
-    this.unsynced = options.unsynced === true || options.incomplete === true;
     this.log = options.log;
     this.connected = new Set(this.peers);
     this.output = new Output(this.log);

@@ -1,7 +1,7 @@
 import { invariant } from './invariant.js';
 import type { Log } from './log.js';
 import { Condition, Field } from './native-log.js';
-import type { HardState, Message, Milliseconds, Persist } from './types.js';
+import type { HardState, Message, Milliseconds, Persist, ReadState } from './types.js';
 
 /** The factor by which the measured sync time decreases with each faster write. */
 const SYNC_DECAY = 0.9;
@@ -15,11 +15,13 @@ interface Held {
 }
 
 /**
- * Collects the messages and writes of the next `Ready`. A message that reports durable state waits for the
+ * Collects the messages, reads and writes of the next `Ready`. A message that reports durable state waits for the
  * `Persist` that contains this state (section 2.11). Each write has a number, `seq`, and they finish in this
  * order.
  */
 export class Output {
+  /** The results of this peer's own read barriers. */
+  readonly reads: ReadState[] = [];
   readonly #log: Log;
   #messages: Message[] = [];
   #held: Held[] = [];

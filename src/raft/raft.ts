@@ -74,7 +74,7 @@ export class Raft {
     checkTimers(options.timers);
     this.#core = new Core(options, rules);
     this.#promises = new Promises(this.#core, options);
-    this.#recovery = new Recovery(this.#core, options.incomplete ?? false);
+    this.#recovery = new Recovery(this.#core, options);
     this.#election = new Election(this.#core, this.#promises, this.#recovery);
     this.#follower = new Follower(this.#core);
     this.#reads = new Reads(this.#core);
@@ -402,22 +402,22 @@ export class Raft {
     this.#recovery.update();
     this.#follower.updateFreshAt();
     this.#leadership?.flush();
-    const { output, reads } = this.#core;
+    const { output } = this.#core;
     const leaseUntil = this.#leaseChange();
     const readLease = this.#follower.readLease.takeChange();
     const persist = output.takePersist(this.#core.now);
     const messages = output.takeMessages();
-    const readStates = reads.length > 0 ? reads.splice(0) : reads;
+    const reads = output.reads.length > 0 ? output.reads.splice(0) : output.reads;
     const snapshots = this.#leadership?.replication.takeSnapshots() ?? [];
     const status = this.#statusChange();
     const idle =
       leaseUntil === undefined &&
       readLease === undefined &&
       persist === undefined &&
-      messages.length + readStates.length + snapshots.length === 0 &&
+      messages.length + reads.length + snapshots.length === 0 &&
       status === undefined;
     if (idle) return undefined;
-    return { leaseUntil, readLease, messages, persist, reads: [...readStates], snapshots, status };
+    return { leaseUntil, readLease, messages, persist, reads: [...reads], snapshots, status };
   }
 
   /** Each input begins here, so that it sees the effects of the messages that the log has handled since the last one. */

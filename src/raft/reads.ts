@@ -122,8 +122,8 @@ export class Reads {
   }
 
   #reply(to: MemberId, id: number, index: LogIndex): void {
-    const { id: self, term, output, reads } = this.#core;
-    if (to === self) reads.push({ id, index });
+    const { id: self, term, output } = this.#core;
+    if (to === self) output.reads.push({ id, index });
     else output.send({ type: 'readIndexReply', from: self, to, term, id, index });
   }
 }

@@ -2,7 +2,7 @@
 import type { Core } from './core.js';
 import { RECOVERY_TIMEOUTS } from './limits.js';
 import { Field } from './native-log.js';
-import type { MemberId, Milliseconds } from './types.js';
+import type { MemberId, Milliseconds, RaftOptions } from './types.js';
 
 /**
  * Keeps a peer that may have lost acknowledged entries out of elections, as long as others may have them.
@@ -14,12 +14,15 @@ import type { MemberId, Milliseconds } from './types.js';
  */
 export class Recovery {
   readonly #core: Core;
+  /** P1: whether a power failure can remove acknowledged entries. */
+  readonly #unsynced: boolean;
   #incomplete: boolean;
   /** Since when a quorum has been connected without a leader, or undefined. */
   #leaderlessSince: Milliseconds | undefined;
 
-  constructor(core: Core, incomplete: boolean) {
+  constructor(core: Core, { unsynced = false, incomplete = false }: RaftOptions) {
     this.#core = core;
+    this.#unsynced = unsynced || incomplete;
     this.#incomplete = incomplete && core.peers.length > 0;
     this.#leaderlessSince = core.now;
   }
@@ -43,7 +46,7 @@ export class Recovery {
   /** Updates the state from `Core`. Called for each tick and each `ready()`. */
   update(): void {
     const core = this.#core;
-    if (!core.unsynced) return;
+    if (!this.#unsynced) return;
     const { id, leader, log, commit, term, rules, configuration, connected } = core;
     // A committed entry of the current term comes after all entries that earlier terms have kept. With it and
     // with every reported commit, the log is complete again.
