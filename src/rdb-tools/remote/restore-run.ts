@@ -8,14 +8,14 @@ import { messageOf } from '../../base/kinds.js';
 import { clearInterval, nextTurn as immediate, performance, setInterval, sleep } from '../../base/timers.js';
 import { Waiters, within } from '../../base/wait.js';
 import { HoldfastError } from '../../errors.js';
-import type { Consistency } from '../../rdb/consistency.js';
 import { consistencyOfFile } from '../../rdb/consistency.js';
-import { checkRdb, type KeyFilter, type RequestStats, requests } from '../../rdb/index.js';
+import { checkRdb, type KeyFilter, requests } from '../../rdb/index.js';
 import { readableTwice } from '../../rdb/twice.js';
 import { keysOf } from './records.js';
 import type { RedisTarget } from './redis-target.js';
-import { type RefusedKey, RestoreError, type RestoreReport } from './report.js';
+import { RestoreError, type RestoreReport } from './report.js';
 import { type RestoreKey, restoreKeyBytes, type Verdict } from './restore-key.js';
+import { Tally } from './tally.js';
 
 /** What to do with a key that exists. */
 export type Conflict = 'skip' | 'replace' | 'fail';
@@ -54,8 +54,6 @@ const AHEAD_BYTES_MAX = 4 * 1024 * 1024;
 const KEY_OVERHEAD_BYTES = 16;
 /** Maximum size of a value in Redis (`proto-max-bulk-len`) and in holdfast. */
 const KEY_BYTES_MAX = 512 * 1024 * 1024;
-/** Number of refused keys in the report. */
-const NAMED_MAX = 100;
 /** How long to wait for pending replies if the restore ends early. */
 const SETTLE_MS = 2_000;
 const RETRY_PAUSES: PauseRange = { minMs: 20, maxMs: 500 };
@@ -77,28 +75,19 @@ const ENDING: ReadonlySet<string> = new Set(['OOM', 'NOAUTH', 'WRONGPASS']);
 const isEnding = (code: string, message: string): boolean =>
   ENDING.has(code) || (code === 'NOPERM' && /permissions? to run /.test(message));
 
-type Counts = { -readonly [K in 'restored' | 'skipped' | 'unsure' | 'refused']: number };
-
 /** A key that was sent. `lost`: a reply is missing, so it may have been restored. */
 interface Sent {
   readonly key: RestoreKey;
   lost: boolean;
 }
 
+/** One restore of a file. */
 export class RestoreRun {
   readonly #path: string;
   readonly #target: RedisTarget;
   readonly #options: RunOptions;
-  readonly #startedMs = performance.now();
-  readonly #counts: Counts = { restored: 0, skipped: 0, unsure: 0, refused: 0 };
-  readonly #refusals: RefusedKey[] = [];
+  readonly #tally = new Tally();
   readonly #underWay = new Set<Sent>();
-  #stats: RequestStats | undefined;
-  #consistency: Consistency = {};
-  #keys = 0;
-  #functions = 0;
-  #restoredFunctions = 0;
-  #bytes = 0;
   #readBytes = 0;
   /** Number of batches without a result. */
   #deliveries = 0;
@@ -107,13 +96,11 @@ export class RestoreRun {
   #lastTrouble: Verdict | undefined;
   #failure: { readonly code: string; readonly message: string; readonly cause?: unknown } | undefined;
   readonly #change = new Waiters();
-  readonly #ending: AbortController;
 
   constructor(path: string, target: RedisTarget, options: RunOptions) {
     this.#path = path;
     this.#target = target;
     this.#options = options;
-    this.#ending = options.ending;
   }
 
   /**
@@ -148,13 +135,10 @@ export class RestoreRun {
       await this.#target.open(this.#options.retryMs);
       await readableTwice(this.#path);
       const { keys, functions, bytes, otherDatabases, lastDatabase } = await checkRdb(this.#path, {
-        signal: this.#ending.signal,
+        signal: this.#options.ending.signal,
         onProgress: (done, total) => this.#tell({ stage: 'check', readBytes: done, totalBytes: total }),
       });
-      this.#keys = keys;
-      this.#functions = functions;
-      this.#bytes = bytes;
-      this.#consistency = await consistencyOfFile(this.#path);
+      this.#tally.file = { keys, functions, bytes, ...(await consistencyOfFile(this.#path)) };
       if (lastDatabase >= this.#target.databases && this.#options.filter.db === undefined)
         throw this.#manyDatabases(otherDatabases);
     } catch (error) {
@@ -163,7 +147,7 @@ export class RestoreRun {
   }
 
   #manyDatabases(keys: number): HoldfastError {
-    const text = `${keys} of its ${this.#keys} keys are not in database 0; select a database with db or --db`;
+    const text = `${keys} of its ${this.#tally.file.keys} keys are not in database 0; select a database with db or --db`;
     return new HoldfastError('ERR', `${this.#path}: ${text}`);
   }
 
@@ -195,30 +179,31 @@ export class RestoreRun {
       skipUnsupported,
       withLibraries: isWhole && (version === undefined || version >= LIBRARIES_VERSION),
       namesRefused: true,
-      signal: this.#ending.signal,
+      signal: this.#options.ending.signal,
       ...(version !== undefined && { version }),
       onProgress: (readBytes, _, stats) => {
         this.#readBytes = readBytes;
-        this.#stats = stats;
+        this.#tally.readStats = stats;
       },
     });
     let batch = new Batch();
     for await (const piece of records) {
       for (const each of keysOf(piece)) {
-        if (each.kind === 'refused') this.#refuse(each.key, each.code, each.reason);
+        if (each.kind === 'refused') this.#tally.refuse(each.key, each.code, each.reason);
         else if (each.key.isLibrary) await this.#sendLibrary(each.key);
-        else if (restoreKeyBytes(each.key) > KEY_BYTES_MAX) this.#refuse(each.key.key, 'ERR', 'too large');
+        else if (restoreKeyBytes(each.key) > KEY_BYTES_MAX)
+          this.#tally.refuse(each.key.key, 'ERR', 'too large');
         else if (batch.add(each.key)) {
           await this.#until(() => this.#underWayBytes < AHEAD_BYTES_MAX);
           this.#send(batch);
           batch = new Batch();
           // A chunk can contain tens of thousands of keys, so let other events run in between.
           await immediate();
-          this.#ending.signal.throwIfAborted();
+          this.#options.ending.signal.throwIfAborted();
         }
       }
       this.#tell();
-      this.#ending.signal.throwIfAborted();
+      this.#options.ending.signal.throwIfAborted();
     }
     this.#send(batch);
   }
@@ -229,7 +214,7 @@ export class RestoreRun {
     batch.add(library);
     this.#send(batch);
     await this.#until(() => this.#deliveries === 0);
-    this.#ending.signal.throwIfAborted();
+    this.#options.ending.signal.throwIfAborted();
   }
 
   #send({ keys, bytes }: Batch): void {
@@ -248,14 +233,16 @@ export class RestoreRun {
 
   /** Sends keys until each of them has a result. */
   async #deliver(keys: readonly Sent[], isAlone = false): Promise<void> {
-    let [left, cuts] = [keys, 0];
+    let left = keys;
+    let cuts = 0;
     for (let pauses = 0; ; pauses++) {
       const each = left.map(({ key }) => key);
       const verdicts = await this.#target.restore(each, this.#options.onConflict === 'replace', isAlone);
       const rest = left.filter((sent, i) => !this.#settled(sent, verdicts[i]));
       if (rest.length < left.length) {
         this.#movedAtMs = performance.now();
-        [pauses, cuts] = [0, 0];
+        pauses = 0;
+        cuts = 0;
       } else if (verdicts.some(({ isCut }) => isCut)) cuts++;
       if (rest.length > 0 && this.#options.retryMs === 0) this.#giveUp('retries are disabled');
       if (rest.length === 0 || this.#failure !== undefined) return;
@@ -285,8 +272,8 @@ export class RestoreRun {
   #settled(sent: Sent, verdict: Verdict | undefined): boolean {
     switch (verdict?.outcome) {
       case 'restored':
-        if (sent.key.isLibrary) this.#restoredFunctions++;
-        else this.#counts.restored++;
+        if (sent.key.isLibrary) this.#tally.counts.restoredFunctions++;
+        else this.#tally.counts.restored++;
         break;
       case 'exists':
         if (!sent.key.isLibrary) this.#there(sent);
@@ -304,8 +291,8 @@ export class RestoreRun {
   }
 
   #there({ key, lost }: Sent): void {
-    if (lost) this.#counts.unsure++;
-    else this.#counts.skipped++;
+    if (lost) this.#tally.counts.unsure++;
+    else this.#tally.counts.skipped++;
     if (lost || this.#options.onConflict !== 'fail') return;
     const advice = 'To continue, set onConflict or --on-conflict to skip or replace';
     this.#fail('BUSYKEY', `the key ${JSON.stringify(key.key.toString())} already exists. ${advice}`);
@@ -321,12 +308,7 @@ export class RestoreRun {
     }
     // The error does not depend on the key, so the next keys would fail, too.
     if (isEnding(code, message)) this.#fail(code, message);
-    this.#refuse(key, code, message);
-  }
-
-  #refuse(key: Buffer, code: string, message: string): void {
-    this.#counts.refused++;
-    if (this.#refusals.length < NAMED_MAX) this.#refusals.push({ key: key.toString(), code, message });
+    this.#tally.refuse(key, code, message);
   }
 
   #watch(): void {
@@ -347,7 +329,7 @@ export class RestoreRun {
 
   #fail(code: string, message: string, cause?: unknown): void {
     this.#failure ??= { code, message, cause };
-    this.#ending.abort(new HoldfastError(code, message));
+    this.#options.ending.abort(new HoldfastError(code, message));
     this.#change.wake();
   }
 
@@ -356,7 +338,7 @@ export class RestoreRun {
    */
   async #until(condition: () => boolean, unlessFailed = true): Promise<void> {
     while (!condition()) {
-      if (unlessFailed) this.#ending.signal.throwIfAborted();
+      if (unlessFailed) this.#options.ending.signal.throwIfAborted();
       await this.#change.wait();
     }
   }
@@ -365,38 +347,14 @@ export class RestoreRun {
     progress: Omit<RestoreProgress, 'report'> = {
       stage: 'restore',
       readBytes: this.#readBytes,
-      totalBytes: this.#bytes,
+      totalBytes: this.#tally.file.bytes,
     },
   ): void {
     this.#options.onProgress?.({ ...progress, report: this.#report() });
   }
 
   #report(): RestoreReport {
-    const { expired = 0, empty = 0, unwanted = 0, moduleData = 0 } = this.#stats ?? {};
-    const unsupported = this.#stats?.unsupported ?? { count: 0, keys: [] };
-    const { restored, skipped, unsure, refused } = this.#counts;
-    const unanswered = [...this.#underWay].filter(({ key, lost }) => lost && !key.isLibrary).length;
-    const done = restored + skipped + unsure + refused + expired + empty + unwanted + unsupported.count;
-    return {
-      keys: this.#keys,
-      restored,
-      skipped,
-      unsure,
-      refused,
-      expired,
-      empty,
-      unwanted,
-      unsupported,
-      unanswered,
-      unsent: Math.max(0, this.#keys - done - unanswered),
-      functions: this.#functions,
-      restoredFunctions: this.#restoredFunctions,
-      moduleData,
-      ...this.#consistency,
-      refusals: this.#refusals,
-      bytes: this.#bytes,
-      durationMs: performance.now() - this.#startedMs,
-    };
+    return this.#tally.report([...this.#underWay].filter(({ key, lost }) => lost && !key.isLibrary).length);
   }
 }
 
