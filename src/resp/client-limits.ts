@@ -133,7 +133,7 @@ export class ClientLimits {
     client.isKilled = true;
     client.connection.destroy();
     this.#server.counters.add(counter, 1);
-    this.report(client.address, 'OVERFLOW', message);
+    this.report(client.info.address, 'OVERFLOW', message);
   }
 
   #checkAll(): void {

@@ -33,9 +33,9 @@ function matching({ clients, nowMs }: ServerContext, filter: ClientFilter): Clie
       fits(filter.id, client.id) &&
       fits(filter.type, typeOf(client)) &&
       fits(filter.user, client.user?.name ?? 'default') &&
-      fits(filter.address, client.address) &&
-      fits(filter.localAddress, client.localAddress) &&
-      client.connectedAtMs <= connectedUntilMs,
+      fits(filter.address, client.info.address) &&
+      fits(filter.localAddress, client.info.localAddress) &&
+      client.info.connectedAtMs <= connectedUntilMs,
   );
 }
 
@@ -45,7 +45,7 @@ function flagsOf(client: Client): string {
     O: client.monitor.stop,
     P: client.subscriptions,
     x: client.transaction.queued >= 0,
-    b: client.blocking.unblock ?? client.isPaused,
+    b: client.blocking.unblock ?? client.blocking.isPaused,
     t: client.tracking,
     R: client.tracking?.isRedirectBroken,
     B: client.tracking?.options.flags.has('bcast'),
@@ -66,14 +66,14 @@ export function describeClient(client: Client, nowMs: number): string {
   const kinds = ['channel', 'pattern', 'shardChannel'] as const;
   const [sub, psub, ssub] = kinds.map((kind) => client.subscriptions?.count(kind) ?? 0);
   return [
-    `id=${client.id} addr=${client.address} laddr=${client.localAddress} fd=${descriptor} name=${client.name}`,
-    `age=${seconds(client.connectedAtMs)} idle=${seconds(client.lastCommandAtMs)} flags=${flagsOf(client)}`,
+    `id=${client.id} addr=${client.info.address} laddr=${client.info.localAddress} fd=${descriptor} name=${client.info.name}`,
+    `age=${seconds(client.info.connectedAtMs)} idle=${seconds(client.lastCommandAtMs)} flags=${flagsOf(client)}`,
     `db=${client.database} sub=${sub} psub=${psub} ssub=${ssub}`,
     `multi=${client.transaction.queued} qbuf=${inputBytes} qbuf-free=0 argv-mem=0 multi-mem=${client.transaction.bytes}`,
     `rbs=0 rbp=0 obl=0 oll=${Math.sign(outputBytes)} omem=${outputBytes}`,
     `tot-mem=${inputBytes + client.transaction.bytes + outputBytes} events=${outputBytes > 0 ? 'rw' : 'r'}`,
-    `cmd=${client.lastCommand} user=${Buffer.from(client.user?.name ?? 'default', 'latin1')} redir=${client.tracking?.options.redirect ?? -1} resp=${client.protocol}`,
-    `lib-name=${client.library.name} lib-ver=${client.library.version}\n`,
+    `cmd=${client.info.lastCommand} user=${Buffer.from(client.user?.name ?? 'default', 'latin1')} redir=${client.tracking?.options.redirect ?? -1} resp=${client.protocol}`,
+    `lib-name=${client.info.library.name} lib-ver=${client.info.library.version}\n`,
   ].join(' ');
 }
 

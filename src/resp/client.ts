@@ -70,14 +70,21 @@ interface ClientOrigin {
   usesPort: boolean;
 }
 
-/** What `CLIENT REPLY`, `CLIENT NO-EVICT` and `CLIENT NO-TOUCH` set. */
+/** What `CLIENT REPLY`, `CLIENT NO-EVICT`, `CLIENT NO-TOUCH` and `SCRIPT DEBUG` set. */
 interface ClientModes {
   replies: 'ON' | 'OFF' | 'SKIP';
   noEvict: boolean;
   noTouch: boolean;
+  /** Whether it has asked for the debugger, and has not sent its script yet. */
+  expectsDebugger: boolean;
 }
 
-const DEFAULT_MODES: Readonly<ClientModes> = { replies: 'ON', noEvict: false, noTouch: false };
+const DEFAULT_MODES: Readonly<ClientModes> = {
+  replies: 'ON',
+  noEvict: false,
+  noTouch: false,
+  expectsDebugger: false,
+};
 
 /** What other commands, such as `CLIENT LIST`, see of the commands between `MULTI` and `EXEC`. */
 interface TransactionState {
@@ -87,8 +94,10 @@ interface TransactionState {
   bytes: number;
 }
 
-/** The blocking commands of a client, such as `BLPOP`. */
+/** Why a client is blocked: by its own commands, such as `BLPOP`, or by another client. */
 interface BlockingState {
+  /** Whether its next request waits because of `CLIENT PAUSE`. */
+  isPaused: boolean;
   /** Ends the wait. `undefined` if the client is not blocked. */
   unblock: ((kind: UnblockKind) => void) | undefined;
   /** Whether the client waits for a key, with a timeout. */
@@ -131,14 +140,34 @@ interface MessageState {
   held: Encoded[] | undefined;
 }
 
+/** How operators recognize a client in `CLIENT LIST`, `MONITOR` and the logs. */
+class ClientInfo {
+  readonly address: string;
+  readonly localAddress: string;
+  readonly connectedAtMs: number;
+  name = '';
+  readonly library = { name: '', version: '' };
+  /** In lower case, such as `client|list`. */
+  lastCommand = 'NULL';
+
+  constructor(address: string, localAddress: string, connectedAtMs: number) {
+    this.address = address;
+    this.localAddress = localAddress;
+    this.connectedAtMs = connectedAtMs;
+  }
+
+  /** The client in an entry of `SLOWLOG`. */
+  get label(): string {
+    return `${this.address} ${this.name}`;
+  }
+}
+
 /** A connected Redis client. Its state is grouped by the feature that changes it. */
 export class Client {
   // The server sets these when it accepts the connection.
   /** Increases with each connection. */
   readonly id: number;
-  readonly address: string;
-  readonly localAddress: string;
-  readonly connectedAtMs: number;
+  readonly info: ClientInfo;
   readonly origin: ClientOrigin = { isRemote: false, isInProcess: false, usesPort: false };
   connection!: ClientConnection;
 
@@ -149,24 +178,21 @@ export class Client {
   user: Pick<User, 'id' | 'name'> | undefined;
   /** The selected database. */
   database = 0;
-  name = '';
-  readonly library = { name: '', version: '' };
   readonly modes: ClientModes = { ...DEFAULT_MODES };
 
-  // Each request sets these.
-  /** In lower case, such as `client|list`. */
-  lastCommand = 'NULL';
+  /** When its last request has arrived. */
   lastCommandAtMs: number;
-
-  // Commands of other clients can set these.
-  /** Whether its next request waits because of `CLIENT PAUSE`. */
-  isPaused = false;
   /** Whether `CLIENT KILL` or a limit has begun to close its connection. */
   isKilled = false;
 
   // Each of these belongs to one feature.
   readonly transaction: TransactionState = { queued: -1, bytes: 0 };
-  readonly blocking: BlockingState = { unblock: undefined, hasTimeout: false, requests: new Set() };
+  readonly blocking: BlockingState = {
+    isPaused: false,
+    unblock: undefined,
+    hasTimeout: false,
+    requests: new Set(),
+  };
   readonly cluster: ClusterMode = {
     isEnabled: false,
     isUnordered: false,
@@ -182,16 +208,12 @@ export class Client {
   tracking: Tracking | undefined;
   /** The link after `PSYNC` or `SYNC`. `undefined` if the client is no replica. */
   replica: { acknowledge(offset: number): void } | undefined;
-  /** Whether it has asked for the debugger with `SCRIPT DEBUG`, and has not sent its script yet. */
-  expectsDebugger = false;
   /** With spread data: the shards to which it has sent writes, for `WAIT`. `undefined` before the first write. */
   writtenShards: Set<number> | undefined;
 
   constructor(id: number, address: string, localAddress: string, nowMs: number) {
     this.id = id;
-    this.address = address;
-    this.localAddress = localAddress;
-    this.connectedAtMs = nowMs;
+    this.info = new ClientInfo(address, localAddress, nowMs);
     this.lastCommandAtMs = nowMs;
   }
 
@@ -224,11 +246,10 @@ export class Client {
     this.stopListening();
     this.protocol = 2;
     this.database = 0;
-    this.name = '';
+    this.info.name = '';
     Object.assign(this.modes, DEFAULT_MODES);
     this.cluster.readsAnyShard = false;
     this.cluster.hasUsedReplica = false;
-    this.expectsDebugger = false;
     this.monitor.stop?.();
   }
 }

@@ -52,7 +52,7 @@ export const ACL_GATE = {
     const permissions = server.users.permissionsOf(client);
     if (permissions === undefined && client.origin.isRemote && server.users.isProtected) return PROTECTED;
     if (permissions === undefined) return command?.flags.includes('no_auth') ? undefined : NO_AUTH;
-    client.lastCommand = command?.name ?? 'NULL';
+    client.info.lastCommand = command?.name ?? 'NULL';
     // The permissions may have changed since the requests were queued.
     for (const request of name === 'EXEC' ? [argv, ...queued] : [argv]) {
       const denial = permissions.denialOf(request);
@@ -118,7 +118,7 @@ export function logIn(
   if (client.user !== previous && isReceiving(client) && !mayStay(client, server)) client.kill(client.id);
   if (user !== undefined) return undefined;
   // An unknown name may be a password in the wrong place.
-  logDenial(['auth', client.lastCommand.toUpperCase()], client, server, {
+  logDenial(['auth', client.info.lastCommand.toUpperCase()], client, server, {
     user: server.users.named(name)?.name ?? REDACTED,
   });
   return encode.error('WRONGPASS invalid username-password pair or user is disabled.');

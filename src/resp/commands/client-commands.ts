@@ -18,7 +18,7 @@ import { getRedirect, setCaching, setTracking, trackingInfo } from './tracking-c
 function setName([, , argument]: readonly Buffer[], client: Client): string {
   const name = clientName(argument ?? Buffer.alloc(0));
   if (name === undefined) return encode.error(BAD_CLIENT_NAME);
-  client.name = name;
+  client.info.name = name;
   return encode.OK;
 }
 
@@ -31,8 +31,8 @@ function setInfo([, , attribute, value]: readonly Buffer[], client: Client): str
   if (text === undefined) {
     return encode.error(`ERR ${name} cannot contain spaces, newlines or special characters.`);
   }
-  if (name === 'lib-name') client.library.name = text;
-  else client.library.version = text;
+  if (name === 'lib-name') client.info.library.name = text;
+  else client.info.library.version = text;
   return encode.OK;
 }
 
@@ -73,7 +73,7 @@ function setFlag([, , argument]: readonly Buffer[], client: Client, flag: 'noEvi
 /** The subcommands of `CLIENT`. */
 export const CLIENT: CommandTable = {
   ID: (_, client) => encode.integer(client.id),
-  GETNAME: (_, { name, protocol }) => (name === '' ? encode.nil(protocol) : encode.bulk(name)),
+  GETNAME: (_, { info: { name }, protocol }) => (name === '' ? encode.nil(protocol) : encode.bulk(name)),
   SETNAME: setName,
   TRACKING: setTracking,
   CACHING: setCaching,

@@ -33,7 +33,7 @@ export function hello(
   }
   client.protocol = options.protocol;
   if (options.protocol === 0) client.cluster.isEnabled = false;
-  client.name = options.name ?? client.name;
+  client.info.name = options.name ?? client.info.name;
   return describe(client, server);
 }
 

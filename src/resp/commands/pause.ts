@@ -23,7 +23,7 @@ export function pause(argv: readonly Buffer[], _: Client, { counters, nowMs }: S
 }
 
 const resumeClients = onEveryThread('resumeClients', ({ clients }) => {
-  for (const client of clients.values()) if (client.isPaused) client.connection.resume();
+  for (const client of clients.values()) if (client.blocking.isPaused) client.connection.resume();
 });
 
 /** Runs `CLIENT UNPAUSE`. */
@@ -53,7 +53,7 @@ export class ClientPause {
 
   /** Whether requests have to pass {@link defers}. */
   get isActive(): boolean {
-    return this.#client.isPaused || this.#remainingMs(true) > 0;
+    return this.#client.blocking.isPaused || this.#remainingMs(true) > 0;
   }
 
   /** Returns whether the next request has to wait. If so, the connection dispatches it again later. */
@@ -75,7 +75,7 @@ export class ClientPause {
 
   #setPaused(isPaused: boolean): void {
     clearTimeout(this.#timer);
-    this.#server.counters.add('blockedClients', Number(isPaused) - Number(this.#client.isPaused));
-    this.#client.isPaused = isPaused;
+    this.#server.counters.add('blockedClients', Number(isPaused) - Number(this.#client.blocking.isPaused));
+    this.#client.blocking.isPaused = isPaused;
   }
 }

@@ -76,7 +76,7 @@ async function shutdown(argv: readonly Buffer[], client: Client, server: ServerC
   } catch (error) {
     if (!options.has('FORCE')) throw error;
   }
-  if (!(await server.store.requestShutdown(client.address))) {
+  if (!(await server.store.requestShutdown(client.info.address))) {
     return encode.error(
       "ERR the store is part of an application, which does not handle the event 'shutdown'",
     );

@@ -14,14 +14,14 @@ const NOT_RUN = encode.error(
 
 /** Records the mode of a request for `SCRIPT DEBUG`, whether or not the client may run it. */
 export function noteDebugRequest([, , mode]: readonly Buffer[], client: Client): void {
-  client.expectsDebugger = ['YES', 'SYNC'].includes(nameOf(mode));
+  client.modes.expectsDebugger = ['YES', 'SYNC'].includes(nameOf(mode));
 }
 
 export const DEBUGGER_GATE: Gate = {
-  isOpen: (client) => !client.expectsDebugger,
+  isOpen: (client) => !client.modes.expectsDebugger,
   refusalOf({ name }, client) {
     if (!name.startsWith('EVAL')) return undefined;
-    client.expectsDebugger = false;
+    client.modes.expectsDebugger = false;
     return NOT_RUN;
   },
 };

@@ -125,7 +125,7 @@ export class Dispatcher {
 
   /** Whether the next request waits for other clients: for a push to a key, or for the end of `CLIENT PAUSE`. */
   get awaitsClients(): boolean {
-    return this.#blocked !== undefined || this.#client.isPaused;
+    return this.#blocked !== undefined || this.#client.blocking.isPaused;
   }
 
   /** Ends the waits and watches of a client that has disconnected. */
@@ -170,7 +170,7 @@ export class Dispatcher {
       return '';
     }
     const reply = this.#dispatchChecked(argv);
-    if (this.#client.lastCommand === 'script|debug') noteDebugRequest(argv, this.#client);
+    if (this.#client.info.lastCommand === 'script|debug') noteDebugRequest(argv, this.#client);
     return reply;
   }
 

@@ -125,7 +125,7 @@ export class Pipelines {
     state[PipelineState.database] = client.database;
     state[PipelineState.protocol] = client.protocol;
     state[PipelineState.needsLeader] = Number(client.cluster.isEnabled && !client.cluster.readsAnyShard);
-    const label = `${client.address} ${client.name}`;
+    const label = client.info.label;
     const ready = inLog + atBarrier === 0 ? handle.runPipeline(input, state, label) : '';
     let replies: Pipeline['replies'] | undefined = ready === '' ? undefined : ready;
     const onlyWrites = replies === undefined && (this.#budget.hasGuessed || this.#isLacked(input, state));
@@ -138,7 +138,7 @@ export class Pipelines {
     const awaitsBarrier = replies === undefined && inLog === 0 && !onlyWrites;
     if (awaitsBarrier) replies = this.#readAfterBarrier(input, state, label);
     if (replies === undefined) return undefined;
-    client.lastCommand = COMMANDS[state[PipelineState.lastRow] ?? 0]?.name ?? '';
+    client.info.lastCommand = COMMANDS[state[PipelineState.lastRow] ?? 0]?.name ?? '';
     return {
       count: state[PipelineState.count] ?? 0,
       bytes: (state[PipelineState.end] ?? 0) - start,

@@ -60,7 +60,7 @@ export class Supervisor {
     const name = nameOf(argv[0]);
     const carried = carriedRequest(argv, name);
     const command = descriptionOf(carried, carried === argv ? name : undefined);
-    client.lastCommand = command?.name ?? 'NULL';
+    client.info.lastCommand = command?.name ?? 'NULL';
     if (
       refuse === undefined &&
       this.#pause.isActive &&
@@ -170,12 +170,7 @@ export class Supervisor {
       logScriptDenial(String(reply), this.#client, this.#server);
     const id = activityId(this.#server);
     if (!native.recordCommand(id, call.command.name, ms, error)) return;
-    native.logSlowCommand(
-      id,
-      withoutPasswords(call.command, call.argv),
-      ms,
-      `${this.#client.address} ${this.#client.name}`,
-    );
+    native.logSlowCommand(id, withoutPasswords(call.command, call.argv), ms, this.#client.info.label);
   }
 
   /** A transaction runs in one step, so `EXEC` has its whole time. */
@@ -193,7 +188,7 @@ export class Supervisor {
     if (this.#server.counters.get('monitors') === 0 || call.command.flags.includes('admin')) return;
     feedMonitors(
       this.#server,
-      `${call.database} ${this.#client.address}`,
+      `${call.database} ${this.#client.info.address}`,
       withoutPasswords(call.command, call.argv),
     );
     const script = RUNS_SCRIPT.test(call.command.name) ? scripts.shift() : undefined;

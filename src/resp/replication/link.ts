@@ -136,7 +136,8 @@ export class RedisReplicaLink {
   }
 
   #attach(newId: string): NativeBacklogReader {
-    const { address, connection } = this.#client;
+    const { connection } = this.#client;
+    const { address } = this.#client.info;
     const { host = splitAddress(address).host, port = 0, hasFieldExpiries = false } = this.#options;
     return wakeUpSocket.register(
       (socket) =>

@@ -113,7 +113,7 @@ function ownAddress(
   client: Client | undefined,
 ): Address | undefined {
   if (discovery === undefined || counters.get('port') === 0) return undefined;
-  const used = client === undefined ? '' : splitAddress(client.localAddress).host;
+  const used = client === undefined ? '' : splitAddress(client.info.localAddress).host;
   const announced = isAnyAddress(discovery.host) ? resp && parseAddress(resp.address).host : discovery.host;
   return {
     host: announced || (isIP(used) === 0 ? '127.0.0.1' : used),
