@@ -3,56 +3,13 @@
 import type { Shortage } from './base/shortage.js';
 import type { HoldfastError } from './errors.js';
 import type { Role } from './raft/types.js';
-
-/** The port of a peer for Redis clients. */
-export interface RespPort {
-  /** Where clients reach it, as `host:port`. */
-  readonly address: string;
-  /** Whether it accepts only TLS. */
-  readonly isTls: boolean;
-}
-
-/** A process, as another one sees it. */
-export interface PeerStatus {
-  readonly name: string;
-  /** Where it can be reached, as `host:port`. Empty if it accepts no connections. */
-  readonly address: string;
-  /**
-   * Whether this entry describes a member. Otherwise it describes a running process without a vote: a replica, a spare, or
-   * a process that will take over the member with its name.
-   */
-  readonly isMember: boolean;
-  /** Whether its vote counts. False for a member after its process has left, until the next one has joined. */
-  readonly hasVote: boolean;
-  /** Its option `zone`, if it has one. */
-  readonly zone?: string;
-  /** Set for a member that is being removed, while its shards move to the others. */
-  readonly isLeaving?: true;
-  /** Whether this peer is connected to it. Always true for this peer itself. */
-  readonly up: boolean;
-  /** If it is not connected: why the last attempt failed, if there was one. */
-  readonly error?: string | undefined;
-  /** Only in `members.list()`, for the next process of a member: what it waits for before it votes, as text for people. */
-  readonly waitsFor?: string;
-  /** Its port for Redis clients, if other machines can use it. If the peer is not connected: the last known one. */
-  readonly resp?: RespPort;
-}
+import type { CertificateStatus, PeerStatus } from './status/status.js';
 
 /** Receives the events of a store. `fields` has `store`, `event` and the details. `console` and pino fit this type. */
 export type Logger = Record<
   'info' | 'warn' | 'error',
   (fields: Record<string, unknown>, message: string) => unknown
 >;
-
-/** A certificate that this process uses for new connections. */
-export interface CertificateStatus {
-  /** The option that names it: `'tls'` or `'resp.tls'`. */
-  readonly option: string;
-  /** Absolute path of its `certFile`. */
-  readonly path: string;
-  /** Unix time in milliseconds at which it expires, or an authority in its chain if that is earlier. */
-  readonly expiresAtMs: number;
-}
 
 /** Events and the arguments of their listeners. */
 export interface StoreEvents {

@@ -5,7 +5,7 @@
  * command are on its page of the reference. To name them, write `Parameters<Store['zrange']>[3]`.
  */
 
-export type { BackupOptions, BackupStatus } from './archive/options.js';
+export type { BackupOptions } from './archive/options.js';
 export type { Histogram } from './base/histogram.js';
 export type { AsyncCommands } from './commands/api/async.js';
 export type { Lock, LockOptions } from './commands/api/lock.js';
@@ -33,30 +33,20 @@ export type { StreamEntries, StreamEntry, StreamInfo } from './commands/families
 export type { Incremented, LcsMatch, LcsMatches, SetOptions } from './commands/families/strings.js';
 export type { StandardSchema } from './commands/json/schema.js';
 export type { ComputeOptions, JsonValues } from './commands/json/values.js';
-export type {
-  ClusterMetrics,
-  MoveStatus,
-  ShardData,
-  ShardMetrics,
-  SnapshotCounts,
-  SpreadMetrics,
-  VersionStatus,
-} from './engine/cluster-status.js';
-export type { ShardStatus, StoreReads, StoreStatus } from './engine/engine.js';
+export type { StoreReads } from './engine/engine.js';
 export type { LoadOptions, LoadProgress, LoadResult } from './engine/load.js';
 export type { Members, RecoveredShard, RecoverOptions, Recovery } from './engine/members.js';
-export type { MoveProgress } from './engine/moves.js';
 export type { StoreSaveOptions, StoreSaveResult } from './engine/saves.js';
 export type { SyncedCopies, WaitaofOptions } from './engine/server-commands.js';
 export type { UpstreamStatus } from './engine/upstream-status.js';
 export { type ErrorCode, HoldfastError } from './errors.js';
-export type { CertificateStatus, Logger, RespPort, StoreEvents } from './events.js';
+export type { Logger, StoreEvents } from './events.js';
 export type { Change, ChangeFeed, Feed, Message } from './feeds/feed.js';
 export type { ChangesOptions, FeedOptions } from './feeds/feeds.js';
 export { Health, type HealthOptions, type HealthState, type ProbeHandler } from './health.js';
 export { Keyspace, type KeyspaceMemory, type KeyspaceOptions } from './keyspace.js';
 export type { EventMessage } from './monitoring/emitter.js';
-export type { ClientMetrics, CommandMetrics, KeyspaceMetrics, StoreMetrics } from './monitoring/metrics.js';
+export type { ClientMetrics, CommandMetrics, StoreMetrics } from './monitoring/metrics.js';
 export { formatPrometheus } from './monitoring/prometheus.js';
 export type { Argument, Bytes, MaxMemoryPolicy, ReplyValue } from './native/addon.js';
 export type { CollectionLimits } from './native/collection-limits.js';
@@ -74,5 +64,16 @@ export type { Role } from './raft/types.js';
 export type { SaveOptions, SaveResult } from './rdb/index.js';
 export type { UnsupportedKey, UnsupportedKeys } from './rdb/unsupported.js';
 export type { RespAddress } from './resp/server/endpoint.js';
+export type { ClusterMetrics, KeyspaceMetrics, ShardData, ShardMetrics } from './status/metrics.js';
+export type { MoveProgress, MoveStatus, SpreadStatus } from './status/spread.js';
+export type {
+  BackupStatus,
+  CertificateStatus,
+  RespPort,
+  ShardStatus,
+  SnapshotCounts,
+  StoreStatus,
+  VersionStatus,
+} from './status/status.js';
 export { Store, type UpgradeOptions } from './store.js';
 export type { FollowOptions, TakeOverOptions, Upstream } from './upstream/index.js';

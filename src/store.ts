@@ -11,14 +11,15 @@ import type { OneOrMore } from './commands/arguments.js';
 import { COMPUTATIONS } from './commands/json/computations.js';
 import { checkNames, checkPath } from './commands/options.js';
 import type { Flag } from './commands/variants.js';
-import type { Engine, StoreReads, StoreStatus } from './engine/engine.js';
-import { checkLoadArguments, type LoadOptions, type LoadResult } from './engine/load.js';
+import type { Engine, StoreReads } from './engine/engine.js';
+import type { LoadOptions, LoadResult } from './engine/load.js';
+import { checkLoadArguments } from './engine/load.js';
 import { Members, untilDone } from './engine/members.js';
 import { EngineParts } from './engine/parts.js';
 import { Saves, type StoreSaveOptions, type StoreSaveResult } from './engine/saves.js';
 import { ServerCommands } from './engine/server-commands.js';
 import { HoldfastError } from './errors.js';
-import { type CertificateStatus, EVENTS, type StoreEvents } from './events.js';
+import { EVENTS, type StoreEvents } from './events.js';
 import type { ChangeFeed, Feed, Message } from './feeds/feed.js';
 import { type ChangesOptions, type FeedBulk, type FeedOptions, Feeds } from './feeds/feeds.js';
 import { Health } from './health.js';
@@ -34,6 +35,7 @@ import type { StoreServices } from './resp/client.js';
 import type { StoreConfig } from './resp/commands/config.js';
 import type { Endpoint, RespAddress } from './resp/server/endpoint.js';
 import type { AclSetup } from './resp/users/setup.js';
+import type { CertificateStatus, StoreStatus } from './status/status.js';
 import { Upstream } from './upstream/index.js';
 
 /** Options of {@link Store.upgrade}. */

@@ -5,7 +5,7 @@ import { dirname, join, relative } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { build } from 'esbuild';
 import { beforeAll, expect, test, vi } from 'vitest';
-import { HELP } from '../dist/console/cluster/problems.js';
+import { PROBLEM_NAMES, pageOf } from '../dist/status/problems.js';
 import { ROOT } from './support/markdown.js';
 
 const OUT = join(ROOT, 'build', 'npm');
@@ -70,7 +70,7 @@ test('the tarball is small, and has only code, types, licenses and a few pages',
     'package.json',
   ]);
   // The console serves these sections of the documentation from the installed package.
-  for (const section of Object.values(HELP)) expect(paths).toContain(section.split('#')[0]);
+  for (const section of PROBLEM_NAMES.map(pageOf)) expect(paths).toContain(section.split('#')[0]);
 });
 
 test('the JavaScript files are those that a bundler reaches from the entry points', async () => {

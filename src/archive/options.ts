@@ -34,23 +34,6 @@ export interface CheckedBackupOptions extends StorageOptions {
   readonly readOnly: boolean;
 }
 
-/** The state of the uploads, as one process sees it. */
-export interface BackupStatus {
-  /** The option `backup.to`. */
-  readonly to: string;
-  /** The option `backup.intervalMs`. */
-  readonly intervalMs: number;
-  /** The timeline to which the cluster uploads. Undefined while it owns none, or has not found out yet. */
-  readonly timeline: number | undefined;
-  /**
-   * The archive has every write that was acknowledged more than this many milliseconds ago. That is at most two intervals
-   * while uploads work. Undefined until all shards have been archived since this process started.
-   */
-  readonly ageMs: number | undefined;
-  /** Why uploads fail: `IO` if the archive is away, `ARCHIVE` if an operator has to act. */
-  readonly problem: { readonly code: string; readonly message: string } | undefined;
-}
-
 /** Returns the arguments with which `holdfast backups` finds an archive, for a command that an operator can paste. */
 export function archiveArguments({ to, endpoint, region }: StorageOptions): string {
   return [to, endpoint && `--endpoint ${endpoint}`, region && `--region ${region}`].filter(Boolean).join(' ');

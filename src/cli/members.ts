@@ -1,9 +1,7 @@
 /** `holdfast members`: lists and changes the members of a running cluster. */
 
 import { codeOf, messageOf } from '../base/kinds.js';
-import type { HostStatus, PeerInfo } from '../cluster/protocol.js';
 import type { MemberReply, MemberRequest } from '../engine/member-requests.js';
-import { memberRows } from '../engine/member-rows.js';
 import {
   type RecoveredShard,
   type RecoverOptions,
@@ -11,10 +9,13 @@ import {
   recoverOn,
   untilDone,
 } from '../engine/members.js';
-import { tooFewMembersText } from '../engine/moves.js';
 import { connectTyped, type StatusClient } from '../net/status-client.js';
 import type { PeerCredentials } from '../net/tls.js';
-import { type CredentialFlags, readCredentials } from './common/credentials.js';
+import { memberRows } from '../status/peers.js';
+import { tooFewMembersText } from '../status/spread.js';
+import type { PeerStatus, StoreStatus } from '../status/status.js';
+import type { CredentialFlags } from './common/credentials.js';
+import { readCredentials } from './common/credentials.js';
 import { Interrupted, onInterrupt } from './common/interrupt.js';
 import { printLine, warn } from './common/output.js';
 import { printable } from './common/printable.js';
@@ -88,8 +89,8 @@ class AnyPeer {
 }
 
 function roleOf(
-  { name, isMember, hasVote, isLeaving, isReplica }: PeerInfo,
-  peers: readonly PeerInfo[],
+  { name, isMember, hasVote, isLeaving, isReplica }: PeerStatus,
+  peers: readonly PeerStatus[],
 ): string {
   if (isLeaving) return 'leaving member';
   if (hasVote) return 'member';
@@ -98,7 +99,7 @@ function roleOf(
   return isReplica ? 'replica' : 'spare';
 }
 
-function membersTable(peers: readonly PeerInfo[]): string {
+function membersTable(peers: readonly PeerStatus[]): string {
   const hasZones = peers.some(({ zone }) => zone !== undefined);
   const rows = memberRows(peers).map((peer) => [
     ...[peer.name, peer.address, roleOf(peer, peers)],
@@ -113,7 +114,7 @@ export async function recoverPeerCommand(options: MembersOptions & RecoverOption
   for (const address of options.peer) await requireOneProcess(address, 'recover');
   const client = await connectAny(options, await readCredentials(options));
   try {
-    const { name } = (await client.status()) as { name: string };
+    const { name } = (await client.status()) as StoreStatus;
     const ask = (request: MemberRequest) => complete(client, request, { ...options, timeoutMs: RECOVER_MS });
     const { stalenessMs, shards } = await recoverOn(name, ask, options);
     if (shards !== undefined) {
@@ -209,28 +210,20 @@ async function change(client: AnyPeer, request: MemberRequest, { timeoutMs }: Me
   await untilDone(request, ask, timeoutMs).finally(() => listening.stop());
 }
 
-/** The parts of the status of a peer that this command uses. */
-interface PeerReply {
-  readonly peers: readonly PeerInfo[];
-  readonly shards: readonly HostStatus[];
-  /** Whether the peers have no names. Spares are normal then, because the leader chooses the members. */
-  readonly isDiscovered: boolean;
-}
-
-function printMembers({ peers, shards }: PeerReply): void {
+function printMembers({ peers, spread }: StoreStatus): void {
   printLine(membersTable(peers));
   const staying = peers.filter(({ isMember, isLeaving }) => isMember && !isLeaving);
-  const tooFew = tooFewMembersText(staying.length, shards[0]?.copiesWanted ?? 0);
+  const tooFew = tooFewMembersText(staying.length, spread?.copies ?? 0);
   if (tooFew !== undefined) warn(`warning: ${tooFew}`);
 }
 
-function explainSpares(peers: readonly PeerInfo[]): void {
+function explainSpares(peers: readonly PeerStatus[]): void {
   for (const { name } of peers.filter((peer) => roleOf(peer, peers) === 'spare'))
     warn(`${name} runs, but is not a member. \`holdfast members add ${name}\` makes it one`);
 }
 
 /** A removal can be repeated, so it also succeeds with a mistyped name. */
-function warnUnlessMember(peers: readonly PeerInfo[], name: string): void {
+function warnUnlessMember(peers: readonly PeerStatus[], name: string): void {
   const names = peers.filter(({ isMember }) => isMember).map((member) => member.name);
   if (names.includes(name)) return;
   warn(
@@ -246,10 +239,10 @@ export async function membersCommand(
   const client = new AnyPeer(options, await readCredentials(options));
   try {
     // This request is not repeated, so a wrong address fails at once.
-    const before = (await client.status()) as PeerReply;
+    const before = (await client.status()) as StoreStatus;
     if (request?.action === 'remove') warnUnlessMember(before.peers, request.name);
     if (request !== undefined) await change(client, request, options);
-    printMembers(request === undefined ? before : ((await client.status()) as PeerReply));
+    printMembers(request === undefined ? before : ((await client.status()) as StoreStatus));
     if (request === undefined && !before.isDiscovered) explainSpares(before.peers);
     return 0;
   } finally {

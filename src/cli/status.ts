@@ -1,12 +1,19 @@
-import type { VersionStatus } from '../engine/cluster-status.js';
 import type { MemberReply } from '../engine/member-requests.js';
 import { untilDone } from '../engine/members.js';
-import { progressText } from '../engine/moves.js';
 import { HoldfastError } from '../errors.js';
-import { type Answer, type ClusterPicture, parseAnswer, pictureOf } from '../monitoring/status-picture.js';
 import { connectClient, connectTyped } from '../net/status-client.js';
 import type { PeerCredentials } from '../net/tls.js';
-import { type CredentialFlags, readCredentials } from './common/credentials.js';
+import type { AskedPeer, ClusterStatus } from '../status/cluster.js';
+import { bestInformed, clusterStatusOf, statusesOf } from '../status/cluster.js';
+import { memberRows } from '../status/peers.js';
+import type { Problem } from '../status/problems.js';
+import { problemsOf } from '../status/problems.js';
+import { readStatus } from '../status/read-status.js';
+import type { SpreadStatus } from '../status/spread.js';
+import { progressText } from '../status/spread.js';
+import type { StoreStatus, VersionStatus } from '../status/status.js';
+import type { CredentialFlags } from './common/credentials.js';
+import { readCredentials } from './common/credentials.js';
 import { printLine } from './common/output.js';
 import { printable } from './common/printable.js';
 import { tableOf } from './common/table.js';
@@ -23,16 +30,32 @@ export interface StatusOptions extends CredentialFlags {
   watch?: number;
 }
 
+/** The result of a request to a peer. */
+export interface Reply {
+  readonly address: string;
+  readonly status?: StoreStatus;
+  readonly failure?: HoldfastError;
+}
+
+/** What the command shows, and prints with `--json`. */
+export interface StatusReport extends ClusterStatus {
+  readonly problems: readonly Problem[];
+}
+
+/** A process that no peer lists. */
+const STRANGER = { name: '?', address: '', isMember: false, hasVote: false, up: false } as const;
+const NEVER_JOINED = 'it was added as a member, but has never joined. Start it, or remove it';
+
 async function ask(
   address: string,
   credentials: PeerCredentials,
   timeoutMs: number,
   connect = connectTyped,
-): Promise<Answer> {
+): Promise<Reply> {
   try {
     const client = await connect(address, credentials, timeoutMs);
     try {
-      return { address, status: parseAnswer(address, await client.status()) };
+      return { address, status: readStatus(address, await client.status()) };
     } finally {
       await client.close();
     }
@@ -46,25 +69,43 @@ async function ask(
 async function askAll(
   { peer, timeoutMs }: StatusOptions,
   credentials: PeerCredentials,
-  earlier: readonly Answer[] = [],
-): Promise<Answer[]> {
-  const answers = await Promise.all(peer.map((address) => ask(address, credentials, timeoutMs)));
-  const replies = answers.some(({ status }) => status !== undefined) ? answers : earlier;
-  const named = replies.flatMap((answer) => answer.status?.peers ?? []);
-  const asked = new Set(
-    answers.flatMap(({ address, status }) => [
-      address,
-      status?.address ?? status?.peers.find(isSelf(status))?.address,
-    ]),
-  );
-  const others = new Set(named.map(({ address }) => address).filter((address) => !asked.has(address)));
-  return [
-    ...answers,
-    ...(await Promise.all([...others].map((address) => ask(address, credentials, timeoutMs, connectClient)))),
-  ];
+  earlier: readonly Reply[] = [],
+): Promise<Reply[]> {
+  const replies = await Promise.all(peer.map((address) => ask(address, credentials, timeoutMs)));
+  const known = replies.some(({ status }) => status !== undefined) ? replies : earlier;
+  const others = new Set(known.flatMap(({ status }) => status?.peers ?? []).map(({ address }) => address));
+  // A replica may accept no connections, and a peer can announce another address than the given one.
+  for (const asked of ['', ...peer, ...replies.flatMap(({ status }) => status?.address ?? [])])
+    others.delete(asked);
+  const further = [...others].map((address) => ask(address, credentials, timeoutMs, connectClient));
+  return [...replies, ...(await Promise.all(further))];
 }
 
-const isSelf = (status: { name: string }) => (peer: { name: string }) => peer.name === status.name;
+/** Combines the replies. Only a status has names, so `earlier` replies name the peers when none replies any more. */
+export function reportOf(replies: readonly Reply[], earlier: readonly Reply[] = []): StatusReport {
+  const informed = replies.some(({ status }) => status !== undefined) ? replies : earlier;
+  const statuses = informed.flatMap(({ status }) => status ?? []);
+  // The peers can differ about the members, and the first list that has an address decides.
+  const best = bestInformed(clusterStatusOf(statuses.map((status) => ({ ...STRANGER, status }))));
+  const known = [...best, ...statuses].flatMap(({ peers }) => [...memberRows(peers), ...peers]);
+  const asked = replies.map(({ address, status, failure }): AskedPeer => {
+    const isSame = (peer: AskedPeer) =>
+      status ? peer.name === status.name && peer.address === status.address : peer.address === address;
+    const peer = known.find(isSame) ?? { ...STRANGER, name: status?.name ?? '?' };
+    return {
+      ...peer,
+      address: status?.address || address,
+      up: status !== undefined,
+      error: failure?.message,
+      status,
+    };
+  });
+  const unstarted = (best[0]?.peers ?? [])
+    .filter(({ name, address, up }) => address === '' && !up && asked.every((peer) => peer.name !== name))
+    .map((peer) => ({ ...peer, error: NEVER_JOINED }));
+  const cluster = clusterStatusOf([...asked, ...unstarted]);
+  return { ...cluster, problems: problemsOf(cluster) };
+}
 
 function versionLine({ current, available, blockedBy, rollbackUntilMs }: VersionStatus): string {
   const parts = [`cluster version ${current}`];
@@ -73,82 +114,65 @@ function versionLine({ current, available, blockedBy, rollbackUntilMs }: Version
   return [...parts, ...blockedBy.map(({ name, reason }) => `${name} ${reason}`)].join('; ');
 }
 
-function peersTable({ shards, peers, spread }: ClusterPicture): string {
-  const rows = peers.map(({ name, address, up, reason }) => {
-    const row = [name ?? '?', address, up ? 'up' : `down: ${printable(reason ?? 'no answer')}`];
+function peersTable({ shards, peers, spread }: ClusterStatus): string {
+  const rows = peers.map(({ name, address, up, error = 'no reply', zone = '', isLeaving }) => {
+    const row = [name, address, up ? 'up' : `down: ${printable(error)}`];
     if (spread === undefined) return row;
-    const { zone = '', isLeaving = false } = spread.members.find((member) => member.name === name) ?? {};
-    const count = shards.filter(({ copies }) => copies?.includes(name ?? '')).length;
+    const count = shards.filter(({ voters }) => voters?.includes(name)).length;
     return [...row, printable(zone), isLeaving ? `${count}, leaving` : count];
   });
   return tableOf(rows, { head: ['peer', 'address', 'state', ...(spread ? ['zone', 'shards'] : [])] });
 }
 
-function shardsTable({ shards }: ClusterPicture): string {
-  const rows = shards.flatMap(({ shard, leader, term, replicas, copies = [] }) => {
+function shardsTable({ shards }: ClusterStatus): string {
+  const rows = shards.flatMap(({ shard, leader, term, peers, voters = [] }) => {
     const start = [shard, leader ?? 'none', term];
-    const silent = copies.filter((name) => replicas.every(({ peer }) => peer !== name));
+    const silent = voters.filter((name) => peers.every((peer) => peer.name !== name));
     return [
-      ...replicas.map(({ peer, role, commit, applied, lag }) => [...start, peer, role, commit, applied, lag]),
+      ...peers.map(({ name, role, commit, applied, lag }) => [...start, name, role, commit, applied, lag]),
       ...silent.map((name) => [...start, name, 'no reply', '', '', '']),
     ];
   });
   return tableOf(rows, { head: ['shard', 'leader', 'term', 'peer', 'role', 'commit', 'applied', 'lag'] });
 }
 
-function spreadLines(
-  { copies, moves, warnings }: NonNullable<ClusterPicture['spread']>,
-  { shards }: ClusterPicture,
-): string[] {
+function spreadLines({ copies, moves }: SpreadStatus, { shards }: ClusterStatus): string[] {
   const isUnknown = moves.length === 0 && shards[0]?.leader === undefined;
   const rows = moves.map((move) => {
     const state = move.isRunning ? ['running', progressText(move) ?? []].flat().join(': ') : 'planned';
-    return [move.shard, move.from ?? '', move.to ?? '(drops its copy)', state];
+    return [move.shard, move.from ?? '', move.to ?? '(drops its copy)', printable(state)];
   });
   return [
     ...(moves.length === 0 ? [] : [tableOf(rows, { head: ['shard', 'from', 'to', 'move'] })]),
     `copies of each shard: ${copies}; moves left: ${isUnknown ? 'unknown while shard 0 has no leader' : moves.length}`,
-    ...warnings.map(({ title, detail }) => printable(`warning: ${title}. ${detail}`)),
   ];
 }
 
-/** The warnings about copies rely on the connections between the peers, so they do not cover a peer that only this command misses. */
-function silentLines({ peers }: ClusterPicture): string[] {
-  const names = peers.filter(({ up, isConnected }) => !up && isConnected).map(({ name }) => name);
-  if (names.length === 0) return [];
-  const step = 'Check their load and the network from here, or raise --timeout-ms';
-  return [
-    printable(
-      `warning: no reply from ${names.join(', ')}, although other peers are connected to them. ${step}.`,
-    ),
-  ];
-}
-
-/** Returns a line for each archive, and one for each problem with the peers that report it. */
-function archiveLines({ backups = [] }: ClusterPicture): string[] {
-  const states = backups
-    .filter((backup) => backup === backups.find(({ to }) => to === backup.to))
+/** Returns a line for each archive. There are several if the options of the peers differ. */
+function archiveLines(cluster: ClusterStatus): string[] {
+  const backups = [cluster, ...statusesOf(cluster)].flatMap(({ backup }) => backup ?? []);
+  return backups
+    .filter(({ to }, at) => at === backups.findIndex((backup) => backup.to === to))
     .map(({ to, timeline, ageMs }) => {
       const owned = timeline === undefined ? 'this cluster has no timeline' : `timeline ${timeline}`;
       const age = ageMs === undefined ? 'unknown' : `${(ageMs / 1000).toFixed(1)} s`;
       return `archive ${to}; ${owned}; age ${age}`;
     });
-  const warnings = [...new Set(backups.flatMap(({ problem }) => problem?.message ?? []))].map((message) => {
-    const names = backups.filter(({ problem }) => problem?.message === message).map(({ peer }) => peer);
-    return `warning from ${names.sort().join(', ')}: ${message}`;
-  });
-  return [...states, ...warnings].map((line) => printable(line));
 }
 
-function render(picture: ClusterPicture): string {
-  const { spread, version } = picture;
-  return [
-    peersTable(picture),
-    shardsTable(picture),
-    ...(spread === undefined ? [] : spreadLines(spread, picture)),
-    ...silentLines(picture),
-    ...archiveLines(picture),
+/** Returns the text for people. */
+export function render(report: StatusReport): string {
+  const { spread, version, problems } = report;
+  const lines = [
+    ...archiveLines(report),
     ...(version === undefined ? [] : [versionLine(version)]),
+    ...problems.map(({ severity, title, detail }) => `${severity}: ${title}. ${detail}`),
+  ];
+  return [
+    peersTable(report),
+    shardsTable(report),
+    ...(spread === undefined ? [] : spreadLines(spread, report)),
+    ...lines.map(printable),
   ].join('\n');
 }
 
@@ -161,7 +185,7 @@ async function mayStop(
   try {
     const client = await connectTyped(address, credentials, timeoutMs);
     try {
-      const { name } = parseAnswer(address, await client.status());
+      const { name } = readStatus(address, await client.status());
       return (await client.status({ members: { action: 'stop', name } })) as MemberReply;
     } finally {
       await client.close();
@@ -173,11 +197,11 @@ async function mayStop(
   }
 }
 
-/** Returns the error for answers without any shard. A process that replies without shards has not joined a cluster yet. */
-function whyNoShards(answers: readonly Answer[]): HoldfastError {
-  const failure = answers.find((answer) => answer.failure !== undefined)?.failure;
-  const { address, status } = answers.find((answer) => answer.status !== undefined) ?? {};
-  if (status === undefined) return failure ?? new HoldfastError('IO', 'no peer answered');
+/** Returns the error for replies without any shard. A process that replies without shards has not joined a cluster yet. */
+function whyNoShards(replies: readonly Reply[]): HoldfastError {
+  const failure = replies.find((reply) => reply.failure !== undefined)?.failure;
+  const { address, status } = replies.find((reply) => reply.status !== undefined) ?? {};
+  if (status === undefined) return failure ?? new HoldfastError('IO', 'no peer has replied');
   const reason = status.waitsFor ?? 'it has not joined a cluster yet';
   const others = failure === undefined ? '' : `. Another peer gives no status: ${failure.message}`;
   return new HoldfastError(
@@ -198,13 +222,13 @@ export async function statusCommand(options: StatusOptions): Promise<number> {
     const { watchStatus } = await import('./status-watch.js');
     return watchStatus({
       ask: (earlier) => askAll(options, credentials, earlier),
-      render: options.json ? undefined : render,
+      isJson: options.json ?? false,
       everyMs: options.watch * 1_000,
     });
   }
-  const answers = await askAll(options, credentials);
-  const picture = pictureOf(answers);
-  if (picture.shards.length === 0) throw whyNoShards(answers);
-  printLine(options.json ? JSON.stringify(picture, null, 2) : render(picture));
-  return picture.shards.every(({ leader }) => leader !== undefined) ? 0 : 1;
+  const replies = await askAll(options, credentials);
+  const report = reportOf(replies);
+  if (report.shards.length === 0) throw whyNoShards(replies);
+  printLine(options.json ? JSON.stringify(report, null, 2) : render(report));
+  return report.shards.every(({ leader }) => leader !== undefined) ? 0 : 1;
 }

@@ -2,13 +2,10 @@
 
 import type { MessagePort } from 'node:worker_threads';
 import type { Target } from '../archive/archive.js';
-import type { BackupStatus } from '../archive/options.js';
-import type { MoveStatus, SnapshotCounts, VersionStatus } from '../engine/cluster-status.js';
 import type { SaveFormat } from '../engine/engine.js';
 import type { LogEnd, MemberReply, MemberRequest } from '../engine/member-requests.js';
-import type { MoveProgress } from '../engine/moves.js';
 import type { ShardId } from '../engine/router.js';
-import type { RespPort, StoreEvents } from '../events.js';
+import type { StoreEvents } from '../events.js';
 import type { DiskNotice } from '../log/disk-protocol.js';
 import type { FoundingRecord, StoredIdentity } from '../log/identity.js';
 import type { NativeAbandoned } from '../native/addon-log.js';
@@ -17,6 +14,9 @@ import type { TlsMaterial } from '../net/tls.js';
 import type { WorkerSettings } from '../options/open.js';
 import type { Electorate } from '../raft/quorum.js';
 import type { MemberId, RaftStatus, SnapshotMark } from '../raft/types.js';
+import type { PeerInfo } from '../status/opening.js';
+import type { MoveProgress, MoveStatus } from '../status/spread.js';
+import type { BackupStatus, RespPort, SnapshotCounts, VersionStatus } from '../status/status.js';
 import type { RequestOutcome } from './entry-payload.js';
 import type { ShardTimings } from './timings.js';
 import type { Unlisted } from './transport.js';
@@ -261,27 +261,7 @@ export type ShardReport = Pick<
   readonly commit?: number;
 };
 
-/** A member, or a connected replica. */
-export interface PeerInfo {
-  readonly name: string;
-  /** Empty if it accepts no connections. */
-  readonly address: string;
-  /** 0 if no process has the vote of the member. */
-  readonly id: MemberId;
-  readonly isMember: boolean;
-  readonly hasVote: boolean;
-  /** Set for a running process that belongs to no cluster yet, and so has no data. */
-  readonly isEmpty?: true;
-  /** Set for a running process with `replica: true`. Unlike a spare, it cannot become a member. */
-  readonly isReplica?: true;
-  readonly zone?: string;
-  readonly isLeaving?: true;
-  /** Whether it is connected, or this process itself. */
-  readonly up: boolean;
-  /** If it is not: why the last connection or attempt failed. */
-  readonly error: string | undefined;
-  readonly resp?: RespPort;
-}
+export type { PeerInfo };
 
 /** Why a process waits for the list of peers or for the processes in it. */
 export interface ListWait {

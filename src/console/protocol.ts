@@ -1,11 +1,14 @@
 /**
- * The HTTP API between the page of the console and its server. The page imports this file, so it imports nothing.
+ * The HTTP API between the page of the console and its server. The page imports this file, so it imports only types.
  *
  * Each request is `POST api/NAME`, relative to the page, so that any base path works. Its body is JSON with the type
  * `application/json`, and it has the header {@link TOKEN_HEADER}. The reply to one of {@link Calls} is JSON. The reply to
  * one of {@link Streams} has one JSON object per line, and ends early if the page aborts the request. A request that
  * fails has a status of 400 or above and a {@link Failure} as its body. A stream can also end with a {@link FailedLine}.
  */
+
+import type { AskedPeer, ClusterStatus } from '../status/cluster.js';
+import type { Problem } from '../status/problems.js';
 
 /** The directory of the API, relative to the page. The server redirects `/base` to `/base/`. */
 export const API_PATH = 'api/';
@@ -316,7 +319,8 @@ export interface StateLine {
   readonly events: readonly ClusterEvent[];
 }
 
-export interface ClusterView {
+/** The status of the cluster, and the state of the process of the console. A store on Redis has no peers and no shards. */
+export interface ClusterView extends ClusterStatus<PeerView> {
   /** The name of the store of the console. Empty before `open()` has created it. */
   readonly name: string;
   readonly kind: 'memory' | 'member' | 'replica' | 'light-client' | 'redis' | 'unknown';
@@ -324,83 +328,15 @@ export interface ClusterView {
   readonly uptimeMs: number;
   /** What is wrong, with the worst first. Empty if the store is healthy. */
   readonly problems: readonly Problem[];
-  /** Empty for a store on Redis. */
-  readonly peers: readonly PeerView[];
   /** The number of votes. It includes that of an ended process, for which `peers` lists the next process without a vote. */
   readonly voters: number;
-  readonly shards: readonly ShardRow[];
-  readonly version?: {
-    readonly current: number;
-    readonly available: number;
-    readonly blockedBy: readonly { readonly name: string; readonly reason: string }[];
-    readonly rollbackUntilMs?: number;
-  };
-  /** With the option `backup`: the timeline of the cluster and the age of the archive, as far as they are known. */
-  readonly backup?: { readonly timeline?: number | undefined; readonly ageMs?: number | undefined };
-  /** With spread data: the option `copies`, and the running and the planned moves. */
-  readonly spread?: { readonly copies: number; readonly moves: readonly MoveRow[] };
 }
 
-export interface MoveRow {
-  readonly shard: number;
-  readonly from?: string | undefined;
-  readonly to?: string | undefined;
-  readonly isRunning: boolean;
-  /** What a running move is doing. */
-  readonly progress?: string | undefined;
-  /** The sent part of its snapshot, from 0 to 1. */
-  readonly share?: number | undefined;
-}
-
-export interface Problem {
-  readonly severity: 'error' | 'warning';
-  readonly title: string;
-  /** The effect, and what to do. */
-  readonly detail: string;
-  /** The page of the documentation in the package, such as `docs/operations/failures.md#...`, and the relative URL of that section. */
-  readonly page: string;
-  readonly url: string;
-}
-
-export interface PeerView {
-  /** A member can have two processes during a deployment, so only `name` and `address` together are unique. */
-  readonly name: string;
-  readonly address: string;
+/** A member can have two processes during a deployment, so only `name` and `address` together are unique. */
+export interface PeerView extends AskedPeer {
   readonly isSelf: boolean;
-  readonly kind: 'member' | 'replica';
-  readonly hasVote: boolean;
-  readonly isUp: boolean;
-  readonly zone?: string;
-  /** Set for a member that is removed when its shards have moved. */
-  readonly isLeaving?: true;
-  /** Why it is not up. */
-  readonly error?: string;
-  /** For the next process of a member: what it waits for before it votes. */
-  readonly waitsFor?: string;
-  /** Its address for Redis clients. */
-  readonly resp?: string;
-  /** The cluster version of the last entry that it has applied. */
-  readonly version?: number;
   /** Whether every shard would keep a majority without it. Missing if it has not replied. */
   readonly safeToStop?: { readonly isSafe: boolean; readonly reason?: string };
-  /** Its row of the matrix: whether it is connected to each entry of `peers`. `null` if that is unknown. */
-  readonly links: readonly (boolean | null)[];
-}
-
-export interface ShardRow {
-  readonly shard: number;
-  readonly leader?: string;
-  readonly term: number;
-  /** With spread data: the names of the voters. */
-  readonly copies?: readonly string[];
-  /** The peers that have replied and hold the shard. `lag` is the number of committed entries that the peer has not applied. */
-  readonly replicas: readonly {
-    readonly peer: string;
-    readonly role: string;
-    readonly commit: number;
-    readonly applied: number;
-    readonly lag: number;
-  }[];
 }
 
 export interface ClusterEvent {

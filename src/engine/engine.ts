@@ -2,104 +2,22 @@
 
 import type { Duplex } from 'node:stream';
 import type { MessagePort } from 'node:worker_threads';
-import type { BackupStatus } from '../archive/options.js';
 import { METER, Meter } from '../commands/api/meter.js';
 import { installMetered } from '../commands/api/metered-reads.js';
 import { type Backend, ReadOnlyCommands } from '../commands/api/sync.js';
 import type { EncodedExecutor, Executor, ReadOnLeader } from '../commands/executor.js';
 import type { Bulk } from '../commands/variants.js';
 import type { HoldfastError } from '../errors.js';
-import type { PeerStatus, RespPort } from '../events.js';
 import type { Sources } from '../feeds/sources.js';
 import type { Argument, ReplyValue } from '../native/addon.js';
 import type { ReadHandle } from '../native/read-handle.js';
 import type { PeerRole } from '../net/handshake.js';
 import type { PeerCredentials } from '../net/tls.js';
-import type { Role } from '../raft/types.js';
 import type { Watched } from '../rdb/watched.js';
-import type { ClusterMetrics, MoveStatus, SnapshotCounts, VersionStatus } from './cluster-status.js';
+import type { ClusterMetrics } from '../status/metrics.js';
+import type { RespPort, StoreStatus } from '../status/status.js';
 import type { LoadOptions, LoadResult } from './load.js';
 import type { MemberReply, MemberRequest } from './member-requests.js';
-
-/** The state of a shard on one peer. */
-export interface ShardStatus {
-  /** Number of the shard, starting at 0. */
-  readonly shard: number;
-  /** Role of this peer. */
-  readonly role: Role;
-  /** Name of the leader, or `undefined` if this peer knows none. */
-  readonly leader: string | undefined;
-  /** Current Raft term. 0 before the first election, and in a store without a log. */
-  readonly term: number;
-  /** Index of the last entry known to be committed. */
-  readonly commit: number;
-  /** Index of the last entry applied to this peer's memory. */
-  readonly applied: number;
-  /** Index of the last entry in this peer's log. */
-  readonly lastIndex: number;
-  /** Whether this peer leads the shard and holds a valid lease, so that it may serve reads from memory. */
-  readonly leased: boolean;
-  /** Whether this peer follows and holds a read lease, so that its reads need not ask the leader. */
-  readonly hasReadLease: boolean;
-  /** Whether this peer has caught up since it started. With `copies`, it is also true for a shard that the peer need not hold. */
-  readonly ready: boolean;
-  /** Milliseconds since the last message from the leader. 0 on the leader. */
-  readonly silentMs: number;
-  /** Size of the log after the last snapshot. */
-  readonly logBytes: number;
-  /** Index of the last entry in the last snapshot. */
-  readonly snapshotIndex: number;
-  /** With `backup`: index of the last entry that is known to be in the archive. */
-  readonly archivedIndex?: number;
-  /** Whether this peer is writing a snapshot that shortens its log. Missing in a store without a log. */
-  readonly isCompacting?: boolean;
-  /** The snapshots that this peer has taken. Missing in a store without a log. */
-  readonly snapshots?: SnapshotCounts | undefined;
-  /**
-   * Index of the last entry that each follower has stored, by name. The leader reports it to the other peers twice a
-   * second. Missing in a store without a log.
-   */
-  readonly followers?: Readonly<Record<string, number>>;
-  /**
-   * Index of the last committed entry that each connected peer with `dir` and `fsync: 'always'` has synced, by name,
-   * including this peer. The leader reports it twice a second. Missing in a store without a log.
-   */
-  readonly synced?: Readonly<Record<string, number>>;
-  /**
-   * With `copies` and `maxMemory`: the memory of the shard in bytes. For a shard that this process lacks, the leader reports
-   * it twice a second.
-   */
-  readonly usedBytes?: number | undefined;
-  /** Cluster version of the last applied entry. */
-  readonly version: number;
-  /** With `copies`: whether this peer has the keys of the shard. If not, the indexes and sizes above do not describe it. */
-  readonly isHeld?: boolean;
-  /** With `copies`: the names of the members that vote in this shard now. */
-  readonly copies?: readonly string[] | undefined;
-  /**
-   * With `copies`: those of these members that this peer reaches, including itself. A member that was restarted without
-   * its data is missing until it has copied the shard. Missing before this peer knows the voters.
-   */
-  readonly connectedCopies?: readonly string[] | undefined;
-}
-
-/** The state of a store on one peer. */
-export interface StoreStatus {
-  /** Name of this peer. */
-  readonly name: string;
-  /** All shards, ordered by number. */
-  readonly shards: readonly ShardStatus[];
-  /** All members and the connected replicas. */
-  readonly peers: readonly PeerStatus[];
-  /** The cluster version, and the peers that prevent a higher one. */
-  readonly version: VersionStatus;
-  /** The uploads to the archive. Missing without the option `backup`, and with `backup.readOnly`. */
-  readonly backup?: BackupStatus;
-  /** The option `copies`, if the cluster has it. */
-  readonly copies?: number | undefined;
-  /** With `copies`: the moves that run, followed by those that are planned. */
-  readonly moves?: readonly MoveStatus[];
-}
 
 /** Synchronous reads that the metrics count. A `Keyspace` does not pay for this. */
 class MeteredReads<B extends Bulk> extends ReadOnlyCommands<B> {
@@ -238,8 +156,6 @@ export interface Cluster {
   readonly unavailableShards: readonly number[];
   /** The port to the shard worker, for the worker of the Redis clients. Undefined without the option `resp`. */
   readonly shardPort: MessagePort | undefined;
-  /** The address that this process announces. Empty if it accepts no connections. */
-  readonly address: string;
   /** What a status client needs to connect to the other peers. */
   credentials(): PeerCredentials;
   /** Returns what `open()` waits for, and what to do. */

@@ -4,11 +4,11 @@ import { stopwatchMs } from '../base/histogram.js';
 import { clearTimeout, setTimeout, sleep } from '../base/timers.js';
 import { checkNames } from '../commands/options.js';
 import { HoldfastError } from '../errors.js';
-import type { PeerStatus } from '../events.js';
 import { parseAddress } from '../net/address.js';
 import { text, trueOrFalse } from '../option-checks.js';
+import { memberRows } from '../status/peers.js';
+import type { PeerStatus } from '../status/status.js';
 import type { MemberChange, MemberReply, MemberRequest } from './member-requests.js';
-import { memberRows } from './member-rows.js';
 import { MoveWatch } from './moves.js';
 
 const ASK_EVERY_MS = 100;

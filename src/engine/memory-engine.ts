@@ -8,7 +8,8 @@ import { type NativeHandle, native, type ReplyValue } from '../native/addon.js';
 import { attachPlain, KeyspaceClock } from '../native/keyspace-clock.js';
 import type { CheckedOptions } from '../options/open.js';
 import { decodeArguments } from '../resp-codec/request-parser.js';
-import { type Engine, type ShardStatus, StoreReads } from './engine.js';
+import type { ShardStatus } from '../status/status.js';
+import { type Engine, StoreReads } from './engine.js';
 import { heldSlotsOf } from './held-slots.js';
 import { loadKeys } from './load.js';
 
@@ -52,6 +53,7 @@ export function memoryEngine(checked: CheckedOptions): Engine {
       native.statistics(id);
       return {
         name: self.name,
+        address: self.address,
         shards: [shardOf(self.name)],
         peers: [{ ...self, isMember: true, hasVote: true, up: true }],
         version: { current: VERSION, available: VERSION, blockedBy: [] },

@@ -1,17 +1,4 @@
-/** The progress of the moves of shards: its text, and whether a change of the members still advances. */
-import type { MoveStatus } from './cluster-status.js';
-
-/** How far the member that gains a shard has come, as the leader of the shard sees it. */
-export interface MoveProgress {
-  /** While the leader sends a snapshot: the bytes that the member has acknowledged. */
-  readonly sentBytes?: number | undefined;
-  /** The size of that snapshot. Missing while the leader still writes the snapshot. */
-  readonly totalBytes?: number | undefined;
-  /** Without a running transfer: the number of log entries that the member lacks. */
-  readonly lag?: number | undefined;
-  /** Why the previous transfer of a snapshot has failed, such as a full disk of the leader or of the member. */
-  readonly failure?: string | undefined;
-}
+/** Whether the moves of shards, for which a change of the members waits, still advance. */
 
 /** The moves for which a change of the members waits. */
 export interface PendingMoves {
@@ -19,9 +6,9 @@ export interface PendingMoves {
   readonly left?: number;
   /** Identifies the transfer of a snapshot that is under way. Each repetition has another id. */
   readonly transfer?: string | undefined;
-  /** See {@link MoveProgress.sentBytes}. */
+  /** See `MoveProgress.sentBytes`. */
   readonly sentBytes?: number | undefined;
-  /** See {@link MoveProgress.lag}. */
+  /** See `MoveProgress.lag`. */
   readonly lag?: number | undefined;
 }
 
@@ -31,39 +18,6 @@ export const TRANSFERS_PER_MOVE_MAX = 3;
 const PAUSE_MS_MAX = 300_000;
 /** The number of moves rises by another change, or by a restart without data. More rises without a new low mean a crash loop. */
 const RISES_MAX = 3;
-const MB = 1_000_000;
-
-/** Returns a text such as `shard 3 from a to d`. */
-export function moveText({ shard, from, to }: Pick<MoveStatus, 'shard' | 'from' | 'to'>): string {
-  const ends = [from === undefined ? [] : `from ${from}`, to === undefined ? [] : `to ${to}`].flat();
-  return [`shard ${shard}`, ...ends].join(' ');
-}
-
-/** Returns what a running move does, such as `moving shard 3 from a to d`. */
-export function activityText(move: Pick<MoveStatus, 'shard' | 'from' | 'to'>): string {
-  return move.to === undefined
-    ? `${move.from} drops its copy of shard ${move.shard}`
-    : `moving ${moveText(move)}`;
-}
-
-/** Returns the warning for a cluster in which `members` members stay, or `undefined` if they are enough for `copies`. */
-export function tooFewMembersText(members: number, copies: number): string | undefined {
-  if (members >= copies) return undefined;
-  const [has, lacks] = [members === 1 ? '1 member' : `${members} members`, copies - members];
-  return `The cluster has only ${has} for ${copies} copies of each shard, so it tolerates fewer failures. Add ${lacks} more`;
-}
-
-/** Returns a text such as `120 of about 480 MB sent`, or `undefined` if nothing is known. */
-export function progressText(progress: MoveProgress): string | undefined {
-  const failure = progress.failure && `the last transfer has failed: ${progress.failure}`;
-  return [failure, amountText(progress)].filter(Boolean).join('; ') || undefined;
-}
-
-function amountText({ sentBytes, totalBytes, lag }: MoveProgress): string | undefined {
-  if (sentBytes === undefined) return lag ? `${lag} log entries to copy` : undefined;
-  if (totalBytes === undefined) return 'the leader is preparing a snapshot';
-  return `${Math.floor(sentBytes / MB)} of about ${Math.ceil(Math.max(sentBytes, totalBytes) / MB)} MB sent`;
-}
 
 /**
  * Decides whether moves advance. Activity alone is not enough. If the disk of the new member is full, transfers start and

@@ -3,12 +3,13 @@
 import { addDuration, type Histogram, histogramOf, newDurations } from '../base/histogram.js';
 import { residentBytes } from '../base/shortage.js';
 import { countedCode, METER, type Meter } from '../commands/api/meter.js';
-import type { ClusterMetrics } from '../engine/cluster-status.js';
 import type { Engine, LocalData } from '../engine/engine.js';
 import { largestShardOf } from '../engine/shard-memory.js';
-import type { CertificateStatus, StoreEvents } from '../events.js';
-import { type MaxMemoryPolicy, native } from '../native/addon.js';
+import type { StoreEvents } from '../events.js';
+import { native } from '../native/addon.js';
 import type { SharedCounters } from '../resp/shared/shared-counters.js';
+import type { ClusterMetrics, KeyspaceMetrics } from '../status/metrics.js';
+import type { CertificateStatus } from '../status/status.js';
 
 /** The origin of a call: a method with a promise, `store.local`, `store.leased`, or a Redis client or light client. */
 export type CallSource = 'store' | 'local' | 'leased' | 'resp';
@@ -24,32 +25,6 @@ export interface CommandMetrics {
   readonly failed: number;
   /** The time until the reply. Frequent calls of methods are sampled, and blocking methods are not timed. */
   readonly latency: Histogram;
-}
-
-/** The data in the memory of this process. With `copies`, these are only the shards that it holds. */
-export interface KeyspaceMetrics {
-  /** Number of keys, including expired keys that are not yet removed. */
-  readonly keys: number;
-  /** Number of keys with an expiry. */
-  readonly expires: number;
-  /** Bytes of keys, values and their tables. */
-  readonly memoryBytes: number;
-  /** The limit of `memoryBytes`, or 0 if there is none. */
-  readonly maxMemory: number;
-  readonly maxMemoryPolicy: MaxMemoryPolicy;
-  /**
-   * With `copies` and a limit: the bytes of the largest shard in this process, and the part of `maxMemory` that each shard
-   * may use. A shard can reach its part while `memoryBytes` is far below `maxMemory`.
-   */
-  readonly largestShard?: { readonly usedBytes: number; readonly budgetBytes: number } | undefined;
-  /** Number of keys removed because they expired. */
-  readonly expiredKeys: number;
-  /** Number of keys removed because of the limit. */
-  readonly evictedKeys: number;
-  /** Number of reads that found their key. */
-  readonly hits: number;
-  /** Number of reads that did not find their key. */
-  readonly misses: number;
 }
 
 /** The connections of Redis clients and light clients to this store. */

@@ -1,9 +1,9 @@
 /** Converts metrics to the text format of Prometheus. */
 
 import type { Histogram } from '../base/histogram.js';
-import { onePerName } from '../cluster/app/store-status.js';
-import type { ClusterMetrics, ShardMetrics } from '../engine/cluster-status.js';
-import type { ClientMetrics, KeyspaceMetrics, StoreMetrics } from './metrics.js';
+import type { ClusterMetrics, KeyspaceMetrics, ShardMetrics } from '../status/metrics.js';
+import { onePerName } from '../status/peers.js';
+import type { ClientMetrics, StoreMetrics } from './metrics.js';
 
 type Labels = Readonly<Record<string, string | number>>;
 type Value = number | boolean | Histogram;
@@ -123,14 +123,16 @@ function addClients(clients: ClientMetrics, add: Add): void {
 }
 
 function addCluster(cluster: ClusterMetrics, self: string, add: Add): void {
+  // Without shards, the version and the moves are unknown.
+  const { version, spread } = cluster.shards.length > 0 ? cluster : {};
   add('quorum', 'Whether this peer is connected to a working majority.', cluster.hasQuorum);
   add(
     'disk_full',
     'Whether writes to the log wait for disk space, descriptors or kernel memory.',
     cluster.isDiskFull,
   );
-  add('cluster_version', 'The cluster version in use.', cluster.version?.current);
-  add('cluster_version_available', 'The newest version that a peer supports.', cluster.version?.available);
+  add('cluster_version', 'The cluster version in use.', version?.current);
+  add('cluster_version_available', 'The newest version that a peer supports.', version?.available);
   add('staleness_seconds', 'The maximum age of the data in this process.', seconds(cluster.stalenessMs));
   add('send_queue_bytes', 'Bytes that wait to be sent to other peers.', cluster.sendQueueBytes);
   add('commit_duration_seconds', 'Time until a majority has stored a log entry.', cluster.commit);
@@ -147,32 +149,32 @@ function addCluster(cluster: ClusterMetrics, self: string, add: Add): void {
     });
   }
   add('copies', 'The number of members that should hold each shard.', cluster.spread?.copies);
-  add('moves_left', 'Running and planned moves of shards.', cluster.spread?.moves?.length);
+  add('moves_left', 'Running and planned moves of shards.', spread?.moves.length);
   for (const shard of cluster.shards) {
     const addOfShard: Add = (name, help, value, labels) =>
       add(name, help, value, { shard: shard.shard, ...labels });
     addShard(shard, addOfShard);
     // The log of a lacked shard is empty, so its indexes would look like a lag.
-    if (shard.isHeld !== false || shard.copies?.includes(self)) addLog(shard, addOfShard);
+    if (shard.isHeld !== false || shard.voters?.includes(self)) addLog(shard, addOfShard);
     if (cluster.spread !== undefined) addPlacement(shard, cluster, addOfShard);
   }
 }
 
 function addPlacement(
-  { shard, isHeld, connectedCopies, data }: ShardMetrics,
+  { shard, isHeld, connectedVoters, data }: ShardMetrics,
   cluster: ClusterMetrics,
   add: Add,
 ): void {
   // Without a quorum, the losses of the other shards are not recorded, so their state is unknown.
   const isKnown = shard === 0 || cluster.hasQuorum;
-  const isAvailable = cluster.hasQuorum && !cluster.spread?.unavailableShards.includes(shard);
+  const isAvailable = cluster.hasQuorum && !cluster.unavailableShards.includes(shard);
   add('shard_held', 'Whether this process has the keys of the shard.', isHeld);
   add(
     'shard_available',
     'Whether the members of the shard have a majority.',
     isKnown ? isAvailable : undefined,
   );
-  add('shard_copies', 'Voters of the shard that are connected to this peer.', connectedCopies?.length);
+  add('shard_copies', 'Voters of the shard that are connected to this peer.', connectedVoters?.length);
   add('shard_keys', 'Keys of a shard that this process holds.', data?.keys);
   add('shard_memory_bytes', 'Memory of a shard that this process holds.', data?.memoryBytes);
 }

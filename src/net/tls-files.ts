@@ -7,8 +7,9 @@ import { isDeepStrictEqual } from 'node:util';
 import { messageOf } from '../base/kinds.js';
 import { clearTimeout, queueMicrotask, setTimeout } from '../base/timers.js';
 import { HoldfastError } from '../errors.js';
-import type { CertificateStatus, StoreEvents } from '../events.js';
+import type { StoreEvents } from '../events.js';
 import { native } from '../native/addon.js';
+import type { CertificateStatus } from '../status/status.js';
 import { contextOf, peerNameProblem, type TlsMaterial, type TlsRules } from './tls.js';
 
 /** The files are compared by content, because `fs.watch` misses replaced symbolic links and network file systems. */

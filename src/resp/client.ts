@@ -1,13 +1,13 @@
 /** The state of a Redis client, and of the server for commands such as `INFO`. */
 
 import type { EncodedExecutor } from '../commands/executor.js';
-import type { StoreStatus } from '../engine/engine.js';
 import type { MemberReply } from '../engine/member-requests.js';
 import type { SaveServices } from '../engine/saves.js';
 import type { UpstreamStatus } from '../engine/upstream-status.js';
 import type { StoreEvents } from '../events.js';
 import type { Encoded, ReplyEncoding } from '../native/addon.js';
 import type { Discovery } from '../options/resp.js';
+import type { StoreStatus } from '../status/status.js';
 import type { ClientLimits } from './client-limits.js';
 import type { ClientSettings } from './client-settings.js';
 import type { Inbox } from './inbox.js';

@@ -1,6 +1,7 @@
 /** The peers as masters and replicas. `topology/view.ts` derives them from the status of the store. */
-import type { StoreStatus } from '../engine/engine.js';
+
 import type { Address } from '../net/address.js';
+import type { StoreStatus } from '../status/status.js';
 
 /** A member or replica. Without a port that the clients of this peer can use, `port` is 0. */
 export interface Node extends Address {

@@ -110,7 +110,7 @@ export class Placement {
       const status = await this.#status(name);
       const reason = this.#whyUnsettled(status);
       if (reason !== undefined) return `${status.name} reports ${reason}`;
-      const rows = status.shards.map(({ shard, copies = [] }) => (shard === 0 ? [] : copies));
+      const rows = status.shards.map(({ shard, voters = [] }) => (shard === 0 ? [] : voters));
       for (const [shard, before] of this.#rows.entries())
         this.moves += rows[shard]?.filter((copy) => !before.includes(copy)).length ?? 0;
       this.#rows = rows;
@@ -160,15 +160,15 @@ export class Placement {
     return this.#cluster.names.filter(holds);
   }
 
-  #whyUnsettled({ peers, shards, moves = [] }: StoreStatus): string | undefined {
-    if (moves.length > 0) return `the moves ${JSON.stringify(moves)}`;
+  #whyUnsettled({ peers, shards, spread }: StoreStatus): string | undefined {
+    if (spread?.moves.length) return `the moves ${JSON.stringify(spread.moves)}`;
     const members = new Set(peers.filter(({ isMember }) => isMember).map(({ name }) => name));
     const [found, expected] = [members, this.members].map((names) => [...names].sort().join());
     if (found !== expected) return `the members ${found} instead of ${expected}`;
     const misplaced = shards
       .slice(1)
-      .find(({ copies = [] }) => copies.length !== COPIES || copies.some((name) => !members.has(name)));
-    return misplaced && `shard ${misplaced.shard} on ${misplaced.copies}, with the members ${found}`;
+      .find(({ voters = [] }) => voters.length !== COPIES || voters.some((name) => !members.has(name)));
+    return misplaced && `shard ${misplaced.shard} on ${misplaced.voters}, with the members ${found}`;
   }
 
   #whyUnequal(statuses: readonly StoreStatus[], shard: number): string | undefined {

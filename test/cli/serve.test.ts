@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { ClusterPicture } from '../../src/monitoring/status-picture.js';
+import type { StatusReport } from '../../src/cli/status.js';
 import { freeAddress, freePeers } from '../support/cluster.js';
 import { printed, type Running, run, start, startInTest } from './run-cli.js';
 
@@ -50,7 +50,7 @@ async function status(...more: string[]) {
 describe('serve and status', () => {
   it('form a cluster, and its status contains the leader', { timeout: WITHIN_MS }, async () => {
     const { exitCode, stdout } = await status('--json');
-    const picture = JSON.parse(stdout) as ClusterPicture;
+    const picture = JSON.parse(stdout) as StatusReport;
     expect(exitCode).toBe(0);
     expect(picture.peers.map(({ name, up }) => [name, up])).toEqual([
       ['a', true],
@@ -58,8 +58,8 @@ describe('serve and status', () => {
       ['c', true],
     ]);
     const [shard] = picture.shards;
-    expect(shard?.replicas.map(({ peer }) => peer).sort()).toEqual([...NAMES]);
-    const leaders = shard?.replicas.filter(({ role }) => role === 'leader').map(({ peer }) => peer);
+    expect(shard?.peers.map(({ name }) => name).sort()).toEqual([...NAMES]);
+    const leaders = shard?.peers.filter(({ role }) => role === 'leader').map(({ name }) => name);
     expect(leaders).toEqual([shard?.leader]);
   });
 
@@ -169,7 +169,7 @@ describe('serve and status', () => {
   });
 
   it('hand over and exit 0 on SIGTERM', { timeout: WITHIN_MS }, async () => {
-    const before = JSON.parse((await status('--json')).stdout) as ClusterPicture;
+    const before = JSON.parse((await status('--json')).stdout) as StatusReport;
     const leader = before.shards[0]?.leader ?? '';
     const peer = peers.get(leader);
     peer?.child.kill('SIGTERM');
@@ -179,7 +179,7 @@ describe('serve and status', () => {
     const after = await run(['status', '--json', '--peer', addresses[asked] ?? ''], {
       HOLDFAST_SECRET: SECRET,
     });
-    const picture = JSON.parse(after.stdout) as ClusterPicture;
+    const picture = JSON.parse(after.stdout) as StatusReport;
     expect(picture.shards[0]?.leader).not.toBe(leader);
     expect(after.exitCode).toBe(0);
     expect(picture.peers.filter(({ up }) => !up).map(({ name }) => name)).toEqual([leader]);

@@ -1,9 +1,10 @@
 /** The cluster screen, against real peers. */
 import { Health, open } from 'holdfast';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { HELP } from '../../dist/console/cluster/problems.js';
 import { Watcher } from '../../dist/console/cluster/watcher.js';
 import { type ClusterView, STATE_EVERY_MS } from '../../dist/console/protocol.js';
+import { isConnected } from '../../dist/status/cluster.js';
+import { PROBLEM_NAMES, pageOf } from '../../dist/status/problems.js';
 import { run } from '../cli/run-cli.js';
 import { freePeers, TestCluster } from '../support/cluster.js';
 import { freePort } from '../support/ports.js';
@@ -12,10 +13,15 @@ import { consoleOf, eventually } from './support.js';
 
 const titlesOf = ({ problems }: ClusterView) => problems.map(({ title }) => title);
 const peerOf = ({ peers }: ClusterView, name: string) => peers.find((peer) => peer.name === name);
+/** Returns the row of a peer in the table of connections. */
+const linksOf = (view: ClusterView, name: string) =>
+  view.peers
+    .filter((from) => from.name === name)
+    .flatMap((from) => view.peers.map((to) => isConnected(from, to)));
 const isHealthy = (view: ClusterView) =>
   view.problems.length === 0 &&
-  view.shards.every(({ leader, replicas }) => leader && replicas.length === view.peers.length) &&
-  view.peers.every(({ safeToStop, links }) => safeToStop?.isSafe && links.every(Boolean));
+  view.shards.every(({ leader, peers }) => leader && peers.length === view.peers.length) &&
+  view.peers.every(({ safeToStop, name }) => safeToStop?.isSafe && linksOf(view, name).every(Boolean));
 
 test('the screen follows a cluster from health to the loss of its quorum', { timeout: 60_000 }, async () => {
   await using cluster = await TestCluster.open({ shards: 2, durable: true, secret: 'a secret of the test' });
@@ -26,24 +32,29 @@ test('the screen follows a cluster from health to the loss of its quorum', { tim
   expect(healthy).toMatchObject({ name: 'a', kind: 'member', state: 'ready', shards: { length: 2 } });
   const version = healthy.version?.current;
   expect(healthy.peers).toMatchObject(
-    ['a', 'b', 'c'].map((name) => ({ name, isSelf: name === 'a', version })),
+    ['a', 'b', 'c'].map((name) => ({
+      name,
+      isSelf: name === 'a',
+      status: { name, version: { current: version } },
+    })),
   );
 
   await cluster.stop('c');
   const degraded = await client.cluster(
-    (view) =>
-      /^c must/.test(peerOf(view, 'b')?.safeToStop?.reason ?? '') && peerOf(view, 'a')?.links[2] === false,
+    (view) => /^c must/.test(peerOf(view, 'b')?.safeToStop?.reason ?? '') && linksOf(view, 'a')[2] === false,
   );
   expect(titlesOf(degraded)).toContain('c is down');
-  expect(peerOf(degraded, 'c')).toMatchObject({ isUp: false, links: [null, null, null] });
-  expect(peerOf(degraded, 'a')).toMatchObject({ links: [true, true, false], safeToStop: { isSafe: false } });
+  expect(peerOf(degraded, 'c')).toMatchObject({ up: false });
+  expect(linksOf(degraded, 'c')).toEqual([undefined, undefined, undefined]);
+  expect(peerOf(degraded, 'a')).toMatchObject({ safeToStop: { isSafe: false } });
+  expect(linksOf(degraded, 'a')).toEqual([true, true, false]);
 
   await cluster.stop('b');
-  const lost = await client.cluster((view) => !peerOf(view, 'b')?.isUp);
+  const lost = await client.cluster((view) => !peerOf(view, 'b')?.up);
   expect([lost.state, ...titlesOf(lost)]).toEqual(['no quorum', 'No quorum', 'b is down', 'c is down']);
   expect(lost.problems[0]).toMatchObject({
     severity: 'error',
-    page: HELP.quorum,
+    name: 'NoQuorum',
     detail: expect.stringContaining('b, c'),
   });
   expect((await client.folder()).keys).toMatchObject([{ key: 'kept' }]);
@@ -74,9 +85,10 @@ test('a member that waits for its vote has one row, which says why', { timeout: 
     await eventually(async () => (await ofC()).some(({ up }) => up)).toBe(true);
     const waiting = { hasVote: false, waitsFor: expect.stringMatching(/^a majority.* start b/) };
     expect(await ofC()).toMatchObject([{ ...waiting, isMember: true, up: true }]);
-    const { peers, voters } = await (await consoleOf(store)).cluster();
-    expect(voters).toBe(3);
-    expect(peers).toMatchObject([{ links: [true, false, true] }, { isUp: false }, waiting]);
+    const view = await (await consoleOf(store)).cluster();
+    expect(view.voters).toBe(3);
+    expect(view.peers).toMatchObject([{ up: true }, { up: false }, waiting]);
+    expect(linksOf(view, 'a')).toEqual([true, false, true]);
     const { stdout } = await run(['members', 'list', '--peer', cluster.address('a')]);
     expect(stdout.match(/^\W*c .*/gm)).toEqual([expect.stringContaining('up, waits for a majority')]);
   } finally {
@@ -93,7 +105,7 @@ test('the screen explains what open() waits for, and why it has failed', { timeo
   const peers = await freePeers(['a', 'b', 'c']);
   const opening = open({ name: 'a', peers, health, signal: ending.signal }).catch(() => {});
   const waiting = await client.cluster((view) => view.peers.length === 3);
-  expect(waiting.peers.map(({ isUp }) => isUp)).toEqual([true, false, false]);
+  expect(waiting.peers.map(({ up }) => up)).toEqual([true, false, false]);
   expect(waiting.problems[0]).toMatchObject({
     title: 'The store is not open yet',
     detail: expect.stringMatching(/\bb\b/),
@@ -115,9 +127,9 @@ test('a frozen peer is shown as down, and does not stop the screen', { timeout: 
   await client.cluster(isHealthy);
   cluster.peer('c').signal('SIGSTOP');
   const view = await client.cluster((one) => titlesOf(one).includes('c is down'));
-  expect(peerOf(view, 'r')).toMatchObject({ kind: 'replica', isSelf: true, isUp: true });
+  expect(peerOf(view, 'r')).toMatchObject({ isMember: false, isSelf: true, up: true });
   cluster.peer('c').signal('SIGCONT');
-  await client.cluster((one) => peerOf(one, 'c')?.links.every(Boolean));
+  await client.cluster((one) => linksOf(one, 'c').every(Boolean));
 });
 
 test('a light client shows its peer, and the loss of it', { timeout: 60_000 }, async () => {
@@ -146,17 +158,15 @@ test('a store near its memory limit has a warning', async () => {
   await expect(async () => {
     for (let key = 0; ; key++) await store.set(`key:${key}`, 'x'.repeat(10_000));
   }).rejects.toMatchObject({ code: 'OOM' });
-  expect((await (await consoleOf(store)).cluster()).problems).toMatchObject([
-    { page: HELP.memory, url: 'help/memory' },
-  ]);
+  expect((await (await consoleOf(store)).cluster()).problems).toMatchObject([{ name: 'MemoryHigh' }]);
 });
 
 test('each link of a problem shows only its section of the documentation', async () => {
   const { url } = await consoleOf(new Health());
-  for (const [name, section] of Object.entries(HELP)) {
+  for (const name of PROBLEM_NAMES) {
     const headings = (await (await fetch(`${url}help/${name}`)).text()).match(/(?<=^#+ ).*/gm) ?? [];
     expect(headings.map((heading) => heading.toLowerCase().replaceAll(' ', '-'))).toEqual([
-      section.split('#')[1],
+      pageOf(name).split('#')[1],
     ]);
   }
 });

@@ -1,11 +1,12 @@
 /** The warnings of the cluster screen. Each case changes one fact in the survey of a real, healthy cluster. */
-import type { Health, StoreMetrics } from 'holdfast';
+import type { Health, StoreMetrics, StoreStatus } from 'holdfast';
 import { beforeAll, expect, test } from 'vitest';
 import { type Inside, insideOf } from '../../dist/console/access.js';
-import { problemsOf } from '../../dist/console/cluster/problems.js';
 import { Survey } from '../../dist/console/cluster/survey.js';
-import { clusterViewOf } from '../../dist/console/cluster/view.js';
+import { clusterViewOf, processFactsOf } from '../../dist/console/cluster/view.js';
 import type { ClusterView } from '../../dist/console/protocol.js';
+import { isConnected } from '../../dist/status/cluster.js';
+import { problemsOf } from '../../dist/status/problems.js';
 import { archived, TestArchive } from '../archive/support.js';
 import { DAY_MS } from '../support/certificates.js';
 import { TestCluster } from '../support/cluster.js';
@@ -29,7 +30,10 @@ beforeAll(async () => {
   do {
     await survey.refresh();
     view = clusterViewOf(health, survey);
-  } while (view.problems.length > 0 || !view.peers.every(({ links }) => links.every(Boolean)));
+  } while (
+    view.problems.length > 0 ||
+    !view.peers.every((from) => view.peers.every((to) => isConnected(from, to)))
+  );
   metrics = survey.metrics as StoreMetrics;
   await survey.close();
   return () => cluster[Symbol.asyncDispose]();
@@ -40,15 +44,27 @@ function problemsAfter(change: Change): string[] {
     metrics: { ...metrics, ...change.metrics, cluster: { ...metrics.cluster, ...change.cluster } },
     inside: { engine: {}, events: { recent: change.events ?? [] } },
   } as unknown as Survey;
-  return problemsOf({ ...view, ...change.view }, health, survey).map(({ url, title }) => `${url}: ${title}`);
+  const self = processFactsOf(health, survey, view.state);
+  return problemsOf({ ...view, ...change.view, self }).map(({ name, title }) => `${name}: ${title}`);
 }
 
-const snapshots = (failures: number): Change => ({
-  cluster: { shards: metrics.cluster?.shards.map((shard) => ({ ...shard, snapshots: { failures } })) },
+/** Changes the status that `b` has reported. */
+const reportedByB = (change: (status: StoreStatus) => object, peers = view.peers): Change => ({
+  view: {
+    peers: peers.map((peer) =>
+      peer.name === 'b' && peer.status
+        ? { ...peer, status: { ...peer.status, ...change(peer.status) } }
+        : peer,
+    ),
+  },
 });
-const backup = (ageMs: number | undefined, uptimeMs: number, problem?: object): Change => ({
+const snapshots = (failures: number) =>
+  reportedByB(({ shards }) => ({ shards: shards.map((shard) => ({ ...shard, snapshots: { failures } })) }));
+const ARCHIVE = { to: '/backups', intervalMs: MINUTE_MS, timeline: 1 };
+const uploads = (problem?: object) => reportedByB(() => ({ backup: { ...ARCHIVE, ageMs: 0, problem } }));
+const backup = (ageMs: number | undefined, uptimeMs: number): Change => ({
   metrics: { uptimeMs },
-  cluster: { backup: { to: '/backups', intervalMs: MINUTE_MS, timeline: 1, ageMs, problem } },
+  cluster: { backup: { ...ARCHIVE, ageMs } },
 });
 const certificate = (days: number): Change => ({
   metrics: { certificates: [{ option: 'tls', path: 'peer.crt', expiresAtMs: Date.now() + days * DAY_MS }] },
@@ -60,42 +76,42 @@ const version = (available: number, blockedBy = [{ name: 'c', reason: 'is older'
   view: { version: { current: 1, available, blockedBy } },
 });
 /** `b` has no connection to `c`. */
-const partition = (kind: 'member' | 'replica'): Change => ({
-  view: {
-    peers: view.peers.map((peer) =>
-      peer.name === 'b'
-        ? { ...peer, links: [true, true, false] }
-        : peer.name === 'c'
-          ? { ...peer, kind }
-          : peer,
-    ),
-  },
-});
+const partition = (isMember: boolean) =>
+  reportedByB(
+    ({ peers }) => ({ peers: peers.map((peer) => ({ ...peer, up: peer.name !== 'c' })) }),
+    view.peers.map((peer) => (peer.name === 'c' ? { ...peer, isMember } : peer)),
+  );
 
 /** For each problem: a change that causes it, and then similar ones that are harmless. */
 const CASES: Record<string, () => [Change, ...Change[]]> = {
-  'help/disk: The log cannot be written': () => [{ cluster: { isDiskFull: true } }, {}],
-  'help/lag: This peer lags': () => [
+  'DiskFull: The log cannot be written': () => [{ cluster: { isDiskFull: true } }, {}],
+  'ReplicationLag: This peer lags': () => [
     { cluster: { stalenessMs: 6_000 } },
     { cluster: { stalenessMs: 4_000 } },
     { cluster: { stalenessMs: 6_000, hasQuorum: false } },
-    { cluster: { stalenessMs: 6_000 }, view: { shards: [{ shard: 0, term: 2, replicas: [] }] } },
+    {
+      cluster: { stalenessMs: 6_000 },
+      view: { shards: [{ shard: 0, leader: undefined, term: 2, peers: [] }] },
+    },
   ],
-  'help/snapshot: Snapshots fail': () => [snapshots(1), snapshots(0)],
-  'help/backup: Uploads to the archive fail': () => [backup(0, DAY_MS, { code: 'IO', message: 'away' })],
-  'help/backup: The archive is behind': () => [
+  'SnapshotFailed: Snapshots fail on b': () => [snapshots(1), snapshots(0)],
+  'BackupFailing: Uploads to the archive fail on b': () => [
+    uploads({ code: 'IO', message: 'away' }),
+    uploads(),
+  ],
+  'BackupOverdue: The archive is behind': () => [
     backup(4 * MINUTE_MS, DAY_MS),
     backup(2 * MINUTE_MS, DAY_MS),
     backup(undefined, MINUTE_MS),
   ],
-  'help/certificate: The certificate of tls expires': () => [certificate(13), certificate(15)],
-  'help/elections: The leader changes often': () => [
+  'CertificateExpiring: The certificate of tls expires': () => [certificate(13), certificate(15)],
+  'FrequentElections: The leader changes often': () => [
     failovers([0, 0, 0, 0, 0, 0]),
     failovers([0, 0, 0, 0, 0, 1]),
     failovers([0, 0, 0, 0, 0, 0], 16 * MINUTE_MS),
   ],
-  'help/upgrade: Cluster version 2 is not in use yet': () => [version(2), version(1), version(2, [])],
-  'help/network: b cannot reach c': () => [partition('member'), partition('replica')],
+  'UpgradeUnfinished: Cluster version 2 is not in use yet': () => [version(2), version(1), version(2, [])],
+  'Partition: b cannot reach c': () => [partition(true), partition(false)],
 };
 
 test.each(Object.entries(CASES))('%s', (problem, changesOf) => {
@@ -111,5 +127,8 @@ test('the view has the timeline and the age of the archive', async () => {
   const survey = new Survey(insideOf(store.health) as Inside);
   await survey.refresh();
   await survey.close();
-  expect(clusterViewOf(store.health, survey).backup).toEqual({ timeline: 1, ageMs: expect.any(Number) });
+  expect(clusterViewOf(store.health, survey).backup).toMatchObject({
+    timeline: 1,
+    ageMs: expect.any(Number),
+  });
 });

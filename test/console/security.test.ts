@@ -95,7 +95,7 @@ describe('requests', () => {
   test('responses forbid framing and foreign content, and only listed files are served', async () => {
     await using store = await open();
     const client = await consoleOf(store);
-    for (const path of ['/', '/main.js', '/main.css', '/icon.svg', '/help/quorum']) {
+    for (const path of ['/', '/main.js', '/main.css', '/icon.svg', '/help/NoQuorum']) {
       const { status, headers } = await send(client, path, {}, 'GET');
       expect([status, headers['x-frame-options'], headers['x-content-type-options']]).toEqual([
         200,

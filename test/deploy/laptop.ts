@@ -1,6 +1,6 @@
 /** A reader who follows a page with peers in several terminals of one machine. */
 import { expect } from 'vitest';
-import type { ClusterPicture } from '../../src/monitoring/status-picture.js';
+import type { StatusReport } from '../../src/cli/status.js';
 import { commandsOf, Guide, type Terminal, WAIT } from './guide.js';
 
 /** Follows the commands of a page, and its comments such as `# Stop a and b with Ctrl-C.` */
@@ -54,10 +54,8 @@ export class Laptop extends Guide {
     const address = / opening .*address=(\S+)/.exec(peer?.output ?? '')?.[1];
     const isComplete = async () => {
       const askedMs = performance.now();
-      const status: ClusterPicture = JSON.parse(
-        await this.run(`npx holdfast status --json --peer ${address}`),
-      );
-      return askedMs - (status.backups?.[0]?.ageMs ?? Number.POSITIVE_INFINITY) > sinceMs;
+      const status: StatusReport = JSON.parse(await this.run(`npx holdfast status --json --peer ${address}`));
+      return askedMs - (status.backup?.ageMs ?? Number.POSITIVE_INFINITY) > sinceMs;
     };
     await expect.poll(isComplete, { ...WAIT, interval: 300 }).toBe(true);
   }

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { Notifier } from '../../src/cli/serve/notifier.js';
-import type { ClusterPicture } from '../../src/monitoring/status-picture.js';
+import type { StatusReport } from '../../src/cli/status.js';
 import { type Running, run, start } from '../cli/run-cli.js';
 import { freePeers, temporaryDirectory } from '../support/cluster.js';
 import { freePort } from '../support/ports.js';
@@ -70,7 +70,7 @@ test('operators see a cluster start, fail over and lose its majority', LONG, asy
   // The peer announces another address than this one, and must still have only one row when it is down.
   const typed = addresses[leader]?.replace('127.0.0.1', 'localhost') ?? '';
   const watch = started(['status', '--watch', '0.1', '--json', '--peer', typed]);
-  const rows = () => (JSON.parse(watch.stdout().split('\n').at(-2) ?? '') as ClusterPicture).peers;
+  const rows = () => (JSON.parse(watch.stdout().split('\n').at(-2) ?? '') as StatusReport).peers;
   const shown = () =>
     rows()
       .map(({ name, up }) => `${name} ${up ? 'up' : 'down'}`)
@@ -118,10 +118,12 @@ test('operators see that the archive is empty, goes away and returns', LONG, asy
   await eventually(shown).toMatch(/^archive \S+; timeline 1; age \d+\.\d s\ncluster version/);
 
   renameSync(to, `${to}.away`);
-  await eventually(shown).toMatch(/\nwarning from a: .*the directory does not exist/);
+  await eventually(shown).toMatch(
+    /\nwarning: Uploads to the archive fail on a\. .*the directory does not exist/,
+  );
   await eventually(() => received).toContainEqual(expect.objectContaining({ event: 'backupFailed' }));
   renameSync(`${to}.away`, to);
-  await eventually(shown).toMatch(/ s\ncluster version/);
+  await eventually(shown).toMatch(/ s\ncluster version.*\n$/);
 
   // Each update is printed because of another change than that of the age.
   const updates = watch

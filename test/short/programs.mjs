@@ -67,7 +67,7 @@ export const CHECKS = {
       assertEqual(await client.incr('n'), 1);
       client.disconnect();
       match(await textAt(new URL('.', consoleUrl)), /<title>/);
-      match(await textAt(new URL('help/quorum', consoleUrl)), /^### HoldfastNoQuorum/);
+      match(await textAt(new URL('help/NoQuorum', consoleUrl)), /^### HoldfastNoQuorum/);
     } finally {
       child.kill('SIGKILL');
       await exited;

@@ -176,7 +176,7 @@ describe('backups with spread data, during failures and moves', { timeout: 120_0
     const options = { ...SMALL, shards: 2, copies: 2, resp: { port: 0 } };
     await using cluster = await openSpread(options);
     await fill(cluster.store('a'));
-    const [survivor = '', lost = ''] = (await cluster.store('a').status()).shards[1]?.copies ?? [];
+    const [survivor = '', lost = ''] = (await cluster.store('a').status()).shards[1]?.voters ?? [];
     await using guest = await openGuest(cluster, { timeoutMs: 3_000, resp: { port: 0 } });
     await cluster.store(survivor).digest();
     await cluster.stop(lost);

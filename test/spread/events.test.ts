@@ -337,7 +337,7 @@ it('continues subscriptions and waits after the recovery of a shard, and ends it
   const [lost, popped] = [feed.next().catch((error) => error.code), guest.blpop(`${tag}list`)];
   // The reply follows that of the first attempt, which a recovery would reject.
   await guest.set(tag, 2);
-  await cluster.stop((await guest.status()).shards[1]?.copies?.[0] ?? '');
+  await cluster.stop((await guest.status()).shards[1]?.voters?.[0] ?? '');
   await vi.waitFor(() => (cluster.stores[0] as Store).members.recover(), { timeout: 60_000, interval: 100 });
   await vi.waitFor(() => guest.set(tag, 3), PATIENT);
   using next = guest.changes('*late');

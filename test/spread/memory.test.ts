@@ -113,7 +113,7 @@ test('a member that was added before its start receives only the shards that fit
   const d = await cluster.start('d', { peers: { ...cluster.options('d').peers, d: address }, zone: 'west' });
   await expect.poll(() => heldShards(d), SOON).toHaveLength(3);
   await expect
-    .poll(async () => (await a.status()).moves, SOON)
+    .poll(async () => (await a.status()).spread?.moves, SOON)
     .toMatchObject([{ to: 'd', isRunning: false }]);
   expect(await budgetOf(a)).toBe(2 * MIB);
   await a.set(tagOf(1), VALUE);

@@ -35,7 +35,7 @@ function keepCounting(store: Store): () => Promise<void> {
 }
 
 const copiesOf = async (store: Store) =>
-  (await store.status()).shards.map(({ copies = [] }) => copies.toSorted().join(''));
+  (await store.status()).shards.map(({ voters = [] }) => voters.toSorted().join(''));
 
 function bytesIn(dir: string): number {
   const files = readdirSync(dir, { recursive: true, encoding: 'utf8' }).filter((name) =>
@@ -63,7 +63,7 @@ describe('moves', { timeout: 120_000 }, () => {
     await vi.waitFor(async () => {
       for (const store of [a, b, c]) expect(await heldShards(store)).toHaveLength(3);
     }, LONG);
-    expect((await a.status()).moves).toEqual([]);
+    expect((await a.status()).spread?.moves).toEqual([]);
     await b.members.remove('c');
     expect(await heldShards(a)).toEqual([0, 1, 2, 3]);
     await vi.waitFor(async () => expect(await heldShards(c)).toEqual([0]), LONG);
@@ -143,13 +143,15 @@ describe('moves', { timeout: 120_000 }, () => {
     const replacing = a.members.replace('c', 'd');
     replacing.catch(() => {});
     const stuck = { from: 'c', to: 'd', failure: expect.stringContaining('cannot take a snapshot') };
-    await vi.waitFor(async () => expect((await a.status()).moves).toMatchObject([stuck]), LONG);
+    await vi.waitFor(async () => expect((await a.status()).spread?.moves).toMatchObject([stuck]), LONG);
 
     // A deployment would stop `a` or `b` as soon as `c` is open, and the shard would then have one voter of three.
     await cluster.stop('c');
     rmSync(cluster.dir('c'), { recursive: true });
     const waiting = ({ reason }: { reason: string }) => {
-      if (/^shard 1 lacks a lost copy.* to d\. .*cannot take a snapshot/.test(reason))
+      if (
+        /^shard 1 has lost one of its copies.* until d has a new one\. .*cannot take a snapshot/.test(reason)
+      )
         for (const unblock of unblocks) unblock();
     };
     await cluster.start('c', { on: { waiting, unsafeClose: () => {} } });

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { formatPrometheus, Health, type Store, type StoreEvents } from 'holdfast';
 import { expect, it } from 'vitest';
-import { reasonOfWaiting } from '../../dist/cluster/app/open-reason.js';
+import { reasonOfWaiting } from '../../dist/status/opening.js';
 import { run, startInTest } from '../cli/run-cli.js';
 import { consoleOf, eventually } from '../console/support.js';
 import { freeAddress } from '../support/cluster.js';
@@ -10,7 +10,7 @@ import { heldShards, openGuest, openSpread, tagOf } from '../support/spread.js';
 
 const LONG = { timeout: 180_000 };
 const metricsOf = async (store: Store) => formatPrometheus(await store.metrics());
-const copiesOf = async (store: Store) => (await store.status()).shards.map(({ copies = [] }) => copies);
+const copiesOf = async (store: Store) => (await store.status()).shards.map(({ voters = [] }) => voters);
 
 function eventsOf<E extends keyof StoreEvents>(store: Store, event: E): StoreEvents[E][0][] {
   const seen: StoreEvents[E][0][] = [];
@@ -27,7 +27,7 @@ it('shows a removal that waits for a stopped member, and completes it later', LO
   await store.set(`${tagOf(1, 2)}key`, 'value');
   const statusOf = async () => JSON.parse((await run(['status', '--json', ...peer])).stdout);
   const { shards } = await statusOf();
-  expect(shards[1].replicas.map((one: { peer: string }) => one.peer).sort()).toEqual(row.toSorted());
+  expect(shards[1].peers.map((one: { name: string }) => one.name).sort()).toEqual(row.toSorted());
   const metrics = () => metricsOf(cluster.store(target));
   await eventually(metrics).toContain(`holdfast_shard_held{peer="${target}",shard="1"} 0`);
   await eventually(metrics).toContain(`holdfast_shard_copies{peer="${target}",shard="1"} 3`);
@@ -46,7 +46,7 @@ it('shows a removal that waits for a stopped member, and completes it later', LO
   const { stdout } = await run(['status', ...peer]);
   expect(stdout).toMatch(new RegExp(`│ ${leaving} .* north .* 2, leaving`));
   expect(stdout).toMatch(new RegExp(`│ 1 +│ ${leaving} +│ ${target} +│ planned`));
-  expect(stdout).toContain('warning: shard 1 has 3 of 3 copies in zone north');
+  expect(stdout).toContain('warning: Shard 1 has 3 of 3 copies in zone north');
 
   await cluster.start(target);
   await store.members.remove(leaving);
@@ -55,7 +55,7 @@ it('shows a removal that waits for a stopped member, and completes it later', LO
     { ...move, state: 'started' },
     { ...move, state: 'finished' },
   ]);
-  expect(await store.status()).toMatchObject({ copies: 3, moves: [] });
+  expect(await store.status()).toMatchObject({ spread: { copies: 3, moves: [] } });
   await eventually(metrics).toContain(`holdfast_shard_keys{peer="${target}",shard="1"} 1`);
 });
 
@@ -88,7 +88,7 @@ it('stays ready when one shard has lost its majority, and names the shard', LONG
   const status = await run(['status', '--peer', cluster.address(guest.name)]);
   expect(status).toMatchObject({
     exitCode: 1,
-    stdout: expect.stringMatching(`warning: shard 1 has no leader.*Start ${stopped}`),
+    stdout: expect.stringMatching(`error: Shard 1 has no leader.*Start ${stopped}`),
   });
   await (await consoleOf(guest)).cluster(
     ({ problems: [worst] }) => worst?.severity === 'error' && worst.title.startsWith('Shard 1 has no leader'),
@@ -141,7 +141,7 @@ it('shows the newest table and no past move after the restart of a minority', LO
     JSON.parse((await run(['status', '--json', '--peer', cluster.address('a')])).stdout || '{}');
   try {
     await eventually(pictureOfA).toMatchObject({
-      shards: [{ shard: 0 }, ...rows.map((copies) => ({ copies }))],
+      shards: [{ shard: 0 }, ...rows.map((voters) => ({ voters }))],
       spread: { moves: [] },
     });
   } finally {

@@ -109,6 +109,6 @@ test('a store with shards but without peers refuses keys of several shards', asy
 test('the status and the metrics have no internal fields', async () => {
   await using store = await openWithShards({ maxMemory: '64mb' });
   const shown = JSON.stringify([await store.status(), await store.metrics()]);
-  expect(shown).toContain('"connectedCopies"');
+  expect(shown).toContain('"connectedVoters"');
   expect(shown).not.toMatch(/"(id|attempts|memoryLimit|standing)"/);
 });

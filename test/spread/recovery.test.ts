@@ -16,7 +16,7 @@ const TAGS = [0, 1, 2, 3].map((shard) => tagOf(shard));
 const KEY = tagOf(1, 2);
 
 const copiesOf = async (store: Store, shard = 1) =>
-  (await store.status()).shards[shard]?.copies?.toSorted() ?? [];
+  (await store.status()).shards[shard]?.voters?.toSorted() ?? [];
 
 /** Stops members, which keep their votes, and waits until the others have noticed it. */
 async function lose(cluster: TestCluster, ...names: string[]): Promise<void> {
@@ -94,7 +94,7 @@ describe('the recovery of a shard', { timeout: 180_000 }, () => {
     await opening;
     for (const tag of TAGS) expect(await cluster.peer('c').ask('call', 'INCR', tag)).toBe(2);
     const { shards } = await cluster.peer('c').ask<StoreStatus>('status');
-    expect(shards.filter(({ isHeld }) => isHeld).map(({ copies }) => copies?.length)).toEqual([3, 2, 2]);
+    expect(shards.filter(({ isHeld }) => isHeld).map(({ voters }) => voters?.length)).toEqual([3, 2, 2]);
   });
 
   it('continues from the directory of a member without a vote in the shard, and warns', async () => {
@@ -164,7 +164,7 @@ describe('the recovery of a whole cluster with spread data', { timeout: 180_000 
     // Each member is open only when it votes in its shards.
     for (const store of [y, z]) {
       const held = (await store.status()).shards.filter(({ isHeld }) => isHeld);
-      expect(held.filter(({ copies }) => copies?.includes(store.name))).toHaveLength(3);
+      expect(held.filter(({ voters }) => voters?.includes(store.name))).toHaveLength(3);
     }
     await vi.waitFor(async () => expect((await heldShards(x)).length).toBeLessThan(4), LONG);
     expect(await valuesOf(y)).toEqual(TAGS);
@@ -182,7 +182,7 @@ describe('the recovery of a whole cluster with spread data', { timeout: 180_000 
       for (const store of [a, b]) expect((await heldShards(store)).length).toBeLessThan(8);
     }, LONG);
     const { shards: before } = await a.status();
-    const lost = before.filter(({ copies = [] }) => copies.includes('c') && copies.includes('d'));
+    const lost = before.filter(({ voters = [] }) => voters.includes('c') && voters.includes('d'));
     await lose(cluster, 'c', 'd');
 
     const { shards } = await a.members.recover();
@@ -246,6 +246,6 @@ describe('the recovery of a whole cluster with spread data', { timeout: 180_000 
     }
     const b = await cluster.start('b');
     expect([await valuesOf(b), await heldShards(b)]).toEqual([TAGS, [0, 1, 2, 3]]);
-    await vi.waitFor(async () => expect((await b.status()).moves).toEqual([]), LONG);
+    await vi.waitFor(async () => expect((await b.status()).spread?.moves).toEqual([]), LONG);
   });
 });

@@ -151,7 +151,7 @@ describe('three members with two copies', () => {
     await cluster.stop('b');
     await cluster.start('b', { fsync: 'everysec' });
     const [a, c] = [cluster.store('a'), cluster.store('c')];
-    const shard = (await a.status()).shards.findIndex(({ copies }) => !copies?.includes('a'));
+    const shard = (await a.status()).shards.findIndex(({ voters }) => !voters?.includes('a'));
     const leaderAfterTransfer = async () => {
       await c.transfer(shard, 'b');
       return (await a.status()).shards[shard]?.leader;

@@ -12,7 +12,7 @@ const LAYERS: readonly (readonly string[])[] = [
   ['platform'],
   ['option-checks'],
   ['native'],
-  ['files'],
+  ['files', 'status'],
   ['resp-codec'],
   ['events', 'commands', 'rdb', 'log'],
   ['feeds', 'health'],

@@ -27,8 +27,8 @@ async function start(site: Site, processes: Processes): Promise<Cluster> {
       .filter(({ isHeld }) => isHeld)
       .map(({ shard }) => shard);
   const isSettled = async () => {
-    const { moves = [] } = await processes.on('a').call('status');
-    if (moves.length > 0) return false;
+    const { spread } = await processes.on('a').call('status');
+    if (spread?.moves.length) return false;
     // Shard 0 is on each process. More copies of the others show that a process has not yet dropped one.
     const held = await Promise.all(site.names.map(heldOn));
     return held.flat().filter((shard) => shard !== 0).length === COPIES * (SHARDS - 1);

@@ -3,14 +3,15 @@
 import type { MessagePort } from 'node:worker_threads';
 import { BlockedClients } from '../../commands/blocking/blocked-clients.js';
 import type { EncodedExecutor } from '../../commands/executor.js';
-import type { Attachment, StoreStatus } from '../../engine/engine.js';
+import type { Attachment } from '../../engine/engine.js';
 import { memoryEncodedExecutor } from '../../engine/memory-engine.js';
 import { HoldfastError } from '../../errors.js';
 import { native } from '../../native/addon.js';
 import { KeyspaceClock } from '../../native/keyspace-clock.js';
+import type { StoreStatus } from '../../status/status.js';
 import { CallerId } from '../protocol.js';
+import { type OwnOptions, storeStatusOf, withShards } from '../store-status.js';
 import { ReplicatedEncodedExecutor } from './executor.js';
-import { storeStatusOf } from './store-status.js';
 import { WorkerLink } from './worker-link.js';
 
 /**
@@ -38,19 +39,19 @@ export function attachEngine(attachment: Attachment): AttachedEngine {
 class AttachedPeer implements AttachedEngine {
   readonly executor: EncodedExecutor;
   onChange = (): void => {};
-  readonly #name: string;
+  readonly #own: OwnOptions;
   readonly #link: WorkerLink;
   #isFaulted = false;
 
   constructor({ keyspaces, status }: Attachment, port: MessagePort) {
-    this.#name = status.name;
+    this.#own = { name: status.name, copies: status.spread?.copies, isDiscovered: status.isDiscovered };
     this.#link = new WorkerLink(keyspaces, CallerId.respWorker);
     this.executor = new ReplicatedEncodedExecutor({
       clients: this.#link.mailbox.clients,
       afterBarrier: native.attach(keyspaces, 'afterBarrier', false),
       linearizable: native.attach(keyspaces, 'linearizable', false),
-      blockedClients: new BlockedClients(undefined, status.moves !== undefined),
-      isSpread: status.moves !== undefined,
+      blockedClients: new BlockedClients(undefined, status.spread !== undefined),
+      isSpread: status.spread !== undefined,
     });
     // Without replies the port is useless, so this thread ends with the error, which reaches the application.
     this.#link.mailbox.listen((error) => {
@@ -66,7 +67,7 @@ class AttachedPeer implements AttachedEngine {
 
   async status(): Promise<StoreStatus> {
     const { shards } = await this.#link.call('status');
-    return storeStatusOf(this.#name, shards, this.#link.peers);
+    return withShards(storeStatusOf(this.#own, shards, this.#link.peers));
   }
 
   #fault(error: HoldfastError): void {

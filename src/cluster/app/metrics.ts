@@ -2,15 +2,14 @@
 
 import { addDuration, histogramOf, newDurations } from '../../base/histogram.js';
 import { within } from '../../base/wait.js';
-import type { ClusterMetrics, ShardData, ShardMetrics, SpreadMetrics } from '../../engine/cluster-status.js';
-import type { ShardStatus, StoreStatus } from '../../engine/engine.js';
 import type { ShardId } from '../../engine/router.js';
 import { native } from '../../native/addon.js';
 import type { ReadCounts } from '../../native/addon-read-lease.js';
+import type { ClusterMetrics, ShardData, ShardMetrics } from '../../status/metrics.js';
+import type { ShardStatus, StoreStatus } from '../../status/status.js';
 import type { HostEvent } from '../protocol.js';
 import type { ShardTimings } from '../timings.js';
 import type { Peer } from './peer.js';
-import { peerStatusOf } from './store-status.js';
 
 /** How long the metrics wait for the shard worker. Half of the default time limit of Prometheus. */
 const STATUS_MS = 5_000;
@@ -45,24 +44,18 @@ export class PeerMetrics {
     }
   }
 
-  /**
-   * Returns the metrics. It never rejects: if the worker fails or does not reply, the metrics of the shards are
-   * missing.
-   */
-  async read(): Promise<
-    Omit<ClusterMetrics, 'hasQuorum' | 'stalenessMs' | 'spread'> & Pick<SpreadMetrics, 'moves'>
-  > {
+  /** Never rejects. If the worker fails or does not reply, the status is that of `withoutShards`. */
+  async read(
+    withoutShards: () => StoreStatus,
+  ): Promise<Omit<ClusterMetrics, 'hasQuorum' | 'stalenessMs' | 'unavailableShards'>> {
     this.#query ??= this.#ask();
-    const status = await this.#query;
-    const { peers, shards, threads, sendQueueBytes } = this.#peer;
+    const status = (await this.#query) ?? withoutShards();
+    const { shards, threads, sendQueueBytes } = this.#peer;
     const total = (name: keyof ShardTimings) => histogramOf(...shards.timings.map((shard) => shard[name]));
     return {
+      ...status,
+      shards: status.shards.map((shard) => this.#shardMetrics(shard)),
       isDiskFull: this.#isDiskFull,
-      peers: peers.map(peerStatusOf),
-      shards: status?.shards.map((shard) => this.#shardMetrics(shard)) ?? [],
-      version: status?.version,
-      moves: status?.moves,
-      backup: status?.backup,
       sendQueueBytes,
       commit: total('commit'),
       fsync: histogramOf(threads.syncDurations),

@@ -7,27 +7,31 @@ import { clearInterval, queueMicrotask, setInterval } from '../../base/timers.js
 import { BlockedClients } from '../../commands/blocking/blocked-clients.js';
 import type { Executor } from '../../commands/executor.js';
 import type { Bulk } from '../../commands/variants.js';
-import type { ClusterMetrics } from '../../engine/cluster-status.js';
 import {
   type Cluster,
   type Engine,
   type LocalData,
   type Spread,
   StoreReads,
-  type StoreStatus,
   type Why,
 } from '../../engine/engine.js';
 import { heldSlotsOf } from '../../engine/held-slots.js';
 import { loadKeys } from '../../engine/load.js';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import { HoldfastError } from '../../errors.js';
-import type { PeerStatus, RespPort, StoreEvents } from '../../events.js';
+import type { StoreEvents } from '../../events.js';
 import { type HandleMode, type NativeHandle, native } from '../../native/addon.js';
 import type { PeerCredentials } from '../../net/tls.js';
 import type { CheckedOptions } from '../../options/open.js';
+import type { ClusterMetrics } from '../../status/metrics.js';
+import { reasonOfWaiting } from '../../status/opening.js';
+import { missingMembers } from '../../status/peers.js';
+import type { AwaitedShard } from '../../status/spread.js';
+import type { PeerStatus, RespPort, StoreStatus } from '../../status/status.js';
 import { type Attempt, nextAttempt, OrphanedError } from '../members/repair.js';
-import type { ArchiveWait, HostEvent, ListWait, PeerInfo } from '../protocol.js';
+import type { ArchiveWait, HostEvent, HostStatus, ListWait, PeerInfo } from '../protocol.js';
 import { spreadOf } from '../spread/app/borrow.js';
+import { peerStatusOf, storeStatusOf, withShards } from '../store-status.js';
 import { decodeText } from './client.js';
 import {
   type ExecutorDeps,
@@ -36,11 +40,9 @@ import {
   readOnLeaderOf,
 } from './executor.js';
 import { PeerMetrics } from './metrics.js';
-import { type AwaitedShard, missingMembers, reasonOfWaiting } from './open-reason.js';
 import { OpenTimer } from './open-timer.js';
 import { Peer } from './peer.js';
 import { QuorumWatch } from './quorum-watch.js';
-import { peerStatusOf, storeStatusOf } from './store-status.js';
 
 /** How often to report the peers for which `open()` waits. */
 const WAITING_EVERY_MS = 5_000;
@@ -218,13 +220,13 @@ export class PeerEngine implements Engine, Cluster {
     const shards = await this.#peer.status().catch(() => []);
     this.#awaited = shards
       .filter(({ standing, ready, awaitsMove }) => standing === 'joining' || !ready || awaitsMove)
-      .map(({ shard, leader, ready, copies = [], awaitsMove }) => ({
+      .map(({ shard, leader, ready, copies, awaitsMove }) => ({
         shard,
         awaitsMove,
         move: shards[0]?.moves?.find((move) => move.shard === shard),
         hasLeader: leader !== 0,
         hasData: ready,
-        copies,
+        voters: copies,
       }));
   }
 
@@ -239,13 +241,11 @@ export class PeerEngine implements Engine, Cluster {
   }
 
   async status(): Promise<StoreStatus> {
-    return storeStatusOf(this.#options.self.name, await this.#peer.status(), this.#peer.peers);
+    return withShards(this.#statusOf(await this.#peer.status()));
   }
 
-  get address(): string {
-    // A discovered process has no address in its options.
-    const { id, peers } = this.#peer;
-    return this.#options.self.address || (peers.find((peer) => peer.up && peer.id === id)?.address ?? '');
+  #statusOf(shards: readonly HostStatus[]): StoreStatus {
+    return storeStatusOf({ ...this.#options, name: this.#options.self.name }, shards, this.#peer.peers);
   }
 
   credentials(): PeerCredentials {
@@ -265,14 +265,14 @@ export class PeerEngine implements Engine, Cluster {
   }
 
   async metrics(): Promise<ClusterMetrics> {
-    const { moves, ...metrics } = await this.#metrics.read();
-    const { hasQuorum, unavailableShards, spread } = this;
+    const metrics = await this.#metrics.read(() => this.#statusOf([]));
+    const { hasQuorum, unavailableShards } = this;
     const ageMs = this.data.local.staleness();
     return {
-      hasQuorum,
-      stalenessMs: Number.isFinite(ageMs) ? ageMs : undefined,
       ...metrics,
-      ...(spread && { spread: { copies: spread.copies, moves, unavailableShards } }),
+      hasQuorum,
+      unavailableShards,
+      stalenessMs: Number.isFinite(ageMs) ? ageMs : undefined,
     };
   }
 

@@ -33,9 +33,9 @@ import type {
 import { CallerId } from '../protocol.js';
 import { DirectoryAccess } from '../sharing/directory-access.js';
 import { replicaSettingsOf } from '../sharing/settings.js';
+import { nameAmong } from '../store-status.js';
 import type { ShardClient } from './client.js';
 import { LocalShards } from './local-shards.js';
-import { nameAmong } from './store-status.js';
 import { portsOf, Threads, unlessHung } from './threads.js';
 import { WorkerLink } from './worker-link.js';
 

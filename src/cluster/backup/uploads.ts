@@ -1,9 +1,10 @@
 /** The uploads of all shards of a process, the statuses of its cluster, and the retention. */
 import type { ArchiveCalls, Target } from '../../archive/archive.js';
 import { STATUS_INTERVALS } from '../../archive/layout.js';
-import type { BackupStatus, CheckedBackupOptions } from '../../archive/options.js';
+import type { CheckedBackupOptions } from '../../archive/options.js';
 import type { ShardId } from '../../engine/router.js';
 import type { LogIndex, Milliseconds } from '../../raft/types.js';
+import type { BackupStatus } from '../../status/status.js';
 import type { Clock } from '../clock.js';
 import type { ShardBackup } from '../protocol.js';
 import type { Ownership } from './ownership.js';

@@ -1,10 +1,10 @@
-import type { VersionStatus } from '../../engine/cluster-status.js';
 import type { MemberReply } from '../../engine/member-requests.js';
 import type { ShardId } from '../../engine/router.js';
 import { HoldfastError } from '../../errors.js';
 import { type VersionRange, versionError } from '../../log/entry-version.js';
 import { type ClusterVersion, versionOf } from '../../raft/configuration.js';
 import type { LogIndex, MemberId, Milliseconds } from '../../raft/types.js';
+import type { VersionStatus } from '../../status/status.js';
 import type { Clock } from '../clock.js';
 import type { GroupClock } from '../shard/group-clock.js';
 import type { ShardHost } from '../shard/shard-host.js';

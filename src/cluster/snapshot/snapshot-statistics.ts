@@ -1,6 +1,6 @@
 /** Counts the snapshots that a shard takes. */
 
-import type { SnapshotCounts } from '../../engine/cluster-status.js';
+import type { SnapshotCounts } from '../../status/status.js';
 import type { Clock } from '../clock.js';
 
 /** The number and duration of a shard's snapshots, and how many have failed since the last success. */

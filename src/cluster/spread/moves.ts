@@ -2,9 +2,8 @@
  * Decides when the placement table changes, on the leader of shard 0 (rule H5). The
  * table is in the log, and the progress in the reports of the other leaders, so the next leader continues where this one ends.
  */
-import type { MoveStatus } from '../../engine/cluster-status.js';
+
 import type { MemberReply } from '../../engine/member-requests.js';
-import { activityText, type MoveProgress, moveText, progressText } from '../../engine/moves.js';
 import type { ShardId } from '../../engine/router.js';
 import {
   type Configuration,
@@ -15,6 +14,8 @@ import {
   rowOf,
 } from '../../raft/configuration.js';
 import type { MemberId } from '../../raft/types.js';
+import type { MoveProgress, MoveStatus } from '../../status/spread.js';
+import { activityText, moveText, progressText } from '../../status/spread.js';
 import type { LeaderReports } from '../leader-reports.js';
 import { excessAfter, firstThatFits } from './budgets.js';
 import { movesBetween, movesTo, type PlannedMove, targetOf, withMove } from './placement-table.js';

@@ -1,10 +1,10 @@
 /** The reports that each process sends to all connected ones: its shards, the members that it knows, and its ports. */
 
-import type { RespPort } from '../../events.js';
 import { FrameKind } from '../../net/codec/frame.js';
 import { decodeJson, encodeJson } from '../../net/codec/json-body.js';
 import type { Configuration } from '../../raft/configuration.js';
 import type { MemberId } from '../../raft/types.js';
+import type { RespPort } from '../../status/status.js';
 import type { Backups } from '../backup/backups.js';
 import { readMembers } from '../members/founding.js';
 import type { KnownMembers } from '../members/known-members.js';

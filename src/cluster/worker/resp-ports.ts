@@ -1,7 +1,8 @@
 /** The ports for Redis clients that the processes have reported. They are not in the log, because a restart can change them. */
-import type { RespPort } from '../../events.js';
+
 import { formatAddress, isAnyAddress, parseAddress } from '../../net/address.js';
 import type { MemberId } from '../../raft/types.js';
+import type { RespPort } from '../../status/status.js';
 import type { PeerInfo } from '../protocol.js';
 
 type Process = Pick<PeerInfo, 'id' | 'name'>;

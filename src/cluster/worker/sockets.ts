@@ -3,7 +3,6 @@
 import type { LeaderlessRequest, MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import type { ShardId } from '../../engine/router.js';
 import { HoldfastError, protocolError } from '../../errors.js';
-import type { RespPort } from '../../events.js';
 import { limits } from '../../limits.js';
 import type { FoundingRecord } from '../../log/identity.js';
 import { type Frame, FrameKind } from '../../net/codec/frame.js';
@@ -14,6 +13,7 @@ import type { PeerConnection } from '../../net/peer-link.js';
 import type { TlsMaterial } from '../../net/tls.js';
 import { type Configuration, type Member, memberOf, versionOf } from '../../raft/configuration.js';
 import type { Heartbeat, HeartbeatReply, MemberId, Message } from '../../raft/types.js';
+import type { RespPort } from '../../status/status.js';
 import { repeat } from '../clock.js';
 import { readFounding } from '../members/founding.js';
 import { KnownMembers } from '../members/known-members.js';
@@ -22,6 +22,7 @@ import type { PeerInfo, WorkerSetup } from '../protocol.js';
 import { decodeRollCall } from '../roll-call/messages.js';
 import type { RollCallShard } from '../roll-call/roll-call.js';
 import { type DirectorySocket, directorySocketOf } from '../sharing/directory-socket.js';
+import { storeStatusOf } from '../store-status.js';
 import type { ConnectedPeer, Listing, Network } from '../transport.js';
 import { ListedPeers } from './listed-peers.js';
 import { MemberService } from './member-service.js';
@@ -421,9 +422,11 @@ export class Sockets implements Network {
     const { members } = (request ?? {}) as { members?: MemberRequest };
     if (members !== undefined) return this.service.request(members);
     const shards = this.#owner.status();
-    const { shards: shardCount, isDiscovered } = settings;
     const waitsFor = shards.length === 0 ? this.listed.wait?.reason : undefined;
-    return { name: this.#self.name, peers: this.#roster.list(), shardCount, shards, isDiscovered, waitsFor };
+    return {
+      ...storeStatusOf({ ...settings, name: this.#self.name }, shards, this.#roster.list()),
+      waitsFor,
+    };
   }
 
   #receive(from: MemberId, frame: Frame): void {

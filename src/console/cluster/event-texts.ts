@@ -1,7 +1,9 @@
 /** The events of a store as sentences. */
-import { moveText } from '../../engine/moves.js';
-import type { PeerStatus, StoreEvents } from '../../events.js';
+
+import type { StoreEvents } from '../../events.js';
 import type { PastEvent } from '../../monitoring/emitter.js';
+import { moveText } from '../../status/spread.js';
+import type { PeerStatus } from '../../status/status.js';
 import type { ClusterEvent } from '../protocol.js';
 
 /** Other processes choose parts of some texts. */

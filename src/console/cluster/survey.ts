@@ -2,13 +2,13 @@
 
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { within } from '../../base/wait.js';
-import type { Cluster, StoreStatus } from '../../engine/engine.js';
+import type { Cluster } from '../../engine/engine.js';
 import type { MemberReply } from '../../engine/member-requests.js';
-import type { PeerStatus } from '../../events.js';
 import type { StoreMetrics } from '../../monitoring/metrics.js';
-import { type PeerStatus as PeerAnswer, parseAnswer } from '../../monitoring/status-picture.js';
 import { NO_HANDSHAKE } from '../../net/socket-handshake.js';
 import { connectClient, type StatusClient } from '../../net/status-client.js';
+import { readStatus } from '../../status/read-status.js';
+import type { PeerStatus, StoreStatus } from '../../status/status.js';
 import type { Inside } from '../access.js';
 import { Latest } from './latest.js';
 
@@ -18,7 +18,7 @@ const REPLY_MS_MAX = 2_000;
 const PATIENCE_MS = 100;
 
 /** A connection for status requests to another peer, as `holdfast status` has. */
-class Remote extends Latest<PeerAnswer> {
+class Remote extends Latest<StoreStatus> {
   readonly #closing = new AbortController();
   #client: StatusClient | undefined;
 
@@ -37,7 +37,7 @@ class Remote extends Latest<PeerAnswer> {
           this.#closing.signal,
         );
         this.#closing.signal.throwIfAborted();
-        return parseAnswer(address, await this.#client.status());
+        return readStatus(address, await this.#client.status());
       } catch (error) {
         void this.#client?.close();
         this.#client = undefined;
@@ -69,33 +69,29 @@ export class Survey {
     return this.#metrics.value;
   }
 
-  /** The status of this peer, or of the peer of a light client. Its shards are missing early in `open()`. */
-  get status(): Omit<StoreStatus, 'version'> & Partial<StoreStatus> {
-    const { store, engine } = this.inside;
-    const { peers = [], shards = [], version, spread, backup } = this.metrics?.cluster ?? {};
+  /** The status of this peer, or of the peer of a light client. */
+  get #own(): StoreStatus | undefined {
     // A call of a light client without a connection waits, so its last status would stay on the screen.
-    const status = engine.remote?.connections === 0 ? undefined : this.#status.value;
-    return (
-      status ?? {
-        name: store.name,
-        peers,
-        shards,
-        ...(version && { version }),
-        ...(backup && { backup }),
-        ...(spread?.moves && { copies: spread.copies, moves: spread.moves }),
-      }
-    );
+    if (this.inside.engine.remote?.connections === 0) return undefined;
+    return this.#status.value ?? this.metrics?.cluster;
   }
 
-  /** The process that has reported {@link status}. During a deployment, another process can have the same name. */
-  get reporter(): PeerStatus | undefined {
-    const { name, peers } = this.status;
-    const named = peers.filter((peer) => peer.name === name && peer.up);
-    return named.find(({ address }) => address === this.inside.engine.cluster?.address) ?? named[0];
+  /** The peers as this one sees them. A frozen process counts as down, although its connections are still open. */
+  get peers(): PeerStatus[] {
+    return (this.#own?.peers ?? []).map((peer) => {
+      const remote = this.#remotes.get(peer.address);
+      return remote?.isFrozen ? { ...peer, up: false, error: messageOf(remote.failure) } : peer;
+    });
   }
 
-  replyOf({ address }: PeerStatus): Pick<Remote, 'value' | 'failure' | 'isFrozen'> | undefined {
-    return this.#remotes.get(address);
+  /** Whether this is the process that has reported {@link peers}. During a deployment, another one can have the same name. */
+  isReporter({ name, address, up }: PeerStatus): boolean {
+    return up && name === this.#own?.name && address === this.#own.address;
+  }
+
+  /** Returns the status that a peer has reported about itself. */
+  statusOf(peer: PeerStatus): StoreStatus | undefined {
+    return this.isReporter(peer) ? this.#own : this.#remotes.get(peer.address)?.value;
   }
 
   /** Whether each shard would keep a majority without this peer. */
@@ -116,9 +112,9 @@ export class Survey {
   }
 
   #askOthers(cluster: Cluster): Promise<void>[] {
-    const { peers } = this.status;
+    const peers = this.#own?.peers ?? [];
     // Only connected peers are asked. An attempt with a wrong secret would be logged by the other side each time.
-    const others = peers.filter((peer) => peer.up && peer.address !== '' && peer !== this.reporter);
+    const others = peers.filter((peer) => peer.up && peer.address !== '' && !this.isReporter(peer));
     for (const [address, remote] of this.#remotes) {
       if (others.some((peer) => peer.address === address)) continue;
       void remote.close();

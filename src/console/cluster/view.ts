@@ -1,60 +1,23 @@
 /** Turns a survey into the cluster screen. */
 
 import { messageOf } from '../../base/kinds.js';
-import type { MoveStatus } from '../../engine/cluster-status.js';
-import type { StoreStatus } from '../../engine/engine.js';
-import { lacksMajority, memberRows } from '../../engine/member-rows.js';
-import { progressText } from '../../engine/moves.js';
-import type { PeerStatus } from '../../events.js';
 import type { Health } from '../../health.js';
-import { ownAnswer, type PeerStatus as PeerAnswer, pictureOf } from '../../monitoring/status-picture.js';
-import type { ClusterView, MoveRow, PeerView } from '../protocol.js';
-import { problemsOf } from './problems.js';
+import { native } from '../../native/addon.js';
+import { clusterStatusOf } from '../../status/cluster.js';
+import { lacksMajority, memberRows } from '../../status/peers.js';
+import { type ProcessFacts, problemsOf } from '../../status/problems.js';
+import type { PeerStatus } from '../../status/status.js';
+import type { ClusterView, PeerView } from '../protocol.js';
 import type { Survey } from './survey.js';
 
-function isReporter({ name, address, up }: PeerStatus, { reporter }: Survey): boolean {
-  return up && name === reporter?.name && address === reporter.address;
-}
-
-/** Returns the status that a peer has reported about itself. */
-function answerOf(peer: PeerStatus, survey: Survey): PeerAnswer | undefined {
-  if (!isReporter(peer, survey)) return survey.replyOf(peer)?.value;
-  return ownAnswer(survey.status as StoreStatus);
-}
-
-function peerViewOf(peer: PeerStatus, peers: readonly PeerStatus[], survey: Survey): PeerView {
-  const { name, address, hasVote, resp, zone, isLeaving, waitsFor } = peer;
-  const answer = answerOf(peer, survey);
-  const stop = survey.stopOf(peer);
-  const { failure, isFrozen = false } = survey.replyOf(peer) ?? {};
-  const error = isFrozen ? messageOf(failure) : peer.error;
-  const isUp = peer.up && !isFrozen;
-  // An ended process can have the name and the address of the next one, which is listed after it.
-  const linkTo = (other: PeerStatus) =>
-    answer?.links?.findLast((link) => link.name === other.name && link.address === other.address)?.up ?? null;
+function peerViewOf(peer: PeerStatus, survey: Survey): PeerView {
+  const stop = peer.up ? survey.stopOf(peer) : undefined;
   return {
-    name,
-    address,
-    isSelf: isReporter(peer, survey) && survey.inside.engine.remote === undefined,
-    kind: peer.isMember ? 'member' : 'replica',
-    hasVote,
-    isUp,
-    ...(zone !== undefined && { zone }),
-    ...(isLeaving && { isLeaving }),
-    ...(!isUp && error !== undefined && { error }),
-    ...(waitsFor && { waitsFor }),
-    ...(resp && { resp: resp.address }),
-    ...(answer?.appliedVersion !== undefined && { version: answer.appliedVersion }),
-    ...(isUp &&
-      stop && { safeToStop: stop.done ? { isSafe: true } : { isSafe: false, reason: stop.reason } }),
-    links: peers.map(linkTo),
+    ...peer,
+    status: survey.statusOf(peer),
+    isSelf: survey.isReporter(peer) && survey.inside.engine.remote === undefined,
+    ...(stop && { safeToStop: stop.done ? { isSafe: true } : { isSafe: false, reason: stop.reason } }),
   };
-}
-
-function moveRowOf(move: MoveStatus): MoveRow {
-  const { shard, from, to, isRunning, sentBytes = 0, totalBytes } = move;
-  const share = totalBytes ? Math.min(1, sentBytes / totalBytes) : undefined;
-  return { shard, from, to, isRunning, progress: progressText(move), share };
 }
 
 /**
@@ -68,40 +31,52 @@ function stateOf(
   leader: string | undefined,
 ): ClusterView['state'] {
   if (state !== 'ready' || survey === undefined) return state;
-  const peers = survey.status.peers.map((peer) => ({
-    ...peer,
-    up: peer.up && !survey.replyOf(peer)?.isFrozen,
-  }));
+  const { peers } = survey;
   const follows = peers.some(
-    (peer) => peer.name === leader && peer.hasVote && peer.up && !isReporter(peer, survey),
+    (peer) => peer.name === leader && peer.hasVote && peer.up && !survey.isReporter(peer),
   );
   return lacksMajority(peers) && !follows ? 'no quorum' : state;
 }
 
+/** Returns what the diagnosis needs to know about the process of the console. It reports one reason at most why calls fail. */
+export function processFactsOf(
+  health: Health,
+  survey: Survey | undefined,
+  state: ClusterView['state'],
+): ProcessFacts {
+  const { fault, isOpen } = health.watched;
+  const { engine, events } = survey?.inside ?? {};
+  const isInUse = fault === undefined && state !== 'closing';
+  const isDisconnected = isInUse && engine?.kind === 'light-client' && engine.remote?.connections === 0;
+  const lacksQuorum = state === 'no quorum' || engine?.cluster?.hasQuorum === false;
+  return {
+    isOpen,
+    fault: fault === undefined ? undefined : messageOf(fault),
+    waitsFor: isInUse && !isOpen ? engine?.cluster?.reasonOfWaiting() : undefined,
+    isDisconnected,
+    hasLostQuorum: isInUse && isOpen && !isDisconnected && lacksQuorum,
+    peers: survey?.peers ?? [],
+    nowMs: native.wallMs(),
+    failovers: (events?.recent ?? []).flatMap((past) =>
+      past.event === 'failover' ? { shard: past.detail.shard, atMs: past.atMs } : [],
+    ),
+    metrics: survey?.metrics,
+  };
+}
+
 /** `survey` is missing before `open()` has created a store. */
 export function clusterViewOf(health: Health, survey: Survey | undefined): ClusterView {
-  const peers = memberRows(survey?.status.peers ?? []);
-  const answers = peers.flatMap((peer) => {
-    const status = survey && answerOf(peer, survey);
-    return status === undefined ? [] : { address: peer.address, status };
-  });
-  const picture = pictureOf(answers);
-  const { spread, backups: [backup] = [] } = picture;
-  const version = picture.version ?? survey?.status.version;
-  const view = {
+  const cluster = clusterStatusOf(
+    survey ? memberRows(survey.peers).map((peer) => peerViewOf(peer, survey)) : [],
+  );
+  const state = stateOf(health, survey, cluster.shards[0]?.leader);
+  return {
+    ...cluster,
     name: survey?.inside.store.name ?? '',
     kind: survey?.inside.engine.kind ?? 'unknown',
-    state: stateOf(health, survey, picture.shards[0]?.leader),
+    state,
     uptimeMs: survey?.metrics?.uptimeMs ?? 0,
-    peers: survey === undefined ? [] : peers.map((peer) => peerViewOf(peer, peers, survey)),
-    voters: survey?.status.peers.filter(({ hasVote }) => hasVote).length ?? 0,
-    shards: picture.shards.map(({ leader, ...shard }) => ({
-      ...shard,
-      ...(leader !== undefined && { leader }),
-    })),
-    ...(version && { version }),
-    ...(backup && { backup: { timeline: backup.timeline, ageMs: backup.ageMs } }),
-    ...(spread && { spread: { copies: spread.copies, moves: spread.moves.map(moveRowOf) } }),
-  } as const;
-  return { ...view, problems: problemsOf(view, health, survey, spread?.warnings) };
+    voters: survey?.peers.filter(({ hasVote }) => hasVote).length ?? 0,
+    problems: problemsOf({ ...cluster, self: processFactsOf(health, survey, state) }),
+  };
 }

@@ -1,7 +1,7 @@
 /** The files of the package that the console serves. A path of a request is only looked up here, never joined. */
 import { readFile } from 'node:fs/promises';
 import { HoldfastError } from '../../errors.js';
-import { HELP } from '../cluster/problems.js';
+import { PROBLEM_NAMES, pageOf } from '../../status/problems.js';
 
 const pageFile = (name: string, type: string) => ({ path: `../page/${name}`, type });
 
@@ -10,7 +10,8 @@ const FILES = new Map<string, { path: string; type: string; section?: string }>(
   ['main.js', pageFile('main.js', 'text/javascript')],
   ['main.css', pageFile('main.css', 'text/css')],
   ['icon.svg', pageFile('icon.svg', 'image/svg+xml')],
-  ...Object.entries(HELP).map(([name, section]) => {
+  ...PROBLEM_NAMES.map((name) => {
+    const section = pageOf(name);
     return [
       `help/${name}`,
       { path: `../../../${section.split('#')[0]}`, type: 'text/plain', section },

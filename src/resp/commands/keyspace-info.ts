@@ -1,7 +1,7 @@
 /** The section `Keyspace` of `INFO`. */
 import type { LeaderReads } from '../../commands/executor.js';
-import type { StoreStatus } from '../../engine/engine.js';
 import { native } from '../../native/addon.js';
+import type { StoreStatus } from '../../status/status.js';
 import type { Client, ServerContext } from '../client.js';
 import { type Field, sum } from '../statistics.js';
 import { confirmedInTime, lacksMajority, readableShards, topologyOf } from '../topology/view.js';

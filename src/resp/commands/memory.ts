@@ -4,11 +4,11 @@
  */
 import { totalmem } from 'node:os';
 import { residentBytes } from '../../base/shortage.js';
-import type { StoreStatus } from '../../engine/engine.js';
 import { largestShardOf } from '../../engine/shard-memory.js';
 import { native } from '../../native/addon.js';
 import type { KeyspaceCounters } from '../../native/addon-activity.js';
 import * as encode from '../../resp-codec/encode.js';
+import type { StoreStatus } from '../../status/status.js';
 import type { Client, ServerContext } from '../client.js';
 import type { CommandTable } from '../command.js';
 import { activityId, type Field, sum } from '../statistics.js';
@@ -45,7 +45,7 @@ function human(bytes: number): string {
 
 /** With spread data: the number of shards that the sizes include, and the number of all shards. */
 function heldShards({ shards }: StoreStatus): { held: number; total: number } | undefined {
-  if (shards[0]?.copies === undefined) return undefined;
+  if (shards[0]?.voters === undefined) return undefined;
   return { held: shards.filter(({ isHeld }) => isHeld).length, total: shards.length };
 }
 

@@ -1,9 +1,9 @@
 /** `SAVE`, `SHUTDOWN` and related commands, and the section `Persistence` of `INFO`. */
 import { join } from 'node:path';
-import type { StoreStatus } from '../../engine/engine.js';
 import { HoldfastError } from '../../errors.js';
 import { native } from '../../native/addon.js';
 import * as encode from '../../resp-codec/encode.js';
+import type { StoreStatus } from '../../status/status.js';
 import type { Client, ServerContext } from '../client.js';
 import { type CommandTable, nameOf, SYNTAX_ERROR } from '../command.js';
 import { type Field, shardTotals, sum } from '../statistics.js';

@@ -3,9 +3,9 @@
 import { sleep } from '../../base/timers.js';
 import { within } from '../../base/wait.js';
 import type { LeaderReads } from '../../commands/executor.js';
-import type { ShardStatus, StoreStatus } from '../../engine/engine.js';
 import { limits } from '../../limits.js';
 import * as encode from '../../resp-codec/encode.js';
+import type { ShardStatus, StoreStatus } from '../../status/status.js';
 import type { Client, ServerContext } from '../client.js';
 import { integerOf, NOT_INTEGER, timeoutOf } from '../command.js';
 
@@ -15,9 +15,9 @@ const POLL_MS_MAX = 100;
  * Returns the names of the connected processes with the data of a shard. During a deployment, two processes can have the
  * same name. With spread data only the voters count, because another follower can drop the shard at any time.
  */
-function copiesOf({ peers }: StoreStatus, { copies }: ShardStatus): string[] {
+function copiesOf({ peers }: StoreStatus, { voters }: ShardStatus): string[] {
   const names = new Set(peers.filter(({ up }) => up).map(({ name }) => name));
-  return [...names].filter((name) => copies?.includes(name) ?? true);
+  return [...names].filter((name) => voters?.includes(name) ?? true);
 }
 
 /** Returns how many followers have the log of each shard up to its index. */
@@ -38,14 +38,14 @@ function followersWith(indexes: readonly number[], status: StoreStatus): number 
  */
 function disksWith(indexes: readonly number[], status: StoreStatus): [local: number, others: number] {
   const disks = status.shards.map((own) => {
-    const { shard, synced, copies } = own;
+    const { shard, synced, voters } = own;
     const names = copiesOf(status, own).filter((name) => (synced?.[name] ?? -1) >= (indexes[shard] ?? 0));
-    const local = copies === undefined || copies.includes(status.name) ? status.name : names[0];
+    const local = voters === undefined || voters.includes(status.name) ? status.name : names[0];
     return { isLocal: names.some((name) => name === local), others: names.filter((name) => name !== local) };
   });
   // Without spread data, a peer only counts if it has synced all shards.
   const counts = (name: string) =>
-    status.copies !== undefined || disks.every(({ others }) => others.includes(name));
+    status.spread !== undefined || disks.every(({ others }) => others.includes(name));
   const fewest = Math.min(...disks.map(({ others }) => others.filter(counts).length));
   return [Number(disks.every(({ isLocal }) => isLocal)), fewest];
 }

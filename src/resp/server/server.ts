@@ -3,13 +3,13 @@
 import type { Duplex } from 'node:stream';
 import { within } from '../../base/wait.js';
 import type { EncodedExecutor } from '../../commands/executor.js';
-import type { StoreStatus } from '../../engine/engine.js';
 import { HoldfastError } from '../../errors.js';
 import { limits } from '../../limits.js';
 import { native } from '../../native/addon.js';
 import { descriptorOf, writeText } from '../../net/socket-io.js';
 import type { Discovery } from '../../options/resp.js';
 import * as encode from '../../resp-codec/encode.js';
+import type { StoreStatus } from '../../status/status.js';
 import { PROTECTED } from '../acl/gate.js';
 import { Client, type ServerContext, type Settings, type StoreServices } from '../client.js';
 import { ClientLimits } from '../client-limits.js';

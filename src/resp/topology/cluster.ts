@@ -57,7 +57,7 @@ const epochOf = ({ status }: Topology): number => sum(status.shards.map(({ term 
  */
 const slots: Describe = (topology, { protocol }, { discovery }) => {
   const copiesOf = (shard: number): string | undefined =>
-    discovery?.isCluster ? topology.status.shards[shard]?.copies?.toSorted().join() : undefined;
+    discovery?.isCluster ? topology.status.shards[shard]?.voters?.toSorted().join() : undefined;
   const ranges = rangesOf(topology, undefined, (shard) => copiesOf(shard) === copiesOf(shard - 1));
   const replies = ranges.map(({ first, last, master, shard }) => {
     const copies = copiesOf(shard);

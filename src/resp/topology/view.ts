@@ -3,13 +3,12 @@
 import { createHash } from 'node:crypto';
 import { isIP } from 'node:net';
 import { within } from '../../base/wait.js';
-import { onePerName } from '../../cluster/app/store-status.js';
 import { requestOf } from '../../commands/client-api.js';
 import type { LeaderReads, ReadStrategy } from '../../commands/executor.js';
-import type { StoreStatus } from '../../engine/engine.js';
-import type { PeerStatus } from '../../events.js';
 import { type Address, isAnyAddress, parseAddress, splitAddress } from '../../net/address.js';
 import { majority } from '../../raft/quorum.js';
+import { onePerName } from '../../status/peers.js';
+import type { PeerStatus, StoreStatus } from '../../status/status.js';
 import type { Client, ServerContext } from '../client.js';
 import type { Node, Topology } from '../nodes.js';
 
@@ -31,7 +30,7 @@ export function topologyOf(server: ServerContext, status: StoreStatus, client?: 
   peers.sort((a, b) => (a.name < b.name ? -1 : 1));
   const nodes = peers.filter(({ port }) => port !== 0);
   const hasCopy = ({ name }: Node, shard: number): boolean =>
-    !server.discovery?.isCluster || (status.shards[shard]?.copies?.includes(name) ?? true);
+    !server.discovery?.isCluster || (status.shards[shard]?.voters?.includes(name) ?? true);
   const masters = status.shards.map((own) => {
     const { leader } = (server.discovery?.isCluster ? own : status.shards[0]) ?? own;
     if (![ownPeer, ...others].some(({ name, up }) => name === leader && up)) return undefined;
@@ -60,15 +59,15 @@ export function readableShards({ self }: Topology, client: Client): readonly num
 
 /** Returns how many voters of a shard this peer reaches, and how many of them form a majority. */
 function votesOf(
-  { peers, shards, copies: wanted }: StoreStatus,
+  { peers, shards, spread }: StoreStatus,
   shard: number,
 ): Pick<Topology, 'reached' | 'quorum'> {
   const voters = peers.filter(({ hasVote }) => hasVote);
-  const copies = shards[shard]?.copies;
+  const copies = shards[shard]?.voters;
   const reached = voters.filter(({ name, up }) => up && (copies?.includes(name) ?? true)).length;
   const { length } = copies ?? voters;
   // During a move, `copies` has the old and the new voters. A quorum can then be as small as a majority of either.
-  return { reached, quorum: majority(shard === 0 ? length : Math.min(length, wanted ?? length)) };
+  return { reached, quorum: majority(shard === 0 ? length : Math.min(length, spread?.copies ?? length)) };
 }
 
 /** Whether this peer reaches too few voters of a shard, so that waiting for an election is useless. */
@@ -181,7 +180,7 @@ export function passesBarrier(
 export function whyNoMaster({ nodes, status }: Topology, shard = 0): string {
   if (nodes.length === 0) return 'no peer has a port for Redis clients; set resp.port';
   const { reached, quorum } = votesOf(status, shard);
-  const copies = status.shards[shard]?.copies;
+  const copies = status.shards[shard]?.voters;
   if (reached < quorum && copies !== undefined)
     return `shard ${shard} needs ${quorum} of its members ${copies.join(', ')}, and this peer reaches ${reached}`;
   if (reached < quorum)

@@ -1,5 +1,6 @@
 /** The screen "Cluster": whether the store is healthy, and otherwise what is wrong and which page helps. */
-import type { ClusterView, Problem } from '../../protocol.js';
+import type { Problem } from '../../../status/problems.js';
+import type { ClusterView } from '../../protocol.js';
 import { Scroll, Stat } from '../parts/controls.js';
 import { counted, date, listed, period } from '../parts/format.js';
 import { Icon } from '../parts/icon.js';
@@ -16,7 +17,7 @@ function summaryOf({ kind, peers, shards }: ClusterView): string {
   if (kind === 'memory')
     return 'One store in the memory of this process, without replicas and without a directory.';
   if (peers.length <= 1) return 'One store without replicas. It is available as long as this process runs.';
-  const up = peers.filter(({ isUp }) => isUp).length;
+  const up = peers.filter((peer) => peer.up).length;
   const isElecting = shards.some(({ leader }) => leader === undefined);
   const leaders = isElecting
     ? 'an election is under way'
@@ -26,7 +27,7 @@ function summaryOf({ kind, peers, shards }: ClusterView): string {
 
 /** `verdict` is the heading above the list, which a title need not repeat. */
 function ProblemItem({
-  problem: { title, detail, page, url },
+  problem: { name, title, detail, page },
   verdict,
 }: {
   problem: Problem;
@@ -42,7 +43,7 @@ function ProblemItem({
       <p>
         <Text value={detail} isBlock />
       </p>
-      <a class="row" href={url} target="_blank" rel="noreferrer">
+      <a class="row" href={`help/${name}`} target="_blank" rel="noreferrer">
         <Icon name="book" />
         {page.replace(/#.*/, '')}
       </a>
@@ -83,7 +84,7 @@ function versionNote({
 }
 
 function Figures({ peers, voters, shards, version, uptimeMs, spread, backup }: ClusterView) {
-  const up = peers.filter(({ isUp }) => isUp).length;
+  const up = peers.filter((peer) => peer.up).length;
   const led = shards.filter(({ leader }) => leader !== undefined).length;
   return (
     <dl class="stats">

@@ -1,5 +1,7 @@
 /** The tables of the screen "Cluster". */
-import type { ClusterEvent, ClusterView, MoveRow, PeerView, ShardRow } from '../../protocol.js';
+import { type ClusterShard, isConnected } from '../../../status/cluster.js';
+import { type MoveStatus, progressText } from '../../../status/spread.js';
+import type { ClusterEvent, ClusterView, PeerView } from '../../protocol.js';
 import { Badge, Card, Dot, Meter, Scroll, State } from '../parts/controls.js';
 import { clock, whole } from '../parts/format.js';
 import { Icon } from '../parts/icon.js';
@@ -18,10 +20,10 @@ function SafeToStop({ peer: { safeToStop } }: { peer: PeerView }) {
   );
 }
 
-/** `shards` is set with spread data. */
-function PeerRow({ peer, shards }: { peer: PeerView; shards: readonly ShardRow[] | undefined }) {
-  const { name, address, isSelf, isUp, error, kind, hasVote, resp, version, zone, isLeaving } = peer;
-  const reason = error ?? (peer.waitsFor && `waits for ${peer.waitsFor}`);
+/** `peer.status` is the whole `StoreStatus` that the peer has reported. `shards` is set with spread data. */
+function PeerRow({ peer, shards }: { peer: PeerView; shards: readonly ClusterShard[] | undefined }) {
+  const { name, address, isSelf, up, error, isMember, hasVote, resp, zone, isLeaving, status } = peer;
+  const reason = (!up && error) || (peer.waitsFor && `waits for ${peer.waitsFor}`);
   return (
     <tr>
       <th scope="row" class="fit">
@@ -32,7 +34,7 @@ function PeerRow({ peer, shards }: { peer: PeerView; shards: readonly ShardRow[]
       </th>
       <td>
         <span class="row">
-          <Badge tone={isUp ? 'good' : 'bad'}>{isUp ? 'Up' : 'Down'}</Badge>
+          <Badge tone={up ? 'good' : 'bad'}>{up ? 'Up' : 'Down'}</Badge>
           {reason && (
             <span class="muted reason wide-only">
               <Text value={reason} />
@@ -44,14 +46,14 @@ function PeerRow({ peer, shards }: { peer: PeerView; shards: readonly ShardRow[]
         <SafeToStop peer={peer} />
       </td>
       <td class="nowrap">
-        {kind === 'replica' || hasVote ? kind : `${kind}, no vote`}{' '}
+        {hasVote ? 'member' : isMember ? 'member, no vote' : 'replica'}{' '}
         {isLeaving && <Badge tone="warn">Leaving</Badge>}
       </td>
       {shards && <td class="nowrap">{zone ? <Text value={zone} /> : '–'}</td>}
-      {shards && <td>{shards.filter(({ copies }) => copies?.includes(name)).length}</td>}
+      {shards && <td>{shards.filter(({ voters }) => voters?.includes(name)).length}</td>}
       <td class="mono nowrap">{address ? <Text value={address} /> : '–'}</td>
-      <td class="mono nowrap">{resp ? <Text value={resp} /> : '–'}</td>
-      <td class="number">{version ?? '–'}</td>
+      <td class="mono nowrap">{resp ? <Text value={resp.address} /> : '–'}</td>
+      <td class="number">{status?.shards[0]?.version ?? '–'}</td>
     </tr>
   );
 }
@@ -84,17 +86,25 @@ export function Peers({ peers, shards, spread }: ClusterView) {
 }
 
 /** `move` is the running move of this shard. */
-function Replica({ shard, peer, move }: { shard: ShardRow; peer: string; move: MoveRow | undefined }) {
-  const replica = shard.replicas.find((one) => one.peer === peer);
-  if (move?.to === peer && !shard.copies?.includes(peer)) return <Badge tone="warn">copying</Badge>;
-  if (replica === undefined && shard.copies?.includes(peer) === false)
+function ShardOnPeer({
+  shard,
+  peer,
+  move,
+}: {
+  shard: ClusterShard;
+  peer: string;
+  move: MoveStatus | undefined;
+}) {
+  const state = shard.peers.find(({ name }) => name === peer);
+  if (move?.to === peer && !shard.voters?.includes(peer)) return <Badge tone="warn">copying</Badge>;
+  if (state === undefined && shard.voters?.includes(peer) === false)
     return (
       <span class="muted" role="img" aria-label="no copy" title="no copy">
         ·
       </span>
     );
-  if (replica === undefined) return <span class="muted">no reply</span>;
-  const { role, lag } = replica;
+  if (state === undefined) return <span class="muted">no reply</span>;
+  const { role, lag } = state;
   const tone = role === 'leader' ? 'accent' : role.includes('candidate') ? 'warn' : 'plain';
   return (
     <span class="row replica">
@@ -107,7 +117,7 @@ function Replica({ shard, peer, move }: { shard: ShardRow; peer: string; move: M
 }
 
 export function Shards({ shards, peers, spread }: ClusterView) {
-  const moveOf = ({ shard }: ShardRow) =>
+  const moveOf = ({ shard }: ClusterShard) =>
     spread?.moves.find((move) => move.shard === shard && move.isRunning);
   const names = [...new Set(peers.map(({ name }) => name))];
   return (
@@ -139,11 +149,11 @@ export function Shards({ shards, peers, spread }: ClusterView) {
                 </th>
                 {names.map((name) => (
                   <td key={name} class="nowrap">
-                    <Replica shard={shard} peer={name} move={moveOf(shard)} />
+                    <ShardOnPeer shard={shard} peer={name} move={moveOf(shard)} />
                   </td>
                 ))}
                 <td class="number">{whole(shard.term)}</td>
-                <td class="number">{whole(Math.max(0, ...shard.replicas.map(({ commit }) => commit)))}</td>
+                <td class="number">{whole(Math.max(0, ...shard.peers.map(({ commit }) => commit)))}</td>
               </tr>
             ))}
           </tbody>
@@ -153,8 +163,10 @@ export function Shards({ shards, peers, spread }: ClusterView) {
   );
 }
 
-function MoveState({ isRunning, progress, share }: MoveRow) {
-  if (!isRunning) return <Badge>Planned</Badge>;
+function MoveState(move: MoveStatus) {
+  if (!move.isRunning) return <Badge>Planned</Badge>;
+  const progress = progressText(move);
+  const share = move.totalBytes ? Math.min(1, (move.sentBytes ?? 0) / move.totalBytes) : undefined;
   return (
     <span class="row move">
       <Badge tone="accent">Running</Badge>
@@ -164,7 +176,7 @@ function MoveState({ isRunning, progress, share }: MoveRow) {
   );
 }
 
-export function Moves({ moves }: { moves: readonly MoveRow[] }) {
+export function Moves({ moves }: { moves: readonly MoveStatus[] }) {
   return (
     <Card title="Moves" aside={<span class="muted">One at a time, {whole(moves.length)} left</span>}>
       <Scroll label="Table of moves" look="limited">
@@ -196,12 +208,13 @@ export function Moves({ moves }: { moves: readonly MoveRow[] }) {
   );
 }
 
-function Link({ isConnected }: { isConnected: boolean | null }) {
-  const tone = isConnected === null ? 'plain' : isConnected ? 'good' : 'bad';
+function Link({ from, to }: { from: PeerView; to: PeerView }) {
+  const up = isConnected(from, to);
+  const tone = up === undefined ? 'plain' : up ? 'good' : 'bad';
   const label = { plain: 'unknown', good: 'connected', bad: 'not connected' }[tone];
   return (
     <span class="link" data-tone={tone} role="img" aria-label={label} title={label}>
-      {isConnected === null ? '?' : <Icon name={isConnected ? 'check' : 'cross'} />}
+      {up === undefined ? '?' : <Icon name={up ? 'check' : 'cross'} />}
     </span>
   );
 }
@@ -229,8 +242,8 @@ export function Connections({ peers }: ClusterView) {
                     <Text value={from.name} />
                   </b>
                 </th>
-                {peers.map((to, at) => (
-                  <td key={idOf(to)}>{to !== from && <Link isConnected={from.links[at] ?? null} />}</td>
+                {peers.map((to) => (
+                  <td key={idOf(to)}>{to !== from && <Link from={from} to={to} />}</td>
                 ))}
               </tr>
             ))}

@@ -1,5 +1,5 @@
-/** The members as `members.list()`, `holdfast members` and the console show them. */
-import type { PeerStatus } from '../events.js';
+/** Questions about the list of peers in a status. */
+import type { PeerStatus } from './status.js';
 
 /** Whether the process that has reported `peers` reaches too few voters for a majority. False before a cluster has voters. */
 export function lacksMajority(peers: readonly Pick<PeerStatus, 'hasVote' | 'up'>[]): boolean {
@@ -34,4 +34,35 @@ export function memberRows<Peer extends PeerStatus>(peers: readonly Peer[]): (Pe
         : { ...next, isMember: true, ...(member.isLeaving && { isLeaving: true }), waitsFor },
     ];
   });
+}
+
+/**
+ * Returns one entry for each name, for formats that identify a peer by its name. During a deployment a member can have two
+ * processes. The one with the vote represents it, unless only the other one runs.
+ */
+export function onePerName(peers: readonly PeerStatus[]): PeerStatus[] {
+  const byName = new Map<string, PeerStatus>();
+  for (const peer of peers) {
+    const first = byName.get(peer.name);
+    if (first === undefined) byName.set(peer.name, peer);
+    else if (!first.up) byName.set(peer.name, { ...peer, isMember: first.isMember });
+  }
+  return [...byName.values()];
+}
+
+/** Returns the members without any connected process of that name. */
+export function missingMembers<Peer extends PeerStatus>(peers: readonly Peer[]): Peer[] {
+  return peers.filter(
+    ({ name, isMember }) => isMember && !peers.some((peer) => peer.name === name && peer.up),
+  );
+}
+
+/** Returns the names as a text such as `a, b, c`. */
+export function namesOf(peers: readonly { readonly name: string }[]): string {
+  return peers.map(({ name }) => name).join(', ');
+}
+
+/** Returns a text as the start of a sentence. */
+export function capitalized(text: string): string {
+  return text.charAt(0).toUpperCase() + text.slice(1);
 }

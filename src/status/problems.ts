@@ -1,0 +1,272 @@
+/**
+ * The diagnosis: everything that can be wrong with a store, each with its condition, its text and its remedy. The console and
+ * `holdfast status` show these problems. The alerts for Prometheus in `docs/operations/alerts.yml` have the same names,
+ * severities and thresholds, which `test/monitoring/alerts.test.ts` checks.
+ */
+import { bestInformed, type ClusterStatus, isConnected, statusesOf } from './cluster.js';
+import type { ClusterMetrics, KeyspaceMetrics } from './metrics.js';
+import { diagnoseLostMajority } from './opening.js';
+import { capitalized, lacksMajority, missingMembers, namesOf } from './peers.js';
+import { shardsInOneZone, shardsWithFewCopies, shardsWithoutLeader } from './spread.js';
+import type { CertificateStatus, PeerStatus } from './status.js';
+
+/** What a process knows only about itself. The console has these facts about its own process. */
+export interface ProcessFacts {
+  readonly isOpen: boolean;
+  /** The message of the error with which the store or `open()` has failed. */
+  readonly fault: string | undefined;
+  /** While `open()` waits: the result of `reasonOfWaiting`, which is also the text of its error. */
+  readonly waitsFor: string | undefined;
+  readonly hasLostQuorum: boolean;
+  /** Whether it is a light client without a connection. */
+  readonly isDisconnected: boolean;
+  /** The peers as it sees them. */
+  readonly peers: readonly PeerStatus[];
+  readonly nowMs: number;
+  /** The recent failovers, with their Unix time. */
+  readonly failovers: readonly { readonly shard: number; readonly atMs: number }[];
+  readonly metrics?: ProcessMetrics | undefined;
+}
+
+/** The parts of `StoreMetrics` that the diagnosis reads. */
+interface ProcessMetrics {
+  readonly uptimeMs: number;
+  readonly keyspace?: KeyspaceMetrics | undefined;
+  readonly cluster?: ClusterMetrics | undefined;
+  readonly certificates: readonly CertificateStatus[];
+}
+
+/** What the diagnosis judges. `holdfast status` runs outside of the peers, and so has no `self`. */
+export interface Facts extends ClusterStatus {
+  readonly self?: ProcessFacts | undefined;
+}
+
+/** What is wrong, as a short sentence without a period, and then its effect and what to do, as whole sentences. */
+export type Finding = readonly [title: string, detail: string];
+
+interface ProblemKind {
+  /** With `error`, calls fail. With `warning`, they still work. */
+  readonly severity: 'error' | 'warning';
+  /** The section of the documentation that helps. Default: that of the alert with the name of the problem. */
+  readonly page?: string;
+  find(facts: Facts): Iterable<Finding>;
+}
+
+/** A problem that exists now. `name` is stable, but the texts are for people and can change. */
+export interface Problem {
+  readonly name: ProblemName;
+  readonly severity: ProblemKind['severity'];
+  readonly title: string;
+  readonly detail: string;
+  /** The section of the documentation in the package, such as `docs/operations/failures.md#...`. */
+  readonly page: string;
+}
+
+/** The values above which something counts as a problem. */
+export const THRESHOLDS = {
+  stalenessMs: 5_000,
+  memoryShare: 0.9,
+  /** Uploads promise an age of two intervals. The third one allows for the delay of the reports. */
+  backupIntervals: 3,
+  failovers: 5,
+  failoversWithinMs: 15 * 60_000,
+  certificateLeftMs: 14 * 86_400_000,
+} as const;
+
+const ALERTS_PAGE = 'docs/operations/monitoring.md';
+
+/** Each problem under its name, in the order in which they are shown. The errors come first. */
+export const PROBLEMS = {
+  Faulted: {
+    severity: 'error',
+    *find({ self }) {
+      if (self?.fault === undefined) return;
+      const title = self.isOpen ? 'The store has failed' : 'The store could not be opened';
+      yield [title, `${self.fault}. Correct the cause, and restart the process.`];
+    },
+  },
+  NotOpen: {
+    severity: 'error',
+    page: `${ALERTS_PAGE}#holdfastnoquorum`,
+    *find({ self }) {
+      if (self?.waitsFor !== undefined)
+        yield ['The store is not open yet', `open() waits: ${self.waitsFor}.`];
+    },
+  },
+  Disconnected: {
+    severity: 'error',
+    page: 'docs/guides/light-clients.md#failures',
+    *find({ self }) {
+      const remedy = 'Check the peers and the addresses in the option connect.';
+      if (self?.isDisconnected) yield ['No peer can be reached', `Calls wait, and then fail. ${remedy}`];
+    },
+  },
+  NoQuorum: {
+    severity: 'error',
+    *find(facts) {
+      if (!hasLostQuorum(facts)) return;
+      const effect = `Calls ${facts.self ? 'on this peer ' : ''}${facts.spread ? 'can fail' : 'fail'}`;
+      yield ['No quorum', `${effect} until a majority is back. ${causeOfLostQuorum(facts)}.`];
+    },
+  },
+  DiskFull: {
+    severity: 'error',
+    *find({ self }) {
+      if (self?.metrics?.cluster?.isDiskFull)
+        yield ['The log cannot be written', 'Writes may wait. Free or enlarge the disk.'];
+    },
+  },
+  ShardUnavailable: { severity: 'error', find: shardsWithoutLeader },
+  ReplicationLag: {
+    severity: 'warning',
+    *find({ self, shards, peers }) {
+      const { hasQuorum, stalenessMs = 0 } = self?.metrics?.cluster ?? {};
+      // Without a leader, the data of every peer counts as stale, however fast its machine is.
+      const hasLeaders = shards.every(({ leader }) => peers.some(({ name, up }) => name === leader && up));
+      if (!hasQuorum || self?.hasLostQuorum || !hasLeaders || stalenessMs <= THRESHOLDS.stalenessMs) return;
+      const remedy = 'Compare its processor, disk and network with those of the others.';
+      yield ['This peer lags', `Its local reads return old data. ${remedy}`];
+    },
+  },
+  SnapshotFailed: {
+    severity: 'warning',
+    *find(facts) {
+      const failing = statusesOf(facts).filter(({ shards }) => shards.some((one) => one.snapshots?.failures));
+      const detail = 'The log keeps growing. The event snapshotFailed has the reason.';
+      if (failing.length > 0) yield [`Snapshots fail on ${namesOf(failing)}`, detail];
+    },
+  },
+  FrequentElections: {
+    severity: 'warning',
+    *find({ self }) {
+      const recent =
+        self?.failovers.filter(({ atMs }) => self.nowMs - atMs < THRESHOLDS.failoversWithinMs) ?? [];
+      const counts = recent.map(({ shard }) => recent.filter((other) => other.shard === shard).length);
+      const detail = 'Calls pause each time. Look for restarting processes, CPU limits and lost packets.';
+      if (Math.max(...counts) > THRESHOLDS.failovers) yield ['The leader changes often', detail];
+    },
+  },
+  TooFewCopies: { severity: 'warning', find: shardsWithFewCopies },
+  CopiesInOneZone: { severity: 'warning', page: 'docs/guides/spread-data.md#zones', find: shardsInOneZone },
+  MemberDown: {
+    severity: 'warning',
+    *find({ self, peers }) {
+      for (const member of missingMembers(peers)) {
+        const { name, error = 'it is not connected' } = member;
+        // The command line can run on a machine with a worse network than that of the peers.
+        if (self === undefined && peers.some((peer) => isConnected(peer, member))) {
+          const remedy = 'Check its load and the network from here, or raise --timeout-ms.';
+          yield [`${name} does not reply`, `Other peers are connected to it. ${remedy}`];
+        } else
+          yield [
+            `${name} is down`,
+            `Start it or repair its network, and postpone deployments. Reason: ${error}.`,
+          ];
+      }
+    },
+  },
+  Partition: {
+    severity: 'warning',
+    page: 'docs/operations/failures.md#isolated-peers',
+    *find({ peers }) {
+      const running = peers.filter(({ isMember, up }) => isMember && up);
+      for (const peer of running) {
+        const cut = running.filter((other) => isConnected(peer, other) === false);
+        const detail = 'Both run, so check the network and the firewall between them.';
+        if (cut.length > 0) yield [`${peer.name} cannot reach ${namesOf(cut)}`, detail];
+      }
+    },
+  },
+  UpgradeUnfinished: {
+    severity: 'warning',
+    *find({ version }) {
+      const { current, available, blockedBy = [] } = version ?? {};
+      if (current === available || blockedBy.length === 0) return;
+      const reasons = blockedBy.map(({ name, reason }) => `${name} ${reason}`);
+      yield [`Cluster version ${available} is not in use yet`, `${reasons.join('; ')}.`];
+    },
+  },
+  MemoryHigh: {
+    severity: 'warning',
+    *find({ self }) {
+      const keyspace = self?.metrics?.keyspace;
+      if (keyspace?.maxMemoryPolicy !== 'noeviction') return;
+      const { usedBytes = keyspace.memoryBytes, budgetBytes = keyspace.maxMemory } =
+        keyspace.largestShard ?? {};
+      if (budgetBytes === 0 || usedBytes / budgetBytes <= THRESHOLDS.memoryShare) return;
+      const percent = Math.round((100 * usedBytes) / budgetBytes);
+      yield [
+        `${keyspace.largestShard ? 'A shard' : 'The data'} uses ${percent} % of its memory limit`,
+        'At the limit, writes fail with OOM. Delete keys, raise the limit, or choose an eviction policy.',
+      ];
+    },
+  },
+  BackupFailing: {
+    severity: 'warning',
+    *find(facts) {
+      // The peers differ if a single one has another archive or wrong credentials.
+      const statuses = statusesOf(facts);
+      for (const message of new Set(statuses.flatMap(({ backup }) => backup?.problem?.message ?? []))) {
+        const failing = statuses.filter(({ backup }) => backup?.problem?.message === message);
+        yield [`Uploads to the archive fail on ${namesOf(failing)}`, message];
+      }
+    },
+  },
+  BackupOverdue: {
+    severity: 'warning',
+    *find(facts) {
+      const metrics = facts.self?.metrics;
+      const { backup } = metrics?.cluster ?? facts;
+      if (backup === undefined || backup.problem !== undefined) return;
+      // The age is unknown until all shards have been archived since the process has started.
+      if ((backup.ageMs ?? metrics?.uptimeMs ?? 0) > THRESHOLDS.backupIntervals * backup.intervalMs)
+        yield ['The archive is behind', 'The archive is slower than the writes, or a shard has no leader.'];
+    },
+  },
+  CertificateExpiring: {
+    severity: 'warning',
+    *find({ self }) {
+      for (const { option, path, expiresAtMs } of self?.metrics?.certificates ?? []) {
+        if (expiresAtMs - (self?.nowMs ?? 0) >= THRESHOLDS.certificateLeftMs) continue;
+        const effect = `No connection succeeds after ${new Date(expiresAtMs).toJSON()}.`;
+        yield [`The certificate of ${option} expires`, `${effect} Replace ${path}; no restart is needed.`];
+      }
+    },
+  },
+} as const satisfies Record<string, ProblemKind>;
+
+export type ProblemName = keyof typeof PROBLEMS;
+
+export const PROBLEM_NAMES = Object.keys(PROBLEMS) as ProblemName[];
+
+/** Returns the section of the documentation that helps with a problem. */
+export function pageOf(name: ProblemName): string {
+  const kind: ProblemKind = PROBLEMS[name];
+  return kind.page ?? `${ALERTS_PAGE}#holdfast${name.toLowerCase()}`;
+}
+
+/** Returns all problems that exist, with the errors first. */
+export function problemsOf(facts: Facts): Problem[] {
+  return PROBLEM_NAMES.flatMap((name) => {
+    const { severity, find }: ProblemKind = PROBLEMS[name];
+    return [...find(facts)].map(([title, detail]) => ({ name, severity, title, detail, page: pageOf(name) }));
+  });
+}
+
+/** With spread data, only shard 0 counts, because `ShardUnavailable` covers the others. */
+function hasLostQuorum({ self, shards, spread }: Facts): boolean {
+  return (
+    self?.hasLostQuorum ??
+    shards.some(({ shard, leader }) => leader === undefined && (shard === 0 || !spread))
+  );
+}
+
+function causeOfLostQuorum(facts: Facts): string {
+  const peers = facts.self?.peers ?? bestInformed(facts)[0]?.peers ?? [];
+  if (lacksMajority(peers))
+    return diagnoseLostMajority(peers, { copies: facts.spread?.copies }).map(capitalized).join('. ');
+  const missing = missingMembers(peers);
+  return missing.length > 0
+    ? `There is no connection to ${namesOf(missing)}. Start the stopped peers, or repair the network`
+    : 'The members are connected, but have elected no leader. Check their load and their events';
+}

@@ -1,0 +1,256 @@
+/** The part of the status that exists only with the option `copies`, and the diagnoses of spread data. */
+import { majority } from '../raft/quorum.js';
+import type { ClusterShard } from './cluster.js';
+import type { Diagnosis } from './opening.js';
+import { missingMembers, namesOf, onePerName } from './peers.js';
+import type { Facts, Finding } from './problems.js';
+import type { PeerStatus, StoreStatus } from './status.js';
+
+const MB = 1_000_000;
+/** The advice for a shard of a cluster with spread data that has lost most of its copies. */
+export const RECOVER_A_SHARD = 'see "Recover a shard" in docs/operations/failures.md';
+
+/** The state of a cluster with the option `copies`, as one peer sees it. */
+export interface SpreadStatus {
+  /** The option `copies`: how many members should hold each shard. */
+  readonly copies: number;
+  /** The moves that run, followed by those that are planned. Empty until this peer has caught up with shard 0. */
+  readonly moves: readonly MoveStatus[];
+  /** Only until this peer has caught up with shard 0: the names of the members of each shard, as its log has them. */
+  readonly storedTable?:
+    | { readonly revision: number; readonly rows: readonly (readonly string[])[] }
+    | undefined;
+}
+
+/** The fields that the status of a shard has only with the option `copies`. */
+export interface ShardPlacement {
+  /** With `copies`: whether this peer has the keys of the shard. If not, the indexes and sizes do not describe the shard. */
+  readonly isHeld?: boolean | undefined;
+  /** With `copies`: the names of the members that hold this shard and vote in it now. */
+  readonly voters?: readonly string[] | undefined;
+  /**
+   * With `copies`: those of `voters` that this peer reaches, including itself. A member that was restarted without its
+   * data is missing until it has copied the shard. Missing before this peer knows the voters.
+   */
+  readonly connectedVoters?: readonly string[] | undefined;
+  /**
+   * With `copies` and `maxMemory`: the memory of the shard in bytes. For a shard that this process lacks, the leader reports
+   * it twice a second.
+   */
+  readonly usedBytes?: number | undefined;
+}
+
+/** The change of one copy of a shard, in a cluster with `copies`. */
+export interface MoveStatus extends MoveProgress {
+  readonly shard: number;
+  /** The member that loses its copy. Missing if the shard gains a copy. */
+  readonly from?: string | undefined;
+  /** The member that receives a copy. Missing if the shard loses one, because there are fewer members than `copies`. */
+  readonly to?: string | undefined;
+  /** Whether the move has begun. Otherwise it is planned, and can still change. */
+  readonly isRunning: boolean;
+}
+
+/** How far the member that gains a shard has come, as the leader of the shard sees it. */
+export interface MoveProgress {
+  /** While the leader sends a snapshot: the bytes that the member has acknowledged. */
+  readonly sentBytes?: number | undefined;
+  /** The size of that snapshot. Missing while the leader still writes the snapshot. */
+  readonly totalBytes?: number | undefined;
+  /** Without a running transfer: the number of log entries that the member lacks. */
+  readonly lag?: number | undefined;
+  /** Why the previous transfer of a snapshot has failed, such as a full disk of the leader or of the member. */
+  readonly failure?: string | undefined;
+}
+
+/** Returns a text such as `shard 3 from a to d`. */
+export function moveText({ shard, from, to }: Pick<MoveStatus, 'shard' | 'from' | 'to'>): string {
+  const ends = [from === undefined ? [] : `from ${from}`, to === undefined ? [] : `to ${to}`].flat();
+  return [`shard ${shard}`, ...ends].join(' ');
+}
+
+/** Returns what a running move does, such as `moving shard 3 from a to d`. */
+export function activityText(move: Pick<MoveStatus, 'shard' | 'from' | 'to'>): string {
+  return move.to === undefined
+    ? `${move.from} drops its copy of shard ${move.shard}`
+    : `moving ${moveText(move)}`;
+}
+
+/** Returns the warning for a cluster in which `members` members stay, or `undefined` if they are enough for `copies`. */
+export function tooFewMembersText(members: number, copies: number): string | undefined {
+  if (members >= copies) return undefined;
+  const [has, lacks] = [members === 1 ? '1 member' : `${members} members`, copies - members];
+  return `The cluster has only ${has} for ${copies} copies of each shard, so it tolerates fewer failures. Add ${lacks} more`;
+}
+
+/** Returns a text such as `120 of about 480 MB sent`, or `undefined` if nothing is known. */
+export function progressText(progress: MoveProgress): string | undefined {
+  const failure = progress.failure && `the last transfer has failed: ${progress.failure}`;
+  return [failure, amountText(progress)].filter(Boolean).join('; ') || undefined;
+}
+
+function amountText({ sentBytes, totalBytes, lag }: MoveProgress): string | undefined {
+  if (sentBytes === undefined) return lag ? `${lag} log entries to copy` : undefined;
+  if (totalBytes === undefined) return 'the leader is preparing a snapshot';
+  return `${Math.floor(sentBytes / MB)} of about ${Math.ceil(Math.max(sentBytes, totalBytes) / MB)} MB sent`;
+}
+
+/**
+ * After a restart of a minority, no peer knows the committed table. A peer then reports no members for a shard that it lacks,
+ * or those from the time when it held the shard. So the newest stored table names the members of the shards without a leader.
+ */
+export function withStoredTable(shards: ClusterShard[], statuses: readonly StoreStatus[]): ClusterShard[] {
+  const tables = statuses.flatMap(({ spread }) => spread?.storedTable ?? []);
+  const [newest] = tables.sort((one, other) => other.revision - one.revision);
+  if (newest === undefined || tables.length < statuses.length) return shards;
+  return shards.map((one) => {
+    const voters = newest.rows[one.shard]?.toSorted();
+    if (one.shard === 0 || one.leader !== undefined || voters === undefined) return one;
+    return { ...one, voters, peers: one.peers.filter(({ name }) => voters.includes(name)) };
+  });
+}
+
+/** Returns one finding for all shards that have the same problem. A title of `judge` continues the words "Shard 3 has". */
+function findInShards(
+  { shards, spread, self }: Facts,
+  judge: (shard: ClusterShard, spread: SpreadStatus) => Finding | undefined,
+): Finding[] {
+  // The view of a process without a quorum is outdated, and its own problem explains more.
+  if (spread === undefined || (self !== undefined && (self.hasLostQuorum || !self.isOpen))) return [];
+  const groups = new Map<string, { detail: string; numbers: number[] }>();
+  for (const shard of shards) {
+    const finding = judge(shard, spread);
+    if (finding === undefined) continue;
+    const [has, detail] = finding;
+    groups.set(has, { detail, numbers: [...(groups.get(has)?.numbers ?? []), shard.shard] });
+  }
+  return [...groups].map(([has, { detail, numbers }]) => [
+    numbers.length === 1 ? `Shard ${numbers[0]} has ${has}` : `Shards ${numbers.join(', ')} have ${has}`,
+    detail,
+  ]);
+}
+
+/** A member that the asking process cannot reach may still serve the others, so the connections of all peers count. */
+function isRunning({ peers }: Facts, name: string): boolean {
+  return peers.some(({ status }) => status?.peers.some((peer) => peer.name === name && peer.up));
+}
+
+/** Returns the members, each name once. */
+function membersOf({ peers }: Facts): PeerStatus[] {
+  return onePerName(peers.filter(({ isMember }) => isMember));
+}
+
+/** The condition of the problem `ShardUnavailable`. */
+export function shardsWithoutLeader(facts: Facts): Finding[] {
+  return findInShards(facts, ({ shard, leader, voters = [] }) => {
+    // A shard also has no leader during an ordinary election. A process reports the loss only after the time for one.
+    const isLost = facts.self === undefined || facts.self.metrics?.cluster?.unavailableShards.includes(shard);
+    if (shard === 0 || leader !== undefined || !isLost) return undefined;
+    // If no peer knows the members of the shard, any member can be one of them.
+    const candidates = voters.length === 0 ? membersOf(facts).map(({ name }) => name) : voters;
+    const down = candidates.filter((name) => !isRunning(facts, name));
+    const step = down.length === 0 ? 'Check their connections' : `Start ${down.join(', ')}`;
+    return [
+      voters.length === 0 ? 'no leader' : `no leader among ${voters.join(', ')}`,
+      `Calls that need these keys fail until a majority of their members is connected. ${step}. If their data is lost, ${RECOVER_A_SHARD}.`,
+    ];
+  });
+}
+
+/** The condition of the problem `TooFewCopies`. */
+export function shardsWithFewCopies(facts: Facts): Finding[] {
+  const views = facts.peers
+    .flatMap(({ status }) => status?.shards ?? [])
+    .filter((view) => view.connectedVoters);
+  return findInShards(facts, ({ shard, leader, voters = [] }, { copies }) => {
+    // A member that was restarted without its data runs, but has no copy. Only `connectedVoters` tells that.
+    const known = views.filter((view) => view.shard === shard);
+    const hasCopy = (name: string) =>
+      known.length === 0
+        ? isRunning(facts, name)
+        : known.some((view) => view.connectedVoters?.includes(name));
+    const count = voters.filter(hasCopy).length;
+    if (leader === undefined || count >= copies) return undefined;
+    const has = `only ${count} of ${copies} copies`;
+    const effect = 'Fewer failures are tolerated, so postpone deployments';
+    const lacking = voters.filter((name) => !hasCopy(name));
+    if (lacking.length === 0) {
+      const tooFew = tooFewMembersText(membersOf(facts).length, copies);
+      return [has, `${tooFew ?? `${effect}. Start the members that have no vote, or add members`}.`];
+    }
+    const down = lacking.filter((name) => !isRunning(facts, name));
+    const step =
+      down.length > 0
+        ? `Start or replace ${down.join(', ')}`
+        : `Wait until the data is copied to ${lacking.join(', ')} again`;
+    return [`${has}, and none on ${lacking.join(', ')}`, `${effect}. ${step}.`];
+  });
+}
+
+/** The condition of `CopiesInOneZone`. Five copies in three zones must share zones, so a zone counts only if a shard needs it. */
+export function shardsInOneZone(facts: Facts): Finding[] {
+  const members = membersOf(facts);
+  return findInShards(facts, ({ shard, voters = [] }, { moves }) => {
+    // During a move, the old and the new member both vote for a moment, and they are often in the same zone.
+    if (moves.some((move) => move.shard === shard && move.isRunning)) return undefined;
+    const zones = voters.flatMap((name) => members.find((member) => member.name === name)?.zone ?? []);
+    const countIn = (zone: string) => zones.filter((one) => one === zone).length;
+    const zone = zones.find(
+      (one) => countIn(one) > 1 && voters.length - countIn(one) < majority(voters.length),
+    );
+    if (zone === undefined) return undefined;
+    return [
+      `${countIn(zone)} of ${voters.length} copies in zone ${zone}`,
+      'If this zone fails, the other copies are not a majority. Add members in another zone.',
+    ];
+  });
+}
+
+/** A shard for which `open()` waits. */
+export interface AwaitedShard extends Pick<ShardPlacement, 'voters'> {
+  readonly shard: number;
+  readonly hasLeader: boolean;
+  /** Whether the process has caught up, and waits only for its vote. */
+  readonly hasData: boolean;
+  /** Whether the process needs no copy, and waits until the shard has moved away from a lost process. */
+  readonly awaitsMove?: boolean | undefined;
+  /** The pending move of the shard. */
+  readonly move?: MoveStatus | undefined;
+}
+
+/** Explains why `open()` waits for shards although the cluster works. `ifSlow` is the advice for a wait that ends by itself. */
+export function diagnoseAwaitedShards(
+  awaited: readonly AwaitedShard[],
+  peers: readonly PeerStatus[],
+  ifSlow: string,
+): Diagnosis | undefined {
+  const leaderless = awaited.filter(({ hasLeader }) => !hasLeader);
+  if (leaderless.length > 0) return diagnoseLeaderless(leaderless, peers);
+  const copied = awaited.filter(({ hasData }) => !hasData).map(({ shard }) => `shard ${shard}`);
+  if (copied.length > 0) return [`this peer is still copying ${copied.join(', ')}`, ifSlow];
+  // The shard counts the vote of a lost process until it has moved. That is usually the previous process of this member.
+  const { shard, move } = awaited.find(({ awaitsMove }) => awaitsMove) ?? {};
+  if (shard === undefined) return undefined;
+  const target = move?.to ?? 'another member';
+  const reason = `shard ${shard} has lost one of its copies, and this peer waits until ${target} has a new one`;
+  if (move?.failure === undefined) return [reason, ifSlow];
+  return [`${reason}. Copying fails: ${move.failure}`, `correct the cause, or stop ${target}`];
+}
+
+function diagnoseLeaderless(shards: readonly AwaitedShard[], peers: readonly PeerStatus[]): Diagnosis {
+  // The members of a shard are unknown until this process has caught up with shard 0.
+  const states = shards.map(
+    ({ shard, voters }) => `shard ${shard} has no leader among ${voters?.join(', ') || 'its members'}`,
+  );
+  const missing = missingMembers(peers).filter(({ name }) =>
+    shards.some(({ voters }) => voters?.includes(name)),
+  );
+  const step =
+    missing.length === 0
+      ? 'if this lasts, most of these members may have started again without their data. Then'
+      : `start ${namesOf(missing)} with the previous data. If that is lost,`;
+  return [
+    `this peer needs shards that have lost their majority: ${states.join('; ')}`,
+    `${step} ${RECOVER_A_SHARD}`,
+  ];
+}
