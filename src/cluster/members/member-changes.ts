@@ -206,7 +206,7 @@ export class MemberChanges {
 
   /** Records a plan of `members.recover()`. Where all members have all shards, the survivor makes none. */
   protected recoverShards(_configuration: Configuration, _request: RecoverShardsRequest): MemberReply {
-    throw refused('only the survivor itself can recover');
+    throw refused('a recovery cannot be forwarded to another peer');
   }
 
   /**

@@ -43,7 +43,7 @@ export function isBuiltIn(date: DateConstructor): boolean {
 export function timeOf(date: DateConstructor): number {
   const now = nowOf(date);
   if (now === undefined)
-    throw new TypeError('Date.now is not a function in this test; restore it, or use fake timers');
+    throw new TypeError('the global Date of this test has no now(); restore it, or use fake timers');
   const read = now.getMockImplementation === undefined ? now : now.getMockImplementation();
   const ms = Number(read?.call(date));
   // A spy may have no implementation, or one without a result. The constructor still has the time.
