@@ -13,7 +13,6 @@ import { membersOfRow, revisionOf, rowOf, votersOf } from '../../raft/configurat
 import { generationOf } from '../../raft/generation.js';
 import { hasQuorum, majority } from '../../raft/quorum.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
-import type { RespPort } from '../../status/status.js';
 import type { Clock } from '../clock.js';
 import type { PeerInfo, ShardReport } from '../protocol.js';
 import type { Network } from '../transport.js';
