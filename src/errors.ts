@@ -16,19 +16,25 @@ export type ErrorCode =
   | 'NOT_LEASED'
   /** `store.local` with the option `copies`: the key has no hash tag of the option `hold`, or the command reads all keys. */
   | 'NOT_HELD'
-  /** `store.local`: this peer has not caught up yet. */
+  /** `store.local`, `recover`: this peer has not caught up yet. */
   | 'NOT_READY'
   /** The store was opened with `connect`, so this process has no copy of the data. */
   | 'NOT_PEER'
-  /** The store was opened with `redis`, and Redis has nothing that corresponds to this method. */
+  /** This kind of store, this server or this runtime lacks the feature, or a store or an RDB version cannot hold a value. */
   | 'NOT_SUPPORTED'
+  /** A member, a shard, a store in a directory or a point in the archive does not exist. Correct its name. */
+  | 'NOT_FOUND'
+  /** The request does not fit the present state, such as the removal of the last member. The message says what to change. */
+  | 'NOT_ALLOWED'
+  /** `recover`: a majority can be reached, so a recovery is not needed and could lose writes. */
+  | 'HAS_QUORUM'
   /** No majority of the peers was reached in time. See {@link HoldfastError.mayTakeEffect}. */
   | 'NO_QUORUM'
   /** The call took too long, although a majority is available. */
   | 'TIMEOUT'
   /** Too many calls are waiting. This one was not sent. */
   | 'BUSY'
-  /** A subscriber has read too slowly, so messages are lost. */
+  /** A subscriber has read too slowly, or its pattern is too slow, so messages are lost. */
   | 'OVERFLOW'
   /** `changes`: the changes after the position are no longer known. The caller has to read the keys again. */
   | 'POSITION_LOST'
@@ -42,6 +48,8 @@ export type ErrorCode =
   | 'SESSION_EXPIRED'
   /** An invariant is broken. The store refuses all further calls. */
   | 'FAULTED'
+  /** A defect of holdfast has ended this call. The store continues. */
+  | 'INTERNAL'
   /** A file is damaged. The message contains its path and the offset. */
   | 'CORRUPT'
   /**
@@ -62,17 +70,17 @@ export type ErrorCode =
   | 'FOREIGN'
   /** A certificate or key cannot be used or was refused, or only one side of a connection uses TLS. */
   | 'TLS'
-  /** The other process does not use the protocol of the peers. */
+  /** The other process does not use the protocol of the peers, or a server has sent an unexpected reply. */
   | 'PROTOCOL'
-  /** `upstream.follow`: a copy of the server would replace other data. */
+  /** `upstream.follow`, `recover --rdb` or an incomplete save would replace other data. */
   | 'NOT_EMPTY'
   /** A command of the followed server has failed in the store, so a new copy is necessary. */
   | 'DIVERGED'
   /** `upstream.takeOver`: this process does not follow the server, so writes may be missing. */
   | 'DETACHED'
-  /** A restore was aborted by its signal, or `upstream.follow` by a later call. */
+  /** A restore was aborted by its signal, or `upstream.follow` or a change of the members by a later call. */
   | 'ABORTED'
-  /** An optional package is missing. The message contains its name. */
+  /** An optional package or the native addon is missing. The message says what to install. */
   | 'NEEDS_PACKAGE'
   /** This peer may have lost writes that it acknowledged, so it must not vote. */
   | 'LOST_STATE'

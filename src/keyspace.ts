@@ -221,7 +221,7 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
    * is complete and synced. Saves of the same keyspace run one after the other.
    *
    * @throws TypeError or RangeError at once, if the path is invalid, or for an unknown option or version.
-   * @throws HoldfastError `IO`; `CLOSED`, also if the keyspace is closed meanwhile; `ERR` for a key that the
+   * @throws HoldfastError `IO`; `CLOSED`, also if the keyspace is closed meanwhile; `NOT_SUPPORTED` for a key that the
    * RDB version cannot store. An aborted `signal` rejects with its reason.
    * @example
    * await keyspace.save('backup.rdb', { version: 12 }); // version 12 can store the expiry of hash fields

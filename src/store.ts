@@ -276,7 +276,7 @@ export class Store extends ServerCommands implements AsyncDisposable {
    * shard has no majority, and with `TIMEOUT` if failures or other snapshots interrupt five attempts.
    *
    * @throws TypeError or RangeError at once, if the path is invalid, or for an unknown option or version.
-   * @throws HoldfastError `IO`; `CLOSED`, also if the store is closed meanwhile; `ERR` for a key that the RDB
+   * @throws HoldfastError `IO`; `CLOSED`, also if the store is closed meanwhile; `NOT_SUPPORTED` for a key that the RDB
    * version cannot store; the error of a faulted store. An aborted `signal` rejects with its reason.
    * @example
    * await store.save('backup.rdb', { version: 12 }); // version 12 can store the expiry of hash fields
@@ -332,7 +332,7 @@ export class Store extends ServerCommands implements AsyncDisposable {
    * wait for it before the application reports that it is ready. Returns the version that all shards use.
    *
    * @throws TypeError at once, for an unknown or invalid option.
-   * @throws HoldfastError `TIMEOUT` after `timeoutMs`, with the peers that prevent it; `ERR` if a name in `without`
+   * @throws HoldfastError `TIMEOUT` after `timeoutMs`, with the peers that prevent it; `NOT_FOUND` if a name in `without`
    * is not a member; `NOT_PEER` in a light client; `CLOSED`.
    * @example
    * const version = await store.upgrade({ without: ['c'] }); // c is down, and will return with the new release

@@ -29,6 +29,8 @@ import {
   registryAddresses,
   replaceableTimers,
   spreadLiterals,
+  uncodedErrors,
+  vagueCodes,
 } from './tidy/text.js';
 import { readTree, type SourceFile } from './tidy/tree.js';
 
@@ -209,6 +211,22 @@ const RULES: readonly Rule[] = [
       file('src/console/page/a.tsx', '<p style="color: red" />'),
     ],
     kept: [file('src/console/page/a.tsx', '<p style={{ width }}>{key}</p>')],
+  },
+  {
+    name: 'an error of ours has a specific code',
+    check: vagueCodes,
+    broken: [
+      file('src/store.ts', "throw new HoldfastError(\n  'ERR',\n  'no member',\n);"),
+      file('src/store.ts', "new HoldfastError(codeOf(cause) ?? 'ERR', text)"),
+      file('src/store.ts', "new HoldfastError('UNHEARD_OF', text)"),
+    ],
+    kept: [file('src/store.ts', "new HoldfastError('NOT_FOUND', text); errorOfLine('ERR syntax error');")],
+  },
+  {
+    name: 'no error reaches an application without a code',
+    check: uncodedErrors,
+    broken: [file('src/store.ts', "throw new Error('no member');")],
+    kept: [file('src/store.ts', "throw new TypeError('no name');\n * if (late) throw new Error('late');")],
   },
   {
     name: 'nothing is left over',

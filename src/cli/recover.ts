@@ -55,7 +55,7 @@ export async function recoverCommand(dir: string, options: RecoverCommandOptions
 }
 
 function noStore(dir: string): HoldfastError {
-  return new HoldfastError('ERR', `${dir} contains no store: check the path, or use --rdb`);
+  return new HoldfastError('NOT_FOUND', `${dir} contains no store: check the path, or use --rdb`);
 }
 
 async function ofSurvivor(peer: RecoverOptions): Promise<string> {
@@ -82,7 +82,10 @@ async function ofBackup(
   const lock = DirectoryLock.acquire(peer.dir);
   try {
     if (storeFiles(peer.dir).length > 0)
-      throw new HoldfastError('ERR', `${peer.dir} contains a store: use an empty directory, or omit --rdb`);
+      throw new HoldfastError(
+        'NOT_EMPTY',
+        `${peer.dir} contains a store: use an empty directory, or omit --rdb`,
+      );
     // After a failure or a signal the directory remains, so that the peer does not start without the data.
     removeStaging();
     mkdirPrivateSync(dir);

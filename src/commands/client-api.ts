@@ -2,6 +2,7 @@
 
 import { HoldfastError, REDACTED, takesPassword } from '../errors.js';
 import type { Argument, Bytes, CommandFact } from '../native/addon.js';
+import { errorOfLine } from '../resp-codec/reply.js';
 import { argument, bytes } from './arguments.js';
 import type { AnyDefinition, Definition } from './definition.js';
 import type { Request } from './executor.js';
@@ -82,8 +83,7 @@ export function requestOf(argv: readonly Argument[]): Request {
   // Redis prints strings up to the first zero byte.
   const quoted = (text: Argument): string => String(text).slice(0, 128).split('\0', 1)[0] ?? '';
   const seen = takesPassword(quoted(name)) ? `${REDACTED} ` : args.map((arg) => `'${quoted(arg)}' `).join('');
-  throw new HoldfastError(
-    'ERR',
+  throw errorOfLine(
     `ERR unknown command '${quoted(name)}', with args beginning with: ${seen.slice(0, 128)}(${PORT_ADVICE})`,
   );
 }
@@ -99,6 +99,7 @@ export function encodeRequest<A extends readonly unknown[], R>(
 
 function knownFact(argv: readonly Argument[]): CommandFact {
   const command = factOf(argv[0] ?? '');
-  if (command === undefined) throw new Error(`the command table has no ${String(argv[0])}`);
+  if (command === undefined)
+    throw new HoldfastError('INTERNAL', `the command table has no ${String(argv[0])}`);
   return command;
 }

@@ -2,13 +2,15 @@
  * Converts replies to the results of methods. A reply of an unexpected type is an internal error, and throws
  * a plain `Error`.
  */
+
 import { isMap, isSet } from 'node:util/types';
+import { HoldfastError } from '../errors.js';
 import type { ReplyValue } from '../native/addon.js';
 import type { Bulk, Fields } from './variants.js';
 
 function unexpected(expected: string, reply: ReplyValue): Error {
   const kind = reply === null ? 'null' : Array.isArray(reply) ? 'array' : typeof reply;
-  return new Error(`unexpected reply: ${kind} instead of ${expected}`);
+  return new HoldfastError('PROTOCOL', `unexpected reply: ${kind} instead of ${expected}`);
 }
 
 /** An integer. Above 2^53 it is rounded to the nearest number. */

@@ -16,7 +16,7 @@ const BEGUN = { hasBegun: true };
 
 /**
  * Repeats a request until it is complete. Rejects with `TIMEOUT` and the last reason after `timeoutMs`, and
- * with `ERR` if the change can never be made or was cancelled. Moving gigabytes takes longer than any sensible `timeoutMs`, so the time
+ * with the leader's error if the change can never be made or was cancelled. Moving gigabytes takes longer than any sensible `timeoutMs`, so the time
  * starts again whenever the moves of shards advance.
  */
 export async function untilDone(
@@ -142,7 +142,7 @@ export async function recoverOn(
  * The members of a cluster. A member is a name with a vote. Every process can call these methods, and the leader
  * makes the changes. Each method resolves when the change is complete in all shards. If it is not after
  * `timeoutMs` (see {@link open}), it rejects with `TIMEOUT` and the reason, and can be called again. It rejects
- * with `ERR` if another change cancels it, as `remove` does with a waiting `add` of the same name.
+ * with `ABORTED` if another change cancels it, as `remove` does with a waiting `add` of the same name.
  *
  * With `copies`, a change is complete when all of its shards have moved, which can take minutes. Then `timeoutMs` limits
  * only the time without progress. The event `move` and {@link Store.status} show the progress.
@@ -197,7 +197,7 @@ export class Members {
 
   /**
    * Makes a member of a running process that has no vote. Unlike {@link add}, it changes nothing until the process
-   * has copied the data. Rejects with `ERR` for a process with `replica: true`.
+   * has copied the data. Rejects with `NOT_ALLOWED` for a process with `replica: true`.
    *
    * @example
    * await store.members.promote('d'); // d runs already, and has no vote yet
@@ -207,7 +207,7 @@ export class Members {
   }
 
   /**
-   * Removes a member. If its process runs, it continues as a spare. Rejects with `ERR` for the last member.
+   * Removes a member. If its process runs, it continues as a spare. Rejects with `NOT_ALLOWED` for the last member.
    *
    * Resolves to whether this process knew a member with this name before the call. `false` means a wrong name, or that an earlier
    * call has removed the member. That is no error, because the call must be repeatable after a `TIMEOUT`.
@@ -222,7 +222,7 @@ export class Members {
 
   /**
    * Passes the vote of member `name` to the running process `by` in a single step, so that the number of votes
-   * never changes. Rejects with `ERR` if `name` is not a member or `by` already is.
+   * never changes. Rejects with `NOT_FOUND` if `name` is not a member, and with `NOT_ALLOWED` if `by` already is.
    *
    * @example
    * await store.members.replace('c', 'd'); // d votes instead of c
@@ -243,7 +243,8 @@ export class Members {
    * each from its newest reachable copy. No survivor is faulted, and each keeps its other shards.
    *
    * @throws TypeError at once, for an unknown or invalid option.
-   * @throws HoldfastError `ERR` if a majority is connected, for a replica without `copies`, and with the shards that have no copy left;
+   * @throws HoldfastError `HAS_QUORUM` if a majority is connected; `NOT_READY` if this peer has not caught up;
+   * `NOT_ALLOWED` for a replica without `copies`, and with the shards that have no copy left;
    * `ARCHIVE` if the archive of the option `backup` has newer writes, or cannot be read.
    * @example
    * const { stalenessMs } = await store.members.recover();

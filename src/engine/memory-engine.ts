@@ -91,7 +91,7 @@ export function memoryEncodedExecutor(handle: NativeHandle, blockedClients: Bloc
 
 /** Handles with the mode `plain` always return a reply. */
 function answered<T>(reply: T | undefined): T {
-  if (reply === undefined) throw new TypeError('the keyspace returned no reply');
+  if (reply === undefined) throw new HoldfastError('INTERNAL', 'the keyspace returned no reply');
   return reply;
 }
 

@@ -58,7 +58,7 @@ export class EngineParts {
     if (remote !== undefined) this.#refuse('peers');
     // No other release reads the memory of this process, so it uses the newest version from its start.
     if (request.action === 'upgrade') return { done: true, version: native.clusterVersions.newest };
-    throw new HoldfastError('ERR', 'a store without peers and dir has no members');
+    throw new HoldfastError('NOT_SUPPORTED', 'a store without peers and dir has no members');
   }
 
   /** See `Store.safeToStop`. */

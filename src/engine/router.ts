@@ -6,6 +6,7 @@
 import type { Request } from '../commands/executor.js';
 import { HoldfastError } from '../errors.js';
 import { type Argument, type CommandFact, native } from '../native/addon.js';
+import { errorOfLine } from '../resp-codec/reply.js';
 
 /** The number of a shard, starting at 0. */
 export type ShardId = number;
@@ -29,7 +30,7 @@ export function firstSlotOf(shard: ShardId, shards: number): number {
 /** Returns the shard of a command. Throws `CROSSSLOT` if its keys belong to several shards. */
 export function routeOf(argv: readonly Argument[], command: CommandFact, shards: number): Route {
   if (shards > 1 && command.name === 'swapdb') {
-    throw new HoldfastError('ERR', 'ERR SWAPDB is not allowed with several shards: it would not be atomic');
+    throw errorOfLine('ERR SWAPDB is not allowed with several shards: it would not be atomic');
   }
   if (command.keys === 'all') return shards === 1 ? 0 : 'all';
   if (command.keys === 'none') return 'any';

@@ -11,7 +11,7 @@ export interface StoreSaveOptions extends SaveOptions {
   /**
    * Only with `copies`: saves the shards that this process holds as they are, also without a majority. They can lack the
    * last writes. It copies the other shards from their leaders, and leaves out those without a majority: see
-   * `missingShards` in the result. Such a file replaces no existing one: the call rejects with `ERR`. Default: false.
+   * `missingShards` in the result. Such a file replaces no existing one: the call rejects with `NOT_EMPTY`. Default: false.
    */
   stale?: boolean | undefined;
 }

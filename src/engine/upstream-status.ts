@@ -77,8 +77,8 @@ export function storedStatus(keyspaces: readonly number[], isSpread = false): Up
   return { state: 'detached', host, port, peer, isReadOnly: true, isComplete, offset, appliedAtMs };
 }
 
-/** Throws `ERR` if the keyspaces follow a server and lack a part of its keys. Their backup would look complete. */
+/** Throws `NOT_ALLOWED` if the keyspaces follow a server and lack a part of its keys. Their backup would look complete. */
 export function checkCopyIsComplete(keyspaces: readonly number[], isSpread = false): void {
   if (storedStatus(keyspaces, isSpread)?.isComplete === false)
-    throw new HoldfastError('ERR', 'the store follows a Redis server, and its copy is incomplete');
+    throw new HoldfastError('NOT_ALLOWED', 'the store follows a Redis server, and its copy is incomplete');
 }

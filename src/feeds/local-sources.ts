@@ -7,7 +7,7 @@ import { HoldfastError } from '../errors.js';
 import { native } from '../native/addon.js';
 import { type NativeSubscriber, Topic } from '../native/addon-subscriber.js';
 import { wakeUpSocket } from '../native/wake-up-socket.js';
-import { decodeMessages, decodeReply } from '../resp-codec/reply.js';
+import { decodeMessages, decodeReply, errorOfLine } from '../resp-codec/reply.js';
 import { LeaderPages } from './leader-pages.js';
 import {
   endOfPage,
@@ -45,13 +45,15 @@ export class Reader {
     });
   }
 
-  /** Returns an encoded page of changes. Throws `POSITION_LOST`, or `ERR` for a pattern that is too slow. */
+  /** Returns an encoded page of changes. Throws `POSITION_LOST`, or `OVERFLOW` for a pattern that is too slow. */
   page(pattern: Buffer, after: string | undefined): Buffer {
     try {
       return this.subscriber.readChanges(pattern, after);
     } catch (error) {
       const { code, message } = error as HoldfastError;
-      throw new HoldfastError(code === 'POSITION_LOST' || code === 'ERR' ? code : 'FAULTED', message);
+      // The addon reports a slow pattern like `KEYS`. A feed ends with the same code as a subscription.
+      if (code === 'ERR') throw new HoldfastError('OVERFLOW', message.replace(/^ERR /, ''));
+      throw new HoldfastError(code === 'POSITION_LOST' ? code : 'FAULTED', message);
     }
   }
 
@@ -110,7 +112,7 @@ function messages(reader: Reader, { topic, names, bytes }: Subscribing): Message
   return {
     start: async () => {
       if (names.every((name) => subscriber.subscribe(Topic[topic], name))) return;
-      throw new HoldfastError('ERR', TOO_MANY_SUBSCRIPTIONS);
+      throw errorOfLine(TOO_MANY_SUBSCRIPTIONS);
     },
     read: async () => {
       await reader.wait();

@@ -14,6 +14,7 @@ import type { StoreEvents } from '../events.js';
 import type { Sources } from '../feeds/sources.js';
 import { limits } from '../limits.js';
 import type { Argument, ReplyValue } from '../native/addon.js';
+import { errorOfLine } from '../resp-codec/reply.js';
 import { encodeCommand, encodeTransaction } from '../resp-codec/request-encoder.js';
 import type { StoreStatus } from '../status/status.js';
 import { LightClient } from './client.js';
@@ -130,7 +131,8 @@ class LightExecutor implements Executor {
     // `MULTI` and each command have a reply, too.
     const options = { writes, bytes: this.#bytes, replies: requests.length + 2 };
     const replies = await this.#client.call({ resp: encodeTransaction(commands), ...options }).promise;
-    if (!Array.isArray(replies)) throw new TypeError('the reply to a transaction is not an array');
+    if (!Array.isArray(replies))
+      throw new HoldfastError('PROTOCOL', 'the reply to a transaction is not an array');
     return replies;
   }
 }
@@ -140,5 +142,5 @@ function checkSize(argv: readonly Argument[]): void {
   checkArgumentBytes(argv);
   const { respRequestArgumentsMax: max } = limits;
   if (argv.length <= max) return;
-  throw new HoldfastError('ERR', `ERR a request with ${argv.length} arguments exceeds the limit of ${max}`);
+  throw errorOfLine(`ERR a request with ${argv.length} arguments exceeds the limit of ${max}`);
 }

@@ -560,10 +560,15 @@ function loadAddon(): Native {
   }
   if (failure !== undefined) {
     const { message } = failure as Error;
-    throw new Error(`the addon of holdfast does not load: ${message}. ${HOW_TO_BUILD}`, { cause: failure });
+    throw new HoldfastError(
+      'NEEDS_PACKAGE',
+      `the addon of holdfast does not load: ${message}. ${HOW_TO_BUILD}`,
+      { cause: failure },
+    );
   }
   const library = platform === 'linux' ? ` (${isGlibc() ? 'glibc' : 'musl'})` : '';
-  throw new Error(
+  throw new HoldfastError(
+    'NEEDS_PACKAGE',
     `holdfast has no prebuilt addon for ${system}${library}. Check that its tarball and node_modules were made for this ` +
       `platform, that npm ran without --omit=optional, and that no bundle includes holdfast. ${HOW_TO_BUILD}`,
   );

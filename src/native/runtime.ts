@@ -1,4 +1,5 @@
 import { resourceLimits } from 'node:worker_threads';
+import { HoldfastError } from '../errors.js';
 
 /** The first release of Bun, as major and minor version, that passes the tests. */
 const BUN_MIN = [1, 5] as const;
@@ -14,15 +15,19 @@ const STACK_MB_MIN = 2;
 export function checkRuntime(): void {
   const { stackSizeMb = STACK_MB_MIN } = resourceLimits ?? {};
   if (stackSizeMb < STACK_MB_MIN)
-    throw new Error(
+    throw new HoldfastError(
+      'NOT_SUPPORTED',
       `holdfast needs a stack of ${STACK_MB_MIN} MB, but this worker thread has ${stackSizeMb}; raise or omit resourceLimits.stackSizeMb`,
     );
   const { bun, deno } = process.versions;
   const remedy = `run this program with Node.js, or with Bun ${BUN_MIN.join('.')} or later`;
   if (deno !== undefined)
-    throw new Error(`holdfast does not support Deno, because its worker threads differ; ${remedy}`);
+    throw new HoldfastError(
+      'NOT_SUPPORTED',
+      `holdfast does not support Deno, because its worker threads differ; ${remedy}`,
+    );
   if (bun === undefined) return;
   const [major = 0, minor = 0] = bun.split('.').map(Number);
   if ((major - BUN_MIN[0] || minor - BUN_MIN[1]) < 0)
-    throw new Error(`holdfast does not support Bun ${bun}; ${remedy}`);
+    throw new HoldfastError('NOT_SUPPORTED', `holdfast does not support Bun ${bun}; ${remedy}`);
 }

@@ -121,7 +121,7 @@ export class ThreadLink<Own extends Functions<Own>, Other extends Functions<Othe
 
 function sentError(thrown: unknown): SentError {
   if (!(thrown instanceof HoldfastError))
-    return { code: 'ERR', message: messageOf(thrown), mayTakeEffect: false };
+    return { code: 'INTERNAL', message: messageOf(thrown), mayTakeEffect: false };
   const { code, message, mayTakeEffect, cause } = thrown;
   return { code, message, mayTakeEffect, ...(isError(cause) && { cause, causeCode: codeOf(cause) }) };
 }

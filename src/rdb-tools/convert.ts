@@ -71,7 +71,7 @@ const OPTIONS = [
  *
  * O(bytes). Holds at most one value in memory.
  *
- * @throws HoldfastError `ERR` for a key that the version cannot store (hash fields with an expiry need 12) or
+ * @throws HoldfastError `NOT_SUPPORTED` for a key that the version cannot store (hash fields with an expiry need 12) or
  * a function library (needs 10); `NOT_SUPPORTED` for a selected key that holdfast cannot store, except for values of
  * modules, which are copied; `CORRUPT` (a `CorruptRdbError` with `offset` and `reason`); `IO`. RangeError
  * or TypeError for an invalid option.

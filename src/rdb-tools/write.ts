@@ -61,7 +61,7 @@ const OPTIONS = ['version', 'compress', 'aux', 'functions', 'tmpDir', 'onProgres
  * ]);
  * ```
  *
- * @throws HoldfastError `ERR` for a duplicate key, or one that the version cannot store; `IO`. TypeError or
+ * @throws HoldfastError `NOT_SUPPORTED` for a duplicate key, or one that the version cannot store; `IO`. TypeError or
  * RangeError for an invalid key or option.
  */
 export async function writeRdb(

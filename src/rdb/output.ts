@@ -41,12 +41,15 @@ export class Output {
   /**
    * Syncs the file, and renames it to its final path.
    *
-   * @throws HoldfastError `ERR` if the file lacks shards and would replace another one, which may be their only backup.
+   * @throws HoldfastError `NOT_EMPTY` if the file lacks shards and would replace another one, which may be their only backup.
    */
   async commit({ missingShards }: Consistency = {}): Promise<void> {
     if (missingShards !== undefined && (await hasContent(this.#path))) {
       const text = `${this.#path} was not replaced, because the new file would lack the shards ${missingShards.join(', ')}`;
-      throw new HoldfastError('ERR', `${text}, which have no majority. Name a new file to save the others`);
+      throw new HoldfastError(
+        'NOT_EMPTY',
+        `${text}, which have no majority. Name a new file to save the others`,
+      );
     }
     try {
       await this.#new.commit();

@@ -19,7 +19,7 @@ export function checkVersion(version: number | undefined): void {
 
 /** Whether a save has failed because its version cannot store a value. The text is from `native/src/rdb/write/mod.rs`. */
 export function needsNewerVersion(error: unknown): boolean {
-  return codeOf(error) === 'ERR' && /which RDB version \d+ cannot store/.test(messageOf(error));
+  return codeOf(error) === 'NOT_SUPPORTED' && /which RDB version \d+ cannot store/.test(messageOf(error));
 }
 
 /** Options for saving an RDB file. */
@@ -56,7 +56,7 @@ export interface SnapshotToSave {
  * under a temporary name, and renamed when it is synced.
  *
  * @param keyspaces - `keyspace.id` of each keyspace
- * @throws HoldfastError `IO`; `CLOSED`; `ERR` for a hash with expiring fields, which needs version 12.
+ * @throws HoldfastError `IO`; `CLOSED`; `NOT_SUPPORTED` for a hash with expiring fields, which needs version 12.
  * RangeError for an unknown version.
  */
 export function saveFile(

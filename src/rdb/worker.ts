@@ -42,7 +42,7 @@ async function join(
     return { keys: joiner.keys, bytes: (await out.stat()).size };
   } catch (error) {
     // The files have different formats, so the error belongs to none of them.
-    if (codeOf(error) === 'ERR') throw new HoldfastError('ERR', messageOf(error));
+    if (codeOf(error) === 'ERR') throw new HoldfastError('NOT_SUPPORTED', messageOf(error));
     throw error;
   } finally {
     await out.close();

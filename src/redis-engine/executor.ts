@@ -1,9 +1,10 @@
 /** Runs the requests of the client API on Redis. */
+
 import { randomInt } from 'node:crypto';
 import type { Executor, Request, Watch } from '../commands/executor.js';
 import * as shape from '../commands/shapes.js';
-import { HoldfastError } from '../errors.js';
 import type { ReplyValue } from '../native/addon.js';
+import { errorOfLine } from '../resp-codec/reply.js';
 import { atomic, keysOf, single } from './exchange.js';
 import type { RedisServers } from './servers.js';
 import type { RedisWaits } from './waits.js';
@@ -67,7 +68,7 @@ export class RedisExecutor implements Executor {
 
   /** Scans the masters one after the other. */
   async #scan({ argv, command }: Request): Promise<ReplyValue> {
-    if (!/^\d{1,25}$/.test(String(argv[1]))) throw new HoldfastError('ERR', 'ERR invalid cursor');
+    if (!/^\d{1,25}$/.test(String(argv[1]))) throw errorOfLine('ERR invalid cursor');
     const position = BigInt(String(argv[1]));
     const index = position % MASTERS_MAX;
     const slots = this.#servers.masterSlots;

@@ -178,7 +178,7 @@ export class RedisServers {
       const ranges = await slotRanges((...argv) => link.ask(...argv), server.address);
       if (ranges.length > 0 || labels.size === 1) return ranges;
       throw new HoldfastError(
-        'ERR',
+        'NOT_ALLOWED',
         `${label} is not part of a Redis Cluster, so it must be the only address`,
       );
     });

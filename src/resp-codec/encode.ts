@@ -102,6 +102,9 @@ const CODES: Readonly<Record<string, string>> = {
   BUSY: 'TRYAGAIN',
 };
 
+/** Redis has no code for these, and its clients and tools expect `ERR`. */
+const GENERAL_CODES = ['NOT_FOUND', 'NOT_ALLOWED', 'INTERNAL'];
+
 /** Codes of a store, not of a command. If {@link failure} has not replaced them, a write may still take effect. */
 const STORE_CODES = [...Object.keys(CODES), 'FAULTED', 'IO', 'CORRUPT'];
 
@@ -119,9 +122,8 @@ export function thrownBy(error: HoldfastError): HoldfastError {
 
 /** Encodes an exception as an error reply. */
 export function failure(thrown: unknown): string {
-  if (!(thrown instanceof HoldfastError)) {
+  if (!(thrown instanceof HoldfastError) || GENERAL_CODES.includes(thrown.code))
     return error(`ERR ${messageOf(thrown)}`);
-  }
   const { code, message, mayTakeEffect } = thrown;
   if (message.startsWith(`${code} `)) return error(message);
   const known = mayTakeEffect ? undefined : CODES[code];

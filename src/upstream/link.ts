@@ -270,7 +270,7 @@ async function positionOf(source: ByteSource): Promise<Omit<StreamPosition, 'dat
   // A store that follows itself would apply each write again and again.
   if (/^repl_backlog_offset:/m.test(text))
     throw new HoldfastError(
-      'ERR',
+      'NOT_ALLOWED',
       'it is a holdfast store; add a member to its cluster, or restore a backup',
     );
   const replicationId = /^master_replid:(\w+)/m.exec(text)?.[1];

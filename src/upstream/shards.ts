@@ -54,7 +54,7 @@ export async function release(access: ShardAccess, force: boolean): Promise<bool
   } catch (cause) {
     // `follow` would refuse the keys of a released shard, and suggest to replace them.
     const text = `${messageOf(cause)}; following has ended, and some shards may be writable: take over with force`;
-    throw new HoldfastError(codeOf(cause) ?? 'ERR', text, { cause });
+    throw new HoldfastError(codeOf(cause) ?? 'INTERNAL', text, { cause });
   }
   return true;
 }

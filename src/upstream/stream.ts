@@ -96,6 +96,6 @@ function shardOf(argv: Argv, shards: number): number | 'all' {
     const route = routeOf(argv, command, shards);
     return route === 'any' ? 0 : route;
   } catch (error) {
-    throw refusal(codeOf(error) ?? 'ERR', argv, `is refused: ${messageOf(error)}`);
+    throw refusal(codeOf(error) ?? 'INTERNAL', argv, `is refused: ${messageOf(error)}`);
   }
 }

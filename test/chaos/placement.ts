@@ -14,7 +14,7 @@ const STUCK_MS = 60_000;
 const KEY_OF_SHARD_0 = '{b}placement';
 const POLL_MS = 100;
 /** A change that the cluster refuses, or a store that has shut itself down. A fault explains all other errors. */
-const DEFECTS = ['ERR', 'FAULTED', 'CORRUPT'];
+const DEFECTS = ['NOT_ALLOWED', 'NOT_FOUND', 'ABORTED', 'INTERNAL', 'FAULTED', 'CORRUPT'];
 
 /** The options that only one peer has, by its name. */
 export const OWN_OPTIONS: Readonly<Record<string, { hold: string[] }>> = {

@@ -177,7 +177,10 @@ describe('convert', () => {
     writeFileSync(path('library.rdb'), file(library));
     writeFileSync(path('held.rdb'), 'older');
     const refused = await rdb('convert', path('library.rdb'), path('held.rdb'), '--rdb-version', '9');
-    expect(refused).toMatchObject({ exitCode: 1, stderr: expect.stringMatching(/^holdfast: ERR: .*name=l/) });
+    expect(refused).toMatchObject({
+      exitCode: 1,
+      stderr: expect.stringMatching(/^holdfast: NOT_SUPPORTED: .*name=l/),
+    });
     const nowhere = await rdb('convert', path('small.rdb'), path('no/such/folder.rdb'));
     expect(nowhere).toMatchObject({ exitCode: 2, stderr: expect.stringContaining('ENOENT') });
     expect(readdirSync(dir).filter((name) => name.endsWith('.tmp'))).toEqual([]);

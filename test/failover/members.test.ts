@@ -138,7 +138,7 @@ describe('store.members', () => {
       code: 'TIMEOUT',
       message: expect.stringContaining('d is not connected'),
     });
-    await expect(a.members.replace('x', 'd')).rejects.toMatchObject({ code: 'ERR' });
+    await expect(a.members.replace('x', 'd')).rejects.toMatchObject({ code: 'NOT_FOUND' });
     await expect(a.members.promote('e')).rejects.toThrow('e is not connected');
     expect(() => a.members.add('')).toThrow(TypeError);
     expect(() => a.members.add('e', 'no port')).toThrow(TypeError);

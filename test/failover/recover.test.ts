@@ -46,7 +46,7 @@ test('is refused while a majority can work, and changes nothing', TIMEOUT, async
   await using cluster = await TestCluster.open({ durable: true });
   await cluster.stop('a');
   await expect(recover(cluster, 'a')).rejects.toMatchObject({
-    code: 'ERR',
+    code: 'HAS_QUORUM',
     message: expect.stringContaining('b, c can be reached'),
   });
   await cluster.start('a');

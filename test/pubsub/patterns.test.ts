@@ -55,6 +55,6 @@ describe('a pattern that is too slow', () => {
     await using store = await open();
     const changes = await store.changes(SLOW);
     await store.set(NAME, 'v');
-    await expect(changes.next()).rejects.toMatchObject(tooSlow);
+    await expect(changes.next()).rejects.toMatchObject({ ...tooSlow, code: 'OVERFLOW' });
   });
 });

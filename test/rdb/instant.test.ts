@@ -141,7 +141,7 @@ describe('a save while threads write', { timeout: 60_000 }, () => {
     keyspace.call('HPEXPIRE', 'hash:7', '100000', 'FIELDS', '1', 'stays');
     const refused = keyspace.save(temporary.path('refused.rdb'), { version: 11 });
     await expect(refused).rejects.toMatchObject({
-      code: 'ERR',
+      code: 'NOT_SUPPORTED',
       message: expect.stringContaining("'hash:7'"),
     });
     await keyspace.save(temporary.path('new.rdb'), { version: 12 });

@@ -147,7 +147,9 @@ describe('a backup of a running store', () => {
     await store.hset('timed', { field: 'v' });
     await store.hpexpire('timed', 100_000, ['field']);
     const out = temporary.path('timed.rdb');
-    await expect(backupRdb(address, out, { password, version: 10 })).rejects.toMatchObject({ code: 'ERR' });
+    await expect(backupRdb(address, out, { password, version: 10 })).rejects.toMatchObject({
+      code: 'NOT_SUPPORTED',
+    });
     expect(existsSync(out)).toBe(false);
     expect(await backupRdb(address, out, { password, version: 12 })).toMatchObject({ keys: 1 });
     expect(await backupRdb(address, out, { password })).toMatchObject({ keys: 1 });

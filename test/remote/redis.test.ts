@@ -420,13 +420,13 @@ describe.skipIf(version === undefined)('a Redis Cluster', () => {
     expect((await inspectRdb(out)).libraries).toHaveLength(1);
     load(2, 2);
     await expect(backupRdb(url, out)).rejects.toMatchObject({
-      code: 'ERR',
+      code: 'NOT_SUPPORTED',
       message: expect.stringMatching(/^the function library 'mylib' differs between the masters/),
     });
     for (const i of cluster.ports.keys()) cli(i, 'function', 'flush');
   });
 
   it('has one database', { timeout: WITHIN_MS }, async () => {
-    await expect(restoreRdb(sample.path, `${url}/1`)).rejects.toMatchObject({ code: 'ERR' });
+    await expect(restoreRdb(sample.path, `${url}/1`)).rejects.toMatchObject({ code: 'NOT_SUPPORTED' });
   });
 });

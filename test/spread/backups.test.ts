@@ -195,7 +195,7 @@ describe('backups with spread data, during failures and moves', { timeout: 120_0
     const held = KEYS.filter((key) => shardOf(key, 2) === 0);
     const from = `127.0.0.1:${guest.respAddress?.port}`;
     const complete = readFileSync(path);
-    const refusal = { code: 'ERR', message: expect.stringContaining('would lack the shards 1') };
+    const refusal = { code: 'NOT_EMPTY', message: expect.stringContaining('would lack the shards 1') };
     await expect(guest.save(path, { stale: true })).rejects.toMatchObject(refusal);
     await expect(backupRdb(from, path, { stale: true })).rejects.toMatchObject(refusal);
     expect([readdirSync(dir.path), readFileSync(path)]).toEqual([['all.rdb'], complete]);

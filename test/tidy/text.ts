@@ -1,4 +1,5 @@
 /** Rules about the text of single files. */
+import { readFileSync } from 'node:fs';
 import type { SourceFile } from './tree.js';
 
 const FILE_LINES_MAX = 600;
@@ -34,6 +35,47 @@ const isRule = (path: string): boolean => path.startsWith('test/tidy');
 
 function linesOf(file: SourceFile): string[] {
   return file.text.split('\n');
+}
+
+/** The codes of Redis that holdfast also uses for its own errors, because clients know them. */
+const REDIS_CODES = ['CROSSSLOT', 'NOAUTH', 'NOPERM', 'OOM', 'READONLY', 'TRYAGAIN', 'WRONGPASS'];
+/** The codes that only the page of the console receives. */
+const CONSOLE_CODES = ['BAD_REQUEST', 'FORBIDDEN', 'UNAUTHORIZED'];
+const ERRORS = readFileSync(new URL('../../src/errors.ts', import.meta.url), 'utf8');
+
+/**
+ * A caller cannot act on `ERR`, and cannot look up a code that `ErrorCode` and the reference lack. The error of a Redis
+ * command comes from `errorOfLine`.
+ */
+export function vagueCodes(file: SourceFile): string[] {
+  if (!file.path.startsWith('src/')) return [];
+  const known = [...REDIS_CODES, ...(file.path.startsWith('src/console') ? CONSOLE_CODES : [])];
+  const codes = [...file.text.matchAll(/new (?:Holdfast|File)Error\(\s*(?:[\w.()]+ \?\? )?'(\w+)'/g)];
+  return codes
+    .filter(([, code = '']) => !known.includes(code) && !ERRORS.includes(`| '${code}'`))
+    .map(([, code]) => `${file.path}: use a specific code of ErrorCode instead of ${code}`);
+}
+
+/** The places that may create an error without a code, and why no application receives it like that. */
+const UNCODED: Readonly<Record<string, string>> = {
+  'src/base/': 'imitates errors of the system, which have a code',
+  'src/testing/network/socket.ts': 'imitates errors of the system, which have a code',
+  'src/log/': 'a broken invariant faults the store',
+  'src/cluster/snapshot/': 'a broken invariant faults the store',
+  'src/cluster/discovery/': 'the message becomes the reason of a wait',
+  'src/net/tls': 'becomes `TLS`',
+  'src/redis-client/': 'becomes `IO`',
+  'src/limits.ts': 'fails at the import, so in every test',
+  'src/resp/reference/': 'fails at the import, so in every test',
+};
+
+/** An application compares the `code` of an error, so only misuse is thrown without one. */
+export function uncodedErrors(file: SourceFile): string[] {
+  const isExempt = Object.keys(UNCODED).some((place) => file.path.startsWith(place));
+  if (!file.path.startsWith('src/') || isOwnProgram(file.path) || isExempt) return [];
+  return linesOf(file)
+    .filter((line) => /\bnew Error\(/.test(line) && !/^\s*\*|the entry of a worker thread/.test(line))
+    .map((line) => `${file.path}: throw a HoldfastError, or a TypeError for misuse: ${line.trim()}`);
 }
 
 /** Clocks and dice that no test can hold. */

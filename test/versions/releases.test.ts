@@ -55,7 +55,7 @@ describe('this release and the next one', { timeout: 90_000 }, () => {
 
     await cluster.stop('c');
     await soon(() => versionOf(a)).toMatchObject({ blockedBy: [{ name: 'c', reason: 'is not connected' }] });
-    await expect(a.upgrade({ without: ['d'] })).rejects.toMatchObject({ code: 'ERR' });
+    await expect(a.upgrade({ without: ['d'] })).rejects.toMatchObject({ code: 'NOT_FOUND' });
     expect((await run(['upgrade', ...peer, '--without', 'c'])).stdout).toBe('cluster version 2\n');
     await a.call(...script);
     for (const key of ['a', 'b']) await a.call('NEXTSET', key, 'new');

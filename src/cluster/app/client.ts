@@ -9,7 +9,7 @@ import { copyError, HoldfastError } from '../../errors.js';
 import { limits } from '../../limits.js';
 import type { Argument, Encoded, ReplyValue } from '../../native/addon.js';
 import type { Milliseconds } from '../../raft/types.js';
-import { decodeReply } from '../../resp-codec/reply.js';
+import { decodeReply, errorOfLine } from '../../resp-codec/reply.js';
 import type { ShardReply } from '../callers.js';
 import { asBuffer, decodeOutcome, RequestWriter } from '../entry-payload.js';
 import type { Abandoned, CallerId, ToShard } from '../protocol.js';
@@ -370,10 +370,7 @@ export const decodeText: Decode<ReplyValue> = (replies, start) => decodeReply(re
 export const decodeBytes: Decode<ReplyValue> = (replies, start) => decodeReply(replies, true, start);
 
 function tooLarge(bytes: number): HoldfastError {
-  return new HoldfastError(
-    'ERR',
-    `ERR a request of ${bytes} bytes exceeds the limit of ${REQUEST_BYTES_MAX}`,
-  );
+  return errorOfLine(`ERR a request of ${bytes} bytes exceeds the limit of ${REQUEST_BYTES_MAX}`);
 }
 
 function noMemory(): HoldfastError {

@@ -3,6 +3,7 @@
  * shard. Reads are linearizable: they use the memory of this process if it holds the leader's lease or a read
  * lease, and otherwise after a read barrier.
  */
+
 import type { BlockedClients } from '../../commands/blocking/blocked-clients.js';
 import {
   addressedArgv,
@@ -28,6 +29,7 @@ import {
   type ReplyValue,
 } from '../../native/addon.js';
 import { withSameTouch } from '../../native/no-touch.js';
+import { errorOfLine } from '../../resp-codec/reply.js';
 import { readAllShards } from '../spread/app/all-shards.js';
 import { type Decode, decodeBytes, decodeText, type ShardClient } from './client.js';
 import { loadOnOtherShards } from './script-loads.js';
@@ -235,7 +237,8 @@ export class ReplicatedExecutor implements Executor {
       read: (handle, own) => handle.transaction(own.map(addressedArgv)),
     };
     const replies = await run(this.#deps, operation, 'quickest');
-    if (!Array.isArray(replies)) throw new TypeError('the reply to a transaction is not an array');
+    if (!Array.isArray(replies))
+      throw new HoldfastError('PROTOCOL', 'the reply to a transaction is not an array');
     return replies;
   }
 
@@ -255,7 +258,7 @@ export function checkArgumentBytes(argv: readonly Argument[]): void {
       bytes += argument.length < ALWAYS_SHORT_LENGTH ? argument.length : Buffer.byteLength(argument);
   }
   if (bytes <= ARGUMENTS_BYTES_MAX) return;
-  throw new HoldfastError('ERR', 'ERR string exceeds maximum allowed size (proto-max-bulk-len)');
+  throw errorOfLine('ERR string exceeds maximum allowed size (proto-max-bulk-len)');
 }
 
 function leaderReadsOf(clients: readonly ShardClient[]): LeaderReads {

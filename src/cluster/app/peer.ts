@@ -187,7 +187,10 @@ export class Peer {
     if (name !== undefined && request.action === 'recover') {
       const text = `${this.#options.dir} is locked by another process, and only that one can recover the cluster`;
       return Promise.reject(
-        new HoldfastError('ERR', `${text}; call recover() there, or stop all and run \`holdfast recover\``),
+        new HoldfastError(
+          'NOT_ALLOWED',
+          `${text}; call recover() there, or stop all and run \`holdfast recover\``,
+        ),
       );
     }
     return this.worker.call('changeMembers', own);

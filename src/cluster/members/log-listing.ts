@@ -30,11 +30,12 @@ export interface ListedEntry {
 /**
  * Returns the last `count` entries with requests of each shard in `dir`. Changes no file.
  *
- * @throws HoldfastError `ERR` if `dir` contains no store; `IO` or `CORRUPT` if its files cannot be read.
+ * @throws HoldfastError `NOT_FOUND` if `dir` contains no store; `IO` or `CORRUPT` if its files cannot be read.
  */
 export function lastEntries(dir: string, count: number): ListedEntry[] {
   const founding = readFounding(dir);
-  if (founding === undefined) throw new HoldfastError('ERR', `${dir} contains no store: check the path`);
+  if (founding === undefined)
+    throw new HoldfastError('NOT_FOUND', `${dir} contains no store: check the path`);
   return Array.from({ length: founding.shards }).flatMap((_, shard) => {
     const log = shardDirectory(dir, shard);
     const watermark = readWatermark(log).position;

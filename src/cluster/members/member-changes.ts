@@ -177,7 +177,7 @@ export class MemberChanges {
   /**
    * Starts a requested change, on the leader of shard 0. Returns whether it is complete in this shard.
    *
-   * @throws HoldfastError `ERR` if it can never be made.
+   * @throws HoldfastError `NOT_ALLOWED` or `NOT_FOUND` if it can never be made; `ABORTED` if it was cancelled.
    */
   request(request: MemberChange | LeaveRequest | RecoverShardsRequest): MemberReply {
     const { host } = this.#deps;
@@ -199,7 +199,10 @@ export class MemberChanges {
   #advance(committed: Configuration, request: MemberChange): MemberReply {
     const hasBegun = isRecorded(request, committed.members);
     if (request.hasBegun && !hasBegun)
-      throw refused(`the request to ${request.action} ${request.name} was cancelled by another change`);
+      throw new HoldfastError(
+        'ABORTED',
+        `the request to ${request.action} ${request.name} was cancelled by another change`,
+      );
     const reply = this.#validate(committed, request);
     return reply.done || !hasBegun ? reply : { ...reply, hasBegun };
   }
@@ -334,7 +337,7 @@ export class MemberChanges {
     // The caller repeats its request until it is done. If `name` is gone and `by` votes, an earlier call has
     // made the change.
     if (member === undefined && heir !== undefined && heir.id !== 0) return DONE;
-    if (member === undefined) throw refused(`${name} is not a member`);
+    if (member === undefined) throw new HoldfastError('NOT_FOUND', `${name} is not a member`);
     if (heir !== undefined) throw refused(`${by} is a member already`);
     const process = this.processOf(by);
     if (process === undefined) return waiting(this.#whyMissing(by));
@@ -486,4 +489,4 @@ function isRecorded(change: MemberChange, members: readonly Member[]): boolean {
 export const waiting = (reason: string): MemberReply => ({ done: false, reason });
 /** The reply to a recovery while the archive is read, which may have newer writes. */
 export const READING_ARCHIVE = waiting('the archive has not replied yet');
-export const refused = (message: string): HoldfastError => new HoldfastError('ERR', message);
+export const refused = (message: string): HoldfastError => new HoldfastError('NOT_ALLOWED', message);

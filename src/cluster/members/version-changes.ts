@@ -50,12 +50,12 @@ export class VersionChanges {
   /**
    * Raises the version without the rollback window, on the leader of shard 0. Returns whether this shard has it.
    *
-   * @throws HoldfastError `ERR` if a name in `without` is not a member.
+   * @throws HoldfastError `NOT_FOUND` if a name in `without` is not a member.
    */
   upgrade(without: readonly string[]): MemberReply {
     const { configuration } = this.#deps.host.raft.members;
     const unknown = without.find((name) => configuration.members.every((member) => member.name !== name));
-    if (unknown !== undefined) throw new HoldfastError('ERR', `${unknown} is not a member`);
+    if (unknown !== undefined) throw new HoldfastError('NOT_FOUND', `${unknown} is not a member`);
     const { current, available, blockedBy } = this.status(without);
     if (current === available) return { done: true, version: current };
     if (blockedBy.length > 0)

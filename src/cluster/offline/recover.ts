@@ -59,7 +59,7 @@ export interface RecoveredShard {
  * Assigns a new cluster id to the directory. Its peer becomes the only voter. The other names remain members
  * without a process: each takes its place when it starts with an empty directory.
  *
- * @throws HoldfastError `ERR` if a majority can still work; `IO`, `CORRUPT` or `FOREIGN` if the directory
+ * @throws HoldfastError `HAS_QUORUM` if a majority can still work; `IO`, `CORRUPT` or `FOREIGN` if the directory
  * cannot be used. Nothing has changed then, unless a write failed. An interrupted call must be repeated.
  */
 export async function recoverCluster(options: RecoverOptions): Promise<readonly RecoveredShard[]> {
@@ -68,7 +68,7 @@ export async function recoverCluster(options: RecoverOptions): Promise<readonly 
   try {
     const identity = Identity.open(dir, { name, isLossy: true });
     const { founding } = identity;
-    if (founding === undefined) throw new HoldfastError('ERR', `${dir} belongs to no cluster`);
+    if (founding === undefined) throw new HoldfastError('NOT_FOUND', `${dir} belongs to no cluster`);
     const previous = awaitedMembers(options) ?? identity.members;
     await refuseMajority(previous, options);
     const id = memberIdOf(identity.incarnation);
@@ -77,7 +77,7 @@ export async function recoverCluster(options: RecoverOptions): Promise<readonly 
     const members = withOnlyVoter(previous, { name, address, id });
     const unknown = [...(options.before?.keys() ?? [])].find((shard) => shard >= founding.shards);
     if (unknown !== undefined)
-      throw new HoldfastError('ERR', `${dir} has no shard ${unknown}: check --before`);
+      throw new HoldfastError('NOT_FOUND', `${dir} has no shard ${unknown}: check --before`);
     const shards = Array.from({ length: founding.shards }, (_, shard) =>
       readEnd(dir, shard, founding, options.before?.get(shard)),
     );
@@ -108,7 +108,7 @@ function awaitedMembers({ members, copies }: RecoverOptions): readonly Member[] 
 }
 
 /**
- * Returns the placement table of a new cluster with spread data. Throws `ERR` unless the survivor `id` votes in all shards.
+ * Returns the placement table of a new cluster with spread data. Throws `NOT_ALLOWED` unless the survivor `id` votes in all shards.
  * Its files can also contain a shard that it has once followed without a vote, but that state can have any age.
  */
 async function tablesOf(
@@ -130,7 +130,7 @@ async function tablesOf(
 }
 
 /**
- * Throws `ERR` if the survivor and the reachable members form a majority, or, for a backup, if any member is
+ * Throws `HAS_QUORUM` if the survivor and the reachable members form a majority, or, for a backup, `NOT_ALLOWED` if any member is
  * reachable. The previous cluster could then continue beside the recovered one, and both would acknowledge
  * writes.
  */
@@ -155,7 +155,7 @@ export async function refuseMajority(members: readonly Member[], options: Recove
   if (options.members !== undefined && up.length > 0) {
     const text = `${up.join(', ')} can be reached, and may have newer data than the backup`;
     throw new HoldfastError(
-      'ERR',
+      'NOT_ALLOWED',
       `${text}: stop all peers first, and recover a surviving peer if there is one`,
     );
   }
@@ -164,7 +164,7 @@ export async function refuseMajority(members: readonly Member[], options: Recove
   if (up.length === 0 || running.length < majority(voters.length)) return;
   const text = `${up.join(', ')} can be reached, so with ${name} the cluster still has a majority`;
   const hint = 'If the others have lost their data or elect no leader, stop them and repeat';
-  throw new HoldfastError('ERR', `${text}: start ${name} instead of recovering it. ${hint}`);
+  throw new HoldfastError('HAS_QUORUM', `${text}: start ${name} instead of recovering it. ${hint}`);
 }
 
 /** Checks the log of a shard, and returns its end without the entries from `before` on. */
@@ -183,7 +183,7 @@ function readEnd(
       lastIndex < mark.index
         ? `a snapshot has replaced all entries up to ${mark.index}`
         : `it ends at ${log.lastIndex}`;
-    throw new HoldfastError('ERR', `${text}, because ${reason}. See its entries with --list`);
+    throw new HoldfastError('NOT_FOUND', `${text}, because ${reason}. See its entries with --list`);
   }
   const kept = entries.slice(0, lastIndex - mark.index);
   const time = newestTime(kept);

@@ -23,7 +23,7 @@ type Found = ShardCopy & Omit<Survey, 'shards'>;
  * only one of them counts.
  *
  * @param includesFirst - Whether the same command recovers shard 0. It is then no error if no other shard needs a recovery.
- * @throws HoldfastError `ERR` if no shard needs a recovery, or if `emptyShards` are not those without a copy.
+ * @throws HoldfastError `HAS_QUORUM` if no shard needs a recovery; `NOT_ALLOWED` if `emptyShards` are not those without a copy.
  */
 export function planRecoveries(
   decided: Configuration,
@@ -38,7 +38,10 @@ export function planRecoveries(
   if (kept !== undefined)
     throw refused(`shard ${kept} cannot be emptied: that is only for shards that have lost all copies`);
   if (plan.length === 0 && !includesFirst)
-    throw refused('all shards reach a majority of their voters, so the cluster needs no recovery');
+    throw new HoldfastError(
+      'HAS_QUORUM',
+      'all shards reach a majority of their voters, so the cluster needs no recovery',
+    );
   const isRecorded = (shard: ShardId) =>
     plan.some((one) => one.shard === shard && one.generation === recordOf(decided, shard)?.generation);
   const unconfirmed = empty.filter((shard) => !emptyShards.includes(shard) && !isRecorded(shard));
@@ -50,7 +53,7 @@ export function planRecoveries(
  * H13: returns the recovery of shard 0, or undefined if it can elect a leader. If `begun`, the one in the founding record, can
  * still complete, that one is returned, and `replaces` equals its generation.
  *
- * @throws HoldfastError `ERR` if no process that may vote has a copy of shard 0.
+ * @throws HoldfastError `NOT_ALLOWED` if no process that may vote has a copy of shard 0.
  */
 export function planFirstShard(
   newest: Configuration,
@@ -181,7 +184,7 @@ function lossOf(
  * Returns why the surveys may omit a copy or a leader, or undefined if they cover all processes that any of them reaches.
  *
  * @param asker - The name of the process that has taken the surveys.
- * @throws HoldfastError `ERR` if waiting cannot help, because only members connect to a spare.
+ * @throws HoldfastError `NOT_ALLOWED` if waiting cannot help, because only members connect to a spare.
  */
 export function gapOf(
   { members }: Configuration,
@@ -280,4 +283,4 @@ export function withRecoveries(
   return { ...current, recoveries: [...others, ...added], revision: revisionOf(current) + 1 };
 }
 
-const refused = (message: string): HoldfastError => new HoldfastError('ERR', message);
+const refused = (message: string): HoldfastError => new HoldfastError('NOT_ALLOWED', message);

@@ -58,7 +58,7 @@ export class MemberService {
     this.#deps = deps;
   }
 
-  /** Requests a change from the leader. Rejects with `ERR` if it can never be made. */
+  /** Requests a change from the leader. Rejects with `NOT_ALLOWED` or `NOT_FOUND` if it can never be made. */
   async request(request: MemberRequest): Promise<MemberReply> {
     if (request.action === 'stop') return this.#mayStop(request.name, request.isStopping === true);
     if (request.action === 'recover' || request.action === 'survey') return this.#deps.recover(request);
@@ -220,7 +220,8 @@ export class MemberService {
   /** Whether each shard keeps a majority if this peer stops. */
   #canStop(name: string): MemberReply {
     const peers = this.#deps.peers();
-    if (peers.every((peer) => peer.name !== name)) throw new HoldfastError('ERR', `there is no peer ${name}`);
+    if (peers.every((peer) => peer.name !== name))
+      throw new HoldfastError('NOT_FOUND', `there is no peer ${name}`);
     // A store without peers has no other process to wait for. Its replicas share its directory, and take over.
     const isAlone = peers[0]?.address === '' && peers.slice(1).every(({ isReplica }) => isReplica);
     if (peers.length === 1 || isAlone) return { done: true };

@@ -294,7 +294,7 @@ export class ShardWorker {
       return { done: false, reason: `${request.name} cannot take over now` };
     }
     if (request.action === 'recover' || request.action === 'survey')
-      throw new HoldfastError('ERR', 'a recovery cannot be forwarded to another peer');
+      throw new HoldfastError('NOT_ALLOWED', 'a recovery cannot be forwarded to another peer');
     return request.action === 'upgrade'
       ? first.versions.upgrade(request.without)
       : first.members.request(request);

@@ -39,7 +39,7 @@ function hasMajorities(shards: readonly HostStatus[], isUp: (id: MemberId) => bo
 }
 
 /**
- * Throws `ERR` if the process `name` reaches a quorum in all shards.
+ * Throws `HAS_QUORUM` if the process `name` reaches a quorum in all shards.
  *
  * Its log can be outdated. Suppose that the leader b of {a, b, c} begins to remove c, and is lost when only c has that entry.
  * Then a still takes itself and c for a majority. But c votes for no shorter log, and needs b to win itself. Only c knows
@@ -56,26 +56,29 @@ export function refuseIfWorking(
   const hint =
     leaderless &&
     `. If shard ${leaderless.shard} stays without a leader, recover a peer that is connected to this one: it may have a newer log`;
-  throw new HoldfastError('ERR', `${text}. If a peer is missing, start it${hint ?? ''}`);
+  throw new HoldfastError('HAS_QUORUM', `${text}. If a peer is missing, start it${hint ?? ''}`);
 }
 
 /**
  * Starts the recovery of the whole cluster. The shards then elect this process.
  *
- * @throws HoldfastError `ERR` if this process has no complete copy, or if the cluster still has a majority; `IO` if the
+ * @throws HoldfastError `NOT_READY` if this process has no complete copy; `HAS_QUORUM` if the cluster still has a majority; `IO` if the
  * directory cannot be written. Nothing has changed then.
  */
 export function recoverSurvivor(
   survivor: Survivor,
   { ignoreArchive, emptyShards }: RecoverRequest,
 ): MemberReply {
-  if (emptyShards?.length) throw new HoldfastError('ERR', 'emptyShards needs the option copies');
+  if (emptyShards?.length) throw new HoldfastError('NOT_ALLOWED', 'emptyShards needs the option copies');
   const { setup, self, identity, membership, network, worker } = survivor;
   const { founding } = membership;
   const previous = network.members;
   const shards = worker.status();
   if (setup.settings.role === 'replica')
-    throw new HoldfastError('ERR', `${self.name} is a replica and cannot lead. Recover a member instead`);
+    throw new HoldfastError(
+      'NOT_ALLOWED',
+      `${self.name} is a replica and cannot lead. Recover a member instead`,
+    );
   refuseIfWorking(self.name, shards, (id) => id === self.id || network.isUp(id));
   const isReady = shards.length === setup.settings.shards && shards.every(({ ready }) => ready);
   if (founding === undefined || previous === undefined || !isReady) {
@@ -83,7 +86,7 @@ export function recoverSurvivor(
       identity === undefined
         ? 'Recover a peer that is open'
         : `Stop it, and run \`holdfast recover ${setup.settings.dir}\``;
-    throw new HoldfastError('ERR', `${self.name} has not caught up since its start. ${step}`);
+    throw new HoldfastError('NOT_READY', `${self.name} has not caught up since its start. ${step}`);
   }
   const ends = shards.map(({ shard, lastIndex: index }) => {
     return { shard, last: { index, term: worker.host(shard)?.raft.termAt(index) ?? 0 } };

@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { HoldfastError } from '../../errors.js';
 import { limits } from '../../limits.js';
 import type { Argument, ReplyValue } from '../../native/addon.js';
+import { errorOfLine } from '../../resp-codec/reply.js';
 import { keyId } from '../arguments.js';
 import { requestOf } from '../client-api.js';
 import type { Request, RequestRunner, Watch } from '../executor.js';
@@ -25,7 +26,7 @@ export class Watcher {
     if (added.length === 0) return undefined;
     this.#bytes += added.reduce((sum, key) => sum + key.length + limits.respArgumentBytes, 0);
     if (this.#bytes > limits.watchedBytesMax) {
-      throw new HoldfastError('ERR', `ERR watched keys are limited to ${limits.watchedBytesMax} bytes`);
+      throw errorOfLine(`ERR watched keys are limited to ${limits.watchedBytesMax} bytes`);
     }
     for (const key of added) this.#known.add(`${database} ${key}`);
     const batch = added.map((key) => Buffer.from(key, 'latin1'));

@@ -1,4 +1,5 @@
 /** Commands for keys of any type, and for the whole keyspace. */
+import { HoldfastError } from '../../errors.js';
 import type { Argument, Bytes } from '../../native/addon.js';
 import { bytes, instant, integer, type OneOrMore, pushAll } from '../arguments.js';
 import type { Definitions } from '../definition.js';
@@ -174,7 +175,7 @@ function keyType(reply: Parameters<typeof shape.text>[0]): KeyType {
     case 'stream':
       return type;
     default:
-      throw new Error(`unexpected reply: unknown type '${type}'`);
+      throw new HoldfastError('PROTOCOL', `unexpected reply: unknown type '${type}'`);
   }
 }
 

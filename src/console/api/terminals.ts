@@ -11,6 +11,7 @@ import { descriptionOf } from '../../resp/reference/requests.js';
 import type { Permissions } from '../../resp/users/permissions.js';
 import { nameOf } from '../../resp-codec/arguments.js';
 import { splitInline } from '../../resp-codec/inline.js';
+import { errorOfLine } from '../../resp-codec/reply.js';
 import type { Access } from '../access.js';
 import { excerptOf } from '../bytes.js';
 import { type Connection, isDenial } from '../connection.js';
@@ -183,7 +184,7 @@ export class Terminals {
     try {
       for (const request of queued?.values() ?? [argv]) await this.#access.requireAll(request, signal);
       const refusal = await this.#estimateElsewhere(argv, name, db, signal);
-      return refusal === undefined ? argv : refuse(refusal);
+      return refusal === undefined ? argv : errorOfLine(refusal);
     } catch (error) {
       if (isDenial(error)) return error as HoldfastError;
       throw error;
@@ -219,9 +220,9 @@ export class Terminals {
     const { data, cluster } = this.#access.opened().engine;
     const terminal = this.#idle.get(name);
     if (terminal?.connection.isClosed) this.#take(name);
-    if (!this.#idle.has(name) && this.#transactional.delete(name)) return refuse(LOST);
+    if (!this.#idle.has(name) && this.#transactional.delete(name)) return errorOfLine(LOST);
     if (terminal?.isInTransaction && STREAMS.includes(nameOf(argv[0])))
-      return refuse('ERR Command not allowed inside a transaction');
+      return errorOfLine('ERR Command not allowed inside a transaction');
     // For a request that the ACL denies, the estimate would reveal the size of a foreign key.
     const isEstimated = data !== undefined && !cluster?.spread && permissions?.denialOf(argv) === undefined;
     const databases = (terminal?.databasesFor(db) ?? [db]).filter(isDatabase);
@@ -230,7 +231,7 @@ export class Terminals {
       (isEstimated
         ? databases.map((one) => heavyReadRefusal(argv, one, data.keyspaces)).find(Boolean)
         : undefined);
-    return refusal === undefined ? argv : refuse(refusal);
+    return refusal === undefined ? argv : errorOfLine(refusal);
   }
 
   #take(name: string): Terminal | undefined {
@@ -262,16 +263,15 @@ export class Terminals {
   }
 }
 
-const refuse = (text: string) => new HoldfastError('ERR', text);
 const isDatabase = (db: number) => Number.isInteger(db) && db >= 0 && db < limits.databases;
 
 /** Returns the words of a line, or an error reply. */
 function wordsOf(line: Buffer): Buffer[] | HoldfastError {
   try {
     const argv = splitInline(line);
-    return argv.length === 0 ? refuse('ERR the line has no command') : argv;
+    return argv.length === 0 ? errorOfLine('ERR the line has no command') : argv;
   } catch (error) {
-    return refuse(`ERR ${messageOf(error)}`);
+    return errorOfLine(`ERR ${messageOf(error)}`);
   }
 }
 

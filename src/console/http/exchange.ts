@@ -19,6 +19,7 @@ const STATUS_OF: Readonly<Record<string, number>> = {
   NOPERM: 403,
   NOT_FOUND: 404,
   ERR: 409,
+  NOT_ALLOWED: 409,
   CONFLICT: 409,
   WRONGTYPE: 409,
   CROSSSLOT: 409,

@@ -127,6 +127,7 @@ export async function edit(input: Input, connection: Connection): Promise<void> 
     if (action !== 'setField' || !lacksHsetex) throw error;
     return run(await plainSetField(input, connection));
   });
-  if (reply === 0 && command === 'RENAMENX') throw new HoldfastError('ERR', 'a key with the new name exists');
+  if (reply === 0 && command === 'RENAMENX')
+    throw new HoldfastError('NOT_ALLOWED', 'a key with the new name exists');
   if (reply === 0 && command === 'PEXPIRE') throw missingKey();
 }

@@ -3,6 +3,7 @@
 import { stopwatchMs } from '../../base/histogram.js';
 import { nextTurn } from '../../base/timers.js';
 import { shardOfSlot } from '../../engine/router.js';
+import { HoldfastError } from '../../errors.js';
 import { native } from '../../native/addon.js';
 import type { KeyBatch, KeyQuery, ValuePart, ValueWindow } from '../../native/addon-browse.js';
 import { type Database, KEY_TYPES, type KeyType, PAGE_ROWS } from '../protocol.js';
@@ -111,7 +112,8 @@ export class LocalSource implements KeySource {
   }
 
   async describe(names: readonly Buffer[]): Promise<[]> {
-    if (names.length > 0) throw new Error('a scan of the memory reports the type of each key');
+    if (names.length > 0)
+      throw new HoldfastError('INTERNAL', 'a scan of the memory reports the type of each key');
     return [];
   }
 

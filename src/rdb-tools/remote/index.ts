@@ -107,7 +107,7 @@ export interface BackupRdbOptions extends RemoteOptions {
   version?: number;
   /**
    * Saves the data that the peer has, also without a majority. It can lack the last writes: see `stalenessMs` in the result.
-   * With `copies`, it can also lack shards: see `missingShards`. Such a file replaces no existing one: the call rejects with `ERR`.
+   * With `copies`, it can also lack shards: see `missingShards`. Such a file replaces no existing one: the call rejects with `NOT_EMPTY`.
    * Only for stores. Default: false, so the backup has every write that was acknowledged before the call.
    */
   stale?: boolean | undefined;
@@ -127,7 +127,7 @@ const SILENCE_MS = 60_000;
  * database in the address, only that database is saved.
  * @throws TypeError or RangeError for an invalid address or option.
  * @throws HoldfastError `IO`; `NO_QUORUM` if the peer has no majority and `stale` is not set; `CORRUPT` if the
- * received data is damaged; `ERR` for a key that the RDB version cannot store; `TRYAGAIN` if slots of a Redis
+ * received data is damaged; `NOT_SUPPORTED` for a key that the RDB version cannot store; `TRYAGAIN` if slots of a Redis
  * Cluster move meanwhile; the code of a server error.
  */
 export async function backupRdb(

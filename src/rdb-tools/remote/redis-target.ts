@@ -59,7 +59,7 @@ export class RedisTarget {
    * Connects, and finds out what the target is.
    *
    * @param retryMs - How long to wait for a server that is not ready.
-   * @throws HoldfastError `IO`; `ERR` for a server that is too old; the code of a server error.
+   * @throws HoldfastError `IO`; `NOT_SUPPORTED` for a server that is too old; the code of a server error.
    */
   async open(retryMs: number): Promise<void> {
     const contact = await awaitContact(this.#addresses, this.#limits, retryMs);
@@ -81,7 +81,7 @@ export class RedisTarget {
   async #openRedis({ address, connection }: Contact): Promise<void> {
     this.#slots.replace(await slotRanges((...argv) => connection.call(...argv), address));
     if (this.#slots.isCluster && address.db)
-      throw new HoldfastError('ERR', `${redisLabel(address)}: a Redis Cluster has database 0 only`);
+      throw new HoldfastError('NOT_SUPPORTED', `${redisLabel(address)}: a Redis Cluster has database 0 only`);
     let version = formatOf(String(await connection.call('INFO', 'server')));
     for (const master of this.#slots.masters) {
       const other = await this.#connections.to(master);

@@ -16,7 +16,7 @@ const VALKEY_9 = 80;
 /**
  * Returns the newest RDB version that a server can read. `info` is its reply to `INFO server`.
  *
- * @throws HoldfastError `ERR` for a server before Redis 5, which has no `RESTORE ... ABSTTL`.
+ * @throws HoldfastError `NOT_SUPPORTED` for a server before Redis 5, which has no `RESTORE ... ABSTTL`.
  */
 export function formatOf(info: string): number {
   const valkey = /^valkey_version:(\d+)\./m.exec(info)?.[1];
@@ -26,7 +26,7 @@ export function formatOf(info: string): number {
   const found = READERS.find(([oldest]) => server >= oldest);
   if (found !== undefined) return found[1];
   const text = `Redis ${major}.${minor} is too old: a restore needs Redis 5.0 or later`;
-  throw new HoldfastError('ERR', text);
+  throw new HoldfastError('NOT_SUPPORTED', text);
 }
 
 /**

@@ -148,7 +148,7 @@ export class RestoreRun {
 
   #manyDatabases(keys: number): HoldfastError {
     const text = `${keys} of its ${this.#tally.file.keys} keys are not in database 0; select a database with db or --db`;
-    return new HoldfastError('ERR', `${this.#path}: ${text}`);
+    return new HoldfastError('NOT_SUPPORTED', `${this.#path}: ${text}`);
   }
 
   async #sendAll(): Promise<void> {
@@ -192,7 +192,7 @@ export class RestoreRun {
         if (each.kind === 'refused') this.#tally.refuse(each.key, each.code, each.reason);
         else if (each.key.isLibrary) await this.#sendLibrary(each.key);
         else if (restoreKeyBytes(each.key) > KEY_BYTES_MAX)
-          this.#tally.refuse(each.key.key, 'ERR', 'too large');
+          this.#tally.refuse(each.key.key, 'TOO_LARGE', 'too large');
         else if (batch.add(each.key)) {
           await this.#until(() => this.#underWayBytes < AHEAD_BYTES_MAX);
           this.#send(batch);

@@ -1,8 +1,9 @@
 /** `SAVE`, `SHUTDOWN` and related commands, and the section `Persistence` of `INFO`. */
+
 import { join } from 'node:path';
-import { HoldfastError } from '../../errors.js';
 import { native } from '../../native/addon.js';
 import * as encode from '../../resp-codec/encode.js';
+import { errorOfLine } from '../../resp-codec/reply.js';
 import type { StoreStatus } from '../../status/status.js';
 import type { Client, ServerContext } from '../client.js';
 import { type CommandTable, nameOf, SYNTAX_ERROR } from '../command.js';
@@ -16,14 +17,11 @@ const seconds = (ms: number): number => Math.floor(ms / 1000);
 function startSave(server: ServerContext): Promise<void> {
   const [dir, file = ''] = ['dir', 'dbfilename'].map((name) => server.settings.get(name));
   if (!dir) {
-    throw new HoldfastError(
-      'ERR',
-      `there is no directory for ${file}: set the option dir, or call store.save(path)`,
-    );
+    throw errorOfLine(`ERR there is no directory for ${file}: set the option dir, or call store.save(path)`);
   }
   if (server.counters.add('runningSaves', 1) === 1) return writeDump(server, join(dir, file));
   server.counters.add('runningSaves', -1);
-  throw new HoldfastError('ERR', 'Background save already in progress');
+  throw errorOfLine('ERR Background save already in progress');
 }
 
 async function writeDump(server: ServerContext, path: string): Promise<void> {

@@ -13,6 +13,7 @@ import type { NativeBacklogReader } from '../../native/addon-backlog.js';
 import { wakeUpSocket } from '../../native/wake-up-socket.js';
 import { formatAddress, splitAddress } from '../../net/address.js';
 import * as encode from '../../resp-codec/encode.js';
+import { errorOfLine } from '../../resp-codec/reply.js';
 import type { Client, ServerContext } from '../client.js';
 import { activityId } from '../statistics.js';
 import { type SnapshotFile, saveSnapshotFile, saveSpreadFile } from './snapshot-file.js';
@@ -51,7 +52,7 @@ export interface WantedPosition {
 /** Resolves when this process has applied all acknowledged writes of all shards, and has all data. */
 export async function catchUp(server: ServerContext): Promise<void> {
   const reply = String(await server.executor.execute(requestOf(['DBSIZE']), 2, 'barrier'));
-  if (reply.startsWith('-')) throw new HoldfastError('ERR', reply.slice(1).trim());
+  if (reply.startsWith('-')) throw errorOfLine(`ERR ${reply.slice(1).trim()}`);
   checkCopyIsComplete(server.keyspaces);
 }
 

@@ -1,6 +1,8 @@
 /** The class that replaces ioredis-mock: a client of ioredis with a connection to a test store. */
+
 import type { ClusterNode, ClusterOptions, Command, NodeRole, Redis, RedisOptions } from 'ioredis';
 import { testGlobal } from '../../base/test-global.js';
+import { HoldfastError } from '../../errors.js';
 import { keepImmediatesRunning } from '../clock/immediates.js';
 import { HANDSHAKE_ENDS } from './call-order.js';
 import { ioredis } from './installed.js';
@@ -53,7 +55,8 @@ function connectorFor(serverOf: ServerOf) {
 
     async connect() {
       const stream = serverOf(this.#options).connect();
-      if (stream === undefined) throw new Error('the test file has ended, and its stores are closed');
+      if (stream === undefined)
+        throw new HoldfastError('CLOSED', 'the test file has ended, and its stores are closed');
       this.stream = stream as typeof this.stream;
       return this.stream;
     }

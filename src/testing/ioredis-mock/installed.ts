@@ -1,5 +1,7 @@
 /** The ioredis of the application. */
+
 import { createRequire } from 'node:module';
+import { HoldfastError } from '../../errors.js';
 
 const NEEDED = 'holdfast/testing/ioredis-mock needs ioredis 5.11 or 6; run npm install ioredis';
 
@@ -9,10 +11,10 @@ function load(): typeof import('ioredis') {
   try {
     loaded = createRequire(import.meta.url)('ioredis');
   } catch (cause) {
-    throw new Error(NEEDED, { cause });
+    throw new HoldfastError('NEEDS_PACKAGE', NEEDED, { cause });
   }
   // Older versions lack this export.
-  if (loaded.Redis === undefined) throw new Error(NEEDED);
+  if (loaded.Redis === undefined) throw new HoldfastError('NEEDS_PACKAGE', NEEDED);
   return loaded;
 }
 

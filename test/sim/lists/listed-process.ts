@@ -206,7 +206,7 @@ export class ListedProcess {
       members: ({ members }) => this.#identity?.setMembers(members),
       change: (request) => process.worker.change(request),
       recover: () => {
-        throw new HoldfastError('ERR', 'no operator recovers a cluster in these schedules');
+        throw new HoldfastError('NOT_ALLOWED', 'no operator recovers a cluster in these schedules');
       },
       status: () => process.worker.status(),
       reported: (shards) => process.worker.reported(shards),

@@ -41,7 +41,7 @@ export const timeText = (ms: number): string => new Date(ms).toISOString();
 /**
  * Returns the position of each shard at `moment`.
  *
- * @throws HoldfastError `ARCHIVE` if a shard cannot be restored to it; `ERR` for a time in the future or an unknown shard.
+ * @throws HoldfastError `ARCHIVE` if a shard cannot be restored to it; `NOT_FOUND` for a time in the future or an unknown shard.
  */
 export async function positionsAt(shards: readonly ArchivedShard[], moment: Moment): Promise<Position[]> {
   const pointOf = await locatorOf(shards, moment);
@@ -91,7 +91,7 @@ async function locatorOf(shards: readonly ArchivedShard[], moment: Moment): Prom
   const nowMs = native.wallMs();
   if (moment.atMs <= nowMs) return (shard) => pointAt(shard, moment.atMs, true);
   throw new HoldfastError(
-    'ERR',
+    'NOT_FOUND',
     `${timeText(moment.atMs)} is in the future, because it is now ${timeText(nowMs)}. Check the time zone`,
   );
 }
@@ -126,7 +126,7 @@ async function locatorBefore(
   for (const [number, index] of before) {
     const shard = shards[number];
     if (shard === undefined)
-      throw new HoldfastError('ERR', `the archived cluster has no shard ${number}: check --before`);
+      throw new HoldfastError('NOT_FOUND', `the archived cluster has no shard ${number}: check --before`);
     // After a shard has lost writes, two spans can have this index. The operator has most likely seen the newer one.
     const log = (await shard.logs()).findLast(
       ({ from, untilIndex }) => from.index < index && index <= untilIndex,
@@ -150,11 +150,14 @@ async function timeForOthers(shard: ArchivedShard, log: LogStep, index: LogIndex
   const name = `entry ${shard.shard}:${index}`;
   const entry = (await shard.entriesOf(log)).find((one) => one.index === index && one.wallMs > 0);
   if (entry === undefined)
-    throw new HoldfastError('ERR', `${name} has no time for the other shards. Choose a write`);
+    throw new HoldfastError('NOT_ALLOWED', `${name} has no time for the other shards. Choose a write`);
   const command = IN_EACH_SHARD.find((one) => listEntry(shard.shard, index, entry.payload, one));
   if (command === undefined) return entry.wallMs;
   const remedy = `Name all of them, as \`holdfast backups list --command ${command}\` prints them, or use --at`;
-  throw new HoldfastError('ERR', `${name} is a ${command}, which has its own entry in each shard. ${remedy}`);
+  throw new HoldfastError(
+    'NOT_ALLOWED',
+    `${name} is a ${command}, which has its own entry in each shard. ${remedy}`,
+  );
 }
 
 /** The state before the first entry of an object does not depend on that object, which may be damaged. */
