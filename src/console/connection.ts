@@ -1,57 +1,39 @@
 /** A connection of the console as a Redis client, so that its commands pass the same checks as those of any client. */
 import type { Duplex } from 'node:stream';
 import { HoldfastError, isProtocolError } from '../errors.js';
-import type { Argument, ReplyValue } from '../native/addon.js';
-import { ByteSource } from '../redis-client/byte-source.js';
+import type { ReplyValue } from '../native/addon.js';
+import { RespClient } from '../redis-client/resp-client.js';
 
 /** A reply is decoded in one step on the application's thread, so its size must be limited. */
 export const REPLY_BYTES_MAX = 2 * 1024 * 1024;
 
 /** A connection in RESP2. Bulk strings are Buffers, and status replies are strings. */
-export class Connection {
+export class Connection extends RespClient {
   /** The selected database, or `undefined` if it is unknown, as with a database in the address of Redis. */
   db: number | undefined;
-  replyBytesMax = REPLY_BYTES_MAX;
   /** Whether the store runs on a Redis server instead of on peers. */
   readonly isRedis: boolean;
-  readonly #source: ByteSource;
 
   constructor(socket: Duplex, isRedis: boolean) {
-    this.#source = new ByteSource(socket, 'the connection to the store');
+    super(socket, 'the connection to the store', { bytes: true });
+    this.limitReplies(REPLY_BYTES_MAX);
     this.isRedis = isRedis;
     this.db = isRedis ? undefined : 0;
   }
 
-  get isClosed(): boolean {
-    return this.#source.isClosed;
+  /** A longer reply fails with `TOO_LARGE`, and closes the connection. */
+  limitReplies(bytesMax: number): void {
+    this.limits = { lineBytesMax: bytesMax, replyBytesMax: bytesMax };
   }
 
-  /** Returns the next replies, with an error reply as a `HoldfastError`. A failure closes the connection. */
-  async read(count = 1): Promise<ReplyValue[]> {
-    const replies: ReplyValue[] = [];
-    const limits = { lineBytesMax: this.replyBytesMax, replyBytesMax: this.replyBytesMax };
-    try {
-      await this.#source.readReplies(count, replies, { limits, bytes: true });
-      return replies;
-    } catch (error) {
-      this.close();
+  override read(count?: number): Promise<ReplyValue[]> {
+    return super.read(count).catch((error) => {
       if (!isProtocolError(error) || !error.message.endsWith('too long')) throw error;
-      throw new HoldfastError('TOO_LARGE', `the reply has more than ${this.replyBytesMax / 2 ** 20} MiB`);
-    }
-  }
-
-  /** Sends requests together, and returns their replies as {@link read} does. */
-  async pipeline(requests: readonly (readonly Argument[])[]): Promise<ReplyValue[]> {
-    if (requests.length === 0) return [];
-    this.#source.send(...requests);
-    return this.read(requests.length);
-  }
-
-  /** Returns the reply to a request, or rejects with its error. */
-  async call(...argv: readonly Argument[]): Promise<ReplyValue> {
-    const [reply = null] = await this.pipeline([argv]);
-    if (reply instanceof HoldfastError) throw reply;
-    return reply;
+      throw new HoldfastError(
+        'TOO_LARGE',
+        `the reply has more than ${this.limits.replyBytesMax / 2 ** 20} MiB`,
+      );
+    });
   }
 
   async select(db: number): Promise<void> {
@@ -61,11 +43,6 @@ export class Connection {
     const staysInFirst = reply instanceof HoldfastError && reply.code === 'NOPERM' && db === 0;
     if (reply instanceof HoldfastError && !staysInFirst) throw reply;
     this.db = db;
-  }
-
-  /** Also ends a blocking command or a subscription. */
-  close(): void {
-    this.#source.close();
   }
 }
 

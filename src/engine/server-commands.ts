@@ -8,10 +8,8 @@ import { checkNames } from '../commands/options.js';
 import { HoldfastError } from '../errors.js';
 import type { Argument, ReplyValue } from '../native/addon.js';
 import { trueOrFalse } from '../option-checks.js';
+import { RespClient } from '../redis-client/resp-client.js';
 import { thrownBy } from '../resp-codec/encode.js';
-import { decodeOrThrow } from '../resp-codec/reply.js';
-import { ReplySplitter } from '../resp-codec/reply-splitter.js';
-import { encodeCommand } from '../resp-codec/request-encoder.js';
 import type { Engine } from './engine.js';
 import { refusalOf } from './refusals.js';
 
@@ -82,24 +80,16 @@ export abstract class ServerCommands extends AsyncCommands<string> {
 
   /** Runs a command on a connection of its own, because it delays all later requests of its connection. */
   async #ask(argv: readonly Argument[]): Promise<ReplyValue> {
-    const stream = await this.connectClient();
-    const replies = new ReplySplitter();
-    let cause: unknown;
-    try {
-      stream.write(encodeCommand(argv));
-      for await (const piece of stream) {
-        replies.push(piece);
-        const reply = replies.next();
-        if (reply !== undefined) return decodeOrThrow(reply, false);
-      }
-    } catch (error) {
-      if (error instanceof HoldfastError) throw thrownBy(error);
-      cause = error;
-    } finally {
-      stream.destroy();
-    }
+    const client = new RespClient(await this.connectClient(), 'the connection to the store');
+    const {
+      replies: [reply],
+      failure,
+    } = await client.tryPipeline([argv]);
+    client.close();
+    if (reply instanceof HoldfastError) throw thrownBy(reply);
+    if (reply !== undefined) return reply;
     throw new HoldfastError('IO', `the connection closed before the reply to ${argv[0]}`, {
-      cause,
+      cause: failure,
       mayTakeEffect: true,
     });
   }

@@ -11,6 +11,7 @@ import { withKeepAlive } from '../net/socket-io.js';
 import { connectTo, socketError } from '../net/tls.js';
 import type { TlsSource } from '../net/tls-files.js';
 import { isSocketPath } from '../platform/local-sockets.js';
+import { RespClient } from '../redis-client/resp-client.js';
 import { GOODBYE } from '../resp/connection/waits.js';
 import { OK, thrownBy } from '../resp-codec/encode.js';
 import { decodeReply } from '../resp-codec/reply.js';
@@ -46,11 +47,11 @@ export function dial(address: string, tls: TlsSource | undefined): Socket {
 /** Sends a request before a Redis client uses the socket, and removes the reply. `what` names it in the error. */
 export async function prepare(socket: Socket, argv: readonly string[], what: string): Promise<void> {
   const timer = setTimeout(() => socket.destroy(), limits.linkHandshakeMs);
-  socket.write(encodeCommand(argv));
-  const reply = await firstReply(socket);
+  const client = new RespClient(socket, 'the peer');
+  client.limits = { lineBytesMax: limits.respLineBytesMax, replyBytesMax: limits.respLineBytesMax };
+  const [reply] = (await client.tryPipeline([argv])).replies;
   clearTimeout(timer);
-  socket.removeAllListeners('data');
-  if (reply === 'OK') return;
+  if (reply === 'OK') return client.detach();
   socket.destroy();
   if (reply instanceof HoldfastError)
     throw new HoldfastError(reply.code, `the peer has not accepted ${what}`);
@@ -58,24 +59,10 @@ export async function prepare(socket: Socket, argv: readonly string[], what: str
   throw new HoldfastError('IO', 'the peer has sent no valid reply on a new connection');
 }
 
-/** Resolves to `undefined` if the socket closes, or receives something else than a short reply. */
-function firstReply(socket: Socket): Promise<ReplyValue | undefined> {
-  const { respLineBytesMax } = limits;
-  const splitter = new ReplySplitter({ lineBytesMax: respLineBytesMax, replyBytesMax: respLineBytesMax });
-  return new Promise((resolve) => {
-    socket.once('close', () => resolve(undefined));
-    socket.on('data', (piece: Buffer) => {
-      try {
-        splitter.push(piece);
-        const reply = splitter.next();
-        if (reply !== undefined) resolve(decodeReply(reply, false));
-      } catch {
-        resolve(undefined);
-      }
-    });
-  });
-}
-
+/**
+ * The connection for the calls of the application. It is no `RespClient`, because blocking commands complete out of
+ * order, messages arrive between replies, and a call must not cost further promises.
+ */
 export class Connection {
   readonly address: string;
   readonly #socket: Socket;

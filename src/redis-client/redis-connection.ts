@@ -1,36 +1,56 @@
-/** A connection of the tools for restores and backups. It needs no package, and never repeats a request. */
-import { HoldfastError } from '../errors.js';
+/** A connection to the address of a Redis server, for restores, backups and replication. It needs no package. */
+import { connect as connectPlain, type Socket } from 'node:net';
+import { connect as connectTls } from 'node:tls';
+import { isError } from '../base/kinds.js';
+import { clearTimeout, setTimeout } from '../base/timers.js';
+import { HoldfastError, protocolError, withoutArguments } from '../errors.js';
 import type { Argument, ReplyValue } from '../native/addon.js';
-import type { ByteSource } from './byte-source.js';
-import type { RedisAddress } from './redis-address.js';
+import { serverNameOf } from '../net/tls.js';
+import { passwordWanted, type RedisAddress, redisLabel } from './redis-address.js';
 import { type ConnectLimits, failureOf, inTime } from './redis-client.js';
-import { connectedTo, serverError } from './replica.js';
+import { ioError, RespClient } from './resp-client.js';
 
-/** The result of requests that were sent together. */
-export interface PipelineResult {
-  /** The replies in the order of the requests. An error reply is a HoldfastError. */
-  readonly replies: readonly ReplyValue[];
-  /** Set if the connection has failed. The requests after the last of `replies` may have taken effect. */
-  readonly failure?: HoldfastError;
+/** Errors for a password that is not needed. */
+const OPEN_TO_ALL = /without any password configured|no password is set/;
+
+/** How to connect to a server. */
+export interface ReachOptions {
+  /** Maximum time for connecting. */
+  readonly timeoutMs: number;
+  /** Maximum time without received data, or 0 for no limit. */
+  readonly silenceMs: number;
+  readonly signal: AbortSignal | undefined;
 }
 
-/** A connection to a Redis server, or to a peer's port for Redis clients. Several pipelines can be pending. */
-export class RedisConnection {
-  readonly #source: ByteSource;
+/** A client of a Redis server, or of a peer's port for Redis clients, that has logged in. Its errors name the server. */
+export class RedisConnection extends RespClient {
   readonly #address: RedisAddress;
-  readonly #limits: ConnectLimits;
   readonly #closing = new AbortController();
-  /** The result of the newest pipeline. The next one reads its replies after it. */
-  #last: Promise<PipelineResult> = Promise.resolve({ replies: [] });
+  #callLimits: ConnectLimits | undefined;
 
-  private constructor(source: ByteSource, address: RedisAddress, limits: ConnectLimits) {
-    this.#source = source;
+  private constructor(socket: Socket, address: RedisAddress) {
+    super(socket, redisLabel(address));
     this.#address = address;
-    this.#limits = limits;
   }
 
   /**
-   * Connects, authenticates and selects the database. The signal of `limits` does not close an open connection, so
+   * Connects, authenticates and selects the database of the address. The signal closes the connection at any time.
+   *
+   * @throws HoldfastError `IO`; `PROTOCOL`; the code of a server error; the reason of the signal.
+   */
+  static async connect(address: RedisAddress, options: ReachOptions): Promise<RedisConnection> {
+    const connection = new RedisConnection(await openSocket(address, options), address);
+    try {
+      await connection.#logIn();
+      return connection;
+    } catch (error) {
+      connection.close();
+      throw error;
+    }
+  }
+
+  /**
+   * Like {@link connect}, with a time limit for the login and for each {@link call}. The signal of `limits` does not close an open connection, so
    * that a restore that ends early still receives the replies to its last requests.
    *
    * @param silenceMs - The connection is closed after this time without data in either direction. Default: never.
@@ -40,15 +60,13 @@ export class RedisConnection {
     const attempt = new AbortController();
     const reach = { timeoutMs: limits.timeoutMs, silenceMs, signal: attempt.signal };
     try {
-      return new RedisConnection(await inTime(limits, connectedTo(address, reach)), address, limits);
+      const connection = await inTime(limits, RedisConnection.connect(address, reach));
+      connection.#callLimits = limits;
+      return connection;
     } catch (error) {
       attempt.abort();
       throw error instanceof HoldfastError ? error : failureOf(error, address);
     }
-  }
-
-  get isClosed(): boolean {
-    return this.#source.isClosed;
   }
 
   /** Aborted by {@link close}, and when a request notices that the connection has failed. */
@@ -56,24 +74,37 @@ export class RedisConnection {
     return this.#closing.signal;
   }
 
-  /** Sends requests together, without a time limit. Never rejects. */
-  pipeline(requests: readonly (readonly Argument[])[]): Promise<PipelineResult> {
-    this.#source.send(...requests);
-    this.#last = this.#last.then(({ failure }) =>
-      failure === undefined ? this.#read(requests.length) : { replies: [], failure },
-    );
-    return this.#last;
-  }
-
-  /** Sends a request. Rejects with an error of the server or the connection, or after the time limit. */
-  async call(...argv: readonly string[]): Promise<ReplyValue> {
-    const { replies, failure } = await inTime(this.#limits, this.pipeline([argv])).catch((error) => {
+  /** Also rejects after the time limit of {@link open}. Pipelines have no time limit. */
+  override async call(...argv: readonly Argument[]): Promise<ReplyValue> {
+    const sent = this.tryPipeline([argv]);
+    const timed = this.#callLimits === undefined ? sent : inTime(this.#callLimits, sent);
+    const { replies, failure } = await timed.catch((error) => {
       throw failureOf(error, this.#address);
     });
     if (failure !== undefined) throw failure;
     const [reply = null] = replies;
-    if (reply instanceof HoldfastError) throw serverError(this.#source.label, reply.message);
+    if (reply instanceof HoldfastError) throw serverError(this.label, reply.message);
     return reply;
+  }
+
+  /**
+   * Sends a request whose reply is a status, and returns that without its `+`. Unlike {@link call}, it accepts the empty
+   * lines that can precede the reply to `PSYNC`, and quotes a server that speaks another protocol.
+   */
+  async status(...argv: readonly Argument[]): Promise<string> {
+    this.send(argv);
+    const line = await this.replyLine();
+    if (line.startsWith('+')) return line.slice(1);
+    throw protocolError(`unexpected reply ${JSON.stringify(line.slice(0, 80))}`, this.label);
+  }
+
+  /** Returns the next line, and throws it if it is an error. Skips empty lines, which keep the connection of a replica alive. */
+  async replyLine(): Promise<string> {
+    for (;;) {
+      const line = await this.line();
+      if (line.startsWith('-')) throw serverError(this.label, line.slice(1));
+      if (line !== '') return line;
+    }
   }
 
   /**
@@ -88,20 +119,61 @@ export class RedisConnection {
     );
   }
 
-  /** Closes the connection at once. Pending requests fail, with `reason` if it is given. */
-  close(reason?: HoldfastError): void {
-    this.#source.close(reason);
+  override close(reason?: HoldfastError): void {
+    super.close(reason);
     this.#closing.abort();
   }
 
-  async #read(count: number): Promise<PipelineResult> {
-    const replies: ReplyValue[] = [];
-    try {
-      await this.#source.readReplies(count, replies);
-      return { replies };
-    } catch (error) {
-      this.close();
-      return { replies, failure: error instanceof HoldfastError ? error : failureOf(error, this.#address) };
+  async #logIn(): Promise<void> {
+    const { user, password, db = 0 } = this.#address;
+    if (password !== undefined || user !== undefined) {
+      await this.status('AUTH', ...(user === undefined ? [] : [user]), password ?? '').catch((error) => {
+        if (!(error instanceof HoldfastError) || !OPEN_TO_ALL.test(error.message)) throw error;
+      });
     }
+    // A user with only the rights for its task, such as `+restore`, has still logged in.
+    await this.status('PING').catch((error) => {
+      if (!(error instanceof HoldfastError) || error.code !== 'NOPERM') throw error;
+    });
+    if (db !== 0) await this.status('SELECT', db);
   }
+}
+
+async function openSocket(address: RedisAddress, options: ReachOptions): Promise<Socket> {
+  const { timeoutMs, silenceMs, signal } = options;
+  signal?.throwIfAborted();
+  const { host, port, tls } = address;
+  const socket = tls
+    ? connectTls({ ...serverNameOf(host), ...tls, host, port })
+    : connectPlain({ host, port });
+  const aborted = () => socket.destroy(isError(signal?.reason) ? signal.reason : new Error('aborted'));
+  signal?.addEventListener('abort', aborted, { once: true });
+  socket.once('close', () => signal?.removeEventListener('abort', aborted));
+  const late = new Error(`no connection within ${timeoutMs} ms`);
+  const timer = setTimeout(() => socket.destroy(late), timeoutMs);
+  try {
+    await new Promise<void>((resolve, reject) => {
+      socket.once(tls ? 'secureConnect' : 'connect', () => resolve());
+      socket.once('error', reject);
+      socket.once('close', () => reject(new Error('the connection was closed')));
+    });
+  } catch (cause) {
+    signal?.throwIfAborted();
+    throw ioError(redisLabel(address), cause);
+  } finally {
+    clearTimeout(timer);
+  }
+  socket.removeAllListeners('error');
+  const silent = new Error(`no data for ${silenceMs} ms`);
+  socket.setTimeout(silenceMs, () => socket.destroy(silent));
+  return socket;
+}
+
+/** Converts an error reply. */
+function serverError(label: string, text: string): HoldfastError {
+  if (/^NOAUTH\b/.test(text)) return passwordWanted(label);
+  return new HoldfastError(
+    /^[A-Z][A-Z0-9_]*(?= |$)/.exec(text)?.[0] ?? 'ERR',
+    `${label}: ${withoutArguments(text)}`,
+  );
 }

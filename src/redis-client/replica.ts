@@ -5,12 +5,11 @@
  */
 import { backoffMs, type PauseRange } from '../base/backoff.js';
 import { sleep } from '../base/timers.js';
-import { HoldfastError, protocolError, withoutArguments } from '../errors.js';
-import type { ReplyValue } from '../native/addon.js';
+import { HoldfastError, protocolError } from '../errors.js';
 import { writeAll } from '../rdb/new-file.js';
 import { openForWriting } from '../rdb/output.js';
-import { ByteSource, type ReachOptions } from './byte-source.js';
-import { passwordWanted, type RedisAddress } from './redis-address.js';
+import type { RedisAddress } from './redis-address.js';
+import { type ReachOptions, RedisConnection } from './redis-connection.js';
 import { isTemporaryForReplica } from './temporary-errors.js';
 
 /** Options of a dump. */
@@ -50,7 +49,7 @@ export async function takeDump(address: RedisAddress, path: string, options: Dum
 
 /** Writes the RDB file that follows `FULLRESYNC` to `path`, and returns its size. */
 export async function receiveFile(
-  source: ByteSource,
+  source: RedisConnection,
   path: string,
   onProgress: DumpOptions['onProgress'],
 ): Promise<number> {
@@ -67,15 +66,14 @@ export async function receiveFile(
 function synchronizing(
   address: RedisAddress,
   options: DumpOptions,
-): Promise<{ source: ByteSource; reply: string }> {
+): Promise<{ source: RedisConnection; reply: string }> {
   return patiently(options, async () => {
-    const source = await connectedTo(address, options);
+    const source = await RedisConnection.connect(address, options);
     try {
       await introduce(source, ['rdb-only', '1'], ...(options.declarations ?? []));
-      source.send(['PSYNC', '?', '-1']);
       // With diskless replication, the server replies when the transfer starts, which can take long.
       options.onSnapshot();
-      const reply = await statusLine(source);
+      const reply = await source.status('PSYNC', '?', '-1');
       if (reply.startsWith('FULLRESYNC')) return { source, reply };
       throw protocolError(`unexpected reply to PSYNC: ${JSON.stringify(reply)}`, source.label);
     } catch (error) {
@@ -103,41 +101,11 @@ export async function patiently<T>(
   }
 }
 
-/** Errors for a password that is not needed. */
-const OPEN_TO_ALL = /without any password configured|no password is set/;
-
-/** Connects and authenticates, and selects the database of the address. */
-export async function connectedTo(address: RedisAddress, options: ReachOptions): Promise<ByteSource> {
-  const source = await ByteSource.connect(address, options);
-  try {
-    const { user, password, db = 0 } = address;
-    if (password !== undefined || user !== undefined) {
-      source.send(['AUTH', ...(user === undefined ? [] : [user]), password ?? '']);
-      await statusLine(source).catch((error) => {
-        if (!(error instanceof HoldfastError) || !OPEN_TO_ALL.test(error.message)) throw error;
-      });
-    }
-    source.send(['PING']);
-    // A user with only the rights for its task, such as `+restore`, has still logged in.
-    await statusLine(source).catch((error) => {
-      if (!(error instanceof HoldfastError) || error.code !== 'NOPERM') throw error;
-    });
-    if (db !== 0) {
-      source.send(['SELECT', String(db)]);
-      await statusLine(source);
-    }
-    return source;
-  } catch (error) {
-    source.close();
-    throw error;
-  }
-}
-
 /**
  * Sends the capabilities of a replica. The port is 0, because nothing listens. Errors are ignored: servers
  * before Redis 7 do not know all options.
  */
-export async function introduce(source: ByteSource, ...more: string[][]): Promise<void> {
+export async function introduce(source: RedisConnection, ...more: string[][]): Promise<void> {
   const facts = [
     ['listening-port', '0'],
     ['capa', 'eof', 'capa', 'psync2'],
@@ -146,52 +114,14 @@ export async function introduce(source: ByteSource, ...more: string[][]): Promis
     ...more,
   ];
   for (const fact of facts) {
-    source.send(['REPLCONF', ...fact]);
-    await statusLine(source).catch((error) => {
+    await source.status('REPLCONF', ...fact).catch((error) => {
       if (!(error instanceof HoldfastError) || error.code !== 'ERR') throw error;
     });
   }
 }
 
-/** Returns a status reply without its `+`. Throws error replies. */
-export async function statusLine(source: ByteSource): Promise<string> {
-  const line = await nextLine(source);
-  if (line.startsWith('+')) return line.slice(1);
-  if (!line.startsWith('-'))
-    throw protocolError(`unexpected reply ${JSON.stringify(line.slice(0, 80))}`, source.label);
-  throw serverError(source.label, line.slice(1));
-}
-
-/** Sends a request, and returns its reply. Throws error replies. */
-export async function ask(source: ByteSource, argv: readonly string[]): Promise<ReplyValue> {
-  source.send(argv);
-  const replies: ReplyValue[] = [];
-  await source.readReplies(1, replies);
-  const [reply = null] = replies;
-  if (reply instanceof HoldfastError) throw serverError(source.label, reply.message);
-  return reply;
-}
-
-/** Converts an error reply. */
-export function serverError(label: string, text: string): HoldfastError {
-  if (/^NOAUTH\b/.test(text)) return passwordWanted(label);
-  return new HoldfastError(
-    /^[A-Z][A-Z0-9_]*(?= |$)/.exec(text)?.[0] ?? 'ERR',
-    `${label}: ${withoutArguments(text)}`,
-  );
-}
-
-/** Skips empty lines, which the server sends to keep the connection alive. */
-async function nextLine(source: ByteSource): Promise<string> {
-  for (;;) {
-    const line = await source.line();
-    if (line !== '') return line;
-  }
-}
-
-async function lengthOf(source: ByteSource): Promise<Length> {
-  const line = await nextLine(source);
-  if (line.startsWith('-')) throw serverError(source.label, line.slice(1));
+async function lengthOf(source: RedisConnection): Promise<Length> {
+  const line = await source.replyLine();
   const mark = /^\$EOF:(.{40})$/.exec(line)?.[1];
   if (mark !== undefined) return { mark: Buffer.from(mark, 'latin1') };
   const bytes = /^\$(\d{1,15})$/.exec(line)?.[1];
@@ -200,7 +130,7 @@ async function lengthOf(source: ByteSource): Promise<Length> {
 }
 
 async function receive(
-  source: ByteSource,
+  source: RedisConnection,
   length: Length,
   write: (piece: Buffer) => Promise<void>,
   onProgress: DumpOptions['onProgress'],
@@ -218,7 +148,7 @@ async function receive(
 
 /** Receives data up to the marker. The last bytes are held back, because they could be the marker. */
 async function receiveUpTo(
-  source: ByteSource,
+  source: RedisConnection,
   mark: Buffer,
   write: (piece: Buffer) => Promise<void>,
   onProgress: DumpOptions['onProgress'],

@@ -1,4 +1,7 @@
-/** A connection to a Redis server. It never reconnects and never repeats a request. */
+/**
+ * A connection to a Redis server. It never reconnects and never repeats a request. It uses ioredis and not `RespClient`,
+ * because it carries each call of the application, and has to notice messages and a closed socket while no call is pending.
+ */
 import type { Redis } from 'ioredis';
 import { isError, messageOf } from '../base/kinds.js';
 import { clearTimeout, nextTick, setTimeout } from '../base/timers.js';

@@ -8,9 +8,9 @@ import { clearInterval, clearTimeout, setInterval, setTimeout, sleep } from '../
 import type { StreamPosition, UpstreamStatus } from '../engine/upstream-status.js';
 import { HoldfastError, protocolError } from '../errors.js';
 import { temporaryBackupPath } from '../files/temporary-files.js';
-import type { ByteSource } from '../redis-client/byte-source.js';
 import { type RedisAddress, redisLabel } from '../redis-client/redis-address.js';
-import { ask, connectedTo, introduce, receiveFile, statusLine } from '../redis-client/replica.js';
+import { RedisConnection } from '../redis-client/redis-connection.js';
+import { introduce, receiveFile } from '../redis-client/replica.js';
 import { isTemporaryForReplica } from '../redis-client/temporary-errors.js';
 import { type CopyOptions, loadCopy } from './full-copy.js';
 import { BATCH_BYTES, type RoutedRequest, type ShardAccess, ShardWriter } from './shards.js';
@@ -115,7 +115,7 @@ export class UpstreamLink {
   async #session(): Promise<HoldfastError> {
     const ending = new AbortController();
     const signal = AbortSignal.any([ending.signal, this.#options.signal]);
-    let source: ByteSource | undefined;
+    let source: RedisConnection | undefined;
     let heartbeat: NodeJS.Timeout | undefined;
     try {
       source = await this.#connect(signal);
@@ -133,13 +133,17 @@ export class UpstreamLink {
     }
   }
 
-  #connect(signal: AbortSignal): Promise<ByteSource> {
-    return connectedTo(this.#options.address, { timeoutMs: CONNECT_MS, silenceMs: SILENCE_MS, signal });
+  #connect(signal: AbortSignal): Promise<RedisConnection> {
+    return RedisConnection.connect(this.#options.address, {
+      timeoutMs: CONNECT_MS,
+      silenceMs: SILENCE_MS,
+      signal,
+    });
   }
 
   /** Reads the offset of the server through another connection. Its errors do not affect the stream. */
   async #measureLag(signal: AbortSignal): Promise<void> {
-    for (let source: ByteSource | undefined; !signal.aborted; ) {
+    for (let source: RedisConnection | undefined; !signal.aborted; ) {
       try {
         await sleep(HEARTBEAT_MS, undefined, { signal });
         source ??= await this.#connect(signal);
@@ -151,27 +155,24 @@ export class UpstreamLink {
     }
   }
 
-  #heartbeat(source: ByteSource): void {
+  #heartbeat(source: RedisConnection): void {
     this.#options.onProgress();
     // The offset 0 keeps the connection open, and satisfies no `WAIT`.
     if (this.#status.state === 'loading') source.send(['REPLCONF', 'ACK', '0']);
     if (this.#status.state === 'streaming') this.#acknowledge(source);
   }
 
-  #acknowledge(source: ByteSource): void {
+  #acknowledge(source: RedisConnection): void {
     source.send(['REPLCONF', 'ACK', String(this.#writer.committed?.offset ?? 0)]);
   }
 
   /** Continues at the committed position, or copies all data. Returns the start of the stream. */
-  async #synchronize(source: ByteSource): Promise<StreamPosition> {
+  async #synchronize(source: RedisConnection): Promise<StreamPosition> {
     const replace = this.#options.replace && this.#decoder === undefined;
     const { positions, committed } = this.#writer;
     const own = replace ? undefined : committed;
     await introduce(source);
-    source.send(
-      own === undefined ? ['PSYNC', '?', '-1'] : ['PSYNC', own.replicationId, String(own.offset + 1)],
-    );
-    const reply = await statusLine(source);
+    const reply = await source.status('PSYNC', own?.replicationId ?? '?', own ? own.offset + 1 : -1);
     const [kind, replicationId = own?.replicationId ?? '', offset = ''] = reply.split(' ');
     const isSameHistory = positions.every(
       (each) => each === undefined || each.replicationId === replicationId,
@@ -193,7 +194,7 @@ export class UpstreamLink {
   }
 
   async #copy(
-    source: ByteSource,
+    source: RedisConnection,
     start: Omit<StreamPosition, 'database'>,
     replace: boolean,
   ): Promise<StreamPosition> {
@@ -220,7 +221,7 @@ export class UpstreamLink {
   }
 
   /** Reads the next bytes only after a commit, so a slow store leaves the stream in the buffers of the server. */
-  async #stream(source: ByteSource, start: StreamPosition): Promise<never> {
+  async #stream(source: RedisConnection, start: StreamPosition): Promise<never> {
     const decoder = new StreamDecoder(start, this.#writer.shards);
     this.#decoder = decoder;
     this.#report({ state: 'streaming' });
@@ -257,7 +258,7 @@ export class UpstreamLink {
  * `IO` with a working connection comes from the temporary file. A new attempt would only burden the server, also if
  * the file does not fit on the disk. But a lack of descriptors or kernel memory ends without an operator.
  */
-function isTemporary(error: unknown, source: ByteSource | undefined): error is HoldfastError {
+function isTemporary(error: unknown, source: RedisConnection | undefined): error is HoldfastError {
   if (!(error instanceof HoldfastError)) return false;
   const shortage = shortageOf(error);
   if (shortage !== undefined) return shortage !== 'space';
@@ -265,8 +266,8 @@ function isTemporary(error: unknown, source: ByteSource | undefined): error is H
 }
 
 /** Returns the end of the server's stream. */
-async function positionOf(source: ByteSource): Promise<Omit<StreamPosition, 'database'>> {
-  const text = String(await ask(source, ['INFO', 'replication']));
+async function positionOf(source: RedisConnection): Promise<Omit<StreamPosition, 'database'>> {
+  const text = String(await source.call('INFO', 'replication'));
   // A store that follows itself would apply each write again and again.
   if (/^repl_backlog_offset:/m.test(text))
     throw new HoldfastError(

@@ -1,4 +1,4 @@
-/** A client that sends bytes and sees bytes. */
+/** A client that sends bytes and sees bytes. `RespClient` would hide the encoding of replies, which these tests check. */
 import { once } from 'node:events';
 import { connect, type Socket, type SocketConstructorOpts } from 'node:net';
 

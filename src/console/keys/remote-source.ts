@@ -55,7 +55,7 @@ export class RemoteSource implements KeySource {
 
   constructor(connection: Connection) {
     this.#connection = connection;
-    connection.replyBytesMax = PAGE_BYTES_MAX;
+    connection.limitReplies(PAGE_BYTES_MAX);
   }
 
   async databases(): Promise<Database[]> {

@@ -3,10 +3,10 @@ import { HoldfastError } from '../../errors.js';
 import { MISSING_SHARDS, PER_SHARD_FIELD } from '../../rdb/consistency.js';
 import { joinFiles } from '../../rdb/join.js';
 import type { Output } from '../../rdb/output.js';
-import type { ReachOptions } from '../../redis-client/byte-source.js';
 import { type RedisAddress, redisLabel, serverAt } from '../../redis-client/redis-address.js';
+import { type ReachOptions, RedisConnection } from '../../redis-client/redis-connection.js';
 import { mastersOf, type SlotRange, slotRanges } from '../../redis-client/redis-slots.js';
-import { ask, connectedTo, type DumpOptions, patiently, takeDump } from '../../redis-client/replica.js';
+import { type DumpOptions, patiently, takeDump } from '../../redis-client/replica.js';
 import { inspectRdb, type Report } from '../inspect.js';
 import { type Addresses, firstContact } from './first-contact.js';
 
@@ -130,9 +130,9 @@ async function unchanged(
 /** Returns the masters and their slots, or an empty array if the server has all keys. */
 function clusterOf(address: RedisAddress, options: DumpOptions): Promise<SlotRange[]> {
   return patiently(options, async () => {
-    const source = await connectedTo(address, options);
+    const source = await RedisConnection.connect(address, options);
     try {
-      const ranges = await slotRanges((...argv) => ask(source, argv), address);
+      const ranges = await slotRanges((...argv) => source.call(...argv), address);
       for (const master of mastersOf(ranges)) await settled(serverAt(address, master), options);
       return ranges;
     } finally {
@@ -143,9 +143,9 @@ function clusterOf(address: RedisAddress, options: DumpOptions): Promise<SlotRan
 
 /** Throws if the master is importing or migrating slots. */
 async function settled(address: RedisAddress, options: ReachOptions): Promise<void> {
-  const source = await connectedTo(address, options);
+  const source = await RedisConnection.connect(address, options);
   try {
-    const nodes = String(await ask(source, ['CLUSTER', 'NODES']));
+    const nodes = String(await source.call('CLUSTER', 'NODES'));
     const own = nodes.split('\n').find((line) => line.includes('myself'));
     if (own?.includes('[') !== true) return;
     throw new HoldfastError('TRYAGAIN', `${source.label}: slots are being moved; try again later`);

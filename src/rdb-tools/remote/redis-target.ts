@@ -167,7 +167,7 @@ export class RedisTarget {
       const argv = argvOfKey(key, route.replace);
       return asking ? [['ASKING'], argv] : [argv];
     });
-    const { replies, failure } = await connection.pipeline(requests);
+    const { replies, failure } = await connection.tryPipeline(requests);
     if (failure !== undefined) this.#avoid(server);
     const verdicts: Verdict[] = [];
     for (const [i, key] of keys.entries()) {
