@@ -1,6 +1,6 @@
 /** The program of an application process. A question controls it through these functions. */
 import { SeededRandom } from '../../test/support/random.js';
-import { serve } from '../harness/processes.js';
+import { serve } from '../../test/support/script.js';
 import type { Client, Connection } from '../systems/clients/client.js';
 import { connect } from '../systems/clients/connect.js';
 import type { Application, Instance, Listener, Place, Tally } from './application.js';

@@ -1,14 +1,11 @@
 /** What the cluster questions need to know about a system. holdfast and each rival implement it. */
 import type { ChildProcess } from 'node:child_process';
+import type { Address } from '../../test/support/rivals/hosts.js';
 import type { System } from '../harness/result.js';
 import type { Connection } from './clients/client.js';
 import type { Site } from './site.js';
 
-/** A TCP address. */
-export interface Address {
-  readonly host: string;
-  readonly port: number;
-}
+export type { Address };
 
 /** The running part of a system outside of the application processes. For holdfast, it is only a configuration. */
 export interface Servers {

@@ -1,8 +1,8 @@
 /** A running system with an application process on each of its machines. */
 import type { ChildProcess } from 'node:child_process';
+import { Script } from '../../test/support/script.js';
 import type { ProcessFunctions } from '../applications/process.js';
 import { compiled } from '../harness/compile.js';
-import { Script } from '../harness/processes.js';
 import type { System } from '../harness/result.js';
 import type { Contender, Servers } from './contender.js';
 import { type Needs, Site } from './site.js';

@@ -1,11 +1,16 @@
 /** Redis Cluster: each machine has a master, and replicas of the masters of the previous machines. */
+
+import {
+  assignSlots,
+  ClusterNodes,
+  replicate,
+  untilServing,
+} from '../../test/support/rivals/redis-cluster.js';
+import { IN_MEMORY, type RedisServer } from '../../test/support/rivals/redis-server.js';
 import { FAULT_TAG } from '../applications/journal.js';
 import type { Address, Contender, Servers } from './contender.js';
-import { DOWN_AFTER_MS, IN_MEMORY, missingProgram, RedisServer, serverOf } from './redis-server.js';
+import { DOWN_AFTER_MS, missingProgram, serverOf } from './redis-server.js';
 import type { Site } from './site.js';
-
-/** The number of hash slots. */
-export const SLOTS = 16_384;
 
 /** The servers of one machine. */
 interface Host {
@@ -13,32 +18,19 @@ interface Host {
   readonly replicas: readonly RedisServer[];
 }
 
-/** Starts a node and introduces it to the nodes in `known`, which is faster than to wait for their gossip. */
-export async function startNode(
-  site: Site,
-  machine: string,
-  address: Address,
-  known: RedisServer[],
-  settings: readonly string[] = [],
-) {
-  const busPort = (await site.newAddress(machine)).port;
-  const node = new RedisServer(site, 'Redis', { machine, address }, [
-    ...IN_MEMORY,
-    'cluster-enabled yes',
-    `cluster-port ${busPort}`,
-    `cluster-node-timeout ${DOWN_AFTER_MS}`,
-    // The other masters continue while one is replaced, and a replica may always replace its master.
-    'cluster-require-full-coverage no',
-    'cluster-replica-validity-factor 0',
-    // A master counts a replica as ready only after it has replicated something, which may be this ping.
-    'repl-ping-replica-period 1',
-    ...settings,
-  ]);
-  await node.untilReply(/PONG/, 'ping');
-  await node.call('cluster', 'set-config-epoch', known.length + 1);
-  for (const other of known) await other.call('cluster', 'meet', address.host, address.port, busPort);
-  known.push(node);
-  return node;
+const SETTINGS = [
+  ...IN_MEMORY,
+  `cluster-node-timeout ${DOWN_AFTER_MS}`,
+  // The other masters continue while one is replaced, and a replica may always replace its master.
+  'cluster-require-full-coverage no',
+  'cluster-replica-validity-factor 0',
+  // A master counts a replica as ready only after it has replicated something, which may be this ping.
+  'repl-ping-replica-period 1',
+];
+
+/** Returns a cluster without nodes, whose nodes will have the settings of the benchmarks and then `more`. */
+export function newCluster(site: Site, more: readonly string[] = []): ClusterNodes {
+  return new ClusterNodes(site, { path: serverOf('Redis')?.path, settings: [...SETTINGS, ...more] });
 }
 
 async function startNodes(
@@ -46,28 +38,22 @@ async function startNodes(
   address: (machine: string) => Address,
   replicaCount: number,
 ): Promise<Host[]> {
-  const nodes: RedisServer[] = [];
+  const nodes = newCluster(site);
   const hosts: Host[] = [];
-  const firstSlot = (at: number) => Math.floor((at * SLOTS) / site.names.length);
-  for (const [at, machine] of site.names.entries()) {
-    const master = await startNode(site, machine, address(machine), nodes);
-    await master.call('cluster', 'addslotsrange', firstSlot(at), firstSlot(at + 1) - 1);
+  for (const machine of site.names) {
+    const master = await nodes.add(machine, address(machine));
     const replicas: RedisServer[] = [];
-    while (replicas.length < replicaCount)
-      replicas.push(await startNode(site, machine, await site.newAddress(machine), nodes));
+    while (replicas.length < replicaCount) replicas.push(await nodes.add(machine));
     hosts.push({ master, replicas });
   }
+  await assignSlots(hosts.map(({ master }) => master));
   for (const [at, { replicas }] of hosts.entries()) {
-    for (const [distance, replica] of replicas.entries()) {
-      const id = await (hosts.at(at - 1 - distance) as Host).master.call('cluster', 'myid');
-      await replica.untilReply(/^OK/, 'cluster', 'replicate', id);
-    }
+    for (const [distance, replica] of replicas.entries())
+      await replicate(replica, (hosts.at(at - 1 - distance) as Host).master);
   }
+  await untilServing(nodes.all);
   const knowsAllReplicas = new RegExp(`(slave.*){${hosts.length * replicaCount}}`, 's');
-  for (const node of nodes) {
-    await node.untilReply(/cluster_state:ok.*cluster_slots_ok:16384/s, 'cluster', 'info');
-    await node.untilReply(knowsAllReplicas, 'cluster', 'nodes');
-  }
+  for (const node of nodes.all) await node.untilReply(knowsAllReplicas, 'cluster', 'nodes');
   const allOnline = new RegExp(`(state=online,offset=[1-9].*){${replicaCount}}`, 's');
   for (const { master } of hosts) await master.untilReply(allOnline, 'info', 'replication');
   return hosts;

@@ -1,55 +1,59 @@
 /** Redis with Sentinel as the system under test. Each machine runs a server, a sentinel, and a process with callers. */
-import { type ChildProcess, execFile, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdirSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { promisify } from 'node:util';
-import { temporaryDirectory } from '../support/cluster.js';
 import { PeerProcess } from '../support/processes.js';
-import { pathOf, redisVersion } from '../support/redis.js';
+import { redisVersion } from '../support/redis.js';
+import { ServerHosts } from '../support/rivals/hosts.js';
+import type { RedisServer } from '../support/rivals/redis-server.js';
+import { GROUP, startSentinelGroup } from '../support/rivals/sentinel.js';
 import type { Machines } from './machines.js';
 import { type ClientOptions, NAMES, type System } from './system.js';
 
-const GROUP = 'main';
 const SERVER_PORT = 6379;
 const SENTINEL_PORT = 26379;
 /** After a long pause, a sentinel does not act for 30 seconds (its TILT mode). */
 const WAIT_MS = 60_000;
+const POLL_MS = 100;
 const DOWN_AFTER_MS = 1_000;
 
 /** Careful settings of a server: each write is synced, and a primary without a replica soon refuses writes. */
 const CAREFUL = ['appendonly yes', 'appendfsync always', 'min-replicas-to-write 1', 'min-replicas-max-lag 1'];
-
-async function end(child: ChildProcess, signal: NodeJS.Signals): Promise<void> {
-  if (child.exitCode !== null || child.signalCode !== null) return;
-  const exit = once(child, 'exit');
-  child.kill(signal);
-  await exit;
-}
 
 /** A primary, two replicas and three sentinels. The first primary is on machine `a`. */
 export class Sentinel implements System {
   readonly setup = `Redis ${redisVersion()}, ${CAREFUL.join(', ')}, down-after-milliseconds ${DOWN_AFTER_MS}`;
   readonly durable = true;
   readonly #machines: Machines;
-  readonly #signal: AbortSignal;
-  readonly #directory = temporaryDirectory();
-  readonly #servers = new Map<string, ChildProcess[]>();
+  readonly #hosts: ServerHosts;
+  #servers: readonly RedisServer[] = [];
   readonly #applications = new Map<string, PeerProcess>();
 
   private constructor(machines: Machines, signal: AbortSignal) {
     this.#machines = machines;
-    this.#signal = signal;
+    // With `setpriv`, a server also ends if this process is killed.
+    const serverPrefix = (name: string) => [...machines.prefix(name), 'setpriv', '--pdeathsig', 'KILL'];
+    this.#hosts = new ServerHosts(NAMES, {
+      network: machines,
+      serverPrefix,
+      signal,
+      waitMs: WAIT_MS,
+      pollMs: POLL_MS,
+    });
   }
 
   /** `signal` ends all waiting for the servers. */
   static async open(machines: Machines, signal: AbortSignal): Promise<Sentinel> {
     const system = new Sentinel(machines, signal);
+    const at = {
+      data: (name: string) => ({ host: machines.host(name), port: SERVER_PORT }),
+      sentinel: (name: string) => ({ host: machines.host(name), port: SENTINEL_PORT }),
+    };
     try {
-      for (const name of NAMES) system.#configure(name);
-      await Promise.all(NAMES.map((name) => system.start(name)));
-      await system.#until('the replicas and sentinels find each other', () => system.#isComplete());
+      for (const name of NAMES) system.#startApplication(name);
+      system.#servers = await startSentinelGroup(system.#hosts, at, {
+        settings: [...CAREFUL, 'save ""', 'repl-diskless-sync-delay 0'],
+        downAfterMs: DOWN_AFTER_MS,
+        failoverTimeoutMs: 3 * DOWN_AFTER_MS,
+        staggerMs: 0,
+      });
     } catch (error) {
       await system[Symbol.asyncDispose]();
       throw error;
@@ -57,47 +61,19 @@ export class Sentinel implements System {
     return system;
   }
 
-  /** Writes the first configuration. The sentinels rewrite both files, so a restarted process has its latest role. */
-  #configure(name: string): void {
-    const dir = join(this.#directory.path, name);
-    const address = (of: string) => `${this.#machines.host(of)} ${SERVER_PORT}`;
-    const write = (file: string, lines: readonly string[]) =>
-      writeFileSync(join(dir, file), [`dir "${dir}"`, 'protected-mode no', ...lines, ''].join('\n'));
-    mkdirSync(dir);
-    const role = name === 'a' ? [] : [`replicaof ${address('a')}`];
-    write('server.conf', [...CAREFUL, 'save ""', 'repl-diskless-sync-delay 0', ...role]);
-    write('sentinel.conf', [
-      `sentinel monitor ${GROUP} ${address('a')} 2`,
-      `sentinel down-after-milliseconds ${GROUP} ${DOWN_AFTER_MS}`,
-      `sentinel failover-timeout ${GROUP} ${3 * DOWN_AFTER_MS}`,
-      // A sentinel would look for replicas only every 10 seconds.
-      ...NAMES.slice(1).map((replica) => `sentinel known-replica ${GROUP} ${address(replica)}`),
-    ]);
+  #startApplication(name: string): void {
+    this.#applications.set(name, new PeerProcess(this.#hosts.newDirectory(), this.#machines.prefix(name)));
   }
 
-  /** Returns the lines of a reply. */
+  #serversOn(name: string): RedisServer[] {
+    return this.#servers.filter(({ machine }) => machine === name);
+  }
+
+  /** Returns the items of a reply of the server or the sentinel on machine `name`. */
   async #ask(name: string, port: number, ...words: readonly string[]): Promise<string[]> {
-    const [program = '', ...args] = [...this.#machines.plainPrefix(name), 'redis-cli', '-e', '-p', `${port}`];
-    const { stdout } = await promisify(execFile)(program, [...args, ...words], { maxBuffer: 1 << 28 });
-    return stdout.split('\n');
-  }
-
-  /** Polls until `probe` returns true. An error counts as false, because a server may still be starting. */
-  async #until(what: string, probe: () => Promise<boolean>): Promise<void> {
-    const deadlineMs = performance.now() + WAIT_MS;
-    while (!(await probe().catch(() => false))) {
-      if (performance.now() > deadlineMs) throw new Error(`timeout while waiting until ${what}`);
-      await sleep(100, undefined, { signal: this.#signal });
-    }
-  }
-
-  async #isComplete(): Promise<boolean> {
-    const views = await Promise.all(NAMES.map((name) => this.#ask(name, SENTINEL_PORT, 'INFO', 'sentinel')));
-    const replication = await this.#ask('a', SERVER_PORT, 'INFO', 'replication');
-    return (
-      views.every((view) => /status=ok.*slaves=2,sentinels=3/.test(view.join())) &&
-      replication.filter((line) => line.includes('state=online')).length === 2
-    );
+    const server = this.#serversOn(name).find(({ address }) => address.port === port);
+    if (server === undefined) throw new Error(`there is no machine "${name}"`);
+    return server.items(...words);
   }
 
   /** Returns the machine of the primary, in the view of the sentinel on machine `by`. */
@@ -120,26 +96,15 @@ export class Sentinel implements System {
   }
 
   async start(name: string): Promise<void> {
-    // With `setpriv`, a server also ends if this process is killed.
-    const [program = '', ...args] = [...this.#machines.prefix(name), 'setpriv', '--pdeathsig', 'KILL'];
-    const run = (file: string, ...flags: string[]) =>
-      spawn(program, [...args, pathOf('redis-server'), join(this.#directory.path, name, file), ...flags], {
-        stdio: 'ignore',
-      });
-    this.#servers.set(name, [run('server.conf'), run('sentinel.conf', '--sentinel')]);
-    this.#applications.set(name, new PeerProcess(this.#directory.path, this.#machines.prefix(name)));
-    await this.#until(`Redis runs on ${name}`, async () => {
-      await Promise.all([SERVER_PORT, SENTINEL_PORT].map((port) => this.#ask(name, port, 'PING')));
-      return true;
-    });
+    const servers = this.#serversOn(name);
+    for (const server of servers) server.restart();
+    this.#startApplication(name);
+    await Promise.all(servers.map((server) => server.untilReply(/PONG/, 'PING')));
   }
 
   async #end(name: string, signal: NodeJS.Signals): Promise<void> {
-    const servers = this.#servers.get(name) ?? [];
-    await Promise.all([
-      this.#applications.get(name)?.kill(),
-      ...servers.map((server) => end(server, signal)),
-    ]);
+    const stopping = this.#serversOn(name).map(({ process }) => this.#hosts.stop(process, signal));
+    await Promise.all([this.#applications.get(name)?.kill(), ...stopping]);
   }
 
   kill(name: string): Promise<void> {
@@ -151,7 +116,7 @@ export class Sentinel implements System {
   }
 
   signal(name: string, signal: NodeJS.Signals): void {
-    for (const server of this.#servers.get(name) ?? []) server.kill(signal);
+    for (const server of this.#serversOn(name)) server.process.kill(signal);
     this.application(name).signal(signal);
   }
 
@@ -172,7 +137,7 @@ export class Sentinel implements System {
   }
 
   heal(): Promise<void> {
-    return this.#until('all sentinels name the same primary, and it accepts writes', async () => {
+    return this.#hosts.until('all sentinels name the same primary, and it accepts writes', async () => {
       const [primary = '', ...others] = new Set(await Promise.all(NAMES.map((name) => this.#primary(name))));
       return others.length === 0 && (await this.#ask(primary, SERVER_PORT, 'SET', 'healed', ''))[0] === 'OK';
     });
@@ -184,6 +149,6 @@ export class Sentinel implements System {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all(NAMES.map((name) => this.kill(name)));
-    this.#directory.remove();
+    await this.#hosts[Symbol.asyncDispose]();
   }
 }

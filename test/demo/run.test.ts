@@ -1,13 +1,13 @@
 import { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { DEMO_KEYS } from '../../examples/demo/data.js';
 import type { DemoResult } from '../../examples/demo/result.js';
 import { childrenOf, type Running, startDemo } from '../cli/run-cli.js';
 import { repetitions } from '../support/effort.js';
 import { isAlive } from '../support/processes.js';
+import { until } from '../support/until.js';
 
 const DEMO_WITHIN_MS = 90_000;
 const KEYS = Object.values(DEMO_KEYS).reduce((total, count) => total + count, 0);
@@ -21,18 +21,10 @@ afterEach(() => rm(tmp, { recursive: true, force: true }));
 
 const run = (...args: Parameters<typeof startDemo>) => startDemo(...args).ended;
 
-async function eventually(condition: () => boolean | Promise<boolean>, what: string): Promise<void> {
-  const deadline = performance.now() + 30_000;
-  while (!(await condition())) {
-    if (performance.now() > deadline) throw new Error(`not within 30 s: ${what}`);
-    await sleep(20);
-  }
-}
-
 /** A demo that is writing from all three peers. */
 async function startedDemo(): Promise<{ demo: Running; peers: number[] }> {
   const demo = startDemo(['--seconds', '60'], { TMPDIR: tmp });
-  await eventually(() => demo.stdout().includes('writing from all peers'), 'the workload has begun');
+  await until('the workload has begun', async () => demo.stdout().includes('writing from all peers'));
   const peers = await childrenOf(demo.child.pid);
   expect(peers).toHaveLength(3);
   expect(await readdir(tmp)).toHaveLength(1);
@@ -40,8 +32,8 @@ async function startedDemo(): Promise<{ demo: Running; peers: number[] }> {
 }
 
 async function expectNothingLeft(peers: number[]): Promise<void> {
-  await eventually(() => !peers.some(isAlive), 'the peers are gone');
-  await eventually(async () => (await readdir(tmp)).length === 0, 'the directory is gone');
+  await until('the peers are gone', async () => !peers.some(isAlive));
+  await until('the directory is gone', async () => (await readdir(tmp)).length === 0);
 }
 
 describe('demo', () => {

@@ -1,5 +1,5 @@
 /** Runs the shell commands of a guide in a project of its own, with free ports. */
-import { type ChildProcess, execFile, spawn } from 'node:child_process';
+import { type ChildProcess, execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { get } from 'node:http';
@@ -9,6 +9,7 @@ import { promisify } from 'node:util';
 import { expect } from 'vitest';
 import { blocksOf, makeProject, ROOT } from '../support/markdown.js';
 import { freePort } from '../support/ports.js';
+import { type Running, startProgram } from '../support/program.js';
 
 /** Options for `expect.poll`. */
 export const WAIT = { timeout: 60_000, interval: 10 };
@@ -24,19 +25,19 @@ export function commandsOf(heading: string, page = 'operations/deployment.md'): 
 
 /** A command that keeps running. */
 export class Terminal {
-  output = '';
   /** Resolves to the exit code. */
   readonly ended: Promise<number | null>;
   readonly child: ChildProcess;
+  readonly #running: Running;
 
   constructor(line: string, options: { cwd: string; env: NodeJS.ProcessEnv }) {
-    this.child = spawn('sh', ['-c', `exec ${line}`], { ...options, detached: true });
-    for (const stream of [this.child.stdout, this.child.stderr]) {
-      stream?.on('data', (bytes) => {
-        this.output += bytes;
-      });
-    }
-    this.ended = once(this.child, 'close').then(([exitCode]) => exitCode);
+    this.#running = startProgram('sh', ['-c', `exec ${line}`], { ...options, detached: true });
+    this.child = this.#running.child;
+    this.ended = this.#running.ended.then(({ exitCode }) => exitCode);
+  }
+
+  get output(): string {
+    return this.#running.output();
   }
 
   /** Sends a signal to all processes of the command, as a terminal does. Resolves to the exit code. */

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { writeSample } from '../remote/files.js';
 import { TestCluster } from '../support/cluster.js';
 import { redisVersion } from '../support/redis.js';
-import { type RedisCluster, startRedisCluster } from '../support/redis-cluster.js';
+import { type RedisCluster, startRedisCluster } from '../support/rivals/redis-cluster.js';
 import { commandsOf, Guide } from './guide.js';
 
 const LONG = { timeout: 120_000 };
@@ -40,7 +40,7 @@ describe.skipIf(redisVersion() === undefined)('the move to a Redis Cluster', () 
 
   beforeAll(async () => {
     guide = new Guide();
-    masters = await startRedisCluster(3, ['--repl-diskless-sync-delay', '0']);
+    masters = await startRedisCluster(['repl-diskless-sync-delay 0']);
     peers = await TestCluster.open({ resp: { port: 0 }, shards: 2 });
     redis = await open({ redis: `redis://127.0.0.1:${masters.ports[0]}` });
     guide.replaced

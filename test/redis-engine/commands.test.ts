@@ -6,7 +6,7 @@ import { describeCommands } from '../api/suite/index.js';
 import { describeRedis8 } from '../api/suite/redis-8.js';
 import { type Open, sharedSubject } from '../api/suite/subject.js';
 import { redisVersion, startRedis } from '../support/redis.js';
-import { startRedisCluster } from '../support/redis-cluster.js';
+import { startRedisCluster } from '../support/rivals/redis-cluster.js';
 import { IN_A_CLUSTER, ON_EVERY_SERVER, ON_REDIS_7_0, ON_VALKEY } from './skipped.js';
 
 const SERVERS = [

@@ -7,7 +7,7 @@ import { native } from '../../dist/native/addon.js';
 import { failure } from '../api/suite/subject.js';
 import { freePort } from '../support/ports.js';
 import { redisVersion, startRedis } from '../support/redis.js';
-import { startRedisCluster } from '../support/redis-cluster.js';
+import { startRedisCluster } from '../support/rivals/redis-cluster.js';
 
 const PATIENT = { timeout: 20_000 };
 const urlOf = (port = 0): string => `redis://127.0.0.1:${port}`;

@@ -12,7 +12,7 @@ import { OWN_FIXTURES } from '../rdb/fixtures.js';
 import { Temporary } from '../rdb/temporary.js';
 import { freeAddress } from '../support/cluster.js';
 import { REDIS_MISSING, redisVersion, type Redis as Server, startRedis } from '../support/redis.js';
-import { type RedisCluster, startRedisCluster } from '../support/redis-cluster.js';
+import { type RedisCluster, startRedisCluster } from '../support/rivals/redis-cluster.js';
 import { refuser } from './cutter.js';
 import { type Sample, writeSample } from './files.js';
 

@@ -1,5 +1,4 @@
 /** `SENTINEL`, its messages, and the addresses that the peers announce. */
-import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { open, type RespOptions } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
@@ -13,7 +12,9 @@ import { freePeers, TestCluster, temporaryDirectory } from '../support/cluster.j
 import { nodesOf, PATIENT, shapeOf } from '../support/discovery.js';
 import { freePort } from '../support/ports.js';
 import { ProcessCluster } from '../support/processes.js';
-import { redisVersion, startRedis, startSentinel } from '../support/redis.js';
+import { redisVersion, startRedis } from '../support/redis.js';
+import { ServerHosts } from '../support/rivals/hosts.js';
+import { RedisServer } from '../support/rivals/redis-server.js';
 import { ask, infoOf } from './ask.js';
 import { addressOf, allKnow, connect, ending, lead, openPeers, portOf } from './topology.js';
 
@@ -241,23 +242,22 @@ describe('the announced address', () => {
 });
 
 test.runIf(redisVersion()?.startsWith('7.0.'))('the replies have the shapes of Sentinel', async () => {
-  using dir = temporaryDirectory();
+  await using hosts = new ServerHosts(['a']);
   await using master = await startRedis();
   await using replica = await startRedis();
-  const path = join(dir.path, 'sentinel.conf');
   const known = [
     `known-replica ${name} 127.0.0.1 ${replica.port}`,
     `known-sentinel ${name} 127.0.0.1 ${replica.port} ${'a'.repeat(40)}`,
   ];
-  writeFileSync(
-    path,
-    [`monitor ${name} 127.0.0.1 ${master.port} 1`, ...known].map((line) => `sentinel ${line}\n`).join(''),
-  );
-  await using sentinel = await startSentinel(path);
+  const settings = [`monitor ${name} 127.0.0.1 ${master.port} 1`, ...known].map((line) => `sentinel ${line}`);
+  const sentinel = new RedisServer(hosts, 'a', await hosts.newAddress('a'), { settings, isSentinel: true });
+  await sentinel.untilReply(/PONG/, 'ping');
   await using cluster = await openPeers();
   const named = ['MASTER', 'REPLICAS', 'SENTINELS', 'GET-MASTER-ADDR-BY-NAME', 'CKQUORUM'];
   for (const line of ['MASTERS', 'MYID', ...named.flatMap((one) => [`${one} ${name}`, `${one} other`])]) {
     const ours = await shapeOf(portOf(cluster.store('a')), `SENTINEL ${line}`);
-    await expect.poll(() => shapeOf(sentinel.port, `SENTINEL ${line}`), { message: line }).toEqual(ours);
+    await expect
+      .poll(() => shapeOf(sentinel.address.port, `SENTINEL ${line}`), { message: line })
+      .toEqual(ours);
   }
 });

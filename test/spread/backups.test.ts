@@ -9,7 +9,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest
 import { run } from '../cli/run-cli.js';
 import { type TestCluster, temporaryDirectory } from '../support/cluster.js';
 import { redisVersion } from '../support/redis.js';
-import { startRedisCluster } from '../support/redis-cluster.js';
+import { startRedisCluster } from '../support/rivals/redis-cluster.js';
 import {
   blockDrafts,
   borrowAndDrop,

@@ -1,12 +1,13 @@
 /** Peers in processes of their own, which a test can kill, stop and start again. */
 
-import { type ChildProcess, fork } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import { HoldfastError, type OpenOptions, type StoreStatus } from 'holdfast';
 import { freePeers, temporaryDirectory } from './cluster.js';
+import { type Failure, Script } from './script.js';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 
@@ -19,15 +20,8 @@ export interface HammerResult {
   readonly longestMs: number;
 }
 
-interface Answer {
-  readonly id: number;
-  readonly value?: unknown;
-  readonly error?: { readonly code: string; readonly message: string };
-}
-
 /** The wait for a stopped process blocks the thread, so the time limit of a test cannot end it. */
 const STOP_MS_MAX = 30_000;
-const ENDED = { code: 'EXIT', message: 'the process ended' };
 
 /** Returns whether a process with this id exists. */
 export function isAlive(pid: number): boolean {
@@ -39,12 +33,9 @@ export function isAlive(pid: number): boolean {
   }
 }
 
-/** One process. */
-export class PeerProcess {
-  readonly #child: ChildProcess;
-  readonly #waiting = new Map<number, (answer: Answer) => void>();
-  readonly #closed: Promise<unknown>;
-  #calls = 0;
+/** A process of `peer-process.mjs`. */
+export class PeerProcess extends Script<Record<string, (...args: unknown[]) => unknown>> {
+  readonly #closed = new Promise((resolve) => this.process.once('close', resolve));
   /** Receives the events of the process. */
   onRecord: (record: unknown) => void = () => {};
 
@@ -54,54 +45,35 @@ export class PeerProcess {
    * @param release - Directory of the package that the process runs.
    */
   constructor(temporary: string, prefix: readonly string[] = [], release = ROOT) {
-    const [execPath = '', ...execArgv] = [...prefix, process.execPath];
-    this.#child = fork(join(release, 'test/support/peer-process.mjs'), {
-      execPath,
-      execArgv,
-      stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
-      serialization: 'advanced',
-      env: { ...process.env, TMPDIR: temporary },
-    });
-    this.#closed = new Promise((resolve) => this.#child.once('close', resolve));
-    this.#child.on('message', (answer: Answer | { records: unknown[] }) => {
-      if ('records' in answer) {
-        for (const record of answer.records) this.onRecord(record);
-        return;
-      }
-      this.#waiting.get(answer.id)?.(answer);
-      this.#waiting.delete(answer.id);
-    });
-    this.#child.on('exit', () => {
-      for (const [id, resolve] of this.#waiting) resolve({ id, error: ENDED });
+    const script = pathToFileURL(join(release, 'test/support/peer-process.mjs'));
+    super(script, { prefix, env: { TMPDIR: temporary }, stdout: 'inherit' });
+    this.process.on('message', ({ records = [] }: { records?: unknown[] }) => {
+      for (const record of records) this.onRecord(record);
     });
   }
 
-  /** Calls what `peer-process.mjs` offers. */
-  async ask<T = unknown>(method: string, ...args: unknown[]): Promise<T> {
-    const id = ++this.#calls;
-    const answer = await new Promise<Answer>((resolve) => {
-      this.#waiting.set(id, resolve);
-      this.#child.send({ id, method, args }, (error) => {
-        if (error !== null) resolve({ id, error: ENDED });
-      });
-    });
-    if (answer.error !== undefined) throw new HoldfastError(answer.error.code, answer.error.message);
-    return answer.value as T;
+  /** Like `call`, for a result of the type `T`. */
+  ask<T = unknown>(method: string, ...args: unknown[]): Promise<T> {
+    return this.call(method, ...args) as Promise<T>;
   }
 
   get pid(): number {
-    return this.#child.pid ?? Number.NaN;
+    return this.process.pid ?? Number.NaN;
   }
 
   /** See {@link sendSignal}. */
   signal(signal: NodeJS.Signals): void {
-    sendSignal(this.#child, signal);
+    sendSignal(this.process, signal);
   }
 
   /** Kills the process and waits until it is gone and all of its records have arrived. */
   async kill(): Promise<void> {
-    this.#child.kill('SIGKILL');
+    await this.stop();
     await this.#closed;
+  }
+
+  protected override errorOf(_method: string, { code, message }: Failure): Error {
+    return new HoldfastError(code as string, message);
   }
 }
 

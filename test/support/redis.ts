@@ -1,8 +1,7 @@
-/** A real redis-server for a test: on a free port of the loopback, without files, ended by its process id. */
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
-import { once } from 'node:events';
-import { setTimeout as sleep } from 'node:timers/promises';
+/** The installed servers of Redis and Valkey, and a single one on the loopback. `rivals/` starts groups of them. */
+import { spawnSync } from 'node:child_process';
 import { freePort } from './ports.js';
+import { kill, printed, startProgram } from './program.js';
 
 /** The reason for skipping tests without redis-server. */
 export const REDIS_MISSING = 'redis-server is not installed (Debian: apt-get install redis-server)';
@@ -48,6 +47,20 @@ export function kindOf(program: string): ServerKind {
   return redisVersion(program)?.startsWith('7.0.') ? 'Redis 7.0' : 'Redis 8';
 }
 
+const tools = new Map<string, string | undefined>();
+
+/** Returns the installed `redis-cli` or `redis-benchmark`, or its equivalent from Valkey. */
+export function toolOf(tool: 'cli' | 'benchmark'): string | undefined {
+  if (!tools.has(tool)) {
+    const names = [`redis-${tool}`, `valkey-${tool}`];
+    tools.set(
+      tool,
+      names.find((name) => spawnSync(name, ['--version']).status === 0),
+    );
+  }
+  return tools.get(tool);
+}
+
 /** Returns a line for each server that is not installed, or has another version than the tests need. */
 export function missingServers(): string[] {
   return Object.entries(PROGRAMS)
@@ -75,47 +88,15 @@ export async function startRedis(
 ): Promise<Redis> {
   const port = at ?? (await freePort());
   const fixed = ['--port', String(port), '--bind', '127.0.0.1', '--save', '', '--appendonly', 'no'];
-  return startServer(program, [...fixed, ...flags], port, 'Ready to accept connections');
-}
-
-/** Starts a Sentinel. It writes to its configuration file `path`. */
-export async function startSentinel(path: string): Promise<Redis> {
-  const port = await freePort();
-  const flags = [path, '--sentinel', '--port', String(port), '--bind', '127.0.0.1'];
-  return startServer('redis-server', flags, port, '+monitor');
-}
-
-async function startServer(
-  program: string,
-  flags: string[],
-  port: number,
-  readyText: string,
-): Promise<Redis> {
-  const server = spawn(pathOf(program), flags, { stdio: ['ignore', 'pipe', 'ignore'] });
-  const log = await ready(server, readyText);
+  const server = startProgram(pathOf(program), [...fixed, ...flags]);
+  const stop = () => kill(server.child);
+  const late = setTimeout(stop, START_TIMEOUT_MS);
+  await printed(server, /Ready to accept connections/).finally(() => clearTimeout(late));
   return {
     port,
-    log,
+    log: server.stdout(),
     kind: kindOf(program),
-    pid: server.pid ?? 0,
-    async [Symbol.asyncDispose]() {
-      if (server.exitCode !== null) return;
-      server.kill('SIGKILL');
-      await once(server, 'exit');
-    },
+    pid: server.child.pid ?? 0,
+    [Symbol.asyncDispose]: stop,
   };
-}
-
-async function ready(server: ChildProcess, readyText: string): Promise<string> {
-  let log = '';
-  server.stdout?.on('data', (chunk: Buffer) => {
-    log += chunk.toString();
-  });
-  for (let waitedMs = 0; waitedMs < START_TIMEOUT_MS; waitedMs += 20) {
-    if (log.includes(readyText)) return log;
-    if (server.exitCode !== null) break;
-    await sleep(20);
-  }
-  server.kill('SIGKILL');
-  throw new Error(`redis-server did not start:\n${log}`);
 }

@@ -1,11 +1,11 @@
 /** A real S3 server for a test: SeaweedFS on free ports of the loopback, ended by its process id. */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
-import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { temporaryDirectory } from './cluster.js';
 import { freePort } from './ports.js';
+import { kill } from './program.js';
 
 const PROGRAM = process.env.HOLDFAST_TEST_WEED || 'weed';
 const START_TIMEOUT_MS = 60_000;
@@ -82,9 +82,7 @@ export class S3Server implements AsyncDisposable {
   async stop(): Promise<void> {
     const child = this.#child;
     this.#child = undefined;
-    if (child?.pid === undefined || child.exitCode !== null || child.signalCode !== null) return;
-    child.kill('SIGKILL');
-    await once(child, 'exit');
+    if (child !== undefined) await kill(child);
   }
 
   /** Starts the server with the same ports and data, and waits until it stores objects. */

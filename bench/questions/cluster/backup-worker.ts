@@ -6,8 +6,8 @@ import { open, type Store } from 'holdfast';
 import { OBJECT_BYTES } from '../../../dist/archive/layout.js';
 import { openStorage } from '../../../dist/archive/storage/index.js';
 import type { StorageOptions } from '../../../dist/archive/storage/storage.js';
+import { serve } from '../../../test/support/script.js';
 import { fill } from '../../applications/data.js';
-import { serve } from '../../harness/processes.js';
 
 const VALUE_BYTES = 1_000;
 const PATIENCE_MS = 600_000;

@@ -2,14 +2,14 @@
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { hasS3, S3_ENV, S3_MISSING, S3Server } from '../../../test/support/s3.js';
+import { Script } from '../../../test/support/script.js';
+import { until } from '../../../test/support/until.js';
 import { holdfastVersion } from '../../harness/machine.js';
-import { Script } from '../../harness/processes.js';
 import type { Context, Question } from '../../harness/question.js';
 import type { Size, System } from '../../harness/result.js';
 import { median } from '../../harness/statistics.js';
 import type { Deployment } from '../../systems/deployment.js';
 import { CONTENDERS } from '../../systems/index.js';
-import { until } from '../../systems/until.js';
 import type { WorkerFunctions } from './backup-worker.js';
 import { takeTurns } from './contenders.js';
 import { bars, cost, rate, table } from './figures.js';

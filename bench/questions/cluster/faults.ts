@@ -3,12 +3,12 @@ import { randomInt } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { kill } from '../../../test/support/program.js';
+import { until } from '../../../test/support/until.js';
 import { readJournal } from '../../applications/journal.js';
 import { clockMs } from '../../applications/load.js';
-import { kill } from '../../harness/processes.js';
 import type { Mark, Point } from '../../harness/result.js';
 import type { Deployment } from '../../systems/deployment.js';
-import { until } from '../../systems/until.js';
 import { judge, longestPause, type Verdict, writeRates, writtenKeys } from './verdict.js';
 
 /** The load runs this long before a fault, after the failover, and after the end of the fault. */
@@ -73,7 +73,7 @@ async function inject(deployment: Deployment, fault: Exclude<Fault, 'deployment'
   const { network } = deployment.site;
   switch (fault) {
     case 'kill':
-      await Promise.all(processes.map(kill));
+      await Promise.all(processes.map((child) => kill(child)));
       return undefined;
     case 'stop':
       await signalAll('SIGSTOP');

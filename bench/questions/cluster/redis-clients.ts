@@ -1,10 +1,11 @@
 /** The questions about programs that were written for Redis: its benchmark tool on the port, and BullMQ. */
+
+import { toolOf } from '../../../test/support/redis.js';
 import { JOBS_AT_A_TIME } from '../../applications/queue.js';
 import type { Question } from '../../harness/question.js';
 import type { Size } from '../../harness/result.js';
 import type { Deployment } from '../../systems/deployment.js';
 import { type ContenderName, MAIN_PAIR } from '../../systems/index.js';
-import { toolOf } from '../../systems/redis-server.js';
 import { available, takeTurns } from './contenders.js';
 import { bars, rate } from './figures.js';
 

@@ -2,8 +2,8 @@
 import { randomBytes } from 'node:crypto';
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { open, type Store } from 'holdfast';
+import { serve } from '../../../test/support/script.js';
 import { fill } from '../../applications/data.js';
-import { serve } from '../../harness/processes.js';
 
 /** The reads use only the first keys, so that each process has them in its processor's cache alike. */
 const READ_KEYS = 1_000;

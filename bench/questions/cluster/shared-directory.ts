@@ -1,11 +1,11 @@
 /** The question about workers that open the same directory. */
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { Script } from '../../../test/support/script.js';
+import { until } from '../../../test/support/until.js';
 import { holdfastVersion } from '../../harness/machine.js';
-import { Script } from '../../harness/processes.js';
 import type { Question } from '../../harness/question.js';
 import type { Size, System } from '../../harness/result.js';
-import { until } from '../../systems/until.js';
 import { bars, cost, rate } from './figures.js';
 import type { WorkerFunctions } from './shared-directory-worker.js';
 

@@ -6,15 +6,15 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { Redis } from 'ioredis';
 import { freePort } from '../../../test/support/ports.js';
+import { kill } from '../../../test/support/program.js';
+import { until } from '../../../test/support/until.js';
 import { expectEqual } from '../../applications/application.js';
 import { fill, valueFor } from '../../applications/data.js';
 import { holdfastVersion } from '../../harness/machine.js';
-import { kill } from '../../harness/processes.js';
 import type { Question } from '../../harness/question.js';
 import type { Size, System } from '../../harness/result.js';
 import type { Entry } from '../../systems/clients/client.js';
 import { serverOf } from '../../systems/redis-server.js';
-import { until } from '../../systems/until.js';
 import { bars, cost } from './figures.js';
 
 const CHECKOUT = fileURLToPath(new URL('../../..', import.meta.url));

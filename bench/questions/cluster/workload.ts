@@ -1,10 +1,11 @@
 /** An application that runs in all processes of a deployment, and the figures of its slowest process. */
+
+import { until } from '../../../test/support/until.js';
 import type { Tally } from '../../applications/application.js';
 import type { ApplicationName } from '../../applications/index.js';
 import { clockMs, type Load } from '../../applications/load.js';
 import { quantile } from '../../harness/statistics.js';
 import type { ApplicationProcess, Deployment } from '../../systems/deployment.js';
-import { until } from '../../systems/until.js';
 import { watchCpu, watchWriteCalls } from '../../systems/usage.js';
 
 const DELIVERY_POLL_MS = 5;

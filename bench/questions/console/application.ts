@@ -1,8 +1,8 @@
 /** An application with a large store and a console. It records the delays of its event loop. */
 import { open, type Store } from 'holdfast';
 import { serveConsole } from 'holdfast/console';
+import { serve } from '../../../test/support/script.js';
 import { fill } from '../../applications/data.js';
-import { serve } from '../../harness/processes.js';
 import type { Entry } from '../../systems/clients/client.js';
 import { valueAt } from '../process/data.js';
 import { LoopWatch } from '../process/loop-watch.js';

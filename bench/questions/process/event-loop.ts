@@ -1,7 +1,7 @@
 /** The delays that a large store causes in the HTTP server of its process. */
 import { Agent, get } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Script } from '../../harness/processes.js';
+import type { Script } from '../../../test/support/script.js';
 import type { Context, Question } from '../../harness/question.js';
 import type { System } from '../../harness/result.js';
 import { quantile } from '../../harness/statistics.js';

@@ -2,7 +2,7 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Redis } from 'ioredis';
-import type { Script } from '../../harness/processes.js';
+import type { Script } from '../../../test/support/script.js';
 import type { Question } from '../../harness/question.js';
 import {
   availableServers,

@@ -5,7 +5,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { serve } from '../../harness/processes.js';
+import { serve } from '../../../test/support/script.js';
 import { check, keyAt, valueAt } from './data.js';
 import { LoopWatch } from './loop-watch.js';
 import { BLOCK, fill, type Operation, type Shape, time } from './operations.js';

@@ -1,10 +1,11 @@
 /** What the question `resharding` needs from a system that can grow and shrink. */
+
+import { Script } from '../../../test/support/script.js';
+import { until } from '../../../test/support/until.js';
 import { compiled } from '../../harness/compile.js';
-import { Script } from '../../harness/processes.js';
 import type { System } from '../../harness/result.js';
 import type { Connection } from '../../systems/clients/client.js';
 import type { Site } from '../../systems/site.js';
-import { until } from '../../systems/until.js';
 import type { ProcessFunctions } from './process.js';
 
 /** The machines that stay, and run the applications. */

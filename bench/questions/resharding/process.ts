@@ -1,9 +1,9 @@
 /** An application process of the question `resharding`. With holdfast it is also a peer. */
 import type { SeededRandom } from '../../../test/support/random.js';
+import { serve } from '../../../test/support/script.js';
 import type { Place } from '../../applications/application.js';
 import { randomFor } from '../../applications/data.js';
 import { atFullSpeed } from '../../applications/load.js';
-import { serve } from '../../harness/processes.js';
 import { median } from '../../harness/statistics.js';
 import type { Client, Connection } from '../../systems/clients/client.js';
 import { connect } from '../../systems/clients/connect.js';

@@ -2,9 +2,17 @@
  * Redis Cluster with as many copies as holdfast. Each machine has a master, and a replica of the two other masters of its
  * group of three machines. Atomic slot migration moves half of each old master's slots to a new master, and back.
  */
-import { kill } from '../../harness/processes.js';
-import { SLOTS, startNode } from '../../systems/redis-cluster.js';
-import { missingProgram, type RedisServer, serverOf } from '../../systems/redis-server.js';
+import { kill } from '../../../test/support/program.js';
+import {
+  assignSlots,
+  type ClusterNodes,
+  replicate,
+  SLOTS,
+  untilServing,
+} from '../../../test/support/rivals/redis-cluster.js';
+import type { RedisServer } from '../../../test/support/rivals/redis-server.js';
+import { newCluster } from '../../systems/redis-cluster.js';
+import { missingProgram, serverOf } from '../../systems/redis-server.js';
 import type { Site } from '../../systems/site.js';
 import {
   type Cluster,
@@ -39,28 +47,18 @@ const keysOn = async (nodes: readonly RedisServer[]): Promise<number> =>
   (await Promise.all(nodes.map((node) => node.call('dbsize')))).reduce((sum, keys) => sum + Number(keys), 0);
 
 /** Starts a master without slots on each of `machines`, and its replicas on the others. */
-async function startShards(site: Site, machines: readonly string[], known: RedisServer[]): Promise<Shard[]> {
-  const startOn = async (machine: string) =>
-    startNode(site, machine, await site.newAddress(machine), known, SETTINGS);
+async function startShards(cluster: ClusterNodes, machines: readonly string[]): Promise<Shard[]> {
   const shards: Shard[] = [];
   for (const machine of machines) {
-    const master = await startOn(machine);
+    const master = await cluster.add(machine);
     const replicas: RedisServer[] = [];
-    for (const other of machines) if (other !== machine) replicas.push(await startOn(other));
+    for (const other of machines) if (other !== machine) replicas.push(await cluster.add(other));
     shards.push({ master, replicas });
   }
-  for (const { master, replicas } of shards) {
-    const id = await master.call('cluster', 'myid');
-    for (const replica of replicas) await replica.untilReply(/^OK/, 'cluster', 'replicate', id);
-  }
+  for (const { master, replicas } of shards) for (const replica of replicas) await replicate(replica, master);
   for (const { replicas } of shards)
     for (const replica of replicas) await replica.untilReply(/master_link_status:up/, 'info', 'replication');
   return shards;
-}
-
-async function untilServing(nodes: readonly RedisServer[]): Promise<void> {
-  for (const node of nodes)
-    await node.untilReply(/cluster_state:ok.*cluster_slots_ok:16384/s, 'cluster', 'info');
 }
 
 /** Moves the upper half of each third of the slots to a master of `targets`. The three migrations run at the same time. */
@@ -77,12 +75,12 @@ async function migrate(targets: readonly Shard[]): Promise<void> {
 }
 
 async function start(site: Site, processes: Processes): Promise<Cluster> {
-  const nodes: RedisServer[] = [];
-  const staying = await startShards(site, STAYING, nodes);
-  for (const [at, { master }] of staying.entries())
-    await master.call('cluster', 'addslotsrange', firstSlot(2 * at), firstSlot(2 * at + 2) - 1);
-  await untilServing(nodes);
+  const cluster = newCluster(site, SETTINGS);
+  const nodes = cluster.all;
+  const staying = await startShards(cluster, STAYING);
   const masters = staying.map(({ master }) => master);
+  await assignSlots(masters);
+  await untilServing(nodes);
   const connection = { kind: 'cluster', nodes: masters.map(({ address }) => address), needs: {} } as const;
   await Promise.all(STAYING.map((machine) => processes.start(machine, connection)));
   let joined: Shard[] = [];
@@ -102,7 +100,7 @@ async function start(site: Site, processes: Processes): Promise<Cluster> {
   const allKeys = async () => (keys ??= await keysOn(masters));
   return {
     async join() {
-      joined = await startShards(site, JOINING, nodes);
+      joined = await startShards(cluster, JOINING);
       await untilServing(nodesOf(joined));
     },
     grow: async () => move(joined, await allKeys()),

@@ -1,11 +1,12 @@
 /** A container as a local process, with what the kubelet does: environment, volumes, probes and signals. */
-import { spawn } from 'node:child_process';
+
 import { once } from 'node:events';
 import { get } from 'node:http';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { IContainer, IProbe } from 'kubernetes-models/v1';
+import { type Running, startProgram } from '../../support/program.js';
 
 /** What a pod gets from its StatefulSet, its image and its cluster. */
 export interface PodSetup {
@@ -33,9 +34,8 @@ export class Pod {
   deletedAtMs = Number.POSITIVE_INFINITY;
   /** The different results of each probe in their order, such as `503 opening`. Failed connections are left out. */
   readonly probed = { liveness: [] as string[], readiness: [] as string[] };
-  output = '';
   readonly #setup: PodSetup;
-  readonly #child;
+  readonly #program: Running;
   readonly #ended: Promise<unknown>;
   readonly #running = new AbortController();
 
@@ -45,16 +45,11 @@ export class Pod {
     this.name = name;
     this.ip = ip;
     this.#setup = setup;
-    this.#child = spawn(program === 'node' ? process.execPath : program, args, {
+    this.#program = startProgram(program === 'node' ? process.execPath : program, args, {
       cwd: image.dir,
       env: environmentOf(setup),
     });
-    for (const stream of [this.#child.stdout, this.#child.stderr]) {
-      stream.on('data', (bytes) => {
-        this.output += bytes;
-      });
-    }
-    this.#ended = once(this.#child, 'close').then(([code, signal]) => {
+    this.#ended = this.#program.ended.then(({ exitCode: code, signal }) => {
       const isExpected = this.#running.signal.aborted || (code === 0 && Number.isFinite(this.deletedAtMs));
       if (!isExpected) onFailure(`${name} has ended with ${signal ?? code}:\n${this.output}`);
       this.#running.abort();
@@ -67,6 +62,10 @@ export class Pod {
     });
   }
 
+  get output(): string {
+    return this.#program.output();
+  }
+
   /** Returns the number of a port of the container, which a probe or a Service can also name. */
   portOf(port: string | number): number {
     return this.#setup.container.ports?.find(({ name }) => name === port)?.containerPort ?? Number(port);
@@ -75,8 +74,11 @@ export class Pod {
   /** Sends SIGTERM, and SIGKILL after the grace period. Resolves when the process has ended. */
   async delete(): Promise<void> {
     this.deletedAtMs = performance.now();
-    this.#child.kill('SIGTERM');
-    const timer = setTimeout(() => this.#child.kill('SIGKILL'), this.#setup.gracePeriodSeconds * 1_000);
+    this.#program.child.kill('SIGTERM');
+    const timer = setTimeout(
+      () => this.#program.child.kill('SIGKILL'),
+      this.#setup.gracePeriodSeconds * 1_000,
+    );
     await this.#ended;
     clearTimeout(timer);
   }
@@ -85,7 +87,7 @@ export class Pod {
   async kill(): Promise<void> {
     this.isReady = false;
     this.#running.abort();
-    this.#child.kill('SIGKILL');
+    this.#program.child.kill('SIGKILL');
     await this.#ended;
   }
 

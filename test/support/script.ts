@@ -1,6 +1,7 @@
-/** Child processes that run a TypeScript file, and calls of their functions. */
+/** Child processes of Node.js whose functions a test or a benchmark calls. */
 import { type ChildProcess, fork } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
+import { kill } from './program.js';
 
 /** How a script is started. */
 export interface ScriptOptions {
@@ -11,13 +12,15 @@ export interface ScriptOptions {
   readonly nodeOptions?: readonly string[];
   /** Variables in addition to those of this process. */
   readonly env?: NodeJS.ProcessEnv;
-  /** Whether the process leads a new process group. Only the harness sets it, because it ends processes by group. */
+  /** Whether the process leads a new process group. Only the harness of the benchmarks sets it, because it ends processes by group. */
   readonly detached?: boolean;
+  /** Default: `ignore`, because a benchmark draws its progress there. */
+  readonly stdout?: 'ignore' | 'inherit';
 }
 
-/** Starts a TypeScript file with a channel for messages. The process shares only stderr with its parent. */
+/** Starts a file of TypeScript or JavaScript with a channel for messages. The process shares stderr with its parent. */
 export function forkScript(script: URL, options: ScriptOptions = {}): ChildProcess {
-  const { args = [], prefix = [], nodeOptions = [], env = {}, detached = false } = options;
+  const { args = [], prefix = [], nodeOptions = [], env = {}, detached = false, stdout = 'ignore' } = options;
   // A compiled script needs no loader, which would add a thread and its memory to the figures.
   const loader = script.pathname.endsWith('.ts') ? ['--import', import.meta.resolve('tsx')] : [];
   const [execPath = '', ...execArgv] = [...prefix, process.execPath, ...nodeOptions, ...loader];
@@ -26,35 +29,35 @@ export function forkScript(script: URL, options: ScriptOptions = {}): ChildProce
     execArgv,
     detached,
     env: { ...process.env, ...env },
-    stdio: ['ignore', 'ignore', detached ? 'pipe' : 'inherit', 'ipc'],
+    stdio: ['ignore', stdout, detached ? 'pipe' : 'inherit', 'ipc'],
     serialization: 'advanced',
   });
-}
-
-/** Kills a process, even a stopped one, and resolves when it has exited. */
-export async function kill(child: ChildProcess): Promise<void> {
-  if (child.pid === undefined || child.exitCode !== null || child.signalCode !== null) return;
-  const exit = new Promise((resolve) => child.once('exit', resolve));
-  child.kill('SIGKILL');
-  await exit;
 }
 
 /** The functions that a script offers to its parent. Arguments and results are copied like `structuredClone`. */
 export type Functions = Readonly<Record<string, (...args: never[]) => unknown>>;
 
-type Request = { readonly id: number; readonly name: string; readonly args: never[] };
-type Reply = { readonly id: number; readonly value?: unknown; readonly error?: string };
+/** Why a call has failed. The code is `EXIT` if the process has ended. */
+export interface Failure {
+  readonly code?: string | undefined;
+  readonly message: string;
+}
+
+// `peer-process.mjs` uses these messages, too. The tests of upgrades run that file of older releases, so they must stay.
+type Request = { readonly id: number; readonly method: string; readonly args: never[] };
+type Reply = { readonly id: number; readonly value?: unknown; readonly error?: Failure };
 
 /** Offers `functions` to the {@link Script} in the parent process. This process exits when its parent does. */
 export function serve(functions: Functions): void {
   process.on('disconnect', () => process.exit());
-  process.on('message', async ({ id, name, args }: Request) => {
+  process.on('message', async ({ id, method, args }: Request) => {
     try {
-      const called = functions[name];
-      if (called === undefined) throw new RangeError(`the script has no function ${name}`);
+      const called = functions[method];
+      if (called === undefined) throw new RangeError(`the script has no function ${method}`);
       process.send?.({ id, value: await called(...args) } satisfies Reply);
     } catch (error) {
-      process.send?.({ id, error: error instanceof Error ? error.message : String(error) } satisfies Reply);
+      const message = error instanceof Error ? error.message : String(error);
+      process.send?.({ id, error: { message } } satisfies Reply);
     }
   });
 }
@@ -81,10 +84,10 @@ export class Script<F extends Functions> {
     return new Promise((resolve, reject) => {
       this.#calls.set(id, ({ value, error }) => {
         if (error === undefined) resolve(value as Awaited<ReturnType<F[Name]>>);
-        else reject(new Error(`${name}: ${error}`));
+        else reject(this.errorOf(name, error));
       });
-      this.process.send({ id, name, args }, (error) => {
-        if (error) this.#settle({ id, error: error.message });
+      this.process.send({ id, method: name, args }, (error) => {
+        if (error) this.#settle({ id, error: { code: 'EXIT', message: error.message } });
       });
     });
   }
@@ -94,12 +97,17 @@ export class Script<F extends Functions> {
     return kill(this.process);
   }
 
+  /** Returns the error with which the call of `name` rejects. */
+  protected errorOf(name: string, { message }: Failure): Error {
+    return new Error(`${name}: ${message}`);
+  }
+
   #settle(reply: Reply): void {
     this.#calls.get(reply.id)?.(reply);
     this.#calls.delete(reply.id);
   }
 
-  #failAll(error: string): void {
-    for (const id of this.#calls.keys()) this.#settle({ id, error });
+  #failAll(message: string): void {
+    for (const id of this.#calls.keys()) this.#settle({ id, error: { code: 'EXIT', message } });
   }
 }
