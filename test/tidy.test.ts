@@ -16,6 +16,7 @@ import {
 } from './tidy/imports.js';
 import {
   clockReads,
+  handMadeWaits,
   headerPointers,
   htmlFromText,
   leftovers,
@@ -156,6 +157,22 @@ const RULES: readonly Rule[] = [
       file('src/store.ts', "import { setTimeout as sleep } from 'node:timers/promises';"),
     ],
     kept: [file('src/cli/main.ts', 'Date.now()'), file('src/store.ts', 'new Date(0); nextTick(flush);')],
+  },
+  {
+    name: 'one module knows how to wait',
+    check: handMadeWaits,
+    broken: [
+      file('src/store.ts', 'await Promise.race([reply, late]);'),
+      file('src/cli/new.ts', 'new Promise((resolve) => setTimeout(resolve, 5));'),
+      file('src/store.ts', 'new Promise((resolve) => clock.after(POLL_MS, resolve));'),
+      file('src/store.ts', 'new Promise((resolve) => {\n  this.#wake = resolve;\n});'),
+      file('src/store.ts', 'this.#pending = { resolve, reject };'),
+    ],
+    kept: [
+      file('src/store.ts', 'new Promise((resolve) => server.close(resolve));\nconst path = resolve(dir);'),
+      file('src/store.ts', 'const { resolve, reject } = deferred();'),
+      file('src/light-client/call.ts', 'this.#resolve = resolve;'),
+    ],
   },
   {
     name: 'kinds are checked for all realms',

@@ -1,7 +1,7 @@
 /** Messages and changes from the memory of this process. */
 
 import { clearTimeout, nextTurn, setTimeout } from '../base/timers.js';
-import { Waiters } from '../base/wait.js';
+import { type Deferred, deferred, Waiters } from '../base/wait.js';
 import type { ReadOnLeader } from '../commands/executor.js';
 import { HoldfastError } from '../errors.js';
 import { native } from '../native/addon.js';
@@ -32,7 +32,7 @@ export class Reader {
   readonly #waiters = new Waiters();
   readonly #leaderPages: LeaderPages | undefined;
   /** Rejects the page that waits for leaders. */
-  #abort: ((reason: HoldfastError) => void) | undefined;
+  #page: Deferred<Buffer> | undefined;
   #retry: NodeJS.Timeout | undefined;
 
   /** `leaderPages` is needed for the changes of a store with spread data. */
@@ -61,9 +61,9 @@ export class Reader {
   async wholePage(pattern: Buffer, after: string | undefined): Promise<Buffer> {
     const [local, leaderPages] = [this.page(pattern, after), this.#leaderPages];
     if (leaderPages === undefined) return local;
-    return new Promise((resolve, reject) => {
-      this.#abort = reject;
-      const completing = leaderPages.complete(local, pattern, () => this.wake());
+    this.#page = deferred();
+    const { promise, resolve, reject } = this.#page;
+    const completing = leaderPages.complete(local, pattern, () => this.wake());
       completing.then(({ page, mayHaveMore, hasFailed }) => {
         clearTimeout(this.#retry);
         if (mayHaveMore) this.wake();
@@ -71,7 +71,7 @@ export class Reader {
           this.#retry = setTimeout(() => this.wake(), RETRY_MS);
         resolve(page);
       }, reject);
-    });
+    return promise;
   }
 
   /** Ends the present or the next wait. */
@@ -91,7 +91,7 @@ export class Reader {
 
   close(reason = new HoldfastError('CLOSED', 'the feed is closed')): void {
     this.#failure ??= reason;
-    this.#abort?.(reason);
+    this.#page?.reject(reason);
     clearTimeout(this.#retry);
     wakeUpSocket.close(this.subscriber);
     this.wake();

@@ -1,3 +1,4 @@
+import { type Deferred, deferred } from '../base/wait.js';
 import type { LookupFunction } from 'node:net';
 import { clearInterval, clearTimeout, setInterval, setTimeout } from '../base/timers.js';
 import { HoldfastError } from '../errors.js';
@@ -90,9 +91,7 @@ async function connect(
   });
 }
 
-interface PendingRequest {
-  readonly resolve: (value: unknown) => void;
-  readonly reject: (error: HoldfastError) => void;
+interface PendingRequest extends Deferred<unknown> {
   readonly timer: NodeJS.Timeout;
 }
 
@@ -122,12 +121,11 @@ class Client implements StatusClient {
     if (this.#pending !== undefined) {
       return Promise.reject(new HoldfastError('BUSY', `${this.#label}: another status request is pending`));
     }
-    return new Promise((resolve, reject) => {
-      const timeout = new HoldfastError('TIMEOUT', `${this.#label}: no status within ${this.#timeoutMs} ms`);
-      const timer = setTimeout(() => this.#connection.destroy(timeout), this.#timeoutMs);
-      this.#pending = { resolve, reject, timer };
+    const timeout = new HoldfastError('TIMEOUT', `${this.#label}: no status within ${this.#timeoutMs} ms`);
+    const timer = setTimeout(() => this.#connection.destroy(timeout), this.#timeoutMs);
+      this.#pending = { ...deferred<unknown>(), timer };
       this.#connection.send(encodeJson(FrameKind.statusRequest, request));
-    });
+    return this.#pending.promise;
   }
 
   async close(): Promise<void> {

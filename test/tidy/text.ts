@@ -104,6 +104,24 @@ export function replaceableTimers(file: SourceFile): string[] {
     .map((found) => `${file.path}: test runners replace ${found}; use src/base/timers.ts or native.wallMs()`);
 }
 
+/** The files that keep the functions of a promise themselves, because `deferred` would allocate more for each request. */
+const HOT_PROMISES = [
+  'src/cluster/app/client.ts',
+  'src/cluster/app/pending-batch.ts',
+  'src/commands/blocking/blocked-clients.ts',
+  'src/light-client/call.ts',
+];
+
+/** Races, deferred promises and pauses that are written by hand. They easily leave a timer or a listener behind. */
+export function handMadeWaits({ path, text }: SourceFile): string[] {
+  if (!/^src\/(?!console\/page\/).*\.ts$/.test(path) || path === 'src/base/wait.ts') return [];
+  const ways = [/\bPromise\.race\b/, /\bsetTimeout\((\(\) => )?(resolve|reject)\b/, /\.after\([^()]*, resolve\)/];
+  if (!HOT_PROMISES.includes(path)) ways.push(/ = (resolve|reject);| = \{ resolve, reject\b/);
+  return ways
+    .flatMap((way) => way.exec(text)?.[0] ?? [])
+    .map((found) => `${path}: ${found.trim()} is a hand-made wait; use src/base/wait.ts`);
+}
+
 /** Checks of a kind that fail for objects of another realm. The command line runs in a realm of its own. */
 export function realmChecks(file: SourceFile): string[] {
   if (!/^src\/.*\.ts$/.test(file.path) || file.path === 'src/base/kinds.ts' || isOwnProgram(file.path))

@@ -2,8 +2,6 @@
 
 import type { EventEmitter } from 'node:events';
 import type { MessagePort } from 'node:worker_threads';
-import { checkSdk } from '../../archive/storage/sdk.js';
-import { clearInterval, queueMicrotask, setInterval } from '../../base/timers.js';
 import { BlockedClients } from '../../commands/blocking/blocked-clients.js';
 import type { Executor } from '../../commands/executor.js';
 import type { Bulk } from '../../commands/variants.js';
@@ -24,14 +22,11 @@ import { type HandleMode, type NativeHandle, native } from '../../native/addon.j
 import type { PeerCredentials } from '../../net/tls.js';
 import type { CheckedOptions } from '../../options/open.js';
 import type { ClusterMetrics } from '../../status/metrics.js';
-import { reasonOfWaiting } from '../../status/opening.js';
-import { missingMembers } from '../../status/peers.js';
-import type { AwaitedShard } from '../../status/spread.js';
-import type { PeerStatus, RespPort, StoreStatus } from '../../status/status.js';
-import { type Attempt, nextAttempt, OrphanedError } from '../members/repair.js';
-import type { ArchiveWait, HostEvent, HostStatus, ListWait, PeerInfo } from '../protocol.js';
+import type { RespPort, StoreStatus } from '../../status/status.js';
+import { type Attempt, nextAttempt } from '../members/repair.js';
+import type { HostEvent, HostStatus } from '../protocol.js';
 import { spreadOf } from '../spread/app/borrow.js';
-import { peerStatusOf, storeStatusOf, withShards } from '../store-status.js';
+import { storeStatusOf, withShards } from '../store-status.js';
 import { decodeText } from './client.js';
 import {
   type ExecutorDeps,
@@ -40,19 +35,10 @@ import {
   readOnLeaderOf,
 } from './executor.js';
 import { PeerMetrics } from './metrics.js';
-import { OpenTimer } from './open-timer.js';
+import { Opening } from './opening.js';
 import { Peer } from './peer.js';
 import { QuorumWatch } from './quorum-watch.js';
-
-/** How often to report the peers for which `open()` waits. */
-const WAITING_EVERY_MS = 5_000;
-/** How long a process that is opening must be without the voters of its cluster before it starts again. */
-const ORPHANED_MS = 2_000;
-/** With spread data: how often `open()` notes the shards for which it waits. */
-const AWAITED_EVERY_MS = 500;
-
-/** The events that become a warning of the process if nobody listens. */
-type Warning = 'unsafeClose' | 'unlisted' | 'listFailed' | 'backupFailed' | 'emptyArchive';
+import { Reporter } from './reporter.js';
 
 /** A store with a log. This process is a peer of the cluster. */
 export class PeerEngine implements Engine, Cluster {
@@ -63,7 +49,7 @@ export class PeerEngine implements Engine, Cluster {
   readonly spread: Spread | undefined;
   readonly load: Engine['load'];
   readonly #options: CheckedOptions;
-  readonly #events: EventEmitter<StoreEvents>;
+  readonly #reporter: Reporter;
   readonly #peer: Peer;
   readonly #metrics: PeerMetrics;
   readonly #quorum: QuorumWatch;
@@ -79,28 +65,17 @@ export class PeerEngine implements Engine, Cluster {
       lasting: [],
     };
   readonly #attempt: Attempt;
-  #refusal: StoreEvents['refused'][0] | undefined;
-  #isOpen = false;
-  /** Ends the present attempt of `open()`, so that the next one begins. */
-  #abandon = (): void => {};
-  /** Set while `open()` waits. */
-  #timer: OpenTimer | undefined;
-  #listWait: ListWait | undefined;
-  #archiveWait: ArchiveWait | undefined;
-  /** B6: whether the archive has more than the cluster that this process has joined. */
-  #isOutdated = false;
-  /** With spread data: the shards for which `open()` has waited at the last look. */
-  #awaited: readonly AwaitedShard[] = [];
+  readonly #opening: Opening;
 
   constructor(options: CheckedOptions, events: EventEmitter<StoreEvents>, attempt: Attempt) {
     this.#blockedClients = new BlockedClients(undefined, options.copies !== undefined);
     this.#options = options;
     this.dir = options.dir;
-    this.#events = events;
+    this.#reporter = new Reporter(events, options.logger !== undefined);
     this.#attempt = attempt;
     this.kind = options.role;
     this.#quorum = new QuorumWatch(options.shards, options.timers, {
-      onChange: (lost) => this.#deliver('quorum', { lost, missing: this.#missing }),
+      onChange: (lost) => this.#reporter.deliver('quorum', { lost, missing: this.#opening.missing }),
       onShardChange:
         options.copies === undefined ? undefined : (shard, lost) => void this.#reportShard(shard, lost),
     });
@@ -111,18 +86,21 @@ export class PeerEngine implements Engine, Cluster {
       onUnsafeClose: (reason) => this.#warnOfUnsafeClose(reason),
       onNotUploaded: (reason) => {
         const text = `peer ${options.self.name} closes without sending its last writes to ${options.backup?.to}: ${reason}`;
-        this.#warn('unsafeClose', 'HOLDFAST_UNSAFE_CLOSE', { message: `${text}. A restore would miss them` });
+        this.#reporter.warn('unsafeClose', 'HOLDFAST_UNSAFE_CLOSE', {
+          message: `${text}. A restore would miss them`,
+        });
       },
-      onAbandoned: () => this.#abandon(),
+      onAbandoned: () => this.#opening.abandon(),
       onFault: (error) => {
         this.#quorum.stop();
         this.#blockedClients.refuse(error);
         const startsAgain =
-          this.#isOutdated || nextAttempt(options, attempt, error, this.hasLock) !== undefined;
-        if (this.#isOpen || !startsAgain) this.#deliver('fault', error);
+          this.#opening.isOutdated || nextAttempt(options, attempt, error, this.hasLock) !== undefined;
+        if (this.#opening.isOpen || !startsAgain) this.#reporter.deliver('fault', error);
       },
     });
     this.spread = options.copies === undefined ? undefined : spreadOf(this.#peer, options.copies);
+    this.#opening = new Opening(options, attempt, this.#peer, this.#quorum, this.#reporter);
     this.#metrics = new PeerMetrics(this.#peer, () => this.status());
     for (const id of this.#peer.shards.replicas) native.setKeyspaceEvents(id, options.notifyKeyspaceEvents);
     const send = (shard: number, resp: Buffer) => this.#peer.client(shard).encoded(resp);
@@ -175,59 +153,12 @@ export class PeerEngine implements Engine, Cluster {
     };
   }
 
-  /** Resolves when this peer has the data, and its vote if one is due to it. */
-  async start(): Promise<void> {
-    const { signal } = this.#options;
-    // The signal may have been aborted while this module was loaded, and a listener would then never be
-    // called.
-    signal?.throwIfAborted();
-    if (this.#options.backup !== undefined) checkSdk(this.#options.backup.to);
-    let fail: (error: unknown) => void = () => {};
-    const failed = new Promise<never>((_, reject) => {
-      fail = reject;
-    });
-    const timer = new OpenTimer(this.#attempt.timeoutMs, () => fail(this.#notJoined()));
-    timer.setRunning(true);
-    this.#timer = timer;
-    this.#abandon = () => fail(new OrphanedError(timer.leftMs));
-    let reports = 0;
-    const reporter = setInterval(() => this.#reportWaiting(++reports === 1), WAITING_EVERY_MS);
-    // The state must be seen twice in a row, so that a connection which is just being opened again ends no
-    // attempt.
-    let wasOrphaned = false;
-    const watcher = setInterval(() => {
-      if (wasOrphaned && this.#isOrphaned) this.#abandon();
-      wasOrphaned = this.#isOrphaned;
-    }, ORPHANED_MS);
-    const surveyor = this.spread && setInterval(() => void this.#noteAwaited(), AWAITED_EVERY_MS);
-    const aborted = () => fail(signal?.reason);
-    signal?.addEventListener('abort', aborted);
-    try {
-      await Promise.race([this.#peer.start().then(() => this.#warnIfUnlisted()), failed]);
-    } finally {
-      timer.setRunning(false);
-      this.#timer = undefined;
-      for (const interval of [reporter, watcher, surveyor]) clearInterval(interval);
-      // The signal may live much longer than this call, and its listener would keep the store in memory.
-      signal?.removeEventListener('abort', aborted);
-    }
-    this.#isOpen = true;
-    this.#quorum.opened();
+  start(): Promise<void> {
+    return this.#opening.start();
   }
 
-  /** The reason of waiting must be known at once, even if the worker hangs. So the worker is asked in advance. */
-  async #noteAwaited(): Promise<void> {
-    const shards = await this.#peer.status().catch(() => []);
-    this.#awaited = shards
-      .filter(({ standing, ready, awaitsMove }) => standing === 'joining' || !ready || awaitsMove)
-      .map(({ shard, leader, ready, copies, awaitsMove }) => ({
-        shard,
-        awaitsMove,
-        move: shards[0]?.moves?.find((move) => move.shard === shard),
-        hasLeader: leader !== 0,
-        hasData: ready,
-        voters: copies,
-      }));
+  reasonOfWaiting(): string {
+    return this.#opening.reasonOfWaiting();
   }
 
   /** Only the worker knows the members of a shard. It replies in order, so the events keep theirs. */
@@ -236,8 +167,8 @@ export class PeerEngine implements Engine, Cluster {
     // The store is faulted or closed.
     if (shards === undefined) return;
     const members = shards.find((status) => status.shard === shard)?.copies ?? [];
-    const missing = this.#missing.filter(({ name }) => members.includes(name));
-    this.#deliver('shardQuorum', { shard, lost, members, missing });
+    const missing = this.#opening.missing.filter(({ name }) => members.includes(name));
+    this.#reporter.deliver('shardQuorum', { shard, lost, members, missing });
   }
 
   async status(): Promise<StoreStatus> {
@@ -323,100 +254,6 @@ export class PeerEngine implements Engine, Cluster {
     return handle;
   }
 
-  /** The members that this process cannot reach. */
-  get #missing(): PeerStatus[] {
-    return missingMembers(this.#known).map(peerStatusOf);
-  }
-
-  /** The members and the running processes. Before a worker has reported them, those of the options. */
-  get #known(): readonly PeerInfo[] {
-    const { self, peers } = this.#options;
-    if (this.#peer.peers.length > 0) return this.#peer.peers;
-    const unknown = { id: 0, isMember: true, hasVote: false, isEmpty: true, error: undefined } as const;
-    return peers.map((peer) => ({ ...peer, ...unknown, up: peer === self }));
-  }
-
-  /**
-   * C15: whether this process has joined a cluster, has no data of it yet, and reaches none of its other voters. If they have
-   * ended, its founding record would prevent their successors from founding a new cluster. Without a directory, it loses
-   * nothing by starting again. A process that takes part in roll calls stays, because its log may be the newest one.
-   */
-  get #isOrphaned(): boolean {
-    const { id, shards, peers } = this.#peer;
-    const hasData = shards.ready.size > 0;
-    if (this.#options.recovery === 'automatic' && this.#options.role === 'member') return false;
-    const others = peers.filter((peer) => peer.hasVote && peer.id !== id);
-    return (
-      this.dir === undefined && id !== 0 && !hasData && others.length > 0 && others.every(({ up }) => !up)
-    );
-  }
-
-  reasonOfWaiting(): string {
-    if (this.#peer.reasonOfWaiting !== undefined) return this.#peer.reasonOfWaiting;
-    if (this.#archiveWait !== undefined) return this.#archiveWait.reason;
-    // Until a worker has reported, nothing is known about the directory or the other peers.
-    if (this.#peer.peers.length === 0 && this.#attempt.lost === undefined)
-      return 'this peer has not finished its own start. If its machine is slow, raise openTimeoutMs';
-    const wait = this.#listWait;
-    return reasonOfWaiting({
-      listWait: wait && { ...wait, leftMs: wait.untilMs && Math.max(0, wait.untilMs - native.boottimeMs()) },
-      name: this.#options.self.name,
-      id: this.#peer.id,
-      peers: this.#known,
-      hasLeaders: this.hasQuorum,
-      hasData: this.#peer.shards.isReady,
-      awaited: this.#awaited,
-      copies: this.#options.copies,
-      hasDirectory: this.dir !== undefined,
-      refusal: this.#refusal,
-      lost: this.#attempt.lost,
-    });
-  }
-
-  #notJoined(): HoldfastError {
-    const text = `${this.reasonOfWaiting()} (open() has waited for ${this.#options.openTimeoutMs} ms)`;
-    if ((this.#peer.reasonOfWaiting ?? this.#archiveWait) !== undefined) return new HoldfastError('IO', text);
-    const hasLeaders = this.hasQuorum && this.#awaited.every(({ hasLeader }) => hasLeader);
-    return new HoldfastError(hasLeaders ? 'TIMEOUT' : 'NO_QUORUM', text);
-  }
-
-  /** C8: a process that cannot get a vote opens like any other, but the deployment that follows would leave no voter. */
-  async #warnIfUnlisted(): Promise<void> {
-    const { self, role, isDiscovered, listen } = this.#options;
-    if (role !== 'member' || listen === undefined) return;
-    const [{ unlisted } = { unlisted: undefined }] = await this.#peer.status();
-    if (unlisted === undefined) return;
-    if (unlisted.lacksVoter) {
-      const remedy =
-        'To shrink a cluster without dir, first stop that process, and remove it with `holdfast members remove` if peers has names. Then shorten peers';
-      throw new HoldfastError('FOREIGN', `${unlisted.reason}, which has a vote. ${remedy}`);
-    }
-    const remedy = isDiscovered
-      ? 'Check that peers lists each process even before it is ready. If it should have no vote, set replica: true'
-      : "Give all processes the same peers. If addresses change, set peers to a DNS name or a function, or set recovery: 'manual' on all processes";
-    const message = `peer ${self.name} has the data, but cannot get a vote: ${unlisted.reason}. ${remedy}`;
-    this.#warn('unlisted', 'HOLDFAST_UNLISTED', { message });
-  }
-
-  /** An application without a listener or a logger gets a warning of the process, because no call rejects for these events. */
-  #warn<E extends Warning>(event: E, code: string, ...detail: StoreEvents[E]): void {
-    if (this.#isUnheard(event)) process.emitWarning(detail[0].message, { code });
-    this.#deliver(event, ...detail);
-  }
-
-  #isUnheard(event: keyof StoreEvents): boolean {
-    return this.#options.logger === undefined && this.#events.listenerCount(event) === 0;
-  }
-
-  /** Discovered peers and a restore can wait for a minute even if all is well. Without a word, the application would seem to hang. */
-  #reportWaiting(isFirst: boolean): void {
-    const reason = this.reasonOfWaiting();
-    const canBeLong = this.#options.isDiscovered || this.#archiveWait !== undefined;
-    if (isFirst && canBeLong && this.#isUnheard('waiting'))
-      process.emitWarning(`open() still waits: ${reason}`, { code: 'HOLDFAST_WAITING' });
-    this.#deliver('waiting', { missing: this.#missing, reason });
-  }
-
   #warnOfUnsafeClose(reason: string): void {
     const { self } = this.#options;
     const effect =
@@ -425,84 +262,58 @@ export class PeerEngine implements Engine, Cluster {
         : 'Keep its directory until `holdfast status` shows a leader and the vote of any successor, because the others may need its vote';
     const message = `peer ${self.name} closes without handing over its vote: ${reason}. ${effect}`;
     // A failed open() reports its own error.
-    if (this.#isOpen) this.#warn('unsafeClose', 'HOLDFAST_UNSAFE_CLOSE', { message });
-    else this.#deliver('unsafeClose', { message });
+    if (this.#opening.isOpen) this.#reporter.warn('unsafeClose', 'HOLDFAST_UNSAFE_CLOSE', { message });
+    else this.#reporter.deliver('unsafeClose', { message });
   }
 
   #emit(event: HostEvent): void {
     const { lost } = this.#attempt;
     this.#metrics.observe(event);
+    this.#opening.observe(event);
     switch (event.event) {
       case 'leader':
-        this.#deliver('leader', { ...withoutTag(event), leader: this.#peer.nameOf(event.leader) });
+        this.#reporter.deliver('leader', { ...withoutTag(event), leader: this.#peer.nameOf(event.leader) });
         this.#quorum.leaderChanged(event.shard, event.leader !== 0);
         break;
       case 'cutOff':
         this.#quorum.cutOffChanged(event.isCutOff);
         break;
       case 'failover':
-        this.#deliver('failover', { ...withoutTag(event), leader: this.#peer.nameOf(event.leader) ?? '' });
+        this.#reporter.deliver('failover', {
+          ...withoutTag(event),
+          leader: this.#peer.nameOf(event.leader) ?? '',
+        });
         break;
       case 'listWait':
-        this.#listWait = event.wait;
-        this.#updateTimer();
-        break;
       case 'archiveWait':
-        this.#archiveWait = event.wait;
-        this.#updateTimer();
-        break;
       case 'outdated':
-        this.#isOutdated = true;
-        this.#abandon();
         break;
       case 'listFailed':
-        this.#warn('listFailed', 'HOLDFAST_LIST_FAILED', withoutTag(event));
+        this.#reporter.warn('listFailed', 'HOLDFAST_LIST_FAILED', withoutTag(event));
         break;
       case 'backupFailed':
-        this.#warn('backupFailed', 'HOLDFAST_BACKUP_FAILED', withoutTag(event));
+        this.#reporter.warn('backupFailed', 'HOLDFAST_BACKUP_FAILED', withoutTag(event));
         break;
       case 'emptyArchive':
-        this.#warn('emptyArchive', 'HOLDFAST_EMPTY_ARCHIVE', withoutTag(event));
+        this.#reporter.warn('emptyArchive', 'HOLDFAST_EMPTY_ARCHIVE', withoutTag(event));
         break;
       case 'rollCall':
         this.#reportRollCall(event.shard, this.#peer.nameOf(event.leader) ?? 'another process');
         break;
       case 'repair':
         if (lost !== undefined)
-          this.#deliver('repair', { path: event.path, code: lost.code, message: lost.message });
-        break;
-      case 'refused':
-        this.#refusal = { ...event, message: `${event.code}: ${event.message}` };
-        this.#deliver('refused', withoutTag(event));
+          this.#reporter.deliver('repair', { path: event.path, code: lost.code, message: lost.message });
         break;
       default:
         // The compiler cannot see that the name and the details belong to the same member of the union.
-        this.#deliver(event.event, withoutTag(event) as never);
+        this.#reporter.deliver(event.event, withoutTag(event) as never);
     }
-  }
-
-  /** Only the time without progress counts against `openTimeoutMs`. */
-  #updateTimer(): void {
-    this.#timer?.setRunning(!(this.#archiveWait?.endsByItself ?? this.#listWait?.untilMs !== undefined));
   }
 
   #reportRollCall(shard: number, leader: string): void {
     const text = `shard ${shard} had lost the majority of its voters, and continues with the data of ${leader}`;
     const message = `${text}. Writes that had not reached ${leader} may be lost`;
-    this.#deliver('rollCall', { shard, leader, message });
-  }
-
-  /**
-   * Emits an event. An exception in a listener becomes an uncaught exception, and does not affect the store.
-   */
-  #deliver<E extends keyof StoreEvents>(event: E, ...args: StoreEvents[E]): void {
-    try {
-      (this.#events as EventEmitter).emit(event, ...args);
-    } catch (error) {
-      queueMicrotask(() => {
-        throw error;
-      });
-    }
+    this.#reporter.deliver('rollCall', { shard, leader, message });
   }
 }
 

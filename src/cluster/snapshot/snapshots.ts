@@ -5,7 +5,7 @@
  */
 
 import { codeOf, messageOf } from '../../base/kinds.js';
-import { within } from '../../base/wait.js';
+import { delay, within } from '../../base/wait.js';
 import { HoldfastError } from '../../errors.js';
 import { FrameKind } from '../../net/codec/frame.js';
 import {
@@ -400,9 +400,7 @@ export class Snapshots {
       transport.message(sign);
       if (transport.hasCapacityForChunk(to) && transport.snapshot(to, frame)) return true;
       // The connection is usually full only because the chunks of this turn are not written yet.
-      await new Promise<void>((resolve) =>
-        isFirst ? clock.defer(resolve) : clock.after(FULL_WAIT_MS, resolve),
-      );
+      await (isFirst ? new Promise<void>((resolve) => clock.defer(resolve)) : delay(clock, FULL_WAIT_MS));
     }
     return false;
   }

@@ -1,0 +1,222 @@
+/** One attempt of `open()`: its time limit, its reports to the application, and the reasons to give it up. */
+
+import { checkSdk } from '../../archive/storage/sdk.js';
+import { clearInterval, setInterval } from '../../base/timers.js';
+import { deferred, untilAborted } from '../../base/wait.js';
+import { HoldfastError } from '../../errors.js';
+import type { StoreEvents } from '../../events.js';
+import { native } from '../../native/addon.js';
+import type { CheckedOptions } from '../../options/open.js';
+import { reasonOfWaiting } from '../../status/opening.js';
+import { missingMembers } from '../../status/peers.js';
+import type { AwaitedShard } from '../../status/spread.js';
+import type { PeerStatus } from '../../status/status.js';
+import { type Attempt, OrphanedError } from '../members/repair.js';
+import type { ArchiveWait, HostEvent, ListWait, PeerInfo } from '../protocol.js';
+import { peerStatusOf } from '../store-status.js';
+import { OpenTimer } from './open-timer.js';
+import type { Peer } from './peer.js';
+import type { QuorumWatch } from './quorum-watch.js';
+import type { Reporter } from './reporter.js';
+
+/** How often to report the peers for which `open()` waits. */
+const WAITING_EVERY_MS = 5_000;
+/** How long a process that is opening must be without the voters of its cluster before it starts again. */
+const ORPHANED_MS = 2_000;
+/** With spread data: how often `open()` notes the shards for which it waits. */
+const AWAITED_EVERY_MS = 500;
+
+/** Waits for a {@link Peer} to start, and knows what it waits for. */
+export class Opening {
+  isOpen = false;
+  readonly #options: CheckedOptions;
+  readonly #attempt: Attempt;
+  readonly #peer: Peer;
+  readonly #quorum: QuorumWatch;
+  readonly #reporter: Reporter;
+  /** Settles with the first reason to end the wait. */
+  readonly #outcome = deferred();
+  /** Set while `open()` waits. */
+  #timer: OpenTimer | undefined;
+  #refusal: StoreEvents['refused'][0] | undefined;
+  #listWait: ListWait | undefined;
+  #archiveWait: ArchiveWait | undefined;
+  /** B6: whether the archive has more than the cluster that this process has joined. */
+  isOutdated = false;
+  /** With spread data: the shards for which `open()` has waited at the last look. */
+  #awaited: readonly AwaitedShard[] = [];
+
+  constructor(
+    options: CheckedOptions,
+    attempt: Attempt,
+    peer: Peer,
+    quorum: QuorumWatch,
+    reporter: Reporter,
+  ) {
+    this.#options = options;
+    this.#attempt = attempt;
+    this.#peer = peer;
+    this.#quorum = quorum;
+    this.#reporter = reporter;
+  }
+
+  /** Resolves when this peer has the data, and its vote if one is due to it. */
+  async start(): Promise<void> {
+    const { signal } = this.#options;
+    // The signal may have been aborted while this module was loaded. No thread must start then.
+    signal?.throwIfAborted();
+    if (this.#options.backup !== undefined) checkSdk(this.#options.backup.to);
+    const { promise, resolve, reject } = this.#outcome;
+    const timer = new OpenTimer(this.#attempt.timeoutMs, () => reject(this.#notJoined()));
+    timer.setRunning(true);
+    this.#timer = timer;
+    let reports = 0;
+    const reporter = setInterval(() => this.#reportWaiting(++reports === 1), WAITING_EVERY_MS);
+    // The state must be seen twice in a row, so that a connection which is just being opened again ends no
+    // attempt.
+    let wasOrphaned = false;
+    const watcher = setInterval(() => {
+      if (wasOrphaned && this.#isOrphaned) this.abandon();
+      wasOrphaned = this.#isOrphaned;
+    }, ORPHANED_MS);
+    const surveyor =
+      this.#options.copies === undefined
+        ? undefined
+        : setInterval(() => void this.#noteAwaited(), AWAITED_EVERY_MS);
+    this.#peer
+      .start()
+      .then(() => this.#warnIfUnlisted())
+      .then(resolve, reject);
+    try {
+      await untilAborted(promise, signal);
+    } finally {
+      timer.setRunning(false);
+      this.#timer = undefined;
+      for (const interval of [reporter, watcher, surveyor]) clearInterval(interval);
+    }
+    this.isOpen = true;
+    this.#quorum.opened();
+  }
+
+  /** Ends this attempt, so that the next one begins. It has no effect on an open store. */
+  abandon(): void {
+    if (this.#timer !== undefined) this.#outcome.reject(new OrphanedError(this.#timer.leftMs));
+  }
+
+  /** Notes what an event of the worker says about the wait. */
+  observe(event: HostEvent): void {
+    if (event.event === 'refused') this.#refusal = { ...event, message: `${event.code}: ${event.message}` };
+    else if (event.event === 'outdated') {
+      this.isOutdated = true;
+      this.abandon();
+    } else if (event.event === 'listWait' || event.event === 'archiveWait') {
+      if (event.event === 'listWait') this.#listWait = event.wait;
+      else this.#archiveWait = event.wait;
+      // Only the time without progress counts against `openTimeoutMs`.
+      this.#timer?.setRunning(!(this.#archiveWait?.endsByItself ?? this.#listWait?.untilMs !== undefined));
+    }
+  }
+
+  /** The reason of waiting must be known at once, even if the worker hangs. So the worker is asked in advance. */
+  async #noteAwaited(): Promise<void> {
+    const shards = await this.#peer.status().catch(() => []);
+    this.#awaited = shards
+      .filter(({ standing, ready, awaitsMove }) => standing === 'joining' || !ready || awaitsMove)
+      .map(({ shard, leader, ready, copies, awaitsMove }) => ({
+        shard,
+        awaitsMove,
+        move: shards[0]?.moves?.find((move) => move.shard === shard),
+        hasLeader: leader !== 0,
+        hasData: ready,
+        voters: copies,
+      }));
+  }
+
+  /** The members that this process cannot reach. */
+  get missing(): PeerStatus[] {
+    return missingMembers(this.#known).map(peerStatusOf);
+  }
+
+  /** The members and the running processes. Before a worker has reported them, those of the options. */
+  get #known(): readonly PeerInfo[] {
+    const { self, peers } = this.#options;
+    if (this.#peer.peers.length > 0) return this.#peer.peers;
+    const unknown = { id: 0, isMember: true, hasVote: false, isEmpty: true, error: undefined } as const;
+    return peers.map((peer) => ({ ...peer, ...unknown, up: peer === self }));
+  }
+
+  /**
+   * C15: whether this process has joined a cluster, has no data of it yet, and reaches none of its other voters. If they have
+   * ended, its founding record would prevent their successors from founding a new cluster. Without a directory, it loses
+   * nothing by starting again. A process that takes part in roll calls stays, because its log may be the newest one.
+   */
+  get #isOrphaned(): boolean {
+    const { id, shards, peers } = this.#peer;
+    const hasData = shards.ready.size > 0;
+    if (this.#options.recovery === 'automatic' && this.#options.role === 'member') return false;
+    const others = peers.filter((peer) => peer.hasVote && peer.id !== id);
+    return (
+      this.#options.dir === undefined &&
+      id !== 0 &&
+      !hasData &&
+      others.length > 0 &&
+      others.every(({ up }) => !up)
+    );
+  }
+
+  reasonOfWaiting(): string {
+    if (this.#peer.reasonOfWaiting !== undefined) return this.#peer.reasonOfWaiting;
+    if (this.#archiveWait !== undefined) return this.#archiveWait.reason;
+    // Until a worker has reported, nothing is known about the directory or the other peers.
+    if (this.#peer.peers.length === 0 && this.#attempt.lost === undefined)
+      return 'this peer has not finished its own start. If its machine is slow, raise openTimeoutMs';
+    const wait = this.#listWait;
+    return reasonOfWaiting({
+      listWait: wait && { ...wait, leftMs: wait.untilMs && Math.max(0, wait.untilMs - native.boottimeMs()) },
+      name: this.#options.self.name,
+      id: this.#peer.id,
+      peers: this.#known,
+      hasLeaders: this.#quorum.hasQuorum,
+      hasData: this.#peer.shards.isReady,
+      awaited: this.#awaited,
+      copies: this.#options.copies,
+      hasDirectory: this.#options.dir !== undefined,
+      refusal: this.#refusal,
+      lost: this.#attempt.lost,
+    });
+  }
+
+  #notJoined(): HoldfastError {
+    const text = `${this.reasonOfWaiting()} (open() has waited for ${this.#options.openTimeoutMs} ms)`;
+    if ((this.#peer.reasonOfWaiting ?? this.#archiveWait) !== undefined) return new HoldfastError('IO', text);
+    const hasLeaders = this.#quorum.hasQuorum && this.#awaited.every(({ hasLeader }) => hasLeader);
+    return new HoldfastError(hasLeaders ? 'TIMEOUT' : 'NO_QUORUM', text);
+  }
+
+  /** C8: a process that cannot get a vote opens like any other, but the deployment that follows would leave no voter. */
+  async #warnIfUnlisted(): Promise<void> {
+    const { self, role, isDiscovered, listen } = this.#options;
+    if (role !== 'member' || listen === undefined) return;
+    const [{ unlisted } = { unlisted: undefined }] = await this.#peer.status();
+    if (unlisted === undefined) return;
+    if (unlisted.lacksVoter) {
+      const remedy =
+        'To shrink a cluster without dir, first stop that process, and remove it with `holdfast members remove` if peers has names. Then shorten peers';
+      throw new HoldfastError('FOREIGN', `${unlisted.reason}, which has a vote. ${remedy}`);
+    }
+    const remedy = isDiscovered
+      ? 'Check that peers lists each process even before it is ready. If it should have no vote, set replica: true'
+      : "Give all processes the same peers. If addresses change, set peers to a DNS name or a function, or set recovery: 'manual' on all processes";
+    const message = `peer ${self.name} has the data, but cannot get a vote: ${unlisted.reason}. ${remedy}`;
+    this.#reporter.warn('unlisted', 'HOLDFAST_UNLISTED', { message });
+  }
+
+  /** Discovered peers and a restore can wait for a minute even if all is well. Without a word, the application would seem to hang. */
+  #reportWaiting(isFirst: boolean): void {
+    const reason = this.reasonOfWaiting();
+    const canBeLong = this.#options.isDiscovered || this.#archiveWait !== undefined;
+    if (isFirst && canBeLong && this.#reporter.isUnheard('waiting'))
+      process.emitWarning(`open() still waits: ${reason}`, { code: 'HOLDFAST_WAITING' });
+    this.#reporter.deliver('waiting', { missing: this.missing, reason });
+  }
+}

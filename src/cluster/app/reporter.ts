@@ -1,0 +1,40 @@
+import type { EventEmitter } from 'node:events';
+import { queueMicrotask } from '../../base/timers.js';
+import type { StoreEvents } from '../../events.js';
+
+/** The events that become a warning of the process if nobody listens. */
+type Warning = 'unsafeClose' | 'unlisted' | 'listFailed' | 'backupFailed' | 'emptyArchive';
+
+/** Emits the events of a store to the application. */
+export class Reporter {
+  readonly #events: EventEmitter<StoreEvents>;
+  readonly #hasLogger: boolean;
+
+  constructor(events: EventEmitter<StoreEvents>, hasLogger: boolean) {
+    this.#events = events;
+    this.#hasLogger = hasLogger;
+  }
+
+  /** An application without a listener or a logger gets a warning of the process, because no call rejects for these events. */
+  warn<E extends Warning>(event: E, code: string, ...detail: StoreEvents[E]): void {
+    if (this.isUnheard(event)) process.emitWarning(detail[0].message, { code });
+    this.deliver(event, ...detail);
+  }
+
+  isUnheard(event: keyof StoreEvents): boolean {
+    return !this.#hasLogger && this.#events.listenerCount(event) === 0;
+  }
+
+  /**
+   * Emits an event. An exception in a listener becomes an uncaught exception, and does not affect the store.
+   */
+  deliver<E extends keyof StoreEvents>(event: E, ...args: StoreEvents[E]): void {
+    try {
+      (this.#events as EventEmitter).emit(event, ...args);
+    } catch (error) {
+      queueMicrotask(() => {
+        throw error;
+      });
+    }
+  }
+}

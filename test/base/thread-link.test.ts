@@ -1,0 +1,46 @@
+import { MessageChannel, type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
+import { expect, onTestFinished, test } from 'vitest';
+import { deferred } from '../../src/base/wait.js';
+import { HoldfastError } from '../../src/errors.js';
+import { type LinkMessage, ThreadLink } from '../../src/native/thread-link.js';
+
+function linked() {
+  const { port1, port2 } = new MessageChannel();
+  onTestFinished(() => port1.close());
+  const told = deferred<string>();
+  const functions = {
+    read: (port: MessagePort) => receiveMessageOnPort(port)?.message,
+    fail: () => Promise.reject(new HoldfastError('NO_QUORUM', 'no leader', { mayTakeEffect: true })),
+    hang: () => deferred().promise,
+    note: (text: string) => told.resolve(text),
+  };
+  ThreadLink.over<typeof functions, object>(port2, functions);
+  return { link: ThreadLink.over<object, typeof functions>(port1, {}), told: told.promise };
+}
+
+test('a call transfers its ports, and an error keeps its code', async () => {
+  const { link } = linked();
+  const { port1, port2 } = new MessageChannel();
+  onTestFinished(() => port1.close());
+  port1.postMessage('moved');
+  expect(await link.callWith([port2], 'read', port2)).toBe('moved');
+  await expect(link.call('fail')).rejects.toMatchObject({ code: 'NO_QUORUM', mayTakeEffect: true });
+});
+
+test('a refusal rejects pending and further calls with the first error, but the other thread can still be told', async () => {
+  const { link, told } = linked();
+  const pending = link.call('hang');
+  link.refuse(new HoldfastError('FAULTED', 'a worker ended'));
+  link.refuse(new HoldfastError('CLOSED', 'the store is closed'));
+  await expect(pending).rejects.toMatchObject({ code: 'FAULTED' });
+  await expect(link.call('hang')).rejects.toMatchObject({ code: 'FAULTED' });
+  link.tell('note', 'stop');
+  expect(await told).toBe('stop');
+});
+
+test('a result that is no promise is sent before the next message of its thread', () => {
+  const sent: LinkMessage[] = [];
+  const link = new ThreadLink<{ status(): number }, object>((message) => sent.push(message), { status: () => 7 });
+  link.receive({ id: 1, name: 'status', args: [] });
+  expect(sent).toEqual([{ id: 1, result: 7 }]);
+});
