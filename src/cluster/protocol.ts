@@ -49,8 +49,8 @@ export type ToShard =
   | { readonly type: 'barrier'; readonly shard: ShardId }
   /** With spread data: a caller begins or ceases to need this shard in the memory of this process. */
   | { readonly type: 'borrow'; readonly shard: ShardId; readonly change: 1 | -1 }
-  /** With spread data: saves all shards, and posts each {@link SaveNotice} to `port`. Closing the port aborts the save. */
-  | { readonly type: 'save'; readonly shard: 0; readonly job: SaveJob; readonly port: MessagePort }
+  /** With spread data: offers {@link SaveCalls} on `port`. Closing the port aborts the save. */
+  | { readonly type: 'save'; readonly shard: 0; readonly port: MessagePort }
   | { readonly type: 'compact'; readonly shard: ShardId };
 
 /** A save of all shards at the same moment (rule H12). */
@@ -60,10 +60,11 @@ export interface SaveJob {
   readonly format: SaveFormat;
 }
 
-/** The progress of a {@link SaveJob} as a fraction of 1, or its result. */
-export type SaveNotice =
-  | { readonly type: 'progress'; readonly done: number }
-  | { readonly type: 'end'; readonly failure: Failure | undefined };
+/** The functions at the two ends of the port of a {@link SaveJob}. `done` is a fraction of 1. */
+export interface SaveCalls {
+  readonly worker: { save(job: SaveJob): Promise<void> };
+  readonly application: { progress(done: number): void };
+}
 
 /** The functions of the shard worker, which other threads call through a `ThreadLink`. */
 export interface WorkerCalls {

@@ -64,13 +64,13 @@ export class Reader {
     this.#page = deferred();
     const { promise, resolve, reject } = this.#page;
     const completing = leaderPages.complete(local, pattern, () => this.wake());
-      completing.then(({ page, mayHaveMore, hasFailed }) => {
-        clearTimeout(this.#retry);
-        if (mayHaveMore) this.wake();
-        else if (hasFailed && this.#failure === undefined)
-          this.#retry = setTimeout(() => this.wake(), RETRY_MS);
-        resolve(page);
-      }, reject);
+    completing.then(({ page, mayHaveMore, hasFailed }) => {
+      clearTimeout(this.#retry);
+      if (mayHaveMore) this.wake();
+      else if (hasFailed && this.#failure === undefined)
+        this.#retry = setTimeout(() => this.wake(), RETRY_MS);
+      resolve(page);
+    }, reject);
     return promise;
   }
 

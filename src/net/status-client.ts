@@ -1,6 +1,6 @@
-import { type Deferred, deferred } from '../base/wait.js';
 import type { LookupFunction } from 'node:net';
 import { clearInterval, clearTimeout, setInterval, setTimeout } from '../base/timers.js';
+import { type Deferred, deferred } from '../base/wait.js';
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import { formatAddress, parseAddress } from './address.js';
@@ -123,8 +123,8 @@ class Client implements StatusClient {
     }
     const timeout = new HoldfastError('TIMEOUT', `${this.#label}: no status within ${this.#timeoutMs} ms`);
     const timer = setTimeout(() => this.#connection.destroy(timeout), this.#timeoutMs);
-      this.#pending = { ...deferred<unknown>(), timer };
-      this.#connection.send(encodeJson(FrameKind.statusRequest, request));
+    this.#pending = { ...deferred<unknown>(), timer };
+    this.#connection.send(encodeJson(FrameKind.statusRequest, request));
     return this.#pending.promise;
   }
 

@@ -40,7 +40,9 @@ test('a refusal rejects pending and further calls with the first error, but the 
 
 test('a result that is no promise is sent before the next message of its thread', () => {
   const sent: LinkMessage[] = [];
-  const link = new ThreadLink<{ status(): number }, object>((message) => sent.push(message), { status: () => 7 });
+  const link = new ThreadLink<{ status(): number }, object>((message) => sent.push(message), {
+    status: () => 7,
+  });
   link.receive({ id: 1, name: 'status', args: [] });
   expect(sent).toEqual([{ id: 1, result: 7 }]);
 });

@@ -7,20 +7,25 @@ import { deferred, firstEvent, Waiters, within } from '../../src/base/wait.js';
 const timers = () => process.getActiveResourcesInfo().filter((name) => name === 'Timeout').length;
 
 describe('within', () => {
-  test.each(['resolved', 'rejected', 'aborted'])('clears its timer and its listener when it is %s', async (end) => {
-    const before = timers();
-    const work = deferred<string>();
-    const controller = new AbortController();
-    const wait = within(work.promise, 60_000, { signal: controller.signal }).catch((error) => `threw ${error}`);
-    expect(timers()).toBe(before + 1);
-    if (end === 'resolved') work.resolve(end);
-    else if (end === 'rejected') work.reject(end);
-    else controller.abort(end);
-    expect(await wait).toBe(end === 'resolved' ? end : `threw ${end}`);
-    expect(timers()).toBe(before);
-    await nextTurn();
-    expect(getEventListeners(controller.signal, 'abort')).toEqual([]);
-  });
+  test.each(['resolved', 'rejected', 'aborted'])(
+    'clears its timer and its listener when it is %s',
+    async (end) => {
+      const before = timers();
+      const work = deferred<string>();
+      const controller = new AbortController();
+      const wait = within(work.promise, 60_000, { signal: controller.signal }).catch(
+        (error) => `threw ${error}`,
+      );
+      expect(timers()).toBe(before + 1);
+      if (end === 'resolved') work.resolve(end);
+      else if (end === 'rejected') work.reject(end);
+      else controller.abort(end);
+      expect(await wait).toBe(end === 'resolved' ? end : `threw ${end}`);
+      expect(timers()).toBe(before);
+      await nextTurn();
+      expect(getEventListeners(controller.signal, 'abort')).toEqual([]);
+    },
+  );
 
   test('settles as onLate does at the time limit, and then no longer listens to the signal', async () => {
     const { signal } = new AbortController();

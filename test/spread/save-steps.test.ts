@@ -148,7 +148,7 @@ describe('the process that saves', () => {
       });
     writeFileSync(path, '');
     const worker: Parameters<typeof saveShards>[0] = {
-      status: async () => peer.worker.status(),
+      ended: new AbortController().signal,
       tell: (message) => peer.worker.application(message),
     };
     await saveShards(worker, { paths: [path], format: FORMAT }, {});

@@ -115,7 +115,11 @@ const HOT_PROMISES = [
 /** Races, deferred promises and pauses that are written by hand. They easily leave a timer or a listener behind. */
 export function handMadeWaits({ path, text }: SourceFile): string[] {
   if (!/^src\/(?!console\/page\/).*\.ts$/.test(path) || path === 'src/base/wait.ts') return [];
-  const ways = [/\bPromise\.race\b/, /\bsetTimeout\((\(\) => )?(resolve|reject)\b/, /\.after\([^()]*, resolve\)/];
+  const ways = [
+    /\bPromise\.race\b/,
+    /\bsetTimeout\((\(\) => )?(resolve|reject)\b/,
+    /\.after\([^()]*, resolve\)/,
+  ];
   if (!HOT_PROMISES.includes(path)) ways.push(/ = (resolve|reject);| = \{ resolve, reject\b/);
   return ways
     .flatMap((way) => way.exec(text)?.[0] ?? [])

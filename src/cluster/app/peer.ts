@@ -67,6 +67,9 @@ export class Peer {
   readonly #options: CheckedOptions;
   readonly #deps: PeerDeps;
   readonly #ready = deferred();
+  readonly #ending = new AbortController();
+  /** Aborted with the error for further calls, at a fault or when `close()` stops the threads. */
+  readonly ended: AbortSignal = this.#ending.signal;
   /** Set when this process belongs to a cluster. */
   #cluster: Founded | undefined;
   readonly #directory: DirectoryAccess | undefined;
@@ -333,6 +336,7 @@ export class Peer {
   #refuse(error: HoldfastError): void {
     this.worker.refuse(error);
     this.#ready.reject(error);
+    this.#ending.abort(error);
   }
 
   /** C12: returns why this process ends with a vote that it should have passed on, or undefined. */

@@ -33,7 +33,7 @@ async function attemptLimit(
 
 /** Returns the part of a cluster for spread data. */
 export function spreadOf(
-  peer: Pick<Peer, 'client' | 'nameOf' | 'status' | 'shards' | 'tell'>,
+  peer: Pick<Peer, 'client' | 'ended' | 'nameOf' | 'status' | 'shards' | 'tell'>,
   copies: number,
 ): Spread {
   return {

@@ -2,17 +2,19 @@
  * Saves all shards of a cluster with spread data at the same moment, with one file for each shard (rule H12). It runs on the
  * shard worker, because all writes of the cluster would otherwise wait for a busy event loop of the application.
  */
+
 import { randomInt } from 'node:crypto';
 import { open } from 'node:fs/promises';
 import type { MessagePort } from 'node:worker_threads';
 import { sleep } from '../../../base/timers.js';
 import type { SaveFormat } from '../../../engine/engine.js';
 import { HoldfastError } from '../../../errors.js';
+import { ThreadLink } from '../../../native/thread-link.js';
 import type { MemberId, Milliseconds } from '../../../raft/types.js';
 import { writeAll } from '../../../rdb/new-file.js';
 import { fileFailure } from '../../../rdb/output.js';
 import { processClock } from '../../clock.js';
-import type { SaveJob, SaveNotice } from '../../protocol.js';
+import type { SaveCalls, SaveJob } from '../../protocol.js';
 import { POSTPONED_MS_MAX, type SaveReply, type SaveRequest } from './save-frames.js';
 import type { SpreadShard } from './spread-shard.js';
 
@@ -31,25 +33,22 @@ type Shard = Pick<SpreadShard, 'saves' | 'describe' | 'isIsolated'>;
 /** Ends an attempt for a reason that may be gone in the next one. */
 class Interruption extends Error {}
 
-/** Runs a job until it has ended, or the application has closed `port`. Reports the progress and the result there. */
-export function runSave(shards: readonly Shard[], job: SaveJob, port: MessagePort): void {
+/** Runs the job that the application sends through `port`, until it has ended or that port is closed. */
+export function serveSave(shards: readonly Shard[], port: MessagePort): void {
   const ending = new AbortController();
-  const notify = (notice: SaveNotice) => port.postMessage(notice);
-  // A port without a listener for messages does not learn that the other end was closed.
-  port.on('message', () => {}).once('close', () => ending.abort());
+  port.once('close', () => ending.abort());
   let reported = 0;
-  const onProgress = (done: number) => {
+  const onProgress = (done: number): void => {
     if (done < reported + PROGRESS_STEP) return;
     reported = done;
-    notify({ type: 'progress', done });
+    link.tell('progress', done);
   };
-  save(shards, job, ending.signal, onProgress).then(
-    () => notify({ type: 'end', failure: undefined }),
-    (error: unknown) => {
-      const { code, message } = fileFailure(error, 'a temporary file of the save');
-      notify({ type: 'end', failure: { code, message } });
-    },
-  );
+  const link = ThreadLink.over<SaveCalls['worker'], SaveCalls['application']>(port, {
+    save: (job) =>
+      save(shards, job, ending.signal, onProgress).catch((error: unknown) => {
+        throw fileFailure(error, 'a temporary file of the save');
+      }),
+  });
 }
 
 async function save(

@@ -35,7 +35,7 @@ import { LeaderReads } from './leader-reads.js';
 import { Outbox } from './outbox.js';
 import { OwnReads } from './own-reads.js';
 import { SaveRequests, type SaveRequestsDeps } from './save-requests.js';
-import { runSave } from './saver.js';
+import { serveSave } from './saver.js';
 import type { SpreadSnapshots } from './spread-snapshots.js';
 import { logEndOf, type SurvivorShard } from './survivor-shard.js';
 
@@ -181,7 +181,7 @@ export class SpreadShard extends ShardRole {
 
   override application(message: ToShard): void {
     if (message.type === 'reads') this.#read(message.count, message.requests);
-    else if (message.type === 'save') runSave(this.#shards, message.job, message.port);
+    else if (message.type === 'save') serveSave(this.#shards, message.port);
     else if (message.type === 'borrow') {
       this.#borrowers += message.change;
       this.maintain();
