@@ -10,6 +10,7 @@ import type { Discovery } from '../options/resp.js';
 import type { StoreStatus } from '../status/status.js';
 import type { ClientLimits } from './client-limits.js';
 import type { ClientSettings } from './client-settings.js';
+import type { Distribution } from './distribution.js';
 import type { Inbox } from './inbox.js';
 import type { Topology } from './nodes.js';
 import type { ReplicaOfSettings } from './replicaof-settings.js';
@@ -208,8 +209,6 @@ export class Client {
   tracking: Tracking | undefined;
   /** The link after `PSYNC` or `SYNC`. `undefined` if the client is no replica. */
   replica: { acknowledge(offset: number): void } | undefined;
-  /** With spread data: the shards to which it has sent writes, for `WAIT`. `undefined` before the first write. */
-  writtenShards: Set<number> | undefined;
 
   constructor(id: number, address: string, localAddress: string, nowMs: number) {
     this.id = id;
@@ -222,12 +221,6 @@ export class Client {
     this.isKilled = true;
     if (this.id === caller) this.connection.end();
     else this.connection.destroy();
-  }
-
-  /** Adds a shard to {@link writtenShards}. */
-  noteWrite(shard: number): void {
-    this.writtenShards ??= new Set();
-    this.writtenShards.add(shard);
   }
 
   /** Sends a message from one of its inboxes. */
@@ -290,10 +283,7 @@ export interface ServerContext {
   /** A monotonic clock in milliseconds. */
   nowMs(): number;
   status(): Promise<StoreStatus>;
-  /**
-   * The ids of the keyspaces, in the order of the shards. With spread data, those of the shards that this process lacks
-   * are empty. A reply about all keys must then come from {@link executor}.
-   */
+  /** The ids of the keyspaces, in the order of the shards. A step that needs all keys belongs in {@link distribution}. */
   readonly keyspaces: readonly number[];
   readonly store: StoreServices;
   readonly counters: SharedCounters;
@@ -305,6 +295,7 @@ export interface ServerContext {
   /** The clients of this thread. */
   readonly clients: ReadonlyMap<number, Client>;
   readonly executor: EncodedExecutor;
+  readonly distribution: Distribution;
   /** The settings that never change. */
   readonly settings: Settings;
   readonly replicaOf: ReplicaOfSettings;

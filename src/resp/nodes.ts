@@ -35,9 +35,22 @@ export interface Topology {
   readonly status: StoreStatus;
   /** Whether a node has a copy of a shard. Without the option `cluster`, each node serves all shards and counts as one. */
   hasCopy(node: Node, shard: number): boolean;
-  /**
-   * With spread data: set while the status is read again after a change. Redirections wait meanwhile. During a move,
-   * the old leader could otherwise redirect a client to the new one, and the new one back, until the call fails.
-   */
+  /** Set while the watcher reads the status again, if redirections have to wait for that. */
   readonly isOutdated?: boolean;
+}
+
+/** Consecutive slots with the same master. */
+export interface SlotRange {
+  readonly first: number;
+  last: number;
+  readonly master: Node;
+  /** The shard of the first slot. */
+  readonly shard: number;
+}
+
+/** A range as `CLUSTER SLOTS` lists it. */
+export interface ListedRange extends SlotRange {
+  readonly replicas: readonly Node[];
+  /** Further metadata of its nodes, with encoded values. */
+  readonly fields?: Readonly<Record<string, string>>;
 }

@@ -171,18 +171,6 @@ export class Tracking {
     return this.#server.clients.get(this.options.redirect) ?? this.#client;
   }
 
-  get #isSpread(): boolean {
-    return this.#server.executor.leaderReads !== undefined;
-  }
-
-  /**
-   * Whether the keys of a command are tracked before it runs. A script can read any key, so native code tracks its reads
-   * while it runs: see {@link scriptInbox}. With spread data it may run in another process, so its declared keys count too.
-   */
-  #isRead(name: string): boolean {
-    return RUNS_SCRIPT.test(name.toLowerCase()) ? this.#isSpread : factOf(name)?.write === false;
-  }
-
   #open(): Inbox {
     const inbox = new Inbox(this.#client, this.#server, {
       asPush: () => false,
@@ -227,7 +215,7 @@ export class Tracking {
     const isWanted = flags.has('optin') ? this.caching || requests.some(isCaching) : !this.caching;
     this.#isWanted = isWanted && !flags.has('bcast');
     if (!this.#isWanted) return;
-    const reads = requests.filter(([name]) => this.#isRead(nameOf(name)));
+    const reads = requests.filter(([name]) => this.#server.distribution.isTrackedRead(nameOf(name)));
     const track = () => reads.every((argv) => this.#inbox.subscriber.track(argv));
     // The last flush may have disconnected the client.
     if (track() || this.#client.tracking !== this) return;
@@ -264,4 +252,9 @@ export class Tracking {
     };
     redirect(this.#server, id, invalidations).then(sent, () => connection.destroy());
   }
+}
+
+/** A script can read any key, so native code tracks its reads while it runs: see `Tracking.scriptInbox`. */
+export function isTrackedRead(name: string): boolean {
+  return !RUNS_SCRIPT.test(name.toLowerCase()) && factOf(name)?.write === false;
 }

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { processClock } from '../../src/cluster/clock.js';
 import { votersStatus } from '../../src/cluster/followers.js';
 import type { PeerInfo, ShardReport } from '../../src/cluster/protocol.js';
-import { MemberService, type MemberServiceDeps } from '../../src/cluster/worker/member-service.js';
+import { MemberService, type MemberServiceDeps } from '../../src/cluster/reports/member-service.js';
 import { frameHeaderBytes } from '../../src/net/codec/frame.js';
 import { Cluster, configurationOf } from '../raft/cluster.js';
 

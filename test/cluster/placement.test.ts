@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { HostStatus } from '../../src/cluster/protocol.js';
-import { type Move, Placement } from '../../src/cluster/worker/placement.js';
+import { type Move, Placement } from '../../src/cluster/reports/placement.js';
 
 /** The status of shards with these leaders, as member 1 reports it. */
 const shardsOf = (...leaders: number[]): HostStatus[] =>

@@ -1,7 +1,7 @@
 /** What other processes can do to a peer by connecting to it. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Peer } from '../../dist/cluster/app/peer.js';
-import { RespPorts } from '../../dist/cluster/worker/resp-ports.js';
+import { RespPorts } from '../../dist/cluster/reports/resp-ports.js';
 import { HoldfastError } from '../../dist/errors.js';
 import { encodeFrame, FrameKind } from '../../dist/net/codec/frame.js';
 import { zeroId } from '../../dist/net/handshake.js';

@@ -4,7 +4,7 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { describe, expect, test } from 'vitest';
-import { RespPorts } from '../../src/cluster/worker/resp-ports.js';
+import { RespPorts } from '../../src/cluster/reports/resp-ports.js';
 import { Identity } from '../../src/log/identity.js';
 import { optionsFromEnv } from '../../src/options/environment.js';
 import {

@@ -10,6 +10,7 @@ import { ClientLimits } from '../../src/resp/client-limits.js';
 import { sharedClientSettings } from '../../src/resp/client-settings.js';
 import { type Dispatched, Dispatcher } from '../../src/resp/connection/dispatcher.js';
 import { ReplicaOfSettings } from '../../src/resp/replicaof-settings.js';
+import { FULL_COPIES } from '../../src/resp/server/full-copies.js';
 import { SharedCounters } from '../../src/resp/shared/shared-counters.js';
 import { Users } from '../../src/resp/users/users.js';
 import { failure, thrownBy } from '../../src/resp-codec/encode.js';
@@ -54,6 +55,7 @@ function connection() {
     nowMs: () => 0,
     status: () => Promise.reject(new HoldfastError('CLOSED', 'the store is closed')),
     store: {} as StoreServices,
+    distribution: FULL_COPIES,
     users: new Users(),
     counters: new SharedCounters(),
     clientSettings: sharedClientSettings(),

@@ -1,7 +1,7 @@
 /** Deliberate defects in rule G9, one for each place in which a leader chooses its successor. */
 import { MemberChanges } from '../../src/cluster/members/member-changes.js';
+import { Placement } from '../../src/cluster/reports/placement.js';
 import { ShardHost } from '../../src/cluster/shard/shard-host.js';
-import { Placement } from '../../src/cluster/worker/placement.js';
 import { Raft } from '../../src/raft/raft.js';
 import { type Defect, replace } from './defect.js';
 

@@ -2,7 +2,7 @@
  * Schedules in which one follower stores the log but applies nothing, while a leader chooses its successor (rule G9).
  * Nothing else goes wrong, so no call of the other processes may wait for that follower.
  */
-import { Placement } from '../../src/cluster/worker/placement.js';
+import { Placement } from '../../src/cluster/reports/placement.js';
 import { TIMERS } from '../../src/raft/limits.js';
 import { check } from './checkers/violation.js';
 import type { Peer } from './peer.js';

@@ -1,8 +1,8 @@
 /** Schedules with spread data (rules H1 to H13): the reports of the leaders, faults that concern moves, and their checks. */
 
 import { isDeepStrictEqual } from 'node:util';
+import { shardReportOf } from '../../src/cluster/reports/reports.js';
 import { plannedMoves } from '../../src/cluster/spread/placement-table.js';
-import { shardReportOf } from '../../src/cluster/worker/reports.js';
 import type { MemberRequest } from '../../src/engine/member-requests.js';
 import {
   type Configuration,

@@ -19,16 +19,17 @@ import { readFounding } from '../members/founding.js';
 import { KnownMembers } from '../members/known-members.js';
 import type { Membership } from '../members/membership.js';
 import type { PeerInfo, WorkerSetup } from '../protocol.js';
+import { MemberService } from '../reports/member-service.js';
+import { type Move, Placement } from '../reports/placement.js';
+import { Reports, type ReportsOwner } from '../reports/reports.js';
+import { Roster } from '../reports/roster.js';
 import { decodeRollCall } from '../roll-call/messages.js';
 import type { RollCallShard } from '../roll-call/roll-call.js';
 import { type DirectorySocket, directorySocketOf } from '../sharing/directory-socket.js';
+import { SpreadMemberService, SpreadReports } from '../spread/worker/spread-reports.js';
 import { storeStatusOf } from '../store-status.js';
 import type { ConnectedPeer, Listing, Network } from '../transport.js';
 import { ListedPeers } from './listed-peers.js';
-import { MemberService } from './member-service.js';
-import { type Move, Placement } from './placement.js';
-import { Reports, type ReportsOwner } from './reports.js';
-import { Roster } from './roster.js';
 import { type PeerLinks, processSockets, type SocketsPlatform } from './sockets-platform.js';
 
 /** Handles the messages and events of the connections. */
@@ -114,9 +115,9 @@ export class Sockets implements Network {
       emit: (event) => owner.emit(event),
     });
     this.#membership = membership;
-    this.service = new MemberService({
+    const isSpread = setup.settings.copies !== undefined;
+    this.service = new (isSpread ? SpreadMemberService : MemberService)({
       shardCount: setup.settings.shards,
-      isSpread: setup.settings.copies !== undefined,
       network: this,
       leader: () => this.#leader(),
       change: (request) => owner.change(request),
@@ -133,7 +134,7 @@ export class Sockets implements Network {
       errorOf: (name) => this.#link?.lastErrors().get(name),
       onChange: (peers) => owner.peers(peers),
     });
-    this.#reports = new Reports({
+    this.#reports = new (isSpread ? SpreadReports : Reports)({
       ...parts,
       self: self.id,
       network: this,
@@ -176,7 +177,7 @@ export class Sockets implements Network {
     if (!this.known.members?.every(({ id }) => id === this.#self.id || this.isUp(id)))
       this.#roster.announce();
     if (!this.#placement.isLeaving) {
-      this.#reports.checkCutOff();
+      this.#reports.tick();
       for (const move of this.#placement.moves(this.#self.id, statuses, this.#platform.clock.now()))
         this.#owner.transfer(move);
     }
@@ -285,7 +286,7 @@ export class Sockets implements Network {
   /** This process continues as the only voter of a new cluster. The caller informs the shards. */
   recovered(founding: FoundingRecord, members: Configuration): void {
     this.#membership.refound(founding);
-    this.service.clearReports();
+    this.service.reports.clear();
     this.known.founded(members.members);
     this.setMembers(members);
   }

@@ -23,6 +23,7 @@ import { tooFewMembersText } from '../../status/spread.js';
 import { type Caller, Callers, isShardReply } from '../callers.js';
 import { processClock } from '../clock.js';
 import type { RequestOutcome } from '../entry-payload.js';
+import { failureOf } from '../failure.js';
 import { checkTimers, foundingOf, newId } from '../members/founding.js';
 import { joined, type LifeCycleDeps, leave } from '../members/life-cycle.js';
 import { Membership } from '../members/membership.js';
@@ -40,7 +41,6 @@ import { closePorts, type Prepared, prepareTakeOver } from '../sharing/preparati
 import { withPlacement } from '../spread/founding.js';
 import { generationsOf, recoverSpread } from '../spread/worker/recovery.js';
 import type { ConnectedPeer } from '../transport.js';
-import { failureOf } from './failure.js';
 import { ShardWorker, type Suspended } from './shard-worker.js';
 import { Sockets, type SocketsOwner } from './sockets.js';
 import { recoverSurvivor } from './survivor.js';

@@ -6,9 +6,8 @@ import { limits } from '../../limits.js';
 import { native } from '../../native/addon.js';
 import { wallMsOf } from '../../native/keyspace-clock.js';
 import { withoutTouch } from '../../native/no-touch.js';
-import { digest } from '../../rdb/index.js';
 import * as encode from '../../resp-codec/encode.js';
-import { decodeOrThrow, decodeReply } from '../../resp-codec/reply.js';
+import { decodeReply } from '../../resp-codec/reply.js';
 import type { Client, ServerContext } from '../client.js';
 import { type CommandTable, excerpt, integerOf, NOT_INTEGER, nameOf, wrongSubcommand } from '../command.js';
 import { REDIS_VERSION } from './info.js';
@@ -46,29 +45,23 @@ async function delay(
   return encode.OK;
 }
 
-async function digestOfShards(
-  _: readonly Buffer[],
-  __: Client,
-  { keyspaces, executor, store }: ServerContext,
-): Promise<string> {
-  const digests = executor.leaderReads === undefined ? [] : await store.shardDigests();
-  let total = 0n;
-  for (const [shard, id] of keyspaces.entries()) total += BigInt(`0x${digests[shard] ?? (await digest(id))}`);
+async function digestOfShards(_: readonly Buffer[], __: Client, { store }: ServerContext): Promise<string> {
+  const total = (await store.shardDigests()).reduce((sum, hex) => sum + BigInt(`0x${hex}`), 0n);
   return encode.status(total.toString(16).padStart(DIGEST_DIGITS, '0'));
+}
+
+export function valueDigest(key: Buffer, database: number, { keyspaces }: ServerContext): string {
+  return keyspaces.map((id) => native.valueDigest(id, database, key)).find((hex) => hex !== '0') ?? '';
 }
 
 async function digestsOfValues(
   [, , ...keys]: readonly Buffer[],
   { database }: Client,
-  { keyspaces, executor }: ServerContext,
+  server: ServerContext,
 ): Promise<string> {
-  const digestOf = async (key: Buffer): Promise<string> => {
-    if (executor.leaderReads === undefined)
-      return keyspaces.map((id) => native.valueDigest(id, database, key)).find((hex) => hex !== '0') ?? '';
-    const request = { ...requestOf(['HOLDFAST.DIGESTVALUE', key]), database };
-    return String(decodeOrThrow(await executor.execute(request, 2, 'quickest')));
-  };
-  const digests = await Promise.all(keys.map(digestOf));
+  const digests = await Promise.all(
+    keys.map((key) => server.distribution.valueDigest(key, database, server)),
+  );
   return encode.array(digests.map((hex) => encode.status(hex.padStart(DIGEST_DIGITS, '0'))));
 }
 

@@ -17,7 +17,6 @@ import { redisReplicas, replicaFields } from '../replication/info.js';
 import { commandFields, errorFields, type Field, latencyFields, totalFields } from '../statistics.js';
 import { topologyOf } from '../topology/view.js';
 import { withDefaults } from './info-defaults.js';
-import { keyspaceFields } from './keyspace-info.js';
 import { memoryFields } from './memory.js';
 import { persistenceFields } from './persistence.js';
 import { upstreamOf, withUpstream } from './replicaof.js';
@@ -234,7 +233,7 @@ const SECTIONS: ReadonlyMap<string, Section> = new Map<string, Section>([
   ['Errorstats', errorFields],
   ['Latencystats', latencyFields],
   ['Cluster', (_, __, client) => [['cluster_enabled', Number(client.cluster.isEnabled)]]],
-  ['Keyspace', keyspaceFields],
+  ['Keyspace', (server, ...rest) => server.distribution.keyspaceFields(server, ...rest)],
 ]);
 
 const NOT_DEFAULT = ['Commandstats', 'Latencystats'];

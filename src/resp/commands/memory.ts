@@ -43,12 +43,6 @@ function human(bytes: number): string {
   return `${(bytes / 1024 ** power).toFixed(2)}${UNITS[power]}`;
 }
 
-/** With spread data: the number of shards that the sizes include, and the number of all shards. */
-function heldShards({ shards }: StoreStatus): { held: number; total: number } | undefined {
-  if (shards[0]?.voters === undefined) return undefined;
-  return { held: shards.filter(({ isHeld }) => isHeld).length, total: shards.length };
-}
-
 /** Returns the section `Memory`. */
 export function memoryFields(server: ServerContext, status: StoreStatus): Field[] {
   const { used, peak, scripts, counters, dataset, resident, maxMemory, maxMemoryPolicy } = measure(server);
@@ -60,7 +54,6 @@ export function memoryFields(server: ServerContext, status: StoreStatus): Field[
     ({ connection, transaction }) => connection.inputBytes + connection.outputBytes + transaction.bytes,
   );
   const size = (name: string, bytes: number) => ({ [name]: bytes, [`${name}_human`]: human(bytes) });
-  const shards = heldShards(status);
   return Object.entries({
     ...size('used_memory', used),
     ...size('used_memory_rss', resident),
@@ -95,7 +88,7 @@ export function memoryFields(server: ServerContext, status: StoreStatus): Field[
     mem_allocator: 'mimalloc',
     lazyfree_pending_objects: pending,
     lazyfreed_objects: freed,
-    ...(shards && { holdfast_held_shards: shards.held, holdfast_total_shards: shards.total }),
+    ...server.distribution.memoryScope(status).info,
   });
 }
 
@@ -142,7 +135,6 @@ function databaseStats({ keyspaces }: ServerContext, { protocol }: Client): [str
 
 async function stats(_: readonly Buffer[], client: Client, server: ServerContext): Promise<string> {
   const status = await server.status();
-  const shards = heldShards(status);
   const info = new Map(withDefaults('Memory', memoryFields(server, status)));
   const fromInfo = Object.entries(STATS_FROM_INFO).map(([name, field]) => {
     const value = Number.parseFloat(String(info.get(field)));
@@ -156,22 +148,18 @@ async function stats(_: readonly Buffer[], client: Client, server: ServerContext
     ...Object.fromEntries([...fromInfo, ...databaseStats(server, client)]),
     'keys.count': encode.integer(keys),
     'keys.bytes-per-key': encode.integer(keys === 0 ? 0 : Math.floor(used / keys)),
-    ...(shards && {
-      'shards.held': encode.integer(shards.held),
-      'shards.total': encode.integer(shards.total),
-    }),
+    ...server.distribution.memoryScope(status).stats,
   };
   return encode.record(fields, client.protocol);
 }
 
 async function doctor(_: readonly Buffer[], { protocol }: Client, server: ServerContext): Promise<string> {
-  const shards = heldShards(await server.status());
+  const { doctor } = server.distribution.memoryScope(await server.status());
   const { keys, used, resident, maxMemory, maxMemoryPolicy } = measure(server);
   const lines = [
     `${keys} keys use ${human(used)}. The process uses ${human(resident)}, including the application.`,
+    ...doctor,
   ];
-  if (shards)
-    lines.push(`These are the keys of the ${shards.held} of ${shards.total} shards that this process holds.`);
   const shard = largestShardOf(server.keyspaces);
   if (maxMemory === 0) lines.push('There is no limit. Set maxmemory to protect the application.');
   else if (used > maxMemory * ALMOST_FULL) {

@@ -1,8 +1,6 @@
 /** `SUBSCRIBE` and its relatives. `PUBLISH` and `PUBSUB` are commands of the store. */
 
 import { clearTimeout, setTimeout } from '../../base/timers.js';
-import { LeaderPages } from '../../feeds/leader-pages.js';
-import { Reader } from '../../feeds/local-sources.js';
 import { TOO_MANY_SUBSCRIPTIONS } from '../../feeds/sources.js';
 import { limits } from '../../limits.js';
 import { Topic } from '../../native/addon-subscriber.js';
@@ -84,9 +82,6 @@ export function subscriberReply(name: string, argv: readonly Buffer[]): string |
   return encode.error(`ERR Can't execute '${name.toLowerCase()}': ${allowed}`);
 }
 
-/** A leader may reply only after the page that has asked it, so the next request of the client takes that reply. */
-const leaderPagesOf = new WeakMap<Client, LeaderPages>();
-
 /** `HOLDFAST.CHANGES pattern [position]`, for light clients. Returns a page, after a short wait if it is empty. */
 export async function changesPage(
   argv: readonly Buffer[],
@@ -94,10 +89,7 @@ export async function changesPage(
   server: ServerContext,
 ): Promise<string> {
   const [, pattern = Buffer.alloc(0), after] = argv;
-  const { keyspaces, executor } = server;
-  if (executor.leaderReads !== undefined && !leaderPagesOf.has(client))
-    leaderPagesOf.set(client, new LeaderPages(executor.leaderReads.requestBytes));
-  const reader = new Reader(keyspaces, leaderPagesOf.get(client));
+  const reader = server.distribution.changesReader(client, server);
   const timer = setTimeout(() => reader.wake(), limits.respChangesWaitMs);
   const read = async () => {
     const page = await reader.wholePage(pattern, after?.toString('latin1'));

@@ -7,7 +7,6 @@ import { watchRequest } from '../../commands/api/watch.js';
 import { mayBlock, parseBlocking } from '../../commands/blocking/blocking-request.js';
 import type { EncodedExecutor, ReadStrategy, Request } from '../../commands/executor.js';
 import { RUNS_SCRIPT, withCaller } from '../../commands/script-caller.js';
-import { routeOf } from '../../engine/router.js';
 import { type HoldfastError, REDACTED, takesPassword } from '../../errors.js';
 import type { CommandFact, Encoded } from '../../native/addon.js';
 import * as encode from '../../resp-codec/encode.js';
@@ -69,15 +68,14 @@ export class Dispatcher {
   readonly #server: ServerContext;
   readonly #watched: WatchedKeys;
   readonly #messageBarrier: MessageBarrier;
-  readonly #budget: ReplyBudget;
+  protected readonly budget: ReplyBudget;
   readonly #order: ShardOrder;
   #queue: TransactionQueue | undefined;
   /**
    * Numbers of pending requests in the log, and of pending reads that wait for a barrier. One of them is 0, see `#run`.
-   * With spread data, a read that the leader runs counts as one that waits for a barrier.
    */
-  #logRequests = 0;
-  #barrierReads = 0;
+  protected logRequests = 0;
+  protected barrierReads = 0;
   /** Whether a read has begun to wait for a barrier in this turn. Further reads of the turn share that barrier. */
   #hasNewBarrier = false;
   #blocked: Blocked | undefined;
@@ -85,18 +83,18 @@ export class Dispatcher {
   #exclusive = false;
   #ended = false;
 
-  constructor(executor: EncodedExecutor, client: Client, server: ServerContext) {
+  constructor(executor: EncodedExecutor, client: Client, server: ServerContext, Starter = Pipelines) {
     this.#executor = executor;
     this.#watched = new WatchedKeys(executor);
     this.#messageBarrier = new MessageBarrier(client, server);
     this.#client = client;
     this.#server = server;
-    this.#budget = new ReplyBudget(executor);
+    this.budget = new ReplyBudget(executor);
     this.#order = new ShardOrder(client, server.keyspaces.length);
-    this.#pipelines = new Pipelines(
+    this.#pipelines = new Starter(
       executor,
       client,
-      this.#budget,
+      this.budget,
       (shard, onlyReads) =>
         this.#order.admits(shard) && redirectionOf(shard, onlyReads, client, server) === undefined,
     );
@@ -150,8 +148,8 @@ export class Dispatcher {
     if (!GATES.every((gate) => gate.isInPipelines || gate.isOpen(this.#client, this.#server)))
       return undefined;
     const pipeline = this.#pipelines.start(input, start, {
-      inLog: this.#logRequests,
-      atBarrier: this.#barrierReads,
+      inLog: this.logRequests,
+      atBarrier: this.barrierReads,
     });
     if (pipeline?.replies instanceof Promise) {
       const isLogged = !pipeline.awaitsBarrier;
@@ -232,16 +230,14 @@ export class Dispatcher {
 
   #runOwn(argv: readonly Buffer[], { description, run }: OwnRequest): Dispatched {
     const { flags, dispatch } = description;
-    // Commands such as `DEBUG POPULATE` choose their shards by themselves.
-    if (this.#executor.leaderReads !== undefined && flags.includes('admin'))
-      for (const shard of this.#server.keyspaces.keys()) this.#client.noteWrite(shard);
+    this.noteOwnCommand(flags);
     if (this.#queue !== undefined) {
       if (flags.includes('no_multi') || dispatch.includes('neverQueued'))
         return this.#refuse(encode.error('ERR Command not allowed inside a transaction'));
       return this.#enqueue(this.#queue, argv, run);
     }
     if (!dispatch.includes('ordered')) return run(this.#client, this.#server);
-    if (this.#logRequests > 0 || this.#barrierReads > 0) return undefined;
+    if (this.logRequests > 0 || this.barrierReads > 0) return undefined;
     if (dispatch.includes('waits')) {
       return this.#waitFor(blockedCommand((signal) => run(this.#client, this.#server, signal)));
     }
@@ -330,9 +326,9 @@ export class Dispatcher {
     }
     const writes = queue.writes || this.#watched.any;
     const requests = queue.requests.map((request) => this.#withCaller(request, writes));
-    if (writes) this.#noteWrites(requests);
+    if (writes) this.noteWrites(requests);
     if (requests.length < queue.length) return this.#execMixed(queue, requests);
-    if (!writes && this.#lacks(requests) && !this.#admitsLackedReads(requests.length)) return undefined;
+    if (!writes && !this.admitsReads(requests)) return undefined;
     const { protocol } = this.#client;
     return this.#run(this.#watched.guard(requests), writes, (strategy) => {
       try {
@@ -345,7 +341,7 @@ export class Dispatcher {
 
   /** Runs a transaction that contains commands of the connection. All earlier requests must have ended. */
   #execMixed(queue: TransactionQueue, requests: readonly Request[]): Dispatched {
-    if (this.#logRequests > 0 || this.#barrierReads > 0) return undefined;
+    if (this.logRequests > 0 || this.barrierReads > 0) return undefined;
     this.#exclusive = true;
     const finish = async (): Promise<Encoded> => {
       try {
@@ -363,14 +359,14 @@ export class Dispatcher {
 
   #execute(argv: readonly Buffer[], command: CommandFact, database = this.#client.database): Dispatched {
     const { protocol } = this.#client;
-    if (command.write) this.#noteWrites([{ argv, command }]);
+    if (command.write) this.noteWrites([{ argv, command }]);
     const wait = parseBlocking({ argv, command });
     if (wait !== undefined) return this.#block({ argv, command }, wait.timeoutMs);
     // The log of a shard cannot contain a read of all keys, so it waits for the earlier writes.
-    if (this.#logRequests > 0 && !command.write && command.keys === 'all') return undefined;
+    if (this.logRequests > 0 && !command.write && command.keys === 'all') return undefined;
     const origin = this.#client.tracking?.origin;
     const request = this.#withCaller({ argv, command, database, origin }, command.write);
-    if (!command.write && !this.#admitsRead(request)) return undefined;
+    if (!command.write && !this.admitsRead(request)) return undefined;
     if (this.#client.cluster.isEnabled && command.isPerNode)
       return this.#run([request], command.write, (strategy) =>
         executeOnOwnShards({ ...request, argv }, strategy, this.#client, this.#server),
@@ -381,47 +377,30 @@ export class Dispatcher {
   }
 
   /** Returns whether a read may start now, and reserves the memory for its reply. */
-  #admitsRead(request: Request): boolean {
-    if (this.#logRequests === 0 && this.#barrierReads === 0) return true;
-    return this.#lacks([request]) ? this.#admitsLackedReads(1) : this.#budget.reserve(request);
+  protected admitsRead(request: Request): boolean {
+    return (this.logRequests === 0 && this.barrierReads === 0) || this.budget.reserve(request);
   }
 
-  /** Reads of a lacked shard wait for the earlier writes. In the log, each copy would build replies of an unknown size. */
-  #admitsLackedReads(count: number): boolean {
-    return this.#logRequests === 0 && (this.#barrierReads === 0 || this.#budget.reserveGuess(count));
+  /** Returns whether a transaction that only reads may start now. */
+  protected admitsReads(_requests: readonly Request[]): boolean {
+    return true;
   }
 
-  /** Whether the requests use a shard that this process lacks. */
-  #lacks(requests: readonly Request[]): boolean {
-    const { leaderReads } = this.#executor;
-    return leaderReads !== undefined && this.#shardsOf(requests).some((shard) => leaderReads.lacks(shard));
-  }
+  /** Called before requests that write. */
+  protected noteWrites(_requests: readonly Request[]): void {}
+  /** Called with the flags of each command that the connection runs itself. */
+  protected noteOwnCommand(_flags: readonly string[]): void {}
 
-  #noteWrites(requests: readonly Request[]): void {
-    if (this.#executor.leaderReads === undefined) return;
-    for (const shard of this.#shardsOf(requests)) this.#client.noteWrite(shard);
-  }
-
-  #shardsOf(requests: readonly Request[]): number[] {
-    const { keyspaces } = this.#server;
-    try {
-      const routes = requests.map(({ argv, command }) => routeOf(argv, command, keyspaces.length));
-      return routes.flatMap((route) =>
-        route === 'all' ? [...keyspaces.keys()] : route === 'any' ? 0 : route,
-      );
-    } catch {
-      // The executor refuses these requests with the same error.
-      return [];
-    }
+  /** Returns the ids of the inbox and the trace that receive the reads and the commands of a script. */
+  protected scriptListeners(_writes: boolean): string {
+    const { tracking, monitor } = this.#client;
+    return `${tracking?.scriptInbox ?? 0} ${monitor.trace}`;
   }
 
   /** Lets the commands of a script count as those of this client: for permissions, tracking, statistics and monitors. */
   #withCaller(request: Request, writes: boolean): Request {
     if (!RUNS_SCRIPT.test(request.command.name)) return request;
-    const { tracking, monitor } = this.#client;
-    // With spread data, another process can run a read. There the ids could name the inbox or trace of an unrelated client.
-    const mayRunElsewhere = !writes && this.#executor.leaderReads !== undefined;
-    const client = mayRunElsewhere ? '0 0' : `${tracking?.scriptInbox ?? 0} ${monitor.trace}`;
+    const client = this.scriptListeners(writes);
     return withCaller(this.#server.users.restrict(request, this.#client), { client });
   }
 
@@ -435,7 +414,7 @@ export class Dispatcher {
 
   /** Runs a blocking command. All earlier requests must have ended. */
   #block(request: ClientRequest, timeoutMs: number | undefined): Dispatched {
-    if (this.#logRequests > 0 || this.#barrierReads > 0) return undefined;
+    if (this.logRequests > 0 || this.barrierReads > 0) return undefined;
     const blocked = new BlockedRequest(this.#executor, request, timeoutMs, this.#client);
     this.#client.blocking.hasTimeout = timeoutMs !== undefined;
     return this.#waitFor(blocked);
@@ -453,11 +432,11 @@ export class Dispatcher {
 
   /** Starts a blocking command that does not block the connection. All earlier requests must have ended. */
   #startWait([, id, ...argv]: readonly Buffer[]): Dispatched {
-    if (this.#logRequests > 0 || this.#barrierReads > 0) return undefined;
+    if (this.logRequests > 0 || this.barrierReads > 0) return undefined;
     const command = storeCommandOf(nameOf(argv[0]));
     if (command === undefined || !mayBlock(command)) return unknownCommand(argv, this.#server);
     if (this.waits.has(String(id))) return encode.error('ERR another wait has this id');
-    this.#noteWrites([{ argv, command }]);
+    this.noteWrites([{ argv, command }]);
     this.waits.add(
       String(id),
       new BlockedRequest(this.#executor, { argv, command }, undefined, this.#client),
@@ -475,9 +454,9 @@ export class Dispatcher {
     writes: boolean,
     start: (strategy: ReadStrategy) => Encoded | Promise<Encoded>,
   ): Dispatched {
-    if (writes ? this.#barrierReads > 0 : this.#awaitsReadLease) return undefined;
+    if (writes ? this.barrierReads > 0 : this.#awaitsReadLease) return undefined;
     if (!this.#order.admits(requests)) return undefined;
-    const strategy = this.#logRequests > 0 ? 'log' : this.#barrierReads > 0 ? 'barrier' : 'quickest';
+    const strategy = this.logRequests > 0 ? 'log' : this.barrierReads > 0 ? 'barrier' : 'quickest';
     const reply = start(strategy);
     if (!(reply instanceof Promise)) return reply;
     this.#order.add(requests);
@@ -488,7 +467,7 @@ export class Dispatcher {
     this.#count(logged, 1);
     try {
       const encoded = await reply;
-      this.#budget.received(encoded);
+      this.budget.received(encoded);
       return encoded;
     } catch (thrown) {
       return encode.failure(thrown);
@@ -498,10 +477,10 @@ export class Dispatcher {
   }
 
   #count(isLogged: boolean, change: number): void {
-    if (isLogged) this.#logRequests += change;
-    else this.#barrierReads += change;
-    if (this.#logRequests === 0 && this.#barrierReads === 0) {
-      this.#budget.release();
+    if (isLogged) this.logRequests += change;
+    else this.barrierReads += change;
+    if (this.logRequests === 0 && this.barrierReads === 0) {
+      this.budget.release();
       this.#order.release();
     }
     if (isLogged || change < 0 || this.#hasNewBarrier) return;
@@ -517,7 +496,7 @@ export class Dispatcher {
    * be pending, and the client would never read from memory again. A lacked shard has no lease to wait for.
    */
   get #awaitsReadLease(): boolean {
-    if (this.#barrierReads === 0 || this.#hasNewBarrier || this.#budget.hasGuessed) return false;
+    if (this.barrierReads === 0 || this.#hasNewBarrier || this.budget.hasGuessed) return false;
     return this.#executor.handle.asksForReadLease();
   }
 }

@@ -4,7 +4,7 @@
  * spread data, such reads of a held shard become one batch for the leader. The dispatcher runs all other requests one by one.
  */
 import { mayBlock } from '../../commands/blocking/blocking-request.js';
-import type { EncodedExecutor, LeaderReads } from '../../commands/executor.js';
+import type { EncodedExecutor } from '../../commands/executor.js';
 import { HoldfastError } from '../../errors.js';
 import { type CommandFact, type Encoded, type NativeHandle, native } from '../../native/addon.js';
 import { PipelineState } from '../../native/pipeline.js';
@@ -36,7 +36,7 @@ export interface PendingCounts {
 type MayStart = (shard: number, onlyReads: boolean) => boolean;
 
 /** Takes encoded requests for a shard: the log, or the leader if they only read. */
-type Target = Partial<Pick<LeaderReads, 'batch'>>;
+type Target = Pick<EncodedExecutor, 'batch'>;
 
 const COMMANDS = native.commandTable();
 
@@ -58,7 +58,7 @@ function isPlain(command: CommandFact): boolean {
 const WITH_PUSHES = stateFor(isPlain);
 /** Blocked clients of this thread are served between a push and the next request. */
 const WITHOUT_PUSHES = stateFor((command) => isPlain(command) && command.push === null);
-/** The replies of a lacked shard can have any size, so the dispatcher takes each of its reads. */
+/** See {@link Pipelines.takesOnlyWrites}. */
 const ONLY_WRITES = {
   withPushes: stateFor((command) => isPlain(command) && command.write),
   withoutPushes: stateFor((command) => isPlain(command) && command.write && command.push === null),
@@ -99,16 +99,16 @@ function runReads(handle: NativeHandle, { requests, count, database, protocol, l
 
 /** Starts the pipelines of one client. */
 export class Pipelines {
-  readonly #executor: EncodedExecutor;
-  readonly #client: Client;
+  protected readonly executor: EncodedExecutor;
+  protected readonly client: Client;
   readonly #budget: ReplyBudget;
   readonly #mayStart: MayStart;
 
   constructor(executor: EncodedExecutor, client: Client, budget: ReplyBudget, mayStart: MayStart) {
     this.#budget = budget;
     this.#mayStart = mayStart;
-    this.#executor = executor;
-    this.#client = client;
+    this.executor = executor;
+    this.client = client;
   }
 
   /**
@@ -118,8 +118,8 @@ export class Pipelines {
    * for a barrier, further reads wait for one, and writes are left to the dispatcher.
    */
   start(input: Buffer, start: number, { inLog, atBarrier }: PendingCounts): Pipeline | undefined {
-    const { handle, blockedClients } = this.#executor;
-    const client = this.#client;
+    const { handle, blockedClients } = this.executor;
+    const client = this.client;
     let state = blockedClients.awaitPushes ? WITHOUT_PUSHES : WITH_PUSHES;
     state[PipelineState.start] = start;
     state[PipelineState.database] = client.database;
@@ -128,13 +128,13 @@ export class Pipelines {
     const label = client.info.label;
     const ready = inLog + atBarrier === 0 ? handle.runPipeline(input, state, label) : '';
     let replies: Pipeline['replies'] | undefined = ready === '' ? undefined : ready;
-    const onlyWrites = replies === undefined && (this.#budget.hasGuessed || this.#isLacked(input, state));
+    const onlyWrites = replies === undefined && this.takesOnlyWrites(input, state);
     if (onlyWrites) {
       const forWrites = blockedClients.awaitPushes ? ONLY_WRITES.withoutPushes : ONLY_WRITES.withPushes;
       forWrites.set(state.subarray(0, PipelineState.allowed));
       state = forWrites;
     }
-    if (atBarrier === 0) replies ??= this.#send(this.#executor, input, state, label, inLog);
+    if (atBarrier === 0) replies ??= this.send(this.executor, input, state, label, inLog);
     const awaitsBarrier = replies === undefined && inLog === 0 && !onlyWrites;
     if (awaitsBarrier) replies = this.#readAfterBarrier(input, state, label);
     if (replies === undefined) return undefined;
@@ -148,61 +148,57 @@ export class Pipelines {
     };
   }
 
-  /** Whether the requests at the start of the input belong to a shard that this process lacks. */
-  #isLacked(input: Buffer, state: Int32Array): boolean {
-    const { handle, leaderReads } = this.#executor;
-    if (leaderReads === undefined) return false;
-    // Only this function finds the shard of both reads and writes.
-    handle.encodePipeline(input, state, 1);
-    return state[PipelineState.count] !== 0 && leaderReads.lacks(state[PipelineState.shard] ?? 0);
+  /** Whether the dispatcher has to take each read at the start of the input, because the sizes of the replies are unknown. */
+  protected takesOnlyWrites(_input: Buffer, _state: Int32Array): boolean {
+    return this.#budget.hasGuessed;
   }
 
-  /** Lets the reads at the start of the input wait for one barrier, if there is a log. With spread data, sends them. */
+  /** Lets the reads at the start of the input wait for one barrier, if there is a log. */
   #readAfterBarrier(input: Buffer, state: Int32Array, label: string): Promise<Encoded[]> | undefined {
-    const executor = this.#executor;
+    const executor = this.executor;
     if (executor.afterBarrier === undefined) return undefined;
     executor.handle.measureReads(input, state);
     const count = state[PipelineState.count] ?? 0;
     const shard = state[PipelineState.shard] ?? 0;
     if (count === 0 || !this.#mayStart(shard, true)) return undefined;
-    if (executor.leaderReads !== undefined) {
-      // The input ends after the reads, because `encodePipeline` would also take the writes that follow them.
-      return this.#send(
-        executor.leaderReads,
-        input.subarray(0, state[PipelineState.end]),
-        state,
-        label,
-        count,
-      );
-    }
+    return this.read(input, state, label);
+  }
+
+  /** Starts the reads that `state` describes. */
+  protected read(input: Buffer, state: Int32Array, label: string): Promise<Encoded[]> | undefined {
+    const count = state[PipelineState.count] ?? 0;
+    const shard = state[PipelineState.shard] ?? 0;
     // Later input needs a barrier of its own, because a write can be acknowledged between this barrier and its arrival.
     const requests = input.subarray(state[PipelineState.start], state[PipelineState.end]);
-    const { database, protocol } = this.#client;
+    const { database, protocol } = this.client;
     const reads = { requests, count, database, protocol, label };
-    return executor
-      .afterBarrier(shard, (handle) => runReads(handle, reads))
+    return this.executor
+      .afterBarrier?.(shard, (handle) => runReads(handle, reads))
       .catch((error) => failures(count, error));
   }
 
+  /** Called before a batch goes to the log of a shard. */
+  protected noteWrite(_shard: number): void {}
+
   /** Sends the requests as one batch, if there is a log. If `pending` is 0, the first one must be a write. */
-  #send(
+  protected send(
     target: Target,
     input: Buffer,
     state: Int32Array,
     label: string,
     pending: number,
   ): Promise<Encoded[]> | undefined {
-    const executor = this.#executor;
+    const executor = this.executor;
     if (target.batch === undefined) return undefined;
     const requests = executor.handle.encodePipeline(input, state, pending);
     const count = state[PipelineState.count] ?? 0;
     const shard = state[PipelineState.shard] ?? 0;
     if (count === 0 || !this.#mayStart(shard, target !== executor)) return undefined;
-    if (target === executor && executor.leaderReads !== undefined) this.#client.noteWrite(shard);
+    if (target === executor) this.noteWrite(shard);
     const start = state[PipelineState.start] ?? 0;
     const startedAtMs = native.boottimeMs();
     const batch = { requests, count, failure: encode.failure };
-    return target.batch(shard, batch, this.#client.protocol)?.then((replies) => {
+    return target.batch(shard, batch, this.client.protocol)?.then((replies) => {
       const errors = replies.some(isError)
         ? replies.map((reply) => (isError(reply) ? String(reply) : ''))
         : [];

@@ -23,11 +23,6 @@ const POLL_MS_MAX = 100;
 /** The first major version of Valkey with expiring hash fields. Redis does not send its version. */
 const FIELD_EXPIRY_VERSION = 9;
 
-/** The stream consists of the writes that one process applies. With spread data, these are only those of some shards. */
-const NO_REPLICAS =
-  'ERR a cluster with the option copies cannot have Redis replicas, because no process applies all writes; ' +
-  'use holdfast rdb backup and holdfast rdb restore';
-
 const DECLARED = new WeakMap<Client, RedisReplicaOptions>();
 
 /** Parses an option of `REPLCONF`. Returns the text of an error if it is invalid. */
@@ -77,8 +72,8 @@ function replconf(argv: readonly Buffer[], client: Client): string {
 
 function startLink(client: Client, server: ServerContext, wanted?: WantedPosition): string {
   if (client.replica !== undefined) return '';
-  if (server.executor.leaderReads !== undefined && !DECLARED.get(client)?.isBackup)
-    return encode.error(NO_REPLICAS);
+  const { replicaRefusal } = server.distribution;
+  if (replicaRefusal && !DECLARED.get(client)?.isBackup) return encode.error(replicaRefusal);
   if ([...server.clients.values()].filter(({ replica }) => replica).length >= limits.respReplicasMax) {
     return encode.error(
       `NOMASTERLINK this peer already has ${limits.respReplicasMax} replicas; use another peer`,
@@ -106,7 +101,7 @@ async function waitForReplicas(
   server: ServerContext,
   signal?: AbortSignal,
 ): Promise<string> {
-  if (server.executor.leaderReads !== undefined) return encode.error(NO_REPLICAS);
+  if (server.distribution.replicaRefusal) return encode.error(server.distribution.replicaRefusal);
   const [wanted, timeoutMs] = [integerOf(argv[1]), timeoutOf(argv[2])];
   if (wanted === undefined) return encode.error(NOT_INTEGER);
   if (typeof timeoutMs === 'string') return timeoutMs;

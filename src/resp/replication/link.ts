@@ -15,8 +15,8 @@ import { formatAddress, splitAddress } from '../../net/address.js';
 import * as encode from '../../resp-codec/encode.js';
 import { errorOfLine } from '../../resp-codec/reply.js';
 import type { Client, ServerContext } from '../client.js';
+import type { SnapshotFile, SnapshotOptions } from '../distribution.js';
 import { activityId } from '../statistics.js';
-import { type SnapshotFile, saveSnapshotFile, saveSpreadFile } from './snapshot-file.js';
 
 const TICK_MS = 1_000;
 /** An idle stream gets a `PING` after this number of ticks. */
@@ -26,19 +26,10 @@ const TURN_BYTES = 4 * 1024 * 1024;
 const SHORT_BYTES = 4 * 1024;
 
 /** What a client has declared with `REPLCONF`. */
-export interface RedisReplicaOptions {
+export interface RedisReplicaOptions extends SnapshotOptions {
   host?: string;
   port?: number;
   hasFieldExpiries?: boolean;
-  /** The client wants no stream. */
-  isBackup?: boolean;
-  /**
-   * Set by `holdfast rdb backup`. A `'fresh'` backup has every acknowledged write, like the snapshot for a replica. A
-   * `'stale'` one has the data of this peer as it is, so it needs no majority.
-   */
-  freshness?: 'fresh' | 'stale';
-  /** The RDB version of a backup. */
-  rdbVersion?: number;
   /** The client wants no keys in the snapshot. */
   only?: 'functions' | 'nothing';
 }
@@ -66,6 +57,16 @@ async function knownStaleness(server: ServerContext): Promise<number> {
     throw new HoldfastError('NOT_READY', 'this peer has not caught up since its start; back up another one');
   checkCopyIsComplete(server.keyspaces);
   return Math.ceil(stalenessMs);
+}
+
+/** A peer that lags must not replace the newer data of a replica, so only a stale backup skips {@link catchUp}. */
+export async function prepareSnapshot(
+  server: ServerContext,
+  { isBackup, freshness }: SnapshotOptions,
+): Promise<number | undefined> {
+  if (isBackup && freshness === 'stale') return knownStaleness(server);
+  await catchUp(server);
+  return undefined;
 }
 
 /** Returns the error for `holdfast rdb backup`. It has the real code, so that the user need not wait for retries. */
@@ -116,12 +117,8 @@ export class RedisReplicaLink {
   }
 
   async #serve(): Promise<void> {
-    // A peer that lags must not replace the newer data of a replica, so only a stale backup skips `catchUp`.
-    const { isBackup, freshness } = this.#options;
-    // With spread data, the backup itself waits for each shard, and its error names the one that has no majority.
-    if (this.#server.executor.leaderReads !== undefined) checkCopyIsComplete(this.#server.keyspaces, true);
-    else if (isBackup && freshness === 'stale') this.#stalenessMs = await knownStaleness(this.#server);
-    else await catchUp(this.#server);
+    const { isBackup } = this.#options;
+    this.#stalenessMs = await this.#server.distribution.prepareSnapshot(this.#server, this.#options);
     this.#closed.signal.throwIfAborted();
     const newId = randomBytes(20).toString('hex');
     if (isBackup) {
@@ -183,12 +180,12 @@ export class RedisReplicaLink {
   }
 
   async #save(): Promise<SnapshotFile> {
-    const { signal } = this.#closed;
-    if (this.#server.executor.leaderReads === undefined)
-      return saveSnapshotFile(this.#server, this.#options, signal);
-    const stale = this.#options.freshness === 'stale';
-    const file = await saveSpreadFile(this.#server, { ...this.#options, stale }, signal);
-    this.#stalenessMs = file.stalenessMs;
+    const file = await this.#server.distribution.saveSnapshot(
+      this.#server,
+      this.#options,
+      this.#closed.signal,
+    );
+    this.#stalenessMs ??= file.stalenessMs;
     return file;
   }
 

@@ -18,10 +18,13 @@ import { Connection } from '../connection/connection.js';
 import { Dispatcher } from '../connection/dispatcher.js';
 import { ReplicaOfSettings } from '../replicaof-settings.js';
 import type { SharedCounters } from '../shared/shared-counters.js';
+import { SpreadDispatcher } from '../spread/dispatcher.js';
+import { spreadDistribution } from '../spread/distribution.js';
 import { activityId } from '../statistics.js';
 import { runTask } from '../threads.js';
 import type { AclSetup } from '../users/setup.js';
 import { TRUSTED, Users } from '../users/users.js';
+import { FULL_COPIES } from './full-copies.js';
 
 const TOO_MANY_CLIENTS = encode.error('ERR max number of clients reached');
 
@@ -53,11 +56,13 @@ export interface RespDependencies extends SharedSetup {
 }
 
 const plainDispatcher = (client: Client, server: ServerContext): Dispatcher =>
-  new Dispatcher(server.executor, client, server);
+  server.distribution === FULL_COPIES
+    ? new Dispatcher(server.executor, client, server)
+    : new SpreadDispatcher(client, server);
 
 /** Accepts connections of Redis clients. */
 export class RespServer {
-  readonly #dependencies: RespDependencies;
+  readonly #dependencies: RespDependencies & Pick<ServerContext, 'distribution'>;
   readonly #clients = new Map<number, Client>();
   readonly #replicaOf = new ReplicaOfSettings();
   readonly #connections = new Map<number, Connection>();
@@ -66,7 +71,9 @@ export class RespServer {
   readonly #limits: ClientLimits;
 
   constructor(dependencies: RespDependencies) {
-    this.#dependencies = dependencies;
+    const { leaderReads } = dependencies.executor;
+    const distribution = leaderReads === undefined ? FULL_COPIES : spreadDistribution(leaderReads);
+    this.#dependencies = { ...dependencies, distribution };
     this.#counters = dependencies.counters;
     this.#users = new Users(dependencies.acl);
     this.#limits = new ClientLimits({ ...dependencies, clients: this.#clients });

@@ -15,6 +15,7 @@ import * as encode from '../../resp-codec/encode.js';
 import type { StoreServices } from '../client.js';
 import { sharedClientSettings } from '../client-settings.js';
 import { SharedCounters } from '../shared/shared-counters.js';
+import { SpreadWatcher } from '../spread/topology.js';
 import { TopologyWatcher } from '../topology/watcher.js';
 import type { ApplicationFunctions, RespAddress, RespWorkerSetup, WorkerFunctions } from './endpoint.js';
 import { listenOnPath, listenOnPort } from './listen.js';
@@ -24,6 +25,7 @@ const HANDSHAKE_LIMITS = { timeoutMs: 10_000, pendingMax: limits.respConnections
 
 if (parentPort === null) throw new Error('this file is the entry of a worker thread');
 const setup: RespWorkerSetup = workerData;
+const isSpread = setup.attachment.status.spread !== undefined;
 const engine = attachEngine(setup.attachment);
 const counters = new SharedCounters(setup.counters);
 const clientSettings = sharedClientSettings(setup.clientSettings);
@@ -54,7 +56,7 @@ const server: RespServer = new RespServer({
   otherThread: (name, args) => link.call('task', name, args),
   recentTopology: () => watcher.topology,
 });
-const watcher = new TopologyWatcher(() => server.context());
+const watcher = new (isSpread ? SpreadWatcher : TopologyWatcher)(() => server.context());
 engine.onChange = () => void watcher.refresh();
 
 async function listen(

@@ -13,24 +13,19 @@ import {
   NOT_INTEGER,
   type Run,
 } from '../command.js';
-import type { Node, Topology } from '../nodes.js';
+import type { ListedRange, Node, SlotRange, Topology } from '../nodes.js';
 import { sum } from '../statistics.js';
 import { keysInSlot } from './per-node.js';
 import { confirmedTopology, presentTopology, whyNoMaster } from './view.js';
 
 type Describe = (topology: Topology, client: Client, server: ServerContext) => string;
 
-/** Consecutive slots with the same master. */
-interface SlotRange {
-  readonly first: number;
-  last: number;
-  readonly master: Node;
-  /** The shard of the first slot. */
-  readonly shard: number;
-}
-
 /** `continues`: whether a shard may be in one range with the previous one, if both have the same master. */
-function rangesOf({ masters }: Topology, only?: Node, continues = (_shard: number) => true): SlotRange[] {
+export function rangesOf(
+  { masters }: Topology,
+  only?: Node,
+  continues = (_shard: number) => true,
+): SlotRange[] {
   const ranges: SlotRange[] = [];
   for (const [shard, master] of masters.entries()) {
     if (master === undefined || master !== (only ?? master)) continue;
@@ -41,36 +36,31 @@ function rangesOf({ masters }: Topology, only?: Node, continues = (_shard: numbe
   return ranges;
 }
 
-const replicasOf = ({ nodes }: Topology, master: Node): Node[] =>
+export const replicasOf = ({ nodes }: Topology, master: Node): Node[] =>
   nodes.filter((node) => node.master === master);
 const mastersOf = ({ nodes }: Topology): Node[] => nodes.filter(({ shards }) => shards.length > 0);
 
 /** Returns a number that grows with each election. */
 const epochOf = ({ status }: Topology): number => sum(status.shards.map(({ term }) => term));
 
-/**
- * The metadata `holdfast` lets `redis-client/redis-slots.ts` recognize that each node serves all keys.
- *
- * With spread data, the replicas of a range are the copies that are no master of other slots. node-redis and redis-py keep
- * the role with which a node appears first. Their `FLUSHALL` and scans would skip a master that is also a replica. The
- * metadata `holdfast-copies` names all copies.
- */
-const slots: Describe = (topology, { protocol }, { discovery }) => {
-  const copiesOf = (shard: number): string | undefined =>
-    discovery?.isCluster ? topology.status.shards[shard]?.voters?.toSorted().join() : undefined;
-  const ranges = rangesOf(topology, undefined, (shard) => copiesOf(shard) === copiesOf(shard - 1));
-  const replies = ranges.map(({ first, last, master, shard }) => {
-    const copies = copiesOf(shard);
-    const mode = bulk(discovery?.isCluster ? 'redirecting' : 'forwarding');
-    const metadata = record({ holdfast: mode, ...(copies && { 'holdfast-copies': bulk(copies) }) }, protocol);
-    const replicas =
-      copies === undefined
-        ? replicasOf(topology, master)
-        : topology.nodes.filter((node) => node.shards.length === 0 && topology.hasCopy(node, shard));
-    const nodes = [master, ...replicas.filter(({ up }) => up)];
-    const places = nodes.map(({ host, port, id }) => array([bulk(host), integer(port), bulk(id), metadata]));
-    return array([integer(first), integer(last), ...places]);
-  });
+/** Returns each range with the replicas of its master. */
+export function slotRanges(topology: Topology): ListedRange[] {
+  return rangesOf(topology).map((range) => ({ ...range, replicas: replicasOf(topology, range.master) }));
+}
+
+/** The metadata `holdfast` lets `redis-client/redis-slots.ts` recognize that each node serves all keys. */
+const slots: Describe = (topology, { protocol }, server) => {
+  const mode = bulk(server.discovery?.isCluster ? 'redirecting' : 'forwarding');
+  const replies = server.distribution
+    .slotRanges(topology, server)
+    .map(({ first, last, master, replicas, fields }) => {
+      const metadata = record({ holdfast: mode, ...fields }, protocol);
+      const nodes = [master, ...replicas.filter(({ up }) => up)];
+      const places = nodes.map(({ host, port, id }) =>
+        array([bulk(host), integer(port), bulk(id), metadata]),
+      );
+      return array([integer(first), integer(last), ...places]);
+    });
   return array(replies);
 };
 
@@ -117,13 +107,10 @@ function nodeLine(topology: Topology, node: Node): string {
 const nodes: Describe = (topology, { protocol }) =>
   verbatim(topology.nodes.map((node) => `${nodeLine(topology, node)}\n`).join(''), protocol);
 
-const info: Describe = (topology, { protocol }, { executor }) => {
+const info: Describe = (topology, { protocol }, { distribution }) => {
   const served = sum(rangesOf(topology).map(({ first, last }) => last - first + 1));
-  // With spread data, a shard fails alone, as in Redis with `cluster-require-full-coverage no`. ioredis does not connect
-  // while the state is `fail`.
-  const isOk = executor.leaderReads === undefined ? served === SLOTS : served > 0;
   const fields = {
-    cluster_state: isOk ? 'ok' : 'fail',
+    cluster_state: served >= distribution.slotsMin ? 'ok' : 'fail',
     cluster_slots_assigned: SLOTS,
     cluster_slots_ok: served,
     cluster_slots_pfail: 0,
@@ -145,30 +132,12 @@ function present(describe: Describe): Run {
   return async (_, client, server) => describe(await presentTopology(client, server), client, server);
 }
 
-/**
- * With spread data, one shard can fail while the others work. Clients do not start with a gap in the slots, so this
- * peer names itself as the master of a shard without a leader. It refuses the requests, including those for all keys, and
- * redirects them after a recovery. Another peer could still reach the leader, and would omit the shard without an error.
- */
-function withSubstitutes(topology: Topology): Topology {
-  const { self } = topology;
-  if (topology.masters[0] === undefined || !topology.nodes.includes(self)) return topology;
-  const masters = topology.masters.map((master, shard) => {
-    if (master === undefined) Object.assign(self, { master: undefined }).shards.push(shard);
-    return master ?? self;
-  });
-  for (const node of topology.nodes) {
-    if (!node.master?.shards.every((shard) => topology.hasCopy(node, shard))) node.master = undefined;
-  }
-  return { ...topology, masters };
-}
-
 /** Returns a subcommand for clients. It fails unless all slots have a master, so that they ask another node. */
 function confirmed(describe: Describe): Run {
   return async (_, client, server) => {
     const isCluster = server.discovery?.isCluster === true;
     const known = await confirmedTopology(client, server, isCluster ? 'all shards' : 'first shard');
-    const topology = server.executor.leaderReads === undefined ? known : withSubstitutes(known);
+    const topology = server.distribution.forClients(known);
     if (!topology.masters.includes(undefined)) return describe(topology, client, server);
     // After `ERR`, tools treat the port as a single server.
     return error(`${isCluster ? 'CLUSTERDOWN' : 'ERR'} ${whyNoMaster(topology)}`);

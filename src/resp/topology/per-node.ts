@@ -203,16 +203,26 @@ function keyOfEvent(parts: readonly Buffer[]): Buffer | undefined {
 async function readShards(
   request: ClientRequest,
   shards: readonly number[],
+  client: Client,
+  server: ServerContext,
+): Promise<Encoded> {
+  if (shards.length > 0) return server.distribution.readShards(request, shards, client, server);
+  const { name } = request.command;
+  if (name === 'scan') return pageOf(FIRST_CURSOR);
+  return name === 'keys'
+    ? encode.array([])
+    : name === 'dbsize'
+      ? encode.integer(0)
+      : encode.nil(client.protocol);
+}
+
+/** Reads some shards from the memory of this process, after a read barrier. */
+export async function readLocalShards(
+  request: ClientRequest,
+  shards: readonly number[],
   { protocol }: Client,
   { executor, keyspaces }: ServerContext,
 ): Promise<Encoded> {
-  if (shards.length === 0) {
-    const { name } = request.command;
-    if (name === 'scan') return pageOf(FIRST_CURSOR);
-    return name === 'keys' ? encode.array([]) : name === 'dbsize' ? encode.integer(0) : encode.nil(protocol);
-  }
-  if (executor.leaderReads !== undefined)
-    return executor.execute({ ...request, shards }, protocol, 'barrier');
   const barrier = await executor.execute(requestOf(['DBSIZE']), protocol, 'barrier');
   if (String(barrier).startsWith('-')) return barrier;
   const handle = native.attach(

@@ -40,7 +40,7 @@ export function redirectionOf(
   if (master === self) return undefined;
   const { readsAnyShard, hasUsedReplica, readMovedAtMs } = client.cluster;
   if (!onlyReads || !hasUsedReplica) return master;
-  const isMisplaced = !readsAnyShard || status.shards[shard]?.isHeld === false;
+  const isMisplaced = !readsAnyShard || !server.distribution.isReplicaOf(shard, status);
   return isMisplaced && server.nowMs() - readMovedAtMs >= READ_REDIRECTION_MS ? master : undefined;
 }
 

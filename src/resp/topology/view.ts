@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 import { isIP } from 'node:net';
 import { within } from '../../base/wait.js';
 import { requestOf } from '../../commands/client-api.js';
-import type { LeaderReads, ReadStrategy } from '../../commands/executor.js';
+import type { ReadStrategy } from '../../commands/executor.js';
 import { type Address, isAnyAddress, parseAddress, splitAddress } from '../../net/address.js';
 import { majority } from '../../raft/quorum.js';
 import { onePerName } from '../../status/peers.js';
@@ -128,9 +128,6 @@ export async function presentTopology(client: Client, server: ServerContext): Pr
 /**
  * Returns the topology after a read barrier, so that it names no dead or replaced leader. Waits for an election. If the
  * barrier fails, the topology has no masters.
- *
- * With spread data, shards fail separately, so only shard 0 has to confirm that this peer is in the majority. A slow leader
- * of another shard stays its master. Otherwise commands for all masters would omit its keys.
  */
 export async function confirmedTopology(
   client: Client,
@@ -138,21 +135,22 @@ export async function confirmedTopology(
   scope: 'first shard' | 'all shards',
 ): Promise<Topology> {
   const before = await presentTopology(client, server);
-  const isHopeless = before.reached < before.quorum && before.masters.every((master) => !master);
-  const leaderReads = scope === 'all shards' ? server.executor.leaderReads : undefined;
-  const isConfirmed = leaderReads
-    ? (await confirmEachShard(leaderReads, before.status))[0]
-    : !isHopeless && (await passesBarrier(server, scope === 'all shards' ? 'DBSIZE' : 'PING'));
+  const isConfirmed = await (scope === 'all shards'
+    ? server.distribution.confirmsLeaders(before, server)
+    : confirms(before, server, 'PING'));
   const status = await server.status();
   const shards = status.shards.map((shard) => (isConfirmed ? shard : { ...shard, leader: undefined }));
   return topologyOf(server, { ...status, shards }, client);
 }
 
-/** Returns for each shard whether its leader has run a read within {@link CONFIRM_MS}. So it waits for elections. */
-function confirmEachShard(reads: LeaderReads, status: StoreStatus): Promise<boolean[]> {
-  const confirm = async (shard: number): Promise<boolean> =>
-    !lacksMajority(status, shard) && (await confirmedInTime(reads.request(shard, ['PING']))) !== undefined;
-  return Promise.all(status.shards.map(({ shard }) => confirm(shard)));
+/** Whether the read `command` passes its barrier. A peer without a majority and without masters does not try. */
+export function confirms(
+  before: Topology,
+  server: ServerContext,
+  command: string,
+): boolean | Promise<boolean> {
+  const isHopeless = before.reached < before.quorum && before.masters.every((master) => !master);
+  return !isHopeless && passesBarrier(server, command);
 }
 
 /** Resolves to the result of a read, or to `undefined` if it fails or takes longer than {@link CONFIRM_MS}. */

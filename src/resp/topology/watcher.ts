@@ -23,7 +23,6 @@ export class TopologyWatcher {
   /** The last master of shard 0. */
   #master: Node | undefined;
   #instances = new Map<string, Instance>();
-  #pendingRefreshes = 0;
 
   constructor(context: () => ServerContext) {
     this.#context = context;
@@ -32,15 +31,13 @@ export class TopologyWatcher {
   /** Reads the status again. Never rejects. */
   async refresh(): Promise<void> {
     const server = this.#context();
-    const isSpread = server.executor.leaderReads !== undefined;
-    this.#pendingRefreshes++;
-    if (isSpread) this.topology &&= { ...this.topology, isOutdated: true };
     const status = await server.status().catch(() => undefined);
-    const isOutdated = --this.#pendingRefreshes > 0 && isSpread;
-    this.topology = status && { ...topologyOf(server, status), isOutdated };
-    if (isSpread && !this.topology?.isOutdated)
-      for (const { cluster, connection } of server.clients.values())
-        if (cluster.isEnabled) connection.resume();
+    this.update(status && topologyOf(server, status), server);
+  }
+
+  /** Adopts a new topology, and publishes its differences. */
+  protected update(topology: Topology | undefined, server: ServerContext): void {
+    this.topology = topology;
     if (this.topology === undefined) return;
     for (const [channel, text] of this.#changes(this.topology, masterNameOf(server))) {
       for (const client of server.clients.values()) deliver(client, channel, text);

@@ -1,12 +1,12 @@
 /** Deliberate defects in the roll call, and in the rules that keep the votes on listed processes. */
 import { Membership } from '../../../src/cluster/members/membership.js';
 import { Succession } from '../../../src/cluster/members/succession.js';
+import { MemberService } from '../../../src/cluster/reports/member-service.js';
 import { RollCall } from '../../../src/cluster/roll-call/roll-call.js';
 import { Round } from '../../../src/cluster/roll-call/round.js';
 import { RollCallRules } from '../../../src/cluster/roll-call/rules.js';
 import { Barriers } from '../../../src/cluster/shard/barriers.js';
 import { ShardHost } from '../../../src/cluster/shard/shard-host.js';
-import { MemberService } from '../../../src/cluster/worker/member-service.js';
 import { Sockets } from '../../../src/cluster/worker/sockets.js';
 import { type Member, revisionOf } from '../../../src/raft/configuration.js';
 import { Promises } from '../../../src/raft/lease.js';

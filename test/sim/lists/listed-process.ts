@@ -5,12 +5,12 @@
 
 import { DiscoveredList } from '../../../src/cluster/discovery/discovered-list.js';
 import { FixedList } from '../../../src/cluster/discovery/peer-list.js';
+import { failureOf } from '../../../src/cluster/failure.js';
 import { foundingOf } from '../../../src/cluster/members/founding.js';
 import { joined, type LifeCycleDeps, leave } from '../../../src/cluster/members/life-cycle.js';
 import { Membership } from '../../../src/cluster/members/membership.js';
 import type { PeerInfo, WorkerSetup } from '../../../src/cluster/protocol.js';
 import type { RollCallShard } from '../../../src/cluster/roll-call/roll-call.js';
-import { failureOf } from '../../../src/cluster/worker/failure.js';
 import { Sockets, type SocketsOwner } from '../../../src/cluster/worker/sockets.js';
 import type { SocketsPlatform } from '../../../src/cluster/worker/sockets-platform.js';
 import { HoldfastError } from '../../../src/errors.js';

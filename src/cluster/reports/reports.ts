@@ -69,15 +69,12 @@ export interface ReportsDeps {
 
 /** Sends the reports of this process, and passes on the content of those that it receives. */
 export class Reports {
-  readonly #deps: ReportsDeps;
+  protected readonly deps: ReportsDeps;
   /** What all connected processes have received. Undefined if the next report must be complete. */
   #sentState: string | undefined;
-  /** With spread data: what each connected process has reported as {@link Report.voters}. */
-  readonly #votersOf = new Map<MemberId, number>();
-  #isCutOff = false;
 
   constructor(deps: ReportsDeps) {
-    this.#deps = deps;
+    this.deps = deps;
   }
 
   /** Sends a report that also has the members and the listing. */
@@ -91,12 +88,12 @@ export class Reports {
    * an old one. Any other process sends it only after a change, or if a connection was too full for the last
    * one.
    */
-  send(statuses = this.#deps.owner.status()): void {
-    const { self, network, connected, owner, membership, known, service, placement, roster } = this.#deps;
+  send(statuses = this.deps.owner.status()): void {
+    const { self, network, connected, owner, membership, known, service, placement, roster } = this.deps;
     const shards = statuses.filter(({ role }) => role === 'leader').map(shardReportOf);
     const own = {
       reach: placement.reach,
-      voters: this.#voters,
+      ...this.ownFields(),
       isStopping: service.isStopping,
       backup: owner.backups().report,
     };
@@ -112,16 +109,24 @@ export class Reports {
     this.#sentState = state;
     for (const peer of connected.keys())
       if (!network.send(peer, 'control', frame)) this.#sentState = undefined;
-    service.reported(shards);
-    // The leader of shard 0 also needs the voters of the shards that its own process leads (rule H5).
-    if (known.committed?.placement !== undefined) owner.reported(shards);
+    this.sent(shards);
+  }
+
+  /** Returns further fields for the report of this process. */
+  protected ownFields(): Partial<Report> {
+    return {};
+  }
+
+  /** This process has reported the shards that it leads. */
+  protected sent(shards: readonly ShardReport[]): void {
+    this.deps.service.reports.add(shards);
   }
 
   /** Handles the report of another process. Throws `PROTOCOL` if it is malformed. */
   received(from: MemberId, body: Buffer): void {
-    const { connected, owner, membership, known, service, placement, roster } = this.#deps;
-    const { clusterId, reach, voters, shards, resp, isStopping, members, listing, backup } =
-      decodeReport(body);
+    const { connected, owner, membership, known, service, placement, roster } = this.deps;
+    const report = decodeReport(body);
+    const { clusterId, reach, shards, resp, isStopping, members, listing, backup } = report;
     const before = membership.helloOf(from)?.clusterId;
     membership.stated(from, clusterId);
     const sender = connected.get(from);
@@ -130,7 +135,7 @@ export class Reports {
     owner.backups().heard(from, backup);
     const hasNewPort = roster.respPorts.set(sender, resp);
     placement.reported(from, reach);
-    if (voters !== undefined) this.#votersOf.set(from, voters);
+    this.heard(from, report);
     if (isStopping === true) service.stopping.add(from);
     // A process without a cluster uses the members of a voter or of a working cluster. If only a replica is
     // left of a cluster that has ended, its members are outdated, and are ignored.
@@ -138,35 +143,23 @@ export class Reports {
     const isRelevant = membership.sharesCluster(from) || (!membership.founding && (isVoter || isServing));
     if (members !== undefined && isRelevant) {
       known.heard(from, members);
-      this.#deps.dialMembers();
+      this.deps.dialMembers();
     }
     if (hasNewPort || listing !== undefined || before !== clusterId) roster.announce();
     // A process can ignore the members in a report until it belongs to the cluster, so the next report repeats them.
     if (before !== clusterId) this.#sentState = undefined;
     if (!membership.sharesCluster(from)) return;
-    service.reported(shards);
+    service.reports.add(shards);
     owner.reported(shards);
     membership.admit();
   }
 
+  /** Called with each report of a connected process. */
+  protected heard(_from: MemberId, _report: Report): void {}
   /** A process is no longer connected. */
-  down(id: MemberId): void {
-    this.#votersOf.delete(id);
-  }
-
-  /** With spread data: tells the application when another process begins or ceases to reach more members than this one. */
-  checkCutOff(): void {
-    const isCutOff = [...this.#votersOf.values()].some((count) => count > (this.#voters ?? count));
-    if (isCutOff !== this.#isCutOff) this.#deps.owner.emit({ event: 'cutOff', isCutOff });
-    this.#isCutOff = isCutOff;
-  }
-
-  /** See {@link Report.voters}. */
-  get #voters(): number | undefined {
-    const { self, connected, known } = this.#deps;
-    const { members, placement } = known.committed ?? {};
-    return placement && members?.filter(({ id }) => id === self || connected.has(id)).length;
-  }
+  down(_id: MemberId): void {}
+  /** Called regularly. */
+  tick(): void {}
 }
 
 /** Returns what the leader of a shard reports. */

@@ -1,7 +1,7 @@
-import { isError } from '../../base/kinds.js';
-import { HoldfastError } from '../../errors.js';
-import { LOST_COMMIT } from '../comparison.js';
-import type { Failure } from '../protocol.js';
+import { isError } from '../base/kinds.js';
+import { HoldfastError } from '../errors.js';
+import { LOST_COMMIT } from './comparison.js';
+import type { Failure } from './protocol.js';
 
 /** Codes of native errors, which are not instances of `HoldfastError`. */
 const NATIVE_CODES: ReadonlySet<unknown> = new Set(['CLOSED', 'CORRUPT', 'FAULTED', 'OOM', 'VERSION']);

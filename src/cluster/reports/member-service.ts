@@ -9,14 +9,15 @@ import type { ShardId } from '../../engine/router.js';
 import { HoldfastError } from '../../errors.js';
 import { FrameKind } from '../../net/codec/frame.js';
 import { decodeJson, encodeJson } from '../../net/codec/json-body.js';
-import { membersOfRow, revisionOf, rowOf, votersOf } from '../../raft/configuration.js';
+import { membersOfRow, revisionOf, votersOf } from '../../raft/configuration.js';
 import { generationOf } from '../../raft/generation.js';
 import { hasQuorum, majority } from '../../raft/quorum.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
+import { failureOf } from '../failure.js';
+import { LeaderReports } from '../leader-reports.js';
 import type { PeerInfo, ShardReport } from '../protocol.js';
 import type { Network } from '../transport.js';
-import { failureOf } from './failure.js';
 
 /** A report that is older than this does not count. Leaders report twice a second. */
 const REPORT_MS_MAX = 2_000;
@@ -26,8 +27,6 @@ const REPLY_MS = { min: 1_000, max: 8_000 } as const;
 /** Dependencies of {@link MemberService}. */
 export interface MemberServiceDeps {
   readonly shardCount: number;
-  /** Whether each shard has its own voters. */
-  readonly isSpread?: boolean;
   readonly network: Pick<Network, 'send' | 'members' | 'connected'>;
   /** Returns the leader of shard 0. `'self'` is this process, 0 is none. */
   readonly leader: () => MemberId | 'self';
@@ -46,8 +45,9 @@ export class MemberService {
   isStopping = false;
   /** The connected processes that have reported {@link isStopping}. */
   readonly stopping = new Set<MemberId>();
-  readonly #deps: MemberServiceDeps;
-  readonly #reports = new Map<ShardId, ShardReport & { readonly atMs: Milliseconds }>();
+  protected readonly deps: MemberServiceDeps;
+  /** What the leaders have reported, including this process. */
+  readonly reports: LeaderReports;
   readonly #pending = new Map<number, { readonly to: MemberId; readonly end: (reply: unknown) => void }>();
   #lastId = 0;
   #replyMs: Milliseconds = REPLY_MS.min;
@@ -55,13 +55,14 @@ export class MemberService {
   #askedAtMs: Milliseconds = 0;
 
   constructor(deps: MemberServiceDeps) {
-    this.#deps = deps;
+    this.deps = deps;
+    this.reports = new LeaderReports(deps.clock);
   }
 
   /** Requests a change from the leader. Rejects with `NOT_ALLOWED` or `NOT_FOUND` if it can never be made. */
   async request(request: MemberRequest): Promise<MemberReply> {
     if (request.action === 'stop') return this.#mayStop(request.name, request.isStopping === true);
-    if (request.action === 'recover' || request.action === 'survey') return this.#deps.recover(request);
+    if (request.action === 'recover' || request.action === 'survey') return this.deps.recover(request);
     const reply = await this.#ask(request);
     if (reply.done && reply.recorded !== undefined) return this.#areRecovered(reply);
     // The reply only covers shard 0. The caller may stop a peer next, so it must wait until all shards have
@@ -73,13 +74,13 @@ export class MemberService {
   }
 
   async #ask(request: MemberRequest): Promise<MemberReply> {
-    const to = this.#deps.leader();
-    return to === 'self' ? this.#deps.change(request) : this.askProcess(to, request);
+    const to = this.deps.leader();
+    return to === 'self' ? this.deps.change(request) : this.askProcess(to, request);
   }
 
   /** Sends a request to another process. The reply is not `done` if that process is gone or too slow. */
   async askProcess(to: MemberId, request: MemberRequest): Promise<MemberReply> {
-    const { network, clock } = this.#deps;
+    const { network, clock } = this.deps;
     const id = ++this.#lastId;
     const frame = encodeJson(FrameKind.memberRequest, { id, request });
     if (to === 0 || !network.send(to, 'control', frame)) return noLeader;
@@ -98,12 +99,12 @@ export class MemberService {
     const { id, request } = decodeJson(body) as { id: number; request: MemberRequest };
     let reply: unknown;
     try {
-      if (request.action === 'survey') reply = this.#deps.recover(request);
-      else reply = this.#deps.leader() === 'self' ? this.#deps.change(request) : noLeader;
+      if (request.action === 'survey') reply = this.deps.recover(request);
+      else reply = this.deps.leader() === 'self' ? this.deps.change(request) : noLeader;
     } catch (error) {
       reply = failureOf(error);
     }
-    this.#deps.network.send(from, 'control', encodeJson(FrameKind.memberReply, { id, reply }));
+    this.deps.network.send(from, 'control', encodeJson(FrameKind.memberReply, { id, reply }));
   }
 
   /** Handles the reply to {@link request}. */
@@ -112,7 +113,7 @@ export class MemberService {
     const pending = this.#pending.get(id);
     // A reply without a waiting request came after the time limit. With the same limit, each repetition would
     // time out as well, so the limit doubles (rule E13).
-    const tookMs = pending === undefined ? this.#replyMs : this.#deps.clock.now() - this.#askedAtMs;
+    const tookMs = pending === undefined ? this.#replyMs : this.deps.clock.now() - this.#askedAtMs;
     this.#replyMs = Math.min(Math.max(2 * tookMs, REPLY_MS.min), REPLY_MS.max);
     pending?.end(reply);
   }
@@ -123,64 +124,41 @@ export class MemberService {
     for (const { to, end } of this.#pending.values()) if (to === peer) end(noLeader);
   }
 
-  /** Forgets the reports of the previous cluster after a recovery. Their terms can be higher than the new ones. */
-  clearReports(): void {
-    this.#reports.clear();
-  }
-
-  /**
-   * Records the reports of a leader. A deposed leader may still report, so a lower term never replaces a
-   * higher one.
-   */
-  reported(shards: readonly ShardReport[]): void {
-    const atMs = this.#deps.clock.now();
-    for (const report of shards) {
-      if ((this.#reports.get(report.shard)?.term ?? 0) <= report.term)
-        this.#reports.set(report.shard, { ...report, atMs });
-    }
-  }
-
   /** Returns the voters of each shard for which `matters` holds, or the reason why they are unknown. */
   #voters(matters: (shard: ShardId) => boolean = () => true): readonly ShardReport[] | string {
-    const shards = [...Array(this.#deps.shardCount).keys()].filter(matters);
+    const shards = [...Array(this.deps.shardCount).keys()].filter(matters);
     const missing = shards.find((shard) => !this.#hasLeader(shard));
     if (missing !== undefined) return `shard ${missing} has no leader`;
-    const reports = shards.flatMap((shard) => this.#reports.get(shard) ?? []);
+    const reports = shards.flatMap((shard) => this.reports.get(shard) ?? []);
     const changing = reports.find(({ current }) => current.length === 0);
     return changing === undefined ? reports : `shard ${changing.shard} is still changing its members`;
   }
 
   #hasLeader(shard: ShardId): boolean {
     return (
-      this.#deps.clock.now() - (this.#reports.get(shard)?.atMs ?? Number.NEGATIVE_INFINITY) <= REPORT_MS_MAX
+      this.deps.clock.now() - (this.reports.get(shard)?.atMs ?? Number.NEGATIVE_INFINITY) <= REPORT_MS_MAX
     );
   }
 
-  /** Whether one of these members has a copy of a shard, or is due one. Otherwise it does not depend on that shard's leader. */
-  #concerns(shard: ShardId, names: readonly string[]): boolean {
-    const { members } = this.#deps.network;
-    if (shard === 0 || members?.placement === undefined) return true;
-    const copies = [...rowOf(members, shard), ...(this.#reports.get(shard)?.copies ?? [])];
-    return copies.some((name) => names.includes(name));
+  /** Whether a request about these members depends on the leader of a shard. */
+  protected concerns(_shard: ShardId, _names: readonly string[]): boolean {
+    return true;
   }
 
-  /**
-   * Whether all shards have a leader, and a majority of their voters is connected to this process. With spread data,
-   * only shard 0 counts. Otherwise one shard without a majority would keep all new processes out of the cluster.
-   */
-  isServing(): boolean {
-    const shards = this.#voters((shard) => shard === 0 || !this.#deps.isSpread);
+  /** Whether the shards that `matters` selects have a leader, and a majority of their voters is connected to this process. */
+  isServing(matters?: (shard: ShardId) => boolean): boolean {
+    const shards = this.#voters(matters);
     if (typeof shards === 'string') return false;
-    const up = this.#deps.peers().filter((peer) => peer.up);
+    const up = this.deps.peers().filter((peer) => peer.up);
     const isUp = (id: MemberId) => up.some((peer) => peer.id === id);
     return shards.every((report) => hasQuorum(report, (id) => report.current.includes(id) && isUp(id)));
   }
 
   /** Whether this process and all shards have the members that the leader of shard 0 has committed, or newer ones. */
   #isComplete(revision = 0, request: MemberRequest): MemberReply {
-    const { members } = this.#deps.network;
+    const { members } = this.deps.network;
     const names = ['name' in request ? request.name : [], 'by' in request ? request.by : []].flat();
-    const shards = this.#voters((shard) => this.#hasLeader(shard) || this.#concerns(shard, names));
+    const shards = this.#voters((shard) => this.#hasLeader(shard) || this.concerns(shard, names));
     if (typeof shards === 'string') return waiting(shards);
     if (members === undefined || revisionOf(members) < revision)
       return waiting('this peer has not caught up');
@@ -194,7 +172,7 @@ export class MemberService {
   /** Returns `reply` when each of its recorded shards has a leader in the new generation. */
   #areRecovered(reply: Extract<MemberReply, { done: true }>): MemberReply {
     const late = reply.recorded?.find(
-      ({ shard, generation }) => generationOf(this.#reports.get(shard)?.term ?? 0) < generation,
+      ({ shard, generation }) => generationOf(this.reports.get(shard)?.term ?? 0) < generation,
     );
     return late === undefined ? reply : waiting(`${late.name} does not lead shard ${late.shard} yet`);
   }
@@ -213,19 +191,19 @@ export class MemberService {
    */
   #mayStop(name: string, isStopping: boolean): MemberReply {
     this.isStopping ||= isStopping;
-    const areOthersStopping = [...this.#deps.network.connected.keys()].every((id) => this.stopping.has(id));
+    const areOthersStopping = [...this.deps.network.connected.keys()].every((id) => this.stopping.has(id));
     return isStopping && areOthersStopping ? { done: true } : this.#canStop(name);
   }
 
   /** Whether each shard keeps a majority if this peer stops. */
   #canStop(name: string): MemberReply {
-    const peers = this.#deps.peers();
+    const peers = this.deps.peers();
     if (peers.every((peer) => peer.name !== name))
       throw new HoldfastError('NOT_FOUND', `there is no peer ${name}`);
     // A store without peers has no other process to wait for. Its replicas share its directory, and take over.
     const isAlone = peers[0]?.address === '' && peers.slice(1).every(({ isReplica }) => isReplica);
     if (peers.length === 1 || isAlone) return { done: true };
-    const shards = this.#voters((shard) => this.#concerns(shard, [name]));
+    const shards = this.#voters((shard) => this.concerns(shard, [name]));
     if (typeof shards === 'string') return waiting(shards);
     // A report can be up to two seconds old. A voter that it lists as current may have ended since, so only
     // connected voters count.

@@ -1,0 +1,33 @@
+import { SLOTS } from '../../engine/router.js';
+import { Reader } from '../../feeds/local-sources.js';
+import { valueDigest } from '../commands/debug.js';
+import { keyspaceFields } from '../commands/keyspace-info.js';
+import { disksWith, followersWith } from '../commands/wait.js';
+import type { Distribution } from '../distribution.js';
+import { prepareSnapshot } from '../replication/link.js';
+import { saveSnapshotFile } from '../replication/snapshot-file.js';
+import { slotRanges } from '../topology/cluster.js';
+import { readLocalShards } from '../topology/per-node.js';
+import { confirms } from '../topology/view.js';
+import { isTrackedRead } from '../tracking.js';
+
+/** The steps of a process that has all shards. */
+export const FULL_COPIES: Distribution = {
+  valueDigest,
+  keyspaceFields,
+  memoryScope: () => ({ info: {}, stats: {}, doctor: [] }),
+  changesReader: (_, { keyspaces }) => new Reader(keyspaces),
+  isTrackedRead,
+  readShards: readLocalShards,
+  awaitedStatus: (_, server) => server.status(),
+  awaitedIndexes: (_, { shards }) => shards.map(({ applied }) => applied),
+  followersWith,
+  disksWith,
+  prepareSnapshot,
+  saveSnapshot: saveSnapshotFile,
+  slotsMin: SLOTS,
+  confirmsLeaders: (before, server) => confirms(before, server, 'DBSIZE'),
+  forClients: (topology) => topology,
+  slotRanges,
+  isReplicaOf: () => true,
+};
