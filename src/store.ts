@@ -2,7 +2,7 @@
 
 import type { EventEmitter } from 'node:events';
 import type { Duplex } from 'node:stream';
-import { isMisuse, messageOf } from './base/kinds.js';
+import { isMisuse } from './base/kinds.js';
 import { queueMicrotask } from './base/timers.js';
 import { AsyncCommands } from './commands/api/async.js';
 import { METER } from './commands/api/meter.js';
@@ -12,8 +12,7 @@ import { COMPUTATIONS } from './commands/json/computations.js';
 import { checkNames, checkPath } from './commands/options.js';
 import type { Flag } from './commands/variants.js';
 import type { Engine, StoreReads } from './engine/engine.js';
-import type { LoadOptions, LoadResult } from './engine/load.js';
-import { checkLoadArguments } from './engine/load.js';
+import { checkLoadArguments, type LoadOptions, type LoadResult } from './engine/load.js';
 import { Members, untilDone } from './engine/members.js';
 import { EngineParts } from './engine/parts.js';
 import { Saves, type StoreSaveOptions, type StoreSaveResult } from './engine/saves.js';
@@ -30,10 +29,10 @@ import { type Bytes, native } from './native/addon.js';
 import { trackConnect } from './native/keyspace-clock.js';
 import type { TlsSource } from './net/tls-files.js';
 import { unknownName } from './option-checks.js';
-import type { Discovery } from './options/resp.js';
 import type { StoreServices } from './resp/client.js';
 import type { StoreConfig } from './resp/commands/config.js';
-import type { Endpoint, RespAddress } from './resp/server/endpoint.js';
+import type { RespAddress } from './resp/server/endpoint.js';
+import { RedisClients } from './resp/server/redis-clients.js';
 import type { AclSetup } from './resp/users/setup.js';
 import type { CertificateStatus, StoreStatus } from './status/status.js';
 import { Upstream } from './upstream/index.js';
@@ -82,10 +81,7 @@ export class Store extends ServerCommands implements AsyncDisposable {
   readonly #saves: Saves;
   readonly #feeds: Feeds;
   readonly #startedAtMs = native.boottimeMs();
-  #acl: AclSetup | undefined;
-  #discovery: Discovery | undefined;
-  #config: StoreConfig | undefined;
-  #resp: Endpoint | undefined;
+  readonly #resp: RedisClients;
   #tls: readonly TlsSource[] = [];
   #fault: HoldfastError | undefined;
   #closing: Promise<void> | undefined;
@@ -118,12 +114,18 @@ export class Store extends ServerCommands implements AsyncDisposable {
       this.#checkNotFaulted();
       return this.#parts.data();
     }, engine.cluster?.spread);
-    const inside = { store: this, engine, events, users: () => this.#withEndpoint((resp) => resp.users) };
+    const inside = { store: this, engine, events, users: () => this.#resp.use((resp) => resp.users) };
     this.health = health.watch(healthSourceOf(inside, () => this.#checkNotFaulted()));
     this.#engine = engine;
     this.#events = events;
-    events.on('disk', ({ full }) => this.#resp?.setDiskFull(full));
-    events.on('quorum', ({ lost }) => lost && this.#resp?.endPortClients());
+    this.#resp = new RedisClients({
+      store: this,
+      cluster: engine.cluster,
+      events,
+      startedAtMs: this.#startedAtMs,
+      data: () => this.#parts.data(),
+      isFaulted: () => this.#fault !== undefined,
+    });
     this.#feeds = new Feeds(() => {
       this.#checkNotFaulted();
       return this.#parts.sources();
@@ -209,7 +211,7 @@ export class Store extends ServerCommands implements AsyncDisposable {
 
   /** Address for Redis clients, if the option `resp` has a port. */
   get respAddress(): RespAddress | undefined {
-    return this.#resp?.address;
+    return this.#resp.endpoint?.address;
   }
 
   /** The certificates of the options `tls` and `resp.tls` that are in use, with their expiry. */
@@ -244,7 +246,7 @@ export class Store extends ServerCommands implements AsyncDisposable {
       uptimeMs: native.boottimeMs() - this.#startedAtMs,
       fault: this.#fault && { code: this.#fault.code, message: this.#fault.message },
       events: { ...this.#events.counts },
-      ...dataMetrics(this.#engine, this, this[METER], this.#resp?.counters),
+      ...dataMetrics(this.#engine, this, this[METER], this.#resp.endpoint?.counters),
       cluster,
       certificates: this.certificates,
     };
@@ -369,7 +371,7 @@ export class Store extends ServerCommands implements AsyncDisposable {
   #close(): Promise<void> {
     for (const source of this.#tls) source.close();
     for (const commands of [this, this.bytes]) commands[COMPUTATIONS].close(closed());
-    const others = [this.#resp?.close(), this.#saves.close(closed())];
+    const others = [this.#resp.endpoint?.close(), this.#saves.close(closed())];
     return this.#engine.close(Promise.all([...others, this.#feeds.close(), this.upstream.close(closed())]));
   }
 
@@ -392,61 +394,21 @@ export class Store extends ServerCommands implements AsyncDisposable {
     }
   }
 
-  /**
-   * @internal Prepares for Redis clients, and opens their addresses. Of the processes that share
-   * a directory, only the one with the lock has the addresses (rule W3).
-   */
-  async listen(config: StoreConfig, acl?: AclSetup): Promise<void> {
-    const { resp } = config;
-    this.#acl = acl;
-    this.#config = config;
-    this.#discovery = resp?.discovery;
-    const onFault = (fault: HoldfastError): void => {
-      void this.close();
-      this.#events.emit('fault', fault);
-    };
-    const start = async (onUnusable?: (error: HoldfastError) => void): Promise<void> => {
-      if (resp !== undefined)
-        await this.#withEndpoint((endpoint) => endpoint.listen(resp, onFault, onUnusable));
-    };
-    const onUnusable = ({ code, message }: HoldfastError) =>
-      this.#events.emit('directoryFailed', { code, message });
-    const onTakeOverFailed = (error: unknown): void => {
-      if (this.isClosed || this.#fault !== undefined) return;
-      onFault(error instanceof HoldfastError ? error : new HoldfastError('FAULTED', messageOf(error)));
-    };
-    this.#events.prependListener('directory', ({ hasLock }) => {
-      if (hasLock) start(onUnusable).catch(onTakeOverFailed);
-      else void this.#resp?.close();
-    });
-    if (this.#engine.cluster?.hasLock !== false) await start();
+  /** @internal Prepares for Redis clients, and opens their addresses. */
+  listen(config: StoreConfig, acl?: AclSetup): Promise<void> {
+    return this.#resp.listen(config, acl);
   }
 
   /** @internal Opens a connection for a Redis client of this thread. */
   connectClient(): Promise<Duplex> {
     return this.#unlessClosed(
-      async () => this.#engine.remote?.dial() ?? trackConnect(this.#withEndpoint((resp) => resp.connect())),
+      async () => this.#engine.remote?.dial() ?? trackConnect(this.#resp.use((resp) => resp.connect())),
     );
   }
 
   /** @internal Whether {@link close} was called. */
   get isClosed(): boolean {
     return this.#closing !== undefined;
-  }
-
-  /** Loads the code for Redis clients only where it is needed. */
-  async #withEndpoint<T>(use: (endpoint: Endpoint) => T): Promise<T> {
-    const { Endpoint } = await import('./resp/server/endpoint.js');
-    const { settingsOf } = await import('./resp/commands/config.js');
-    if (this.isClosed) throw closed();
-    this.#resp ??= new Endpoint(this.#parts.data(), this.#engine.cluster, this.services(), {
-      startedAtMs: this.#startedAtMs,
-      keyspaces: this.#parts.data().keyspaces,
-      settings: this.#config === undefined ? new Map() : settingsOf(this.#config),
-      acl: this.#acl,
-      discovery: this.#discovery,
-    });
-    return use(this.#resp);
   }
 
   /** @internal Returns the functions that commands of Redis clients can call. */

@@ -1,0 +1,75 @@
+import type { EventEmitter } from 'node:events';
+import { messageOf } from '../../base/kinds.js';
+import type { Cluster, LocalData } from '../../engine/engine.js';
+import { HoldfastError } from '../../errors.js';
+import type { StoreEvents } from '../../events.js';
+import type { StoreServices } from '../client.js';
+import type { StoreConfig } from '../commands/config.js';
+import type { AclSetup } from '../users/setup.js';
+import type { Endpoint } from './endpoint.js';
+
+/** What {@link RedisClients} needs of its store. */
+export interface RedisClientsDeps {
+  readonly store: { readonly isClosed: boolean; services(): StoreServices; close(): Promise<void> };
+  readonly cluster: Cluster | undefined;
+  readonly events: EventEmitter<StoreEvents>;
+  readonly startedAtMs: number;
+  data(): LocalData;
+  isFaulted(): boolean;
+}
+
+/** Creates the {@link Endpoint} of a store when it is first needed, so that other stores never load its code. */
+export class RedisClients {
+  endpoint: Endpoint | undefined;
+  readonly #deps: RedisClientsDeps;
+  #config: StoreConfig | undefined;
+  #acl: AclSetup | undefined;
+
+  constructor(deps: RedisClientsDeps) {
+    this.#deps = deps;
+    deps.events.on('disk', ({ full }) => this.endpoint?.setDiskFull(full));
+    deps.events.on('quorum', ({ lost }) => lost && this.endpoint?.endPortClients());
+  }
+
+  /** Opens the addresses of the option `resp`. Of the processes that share a directory, only the one with the lock has them (rule W3). */
+  async listen(config: StoreConfig, acl: AclSetup | undefined): Promise<void> {
+    const { store, cluster, events, isFaulted } = this.#deps;
+    const { resp } = config;
+    this.#config = config;
+    this.#acl = acl;
+    const onFault = (fault: HoldfastError): void => {
+      void store.close();
+      events.emit('fault', fault);
+    };
+    const start = async (onUnusable?: (error: HoldfastError) => void): Promise<void> => {
+      if (resp !== undefined) await this.use((endpoint) => endpoint.listen(resp, onFault, onUnusable));
+    };
+    const onUnusable = ({ code, message }: HoldfastError) =>
+      events.emit('directoryFailed', { code, message });
+    const onTakeOverFailed = (error: unknown): void => {
+      if (store.isClosed || isFaulted()) return;
+      onFault(error instanceof HoldfastError ? error : new HoldfastError('FAULTED', messageOf(error)));
+    };
+    events.prependListener('directory', ({ hasLock }) => {
+      if (hasLock) start(onUnusable).catch(onTakeOverFailed);
+      else void this.endpoint?.close();
+    });
+    if (cluster?.hasLock !== false) await start();
+  }
+
+  /** Calls `work` with the endpoint. Rejects with `CLOSED` if the store closes while the code is loaded. */
+  async use<T>(work: (endpoint: Endpoint) => T): Promise<T> {
+    const { Endpoint } = await import('./endpoint.js');
+    const { settingsOf } = await import('../commands/config.js');
+    const { store, cluster, startedAtMs, data } = this.#deps;
+    if (store.isClosed) throw new HoldfastError('CLOSED', 'the store is closed');
+    this.endpoint ??= new Endpoint(data(), cluster, store.services(), {
+      startedAtMs,
+      keyspaces: data().keyspaces,
+      settings: this.#config === undefined ? new Map() : settingsOf(this.#config),
+      acl: this.#acl,
+      discovery: this.#config?.resp?.discovery,
+    });
+    return work(this.endpoint);
+  }
+}
