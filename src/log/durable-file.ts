@@ -6,7 +6,6 @@ import {
   fdatasyncSync,
   fstatSync,
   fsyncSync,
-  openSync,
   rmSync,
   statfsSync,
   statSync,
@@ -159,16 +158,6 @@ export function checkStillThere({ path, fd }: OpenFile): void {
     'IO',
     `${text}. Close the store, bring back the directory and open it again, or ${GO_ON}`,
   );
-}
-
-/** Makes the content of a file durable. */
-export function syncFile(path: string): void {
-  const fd = openSync(path, 'r+');
-  try {
-    fsyncSync(fd);
-  } finally {
-    closeSync(fd);
-  }
 }
 
 /**

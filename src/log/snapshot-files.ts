@@ -1,9 +1,9 @@
 import { randomUUID } from 'node:crypto';
-import { readdirSync, rmSync, statSync } from 'node:fs';
-import { basename, dirname, join } from 'node:path';
-import { removeLeftover, renameSync } from '../platform/files.js';
+import { readdirSync, statSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { removeLeftover } from '../platform/files.js';
 import type { SnapshotMark } from '../raft/types.js';
-import { fileError, makeDirectory, syncDirectory, syncFile } from './durable-file.js';
+import { fileError, makeDirectory } from './durable-file.js';
 
 /** A complete and durable snapshot file. */
 export interface SnapshotFile {
@@ -13,8 +13,6 @@ export interface SnapshotFile {
 }
 
 const published = /^snapshot-([0-9]{1,16})-([0-9]{1,16})\.rdb$/;
-const draftSuffix = '.tmp';
-const draft = /^snapshot-[0-9]{1,16}-[0-9]{1,16}\.rdb\.[0-9]+\.tmp$/;
 /** A draft, or the temporary file that replaces it once it is complete. */
 const leftOver = /^snapshot-[0-9]{1,16}-[0-9]{1,16}\.rdb\.[0-9]+\.tmp(\.[0-9a-zA-Z-]{36}\.tmp)?$/;
 
@@ -24,8 +22,8 @@ export function removedPath(path: string): string {
 }
 
 /**
- * The snapshot files of one shard (rule S2). A snapshot is written to a draft and renamed when it is durable.
- * Older snapshots are then removed. A crash never damages the newest published snapshot.
+ * The names of the snapshot files of one shard (rule S2). `SnapshotStore` writes a snapshot to a draft, and renames it when
+ * it is durable, so a crash never damages the newest snapshot.
  */
 export class SnapshotFiles {
   readonly #dir: string;
@@ -70,53 +68,7 @@ export class SnapshotFiles {
   /** Returns a path for a new snapshot. Several drafts can be written at the same time. */
   draftPath(mark: SnapshotMark): string {
     this.#drafts += 1;
-    return `${this.path(mark)}.${this.#drafts}${draftSuffix}`;
-  }
-
-  /**
-   * Makes a complete draft durable and renames it. Blocks until this is done. Can be called on any thread.
-   *
-   * @throws HoldfastError `IO`. The draft still exists.
-   */
-  static publish(draftPath: string): SnapshotFile {
-    if (!draft.test(basename(draftPath))) throw new TypeError(`${draftPath} is not a draft of a snapshot`);
-    const path = draftPath.replace(/\.[0-9]+\.tmp$/, '');
-    const [, term, index] = published.exec(basename(path)) ?? [];
-    try {
-      syncFile(draftPath);
-      renameSync(draftPath, path);
-      syncDirectory(dirname(path));
-      return { path, mark: { index: Number(index), term: Number(term) }, sizeBytes: statSync(path).size };
-    } catch (error) {
-      throw fileError('publish', draftPath, error);
-    }
-  }
-
-  /** Removes an incomplete draft. */
-  discard(draftPath: string): void {
-    if (!draft.test(basename(draftPath))) throw new TypeError(`${draftPath} is not a draft of a snapshot`);
-    rmSync(draftPath, { force: true });
-  }
-
-  /**
-   * Removes the snapshots older than the one at `mark`.
-   *
-   * @returns the number of removed files
-   * @throws Error if there is no snapshot at `mark`, so that the last one is never removed.
-   */
-  removeOlder(mark: SnapshotMark): number {
-    const all = this.list();
-    if (!all.some((file) => file.mark.index === mark.index && file.mark.term === mark.term)) {
-      throw new Error(`no snapshot at ${mark.index} of term ${mark.term} in ${this.#dir}`);
-    }
-    const older = all.filter((file) => file.mark.index < mark.index);
-    try {
-      for (const { path } of older) rmSync(path, { force: true });
-      if (older.length > 0) syncDirectory(this.#dir);
-    } catch (error) {
-      throw fileError('remove old snapshots in', this.#dir, error);
-    }
-    return older.length;
+    return `${this.path(mark)}.${this.#drafts}.tmp`;
   }
 
   /** Returns the path of the published snapshot with this mark. */

@@ -33,6 +33,7 @@ export interface NativeRdbRequestOptions {
   version?: number;
   /**
    * Return a record with slot 65535 for each key that cannot be sent. Its content is the key, a code and the reason.
+   * Default: false, such a key is an error.
    */
   namesRefused?: boolean;
   /** Whether the receiver is Redis or Valkey, which may support more values than holdfast. */
@@ -40,7 +41,7 @@ export interface NativeRdbRequestOptions {
   skipUnsupported?: boolean | undefined;
   /** Whether function libraries become records with the slot `LIBRARY_SLOT`. */
   withLibraries?: boolean;
-  /** Keys that have expired at this Unix time in milliseconds are skipped. Default: the wall clock. */
+  /** Keys that have expired at this Unix time in milliseconds are skipped, so 0 skips none. Default: the wall clock. */
   nowMs?: number;
 }
 

@@ -45,11 +45,6 @@ export class TlsSource {
     this.#setup = setup;
   }
 
-  /** Whether the option has a `caFile`. A server then requires certificates of its clients. */
-  get hasCa(): boolean {
-    return this.#setup.caFile !== undefined;
-  }
-
   /** The content for a new connection. Needs {@link load}. */
   get current(): TlsMaterial {
     if (this.#material === undefined) throw new Error(`${this.#setup.option} is not loaded`);

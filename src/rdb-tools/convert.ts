@@ -1,7 +1,7 @@
 import type { NativeRdbConvertOptions } from '../native/addon.js';
 import type { RdbType } from '../rdb/filter.js';
 import { checkOptions, listenerOf } from '../rdb/options.js';
-import { RDB_VERSIONS } from '../rdb/save.js';
+import { checkVersion } from '../rdb/save.js';
 import { openSource, pathOf, type RdbSource } from '../rdb/source.js';
 import type { SkipUnsupported, UnsupportedKeys } from '../rdb/unsupported.js';
 import { runWatched, type Watched } from '../rdb/watched.js';
@@ -108,10 +108,4 @@ function toolOptionsOf(options: ConvertOptions): NativeRdbConvertOptions {
     dropFunctions: options.dropFunctions ?? false,
     skipUnsupported: options.skipUnsupported ?? false,
   };
-}
-
-/** @throws RangeError for a version that cannot be written. */
-export function checkVersion(version: number): void {
-  if (!RDB_VERSIONS.includes(version))
-    throw new RangeError(`version ${version} cannot be written; choose one of ${RDB_VERSIONS.join(', ')}`);
 }

@@ -2,13 +2,14 @@
  * Functions that load, save and read RDB files. Other threads do the work and stream the file, so large files
  * neither block the caller nor fill the memory.
  */
+
 import { resolve } from 'node:path';
-import { type Bytes, type NativeLoaded, type NativeRdbRequestStats, native } from '../native/addon.js';
+import { type NativeLoaded, type NativeRdbRequestStats, native } from '../native/addon.js';
+import type { NativeRdbRequestOptions } from '../native/addon-rdb.js';
 import { type KeyFilter, nativeFilter } from './filter.js';
 import { rdbWork } from './jobs.js';
 import { resultOf, translated, whenFree } from './native-jobs.js';
 import { pieces } from './pieces.js';
-import type { SkipUnsupported } from './unsupported.js';
 import type { Watched } from './watched.js';
 
 export { checkRdb } from './check.js';
@@ -42,27 +43,12 @@ export function digest(keyspaceId: number): Promise<string> {
 }
 
 /** Options of {@link requests}. */
-export interface RequestsOptions extends SkipUnsupported {
+export interface RequestsOptions extends Omit<NativeRdbRequestOptions, 'filter'> {
   /**
    * The keys to convert. Without `db`, requests name their database, and databases above 15 are refused.
    * Default: all.
    */
   filter?: KeyFilter;
-  /** Prepended to each key. Default: nothing. */
-  prefix?: Bytes;
-  /** The newest RDB version that the receiver can read. Newer values are converted. Default: any. */
-  version?: number;
-  /**
-   * Return a record with {@link REFUSED_SLOT} for each key that cannot be sent, with the key, a code and the reason.
-   * Default: false, such a key is an error.
-   */
-  namesRefused?: boolean;
-  /** Whether the receiver is Redis or Valkey, which may support more values than holdfast. Default: false. */
-  isRedis?: boolean;
-  /** Whether function libraries become records with the slot {@link LIBRARY_SLOT}. */
-  withLibraries?: boolean;
-  /** Keys that have expired at this Unix time in milliseconds are skipped, so 0 skips none. Default: the wall clock. */
-  nowMs?: number;
   /** Called with the bytes read, the size of the file, and the numbers of keys. */
   onProgress?: (done: number, total: number, stats: RequestStats) => void;
   /** Aborts the conversion, which rejects with the signal's reason. */

@@ -6,9 +6,7 @@ import { SnapshotFiles } from '../../src/log/snapshot-files.js';
 import { emptyDirectory } from './directories.js';
 
 function publish(files: SnapshotFiles, term: number, index: number, content: string): void {
-  const draft = files.draftPath({ term, index });
-  writeFileSync(draft, content);
-  SnapshotFiles.publish(draft);
+  writeFileSync(files.path({ term, index }), content);
 }
 
 describe('snapshot files', () => {
@@ -42,41 +40,14 @@ describe('snapshot files', () => {
     expect(files.list().map(({ mark }) => mark.index)).toEqual([10]);
     // A draft is itself written under another name first.
     writeFileSync(`${first}.${randomUUID()}.tmp`, 'h');
-    files.discard(second);
     SnapshotFiles.open(dir);
     expect(readdirSync(dir)).toEqual(['snapshot-1-10.rdb']);
     expect(readFileSync(join(dir, 'snapshot-1-10.rdb'), 'utf8')).toBe('whole');
   });
 
-  it('are removed only when a newer one is published', () => {
+  it('that cannot be listed report the reason', () => {
     const dir = emptyDirectory();
     const files = SnapshotFiles.open(dir);
-    publish(files, 1, 10, 'a');
-    publish(files, 1, 20, 'b');
-    expect(() => files.removeOlder({ term: 1, index: 30 })).toThrow(/no snapshot at 30/);
-    expect(files.removeOlder({ term: 1, index: 10 })).toBe(0);
-    expect(files.list()).toHaveLength(2);
-    expect(files.removeOlder({ term: 1, index: 20 })).toBe(1);
-    expect(files.list().map(({ mark }) => mark.index)).toEqual([20]);
-  });
-
-  it('of the same mark replace each other in one step', () => {
-    const dir = emptyDirectory();
-    const files = SnapshotFiles.open(dir);
-    publish(files, 1, 10, 'first');
-    publish(files, 1, 10, 'second');
-    expect(readFileSync(join(dir, 'snapshot-1-10.rdb'), 'utf8')).toBe('second');
-  });
-
-  it('that cannot be published report the reason', () => {
-    const dir = emptyDirectory();
-    const files = SnapshotFiles.open(dir);
-    const draft = files.draftPath({ term: 1, index: 10 });
-    expect(() => SnapshotFiles.publish(draft)).toThrow(
-      expect.objectContaining({ code: 'IO', message: expect.stringContaining(draft) }),
-    );
-    expect(() => SnapshotFiles.publish(join(dir, 'other.rdb'))).toThrow(TypeError);
-    expect(() => files.discard('/etc/passwd')).toThrow(TypeError);
     rmSync(dir, { recursive: true });
     expect(() => files.list()).toThrow(expect.objectContaining({ code: 'IO' }));
     expect(() => SnapshotFiles.open('/dev/null/x')).toThrow(expect.objectContaining({ code: 'IO' }));

@@ -1,7 +1,7 @@
 /** Checks the options of restores and backups, before anything is sent. */
 import type { KeyFilter } from '../../rdb/index.js';
 import { checkOptions } from '../../rdb/options.js';
-import { checkVersion } from '../convert.js';
+import { checkVersion } from '../../rdb/save.js';
 import { checkSelection } from '../selection.js';
 import type { BackupRdbOptions, RemoteOptions, RestoreRdbOptions } from './index.js';
 import type { Conflict } from './restore-run.js';
@@ -41,7 +41,7 @@ export function checkRestoreOptions(options: RestoreRdbOptions): CheckedRestoreO
 /** @throws TypeError or RangeError for an invalid option. */
 export function checkBackupOptions(options: BackupRdbOptions): TimeLimits {
   checkOptions(options, ['version', 'stale', ...REMOTE]);
-  if (options.version !== undefined) checkVersion(options.version);
+  checkVersion(options.version);
   return checkTimeLimits(options);
 }
 
