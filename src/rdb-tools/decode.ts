@@ -253,7 +253,9 @@ export class Decoder<B extends RdbBytes> {
     current.bytes = 0;
     if (isOmitted) {
       current.isOmitted = true;
-      [this.#entry, this.#group, this.#consumer] = [undefined, undefined, undefined];
+      this.#entry = undefined;
+      this.#group = undefined;
+      this.#consumer = undefined;
       return undefined;
     }
     return { ...key, part: current.parts++, more: true };

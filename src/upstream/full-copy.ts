@@ -34,7 +34,8 @@ export async function loadCopy(
       bytes += resp.length;
       if (bytes < BATCH_BYTES * writer.shards) continue;
       await writer.commit(batch, position, false);
-      [batch, bytes] = [[], 0];
+      batch = [];
+      bytes = 0;
     }
   }
   await writer.commit(batch, position, true);

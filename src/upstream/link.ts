@@ -104,7 +104,8 @@ export class UpstreamLink {
         const own = this.#status.state === 'streaming' ? this.#writer.committed : undefined;
         if (own?.replicationId !== server.replicationId || own.offset < to) continue;
         if (own.offset === server.offset || (this.#decoder?.writeOffset ?? Infinity) <= from) return;
-        [from, to] = [Math.min(own.offset, server.offset), server.offset];
+        from = Math.min(own.offset, server.offset);
+        to = server.offset;
       }
     } finally {
       source.close();
@@ -150,7 +151,8 @@ export class UpstreamLink {
         this.#serverOffset = (await positionOf(source)).offset;
       } catch {
         source?.close();
-        [source, this.#serverOffset] = [undefined, undefined];
+        source = undefined;
+        this.#serverOffset = undefined;
       }
     }
   }

@@ -142,7 +142,10 @@ class Collector<Item> {
       await sleep(BATCH.everyMs, undefined, { signal });
       if (this.#items.length + this.#dropped === 0 && quiet < QUIET_BATCHES_MAX) continue;
       const batch = { type: 'batch', items: this.#items, dropped: this.#dropped } as const;
-      [this.#items, this.#bytes, this.#dropped, quiet] = [[], 0, 0, 0];
+      this.#items = [];
+      this.#bytes = 0;
+      this.#dropped = 0;
+      quiet = 0;
       await check?.();
       yield batch;
     }

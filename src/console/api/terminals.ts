@@ -94,7 +94,8 @@ class Terminal {
       if (this.#queuedDbs.size > 0) connection.db = undefined;
       this.#queuedDbs.clear();
       this.queuedListings.clear();
-      [this.isInTransaction, this.isWatching] = [false, false];
+      this.isInTransaction = false;
+      this.isWatching = false;
     }
     return reply;
   }

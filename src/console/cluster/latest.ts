@@ -13,9 +13,11 @@ export class Latest<T> {
     if (this.#isPending) return;
     this.#isPending = true;
     try {
-      [this.value, this.failure] = [await ask(), undefined];
+      this.value = await ask();
+      this.failure = undefined;
     } catch (error) {
-      [this.value, this.failure] = [undefined, error];
+      this.value = undefined;
+      this.failure = error;
     } finally {
       this.#isPending = false;
     }

@@ -53,7 +53,8 @@ export class Watcher {
           after(this.#samples, lastSample),
           after(recent, lastEvent).map(clusterEventOf),
         ];
-        [lastSample, lastEvent] = [this.#samples.at(-1), recent.at(-1)];
+        lastSample = this.#samples.at(-1);
+        lastEvent = recent.at(-1);
         yield { type: 'state', cluster, samples, events };
         if (cluster.state === 'closing') return;
         await sleep(Math.max(0, atMs + STATE_EVERY_MS - stopwatchMs()), undefined, { signal });
@@ -101,7 +102,8 @@ export class Watcher {
 
   async #rest(): Promise<void> {
     const survey = this.#survey;
-    [this.#survey, this.#newest] = [undefined, undefined];
+    this.#survey = undefined;
+    this.#newest = undefined;
     await survey?.close();
   }
 

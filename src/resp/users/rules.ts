@@ -88,9 +88,10 @@ function applyRule(user: User, rule: string): Problem {
   if (rule.startsWith('(')) return addSelector(user, wordsOf(rule.slice(1, -1)));
   const word = lower(rule);
   if (word === 'on' || word === 'off') user.isOn = word === 'on';
-  else if (word === 'nopass' || word === 'resetpass')
-    [user.hashes, user.acceptsAnyPassword] = [[], word === 'nopass'];
-  else if (word === 'clearselectors') user.selectors = [user.selectors[0]];
+  else if (word === 'nopass' || word === 'resetpass') {
+    user.hashes = [];
+    user.acceptsAnyPassword = word === 'nopass';
+  } else if (word === 'clearselectors') user.selectors = [user.selectors[0]];
   else if (word === 'reset') Object.assign(user, newUser(user.name, user.id));
   // The payload of RESTORE is always checked, and each user has all databases.
   else if (!/^((skip-)?sanitize-payload|alldbs)?$/.test(word))
@@ -106,7 +107,8 @@ function applyPassword(user: User, sign: string, text: string): Problem {
   const hashes = new Set(user.hashes);
   if ('>#'.includes(sign)) hashes.add(hash);
   else if (!hashes.delete(hash)) return 'The password you are trying to remove from the user does not exist';
-  [user.hashes, user.acceptsAnyPassword] = [[...hashes], false];
+  user.hashes = [...hashes];
+  user.acceptsAnyPassword = false;
   return undefined;
 }
 
