@@ -23,6 +23,7 @@ const CLOCK_READERS: Readonly<Record<string, string>> = {
   'src/rdb-tools/remote/first-contact.ts': 'limits the wait for a server that is starting',
   'src/rdb-tools/remote/index.ts': 'tells how long a backup took',
   'src/rdb-tools/remote/restore-run.ts': 'gives up when too long nothing moves',
+  'src/rdb-tools/remote/tally.ts': 'reports the duration of a restore',
 };
 /** The command line and the page of the console do not run in the application's process, so they may use its globals. */
 const isOwnProgram = (path: string): boolean => /^src\/(cli|console\/page)\//.test(path);
