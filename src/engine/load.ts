@@ -9,13 +9,11 @@ import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import { native } from '../native/addon.js';
 import { trueOrFalse } from '../option-checks.js';
-import type { Consistency } from '../rdb/consistency.js';
-import { consistencyOfFile } from '../rdb/consistency.js';
+import { type Consistency, consistencyOfFile } from '../rdb/consistency.js';
 import { checkRdb, LIBRARY_SLOT, type RequestStats, records, requests } from '../rdb/index.js';
 import { readableTwice } from '../rdb/twice.js';
 import type { SkipUnsupported, UnsupportedKeys } from '../rdb/unsupported.js';
-import type { ShardId } from './router.js';
-import { shardOfSlot } from './router.js';
+import { type ShardId, shardOfSlot } from './router.js';
 
 /** Size of the pending requests above which reading waits. */
 const PENDING_BYTES_MAX = 4 * 1024 * 1024;

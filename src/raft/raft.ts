@@ -1,5 +1,4 @@
-import type { Configuration } from './configuration.js';
-import { encodeConfiguration, versionOf } from './configuration.js';
+import { type Configuration, encodeConfiguration, versionOf } from './configuration.js';
 import { Core } from './core.js';
 import { Election, type VoteResult } from './election.js';
 import { Follower } from './follower.js';
@@ -287,7 +286,7 @@ export class Raft {
   }
 
   /** The snapshot could not be sent. It is requested again later. */
-  snapshotFailed(now: Milliseconds, peer: MemberId, _mark: SnapshotMark): void {
+  snapshotFailed(now: Milliseconds, peer: MemberId): void {
     this.#advance(now);
     this.#leadership?.replication.snapshotFailed(peer);
   }
@@ -354,7 +353,7 @@ export class Raft {
   }
 
   /** E10: resigns at once, because the disk failed, the host was suspended or the store is faulted. */
-  stepDown(now: Milliseconds, _reason: string): void {
+  stepDown(now: Milliseconds): void {
     this.#advance(now);
     if (this.#leadership !== undefined) this.#becomeFollower(this.#core.term, 0);
     this.#election.postpone();

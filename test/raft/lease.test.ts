@@ -245,7 +245,7 @@ describe('stepping down (E10)', () => {
 
   it('ends the lease when the host requests it, and keeps the vote (E3)', () => {
     const cluster = led();
-    cluster.do(1, (raft) => raft.stepDown(cluster.now, 'fsync failed'));
+    cluster.do(1, (raft) => raft.stepDown(cluster.now));
     expect(cluster.member(1).leaseUntil).toBe(0);
     const vote = { type: 'vote', to: 1, term: 1, lastIndex: 9, lastTerm: 1, transfer: false } as const;
     cluster.give({ ...vote, from: 3 });

@@ -60,7 +60,7 @@ describe('after a power failure', () => {
 
   it.each([1, 2, 3])('nothing is lost if peer %i was not affected (P3)', (survivor) => {
     const cluster = written();
-    cluster.do(1, (raft) => raft.stepDown(cluster.now, 'the others are down'));
+    cluster.do(1, (raft) => raft.stepDown(cluster.now));
     for (const id of cluster.ids) if (id !== survivor) cluster.losePower(id, SYNCED);
     cluster.run(RECOVERED_MS);
     expect(applied(cluster)).toEqual(Array(3).fill('old new'));

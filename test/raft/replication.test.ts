@@ -124,7 +124,7 @@ describe('appending', () => {
     );
     expect(cluster.raft(5).status()).toMatchObject({ role: 'leader', term: 2 });
     cluster.drop();
-    cluster.do(1, (raft) => raft.stepDown(cluster.now, 'test'));
+    cluster.do(1, (raft) => raft.stepDown(cluster.now));
     // 1 leads again; its old entry reaches a majority, its no-op does not.
     cluster.do(1, (raft) => raft.campaign(cluster.now));
     cluster.deliver((message) => without(5)(message) && ofType('vote', 'voteReply')(message));

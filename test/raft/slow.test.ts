@@ -102,7 +102,7 @@ it('elects a leader soon after a long suspension, also if a write was under way 
   cluster.member(3).autoSync = true;
   // Peer 3 votes, the candidate fails, and the log of peer 2 is too short.
   cluster.drop();
-  cluster.do(1, (raft) => raft.stepDown(cluster.now, 'the host was suspended'));
+  cluster.do(1, (raft) => raft.stepDown(cluster.now));
   cluster.do(1, (raft) => raft.campaign(cluster.now));
   cluster.deliver(ofType('vote'));
   cluster.crash(1);
@@ -165,7 +165,7 @@ describe('a leader whose majority needs a snapshot (E10)', () => {
 
   it('stays until the follower has received and loaded it, also in a second attempt', () => {
     const { cluster, mark } = copying();
-    cluster.do(1, (raft) => raft.snapshotFailed(cluster.now, 3, mark));
+    cluster.do(1, (raft) => raft.snapshotFailed(cluster.now, 3));
     cluster.run(2 * LIMIT_MS);
     cluster.install(3, mark);
     cluster.run(LIMIT_MS);
@@ -173,9 +173,9 @@ describe('a leader whose majority needs a snapshot (E10)', () => {
   });
 
   it('resigns if the transfers keep failing, because another leader may succeed', () => {
-    const { cluster, mark } = copying();
+    const { cluster } = copying();
     for (let attempt = 0; attempt < 3; attempt++) {
-      cluster.do(1, (raft) => raft.snapshotFailed(cluster.now, 3, mark));
+      cluster.do(1, (raft) => raft.snapshotFailed(cluster.now, 3));
       cluster.run(2 * LIMIT_MS);
     }
     expect(cluster.raft(1).status().term).toBeGreaterThan(1);

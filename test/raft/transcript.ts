@@ -35,7 +35,7 @@ export class Transcript {
       read: () => this.#cluster.do(id, (raft) => raft.readIndex(now, Number(words[1]))),
       transfer: () =>
         this.#lines.push(`-> ${this.#cluster.do(id, (raft) => raft.transfer(now, Number(words[1])))}`),
-      'step-down': () => this.#cluster.do(id, (raft) => raft.stepDown(now, 'asked')),
+      'step-down': () => this.#cluster.do(id, (raft) => raft.stepDown(now)),
       deliver: () => this.#deliver(words),
       drop: () => {
         const lost = this.#cluster.drop(filter(words));

@@ -67,7 +67,7 @@ export class Faults {
     },
     transfer: (peer) => this.#transfer(peer, this.#random.pick(this.#world.ids)),
     campaign: (peer) => peer.run(this.#shard, (host) => host.campaign()),
-    stepDown: (peer) => peer.run(this.#shard, (host) => host.stepDown('a fault')),
+    stepDown: (peer) => peer.run(this.#shard, (host) => host.stepDown()),
     usurp: () => this.#usurp(),
     bypass: () => this.#bypass(),
     transferPast: (holder) => {

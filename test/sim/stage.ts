@@ -75,7 +75,7 @@ export class Stage {
   async elect(peer: Peer): Promise<void> {
     const leads = () => this.world.leader(0) === peer;
     for (let round = 0; round < 4 && !leads(); round++) {
-      peer.run(0, (host) => host.stepDown('a scenario'));
+      peer.run(0, (host) => host.stepDown());
       peer.run(0, (host) => host.campaign());
       await this.wait(20, leads);
     }

@@ -258,8 +258,8 @@ export class ShardHost {
   }
 
   /** Resigns at once. */
-  stepDown(reason: string): void {
-    this.raft.stepDown(this.#clock.now(), reason);
+  stepDown(): void {
+    this.raft.stepDown(this.#clock.now());
     this.flush();
   }
 

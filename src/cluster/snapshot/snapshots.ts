@@ -336,9 +336,9 @@ export class Snapshots {
 
   /** The follower has no snapshot. The Raft core asks for the end of its log, and may request another one. */
   #failed(to: MemberId): void {
-    const { host, clock, log } = this.#deps;
+    const { host, clock } = this.#deps;
     this.sent.delete(to);
-    host.raft.snapshotFailed(clock.now(), to, log.mark);
+    host.raft.snapshotFailed(clock.now(), to);
   }
 
   /** Sends the offer and all chunks. Returns false if the transfer ends before. */

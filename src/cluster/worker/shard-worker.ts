@@ -464,7 +464,7 @@ export class ShardWorker {
     const wasSuspended = this.#wasSuspended();
     const now = this.#platform.clock.now();
     for (const { host, snapshots, members, versions } of this.#shards.values()) {
-      if (wasSuspended) host.stepDown('the host was suspended');
+      if (wasSuspended) host.stepDown();
       if (maintains) host.role.maintain();
       if (maintains) for (const part of [snapshots, members, versions]) part.tick();
       const { wakeAt } = host;

@@ -25,8 +25,7 @@ import {
 import type { KeyspaceClock } from '../../native/keyspace-clock.js';
 import { type Waiter, wakeUpSocket } from '../../native/wake-up-socket.js';
 import { requestOf } from '../client-api.js';
-import type { AttemptRunner, Request, WaitEnd } from '../executor.js';
-import { Attempt } from '../executor.js';
+import { Attempt, type AttemptRunner, type Request, type WaitEnd } from '../executor.js';
 import { type BlockingRequest, parseBlocking, type RunArgv } from './blocking-request.js';
 import { LongTimer } from './long-timer.js';
 import { type Push, pushOf } from './pushes.js';

@@ -4,8 +4,7 @@ import { createHash, timingSafeEqual } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
 import { isIP } from 'node:net';
 import { HoldfastError } from '../../errors.js';
-import type { ConsoleOptions } from '../options.js';
-import { HOST } from '../options.js';
+import { type ConsoleOptions, HOST } from '../options.js';
 import { TOKEN_HEADER } from '../protocol.js';
 
 const POLICY = [

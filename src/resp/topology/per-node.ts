@@ -15,8 +15,7 @@ import { type Encoded, native } from '../../native/addon.js';
 import * as encode from '../../resp-codec/encode.js';
 import { decodeMessages, decodeOrThrow, decodeReply, splitArray } from '../../resp-codec/reply.js';
 import type { Client, ServerContext } from '../client.js';
-import type { ClientRequest } from '../command.js';
-import { excerpt, nameOf } from '../command.js';
+import { type ClientRequest, excerpt, nameOf } from '../command.js';
 import type { Topology } from '../nodes.js';
 import {
   ALL_SHARDS_MARK,
