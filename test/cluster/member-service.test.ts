@@ -38,7 +38,7 @@ function serviceOf(up: readonly string[], deps: Partial<MemberServiceDeps> = {})
     clock: { ...processClock, now: () => 0 },
     ...deps,
   });
-  service.reported([REPORT]);
+  service.reports.add([REPORT]);
   return service;
 }
 
@@ -58,14 +58,14 @@ describe('whether a peer may stop', () => {
     cluster.do(1, (raft) => raft.change(cluster.now, configurationOf([1, 2], [1, 2, 3])));
     cluster.deliver();
     const service = serviceOf(['a', 'b', 'c']);
-    service.reported([{ ...REPORT, ...votersStatus(cluster.raft(1)) }]);
+    service.reports.add([{ ...REPORT, ...votersStatus(cluster.raft(1)) }]);
     const reply = await service.request({ action: 'stop', name: 'b' });
     expect(reply).toEqual({ done: false, reason: 'shard 0 is still changing its members' });
   });
 
   it('is false on a starting process that only knows the ids of the founders', async () => {
     const service = serviceOf([]);
-    service.reported([{ ...REPORT, voters: [4, 5, 6], current: [4, 6] }]);
+    service.reports.add([{ ...REPORT, voters: [4, 5, 6], current: [4, 6] }]);
     expect(await service.request({ action: 'stop', name: 'c' })).toMatchObject({ done: false });
   });
 });
@@ -101,6 +101,6 @@ it('a change is complete when this process and all shards have the revision of t
   expect(await isDone()).toBe(false);
   network.members = { ...configurationOf([1, 2]), revision: 1 };
   expect(await isDone()).toBe(false);
-  service.reported([{ ...REPORT, voters: [1, 2], revision: 1 }]);
+  service.reports.add([{ ...REPORT, voters: [1, 2], revision: 1 }]);
   expect(await isDone()).toBe(true);
 });
