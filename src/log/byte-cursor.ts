@@ -10,7 +10,7 @@ export const viewOf = (bytes: Uint8Array): DataView =>
   new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 
 const outOfRange = (value: number, bits: number): RangeError =>
-  new RangeError(`${value} is no unsigned integer of ${bits} bits`);
+  new RangeError(`${value} is not an unsigned ${bits}-bit integer`);
 
 /** Writes little-endian fields to a buffer of a fixed size. */
 export class ByteWriter {

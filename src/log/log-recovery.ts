@@ -177,7 +177,7 @@ class Recovery {
   #compareWatermark({ sequence, bytes, path }: Segment): void {
     const { watermark } = this.#options;
     if (sequence !== watermark.sequence || bytes !== watermark.bytes) return;
-    if (this.#crc !== watermark.crc) throw corrupt(path, bytes, 'the watermark belongs to another log');
+    if (this.#crc !== watermark.crc) throw corrupt(path, bytes, 'this log does not match its watermark file');
     this.#reachedWatermark = true;
   }
 

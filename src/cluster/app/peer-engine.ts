@@ -259,7 +259,7 @@ export class PeerEngine implements Engine, Cluster {
     const effect =
       this.dir === undefined
         ? 'Its copy of the data is lost. Keep the other peers running, and check them with `holdfast status`'
-        : 'Keep its directory until `holdfast status` shows a leader and the vote of any successor, because the others may need its vote';
+        : 'Keep its directory until `holdfast status` shows a leader, and that its replacement (if any) votes, because the others may need it';
     const message = `peer ${self.name} closes without handing over its vote: ${reason}. ${effect}`;
     // A failed open() reports its own error.
     if (this.#opening.isOpen) this.#reporter.warn('unsafeClose', 'HOLDFAST_UNSAFE_CLOSE', { message });
