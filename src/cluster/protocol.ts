@@ -15,8 +15,8 @@ import type { WorkerSettings } from '../options/open.js';
 import type { Electorate } from '../raft/quorum.js';
 import type { MemberId, RaftStatus, SnapshotMark } from '../raft/types.js';
 import type { PeerInfo } from '../status/opening.js';
-import type { MoveProgress, MoveStatus } from '../status/spread.js';
-import type { BackupStatus, RespPort, SnapshotCounts, VersionStatus } from '../status/status.js';
+import type { MoveProgress, MoveStatus, SpreadStatus } from '../status/spread.js';
+import type { RespPort, ShardStatus, StoreStatus, VersionStatus } from '../status/status.js';
 import type { RequestOutcome } from './entry-payload.js';
 import type { ShardTimings } from './timings.js';
 import type { Unlisted } from './transport.js';
@@ -68,8 +68,10 @@ export interface SaveCalls {
 
 /** The functions of the shard worker, which other threads call through a `ThreadLink`. */
 export interface WorkerCalls {
-  /** Returns the state of all shards, and the bytes that wait to be sent to other peers. */
-  status(): { readonly shards: readonly HostStatus[]; readonly sendQueueBytes: number };
+  /** Returns the status, and the bytes that wait to be sent to other peers. Throws `NOT_READY` before the shards are open. */
+  status(): OpenedStatus & { readonly sendQueueBytes: number };
+  /** Returns the place of this process in each open shard. */
+  standings(): readonly ShardStanding[];
   /** Requests a change of the members from the leader of shard 0. */
   changeMembers(request: MemberRequest): Promise<MemberReply>;
   /** Transfers the leadership of a shard. Returns false if this peer does not lead it, or if no peer can take over. */
@@ -117,11 +119,9 @@ export interface Founded {
  */
 export type Standing = 'voter' | 'spare' | 'joining' | 'guest';
 
-/** The state of one shard. */
-export interface HostStatus extends RaftStatus, Electorate {
+/** What `open()`, `close()` and the borrowing of a shard wait for. */
+export interface ShardStanding extends Pick<RaftStatus, 'id' | 'role' | 'leader' | 'commit'>, Electorate {
   readonly shard: ShardId;
-  readonly leased: boolean;
-  readonly hasReadLease: boolean;
   readonly ready: boolean;
   readonly standing: Standing;
   /** For a spare: why the list of peers keeps it from getting a vote, if it does (rule C8). */
@@ -130,24 +130,8 @@ export interface HostStatus extends RaftStatus, Electorate {
   readonly revision: number;
   /** Whether this peer is connected to the leader, or to a quorum of the voters. A slow peer still counts. */
   readonly hasMajority: boolean;
-  /** Milliseconds since the leader was heard. 0 on the leader. */
-  readonly silentMs: number;
-  /** Size of the log after the last snapshot. */
-  readonly logBytes: number;
-  readonly snapshotIndex: number;
-  /** The last entry of the log that this process has stored, committed or not. */
-  readonly durable?: number | undefined;
-  /** The last committed entry that each process with `fsync: 'always'` is known to have synced, including this one. */
-  readonly synced?: readonly (readonly [MemberId, number])[];
-  readonly version: VersionStatus;
-  /** On the leader: the voters that are connected and have almost the whole log. Empty on other peers. */
-  readonly current: readonly MemberId[];
-  /** On the leader: the voters that still have to apply many entries (rule G9). */
-  readonly replaying?: readonly MemberId[];
   /** The last index that each follower has stored. Other peers than the leader know it from its reports. */
   readonly matches?: readonly (readonly [MemberId, number])[] | undefined;
-  readonly isCompacting?: boolean;
-  readonly snapshots?: SnapshotCounts | undefined;
   /** With spread data: whether this process has the keys and has caught up. */
   readonly isHeld?: boolean;
   /**
@@ -155,16 +139,8 @@ export interface HostStatus extends RaftStatus, Electorate {
    * It also holds while the process has the log and reaches the leader, which could make it a voter.
    */
   readonly isEligible?: boolean;
-  /** With spread data: what this process could contribute to a recovery (rule H11). */
-  readonly logEnd?: LogEnd;
-  /** With spread data and a memory limit: the bytes that count towards it. */
-  readonly usedBytes?: number | undefined;
-  /** With spread data: the memory limit of a shard that this process holds. `CONFIG SET` changes it in each shard by itself. */
-  readonly memoryLimit?: Pick<ShardMemory, 'maxMemory' | 'policy'> | undefined;
   /** With spread data: the names of the voters. */
   readonly copies?: readonly string[] | undefined;
-  /** With spread data: those of `copies` with a voting process that is connected, or is this one. */
-  readonly connectedCopies?: readonly string[] | undefined;
   /** With spread data: whether a running process still copies the shard, to receive a vote. */
   readonly awaitsVoter?: boolean;
   /**
@@ -174,19 +150,43 @@ export interface HostStatus extends RaftStatus, Electorate {
   readonly awaitsMove?: boolean;
   /** With spread data, in shard 0: the moves that run or are planned. Empty until this process has caught up. */
   readonly moves?: readonly MoveStatus[];
-  /** With spread data, in shard 0, until this process has caught up: the newest placement table in its log. */
-  readonly storedTable?: { readonly revision: number; readonly rows: readonly (readonly string[])[] };
-  /** With spread data, in shard 0: the option `copies`. */
-  readonly copiesWanted?: number | undefined;
-  /** With spread data, on the leader: the followers without a vote, which may receive one. */
-  readonly copying?: readonly Copying[] | undefined;
   /** With spread data: the snapshots that this process has begun to receive. */
   readonly attempts?: TransferAttempts | undefined;
+}
+
+/**
+ * The state of one shard, from which the shard worker makes its reports and its decisions. A field that is only for display
+ * belongs in `ShardStatus` instead, which `shardStatusOf` fills in.
+ */
+export interface HostStatus
+  extends RaftStatus,
+    ShardStanding,
+    Pick<
+      ShardStatus,
+      'leased' | 'hasReadLease' | 'silentMs' | 'logBytes' | 'snapshotIndex' | 'usedBytes' | 'connectedVoters'
+    >,
+    Pick<SpreadStatus, 'storedTable'> {
+  /** The last entry of the log that this process has stored, committed or not. */
+  readonly durable?: number | undefined;
+  readonly version: VersionStatus;
+  /** On the leader: the voters that are connected and have almost the whole log. Empty on other peers. */
+  readonly current: readonly MemberId[];
+  /** On the leader: the voters that still have to apply many entries (rule G9). */
+  readonly replaying?: readonly MemberId[];
+  /** With spread data: what this process could contribute to a recovery (rule H11). */
+  readonly logEnd?: LogEnd;
+  /** With spread data: the memory limit of a shard that this process holds. `CONFIG SET` changes it in each shard by itself. */
+  readonly memoryLimit?: Pick<ShardMemory, 'maxMemory' | 'policy'> | undefined;
+  /** With spread data, on the leader: the followers without a vote, which may receive one. */
+  readonly copying?: readonly Copying[] | undefined;
   /** With `backup`: the uploads of this shard. */
   readonly backup?: ShardBackup | undefined;
-  /** With `backup`, in shard 0: the uploads of all shards. */
-  readonly backups?: BackupStatus | undefined;
 }
+
+/** The parts of the public status that exist as soon as the shards are open. `id` is that of this process. */
+export interface OpenedStatus
+  extends Pick<StoreStatus, 'shards' | 'version' | 'backup'>,
+    Pick<HostStatus, 'id' | 'moves' | 'storedTable'> {}
 
 /** How far the uploads of a shard have come. */
 export interface ShardBackup {

@@ -1,7 +1,7 @@
 /**
  * The status of a store. `store.status()` returns it, the metrics contain it, and a peer sends it to `holdfast status` and to
- * the console. `storeStatusOf` in `src/cluster/worker/store-status.ts` fills it in, and `src/engine/memory-engine.ts` does so
- * for a store without a log.
+ * the console. A store with a log fills it in with `storeStatusOf` (`src/cluster/store-status.ts`) and `shardStatusOf`
+ * (`src/cluster/worker/shard-status.ts`), and one without a log in `src/engine/memory-engine.ts`.
  */
 import type { Role } from '../raft/types.js';
 import type { ShardPlacement, SpreadStatus } from './spread.js';

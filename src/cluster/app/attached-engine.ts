@@ -10,7 +10,7 @@ import { native } from '../../native/addon.js';
 import { KeyspaceClock } from '../../native/keyspace-clock.js';
 import type { StoreStatus } from '../../status/status.js';
 import { CallerId } from '../protocol.js';
-import { type OwnOptions, storeStatusOf, withShards } from '../store-status.js';
+import { type OwnOptions, storeStatusOf } from '../store-status.js';
 import { ReplicatedEncodedExecutor } from './executor.js';
 import { WorkerLink } from './worker-link.js';
 
@@ -66,8 +66,8 @@ class AttachedPeer implements AttachedEngine {
   }
 
   async status(): Promise<StoreStatus> {
-    const { shards } = await this.#link.call('status');
-    return withShards(storeStatusOf(this.#own, shards, this.#link.peers));
+    const opened = await this.#link.call('status');
+    return storeStatusOf(this.#own, this.#link.peers, opened);
   }
 
   #fault(error: HoldfastError): void {

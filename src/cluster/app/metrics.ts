@@ -17,7 +17,6 @@ const STATUS_MS = 5_000;
 /** Collects the metrics of a peer on the application's thread. */
 export class PeerMetrics {
   readonly #peer: Peer;
-  readonly #status: () => Promise<StoreStatus>;
   readonly #elections = new Map<ShardId, { readonly term: number; readonly count: number }>();
   readonly #failovers = newDurations();
   #isDiskFull = false;
@@ -27,9 +26,8 @@ export class PeerMetrics {
    */
   #query: Promise<StoreStatus | undefined> | undefined;
 
-  constructor(peer: Peer, status: () => Promise<StoreStatus>) {
+  constructor(peer: Peer) {
     this.#peer = peer;
-    this.#status = status;
   }
 
   /** Counts an event of the worker. */
@@ -44,12 +42,10 @@ export class PeerMetrics {
     }
   }
 
-  /** Never rejects. If the worker fails or does not reply, the status is that of `withoutShards`. */
-  async read(
-    withoutShards: () => StoreStatus,
-  ): Promise<Omit<ClusterMetrics, 'hasQuorum' | 'stalenessMs' | 'unavailableShards'>> {
+  /** Never rejects. If the worker fails or does not reply, the status has no shards. */
+  async read(): Promise<Omit<ClusterMetrics, 'hasQuorum' | 'stalenessMs' | 'unavailableShards'>> {
     this.#query ??= this.#ask();
-    const status = (await this.#query) ?? withoutShards();
+    const status = (await this.#query) ?? this.#peer.statusWith();
     const { shards, threads, sendQueueBytes } = this.#peer;
     const total = (name: keyof ShardTimings) => histogramOf(...shards.timings.map((shard) => shard[name]));
     return {
@@ -66,7 +62,7 @@ export class PeerMetrics {
   }
 
   #ask(): Promise<StoreStatus | undefined> {
-    const status = this.#status().catch(() => undefined);
+    const status = this.#peer.status().catch(() => undefined);
     void status.then(() => {
       this.#query = undefined;
     });

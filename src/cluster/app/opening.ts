@@ -119,7 +119,7 @@ export class Opening {
 
   /** The reason of waiting must be known at once, even if the worker hangs. So the worker is asked in advance. */
   async #noteAwaited(): Promise<void> {
-    const shards = await this.#peer.status().catch(() => []);
+    const shards = await this.#peer.standings().catch(() => []);
     this.#awaited = shards
       .filter(({ standing, ready, awaitsMove }) => standing === 'joining' || !ready || awaitsMove)
       .map(({ shard, leader, ready, copies, awaitsMove }) => ({
@@ -197,7 +197,7 @@ export class Opening {
   async #warnIfUnlisted(): Promise<void> {
     const { self, role, isDiscovered, listen } = this.#options;
     if (role !== 'member' || listen === undefined) return;
-    const [{ unlisted } = { unlisted: undefined }] = await this.#peer.status();
+    const [{ unlisted } = { unlisted: undefined }] = await this.#peer.standings();
     if (unlisted === undefined) return;
     if (unlisted.lacksVoter) {
       const remedy =

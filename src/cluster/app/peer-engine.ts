@@ -24,9 +24,8 @@ import type { CheckedOptions } from '../../options/open.js';
 import type { ClusterMetrics } from '../../status/metrics.js';
 import type { RespPort, StoreStatus } from '../../status/status.js';
 import { type Attempt, nextAttempt } from '../members/repair.js';
-import type { HostEvent, HostStatus } from '../protocol.js';
+import type { HostEvent } from '../protocol.js';
 import { spreadOf } from '../spread/app/borrow.js';
-import { storeStatusOf, withShards } from '../store-status.js';
 import { decodeText } from './client.js';
 import {
   type ExecutorDeps,
@@ -101,7 +100,7 @@ export class PeerEngine implements Engine, Cluster {
     });
     this.spread = options.copies === undefined ? undefined : spreadOf(this.#peer, options.copies);
     this.#opening = new Opening(options, attempt, this.#peer, this.#quorum, this.#reporter);
-    this.#metrics = new PeerMetrics(this.#peer, () => this.status());
+    this.#metrics = new PeerMetrics(this.#peer);
     for (const id of this.#peer.shards.replicas) native.setKeyspaceEvents(id, options.notifyKeyspaceEvents);
     const send = (shard: number, resp: Buffer) => this.#peer.client(shard).encoded(resp);
     this.load = (path, watched) => loadKeys(path, options.shards, send, watched);
@@ -163,7 +162,7 @@ export class PeerEngine implements Engine, Cluster {
 
   /** Only the worker knows the members of a shard. It replies in order, so the events keep theirs. */
   async #reportShard(shard: number, lost: boolean): Promise<void> {
-    const shards = await this.#peer.status().catch(() => undefined);
+    const shards = await this.#peer.standings().catch(() => undefined);
     // The store is faulted or closed.
     if (shards === undefined) return;
     const members = shards.find((status) => status.shard === shard)?.copies ?? [];
@@ -171,12 +170,8 @@ export class PeerEngine implements Engine, Cluster {
     this.#reporter.deliver('shardQuorum', { shard, lost, members, missing });
   }
 
-  async status(): Promise<StoreStatus> {
-    return withShards(this.#statusOf(await this.#peer.status()));
-  }
-
-  #statusOf(shards: readonly HostStatus[]): StoreStatus {
-    return storeStatusOf({ ...this.#options, name: this.#options.self.name }, shards, this.#peer.peers);
+  status(): Promise<StoreStatus> {
+    return this.#peer.status();
   }
 
   credentials(): PeerCredentials {
@@ -196,7 +191,7 @@ export class PeerEngine implements Engine, Cluster {
   }
 
   async metrics(): Promise<ClusterMetrics> {
-    const metrics = await this.#metrics.read(() => this.#statusOf([]));
+    const metrics = await this.#metrics.read();
     const { hasQuorum, unavailableShards } = this;
     const ageMs = this.data.local.staleness();
     return {

@@ -17,6 +17,7 @@ import type { StoredIdentity } from '../../log/identity.js';
 import { type Argument, native } from '../../native/addon.js';
 import { type CheckedOptions, workerSettingsOf } from '../../options/open.js';
 import type { MemberId } from '../../raft/types.js';
+import type { StoreStatus } from '../../status/status.js';
 import { serveListPeers } from '../discovery/function-reader.js';
 import { newId } from '../members/founding.js';
 import { hasSuccessor } from '../members/life-cycle.js';
@@ -25,15 +26,16 @@ import type {
   Founded,
   FromWorker,
   HostEvent,
-  HostStatus,
+  OpenedStatus,
   PeerInfo,
+  ShardStanding,
   ToShard,
   WorkerSetup,
 } from '../protocol.js';
 import { CallerId } from '../protocol.js';
 import { DirectoryAccess } from '../sharing/directory-access.js';
 import { replicaSettingsOf } from '../sharing/settings.js';
-import { nameAmong } from '../store-status.js';
+import { nameAmong, storeStatusOf } from '../store-status.js';
 import type { ShardClient } from './client.js';
 import { LocalShards } from './local-shards.js';
 import { portsOf, Threads, unlessHung } from './threads.js';
@@ -199,11 +201,21 @@ export class Peer {
     return this.worker.call('changeMembers', own);
   }
 
-  /** Returns the status of all shards. */
-  async status(): Promise<readonly HostStatus[]> {
-    const { shards, sendQueueBytes } = await this.worker.call('status');
-    this.sendQueueBytes = sendQueueBytes;
-    return shards;
+  /** Returns the status of this peer. Rejects with `NOT_READY` before its shards are open. */
+  async status(): Promise<StoreStatus> {
+    const opened = await this.worker.call('status');
+    this.sendQueueBytes = opened.sendQueueBytes;
+    return this.statusWith(opened);
+  }
+
+  /** Returns the status without asking the worker. It has no shards unless `opened` is given. */
+  statusWith(opened?: OpenedStatus): StoreStatus {
+    return storeStatusOf({ ...this.#options, name: this.#options.self.name }, this.peers, opened);
+  }
+
+  /** Returns the place of this process in each open shard. */
+  standings(): Promise<readonly ShardStanding[]> {
+    return this.worker.call('standings');
   }
 
   /** Sends a message of `Spread` to the worker, unless the threads are stopped. */

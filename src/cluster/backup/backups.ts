@@ -19,8 +19,9 @@ import type { VersionRange } from '../../log/entry-version.js';
 import type { FoundingRecord } from '../../log/identity.js';
 import type { WorkerSettings } from '../../options/open.js';
 import type { LogIndex, MemberId, Milliseconds, SnapshotMark } from '../../raft/types.js';
+import type { BackupStatus } from '../../status/status.js';
 import { type Clock, repeat } from '../clock.js';
-import type { ArchiveWait, BackupReport, Failure, Founded, HostEvent, HostStatus } from '../protocol.js';
+import type { ArchiveWait, BackupReport, Failure, Founded, HostEvent, ShardBackup } from '../protocol.js';
 import type { RollCallArchive } from '../roll-call/roll-call.js';
 import type { Network } from '../transport.js';
 import { FoundingCheck } from './founding-check.js';
@@ -182,12 +183,14 @@ export class Backups {
     this.#uploads?.start();
   }
 
-  /** Returns the fields that the status of a shard has with the option `backup`. */
-  statusOf(shard: ShardId): Pick<HostStatus, 'backup' | 'backups'> | undefined {
-    const uploads = this.#uploads;
-    return (
-      uploads && { backup: uploads.statusOf(shard), backups: shard === 0 ? uploads.status() : undefined }
-    );
+  /** The uploads of all shards. Undefined if this process makes none. */
+  get status(): BackupStatus | undefined {
+    return this.#uploads?.status();
+  }
+
+  /** Returns how far the uploads of a shard have come. */
+  statusOf(shard: ShardId): ShardBackup | undefined {
+    return this.#uploads?.statusOf(shard);
   }
 
   /** What this process tells the others. Undefined without the option. */

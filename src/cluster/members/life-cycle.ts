@@ -8,7 +8,7 @@ import type { LeaveRequest, MemberReply } from '../../engine/member-requests.js'
 import type { Departure } from '../../raft/configuration.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
-import type { HostStatus, PeerInfo } from '../protocol.js';
+import type { PeerInfo, ShardStanding } from '../protocol.js';
 
 const ASK_EVERY_MS = 10;
 const NO_REPLY: MemberReply = { done: false, reason: 'the leader has not replied' };
@@ -17,7 +17,7 @@ const NO_REPLY: MemberReply = { done: false, reason: 'the leader has not replied
 export interface LifeCycleDeps {
   readonly clock: Pick<Clock, 'now' | 'after'>;
   /** Returns the state of all shards. */
-  status(): Promise<readonly HostStatus[]>;
+  status(): Promise<readonly ShardStanding[]>;
   /** Returns the members and the running processes, including this one. */
   peers(): readonly PeerInfo[];
   /** Whether the peers have no names, so that any spare can take the vote of this process. Default: false. */
@@ -110,13 +110,13 @@ export async function leave(
  */
 async function othersInformed(
   deps: LifeCycleDeps,
-  shards: readonly HostStatus[],
+  shards: readonly ShardStanding[],
   deadlineMs: Milliseconds,
 ): Promise<void> {
   const commits = new Map(shards.map(({ shard, commit }) => [shard, commit]));
   const isWaitedFor = (id: MemberId) =>
     deps.peers().some((peer) => peer.id === id && peer.up && !peer.isReplica);
-  const lags = ({ shard, role, matches = [] }: HostStatus) =>
+  const lags = ({ shard, role, matches = [] }: ShardStanding) =>
     role === 'leader' && matches.some(([id, match]) => match < (commits.get(shard) ?? 0) && isWaitedFor(id));
   for (let now = shards; now.some(lags) && deps.clock.now() < deadlineMs; now = await deps.status())
     await delay(deps.clock, ASK_EVERY_MS);
@@ -126,7 +126,7 @@ async function othersInformed(
  * Whether the process leads a shard in the middle of a change. If the new voters are lost, it soon aborts the change and has its
  * majority back (rule C11), or else resigns. A later leader may not abort the change, so this one must not end before that.
  */
-function mayAbort({ role, joint }: HostStatus): boolean {
+function mayAbort({ role, joint }: ShardStanding): boolean {
   return role === 'leader' && joint !== undefined;
 }
 
@@ -136,7 +136,7 @@ function mayAbort({ role, joint }: HostStatus): boolean {
  * that entry is committed (rule C5). A leader with an older table can also give a vote to a process that has left the row.
  * A directory does not help in these cases, because a process that a successor replaces never returns.
  */
-function concerns({ standing, voters, isEligible }: HostStatus, self: Departure): boolean {
+function concerns({ standing, voters, isEligible }: ShardStanding, self: Departure): boolean {
   return standing !== 'guest' || isEligible === true || voters.includes(self.id);
 }
 
@@ -154,7 +154,7 @@ function askUntil(
  * Whether the process has its vote on disk. Unless a new process waits for a vote, it then has nothing to pass on, and does not
  * need a leader to know this. So all peers with directories can stop at once, without waiting for elections.
  */
-function keepsVote(self: Departure, shards: readonly HostStatus[]): boolean {
+function keepsVote(self: Departure, shards: readonly ShardStanding[]): boolean {
   const isSettled = shards.every(({ standing, revision, voters }) => {
     if (standing === 'guest' && !voters.includes(self.id)) return true;
     return (standing === 'voter' || standing === 'guest') && revision === shards[0]?.revision;

@@ -25,6 +25,8 @@ import type {
   Founded,
   FromWorker,
   HostStatus,
+  OpenedStatus,
+  PeerInfo,
   PostFromShard,
   ShardReport,
   ToShard,
@@ -40,7 +42,7 @@ import { LogBudget } from '../snapshot/log-budget.js';
 import type { Network } from '../transport.js';
 import { LogDriver } from './log-driver.js';
 import { type OpenedShard, openShard } from './open-shard.js';
-import { storedOf, syncsFirst } from './synced.js';
+import { shardStatusOf, storedOf, syncsFirst } from './shard-status.js';
 
 /** If the two clocks diverge by this time between two ticks, the system was suspended. */
 const SUSPENDED_MS = 500;
@@ -328,31 +330,43 @@ export class ShardWorker {
 
   /** Returns the state of all shards. */
   status(): readonly HostStatus[] {
-    return [...this.#shards.values()].map(({ host, members, versions, snapshots }) => {
-      const status = { ...host.status(), ...members.status() };
-      const report = this.#reports.get(status.shard);
-      // A process that closes waits until all shards have recorded its departure. If it still loads a
-      // snapshot, its own log would show that only much later, so the report of the leader counts instead.
-      if (!status.ready) status.revision = Math.max(status.revision, report?.revision ?? 0);
-      const own = host.raft.followers().map(({ id, match }) => [id, match] as const);
-      // A leader also receives its own reports. If it read them here, it would repeat the first forever.
-      const ofLeader = status.role !== 'leader' && report?.term === status.term ? report : undefined;
-      const matches = ofLeader?.matches ?? own;
-      const { isCompacting, statistics } = snapshots;
-      const synced = storedOf({ ...status, matches }, ofLeader).filter(([id]) =>
-        id === status.id ? syncsFirst(this.#setup.settings) : this.#network.connected.get(id)?.syncsFirst,
-      );
-      return {
-        ...status,
-        version: versions.status(),
-        matches,
-        synced,
-        isCompacting,
-        snapshots: statistics.counts,
-        ...this.backups.statusOf(status.shard),
-        ...host.role.status(),
-      };
-    });
+    return [...this.#shards.values()].map((shard) => this.#stateOf(shard));
+  }
+
+  #stateOf({ host, members, versions }: OpenedShard): HostStatus {
+    const status = { ...host.status(), ...members.status() };
+    const report = this.#reports.get(status.shard);
+    // A process that closes waits until all shards have recorded its departure. If it still loads a
+    // snapshot, its own log would show that only much later, so the report of the leader counts instead.
+    if (!status.ready) status.revision = Math.max(status.revision, report?.revision ?? 0);
+    const own = host.raft.followers().map(({ id, match }) => [id, match] as const);
+    return {
+      ...status,
+      version: versions.status(),
+      matches: this.#leaderReport(status)?.matches ?? own,
+      backup: this.backups.statusOf(status.shard),
+      ...host.role.status(),
+    };
+  }
+
+  /** A leader also receives its own reports. If it read them, it would repeat the first forever. */
+  #leaderReport({ shard, role, term }: Pick<HostStatus, 'shard' | 'role' | 'term'>): ShardReport | undefined {
+    const report = this.#reports.get(shard);
+    return role !== 'leader' && report?.term === term ? report : undefined;
+  }
+
+  /** Returns the part of the public status that comes from the shards, or undefined until they are open. */
+  openedStatus(peers: readonly PeerInfo[]): OpenedStatus | undefined {
+    const opened = [...this.#shards.values()].map((shard) => [shard, this.#stateOf(shard)] as const);
+    const first = opened[0]?.[1];
+    if (first === undefined) return undefined;
+    const { id, version, moves = [], storedTable } = first;
+    const hasSynced = ([peer]: [MemberId, number]) =>
+      peer === id ? syncsFirst(this.#setup.settings) : this.#network.connected.get(peer)?.syncsFirst;
+    const shards = opened.map(([shard, state]) =>
+      shardStatusOf(shard, state, storedOf(state, this.#leaderReport(state)).filter(hasSynced), peers),
+    );
+    return { id, shards, version, backup: this.backups.status, moves, storedTable };
   }
 
   /** A process has reported the shards that it leads. */

@@ -18,10 +18,12 @@ import { repeat } from '../clock.js';
 import { readFounding } from '../members/founding.js';
 import { KnownMembers } from '../members/known-members.js';
 import type { Membership } from '../members/membership.js';
-import type { PeerInfo, WorkerSetup } from '../protocol.js';
+import type { OpenedStatus, PeerInfo, WorkerSetup } from '../protocol.js';
 import { MemberService } from '../reports/member-service.js';
-import { type Move, Placement } from '../reports/placement.js';
-import { Reports, type ReportsOwner } from '../reports/reports.js';
+import type { Move } from '../reports/placement.js';
+import { Placement } from '../reports/placement.js';
+import type { ReportsOwner } from '../reports/reports.js';
+import { Reports } from '../reports/reports.js';
 import { Roster } from '../reports/roster.js';
 import { decodeRollCall } from '../roll-call/messages.js';
 import type { RollCallShard } from '../roll-call/roll-call.js';
@@ -50,6 +52,8 @@ export interface SocketsOwner extends ReportsOwner {
   change(request: MemberRequest): MemberReply;
   /** Handles the requests of a recovery that need no leader. */
   recover(request: LeaderlessRequest): MemberReply | Promise<MemberReply>;
+  /** See `ShardWorker.openedStatus`. */
+  openedStatus(peers: readonly PeerInfo[]): OpenedStatus | undefined;
   /** Transfers the leadership of a shard. */
   transfer(move: Move): void;
   /** Returns a shard for a roll call, or undefined until the shards are open. */
@@ -422,12 +426,10 @@ export class Sockets implements Network {
   #reply(request: unknown, { settings }: WorkerSetup): unknown {
     const { members } = (request ?? {}) as { members?: MemberRequest };
     if (members !== undefined) return this.service.request(members);
-    const shards = this.#owner.status();
-    const waitsFor = shards.length === 0 ? this.listed.wait?.reason : undefined;
-    return {
-      ...storeStatusOf({ ...settings, name: this.#self.name }, shards, this.#roster.list()),
-      waitsFor,
-    };
+    const peers = this.#roster.list();
+    const opened = this.#owner.openedStatus(peers);
+    const status = storeStatusOf({ ...settings, name: this.#self.name }, peers, opened);
+    return opened ? status : { ...status, waitsFor: this.listed.wait?.reason };
   }
 
   #receive(from: MemberId, frame: Frame): void {

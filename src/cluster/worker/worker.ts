@@ -41,10 +41,10 @@ import { closePorts, type Prepared, prepareTakeOver } from '../sharing/preparati
 import { withPlacement } from '../spread/founding.js';
 import { generationsOf, recoverSpread } from '../spread/worker/recovery.js';
 import type { ConnectedPeer } from '../transport.js';
+import { syncsFirst } from './shard-status.js';
 import { ShardWorker, type Suspended } from './shard-worker.js';
 import { Sockets, type SocketsOwner } from './sockets.js';
 import { recoverSurvivor } from './survivor.js';
-import { syncsFirst } from './synced.js';
 
 /**
  * C16: how long a process listens before it founds a cluster. If an existing cluster lists it, the members dial it several
@@ -84,7 +84,12 @@ const stopListening = listenForWakeUps(
 );
 
 const calls: WorkerCalls = {
-  status: () => ({ shards: worker.status(), sendQueueBytes: network.queuedBytes }),
+  status: () => {
+    const opened = worker.openedStatus(peers);
+    if (opened === undefined) throw new HoldfastError('NOT_READY', 'shard 0 is not open');
+    return { ...opened, sendQueueBytes: network.queuedBytes };
+  },
+  standings: () => worker.status(),
   changeMembers,
   transfer: (shard, to) => worker.transfer(shard, to),
   setTls: (tls) => network.setTls(tls),
@@ -351,6 +356,7 @@ function socketsOwner(recover: SocketsOwner['recover']): SocketsOwner {
     change: (request) => worker.change(request),
     recover,
     status: () => worker.status(),
+    openedStatus: (known) => worker.openedStatus(known),
     reported: (shards) => worker.reported(shards),
     transfer: ({ shard, to }) => void worker.transfer(shard, to),
     rollCallShard: (shard) => worker.rollCallShard(shard),

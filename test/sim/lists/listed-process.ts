@@ -209,6 +209,7 @@ export class ListedProcess {
         throw new HoldfastError('NOT_ALLOWED', 'no operator recovers a cluster in these schedules');
       },
       status: () => process.worker.status(),
+      openedStatus: (peers) => process.worker.openedStatus(peers),
       reported: (shards) => process.worker.reported(shards),
       transfer: ({ shard, to }) => void process.worker.transfer(shard, to),
       rollCallShard: (shard) => this.#watched(shard),

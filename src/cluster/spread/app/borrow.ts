@@ -17,15 +17,15 @@ const ASK_EVERY_MS = 50;
  * an end, for example while the disk of this process or its own is full. All later backups would wait for this one.
  */
 async function attemptLimit(
-  peer: Pick<Peer, 'status' | 'nameOf'>,
+  peer: Pick<Peer, 'standings' | 'nameOf'>,
   shard: ShardId,
 ): Promise<() => Promise<void>> {
-  const attempts = async () => (await peer.status())[shard]?.attempts ?? { count: 0, refusal: undefined };
+  const attempts = async () => (await peer.standings())[shard]?.attempts ?? { count: 0, refusal: undefined };
   const before = await attempts();
   return async () => {
     const { count, refusal = 'the leader has ended the transfer' } = await attempts();
     if (count - before.count <= TRANSFERS_PER_MOVE_MAX) return;
-    const leader = peer.nameOf((await peer.status())[shard]?.leader ?? 0) ?? 'the leader';
+    const leader = peer.nameOf((await peer.standings())[shard]?.leader ?? 0) ?? 'the leader';
     const advice = `Check the free space and memory of this machine and of ${leader}, or use a process that holds the shard`;
     throw new HoldfastError('IO', `cannot copy shard ${shard} to this process: ${refusal}. ${advice}`);
   };
@@ -33,7 +33,7 @@ async function attemptLimit(
 
 /** Returns the part of a cluster for spread data. */
 export function spreadOf(
-  peer: Pick<Peer, 'client' | 'ended' | 'nameOf' | 'status' | 'shards' | 'tell'>,
+  peer: Pick<Peer, 'client' | 'ended' | 'nameOf' | 'standings' | 'shards' | 'tell'>,
   copies: number,
 ): Spread {
   return {
@@ -59,12 +59,12 @@ export function spreadOf(
         peer.tell({ type: 'borrow', shard, change: -1 });
       }
     },
-    hasMajority: async (shard) => (await peer.status())[shard]?.hasMajority === true,
+    hasMajority: async (shard) => (await peer.standings())[shard]?.hasMajority === true,
     async ifHeld(shard, work) {
       peer.tell({ type: 'borrow', shard, change: 1 });
       try {
         // The worker handles this query after the line above, so it cannot drop the shard after its reply.
-        const isHeld = (await peer.status())[shard]?.isHeld;
+        const isHeld = (await peer.standings())[shard]?.isHeld;
         const stalenessMs = peer.shards.staleness([shard]);
         if (!isHeld) return undefined;
         await work();

@@ -54,8 +54,8 @@ class FirstShard extends SpreadShard {
    * index can be of any age, and its differences from the present voters would look like moves.
    */
   override status(): Partial<HostStatus> {
-    const { raft, settings } = this.#deps;
-    const status = { ...super.status(), copiesWanted: settings.copies };
+    const { raft } = this.#deps;
+    const status = super.status();
     if (this.isReady)
       return { ...status, moves: this.#moves.status(raft.configurationAt(raft.status().commit)) };
     const { configuration } = raft.members;

@@ -317,7 +317,7 @@ export class SpreadShard extends ShardRole {
       return {
         isHeld: host.ready,
         copies: [...new Set(copies)],
-        connectedCopies: this.#connectedOf(voters),
+        connectedVoters: this.#connectedOf(voters),
         usedBytes: memory?.usedBytes,
         memoryLimit: memory && { maxMemory: memory.maxMemory, policy: memory.policy },
       };
@@ -335,14 +335,14 @@ export class SpreadShard extends ShardRole {
       joint,
       revision,
       copies,
-      connectedCopies: voters.length === 0 ? undefined : this.#connectedOf(voters),
+      connectedVoters: voters.length === 0 ? undefined : this.#connectedOf(voters),
       usedBytes,
       ready: isLacked || this.#isReadyReported,
       hasMajority: !this.isIsolated,
     };
   }
 
-  /** See {@link HostStatus.awaitsMove}. A shard that cannot elect a leader does not move, so waiting for it is useless. */
+  /** See `ShardStanding.awaitsMove`. A shard that cannot elect a leader does not move, so waiting for it is useless. */
   get awaitsMove(): boolean {
     const { shard, self, restarted, settings, network, reports } = this.#deps;
     if (shard === 0 || network.members === undefined) return false;
