@@ -12,7 +12,8 @@ export interface Mark {
 
 function drawMarks({ root, ctx, bbox, valToPos }: UPlot, marks: readonly Mark[]): void {
   const colours = { plain: colourOf(root, 'muted'), outage: colourOf(root, 'bad') };
-  const font = getComputedStyle(root).fontFamily;
+  // uPlot gives its own element another font than that of the page.
+  const font = getComputedStyle(document.body).fontFamily;
   const ratio = UPlot.pxRatio;
   ctx.save();
   ctx.lineWidth = ratio;
