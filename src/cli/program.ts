@@ -25,8 +25,6 @@ const LISTED_MAX = 10_000;
 
 const { version } = createRequire(import.meta.url)('../../package.json') as { version: string };
 
-export type { Finish } from './common/help.js';
-
 /** The options that make sense for a store in memory that lasts as long as one command. */
 const EXEC_OPTIONS = ['maxMemory', 'maxMemoryPolicy', 'notifyKeyspaceEvents', 'limits'];
 

@@ -7,8 +7,6 @@ import { startThread } from '../native/threads.js';
 import type { DiskControl, DiskNotice, DiskThreadData, FsyncMode } from './disk-protocol.js';
 import type { OpenFile } from './durable-file.js';
 
-export type { FsyncMode } from './disk-protocol.js';
-
 /** Options of a {@link DiskThread}. */
 export interface DiskThreadOptions {
   readonly fsync: FsyncMode;

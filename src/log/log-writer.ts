@@ -7,8 +7,6 @@ import type { DiskReply, DiskRequest, RecoveredShard } from './disk-protocol.js'
 import type { VersionRange } from './entry-version.js';
 import { encodeRecords, type LogRecord } from './log-records.js';
 
-export type { RecoveredShard } from './disk-protocol.js';
-
 /** Options of a {@link LogWriter}. */
 export interface LogWriterOptions {
   /** The result of `DiskThread.connect()`. */

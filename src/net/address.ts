@@ -1,7 +1,6 @@
 import { BlockList, isIP, isIPv6 } from 'node:net';
 import { withoutCredentials } from '../errors.js';
 import { isSocketPath } from '../platform/local-sockets.js';
-import type { MemberId } from '../raft/types.js';
 
 /** The address on which a peer listens. */
 export interface Address {
@@ -83,11 +82,4 @@ export function isAnyAddress(host: string): boolean {
 /** Whether a process can connect to the address. Port 0 and `0.0.0.0` are only valid for listening. */
 export function isDialable({ host, port }: Address): boolean {
   return port !== 0 && !isAnyAddress(host);
-}
-
-/** A member as named in the configuration. */
-export interface Member {
-  readonly id: MemberId;
-  readonly name: string;
-  readonly address: string;
 }

@@ -4,21 +4,6 @@ import type { limits } from '../limits.js';
 export const linkPeersMax = 255;
 
 /** The limits that connections use. Defaults are in `limits`, and in this file. */
-export type LinkLimits = { readonly linkPeersMax: number } & Pick<
-  { readonly [K in keyof typeof limits]: number },
-  | 'frameBytesMax'
-  | 'linkQueueBytesMax'
-  | 'linkTurnBytes'
-  | 'linkEarlyFramesMax'
-  | 'linkHandshakeMs'
-  | 'linkHandshakesMax'
-  | 'linkRefusalsMax'
-  | 'linkClientsMax'
-  | 'linkRetryMsMin'
-  | 'linkRetryMsMax'
-  | 'linkRefusedRetryMs'
-  | 'linkPingMs'
-  | 'linkStallMs'
-  | 'linkSilenceMs'
-  | 'linkCloseMs'
+export type LinkLimits = Readonly<
+  Record<'linkPeersMax' | Extract<keyof typeof limits, 'frameBytesMax' | `link${string}`>, number>
 >;

@@ -3,8 +3,9 @@ import { Duplex } from 'node:stream';
 import { expect, test } from 'vitest';
 import { limits } from '../../src/limits.js';
 import type { Encoded } from '../../src/native/addon.js';
+import type { Dispatched } from '../../src/resp/command.js';
 import { Connection } from '../../src/resp/connection/connection.js';
-import type { Dispatched, Dispatcher } from '../../src/resp/connection/dispatcher.js';
+import type { Dispatcher } from '../../src/resp/connection/dispatcher.js';
 import { Waits } from '../../src/resp/connection/waits.js';
 
 const KB = 1_000;

@@ -9,9 +9,9 @@
  */
 
 import { HoldfastError } from '../../errors.js';
-import { type VersionRange, versionError } from '../../log/entry-version.js';
+import { versionError } from '../../log/entry-version.js';
 import { copiesText, differingLimit, type FoundingLimits, type FoundingRecord } from '../../log/identity.js';
-import { type ClusterFacts, type Hello, type PeerRole, zeroId } from '../../net/handshake.js';
+import { type ClusterFacts, type Hello, zeroId } from '../../net/handshake.js';
 import type { LinkPeer, Refusal } from '../../net/link.js';
 import { isNew, type Member, memberIdOf } from '../../raft/configuration.js';
 import { majority } from '../../raft/quorum.js';
@@ -38,25 +38,15 @@ const RECOVERED: Refusal = { code: 'IO', message: 'the cluster was recovered', i
 /** The time that the processes get to connect again after a recovery of shard 0. */
 const SETTLE_MS = 3_000;
 
-/** Dependencies of a {@link Membership}. */
-export interface MembershipDeps {
+/** Dependencies of a {@link Membership}, with the facts that it repeats in each handshake. */
+export interface MembershipDeps
+  extends Omit<Hello, 'clusterId' | 'name' | 'address' | 'clusterVersion' | 'cluster'> {
   /** Returns this process. With discovery, it learns its address only after its start. */
   readonly self: () => LinkPeer;
-  readonly role: PeerRole;
-  /** Whether this process may have lost the data of a cluster. */
-  readonly lostData: boolean;
   /** With discovery, the option `voters`. Otherwise all founders vote. */
   readonly voters?: number | undefined;
   /** Whether this process has a directory. */
   readonly isDurable: boolean;
-  readonly incarnation: string;
-  readonly runId: string;
-  readonly shards: number;
-  readonly copies?: number | undefined;
-  readonly zone?: string | undefined;
-  readonly syncsFirst?: boolean | undefined;
-  /** A digest of the list of peers. */
-  readonly peersDigest: string;
   /** Limits for the encodings of collections, by name. */
   readonly limits: FoundingLimits;
   /** Returns the newest known members of the cluster. */
@@ -67,8 +57,6 @@ export interface MembershipDeps {
   readonly isLongListed: (id: MemberId) => boolean;
   /** The founding record in the data directory. */
   readonly founding: FoundingRecord | undefined;
-  /** The cluster versions of this release. */
-  readonly versions: VersionRange;
   /** Called if this process can never take part, for example because the cluster uses a later version (rule V5). */
   readonly fail: (error: HoldfastError) => void;
   /** C16: reports a process of another cluster, once the list has had it for longer than `listLagMs`. */

@@ -1,7 +1,8 @@
 /** The log of a shard: in a directory, or only in memory. */
 import type { HoldfastError } from '../../errors.js';
+import type { RecoveredShard } from '../../log/disk-protocol.js';
 import type { LogRecord } from '../../log/log-records.js';
-import { LogWriter, type LogWriterOptions, type RecoveredShard } from '../../log/log-writer.js';
+import { LogWriter, type LogWriterOptions } from '../../log/log-writer.js';
 import type { Entry, HardState, LogIndex, Persist, SnapshotMark } from '../../raft/types.js';
 
 /** Returns the size of the entries in memory after `index`. */

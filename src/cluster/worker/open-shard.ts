@@ -1,7 +1,7 @@
 /** Opens a shard of this peer: its log, its Raft core, its host and its snapshots. */
 
 import type { ShardId } from '../../engine/router.js';
-import { type FoundingRecord, shardDirectory } from '../../log/identity.js';
+import { shardDirectory } from '../../log/identity.js';
 import type { NativeLogOptions } from '../../native/addon-log.js';
 import { firstConfiguration } from '../../raft/configuration.js';
 import { LIMITS } from '../../raft/limits.js';
@@ -14,7 +14,7 @@ import type { LeaderReports } from '../leader-reports.js';
 import type { MemberChangesDeps } from '../members/member-changes.js';
 import { MemberChanges } from '../members/member-changes.js';
 import { VersionChanges } from '../members/version-changes.js';
-import type { Failure, PostFromShard, WorkerSetup } from '../protocol.js';
+import type { Failure, Founded, PostFromShard, WorkerSetup } from '../protocol.js';
 import type { Alarm } from '../shard/alarm.js';
 import { GroupClock } from '../shard/group-clock.js';
 import type { Platform } from '../shard/platform.js';
@@ -34,21 +34,12 @@ import { type Network, ShardTransport } from '../transport.js';
 import type { LogDriver } from './log-driver.js';
 
 /** Dependencies of {@link openShard}. */
-export interface ShardDeps {
+export interface ShardDeps extends Omit<Founded, 'type'> {
   readonly setup: WorkerSetup;
   readonly shard: ShardId;
   /** The id of the native state machine. */
   readonly replica: number;
   readonly disk: WorkerSetup['shards'][number]['disk'];
-  readonly founding: FoundingRecord;
-  /** The id of this process. */
-  readonly self: MemberId;
-  /** Rule E5: whether this incarnation ran before. */
-  readonly restarted: boolean;
-  /** Rule D3: whether the system has not restarted since the last run. */
-  readonly isSameBoot: boolean;
-  /** Rule P2: whether the logs may lack their last second. */
-  readonly incomplete: boolean;
   /** Rule W4: set if this process was a replica until it got the lock of its directory. */
   readonly kept: KeptShard | undefined;
   readonly network: Network;

@@ -6,21 +6,7 @@ import type { Network } from '../transport.js';
 import { SubscriberCounts } from './subscriber-counts.js';
 
 /** The connections of one process, as `Sockets` uses them. */
-export type PeerLinks = Pick<
-  Link,
-  | 'start'
-  | 'close'
-  | 'setPeers'
-  | 'setTls'
-  | 'disconnect'
-  | 'keepOnly'
-  | 'send'
-  | 'sendFrames'
-  | 'sendHeartbeat'
-  | 'hasCapacity'
-  | 'queuedBytes'
-  | 'lastErrors'
-> &
+export type PeerLinks = Omit<Link, 'address' | 'isUp' | 'admitLocal'> &
   // Only real processes can connect to the socket in a directory.
   Partial<Pick<Link, 'admitLocal'>>;
 

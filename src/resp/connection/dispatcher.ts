@@ -34,8 +34,6 @@ import { WatchedKeys } from './watched-keys.js';
 
 const QUOTED_CHARACTERS_MAX = 128;
 
-export type { Dispatched };
-
 /** The gates, in the order of their checks. */
 const GATES: readonly Gate[] = [ACL_GATE, REDIRECT_GATE, DEBUGGER_GATE];
 

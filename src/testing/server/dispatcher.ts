@@ -2,8 +2,8 @@
 import { LongTimer } from '../../commands/blocking/long-timer.js';
 import { type Encoded, native } from '../../native/addon.js';
 import type { Client, ServerContext } from '../../resp/client.js';
-import { nameOf } from '../../resp/command.js';
-import { type Dispatched, Dispatcher } from '../../resp/connection/dispatcher.js';
+import { type Dispatched, nameOf } from '../../resp/command.js';
+import { Dispatcher } from '../../resp/connection/dispatcher.js';
 import { descriptionOf, keysOf } from '../../resp/reference/requests.js';
 import * as encode from '../../resp-codec/encode.js';
 import type { Effect } from './faults.js';
