@@ -107,13 +107,14 @@ export class Store extends ServerCommands implements AsyncDisposable {
     );
     this.upstream = new Upstream(name, engine.cluster?.dir, events, () => {
       this.#checkNotFaulted();
-      return { ...this.#parts.data('upstream'), isSpread: engine.cluster?.spread !== undefined };
+      return this.#parts.data('upstream');
     });
-    this.#saves = new Saves(() => {
+    const savedData = () => {
       if (this.isClosed) throw closed();
       this.#checkNotFaulted();
       return this.#parts.data();
-    }, engine.cluster?.spread);
+    };
+    this.#saves = engine.newSaves?.(savedData) ?? new Saves(savedData);
     const inside = { store: this, engine, events, users: () => this.#resp.use((resp) => resp.users) };
     this.health = health.watch(healthSourceOf(inside, () => this.#checkNotFaulted()));
     this.#engine = engine;
@@ -415,9 +416,7 @@ export class Store extends ServerCommands implements AsyncDisposable {
   services(): StoreServices {
     return {
       save: async (path) => {
-        // After a read, this peer has all acknowledged writes. Without a majority, it saves the data that it has.
-        // With spread data, the save itself waits for each shard.
-        if (this.#engine.cluster?.spread === undefined) await this.dbsize().catch(() => {});
+        await this.#saves.catchUp(() => this.dbsize());
         await this.#saves.saveInAnyVersion(path);
       },
       ...this.#saves.services(),

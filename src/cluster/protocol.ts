@@ -2,7 +2,6 @@
 
 import type { MessagePort } from 'node:worker_threads';
 import type { Target } from '../archive/archive.js';
-import type { SaveFormat } from '../engine/engine.js';
 import type { LogEnd, MemberReply, MemberRequest } from '../engine/member-requests.js';
 import type { ShardId } from '../engine/router.js';
 import type { StoreEvents } from '../events.js';
@@ -14,6 +13,7 @@ import type { TlsMaterial } from '../net/tls.js';
 import type { WorkerSettings } from '../options/open.js';
 import type { Electorate } from '../raft/quorum.js';
 import type { MemberId, RaftStatus, SnapshotMark } from '../raft/types.js';
+import type { SaveFormat } from '../rdb/save.js';
 import type { PeerInfo } from '../status/opening.js';
 import type { MoveProgress, MoveStatus, SpreadStatus } from '../status/spread.js';
 import type { RespPort, ShardStatus, StoreStatus, VersionStatus } from '../status/status.js';

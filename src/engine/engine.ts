@@ -5,19 +5,20 @@ import type { MessagePort } from 'node:worker_threads';
 import { METER, Meter } from '../commands/api/meter.js';
 import { installMetered } from '../commands/api/metered-reads.js';
 import { type Backend, ReadOnlyCommands } from '../commands/api/sync.js';
-import type { EncodedExecutor, Executor, ReadOnLeader } from '../commands/executor.js';
+import type { EncodedExecutor, Executor } from '../commands/executor.js';
 import type { Bulk } from '../commands/variants.js';
 import type { HoldfastError } from '../errors.js';
+import type { Reader } from '../feeds/local-sources.js';
 import type { Sources } from '../feeds/sources.js';
 import type { Argument, ReplyValue } from '../native/addon.js';
 import type { ReadHandle } from '../native/read-handle.js';
 import type { PeerRole } from '../net/handshake.js';
 import type { PeerCredentials } from '../net/tls.js';
-import type { Watched } from '../rdb/watched.js';
 import type { ClusterMetrics } from '../status/metrics.js';
 import type { RespPort, StoreStatus } from '../status/status.js';
 import type { LoadOptions, LoadResult } from './load.js';
 import type { MemberReply, MemberRequest } from './member-requests.js';
+import type { Saves } from './saves.js';
 
 /** Synchronous reads that the metrics count. A `Keyspace` does not pay for this. */
 class MeteredReads<B extends Bulk> extends ReadOnlyCommands<B> {
@@ -70,36 +71,6 @@ export interface Attachment {
   readonly status: StoreStatus;
 }
 
-/** How the RDB file of a shard is written. */
-export interface SaveFormat {
-  readonly version: number;
-  readonly compress: boolean;
-}
-
-/** The part of a cluster that exists only with the option `copies`. */
-export interface Spread {
-  readonly copies: number;
-  /**
-   * Writes each shard to the existing file at its position in `paths`, all as they were at one moment during this call
-   * (rule H12). The leaders send their keys, so this process needs no memory for them. The progress is a fraction of 1.
-   *
-   * @throws HoldfastError `NO_QUORUM` if a shard has no leader; `TIMEOUT` if failures have interrupted each attempt; `IO`.
-   */
-  saveShards(paths: readonly string[], format: SaveFormat, watched: Watched): Promise<void>;
-  /**
-   * Follows a shard without a vote until `work` has ended. Calls `work` when the keyspace of the shard contains all
-   * writes that were acknowledged before this call. Rejects with `NO_QUORUM` if the shard has no leader.
-   */
-  borrow<T>(shard: number, work: () => T | Promise<T>, signal?: AbortSignal): Promise<T>;
-  /**
-   * Keeps a shard that this process holds until `work` has ended. Needs no leader. Returns the greatest possible age of
-   * its data in milliseconds, or `undefined` without calling `work` if this process lacks the shard.
-   */
-  ifHeld(shard: number, work: () => Promise<unknown>): Promise<number | undefined>;
-  /** Whether this process is connected to the leader of a shard, or to a majority of its voters. */
-  hasMajority(shard: number): Promise<boolean>;
-}
-
 /**
  * One kind of store. A part that it does not have is missing, and `EngineParts` refuses the calls that need this part.
  *
@@ -124,6 +95,8 @@ export interface Engine {
   readonly cluster?: Cluster | undefined;
   readonly remote?: RemoteData | undefined;
   status?(): Promise<StoreStatus>;
+  /** Returns the saves and digests, if those of the memory of this process do not suffice. */
+  newSaves?(data: () => LocalData): Saves;
   /** Writes the keys of an RDB file to the store. */
   readonly load?: ((path: string, options: LoadOptions) => Promise<LoadResult>) | undefined;
 }
@@ -136,8 +109,10 @@ export interface LocalData {
   readonly leased: StoreReads;
   /** Returns what runs the commands of the Redis clients on the application's thread. */
   encodedExecutor(): EncodedExecutor;
-  /** Set with spread data. */
-  readonly readOnLeader?: ReadOnLeader | undefined;
+  /** Returns a reader for a feed of changed keys. */
+  changesReader(): Reader;
+  /** The steps in which the shards advance while the store follows a Redis server. The shards of the last one stand for all. */
+  readonly followSteps: readonly (readonly number[])[];
   /** Runs a write on one shard, whatever its keys. */
   writeShard(shard: number, argv: readonly Argument[]): Promise<ReplyValue>;
 }
@@ -148,8 +123,8 @@ export interface Cluster {
   readonly dir: string | undefined;
   /** False while another process has the lock of `dir`. That process has the addresses and uploads to the archive. */
   readonly hasLock: boolean;
-  /** Set if each shard is kept on only some of the members. */
-  readonly spread?: Spread | undefined;
+  /** The option `copies`. */
+  readonly copies?: number | undefined;
   /** Whether this peer is connected to a working majority. With spread data, see the event `quorum`. */
   readonly hasQuorum: boolean;
   /** With spread data: the other shards that have lost their majority. */

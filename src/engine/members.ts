@@ -9,7 +9,7 @@ import { text, trueOrFalse } from '../option-checks.js';
 import { memberRows } from '../status/peers.js';
 import type { PeerStatus } from '../status/status.js';
 import type { MemberChange, MemberReply, MemberRequest } from './member-requests.js';
-import { MoveWatch } from './moves.js';
+import { MoveWatch } from './spread/move-watch.js';
 
 const ASK_EVERY_MS = 100;
 const BEGUN = { hasBegun: true };

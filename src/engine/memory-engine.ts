@@ -4,13 +4,14 @@ import { BlockedClients } from '../commands/blocking/blocked-clients.js';
 import { addressedArgv, type EncodedExecutor, type Executor, type Request } from '../commands/executor.js';
 import type { Bulk } from '../commands/variants.js';
 import { HoldfastError } from '../errors.js';
+import { Reader } from '../feeds/local-sources.js';
 import { type NativeHandle, native, type ReplyValue } from '../native/addon.js';
 import { attachPlain, KeyspaceClock } from '../native/keyspace-clock.js';
+import { heldSlotsOf } from '../options/held-slots.js';
 import type { CheckedOptions } from '../options/open.js';
 import { decodeArguments } from '../resp-codec/request-parser.js';
 import type { ShardStatus } from '../status/status.js';
 import { type Engine, StoreReads } from './engine.js';
-import { heldSlotsOf } from './held-slots.js';
 import { loadKeys } from './load.js';
 
 /** No other release reads this data. */
@@ -43,6 +44,8 @@ export function memoryEngine(checked: CheckedOptions): Engine {
       local: held === undefined ? reads() : new StoreReads(...held, closed, () => 0),
       leased: reads(),
       encodedExecutor: () => memoryEncodedExecutor(clients, blockedClients),
+      changesReader: () => new Reader([id]),
+      followSteps: [[0]],
       writeShard: async (_, argv) => answered(strings.call(argv)),
     },
     start: async () => {},

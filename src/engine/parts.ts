@@ -45,7 +45,7 @@ export class EngineParts {
   /** Returns the sources of messages and changed keys. */
   sources(): Sources {
     const { remote } = this.#engine;
-    if (remote === undefined) return localSources(this.data().keyspaces, this.data().readOnLeader);
+    if (remote === undefined) return localSources(this.data().keyspaces, this.data().changesReader);
     return { changes: () => this.#refuse('changes'), ...remote.sources() };
   }
 

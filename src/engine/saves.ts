@@ -1,10 +1,9 @@
-/** Saves and digests of a store. Both need all shards, which a process with spread data does not hold. */
+/** Saves and digests of a store. */
 import { digestOf } from '../base/digest.js';
 import type { Consistency } from '../rdb/consistency.js';
 import { digest, Jobs, type SaveOptions, type SaveResult, saveFile } from '../rdb/index.js';
 import { checkVersion, needsNewerVersion } from '../rdb/save.js';
-import type { LocalData, Spread } from './engine.js';
-import { ShardVisits } from './shard-visits.js';
+import type { LocalData } from './engine.js';
 
 /** Options of `Store.save`. */
 export interface StoreSaveOptions extends SaveOptions {
@@ -28,34 +27,42 @@ export interface SaveServices {
   saveBackup(path: string, options: Pick<StoreSaveOptions, 'version' | 'stale'>): Promise<StoreSaveResult>;
   /** Aborts the {@link saveBackup} with this path, because its client has left. */
   abortBackup(path: string): Promise<void>;
-  /** Returns the digest of each shard. With spread data, the process borrows each lacked shard in turn. */
+  /** Returns the digest of each shard. */
   shardDigests(): Promise<string[]>;
 }
 
 /** The running saves and digests of a store. */
 export class Saves {
-  readonly #data: () => LocalData;
-  readonly #visits: ShardVisits | undefined;
-  readonly #jobs = new Jobs();
+  protected readonly data: () => LocalData;
+  protected readonly jobs = new Jobs();
   /** The backups of Redis clients by their paths. A signal cannot be sent from the thread of the port. */
   readonly #backups = new Map<string, AbortController>();
 
   /** `data` throws if the store is faulted, or has no copy of the data. */
-  constructor(data: () => LocalData, spread: Spread | undefined) {
-    this.#data = data;
-    this.#visits = spread && new ShardVisits(spread);
+  constructor(data: () => LocalData) {
+    this.data = data;
   }
 
   /** See `Store.save`. */
   save(path: string, { stale = false, ...options }: StoreSaveOptions): Promise<StoreSaveResult> {
-    const { keyspaces } = this.#data();
-    const visits = this.#visits;
+    const { keyspaces } = this.data();
     checkVersion(options.version);
-    return this.#jobs.run(options, async (watched) => {
-      if (visits === undefined) return saveFile(keyspaces, path, watched);
-      const { saveSpread } = await import('./spread-save.js');
-      return saveSpread(visits, keyspaces, path, { ...watched, stale });
-    });
+    return this.jobs.run(options, (watched) => this.write(keyspaces, path, watched, stale));
+  }
+
+  /** The memory of this process has all shards, so a stale save is like any other. */
+  protected write(
+    keyspaces: readonly number[],
+    path: string,
+    options: SaveOptions,
+    _stale: boolean,
+  ): Promise<StoreSaveResult> {
+    return saveFile(keyspaces, path, options);
+  }
+
+  /** Called before `SAVE`. After `read`, this peer has all acknowledged writes. Without a majority, it saves the data that it has. */
+  async catchUp(read: () => Promise<unknown>): Promise<void> {
+    await read().catch(() => {});
   }
 
   /** More servers can load the default version, but only version 12 can store every value. */
@@ -70,21 +77,13 @@ export class Saves {
 
   /** See `Store.digest`. */
   async digest(): Promise<string> {
-    const digests = await this.#shardDigests();
+    const digests = await this.shardDigests();
     const [only = ''] = digests;
     return digests.length === 1 ? only : digestOf(digests);
   }
 
-  #shardDigests(): Promise<string[]> {
-    const { keyspaces } = this.#data();
-    const visits = this.#visits;
-    if (visits === undefined) return Promise.all(keyspaces.map((id) => digest(id)));
-    return this.#jobs.run({} as SaveOptions, async ({ signal }) => {
-      const digests: string[] = [];
-      for (const [shard, id] of keyspaces.entries())
-        digests.push(await visits.borrow(shard, () => digest(id), signal));
-      return digests;
-    });
+  protected shardDigests(): Promise<string[]> {
+    return Promise.all(this.data().keyspaces.map((id) => digest(id)));
   }
 
   services(): SaveServices {
@@ -97,12 +96,12 @@ export class Saves {
         );
       },
       abortBackup: async (path) => this.#backups.get(path)?.abort(),
-      shardDigests: async () => this.#shardDigests(),
+      shardDigests: async () => this.shardDigests(),
     };
   }
 
   /** Aborts all jobs with this reason. Resolves when they have ended, and their files are removed. */
   close(reason: unknown): Promise<void> {
-    return this.#jobs.close(reason);
+    return this.jobs.close(reason);
   }
 }

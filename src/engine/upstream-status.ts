@@ -65,20 +65,16 @@ export function earliestOf(positions: readonly (ShardPosition | undefined)[]): S
   return first && { ...first, isComplete };
 }
 
-/**
- * Returns the status in the memory of this process, or `undefined` if the keyspaces follow no server. With spread data,
- * shard 0 stands for all: every process holds it, and `ShardWriter` never lets it get ahead of another shard.
- */
-export function storedStatus(keyspaces: readonly number[], isSpread = false): UpstreamStatus | undefined {
-  const known = isSpread ? keyspaces.slice(0, 1) : keyspaces;
-  const earliest = earliestOf(known.map((id) => decodePosition(native.upstreamPosition(id))));
+/** Returns the status in the memory of this process, or `undefined` if the keyspaces follow no server. */
+export function storedStatus(keyspaces: readonly number[]): UpstreamStatus | undefined {
+  const earliest = earliestOf(keyspaces.map((id) => decodePosition(native.upstreamPosition(id))));
   if (earliest === undefined) return undefined;
   const { host, port, peer, isComplete, offset, appliedAtMs } = earliest;
   return { state: 'detached', host, port, peer, isReadOnly: true, isComplete, offset, appliedAtMs };
 }
 
 /** Throws `NOT_ALLOWED` if the keyspaces follow a server and lack a part of its keys. Their backup would look complete. */
-export function checkCopyIsComplete(keyspaces: readonly number[], isSpread = false): void {
-  if (storedStatus(keyspaces, isSpread)?.isComplete === false)
+export function checkCopyIsComplete(keyspaces: readonly number[]): void {
+  if (storedStatus(keyspaces)?.isComplete === false)
     throw new HoldfastError('NOT_ALLOWED', 'the store follows a Redis server, and its copy is incomplete');
 }

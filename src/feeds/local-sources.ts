@@ -1,14 +1,12 @@
 /** Messages and changes from the memory of this process. */
 
-import { clearTimeout, nextTurn, setTimeout } from '../base/timers.js';
-import { type Deferred, deferred, Waiters } from '../base/wait.js';
-import type { ReadOnLeader } from '../commands/executor.js';
+import { nextTurn } from '../base/timers.js';
+import { Waiters } from '../base/wait.js';
 import { HoldfastError } from '../errors.js';
 import { native } from '../native/addon.js';
 import { type NativeSubscriber, Topic } from '../native/addon-subscriber.js';
 import { wakeUpSocket } from '../native/wake-up-socket.js';
 import { decodeMessages, decodeReply, errorOfLine } from '../resp-codec/reply.js';
-import { LeaderPages } from './leader-pages.js';
 import {
   endOfPage,
   type MessageSource,
@@ -20,24 +18,15 @@ import {
   TOO_MANY_SUBSCRIPTIONS,
 } from './sources.js';
 
-/** The pause before a page is requested again that a leader has not returned. */
-const RETRY_MS = 100;
-
 /** A native subscriber for a reader that waits with promises. */
 export class Reader {
   readonly subscriber: NativeSubscriber;
   readonly #keyspaces: readonly number[];
   #isWoken = false;
-  #failure: HoldfastError | undefined;
+  protected failure: HoldfastError | undefined;
   readonly #waiters = new Waiters();
-  readonly #leaderPages: LeaderPages | undefined;
-  /** Rejects the page that waits for leaders. */
-  #page: Deferred<Buffer> | undefined;
-  #retry: NodeJS.Timeout | undefined;
 
-  /** `leaderPages` is needed for the changes of a store with spread data. */
-  constructor(keyspaces: readonly number[], leaderPages?: LeaderPages) {
-    this.#leaderPages = leaderPages;
+  constructor(keyspaces: readonly number[]) {
     this.#keyspaces = keyspaces;
     this.subscriber = wakeUpSocket.subscriber(keyspaces, {
       ready: () => this.wake(),
@@ -57,21 +46,9 @@ export class Reader {
     }
   }
 
-  /** Like {@link page}, and includes the shards that this process lacks. Calls must not overlap. */
+  /** Like {@link page}, but may wait for other processes. Calls must not overlap. */
   async wholePage(pattern: Buffer, after: string | undefined): Promise<Buffer> {
-    const [local, leaderPages] = [this.page(pattern, after), this.#leaderPages];
-    if (leaderPages === undefined) return local;
-    this.#page = deferred();
-    const { promise, resolve, reject } = this.#page;
-    const completing = leaderPages.complete(local, pattern, () => this.wake());
-    completing.then(({ page, mayHaveMore, hasFailed }) => {
-      clearTimeout(this.#retry);
-      if (mayHaveMore) this.wake();
-      else if (hasFailed && this.#failure === undefined)
-        this.#retry = setTimeout(() => this.wake(), RETRY_MS);
-      resolve(page);
-    }, reject);
-    return promise;
+    return this.page(pattern, after);
   }
 
   /** Ends the present or the next wait. */
@@ -83,27 +60,27 @@ export class Reader {
   /** Waits for a wake-up. Never resolves at once, so that a fast writer cannot keep the event loop busy. */
   async wait(): Promise<void> {
     await (this.#isWoken ? nextTurn() : this.#waiters.wait());
-    if (this.#failure !== undefined) throw this.#failure;
+    if (this.failure !== undefined) throw this.failure;
     // A panic wakes the readers of its keyspace, which would otherwise wait for messages that cannot come.
     for (const id of this.#keyspaces) native.checkNotFaulted(id);
     this.#isWoken = false;
   }
 
   close(reason = new HoldfastError('CLOSED', 'the feed is closed')): void {
-    this.#failure ??= reason;
-    this.#page?.reject(reason);
-    clearTimeout(this.#retry);
+    this.failure ??= reason;
     wakeUpSocket.close(this.subscriber);
     this.wake();
   }
 }
 
 /** Returns the sources of the store with these keyspaces. */
-export function localSources(keyspaces: readonly number[], readOnLeader?: ReadOnLeader): Sources {
+export function localSources(
+  keyspaces: readonly number[],
+  changesReader = () => new Reader(keyspaces),
+): Sources {
   return {
     messages: (subscribing) => messages(new Reader(keyspaces), subscribing),
-    changes: (pattern, bytes) =>
-      changes(new Reader(keyspaces, readOnLeader && new LeaderPages(readOnLeader)), pattern, bytes),
+    changes: (pattern, bytes) => changes(changesReader(), pattern, bytes),
   };
 }
 

@@ -18,6 +18,10 @@ async function peerEngine(
   events: EventEmitter<StoreEvents>,
   attempt: Attempt,
 ): Promise<Engine> {
+  if (options.copies !== undefined) {
+    const { SpreadEngine } = await import('../cluster/spread/app/spread-engine.js');
+    return new SpreadEngine(options, events, attempt);
+  }
   const { PeerEngine } = await import('../cluster/app/peer-engine.js');
   return new PeerEngine(options, events, attempt);
 }

@@ -115,8 +115,8 @@ export class Upstream {
    * console.log(`${store.upstream.status()?.lagBytes} bytes are not copied yet`);
    */
   status(): UpstreamStatus | undefined {
-    const { keyspaces, isSpread } = this.#access();
-    const stored = storedStatus(keyspaces, isSpread);
+    const { keyspaces, followSteps } = this.#access();
+    const stored = storedStatus(keyspaces.filter((_, shard) => followSteps.at(-1)?.includes(shard)));
     if (this.#following === undefined) return stored;
     const { address, ending, link, error } = this.#following;
     const server = { host: address.host, port: address.port };

@@ -25,10 +25,7 @@ const RETRY_MS = 100;
 const TEMPORARY: ReadonlySet<string> = new Set(['NO_QUORUM', 'TIMEOUT', 'BUSY', 'SESSION_EXPIRED']);
 
 /** The parts of a store that following needs. */
-export interface ShardAccess extends Pick<LocalData, 'keyspaces' | 'writeShard'> {
-  /** Whether the store has the option `copies`. The position of shard 0 then stands for all: see `storedStatus`. */
-  readonly isSpread?: boolean;
-}
+export type ShardAccess = Pick<LocalData, 'keyspaces' | 'writeShard' | 'followSteps'>;
 
 /** An encoded request, and the shard that runs it. */
 export interface RoutedRequest {
@@ -50,22 +47,13 @@ export async function release(access: ShardAccess, force: boolean): Promise<bool
   const releaseShard = (shard: number) =>
     writeShard(shard, ['HOLDFAST.FOLLOW', force ? '*' : (texts[shard] ?? ''), '']);
   try {
-    for (const shards of stepsOf(access)) await Promise.all(shards.map(releaseShard));
+    for (const shards of access.followSteps) await Promise.all(shards.map(releaseShard));
   } catch (cause) {
     // `follow` would refuse the keys of a released shard, and suggest to replace them.
     const text = `${messageOf(cause)}; following has ended, and some shards may be writable: take over with force`;
     throw new HoldfastError(codeOf(cause) ?? 'INTERNAL', text, { cause });
   }
   return true;
-}
-
-/**
- * Returns the shards in the order in which they advance. With spread data, shard 0 is the last one, because all
- * processes report its position as that of the store.
- */
-function stepsOf({ keyspaces, isSpread }: ShardAccess): number[][] {
-  const shards = [...keyspaces.keys()];
-  return isSpread ? [shards.slice(1), [0]] : [shards];
 }
 
 /** Writes to all shards in step. A call must end before the next one begins. */
@@ -118,7 +106,7 @@ export class ShardWriter {
       // Shard 0 is the first one here, so that no process reports a complete copy while a shard is already empty.
       const empty = (shard: number) =>
         this.#move(shard, next, replace || !wasWritable[shard] ? ['REPLACE'] : []);
-      for (const shards of stepsOf(this.#access).reverse()) await this.#onEach(empty, shards);
+      for (const shards of this.#access.followSteps.toReversed()) await this.#onEach(empty, shards);
     } catch (error) {
       // A shard was written since `open`. The others must not remain read-only.
       if (codeOf(error) === 'NOT_EMPTY')
@@ -147,17 +135,18 @@ export class ShardWriter {
       return this.#move(shard, next, missing.length === 0 ? [] : ['RUN', Buffer.concat(missing)]);
     };
     try {
-      for (const shards of stepsOf(this.#access)) await this.#onEach(run, shards);
+      for (const shards of this.#access.followSteps) await this.#onEach(run, shards);
     } catch (error) {
       // The first error has the reason, so one of this further step is dropped.
-      if (this.#access.isSpread && !this.#signal.aborted) await this.#shareFailure().catch(() => {});
+      if (this.#access.followSteps.length > 1 && !this.#signal.aborted)
+        await this.#shareFailure().catch(() => {});
       throw error;
     }
     // A store without a log runs batches on this thread.
     await immediate();
   }
 
-  /** A failed command marks only its own shard as incomplete. The processes that lack this shard must see that, too. */
+  /** A failed command marks only its own shard as incomplete. Shard 0 stands for the earlier steps, so it must show that, too. */
   async #shareFailure(): Promise<void> {
     const read = (shard: number) => this.#access.writeShard(shard, ['HOLDFAST.FOLLOW']);
     const texts = await Promise.all(this.#texts.map((_, shard) => read(shard)));
@@ -193,7 +182,10 @@ export class ShardWriter {
   }
 
   /** Waits for `shards`, or for the signal. Rejects with the first error. */
-  async #onEach(work: (shard: number) => Promise<unknown>, shards = [...this.#texts.keys()]): Promise<void> {
+  async #onEach(
+    work: (shard: number) => Promise<unknown>,
+    shards: readonly number[] = [...this.#texts.keys()],
+  ): Promise<void> {
     this.#signal.throwIfAborted();
     const results = shards.map((shard) => work(shard));
     await untilAborted(Promise.allSettled(results), this.#signal);

@@ -2,6 +2,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { QuorumWatch } from '../../src/cluster/app/quorum-watch.js';
+import { ShardQuorumWatch } from '../../src/cluster/spread/app/shard-quorum-watch.js';
 import { TIMERS } from '../../src/raft/limits.js';
 
 // `QuorumWatch` gets the global timers, which the tests replace.
@@ -15,7 +16,7 @@ test('a quorum is lost once for all shards, and not by a short election', async 
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   onTestFinished(() => void vi.useRealTimers());
   const changes: boolean[] = [];
-  const watch = new QuorumWatch(2, TIMERS, { onChange: (lost) => changes.push(lost) });
+  const watch = new QuorumWatch(2, TIMERS, (lost) => changes.push(lost));
   const pass = async (ms: number, ...leaders: boolean[]) => {
     for (const [shard, hasLeader] of leaders.entries()) watch.leaderChanged(shard, hasLeader);
     vi.advanceTimersByTime(ms);
@@ -40,10 +41,12 @@ test('with spread data, a lost shard is reported by itself, unless the process i
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   onTestFinished(() => void vi.useRealTimers());
   const changes: string[] = [];
-  const watch = new QuorumWatch(3, TIMERS, {
-    onChange: (lost) => changes.push(`all ${lost ? 'lost' : 'back'}`),
-    onShardChange: (shard, lost) => changes.push(`${shard} ${lost ? 'lost' : 'back'}`),
-  });
+  const watch = new ShardQuorumWatch(
+    3,
+    TIMERS,
+    (lost) => changes.push(`all ${lost ? 'lost' : 'back'}`),
+    (shard, lost) => changes.push(`${shard} ${lost ? 'lost' : 'back'}`),
+  );
   const pass = async (ms: number, leaders: Record<number, boolean> = {}) => {
     for (const [shard, hasLeader] of Object.entries(leaders)) watch.leaderChanged(Number(shard), hasLeader);
     vi.advanceTimersByTime(ms);

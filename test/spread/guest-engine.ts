@@ -1,5 +1,5 @@
 /** A guest without its `Store`, for tests that need its executors. */
-import { PeerEngine } from '../../dist/cluster/app/peer-engine.js';
+import { SpreadEngine } from '../../dist/cluster/spread/app/spread-engine.js';
 import { StoreEmitter } from '../../dist/monitoring/emitter.js';
 import { checkOpenOptions } from '../../dist/options/open.js';
 import type { TestCluster } from '../support/cluster.js';
@@ -7,9 +7,9 @@ import type { TestCluster } from '../support/cluster.js';
 /** Starts a process that lacks all shards but shard 0, as `open` does. */
 export async function openGuestEngine(
   cluster: TestCluster,
-): Promise<{ engine: PeerEngine } & AsyncDisposable> {
+): Promise<{ engine: SpreadEngine } & AsyncDisposable> {
   const options = checkOpenOptions({ ...cluster.options('guest'), dir: undefined, replica: true });
-  const engine = new PeerEngine(options, new StoreEmitter('guest', options), {
+  const engine = new SpreadEngine(options, new StoreEmitter('guest', options), {
     timeoutMs: options.openTimeoutMs,
   });
   await engine.start();

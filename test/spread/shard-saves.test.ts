@@ -2,8 +2,9 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import type { LocalData, Spread } from '../../src/engine/engine.js';
-import { Saves } from '../../src/engine/saves.js';
+import type { Borrower } from '../../src/cluster/spread/app/borrow.js';
+import { SpreadSaves } from '../../src/cluster/spread/app/spread-saves.js';
+import type { LocalData } from '../../src/engine/engine.js';
 import { Keyspace } from '../../src/keyspace.js';
 import { temporaryDirectory } from '../support/cluster.js';
 
@@ -16,15 +17,15 @@ describe('a save of one shard after the other', () => {
     using second = new Keyspace();
     for (const shard of [first, second]) shard.call('HOLDFAST.FOLLOW', '', positionOf(true));
     const visited: number[] = [];
-    const borrow: Spread['borrow'] = async (shard, work) => {
+    const borrow: Borrower['borrow'] = async (shard, work) => {
       visited.push(shard);
       if (shard === 1) second.call('HOLDFAST.FOLLOW', positionOf(true), positionOf(false), 'REPLACE');
       return work();
     };
-    const ifHeld: Spread['ifHeld'] = async () => undefined;
-    const hasMajority: Spread['hasMajority'] = async () => true;
+    const ifHeld: Borrower['ifHeld'] = async () => undefined;
+    const hasMajority: Borrower['hasMajority'] = async () => true;
     const data = { keyspaces: [first.id, second.id] } as Partial<LocalData> as LocalData;
-    const saves = new Saves(() => data, { borrow, ifHeld, hasMajority } as Spread);
+    const saves = new SpreadSaves(() => data, { borrow, ifHeld, hasMajority } as Borrower);
     await expect(saves.saveInAnyVersion(join(dir.path, 'all.rdb'), { stale: true })).rejects.toThrow(
       'its copy is incomplete',
     );

@@ -11,7 +11,7 @@ import { KeyspaceClock } from '../../native/keyspace-clock.js';
 import type { StoreStatus } from '../../status/status.js';
 import { CallerId } from '../protocol.js';
 import { type OwnOptions, storeStatusOf } from '../store-status.js';
-import { ReplicatedEncodedExecutor } from './executor.js';
+import { type ReadPath, ReplicatedEncodedExecutor } from './executor.js';
 import { WorkerLink } from './worker-link.js';
 
 /**
@@ -26,8 +26,8 @@ export interface AttachedEngine {
 }
 
 /** Attaches this thread to a store. */
-export function attachEngine(attachment: Attachment): AttachedEngine {
-  if (attachment.shardPort !== undefined) return new AttachedPeer(attachment, attachment.shardPort);
+export function attachEngine(attachment: Attachment, readPath: ReadPath): AttachedEngine {
+  if (attachment.shardPort !== undefined) return new AttachedPeer(attachment, attachment.shardPort, readPath);
   const handle = native.attach(attachment.keyspaces, 'plain', false);
   const [clock] = attachment.keyspaces.map((id) => KeyspaceClock.of(id));
   return {
@@ -43,15 +43,15 @@ class AttachedPeer implements AttachedEngine {
   readonly #link: WorkerLink;
   #isFaulted = false;
 
-  constructor({ keyspaces, status }: Attachment, port: MessagePort) {
+  constructor({ keyspaces, status }: Attachment, port: MessagePort, readPath: ReadPath) {
     this.#own = { name: status.name, copies: status.spread?.copies, isDiscovered: status.isDiscovered };
     this.#link = new WorkerLink(keyspaces, CallerId.respWorker);
     this.executor = new ReplicatedEncodedExecutor({
       clients: this.#link.mailbox.clients,
       afterBarrier: native.attach(keyspaces, 'afterBarrier', false),
       linearizable: native.attach(keyspaces, 'linearizable', false),
-      blockedClients: new BlockedClients(undefined, status.spread !== undefined),
-      isSpread: status.spread !== undefined,
+      blockedClients: new BlockedClients(undefined, readPath.firstAttemptMs),
+      readPath,
     });
     // Without replies the port is useless, so this thread ends with the error, which reaches the application.
     this.#link.mailbox.listen((error) => {

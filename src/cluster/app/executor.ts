@@ -11,7 +11,6 @@ import {
   type EncodedExecutor,
   type Executor,
   type LeaderReads,
-  type ReadOnLeader,
   type ReadStrategy,
   type Request,
   type RequestBatch,
@@ -30,7 +29,6 @@ import {
 } from '../../native/addon.js';
 import { withSameTouch } from '../../native/no-touch.js';
 import { errorOfLine } from '../../resp-codec/reply.js';
-import { readAllShards } from '../spread/app/all-shards.js';
 import { type Decode, decodeBytes, decodeText, type ShardClient } from './client.js';
 import { loadOnOtherShards } from './script-loads.js';
 
@@ -51,12 +49,21 @@ export interface ExecutorDeps {
   /** Reads without a lease. */
   readonly afterBarrier: NativeHandle<Bulk>;
   readonly blockedClients: BlockedClients;
-  /** Whether this process may lack shards. The leader then executes the reads that no lease allows here (rule H2). */
-  readonly isSpread?: boolean;
+  readonly readPath: ReadPath;
+}
+
+/** Where a store runs its linearizable reads. */
+export interface ReadPath {
+  /** Runs an operation that does not write. */
+  read<R>(deps: ExecutorDeps, operation: Operation<R>, strategy: ReadStrategy): R | Promise<R>;
+  /** See `EncodedExecutor.leaderReads`. */
+  leaderReadsOf?(clients: readonly ShardClient[]): LeaderReads;
+  /** See the constructor of {@link BlockedClients}. */
+  readonly firstAttemptMs: number;
 }
 
 /** A request or a transaction. `R` is the type of its reply. */
-interface Operation<R> {
+export interface Operation<R> {
   readonly requests: readonly Request[];
   readonly route: Route;
   /** Sends the requests through the log of a shard. */
@@ -67,36 +74,30 @@ interface Operation<R> {
   read(handle: NativeHandle<Bulk>, requests: readonly Request[]): R | undefined;
 }
 
+/** The reads of a process that has all shards: from its memory, after a read barrier unless it has a lease. */
+export const LOCAL_READS: ReadPath = {
+  read(deps, operation, strategy) {
+    if (strategy === 'log') return sendToLog(deps, operation, false);
+    const reply = strategy === 'quickest' ? operation.read(deps.linearizable, operation.requests) : undefined;
+    return reply === undefined ? readAfterBarrier(deps, operation, strategy === 'leader') : reply;
+  },
+  firstAttemptMs: 0,
+};
+
 /** Runs an operation in the log or in memory. Not async, so that a write creates only one promise. */
 function run<R>(deps: ExecutorDeps, operation: Operation<R>, strategy: ReadStrategy): R | Promise<R> {
-  const { requests, route } = operation;
-  const writes = requests.some(({ command }) => command.write);
-  if (deps.isSpread && route === 'all' && !writes) return readSpread(deps, operation, strategy);
-  if (writes || strategy === 'log') {
-    if (deps.clients.length > 1) loadOnOtherShards(deps.clients, requests, route);
-    const replies = clientsOf(deps, route, requests[0]?.shards).map((client) => operation.send(client));
-    if (writes) deps.blockedClients.follow(requests);
-    const [first] = replies;
-    if (first === undefined) throw new RangeError(`there is no shard ${route}`);
-    return replies.length === 1 ? first : afterAllShards(replies, writes).then(() => first);
-  }
-  const reply = strategy === 'quickest' ? operation.read(deps.linearizable, requests) : undefined;
-  if (reply !== undefined) return reply;
-  const [client] = deps.isSpread ? clientsOf(deps, route) : [];
-  if (client !== undefined) return operation.send(client.reads);
-  return readAfterBarrier(deps, operation, strategy === 'leader');
+  const writes = operation.requests.some(({ command }) => command.write);
+  return writes ? sendToLog(deps, operation, true) : deps.readPath.read(deps, operation, strategy);
 }
 
-/** Runs a read of all keys with spread data. The memory of this process suffices only if it has a lease for each shard. */
-function readSpread<R>(deps: ExecutorDeps, operation: Operation<R>, strategy: ReadStrategy): R | Promise<R> {
-  const { requests, decode } = operation;
-  // A transaction never has the route `all`.
-  const request = requests[0] as Request;
-  const mayBeLocal = strategy === 'quickest' && request.shards === undefined;
-  const reply = mayBeLocal ? operation.read(deps.linearizable, requests) : undefined;
-  if (reply !== undefined) return reply;
-  const clients = clientsOf(deps, 'all', request.shards);
-  return readAllShards(request, strategy === 'log' ? clients : clients.map(({ reads }) => reads), decode);
+export function sendToLog<R>(deps: ExecutorDeps, operation: Operation<R>, writes: boolean): Promise<R> {
+  const { requests, route } = operation;
+  if (deps.clients.length > 1) loadOnOtherShards(deps.clients, requests, route);
+  const replies = clientsOf(deps, route, requests[0]?.shards).map((client) => operation.send(client));
+  if (writes) deps.blockedClients.follow(requests);
+  const [first] = replies;
+  if (first === undefined) throw new RangeError(`there is no shard ${route}`);
+  return replies.length === 1 ? first : afterAllShards(replies, writes).then(() => first);
 }
 
 /**
@@ -161,7 +162,8 @@ function logArgv(deps: ExecutorDeps, request: Request): readonly Argument[] {
   return observed === undefined ? argv : addressedArgv(withCaller(request, { observed }));
 }
 
-function clientsOf(
+/** Returns the clients of the shards of a route. `only` restricts the route `all`. */
+export function clientsOf(
   { clients }: ExecutorDeps,
   route: Route,
   only?: readonly number[],
@@ -169,15 +171,6 @@ function clientsOf(
   if (route === 'all') return clients.filter((_, shard) => only?.includes(shard) ?? true);
   const shard = route === 'any' ? 0 : route;
   return clients.slice(shard, shard + 1);
-}
-
-/** Returns the function that sends a read to the leader of any of these shards. */
-export function readOnLeaderOf(clients: readonly ShardClient[]): ReadOnLeader {
-  return async (shard, argv) => {
-    const client = clients[shard];
-    if (client === undefined) throw new RangeError(`there is no shard ${shard}`);
-    return client.reads.request(argv, decodeBytes);
-  };
 }
 
 /** Runs the commands of a client API with promises. */
@@ -261,17 +254,6 @@ export function checkArgumentBytes(argv: readonly Argument[]): void {
   throw errorOfLine('ERR string exceeds maximum allowed size (proto-max-bulk-len)');
 }
 
-function leaderReadsOf(clients: readonly ShardClient[]): LeaderReads {
-  return {
-    request: (shard, argv) =>
-      clients[shard]?.reads.request(argv, decodeText) ??
-      Promise.reject(new RangeError(`there is no shard ${shard}`)),
-    requestBytes: readOnLeaderOf(clients),
-    lacks: (shard) => shard !== 0 && clients[shard]?.isHeld === false,
-    batch: (shard, batch, encoding) => clients[shard]?.reads.batch(batch, encodeReplyAs(encoding)),
-  };
-}
-
 /** Runs the commands of Redis clients. Replies stay encoded. */
 export class ReplicatedEncodedExecutor implements EncodedExecutor {
   readonly leaderReads: LeaderReads | undefined;
@@ -279,7 +261,7 @@ export class ReplicatedEncodedExecutor implements EncodedExecutor {
 
   constructor(deps: ExecutorDeps) {
     this.#deps = deps;
-    if (deps.isSpread) this.leaderReads = leaderReadsOf(deps.clients);
+    this.leaderReads = deps.readPath.leaderReadsOf?.(deps.clients);
   }
 
   get blockedClients(): BlockedClients {
@@ -343,7 +325,7 @@ function textOf(bytes: Buffer, start: number, end: number): string {
 }
 
 /** Returns a decoder that converts replies of the log to RESP. */
-function encodeReplyAs(encoding: ReplyEncoding): Decode<Encoded> {
+export function encodeReplyAs(encoding: ReplyEncoding): Decode<Encoded> {
   return (replies, start, end) => {
     const kind = replies[start];
     // The log has the encoding 0. Status replies, errors, integers and strings are the same for all clients.

@@ -1,6 +1,6 @@
-import { heldSlotsOf } from '../../engine/held-slots.js';
 import { type ShardId, shardOfSlot } from '../../engine/router.js';
 import { native } from '../../native/addon.js';
+import { heldSlotsOf } from '../../options/held-slots.js';
 import type { CheckedOptions } from '../../options/open.js';
 import type { MemberId } from '../../raft/types.js';
 import { newTimings, type ShardTimings } from '../timings.js';

@@ -23,15 +23,13 @@ import type { Reporter } from './reporter.js';
 const WAITING_EVERY_MS = 5_000;
 /** How long a process that is opening must be without the voters of its cluster before it starts again. */
 const ORPHANED_MS = 2_000;
-/** With spread data: how often `open()` notes the shards for which it waits. */
-const AWAITED_EVERY_MS = 500;
 
 /** Waits for a {@link Peer} to start, and knows what it waits for. */
 export class Opening {
   isOpen = false;
   readonly #options: CheckedOptions;
   readonly #attempt: Attempt;
-  readonly #peer: Peer;
+  protected readonly peer: Peer;
   readonly #quorum: QuorumWatch;
   readonly #reporter: Reporter;
   /** Settles with the first reason to end the wait. */
@@ -43,8 +41,8 @@ export class Opening {
   #archiveWait: ArchiveWait | undefined;
   /** B6: whether the archive has more than the cluster that this process has joined. */
   isOutdated = false;
-  /** With spread data: the shards for which `open()` has waited at the last look. */
-  #awaited: readonly AwaitedShard[] = [];
+  /** The shards for which `open()` has waited at the last look, if they have different voters. */
+  protected awaited: readonly AwaitedShard[] = [];
 
   constructor(
     options: CheckedOptions,
@@ -55,7 +53,7 @@ export class Opening {
   ) {
     this.#options = options;
     this.#attempt = attempt;
-    this.#peer = peer;
+    this.peer = peer;
     this.#quorum = quorum;
     this.#reporter = reporter;
   }
@@ -79,11 +77,7 @@ export class Opening {
       if (wasOrphaned && this.#isOrphaned) this.abandon();
       wasOrphaned = this.#isOrphaned;
     }, ORPHANED_MS);
-    const surveyor =
-      this.#options.copies === undefined
-        ? undefined
-        : setInterval(() => void this.#noteAwaited(), AWAITED_EVERY_MS);
-    this.#peer
+    this.peer
       .start()
       .then(() => this.#warnIfUnlisted())
       .then(resolve, reject);
@@ -92,7 +86,7 @@ export class Opening {
     } finally {
       timer.setRunning(false);
       this.#timer = undefined;
-      for (const interval of [reporter, watcher, surveyor]) clearInterval(interval);
+      for (const interval of [reporter, watcher]) clearInterval(interval);
     }
     this.isOpen = true;
     this.#quorum.opened();
@@ -117,21 +111,6 @@ export class Opening {
     }
   }
 
-  /** The reason of waiting must be known at once, even if the worker hangs. So the worker is asked in advance. */
-  async #noteAwaited(): Promise<void> {
-    const shards = await this.#peer.standings().catch(() => []);
-    this.#awaited = shards
-      .filter(({ standing, ready, awaitsMove }) => standing === 'joining' || !ready || awaitsMove)
-      .map(({ shard, leader, ready, copies, awaitsMove }) => ({
-        shard,
-        awaitsMove,
-        move: shards[0]?.moves?.find((move) => move.shard === shard),
-        hasLeader: leader !== 0,
-        hasData: ready,
-        voters: copies,
-      }));
-  }
-
   /** The members that this process cannot reach. */
   get missing(): PeerStatus[] {
     return missingMembers(this.#known).map(peerStatusOf);
@@ -140,7 +119,7 @@ export class Opening {
   /** The members and the running processes. Before a worker has reported them, those of the options. */
   get #known(): readonly PeerInfo[] {
     const { self, peers } = this.#options;
-    if (this.#peer.peers.length > 0) return this.#peer.peers;
+    if (this.peer.peers.length > 0) return this.peer.peers;
     const unknown = { id: 0, isMember: true, hasVote: false, isEmpty: true, error: undefined } as const;
     return peers.map((peer) => ({ ...peer, ...unknown, up: peer === self }));
   }
@@ -151,7 +130,7 @@ export class Opening {
    * nothing by starting again. A process that takes part in roll calls stays, because its log may be the newest one.
    */
   get #isOrphaned(): boolean {
-    const { id, shards, peers } = this.#peer;
+    const { id, shards, peers } = this.peer;
     const hasData = shards.ready.size > 0;
     if (this.#options.recovery === 'automatic' && this.#options.role === 'member') return false;
     const others = peers.filter((peer) => peer.hasVote && peer.id !== id);
@@ -165,20 +144,20 @@ export class Opening {
   }
 
   reasonOfWaiting(): string {
-    if (this.#peer.reasonOfWaiting !== undefined) return this.#peer.reasonOfWaiting;
+    if (this.peer.reasonOfWaiting !== undefined) return this.peer.reasonOfWaiting;
     if (this.#archiveWait !== undefined) return this.#archiveWait.reason;
     // Until a worker has reported, nothing is known about the directory or the other peers.
-    if (this.#peer.peers.length === 0 && this.#attempt.lost === undefined)
+    if (this.peer.peers.length === 0 && this.#attempt.lost === undefined)
       return 'this peer has not finished its own start. If its machine is slow, raise openTimeoutMs';
     const wait = this.#listWait;
     return reasonOfWaiting({
       listWait: wait && { ...wait, leftMs: wait.untilMs && Math.max(0, wait.untilMs - native.boottimeMs()) },
       name: this.#options.self.name,
-      id: this.#peer.id,
+      id: this.peer.id,
       peers: this.#known,
       hasLeaders: this.#quorum.hasQuorum,
-      hasData: this.#peer.shards.isReady,
-      awaited: this.#awaited,
+      hasData: this.peer.shards.isReady,
+      awaited: this.awaited,
       copies: this.#options.copies,
       hasDirectory: this.#options.dir !== undefined,
       refusal: this.#refusal,
@@ -188,8 +167,8 @@ export class Opening {
 
   #notJoined(): HoldfastError {
     const text = `${this.reasonOfWaiting()} (open() has waited for ${this.#options.openTimeoutMs} ms)`;
-    if ((this.#peer.reasonOfWaiting ?? this.#archiveWait) !== undefined) return new HoldfastError('IO', text);
-    const hasLeaders = this.#quorum.hasQuorum && this.#awaited.every(({ hasLeader }) => hasLeader);
+    if ((this.peer.reasonOfWaiting ?? this.#archiveWait) !== undefined) return new HoldfastError('IO', text);
+    const hasLeaders = this.#quorum.hasQuorum && this.awaited.every(({ hasLeader }) => hasLeader);
     return new HoldfastError(hasLeaders ? 'TIMEOUT' : 'NO_QUORUM', text);
   }
 
@@ -197,7 +176,7 @@ export class Opening {
   async #warnIfUnlisted(): Promise<void> {
     const { self, role, isDiscovered, listen } = this.#options;
     if (role !== 'member' || listen === undefined) return;
-    const [{ unlisted } = { unlisted: undefined }] = await this.#peer.standings();
+    const [{ unlisted } = { unlisted: undefined }] = await this.peer.standings();
     if (unlisted === undefined) return;
     if (unlisted.lacksVoter) {
       const remedy =

@@ -5,33 +5,27 @@ import type { MessagePort } from 'node:worker_threads';
 import { BlockedClients } from '../../commands/blocking/blocked-clients.js';
 import type { Executor } from '../../commands/executor.js';
 import type { Bulk } from '../../commands/variants.js';
-import {
-  type Cluster,
-  type Engine,
-  type LocalData,
-  type Spread,
-  StoreReads,
-  type Why,
-} from '../../engine/engine.js';
-import { heldSlotsOf } from '../../engine/held-slots.js';
+import { type Cluster, type Engine, type LocalData, StoreReads, type Why } from '../../engine/engine.js';
 import { loadKeys } from '../../engine/load.js';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import { HoldfastError } from '../../errors.js';
 import type { StoreEvents } from '../../events.js';
+import { Reader } from '../../feeds/local-sources.js';
 import { type HandleMode, type NativeHandle, native } from '../../native/addon.js';
 import type { PeerCredentials } from '../../net/tls.js';
+import { heldSlotsOf } from '../../options/held-slots.js';
 import type { CheckedOptions } from '../../options/open.js';
 import type { ClusterMetrics } from '../../status/metrics.js';
 import type { RespPort, StoreStatus } from '../../status/status.js';
 import { type Attempt, nextAttempt } from '../members/repair.js';
 import type { HostEvent } from '../protocol.js';
-import { spreadOf } from '../spread/app/borrow.js';
 import { decodeText } from './client.js';
 import {
   type ExecutorDeps,
+  LOCAL_READS,
+  type ReadPath,
   ReplicatedEncodedExecutor,
   ReplicatedExecutor,
-  readOnLeaderOf,
 } from './executor.js';
 import { PeerMetrics } from './metrics.js';
 import { Opening } from './opening.js';
@@ -39,17 +33,16 @@ import { Peer } from './peer.js';
 import { QuorumWatch } from './quorum-watch.js';
 import { Reporter } from './reporter.js';
 
-/** A store with a log. This process is a peer of the cluster. */
+/** A store with a log. This process is a peer of the cluster. With the option `copies`, `SpreadEngine` extends it. */
 export class PeerEngine implements Engine, Cluster {
   readonly kind: Engine['kind'];
   readonly dir: string | undefined;
   readonly cluster: Cluster = this;
   readonly data: LocalData;
-  readonly spread: Spread | undefined;
   readonly load: Engine['load'];
-  readonly #options: CheckedOptions;
-  readonly #reporter: Reporter;
-  readonly #peer: Peer;
+  protected readonly options: CheckedOptions;
+  protected readonly reporter: Reporter;
+  protected readonly peer: Peer;
   readonly #metrics: PeerMetrics;
   readonly #quorum: QuorumWatch;
   readonly #blockedClients: BlockedClients;
@@ -64,51 +57,60 @@ export class PeerEngine implements Engine, Cluster {
       lasting: [],
     };
   readonly #attempt: Attempt;
-  readonly #opening: Opening;
+  protected readonly opening: Opening;
 
   constructor(options: CheckedOptions, events: EventEmitter<StoreEvents>, attempt: Attempt) {
-    this.#blockedClients = new BlockedClients(undefined, options.copies !== undefined);
-    this.#options = options;
+    this.#blockedClients = new BlockedClients(undefined, this.readPath.firstAttemptMs);
+    this.options = options;
     this.dir = options.dir;
-    this.#reporter = new Reporter(events, options.logger !== undefined);
+    this.reporter = new Reporter(events, options.logger !== undefined);
     this.#attempt = attempt;
     this.kind = options.role;
-    this.#quorum = new QuorumWatch(options.shards, options.timers, {
-      onChange: (lost) => this.#reporter.deliver('quorum', { lost, missing: this.#opening.missing }),
-      onShardChange:
-        options.copies === undefined ? undefined : (shard, lost) => void this.#reportShard(shard, lost),
-    });
-    this.#peer = new Peer({
+    this.#quorum = this.newQuorumWatch((lost) =>
+      this.reporter.deliver('quorum', { lost, missing: this.opening.missing }),
+    );
+    this.peer = new Peer({
       options,
       lostData: attempt.lost !== undefined,
       onEvent: (event) => this.#emit(event),
       onUnsafeClose: (reason) => this.#warnOfUnsafeClose(reason),
       onNotUploaded: (reason) => {
         const text = `peer ${options.self.name} closes without sending its last writes to ${options.backup?.to}: ${reason}`;
-        this.#reporter.warn('unsafeClose', 'HOLDFAST_UNSAFE_CLOSE', {
+        this.reporter.warn('unsafeClose', 'HOLDFAST_UNSAFE_CLOSE', {
           message: `${text}. A restore would miss them`,
         });
       },
-      onAbandoned: () => this.#opening.abandon(),
+      onAbandoned: () => this.opening.abandon(),
       onFault: (error) => {
         this.#quorum.stop();
         this.#blockedClients.refuse(error);
         const startsAgain =
-          this.#opening.isOutdated || nextAttempt(options, attempt, error, this.hasLock) !== undefined;
-        if (this.#opening.isOpen || !startsAgain) this.#reporter.deliver('fault', error);
+          this.opening.isOutdated || nextAttempt(options, attempt, error, this.hasLock) !== undefined;
+        if (this.opening.isOpen || !startsAgain) this.reporter.deliver('fault', error);
       },
     });
-    this.spread = options.copies === undefined ? undefined : spreadOf(this.#peer, options.copies);
-    this.#opening = new Opening(options, attempt, this.#peer, this.#quorum, this.#reporter);
-    this.#metrics = new PeerMetrics(this.#peer);
-    for (const id of this.#peer.shards.replicas) native.setKeyspaceEvents(id, options.notifyKeyspaceEvents);
-    const send = (shard: number, resp: Buffer) => this.#peer.client(shard).encoded(resp);
+    this.opening = this.newOpening(options, attempt, this.peer, this.#quorum, this.reporter);
+    this.#metrics = new PeerMetrics(this.peer);
+    for (const id of this.peer.shards.replicas) native.setKeyspaceEvents(id, options.notifyKeyspaceEvents);
+    const send = (shard: number, resp: Buffer) => this.peer.client(shard).encoded(resp);
     this.load = (path, watched) => loadKeys(path, options.shards, send, watched);
-    this.data = this.#localData();
+    this.data = this.localData();
   }
 
-  #localData(): LocalData {
-    const peer = this.#peer;
+  protected get readPath(): ReadPath {
+    return LOCAL_READS;
+  }
+
+  protected newQuorumWatch(onChange: (lost: boolean) => void): QuorumWatch {
+    return new QuorumWatch(this.options.shards, this.options.timers, onChange);
+  }
+
+  protected newOpening(...parts: ConstructorParameters<typeof Opening>): Opening {
+    return new Opening(...parts);
+  }
+
+  protected localData(): LocalData {
+    const peer = this.peer;
     return {
       keyspaces: peer.shards.replicas,
       local: this.#reads(
@@ -122,13 +124,14 @@ export class PeerEngine implements Engine, Cluster {
         () => 0,
       ),
       encodedExecutor: () => new ReplicatedEncodedExecutor(this.#executorDeps('lasting', false)),
-      readOnLeader: this.spread && readOnLeaderOf(peer.shards.replicas.map((_, shard) => peer.client(shard))),
+      changesReader: () => new Reader(peer.shards.replicas),
+      followSteps: [[...peer.shards.replicas.keys()]],
       writeShard: (shard, argv) => peer.client(shard).request(argv, decodeText),
     };
   }
 
   get shardPort(): MessagePort | undefined {
-    return this.#peer.threads.shardPort;
+    return this.peer.threads.shardPort;
   }
 
   executor(bytes: boolean): Executor {
@@ -141,45 +144,35 @@ export class PeerEngine implements Engine, Cluster {
   #executorDeps(lifetime: 'application' | 'lasting', bytes: boolean): ExecutorDeps {
     const attach = (mode: HandleMode): NativeHandle<Bulk> =>
       bytes
-        ? native.attach(this.#peer.shards.replicas, mode, true)
-        : native.attach(this.#peer.shards.replicas, mode, false);
+        ? native.attach(this.peer.shards.replicas, mode, true)
+        : native.attach(this.peer.shards.replicas, mode, false);
     return {
-      clients: this.#peer.worker.mailbox.clients,
+      clients: this.peer.worker.mailbox.clients,
       afterBarrier: this.#held('lasting', attach('afterBarrier')),
       linearizable: this.#held(lifetime, attach('linearizable')),
       blockedClients: this.#blockedClients,
-      isSpread: this.spread !== undefined,
+      readPath: this.readPath,
     };
   }
 
   start(): Promise<void> {
-    return this.#opening.start();
+    return this.opening.start();
   }
 
   reasonOfWaiting(): string {
-    return this.#opening.reasonOfWaiting();
-  }
-
-  /** Only the worker knows the members of a shard. It replies in order, so the events keep theirs. */
-  async #reportShard(shard: number, lost: boolean): Promise<void> {
-    const shards = await this.#peer.standings().catch(() => undefined);
-    // The store is faulted or closed.
-    if (shards === undefined) return;
-    const members = shards.find((status) => status.shard === shard)?.copies ?? [];
-    const missing = this.#opening.missing.filter(({ name }) => members.includes(name));
-    this.#reporter.deliver('shardQuorum', { shard, lost, members, missing });
+    return this.opening.reasonOfWaiting();
   }
 
   status(): Promise<StoreStatus> {
-    return this.#peer.status();
+    return this.peer.status();
   }
 
   credentials(): PeerCredentials {
-    return { secret: this.#options.secret, tls: this.#options.tls?.current };
+    return { secret: this.options.secret, tls: this.options.tls?.current };
   }
 
   get hasLock(): boolean {
-    return this.#peer.hasLock;
+    return this.peer.hasLock;
   }
 
   get hasQuorum(): boolean {
@@ -203,25 +196,25 @@ export class PeerEngine implements Engine, Cluster {
   }
 
   announceResp(resp: RespPort | undefined): void {
-    this.#peer.worker.tell('setResp', resp);
+    this.peer.worker.tell('setResp', resp);
   }
 
   compactLogs(): void {
-    for (const shard of this.#peer.shards.replicas.keys()) this.#peer.worker.post({ type: 'compact', shard });
+    for (const shard of this.peer.shards.replicas.keys()) this.peer.worker.post({ type: 'compact', shard });
   }
 
   transfer(shard: number, to: string | undefined): Promise<boolean> {
-    const peer = this.#peer.peers.find(({ name }) => name === to);
+    const peer = this.peer.peers.find(({ name }) => name === to);
     if (to !== undefined && peer === undefined) throw new TypeError(`there is no peer ${JSON.stringify(to)}`);
-    return this.#peer.worker.call('transfer', shard, peer?.id);
+    return this.peer.worker.call('transfer', shard, peer?.id);
   }
 
   hasMember(name: string): boolean {
-    return this.#peer.peers.some((peer) => peer.isMember && peer.name === name);
+    return this.peer.peers.some((peer) => peer.isMember && peer.name === name);
   }
 
   changeMembers(request: MemberRequest): Promise<MemberReply> {
-    return this.#peer.changeMembers(request);
+    return this.peer.changeMembers(request);
   }
 
   async close(others: Promise<unknown>): Promise<void> {
@@ -232,14 +225,14 @@ export class PeerEngine implements Engine, Cluster {
     // Blocked clients with a pending attempt still receive its reply.
     this.#blockedClients.refuse(closed);
     await others;
-    await this.#peer.close(closed);
+    await this.peer.close(closed);
     for (const handle of this.#handles.lasting) handle.release();
   }
 
   #reads(mode: HandleMode, why: Why, staleness: () => number): StoreReads {
-    const slots = mode === 'local' ? heldSlotsOf(this.#options) : undefined;
-    const strings = this.#held('application', native.attach(this.#peer.shards.replicas, mode, false, slots));
-    const buffers = this.#held('application', native.attach(this.#peer.shards.replicas, mode, true, slots));
+    const slots = mode === 'local' ? heldSlotsOf(this.options) : undefined;
+    const strings = this.#held('application', native.attach(this.peer.shards.replicas, mode, false, slots));
+    const buffers = this.#held('application', native.attach(this.peer.shards.replicas, mode, true, slots));
     return new StoreReads(strings, buffers, why, staleness);
   }
 
@@ -250,33 +243,33 @@ export class PeerEngine implements Engine, Cluster {
   }
 
   #warnOfUnsafeClose(reason: string): void {
-    const { self } = this.#options;
+    const { self } = this.options;
     const effect =
       this.dir === undefined
         ? 'Its copy of the data is lost. Keep the other peers running, and check them with `holdfast status`'
         : 'Keep its directory until `holdfast status` shows a leader, and that its replacement (if any) votes, because the others may need it';
     const message = `peer ${self.name} closes without handing over its vote: ${reason}. ${effect}`;
     // A failed open() reports its own error.
-    if (this.#opening.isOpen) this.#reporter.warn('unsafeClose', 'HOLDFAST_UNSAFE_CLOSE', { message });
-    else this.#reporter.deliver('unsafeClose', { message });
+    if (this.opening.isOpen) this.reporter.warn('unsafeClose', 'HOLDFAST_UNSAFE_CLOSE', { message });
+    else this.reporter.deliver('unsafeClose', { message });
   }
 
   #emit(event: HostEvent): void {
     const { lost } = this.#attempt;
     this.#metrics.observe(event);
-    this.#opening.observe(event);
+    this.opening.observe(event);
     switch (event.event) {
       case 'leader':
-        this.#reporter.deliver('leader', { ...withoutTag(event), leader: this.#peer.nameOf(event.leader) });
+        this.reporter.deliver('leader', { ...withoutTag(event), leader: this.peer.nameOf(event.leader) });
         this.#quorum.leaderChanged(event.shard, event.leader !== 0);
         break;
       case 'cutOff':
         this.#quorum.cutOffChanged(event.isCutOff);
         break;
       case 'failover':
-        this.#reporter.deliver('failover', {
+        this.reporter.deliver('failover', {
           ...withoutTag(event),
-          leader: this.#peer.nameOf(event.leader) ?? '',
+          leader: this.peer.nameOf(event.leader) ?? '',
         });
         break;
       case 'listWait':
@@ -284,31 +277,31 @@ export class PeerEngine implements Engine, Cluster {
       case 'outdated':
         break;
       case 'listFailed':
-        this.#reporter.warn('listFailed', 'HOLDFAST_LIST_FAILED', withoutTag(event));
+        this.reporter.warn('listFailed', 'HOLDFAST_LIST_FAILED', withoutTag(event));
         break;
       case 'backupFailed':
-        this.#reporter.warn('backupFailed', 'HOLDFAST_BACKUP_FAILED', withoutTag(event));
+        this.reporter.warn('backupFailed', 'HOLDFAST_BACKUP_FAILED', withoutTag(event));
         break;
       case 'emptyArchive':
-        this.#reporter.warn('emptyArchive', 'HOLDFAST_EMPTY_ARCHIVE', withoutTag(event));
+        this.reporter.warn('emptyArchive', 'HOLDFAST_EMPTY_ARCHIVE', withoutTag(event));
         break;
       case 'rollCall':
-        this.#reportRollCall(event.shard, this.#peer.nameOf(event.leader) ?? 'another process');
+        this.#reportRollCall(event.shard, this.peer.nameOf(event.leader) ?? 'another process');
         break;
       case 'repair':
         if (lost !== undefined)
-          this.#reporter.deliver('repair', { path: event.path, code: lost.code, message: lost.message });
+          this.reporter.deliver('repair', { path: event.path, code: lost.code, message: lost.message });
         break;
       default:
         // The compiler cannot see that the name and the details belong to the same member of the union.
-        this.#reporter.deliver(event.event, withoutTag(event) as never);
+        this.reporter.deliver(event.event, withoutTag(event) as never);
     }
   }
 
   #reportRollCall(shard: number, leader: string): void {
     const text = `shard ${shard} had lost the majority of its voters, and continues with the data of ${leader}`;
     const message = `${text}. Writes that had not reached ${leader} may be lost`;
-    this.#reporter.deliver('rollCall', { shard, leader, message });
+    this.reporter.deliver('rollCall', { shard, leader, message });
   }
 }
 

@@ -55,9 +55,6 @@ function textOf(argument: Argument, database = 0): string {
   return `${database} ${(bytes ?? Buffer.from(String(argument))).toString('latin1')}`;
 }
 
-/** How long a timeout waits for the first attempt of a read. Without a leader, the wait still has to end. */
-const FIRST_ATTEMPT_MS = 1_000;
-
 /** A blocked client with any type of reply, as {@link BlockedClients} needs it. */
 interface AnyBlockedClient {
   readonly isAttempting: boolean;
@@ -123,25 +120,26 @@ class BlockedClient<T> implements Waiter, AnyBlockedClient {
   }
 
   /** Begins the wait. Throws if the client cannot wait, for example `BUSY`. */
-  start(timeoutMs: number | undefined, clock: KeyspaceClock | undefined, isSpread: boolean): void {
+  start(timeoutMs: number | undefined, clock: KeyspaceClock | undefined, firstAttemptMs: number): void {
     const { kind, keys, signature } = this.#request;
     const { handle, format, database = 0 } = this.#runner;
     if (handle === undefined) throw new TypeError('a client can only wait for the keys of this process');
     this.#id = wakeUpSocket.add(handle, kind, database, keys, `${format} ${signature}`, this);
     if (this.#signal !== undefined) watchAbort(this.#signal, this.#aborted);
     this.#clock = clock;
-    if (timeoutMs !== undefined) this.#timer = this.#startTimer(timeoutMs, () => this.#timedOut());
+    if (timeoutMs !== undefined)
+      this.#timer = this.#startTimer(timeoutMs, () => this.#timedOut(firstAttemptMs));
     this.#try('first');
-    if (isSpread) this.#firstAttempt = this.#attempt;
+    if (firstAttemptMs > 0) this.#firstAttempt = this.#attempt;
   }
 
   /** A read that waits for a leader can outlast a short timeout, although the key has entries or the wrong type. */
-  #timedOut(): void {
+  #timedOut(firstAttemptMs: number): void {
     const end = () => this.#resolve(this.#runner.nothing);
     if (this.#writes || this.#attempt === undefined || this.#attempt !== this.#firstAttempt) this.#stop(end);
     else {
       this.#end = end;
-      this.#timer = this.#startTimer(FIRST_ATTEMPT_MS, () => this.#stop(end));
+      this.#timer = this.#startTimer(firstAttemptMs, () => this.#stop(end));
     }
   }
 
@@ -302,12 +300,15 @@ export class BlockedClients {
   #pushes: Push[] = [];
   #refusal: HoldfastError | undefined;
   readonly #clock: KeyspaceClock | undefined;
-  readonly #isSpread: boolean;
+  readonly #firstAttemptMs: number;
 
-  /** Timeouts run by `clock` if the keyspace follows the clock of a test, and otherwise in real time. */
-  constructor(clock?: KeyspaceClock, isSpread = false) {
+  /**
+   * Timeouts run by `clock` if the keyspace follows the clock of a test, and otherwise in real time. A timeout waits up to
+   * `firstAttemptMs` for the first attempt of a read. Without a leader, the wait still has to end.
+   */
+  constructor(clock?: KeyspaceClock, firstAttemptMs = 0) {
     this.#clock = clock;
-    this.#isSpread = isSpread;
+    this.#firstAttemptMs = firstAttemptMs;
   }
 
   /** Whether {@link follow} has to see the pushes. */
@@ -340,7 +341,7 @@ export class BlockedClients {
     const client = new BlockedClient(blocking, runner, write, signal, onEnd, onAttempt);
     this.#add(client, keys);
     try {
-      client.start(timeoutMs, this.#clock, this.#isSpread);
+      client.start(timeoutMs, this.#clock, this.#firstAttemptMs);
     } catch (error) {
       this.#remove(client, keys);
       throw error;

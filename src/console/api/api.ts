@@ -7,17 +7,16 @@ import { Watcher } from '../cluster/watcher.js';
 import type { Input } from '../input.js';
 import { edit } from '../keys/edits.js';
 import { KeyRules } from '../keys/key-rules.js';
-import { LocalSource } from '../keys/local-source.js';
 import { expiries, groups } from '../keys/metadata.js';
 import { RemoteSource } from '../keys/remote-source.js';
 import type { KeySource } from '../keys/source.js';
-import { SpreadSource } from '../keys/spread-source.js';
 import { tree } from '../keys/tree.js';
 import { element, keyDetails, valuePage } from '../keys/values.js';
 import type { ConsoleOptions } from '../options.js';
 import type { Calls, Empty, Streams } from '../protocol.js';
 import { commandHelp } from '../read-only.js';
 import { channels, liveCommands, liveMessages, slowLog } from './activity.js';
+import { keyAccessOf } from './key-access.js';
 import { Terminals } from './terminals.js';
 
 const { version } = createRequire(import.meta.url)('../../../package.json') as { version: string };
@@ -73,8 +72,7 @@ export class Api {
     if (permissions === undefined || data === undefined)
       return new RemoteSource(await this.#access.connect(signal));
     const rules = new KeyRules(permissions, this.#username);
-    if (cluster?.spread === undefined) return new LocalSource(data.keyspaces, rules);
-    return new SpreadSource(await this.#access.connectTrusted(signal), rules);
+    return keyAccessOf(data, cluster).source(rules, () => this.#access.connectTrusted(signal));
   }
 
   async *#tree(input: Input, signal: AbortSignal) {

@@ -16,9 +16,10 @@ import type { Access } from '../access.js';
 import { excerptOf } from '../bytes.js';
 import { type Connection, isDenial } from '../connection.js';
 import type { Input } from '../input.js';
-import { heavyReadRefusal, remoteReadRefusal, spreadReadRefusal } from '../keys/heavy-reads.js';
+import { remoteReadRefusal } from '../keys/heavy-reads.js';
 import type { CommandLine, Reply } from '../protocol.js';
 import { refusalOf, scopeOf } from '../read-only.js';
+import { keyAccessOf } from './key-access.js';
 
 const TERMINALS_MAX = 16;
 const IDLE_MS = 5 * 60_000;
@@ -202,10 +203,10 @@ export class Terminals {
     const { data, cluster } = this.#access.opened().engine;
     if (data === undefined) return remoteReadRefusal(argv, db, () => this.#access.connect(signal));
     // For a request that the ACL denies, the estimate would reveal the size of a foreign key.
-    if (cluster?.spread === undefined || (await this.#access.permissions())?.denialOf(argv)) return undefined;
+    if ((await this.#access.permissions())?.denialOf(argv)) return undefined;
     const connect = () => this.#access.connectTrusted(signal);
     for (const one of (this.#idle.get(name)?.databasesFor(db) ?? [db]).filter(isDatabase)) {
-      const refusal = await spreadReadRefusal(argv, one, data.keyspaces, connect);
+      const refusal = await keyAccessOf(data, cluster).estimateElsewhere(argv, one, connect);
       if (refusal !== undefined) return refusal;
     }
     return undefined;
@@ -225,12 +226,12 @@ export class Terminals {
     if (terminal?.isInTransaction && STREAMS.includes(nameOf(argv[0])))
       return errorOfLine('ERR Command not allowed inside a transaction');
     // For a request that the ACL denies, the estimate would reveal the size of a foreign key.
-    const isEstimated = data !== undefined && !cluster?.spread && permissions?.denialOf(argv) === undefined;
+    const isEstimated = data !== undefined && permissions?.denialOf(argv) === undefined;
     const databases = (terminal?.databasesFor(db) ?? [db]).filter(isDatabase);
     const refusal =
       refusalOf(argv, this.#isWritable) ??
       (isEstimated
-        ? databases.map((one) => heavyReadRefusal(argv, one, data.keyspaces)).find(Boolean)
+        ? databases.map((one) => keyAccessOf(data, cluster).estimateHere(argv, one)).find(Boolean)
         : undefined);
     return refusal === undefined ? argv : errorOfLine(refusal);
   }

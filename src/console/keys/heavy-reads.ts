@@ -1,24 +1,12 @@
-/**
- * Refuses reads of the command line that would stall the application.
- *
- * A command of an in-process client runs on the application's thread, and the limit of a reply applies only after it is
- * built. So `KEYS *` or `HGETALL` on a large value would block a production process for seconds, even from a read-only
- * console. Another thread would not help, because the application would wait for the locks of the keys instead.
- *
- * So the work is estimated first, from the sizes of the keys. A command that is not known to read only a part counts as
- * reading its whole value. The estimate assumes that the elements of a value have similar sizes.
- */
-import { HoldfastError } from '../../errors.js';
-import { type Argument, native } from '../../native/addon.js';
+import { native } from '../../native/addon.js';
 import type { ValuePart } from '../../native/addon-browse.js';
 import { Topic } from '../../native/addon-subscriber.js';
 import { nameOf } from '../../resp/command.js';
 import type { Description } from '../../resp/reference/catalog.js';
 import { descriptionOf, keysOf } from '../../resp/reference/requests.js';
 import { type Connection, REPLY_BYTES_MAX } from '../connection.js';
-import { KEY_TYPES, type KeyType } from '../protocol.js';
+import { KEY_TYPES } from '../protocol.js';
 import { NO_ROWS, partOf } from './local-source.js';
-import { READS } from './source.js';
 
 /** The number of keys that a command may visit. */
 const KEYS_MAX = 10_000;
@@ -44,7 +32,7 @@ const RANDOM = /^[hsz]rand/;
 const SHORT = /^(lindex|geo(dist|hash|pos)|memory\|usage|object\|.*|xinfo\|(groups|consumers))$/;
 
 /** What the estimate needs to know about a key. */
-type ValueSize = Pick<ValuePart, 'typeName' | 'length' | 'memory'>;
+export type ValueSize = Pick<ValuePart, 'typeName' | 'length' | 'memory'>;
 
 /** Returns the greatest number that is `distance` words after `token`, because an option can be repeated. */
 function optionOf(argv: readonly Buffer[], token: string, distance: number): number | undefined {
@@ -128,13 +116,13 @@ export async function remoteReadRefusal(
 }
 
 /** Returns the description of a command that can be refused. Writes never are. */
-function readCommandOf(argv: readonly Buffer[]): Description | undefined {
+export function readCommandOf(argv: readonly Buffer[]): Description | undefined {
   const command = descriptionOf(argv);
   return command?.flags.includes('write') || command?.categories.includes('@scripting') ? undefined : command;
 }
 
 /** Returns the refusals that do not depend on the keys. */
-function refusalOfWords(
+export function refusalOfWords(
   { name }: Description,
   argv: readonly Buffer[],
   keyspaces: readonly number[],
@@ -148,7 +136,7 @@ function refusalOfWords(
   return undefined;
 }
 
-function refusalOfValues(
+export function refusalOfValues(
   command: Description,
   argv: readonly Buffer[],
   values: readonly ValueSize[],
@@ -180,54 +168,4 @@ export function heavyReadRefusal(
     return refusal('The names of the keys are long, so use SCAN with a small COUNT');
   const values = keysOf(argv, command).flatMap((key) => partOf(keyspaces, { db, name: key }, NO_ROWS) ?? []);
   return refusalOfValues(command, argv, values);
-}
-
-/** Rejects with the first error reply, because a size that is unknown must not count as 0. */
-async function repliesOf(connection: Connection, requests: readonly (readonly Argument[])[]) {
-  const replies = await connection.pipeline(requests);
-  const failure = replies.find((reply) => reply instanceof HoldfastError && reply.code !== 'WRONGTYPE');
-  if (failure !== undefined) throw failure;
-  return replies;
-}
-
-async function valueSizesOf(connection: Connection, names: readonly Buffer[]): Promise<ValueSize[]> {
-  const types = await repliesOf(
-    connection,
-    names.map((name) => ['TYPE', name]),
-  );
-  const keys = names
-    .map((name, at) => ({ name, typeName: String(types[at]) as KeyType | 'none' }))
-    .flatMap(({ name, typeName }) => (typeName === 'none' ? [] : { name, typeName }));
-  const sizes = await repliesOf(
-    connection,
-    keys.flatMap(({ name, typeName }) => [
-      ['MEMORY', 'USAGE', name],
-      [READS[typeName].length, name],
-    ]),
-  );
-  return keys.map(({ typeName }, at) => ({
-    typeName,
-    memory: Number(sizes[2 * at]) || 0,
-    length: Number(sizes[2 * at + 1]) || 0,
-  }));
-}
-
-/**
- * As {@link heavyReadRefusal}, with spread data. This process has only some of the keys, so it asks their shards for the
- * sizes. A heavy read of a shard that it lacks would stall the leader of that shard.
- */
-export async function spreadReadRefusal(
-  argv: readonly Buffer[],
-  db: number,
-  keyspaces: readonly number[],
-  connect: () => Promise<Connection>,
-): Promise<string | undefined> {
-  const command = readCommandOf(argv);
-  if (command === undefined) return undefined;
-  const refused = refusalOfWords(command, argv, keyspaces) ?? (await remoteReadRefusal(argv, db, connect));
-  const names = keysOf(argv, command);
-  if (refused !== undefined || names.length === 0) return refused;
-  const connection = await connect();
-  await connection.select(db);
-  return refusalOfValues(command, argv, await valueSizesOf(connection, names));
 }

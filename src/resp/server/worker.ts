@@ -3,6 +3,8 @@
 import type { AddressInfo, Server, Socket } from 'node:net';
 import { parentPort, workerData } from 'node:worker_threads';
 import { attachEngine } from '../../cluster/app/attached-engine.js';
+import { LOCAL_READS } from '../../cluster/app/executor.js';
+import { LEADER_READS } from '../../cluster/spread/app/read-path.js';
 import { limits } from '../../limits.js';
 import { ThreadLink } from '../../native/thread-link.js';
 import { Acceptor, startsTls } from '../../net/acceptor.js';
@@ -26,7 +28,7 @@ const HANDSHAKE_LIMITS = { timeoutMs: 10_000, pendingMax: limits.respConnections
 if (parentPort === null) throw new Error('this file is the entry of a worker thread');
 const setup: RespWorkerSetup = workerData;
 const isSpread = setup.attachment.status.spread !== undefined;
-const engine = attachEngine(setup.attachment);
+const engine = attachEngine(setup.attachment, isSpread ? LEADER_READS : LOCAL_READS);
 const counters = new SharedCounters(setup.counters);
 const clientSettings = sharedClientSettings(setup.clientSettings);
 const listeners: Server[] = [];

@@ -1,12 +1,11 @@
 /** The steps of commands on a process that lacks some shards. Their leaders take its place. */
 import { createReadStream, openSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
+import { LeaderPages, SpreadReader } from '../../cluster/spread/app/leader-pages.js';
 import { requestOf } from '../../commands/client-api.js';
 import type { LeaderReads } from '../../commands/executor.js';
 import { RUNS_SCRIPT } from '../../commands/script-caller.js';
 import { checkCopyIsComplete } from '../../engine/upstream-status.js';
-import { LeaderPages } from '../../feeds/leader-pages.js';
-import { Reader } from '../../feeds/local-sources.js';
 import { temporaryBackupPath } from '../../files/temporary-files.js';
 import { integer } from '../../resp-codec/encode.js';
 import { decodeOrThrow } from '../../resp-codec/reply.js';
@@ -57,7 +56,7 @@ export function spreadDistribution(reads: LeaderReads): Distribution {
     changesReader(client, { keyspaces }) {
       const pages = pagesOf.get(client) ?? new LeaderPages(reads.requestBytes);
       pagesOf.set(client, pages);
-      return new Reader(keyspaces, pages);
+      return new SpreadReader(keyspaces, pages);
     },
     // A script may run in another process, so its declared keys count too.
     isTrackedRead: (name) => RUNS_SCRIPT.test(name.toLowerCase()) || isTrackedRead(name),

@@ -2,10 +2,11 @@
 
 import { sleep } from '../../../base/timers.js';
 import { untilAborted } from '../../../base/wait.js';
-import type { Spread } from '../../../engine/engine.js';
-import { TRANSFERS_PER_MOVE_MAX } from '../../../engine/moves.js';
 import type { ShardId } from '../../../engine/router.js';
+import { TRANSFERS_PER_MOVE_MAX } from '../../../engine/spread/move-watch.js';
 import { HoldfastError } from '../../../errors.js';
+import type { SaveFormat } from '../../../rdb/save.js';
+import type { Watched } from '../../../rdb/watched.js';
 import { decodeText } from '../../app/client.js';
 import type { Peer } from '../../app/peer.js';
 import { saveShards } from './save-shards.js';
@@ -31,15 +32,36 @@ async function attemptLimit(
   };
 }
 
-/** Returns the part of a cluster for spread data. */
-export function spreadOf(
-  peer: Pick<Peer, 'client' | 'ended' | 'nameOf' | 'standings' | 'shards' | 'tell'>,
-  copies: number,
-): Spread {
-  return {
-    copies,
-    saveShards: (paths, format, watched) => saveShards(peer, { paths, format }, watched),
-    async borrow(shard, work, signal) {
+/**
+ * Gives the saves and digests of one store the shards that its process lacks. They take turns, because each borrowed shard
+ * needs memory, and each save of all shards needs the only snapshot of their keyspaces.
+ */
+export class Borrower {
+  readonly #peer: Peer;
+  /** Resolves when all earlier calls have ended. */
+  #idle: Promise<unknown> = Promise.resolve();
+
+  constructor(peer: Peer) {
+    this.#peer = peer;
+  }
+
+  /**
+   * Writes each shard to the existing file at its position in `paths`, all as they were at one moment during this call
+   * (rule H12). The leaders send their keys, so this process needs no memory for them. The progress is a fraction of 1.
+   *
+   * @throws HoldfastError `NO_QUORUM` if a shard has no leader; `TIMEOUT` if failures have interrupted each attempt; `IO`.
+   */
+  saveShards(paths: readonly string[], format: SaveFormat, watched: Watched): Promise<void> {
+    return this.#inTurn(() => saveShards(this.#peer, { paths, format }, watched), watched.signal);
+  }
+
+  /**
+   * Follows a shard without a vote until `work` has ended. Calls `work` when the keyspace of the shard contains all
+   * writes that were acknowledged before this call. Rejects with `NO_QUORUM` if the shard has no leader.
+   */
+  borrow<T>(shard: ShardId, work: () => Promise<T>, signal?: AbortSignal): Promise<T> {
+    const peer = this.#peer;
+    return this.#inTurn(async () => {
       const client = peer.client(shard);
       peer.tell({ type: 'borrow', shard, change: 1 });
       try {
@@ -58,20 +80,38 @@ export function spreadOf(
       } finally {
         peer.tell({ type: 'borrow', shard, change: -1 });
       }
-    },
-    hasMajority: async (shard) => (await peer.standings())[shard]?.hasMajority === true,
-    async ifHeld(shard, work) {
-      peer.tell({ type: 'borrow', shard, change: 1 });
-      try {
-        // The worker handles this query after the line above, so it cannot drop the shard after its reply.
-        const isHeld = (await peer.standings())[shard]?.isHeld;
-        const stalenessMs = peer.shards.staleness([shard]);
-        if (!isHeld) return undefined;
-        await work();
-        return stalenessMs;
-      } finally {
-        peer.tell({ type: 'borrow', shard, change: -1 });
-      }
-    },
-  };
+    }, signal);
+  }
+
+  /**
+   * Keeps a shard that this process holds until `work` has ended. Needs no leader. Returns the greatest possible age of
+   * its data in milliseconds, or `undefined` without calling `work` if this process lacks the shard.
+   */
+  async ifHeld(shard: ShardId, work: () => Promise<unknown>): Promise<number | undefined> {
+    const peer = this.#peer;
+    peer.tell({ type: 'borrow', shard, change: 1 });
+    try {
+      // The worker handles this query after the line above, so it cannot drop the shard after its reply.
+      const isHeld = (await peer.standings())[shard]?.isHeld;
+      const stalenessMs = peer.shards.staleness([shard]);
+      if (!isHeld) return undefined;
+      await work();
+      return stalenessMs;
+    } finally {
+      peer.tell({ type: 'borrow', shard, change: -1 });
+    }
+  }
+
+  /** Whether this process is connected to the leader of a shard, or to a majority of its voters. */
+  async hasMajority(shard: ShardId): Promise<boolean> {
+    return (await this.#peer.standings())[shard]?.hasMajority === true;
+  }
+
+  #inTurn<T>(work: () => Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+    const earlier = this.#idle;
+    const result = untilAborted(earlier, signal).then(work);
+    // A call that is aborted while it waits must not let the next one start early.
+    this.#idle = Promise.allSettled([earlier, result]).then(() => {});
+    return result;
+  }
 }

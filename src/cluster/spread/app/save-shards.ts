@@ -7,7 +7,7 @@ import type { Watched } from '../../../rdb/watched.js';
 import type { Peer } from '../../app/peer.js';
 import type { SaveCalls, SaveJob } from '../../protocol.js';
 
-/** See `Spread.saveShards`. */
+/** See `Borrower.saveShards`. */
 export async function saveShards(
   peer: Pick<Peer, 'ended' | 'tell'>,
   job: SaveJob,

@@ -1,12 +1,12 @@
 import { messageOf } from '../../../base/kinds.js';
 import { deferred } from '../../../base/wait.js';
-import type { SaveFormat } from '../../../engine/engine.js';
 import type { ShardId } from '../../../engine/router.js';
 import { checkCopyIsComplete } from '../../../engine/upstream-status.js';
 import { HoldfastError } from '../../../errors.js';
 import { type NativeSnapshot, native } from '../../../native/addon.js';
 import type { Milliseconds, ReadState, Term } from '../../../raft/types.js';
 import { resultOf, translated } from '../../../rdb/native-jobs.js';
+import type { SaveFormat } from '../../../rdb/save.js';
 import { takeSnapshot } from '../../../rdb/save.js';
 import type { Clock } from '../../clock.js';
 import type { ShardHost } from '../../shard/shard-host.js';

@@ -5,13 +5,13 @@
  *     saveReply:    count serial | u8 state | count sizeBytes | bytes
  */
 
-import type { SaveFormat } from '../../../engine/engine.js';
 import type { ShardId } from '../../../engine/router.js';
 import { protocolError } from '../../../errors.js';
 import type { ByteReader } from '../../../log/byte-cursor.js';
 import { beginFrame, endFrame, FrameKind } from '../../../net/codec/frame.js';
 import type { Raft } from '../../../raft/raft.js';
 import type { Milliseconds } from '../../../raft/types.js';
+import type { SaveFormat } from '../../../rdb/save.js';
 import { decoded } from './guest-frames.js';
 
 const REQUEST_BYTES = 19;

@@ -1,16 +1,20 @@
 /** Completes a page of changes with those of the shards that this process lacks. */
 
-import { within } from '../base/wait.js';
-import type { ReadOnLeader } from '../commands/executor.js';
-import { HoldfastError } from '../errors.js';
-import * as encode from '../resp-codec/encode.js';
-import { decodeReply } from '../resp-codec/reply.js';
+import { clearTimeout, setTimeout } from '../../../base/timers.js';
+import { type Deferred, deferred, within } from '../../../base/wait.js';
+import type { ReadOnLeader } from '../../../commands/executor.js';
+import { HoldfastError } from '../../../errors.js';
+import { Reader } from '../../../feeds/local-sources.js';
+import * as encode from '../../../resp-codec/encode.js';
+import { decodeReply } from '../../../resp-codec/reply.js';
 
 /** The position after a change, and its key. The last row of a page has only the position of the next page. */
 type Row = readonly Buffer[];
 
 /** A feed outlasts a failover, as it does on a process with the shard. */
 const TEMPORARY: ReadonlySet<string> = new Set(['NO_QUORUM', 'TIMEOUT', 'BUSY']);
+/** The pause before a page is requested again that a leader has not returned. */
+const RETRY_MS = 100;
 /** How long a page waits for a leader. A later reply becomes part of a later page. */
 const WAIT_MS = 50;
 /** Each row has the positions of all shards. With this size of them, the replies of further leaders wait for the next page. */
@@ -35,6 +39,39 @@ interface Read {
   rows?: () => Row[];
   /** Whether a page was returned without it. */
   isLate: boolean;
+}
+
+/** A reader whose pages include the shards that this process lacks. */
+export class SpreadReader extends Reader {
+  readonly #pages: LeaderPages;
+  /** Rejects the page that waits for leaders. */
+  #page: Deferred<Buffer> | undefined;
+  #retry: NodeJS.Timeout | undefined;
+
+  constructor(keyspaces: readonly number[], pages: LeaderPages) {
+    super(keyspaces);
+    this.#pages = pages;
+  }
+
+  override async wholePage(pattern: Buffer, after: string | undefined): Promise<Buffer> {
+    const local = this.page(pattern, after);
+    this.#page = deferred();
+    const { promise, resolve, reject } = this.#page;
+    const completing = this.#pages.complete(local, pattern, () => this.wake());
+    completing.then(({ page, mayHaveMore, hasFailed }) => {
+      clearTimeout(this.#retry);
+      if (mayHaveMore) this.wake();
+      else if (hasFailed && this.failure === undefined) this.#retry = setTimeout(() => this.wake(), RETRY_MS);
+      resolve(page);
+    }, reject);
+    return promise;
+  }
+
+  override close(reason?: HoldfastError): void {
+    super.close(reason);
+    this.#page?.reject(this.failure);
+    clearTimeout(this.#retry);
+  }
 }
 
 /** The reads of one feed. They outlast a page, so that an unavailable shard does not delay the changes of the others. */

@@ -2,10 +2,10 @@
 import { HoldfastError } from '../../errors.js';
 import { limits } from '../../limits.js';
 import type { Connection } from '../connection.js';
+import type { KeyRules } from '../keys/key-rules.js';
+import { type NameFilter, PAGE_BYTES_MAX, RemoteSource } from '../keys/remote-source.js';
+import type { Key, KeySource, Rows, RowWindow, Selection, Visit } from '../keys/source.js';
 import { type Database, type KeyType, PAGE_ROWS } from '../protocol.js';
-import type { KeyRules } from './key-rules.js';
-import { type NameFilter, PAGE_BYTES_MAX, RemoteSource } from './remote-source.js';
-import type { Key, KeySource, Rows, RowWindow, Selection, Visit } from './source.js';
 
 /**
  * The connection has all permissions, and `rules` restricts the user. So the user sees the same keys as in a cluster with

@@ -1,14 +1,14 @@
 /** Saves a cluster with spread data: writes a temporary file for each shard, and joins them. */
 import { resolve } from 'node:path';
-import { codeOf } from '../base/kinds.js';
-import { native } from '../native/addon.js';
-import { consistencyOf, missingShardsField, PER_SHARD_FIELD } from '../rdb/consistency.js';
-import { joinFiles } from '../rdb/join.js';
-import { fileFailure, Output } from '../rdb/output.js';
-import { DEFAULT_RDB_VERSION, saveSnapshot, takeSnapshot } from '../rdb/save.js';
-import type { StoreSaveOptions, StoreSaveResult } from './saves.js';
-import type { ShardVisits } from './shard-visits.js';
-import { checkCopyIsComplete } from './upstream-status.js';
+import { codeOf } from '../../../base/kinds.js';
+import type { StoreSaveOptions, StoreSaveResult } from '../../../engine/saves.js';
+import { checkCopyIsComplete } from '../../../engine/upstream-status.js';
+import { native } from '../../../native/addon.js';
+import { consistencyOf, missingShardsField, PER_SHARD_FIELD } from '../../../rdb/consistency.js';
+import { joinFiles } from '../../../rdb/join.js';
+import { fileFailure, Output } from '../../../rdb/output.js';
+import { DEFAULT_RDB_VERSION, saveSnapshot, takeSnapshot } from '../../../rdb/save.js';
+import type { Borrower } from './borrow.js';
 
 /**
  * Writes all shards to one RDB file. It appears at `path` when it is complete and synced. A failure leaves no file.
@@ -18,7 +18,7 @@ import { checkCopyIsComplete } from './upstream-status.js';
  * file lacks a shard without a majority instead, and names it.
  */
 export async function saveSpread(
-  visits: ShardVisits,
+  borrower: Borrower,
   keyspaces: readonly number[],
   path: string,
   options: StoreSaveOptions,
@@ -38,8 +38,8 @@ export async function saveSpread(
       onProgress: (done: number) => onProgress?.(done * share, 1),
     };
     const { paths, aux, ...staleness } = stale
-      ? await saveInTurn(visits, keyspaces, all, { ...options, ...watched })
-      : await visits.saveShards(all, { version, compress }, watched).then(() => ({ paths: all, aux: [] }));
+      ? await saveInTurn(borrower, keyspaces, all, { ...options, ...watched })
+      : await borrower.saveShards(all, { version, compress }, watched).then(() => ({ paths: all, aux: [] }));
     const formats = [{ format: 'REDIS', version }] as const;
     const joining = { aux, areShards: true, ...(signal && { signal }) };
     const { keys, bytes } = await joinFiles(paths, formats, output.temporary, joining).catch((error) => {
@@ -61,7 +61,7 @@ export async function saveSpread(
  * for the joined file, and the greatest possible age of a shard.
  */
 async function saveInTurn(
-  visits: ShardVisits,
+  borrower: Borrower,
   keyspaces: readonly number[],
   paths: readonly string[],
   options: StoreSaveOptions,
@@ -71,7 +71,7 @@ async function saveInTurn(
   for (const [shard, keyspace] of keyspaces.entries()) {
     const part = { shard, keyspace, path: paths[shard] ?? '' };
     const onProgress = (done: number) => options.onProgress?.((shard + done) / keyspaces.length, 1);
-    const ageMs = await saveShard(visits, part, { ...options, onProgress });
+    const ageMs = await saveShard(borrower, part, { ...options, onProgress });
     if (ageMs === undefined) missing.push(shard);
     else stalenessMs = Math.max(stalenessMs, ageMs);
   }
@@ -91,7 +91,7 @@ interface Part {
  * cannot get the shard.
  */
 async function saveShard(
-  visits: ShardVisits,
+  borrower: Borrower,
   part: Part,
   options: StoreSaveOptions,
 ): Promise<number | undefined> {
@@ -111,12 +111,12 @@ async function saveShard(
   };
   const write = () =>
     saveSnapshot([keyspace], take, { ...(onProgress && { onProgress }), ...(signal && { signal }) });
-  const ageMs = await visits.spread.ifHeld(shard, write);
+  const ageMs = await borrower.ifHeld(shard, write);
   if (ageMs !== undefined) return Math.ceil(ageMs);
   // The attempt to borrow such a shard would fail only after `timeoutMs`, and many shards can be lost together.
-  if (!(await visits.spread.hasMajority(shard))) return undefined;
+  if (!(await borrower.hasMajority(shard))) return undefined;
   try {
-    await visits.borrow(shard, write, signal);
+    await borrower.borrow(shard, write, signal);
     return 0;
   } catch (error) {
     if (codeOf(error) === 'NO_QUORUM') return undefined;

@@ -1,0 +1,84 @@
+/** The application's thread of a peer with the option `copies`. */
+import { clearInterval, setInterval } from '../../../base/timers.js';
+import type { LocalData } from '../../../engine/engine.js';
+import type { ReadPath } from '../../app/executor.js';
+import { Opening } from '../../app/opening.js';
+import { PeerEngine } from '../../app/peer-engine.js';
+import { Borrower } from './borrow.js';
+import { LeaderPages, SpreadReader } from './leader-pages.js';
+import { LEADER_READS, leaderReadsOf } from './read-path.js';
+import { ShardQuorumWatch } from './shard-quorum-watch.js';
+import { SpreadSaves } from './spread-saves.js';
+
+/** How often `open()` notes the shards for which it waits. */
+const AWAITED_EVERY_MS = 500;
+
+export class SpreadEngine extends PeerEngine {
+  readonly copies = this.options.copies;
+
+  newSaves(data: () => LocalData): SpreadSaves {
+    return new SpreadSaves(data, new Borrower(this.peer));
+  }
+
+  protected override get readPath(): ReadPath {
+    return LEADER_READS;
+  }
+
+  protected override newQuorumWatch(onChange: (lost: boolean) => void): ShardQuorumWatch {
+    const { shards, timers } = this.options;
+    return new ShardQuorumWatch(
+      shards,
+      timers,
+      onChange,
+      (shard, lost) => void this.#reportShard(shard, lost),
+    );
+  }
+
+  protected override newOpening(...parts: ConstructorParameters<typeof Opening>): Opening {
+    return new SpreadOpening(...parts);
+  }
+
+  protected override localData(): LocalData {
+    const data = super.localData();
+    const { requestBytes } = leaderReadsOf(this.peer.worker.mailbox.clients);
+    return {
+      ...data,
+      changesReader: () => new SpreadReader(data.keyspaces, new LeaderPages(requestBytes)),
+      // Every process holds shard 0, and reports its position as that of the store.
+      followSteps: [[...data.keyspaces.keys()].slice(1), [0]],
+    };
+  }
+
+  /** Only the worker knows the members of a shard. It replies in order, so the events keep theirs. */
+  async #reportShard(shard: number, lost: boolean): Promise<void> {
+    const shards = await this.peer.standings().catch(() => undefined);
+    // The store is faulted or closed.
+    if (shards === undefined) return;
+    const members = shards.find((status) => status.shard === shard)?.copies ?? [];
+    const missing = this.opening.missing.filter(({ name }) => members.includes(name));
+    this.reporter.deliver('shardQuorum', { shard, lost, members, missing });
+  }
+}
+
+/** Also knows the shards for which `open()` waits. */
+class SpreadOpening extends Opening {
+  override start(): Promise<void> {
+    const surveyor = setInterval(() => void this.#noteAwaited(), AWAITED_EVERY_MS);
+    return super.start().finally(() => clearInterval(surveyor));
+  }
+
+  /** The reason of waiting must be known at once, even if the worker hangs. So the worker is asked in advance. */
+  async #noteAwaited(): Promise<void> {
+    const shards = await this.peer.standings().catch(() => []);
+    this.awaited = shards
+      .filter(({ standing, ready, awaitsMove }) => standing === 'joining' || !ready || awaitsMove)
+      .map(({ shard, leader, ready, copies, awaitsMove }) => ({
+        shard,
+        awaitsMove,
+        move: shards[0]?.moves?.find((move) => move.shard === shard),
+        hasLeader: leader !== 0,
+        hasData: ready,
+        voters: copies,
+      }));
+  }
+}
