@@ -4,8 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { createLogUpdate } from 'log-update';
 import { Interrupted, onInterrupt } from './common/interrupt.js';
 import { exitWhenStdoutCloses } from './common/output.js';
-import type { Reply } from './status.js';
-import { render, reportOf } from './status.js';
+import { type Reply, render, reportOf } from './status.js';
 
 /** Dependencies of {@link watchStatus}. */
 interface WatchDeps {

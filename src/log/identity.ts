@@ -223,10 +223,6 @@ export class Identity {
     return { identity, lostPath };
   }
 
-  get name(): string {
-    return this.#record.name;
-  }
-
   /** 32 hexadecimal digits, created with the directory. */
   get incarnation(): string {
     return this.#record.incarnation;

@@ -17,6 +17,7 @@ import {
   type FoundingRecord,
   Identity,
   type IdentityOptions,
+  readName,
   shardDirectory,
 } from '../../src/log/identity.js';
 import { LogFile } from '../../src/log/log-file.js';
@@ -76,7 +77,7 @@ describe('identity', () => {
     const dir = emptyDirectory();
     const first = open(dir);
     expect(first.incarnation).toMatch(/^[0-9a-f]{32}$/);
-    expect([first.name, first.restarted, first.founding]).toEqual(['a', false, undefined]);
+    expect([readName(dir), first.restarted, first.founding]).toEqual(['a', false, undefined]);
     first.found(founding);
     first.close(false);
     first.close(true);

@@ -1,7 +1,7 @@
 /** The uploads of all shards of a process, the statuses of its cluster, and the retention. */
-import type { ArchiveCalls, Target } from '../../archive/archive.js';
+
+import type { Target } from '../../archive/archive.js';
 import { STATUS_INTERVALS } from '../../archive/layout.js';
-import type { CheckedBackupOptions } from '../../archive/options.js';
 import type { ShardId } from '../../engine/router.js';
 import type { LogIndex, Milliseconds } from '../../raft/types.js';
 import type { BackupStatus } from '../../status/status.js';
@@ -9,7 +9,7 @@ import type { Clock } from '../clock.js';
 import type { ShardBackup } from '../protocol.js';
 import type { Ownership } from './ownership.js';
 import { Task } from './task.js';
-import { type Continues, type Heavy, type UploadedShard, Uploader } from './uploader.js';
+import { type Continues, type Heavy, type UploadedShard, Uploader, type UploaderDeps } from './uploader.js';
 
 /** The most that the logs of all shards keep for the archive. After a longer outage, the next upload is a snapshot. */
 const KEPT_BYTES_MAX = 256 * 1024 * 1024;
@@ -19,9 +19,7 @@ const AT_ONCE: Readonly<Record<Heavy, number>> = { snapshot: 2, largeLog: 4 };
 const PRUNE_MS_MAX = 3_600_000;
 
 /** Dependencies of {@link Uploads}. */
-export interface UploadsDeps {
-  readonly archive: ArchiveCalls;
-  readonly options: CheckedBackupOptions;
+export interface UploadsDeps extends Omit<UploaderDeps, 'hasRoomFor'> {
   /** The name of this process. */
   readonly name: string;
   readonly shardCount: number;
@@ -30,8 +28,6 @@ export interface UploadsDeps {
   readonly archiveKeptBytesMax?: number | undefined;
   /** Undefined for a replica, which only repeats what the leaders report. */
   readonly ownership: Pick<Ownership, 'target' | 'problem'> | undefined;
-  readonly onFork: (message: string) => void;
-  readonly onChange: () => void;
 }
 
 /** The work of an owner. Whoever uploads shard 0 also stores the statuses, and its leader deletes the expired objects. */

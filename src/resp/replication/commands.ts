@@ -16,8 +16,7 @@ import {
   timeoutOf,
 } from '../command.js';
 import { activityId } from '../statistics.js';
-import type { RedisReplicaOptions, WantedPosition } from './link.js';
-import { catchUp, RedisReplicaLink } from './link.js';
+import { catchUp, RedisReplicaLink, type RedisReplicaOptions, type WantedPosition } from './link.js';
 
 const POLL_MS_MAX = 100;
 /** The first major version of Valkey with expiring hash fields. Redis does not send its version. */

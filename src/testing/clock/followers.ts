@@ -1,8 +1,7 @@
 /** The keyspaces that follow the `Date` of one global object. Each of its clocks moves all of them, and waits for all. */
 
 import { clearInterval, setInterval } from '../../base/timers.js';
-import type { ClockFollower, ClockSetting } from '../../native/keyspace-clock.js';
-import { POLL_MS } from '../../native/keyspace-clock.js';
+import { type ClockFollower, type ClockSetting, POLL_MS } from '../../native/keyspace-clock.js';
 import { ShiftedDate, type TestGlobal } from './shifted-date.js';
 
 const instances = new WeakMap<TestGlobal, Followers>();

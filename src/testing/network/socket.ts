@@ -5,8 +5,7 @@ import type { Duplex } from 'node:stream';
 import { isError } from '../../base/kinds.js';
 import { errnoOf } from '../../base/system-error.js';
 import { clearTimeout, nextTick, setImmediate, setTimeout } from '../../base/timers.js';
-import type { Address } from '../../net/address.js';
-import { formatAddress } from '../../net/address.js';
+import { type Address, formatAddress } from '../../net/address.js';
 
 type Done = (error?: Error | null) => void;
 

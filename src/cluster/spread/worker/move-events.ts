@@ -1,6 +1,5 @@
 /** Turns the changes of the placement table, and the reports of the leaders, into the event `move`. */
-import type { Configuration, PlacementTable } from '../../../raft/configuration.js';
-import { rowOf } from '../../../raft/configuration.js';
+import { type Configuration, type PlacementTable, rowOf } from '../../../raft/configuration.js';
 import type { LeaderReports } from '../../leader-reports.js';
 import type { HostEvent } from '../../protocol.js';
 import type { Moves } from '../moves.js';
