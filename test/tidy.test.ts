@@ -19,6 +19,7 @@ import {
   handMadeWaits,
   headerPointers,
   htmlFromText,
+  largeClasses,
   leftovers,
   longFiles,
   longFunctions,
@@ -74,6 +75,21 @@ const RULES: readonly Rule[] = [
     kept: [
       file('src/cluster/app/peer.ts', "import { borrow } from '../spread/app/borrow.js';"),
       file('src/cluster/worker/worker.ts', "import { Session } from '../shard/session.js';"),
+    ],
+  },
+  {
+    name: 'classes have fewer than 20 fields',
+    check: largeClasses,
+    broken: [
+      file('src/a.ts', `export class A {\n${lines(20, '  #count = 0;')}}\n`),
+      file('src/a.ts', `class A {\n${lines(10, '  readonly a: A;')}${lines(10, '  protected b?: B;')}}\n`),
+    ],
+    kept: [
+      file(
+        'src/a.ts',
+        `class A {\n${lines(19, '  #count = 0;')}  run(\n    a: A,\n  ): void {}\n}\n`.repeat(2),
+      ),
+      file('src/a.ts', `interface A {\n${lines(20, '  readonly a: A;')}}\n`),
     ],
   },
   {
@@ -349,6 +365,10 @@ test('no folder of the product has more than 25 files', () => {
 });
 
 describe('no folders import each other', () => {
+  test('holds at every depth', () => {
+    expect(folderCycles(tree)).toEqual([]);
+  });
+
   test('is noticed when it is broken, also by a type or by way of a third folder', () => {
     const open = [
       file('src/resp/client.ts', "import type { User } from './acl/rules.js';"),
