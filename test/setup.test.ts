@@ -58,6 +58,20 @@ test('installs packages only if they differ from the lock file, and always build
   expect(steps()).toEqual(['added', 'built']);
 });
 
+test('announces the long first build unless build/ has an addon', LONG, () => {
+  using clone = newClone();
+  const write = (name: string, json: object) => writeFileSync(join(clone.path, name), JSON.stringify(json));
+  write('package.json', { engines: { node: '>=20' }, scripts: { build: 'echo built' } });
+  write('package-lock.json', { lockfileVersion: 3, packages: { '': {} } });
+  const announces = () => setUp(clone.path).stdout.includes('The first build');
+
+  expect(announces()).toBe(true);
+  mkdirSync(join(clone.path, 'build/demo'), { recursive: true });
+  expect(announces()).toBe(true);
+  writeFileSync(join(clone.path, 'build/holdfast.linux-x64-gnu.node'), '');
+  expect(announces()).toBe(false);
+});
+
 test('a build touches only the files of dist/ that have changed', LONG, () => {
   using clone = newClone();
   const at = (...names: string[]) => join(clone.path, ...names);

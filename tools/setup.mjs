@@ -2,7 +2,7 @@
 // names missing tools, installs the packages if they differ from the lock file, and builds what is outdated. `--test`
 // also asks for the tools of the tests. It imports only from Node.js, because no package may be installed yet.
 import { spawnSync } from 'node:child_process';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
 const ROOT = new URL('../', import.meta.url);
@@ -56,6 +56,12 @@ function arePackagesInstalled() {
   );
 }
 
+/** The folder alone proves nothing, because `npm run build:ts` also writes the demo into it. */
+function isAddonBuilt() {
+  const folder = new URL('build', ROOT);
+  return existsSync(folder) && readdirSync(folder).some((name) => name.endsWith('.node'));
+}
+
 function run(commandLine) {
   const { status } = spawnSync(commandLine, { cwd, shell: true, stdio: 'inherit' });
   if (status === 0) return;
@@ -72,7 +78,6 @@ if (problems.length > 0) {
 }
 // With scripts, `prepare` would build too. NODE_ENV=production would omit the compiler.
 if (!arePackagesInstalled()) run('npm ci --ignore-scripts --include=dev --no-audit --no-fund');
-if (!existsSync(new URL('build', ROOT)))
-  console.log('The first build of the native part takes a few minutes.');
+if (!isAddonBuilt()) console.log('The first build of the native part takes a few minutes.');
 // cargo compiles only what has changed, and TypeScript takes about a second.
 run('npm run --silent build');
