@@ -50,8 +50,8 @@ export class RedisConnection extends RespClient {
   }
 
   /**
-   * Like {@link connect}, with a time limit for the login and for each {@link call}. The signal of `limits` does not close an open connection, so
-   * that a restore that ends early still receives the replies to its last requests.
+   * Like {@link connect}, with a time limit for the login and for each {@link call}. The signal of `limits` does not
+   * close an open connection, so that a restore that ends early still receives the replies to its last requests.
    *
    * @param silenceMs - The connection is closed after this time without data in either direction. Default: never.
    * @throws HoldfastError `IO`; `PROTOCOL`; the code of a server error.
