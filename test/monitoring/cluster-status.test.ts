@@ -1,9 +1,15 @@
 /** How `holdfast status` combines the replies of the peers, and which problems it finds in them. */
+import { open } from 'holdfast';
 import { describe, expect, it } from 'vitest';
-import { type Reply, reportOf } from '../../src/cli/status.js';
-import { HoldfastError } from '../../src/errors.js';
-import { readStatus } from '../../src/status/read-status.js';
-import type { PeerStatus, ShardStatus, StoreStatus } from '../../src/status/status.js';
+import { type Reply, reportOf } from '../../dist/cli/status.js';
+import { HoldfastError } from '../../dist/errors.js';
+import { readStatus } from '../../dist/status/read-status.js';
+import type { PeerStatus, ShardStatus, StoreStatus } from '../../dist/status/status.js';
+
+/** The status of a real store, so that the cases name only the fields that matter to them. */
+const store = await open();
+const REAL = await store.status();
+await store.close();
 
 const addressOf = (name: string) => `${name}.example:7600`;
 const membersOf = (names: string, up = names): PeerStatus[] =>
@@ -16,9 +22,8 @@ const membersOf = (names: string, up = names): PeerStatus[] =>
   }));
 
 function shardOf(fields: Partial<ShardStatus>): ShardStatus {
-  const log = { term: 4, commit: 90, applied: 90, lastIndex: 90, logBytes: 0, snapshotIndex: 0, version: 1 };
-  const state = { leased: false, hasReadLease: false, ready: true, silentMs: 12.5 };
-  return { shard: 0, role: 'follower', leader: 'a', ...log, ...state, ...fields };
+  const state = { role: 'follower', leader: 'a', term: 4, commit: 90, applied: 90, silentMs: 12.5 } as const;
+  return { ...(REAL.shards[0] as ShardStatus), ...state, ...fields };
 }
 
 function reply(
@@ -27,10 +32,9 @@ function reply(
   fields: Partial<StoreStatus> = {},
 ): Required<Omit<Reply, 'failure'>> {
   const address = addressOf(name);
-  const version = { current: 1, available: 1, blockedBy: [] };
   return {
     address,
-    status: { name, address, peers: membersOf('abc'), shards: [shardOf(shard)], version, ...fields },
+    status: { ...REAL, name, address, peers: membersOf('abc'), shards: [shardOf(shard)], ...fields },
   };
 }
 
