@@ -35,6 +35,7 @@ import {
   vagueCodes,
 } from './tidy/text.js';
 import { readTree, type SourceFile } from './tidy/tree.js';
+import { CHOOSERS, spreadConditions, wallBreaches } from './tidy/wall.js';
 
 interface Rule {
   readonly name: string;
@@ -90,6 +91,42 @@ const RULES: readonly Rule[] = [
         `class A {\n${lines(19, '  #count = 0;')}  run(\n    a: A,\n  ): void {}\n}\n`.repeat(2),
       ),
       file('src/a.ts', `interface A {\n${lines(20, '  readonly a: A;')}}\n`),
+    ],
+  },
+  {
+    name: 'the default path has no special case for spread data',
+    check: wallBreaches,
+    broken: [
+      file('src/cluster/app/executor.ts', 'if (deps.isSpread) return readAll();'),
+      file('src/cluster/shard/shard-host.ts', 'if (this.role.isGuest) return;'),
+      file('src/cluster/snapshot/snapshots.ts', 'const { isDropped } = host.raft.holding;'),
+      file('src/cluster/members/founding.ts', 'if (founding.copies !== undefined) return first;'),
+      file('src/cluster/members/life-cycle.ts', "return standing !== 'guest';"),
+      file('src/cluster/worker/shard-worker.ts', 'spread?.peerUp(peer);'),
+      file('src/engine/saves.ts', 'await shards.borrow(shard, work);'),
+      file('src/resp/commands/wait.ts', 'if (server.executor.leaderReads) return;'),
+      file('src/resp/topology/redirect.ts', 'const isMisplaced = !shard.isHeld;'),
+      file('src/feeds/local-sources.ts', 'const pages = leaderReads ? new Pages() : undefined;'),
+      file('src/store.ts', "import type { Borrower } from './cluster/spread/app/borrow.js';"),
+      file('src/cli/status.ts', "const { Moves } = await import('../cluster/spread/moves.js');"),
+    ],
+    kept: [
+      file(
+        'src/cluster/spread/worker/spread-shard.ts',
+        'if (this.isGuest && !raft.holding.isDropped) return;',
+      ),
+      file(
+        'src/open/open.ts',
+        "if (copies !== undefined) await import('../cluster/spread/app/spread-engine.js');",
+      ),
+      file(
+        'src/cli/status.ts',
+        "import { moveText } from '../status/spread.js';\nif (spread === undefined) return;",
+      ),
+      file('src/cluster/protocol.ts', 'readonly copies?: number;\n// If isGuest is set, see the role.'),
+      file('src/cluster/members/membership.ts', 'if (hello.copies !== copies) refuse({ shards, copies });'),
+      file('src/redis-engine/waits.ts', 'const link = await server.borrow();'),
+      file('src/log/directory-lock.ts', 'if (this.isHeld) release();'),
     ],
   },
   {
@@ -355,6 +392,11 @@ describe.each(RULES)('$name', ({ check, broken, kept }) => {
     for (const example of broken) expect(check(example), example.text.slice(0, 60)).not.toEqual([]);
     for (const example of kept) expect(check(example), example.text.slice(0, 60)).toEqual([]);
   });
+});
+
+test('each file that may choose the code for spread data does so', () => {
+  const choosing = tree.filter(({ path, text }) => path in CHOOSERS && spreadConditions(text).length > 0);
+  expect(choosing.map(({ path }) => path).sort()).toEqual(Object.keys(CHOOSERS).sort());
 });
 
 test('no folder of the product has more than 25 files', () => {

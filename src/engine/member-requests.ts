@@ -2,7 +2,7 @@
 import type { Departure } from '../raft/configuration.js';
 import type { ShardRecovery } from '../raft/generation.js';
 import type { MemberId, SnapshotMark } from '../raft/types.js';
-import type { PendingMoves } from './spread/move-watch.js';
+import type { PendingMoves } from '../status/spread.js';
 
 /** A request to the leader of shard 0. */
 export type MemberRequest =

@@ -8,6 +8,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { FixedList } from '../../src/cluster/discovery/peer-list.js';
 import { KnownMembers } from '../../src/cluster/members/known-members.js';
 import { joined, type LifeCycleDeps, leave } from '../../src/cluster/members/life-cycle.js';
+import { OWN_ROWS } from '../../src/cluster/spread/vote-rules.js';
 import type { MemberChange, MemberReply, MemberRequest } from '../../src/engine/member-requests.js';
 import { HoldfastError } from '../../src/errors.js';
 import { check } from './checkers/violation.js';
@@ -209,6 +210,7 @@ export class LifeCycles {
     const self = { id: peer.id, name: peer.name, address: '' };
     const known = new KnownMembers(self, new FixedList([], self, clock), this.#world.founding.members);
     return {
+      rules: this.#world.spread && OWN_ROWS,
       clock,
       status: async () => worker.status(),
       peers: () => {

@@ -2,6 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { type LifeCycleDeps, leave } from '../../src/cluster/members/life-cycle.js';
 import type { HostStatus, PeerInfo } from '../../src/cluster/protocol.js';
+import { OWN_ROWS } from '../../src/cluster/spread/vote-rules.js';
 
 const SELF = { id: 1, runId: 'run', isDurable: true };
 const LIMITS = { timeoutMs: 10_000, isolatedMs: 1_000 };
@@ -15,6 +16,7 @@ function closing(): LifeCycleDeps {
     return () => clearTimeout(timer);
   };
   return {
+    rules: OWN_ROWS,
     clock: { now: () => nowMs, after },
     peers: () => [1, 2].map((id) => ({ id, name: `p${id}`, up: true }) as PeerInfo),
     ask: async () => ({ done: true, revision: 1 }),

@@ -12,8 +12,9 @@ import {
 import { MoveEvents } from '../../src/cluster/spread/worker/move-events.js';
 import type { MemberReply } from '../../src/engine/member-requests.js';
 import { Members, untilDone } from '../../src/engine/members.js';
-import { MoveWatch, type PendingMoves } from '../../src/engine/spread/move-watch.js';
+import { MoveWatch } from '../../src/engine/spread/move-watch.js';
 import { type Configuration, withOnlyVoter } from '../../src/raft/configuration.js';
+import type { PendingMoves } from '../../src/status/spread.js';
 import { activityText } from '../../src/status/spread.js';
 
 function advances(...states: PendingMoves[]): boolean[] {

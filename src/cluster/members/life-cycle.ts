@@ -8,7 +8,7 @@ import type { LeaveRequest, MemberReply } from '../../engine/member-requests.js'
 import type { Departure } from '../../raft/configuration.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
-import type { PeerInfo, ShardStanding } from '../protocol.js';
+import type { PeerInfo, ShardStanding, Standing } from '../protocol.js';
 
 const ASK_EVERY_MS = 10;
 const NO_REPLY: MemberReply = { done: false, reason: 'the leader has not replied' };
@@ -22,9 +22,31 @@ export interface LifeCycleDeps {
   peers(): readonly PeerInfo[];
   /** Whether the peers have no names, so that any spare can take the vote of this process. Default: false. */
   readonly isDiscovered?: boolean;
+  /** Default: {@link ALL_SHARDS}. */
+  readonly rules?: VoteRules | undefined;
   /** Sends a request to the leader of shard 0. */
   ask(request: LeaveRequest): Promise<MemberReply>;
 }
+
+/** In which shards a process has to gain or pass on a vote. */
+export interface VoteRules {
+  /** Returns the standings that count for `open()`. */
+  standings(shards: readonly ShardStanding[]): Standing[];
+  /** Whether the process `id` has a vote in a shard, or can receive one. */
+  concerns(shard: ShardStanding, id: MemberId): boolean;
+  /** Whether its vote in a shard is that of `revision`, and no change of it is under way. */
+  isSettled(shard: ShardStanding, id: MemberId, revision: number | undefined): boolean;
+  /** Returns the shards that still need the process after shard 0 has decided `revision`. The first one decides whether to wait. */
+  waiting(shards: readonly ShardStanding[], id: MemberId, revision: number): ShardStanding[];
+}
+
+/** Each member votes in all shards. */
+const ALL_SHARDS: VoteRules = {
+  standings: (shards) => shards.map(({ standing }) => standing),
+  concerns: () => true,
+  isSettled: (shard, _, revision) => shard.standing === 'voter' && shard.revision === revision,
+  waiting: (shards, _, revision) => shards.filter((shard) => shard.revision < revision),
+};
 
 /** A process that closes. */
 export interface Leaving extends Departure {
@@ -46,13 +68,11 @@ export interface LeaveLimits {
 export async function joined(deps: LifeCycleDeps): Promise<void> {
   for (;;) {
     const shards = await deps.status();
-    const standings = new Set(
-      shards.map(({ standing }) => standing).filter((standing) => standing !== 'guest'),
-    );
+    const standings = new Set((deps.rules ?? ALL_SHARDS).standings(shards));
     // The list of the members is updated a moment after the commit. The application may read it right after
     // `open()`, and must find its own vote there.
     const isListed = deps.peers().some(({ id, hasVote }) => hasVote && id === shards[0]?.id);
-    const isVoter = standings.has('voter') && isListed && !shards.some(({ awaitsMove }) => awaitsMove);
+    const isVoter = standings.has('voter') && isListed;
     if (standings.size === 1 && (standings.has('spare') || isVoter)) return;
     await delay(deps.clock, ASK_EVERY_MS);
   }
@@ -68,22 +88,22 @@ export async function leave(
   { timeoutMs, isolatedMs }: LeaveLimits,
 ): Promise<string | undefined> {
   if (isShared) return undefined;
-  const { clock } = deps;
+  const { clock, rules = ALL_SHARDS } = deps;
   const deadlineMs = clock.now() + timeoutMs;
   let reachedAtMs = clock.now();
   let reply: MemberReply = NO_REPLY;
   for (; ; await delay(deps.clock, ASK_EVERY_MS)) {
-    const shards = (await deps.status()).filter((shard) => concerns(shard, self));
+    const shards = (await deps.status()).filter((shard) => rules.concerns(shard, self.id));
     const peers = deps.peers();
     const isWaitedFor = hasSuccessor(peers, deps.isDiscovered ?? false);
-    if (shards.length === 0 || peers.length === 1 || (keepsVote(self, shards) && !isWaitedFor))
-      return undefined;
+    // A process with its vote on disk has nothing to pass on, unless a new process waits for a vote. It needs no leader to
+    // know this, so all peers with directories can stop at once, without waiting for elections.
+    const keepsVote =
+      self.isDurable && shards.every((shard) => rules.isSettled(shard, self.id, shards[0]?.revision));
+    if (shards.length === 0 || peers.length === 1 || (keepsVote && !isWaitedFor)) return undefined;
     const revision = reply.done ? (reply.revision ?? 0) : Number.POSITIVE_INFINITY;
-    const waiting = shards.filter((shard) => {
-      return shard.revision < revision || (shard.awaitsVoter && shard.voters.includes(self.id));
-    });
-    // With spread data, one shard can lack its majority. The process must still pass on its votes in the others.
-    const late = waiting.find(({ hasMajority, isHeld }) => hasMajority && isHeld !== undefined) ?? waiting[0];
+    const waiting = rules.waiting(shards, self.id, revision);
+    const [late] = waiting;
     const hasVote = shards.some(({ voters }) => voters.includes(self.id));
     if (late === undefined) {
       if (hasVote && !self.isDurable) await othersInformed(deps, shards, deadlineMs);
@@ -130,16 +150,6 @@ function mayAbort({ role, joint }: ShardStanding): boolean {
   return role === 'leader' && joint !== undefined;
 }
 
-/**
- * Whether the process has a vote in a shard, or can receive one. Neither its rows nor its newest configuration prove the
- * opposite. The source of a move can be the only one that has the entry which removes it, and the others need its vote until
- * that entry is committed (rule C5). A leader with an older table can also give a vote to a process that has left the row.
- * A directory does not help in these cases, because a process that a successor replaces never returns.
- */
-function concerns({ standing, voters, isEligible }: ShardStanding, self: Departure): boolean {
-  return standing !== 'guest' || isEligible === true || voters.includes(self.id);
-}
-
 /** Resolves to undefined at the deadline, so that the caller reports the reason in the last reply. */
 function askUntil(
   { clock, ask, peers }: LifeCycleDeps,
@@ -148,18 +158,6 @@ function askUntil(
 ): Promise<MemberReply | undefined> {
   const connected = peers().flatMap(({ id, up }) => (up && id !== self.id ? [id] : []));
   return within(ask({ action: 'leave', ...self, connected }), deadlineMs - clock.now(), { clock });
-}
-
-/**
- * Whether the process has its vote on disk. Unless a new process waits for a vote, it then has nothing to pass on, and does not
- * need a leader to know this. So all peers with directories can stop at once, without waiting for elections.
- */
-function keepsVote(self: Departure, shards: readonly ShardStanding[]): boolean {
-  const isSettled = shards.every(({ standing, revision, voters }) => {
-    if (standing === 'guest' && !voters.includes(self.id)) return true;
-    return (standing === 'voter' || standing === 'guest') && revision === shards[0]?.revision;
-  });
-  return self.isDurable && isSettled;
 }
 
 /** Whether a running process waits for the vote of another one: one of the same name, or with discovery any spare. */

@@ -149,7 +149,7 @@ export class Membership implements RollCallFounding {
       versions: this.#deps.versions,
       clusterVersion,
       shards,
-      ...(copies !== undefined && { copies }),
+      copies,
       ...(zone !== undefined && { zone }),
       ...(isDurable && { isDurable }),
       ...(syncsFirst && { syncsFirst }),

@@ -7,7 +7,7 @@ import { firstConfiguration } from '../../raft/configuration.js';
 import { LIMITS } from '../../raft/limits.js';
 import { Log } from '../../raft/log.js';
 import { Raft } from '../../raft/raft.js';
-import type { MemberId, RaftOptions } from '../../raft/types.js';
+import type { RaftOptions } from '../../raft/types.js';
 import type { Backups } from '../backup/backups.js';
 import { newestTime } from '../entry-payload.js';
 import type { LeaderReports } from '../leader-reports.js';
@@ -70,9 +70,8 @@ export interface OpenedShard {
  * file is changed.
  */
 export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
-  const { setup, shard, founding, platform, post, fault, guard } = deps;
+  const { setup, shard, founding, platform } = deps;
   const { settings } = setup;
-  const { clock } = platform;
   const dir = settings.dir === undefined ? undefined : shardDirectory(settings.dir, shard);
   const stored = await recover(deps, dir, (index) => replicated.native.bytesAfter(index));
   const { log } = stored;
@@ -85,7 +84,7 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
   });
   const replicated: ReplicatedLog = newLog(deps, loaded);
   machine.follow(replicated);
-  const groupClock = new GroupClock(replicated.native, clock);
+  const groupClock = new GroupClock(replicated.native, platform.clock);
   const raft = newRaft(deps, {
     log: replicated,
     hardState: loaded.stored.hardState,
@@ -93,48 +92,42 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
     time: () => groupClock.payload(),
   });
   const transport = new ShardTransport(shard, deps.network);
-  const sendSnapshot = (to: MemberId): void => snapshots.send(to);
-  const host: ShardHost = newHost(deps, {
-    raft,
-    replicated,
-    machine,
-    log,
-    transport,
-    groupClock,
-    sendSnapshot,
-  });
+  const parts = { raft, replicated, machine, log, transport, groupClock };
+  const host = newHost(deps, { ...parts, sendSnapshot: (to) => opened.snapshots.send(to) });
+  const opened: OpenedShard = withHost(deps, host, store, parts);
+  return opened;
+}
+
+/** The parts of a shard from which its host is made. */
+type HostParts = Pick<ShardHostDeps, 'raft' | 'replicated' | 'machine' | 'log' | 'transport' | 'groupClock'>;
+
+/** Creates the parts that act on the host. Here the option `copies` chooses their classes, and the role of the host. */
+function withHost(deps: ShardDeps, host: ShardHost, store: SnapshotStore, own: HostParts): OpenedShard {
+  const { shard, founding, platform, post } = deps;
+  const { settings } = deps.setup;
+  const { replicated, log, groupClock } = own;
   const changing = changesDeps(deps, host);
-  const { rollbackWindowMs } = settings;
   const versions = new VersionChanges({
     ...changing,
+    rollbackWindowMs: settings.rollbackWindowMs,
     groupClock,
     versions: platform.versions,
-    rollbackWindowMs,
   });
-  const parts: SnapshotsDeps = {
-    shard,
-    self: deps.self,
+  const parts = {
+    ...deps,
+    ...own,
     host,
-    machine,
-    log,
     store,
-    transport,
-    clock,
-    fault,
-    guard,
-    budget: deps.budget,
+    clock: platform.clock,
     isOutdated: (mark) => versions.hasRisenSince(mark.index),
     archivedIndex: () => deps.backups.neededAfter(shard),
     failed: (failure) => post({ type: 'event', event: { event: 'snapshotFailed', shard, ...failure } }),
-  };
+  } satisfies SnapshotsDeps;
   const { members, snapshots } =
     founding.copies === undefined
       ? { members: new MemberChanges(changing), snapshots: new Snapshots(parts) }
-      : openSpreadShard(
-          { ...deps, ...parts, kept: undefined, settings, raft, host, machine, replicated },
-          changing,
-        );
-  deps.backups.add({ ...parts, host, replicated, snapshots, reports: deps.reports });
+      : openSpreadShard({ ...parts, kept: undefined, settings }, changing);
+  deps.backups.add({ ...parts, snapshots });
   return {
     host,
     replicated,
@@ -252,13 +245,7 @@ function newRaft(
 }
 
 /** Creates the host from the parts of its shard, and from those that all shards of the worker share. */
-function newHost(
-  deps: ShardDeps,
-  parts: Pick<
-    ShardHostDeps,
-    'raft' | 'replicated' | 'machine' | 'log' | 'transport' | 'groupClock' | 'sendSnapshot'
-  >,
-): ShardHost {
+function newHost(deps: ShardDeps, parts: HostParts & Pick<ShardHostDeps, 'sendSnapshot'>): ShardHost {
   const { setup, shard, post, guard, alarm } = deps;
   const { clock } = deps.platform;
   return new ShardHost({

@@ -8,7 +8,7 @@ import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
 import { digestOf } from '../../base/digest.js';
 import { queueMicrotask } from '../../base/timers.js';
 import { type Deferred, deferred } from '../../base/wait.js';
-import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
+import type { LeaderlessRequest, MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import { HoldfastError } from '../../errors.js';
 import type { StoreEvents } from '../../events.js';
 import { type FoundingLimits, type FoundingRecord, Identity } from '../../log/identity.js';
@@ -38,12 +38,13 @@ import {
 } from '../protocol.js';
 import { closePorts, type Prepared, prepareTakeOver } from '../sharing/preparation.js';
 import { withPlacement } from '../spread/founding.js';
+import { OWN_ROWS } from '../spread/vote-rules.js';
 import { generationsOf, recoverSpread } from '../spread/worker/recovery.js';
 import type { ConnectedPeer } from '../transport.js';
 import { syncsFirst } from './shard-status.js';
 import { ShardWorker, type Suspended } from './shard-worker.js';
 import { Sockets, type SocketsOwner } from './sockets.js';
-import { recoverSurvivor } from './survivor.js';
+import { recoverSurvivor, type Survivor } from './survivor.js';
 
 /**
  * C16: how long a process listens before it founds a cluster. If an existing cluster lists it, the members dial it several
@@ -109,6 +110,7 @@ const calls: WorkerCalls = {
 const lifeCycle: LifeCycleDeps = {
   clock: processClock,
   isDiscovered: settings.isDiscovered,
+  rules: settings.copies === undefined ? undefined : OWN_ROWS,
   status: async () => {
     if (postponed !== undefined) await new Promise<void>((resolve) => postponed?.push(resolve));
     // Otherwise the wait would keep this thread alive.
@@ -266,11 +268,8 @@ function start(previous?: Suspended): { worker: ShardWorker; network: Sockets; b
     membership,
     members: (identity ?? setup.joined?.identity)?.members ?? [],
   };
-  const recover: SocketsOwner['recover'] = (request) => {
-    const survivor = { setup, self: known.self, identity, membership, network, worker };
-    const isSpread = request.action === 'survey' || membership.founding?.copies !== undefined;
-    return isSpread ? recoverSpread(survivor, request) : recoverSurvivor(survivor, request);
-  };
+  const recover: SocketsOwner['recover'] = (request) =>
+    handleRecovery({ setup, self: known.self, identity, membership, network, worker }, request);
   const network: Sockets = new Sockets(setup, known, socketsOwner(recover));
   const worker: ShardWorker = new ShardWorker(setup, network, post, onFault, previous?.platform);
   const started = (founding: FoundingRecord): Promise<void> => {
@@ -290,6 +289,11 @@ function start(previous?: Suspended): { worker: ShardWorker; network: Sockets; b
     })
     .catch((error) => worker.fault(failureOf(error)));
   return { worker, network, begun };
+}
+
+function handleRecovery(survivor: Survivor, request: LeaderlessRequest): MemberReply | Promise<MemberReply> {
+  const isSpread = request.action === 'survey' || survivor.membership.founding?.copies !== undefined;
+  return isSpread ? recoverSpread(survivor, request) : recoverSurvivor(survivor, request);
 }
 
 /** The fault closes the connections. It is deferred, so that the other process still receives the reason for its refusal. */

@@ -1,16 +1,6 @@
 /** Whether the moves of shards, for which a change of the members waits, still advance. */
 
-/** The moves for which a change of the members waits. */
-export interface PendingMoves {
-  /** The number of moves, including the running one. Missing before they are planned, while a new member copies shard 0. */
-  readonly left?: number;
-  /** Identifies the transfer of a snapshot that is under way. Each repetition has another id. */
-  readonly transfer?: string | undefined;
-  /** See `MoveProgress.sentBytes`. */
-  readonly sentBytes?: number | undefined;
-  /** See `MoveProgress.lag`. */
-  readonly lag?: number | undefined;
-}
+import type { PendingMoves } from '../../status/spread.js';
 
 /** A transfer is repeated after a change of the leader or a lost connection. More repetitions mean that it always fails. */
 export const TRANSFERS_PER_MOVE_MAX = 3;

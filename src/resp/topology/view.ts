@@ -6,8 +6,8 @@ import { within } from '../../base/wait.js';
 import { requestOf } from '../../commands/client-api.js';
 import type { ReadStrategy } from '../../commands/executor.js';
 import { type Address, isAnyAddress, parseAddress, splitAddress } from '../../net/address.js';
-import { majority } from '../../raft/quorum.js';
 import { onePerName } from '../../status/peers.js';
+import { isCopyOf, missingVotesText, votesOf } from '../../status/spread.js';
 import type { PeerStatus, StoreStatus } from '../../status/status.js';
 import type { Client, ServerContext } from '../client.js';
 import type { Node, Topology } from '../nodes.js';
@@ -30,7 +30,7 @@ export function topologyOf(server: ServerContext, status: StoreStatus, client?: 
   peers.sort((a, b) => (a.name < b.name ? -1 : 1));
   const nodes = peers.filter(({ port }) => port !== 0);
   const hasCopy = ({ name }: Node, shard: number): boolean =>
-    !server.discovery?.isCluster || (status.shards[shard]?.voters?.includes(name) ?? true);
+    !server.discovery?.isCluster || isCopyOf(status, shard, name);
   const masters = status.shards.map((own) => {
     const { leader } = (server.discovery?.isCluster ? own : status.shards[0]) ?? own;
     if (![ownPeer, ...others].some(({ name, up }) => name === leader && up)) return undefined;
@@ -55,19 +55,6 @@ function substituteOf(
 /** Returns the shards that reads of all keys use for a cluster client. After `READONLY`, a replica uses those of its master. */
 export function readableShards({ self }: Topology, client: Client): readonly number[] {
   return ((client.cluster.readsAnyShard && self.master) || self).shards;
-}
-
-/** Returns how many voters of a shard this peer reaches, and how many of them form a majority. */
-function votesOf(
-  { peers, shards, spread }: StoreStatus,
-  shard: number,
-): Pick<Topology, 'reached' | 'quorum'> {
-  const voters = peers.filter(({ hasVote }) => hasVote);
-  const copies = shards[shard]?.voters;
-  const reached = voters.filter(({ name, up }) => up && (copies?.includes(name) ?? true)).length;
-  const { length } = copies ?? voters;
-  // During a move, `copies` has the old and the new voters. A quorum can then be as small as a majority of either.
-  return { reached, quorum: majority(shard === 0 ? length : Math.min(length, spread?.copies ?? length)) };
 }
 
 /** Whether this peer reaches too few voters of a shard, so that waiting for an election is useless. */
@@ -177,11 +164,6 @@ export function passesBarrier(
 /** Returns why this peer names no master, for the text of an error. `shard`: a shard without a master. */
 export function whyNoMaster({ nodes, status }: Topology, shard = 0): string {
   if (nodes.length === 0) return 'no peer has a port for Redis clients; set resp.port';
-  const { reached, quorum } = votesOf(status, shard);
-  const copies = status.shards[shard]?.voters;
-  if (reached < quorum && copies !== undefined)
-    return `shard ${shard} needs ${quorum} of its members ${copies.join(', ')}, and this peer reaches ${reached}`;
-  if (reached < quorum)
-    return `this peer reaches ${reached} of the ${quorum} members that it needs; ask another peer`;
+  if (lacksMajority(status, shard)) return missingVotesText(status, shard);
   return 'a shard has no leader at the moment; try again';
 }
