@@ -1,4 +1,5 @@
 /** What the worker threads of the pool have in common: the connection to the caller, and reading files. */
+
 import { once } from 'node:events';
 import { readSync } from 'node:fs';
 import { open } from 'node:fs/promises';
@@ -7,13 +8,14 @@ import { isError } from '../base/kinds.js';
 import { shortageOf } from '../base/shortage.js';
 import { nextTurn as immediate } from '../base/timers.js';
 import { HoldfastError } from '../errors.js';
+import { ThreadLink } from '../native/thread-link.js';
 import { READ_WITHOUT_WAITING } from '../platform/files.js';
 import { CorruptRdbError, ownCode } from './corrupt.js';
 import {
   BEGUN,
+  type CallerCalls,
   type Job,
-  type JobControl,
-  type Notice,
+  type JobCalls,
   type Outcome,
   PIECES_AHEAD,
   WAITING,
@@ -30,15 +32,16 @@ class Cancelled extends Error {}
 /** The caller of the job. */
 export class Client {
   readonly #port: MessagePort;
+  readonly #link: ThreadLink<JobCalls, CallerCalls>;
   readonly #ending = new AbortController();
   /** Number of chunks that may be sent before the next `more`. */
   #credit = PIECES_AHEAD;
 
   constructor(port: MessagePort) {
     this.#port = port;
-    port.on('message', (message: JobControl) => {
-      if (message === 'more') this.#credit++;
-      else this.#cancel();
+    this.#link = ThreadLink.over<JobCalls, CallerCalls>(port, {
+      more: () => this.#credit++,
+      cancel: () => this.#cancel(),
     });
     port.on('close', () => this.#cancel());
   }
@@ -58,7 +61,7 @@ export class Client {
 
   progress(done: number, total: number | undefined, note?: unknown): void {
     this.check();
-    this.#port.postMessage({ kind: 'progress', done, total, note } satisfies Notice);
+    this.#link.tell('progress', done, total, note);
   }
 
   async piece(bytes: Uint8Array): Promise<void> {
@@ -66,11 +69,11 @@ export class Client {
     while (this.#credit === 0 && !this.signal.aborted) await once(this.#port, 'message');
     this.check();
     this.#credit--;
-    this.#port.postMessage({ kind: 'piece', bytes } satisfies Notice);
+    this.#link.tell('piece', bytes);
   }
 
   end(outcome: Outcome): void {
-    this.#port.postMessage({ kind: 'end', outcome } satisfies Notice);
+    this.#link.tell('end', outcome);
     this.#port.close();
   }
 }

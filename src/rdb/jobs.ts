@@ -20,7 +20,7 @@ export interface Work<O = unknown> {
   readonly order: O;
 }
 
-/** A job for a worker thread. `port` is for {@link Notice} in one direction and {@link JobControl} in the other. */
+/** A job for a worker thread. `port` carries a `ThreadLink` between {@link CallerCalls} and {@link JobCalls}. */
 export interface Job<O = unknown> {
   readonly order: O;
   readonly port: MessagePort;
@@ -53,20 +53,23 @@ export type Outcome =
   | { kind: 'failed'; code: string; message: string; fault?: Fault; shortage?: Shortage | undefined }
   | { kind: 'cancelled' };
 
-/** Messages from the worker thread. */
-export type Notice =
+/** What a job tells its caller. */
+export interface CallerCalls {
   /** `total` is undefined if unknown. `note` contains details that depend on the job. */
-  | { kind: 'progress'; done: number; total: number | undefined; note?: unknown }
-  /**
-   * A chunk of the result. After {@link PIECES_AHEAD} chunks, the thread waits for a `more` before each
-   * further one.
-   */
-  | { kind: 'piece'; bytes: Uint8Array }
-  /** The last message. It uses the same port as the chunks, so it cannot overtake them. */
-  | { kind: 'end'; outcome: Outcome };
+  progress(done: number, total: number | undefined, note: unknown): void;
+  /** A chunk of the result. After {@link PIECES_AHEAD} chunks, the thread waits for a `more` before each further one. */
+  piece(bytes: Uint8Array): void;
+  /** The last call. It uses the same port as the chunks, so it cannot overtake them. */
+  end(outcome: Outcome): void;
+}
 
-/** Messages to the worker thread. */
-export type JobControl = 'more' | 'cancel';
+/** What the caller tells its job. */
+export interface JobCalls {
+  /** Allows the thread to send one more chunk. */
+  more(): void;
+  /** Cancels the job at its next step. */
+  cancel(): void;
+}
 
 /** Number of chunks that the thread sends before the receiver has read any. */
 export const PIECES_AHEAD = 4;

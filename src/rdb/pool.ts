@@ -11,13 +11,14 @@ import { shortageError } from '../base/shortage.js';
 import { nextTurn } from '../base/timers.js';
 import { deferred } from '../base/wait.js';
 import { HoldfastError } from '../errors.js';
+import { ThreadLink } from '../native/thread-link.js';
 import { withoutPreloads } from '../native/threads.js';
 import { CorruptRdbError } from './corrupt.js';
 import {
   CANCELLED,
+  type CallerCalls,
   type Job,
-  type JobControl,
-  type Notice,
+  type JobCalls,
   type Outcome,
   WAITING,
   type Work,
@@ -63,71 +64,57 @@ function create(Pool: typeof Piscina): Piscina<Job, void> {
 const failures = new WeakMap<Piscina<Job, void>, unknown>();
 
 /** A running job. */
-export interface Running {
+export interface Running extends JobCalls {
   /**
    * The result. Rejects with a `HoldfastError` (`IO` if the thread fails), or with the reason of the signal.
    */
   readonly result: Promise<unknown>;
-  /** Allows the thread to send one more chunk. */
-  more(): void;
-  /** Cancels the job at its next step. */
-  cancel(): void;
 }
 
-/**
- * Starts a job. `notice` receives the messages of the thread. If it throws, the job is cancelled, and its
- * result rejects with the exception.
- */
-export function start(work: Work, notice: (notice: Notice) => void, signal?: AbortSignal): Running {
+/** Starts a job. If `onProgress` throws, the job is cancelled, and its result rejects with the exception. */
+export function start(
+  work: Work,
+  signal: AbortSignal | undefined,
+  onProgress: CallerCalls['progress'],
+  piece: CallerCalls['piece'] = () => {},
+): Running {
   const { port1: here, port2: there } = new MessageChannel();
-  const tell = (message: JobControl) => here.postMessage(message);
   const state = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
-  const job: Job = { order: work.order, port: there, state };
+  const { promise: ended, resolve: end, reject } = deferred<Outcome>();
   // An exception in a port listener is uncaught and would end the process.
   let thrown: { readonly error: unknown } | undefined;
-  const outcome = deferred<Outcome>();
+  const link = ThreadLink.over<CallerCalls, JobCalls>(here, {
+    progress(done, total, note) {
+      try {
+        if (thrown === undefined) onProgress(done, total, note);
+      } catch (error) {
+        thrown = { error };
+        cancel();
+      }
+    },
+    piece: (bytes) => thrown === undefined && piece(bytes),
+    end,
+  });
   const cancel = (): void => {
     // A job that waits for a thread ends at once, however long the jobs before it take.
-    if (Atomics.compareExchange(state, 0, WAITING, CANCELLED) === WAITING)
-      outcome.resolve({ kind: 'cancelled' });
-    else tell('cancel');
+    if (Atomics.compareExchange(state, 0, WAITING, CANCELLED) === WAITING) end({ kind: 'cancelled' });
+    else link.tell('cancel');
   };
-  here.on('message', (said: Notice) => {
-    if (said.kind === 'end') return outcome.resolve(said.outcome);
-    try {
-      if (thrown === undefined) notice(said);
-    } catch (error) {
-      thrown = { error };
-      cancel();
-    }
-  });
-  const result = settle(() => run(work.module, job).catch(outcome.reject), outcome.promise, signal, cancel)
-    .then((value) => {
-      if (thrown !== undefined) throw thrown.error;
-      return value;
-    })
-    .finally(() => here.close());
-  return { result, more: () => tell('more'), cancel };
-}
-
-async function settle(
-  begin: () => Promise<void>,
-  end: Promise<Outcome>,
-  signal: AbortSignal | undefined,
-  cancel: () => void,
-): Promise<unknown> {
-  signal?.throwIfAborted();
-  signal?.addEventListener('abort', cancel, { once: true });
-  try {
-    void begin();
-    const outcome = await end;
-    if (outcome.kind === 'failed') throw failureOf(outcome);
-    if (outcome.kind === 'done') return outcome.value;
+  const settle = async (): Promise<unknown> => {
     signal?.throwIfAborted();
-    return undefined;
-  } finally {
+    signal?.addEventListener('abort', cancel, { once: true });
+    run(work.module, { order: work.order, port: there, state }).catch(reject);
+    const outcome = await ended;
+    if (outcome.kind === 'failed') throw failureOf(outcome);
+    if (outcome.kind === 'cancelled') signal?.throwIfAborted();
+    if (thrown !== undefined) throw thrown.error;
+    return outcome.kind === 'done' ? outcome.value : undefined;
+  };
+  const result = settle().finally(() => {
     signal?.removeEventListener('abort', cancel);
-  }
+    here.close();
+  });
+  return { result, more: () => link.tell('more'), cancel };
 }
 
 /**

@@ -14,12 +14,6 @@ export interface Watched {
 
 /** Runs a job with a single result. */
 export async function runWatched<T>(work: Work, { onProgress, signal }: Watched = {}): Promise<T> {
-  const job = start(
-    work,
-    (notice) => {
-      if (notice.kind === 'progress') onProgress?.(notice.done, notice.total ?? 0);
-    },
-    signal,
-  );
+  const job = start(work, signal, (done, total) => onProgress?.(done, total ?? 0));
   return (await job.result) as T;
 }

@@ -162,26 +162,23 @@ describe('a founding', () => {
     expect(archive.names()).toEqual([]);
   });
 
-  test.each(['finds another archive', 'lacks the option backup'])(
-    'is refused if a peer %s',
-    async (reason) => {
-      using archive = new TestArchive();
-      const peers = await freePeers(['a', 'b']);
-      const own = join(archive.path, 'own');
-      mkdirSync(own);
-      const ending = new AbortController();
-      const options = reason.includes('lacks') ? {} : archive.options({ to: own });
-      const other = open({ name: 'b', peers, signal: ending.signal, ...options });
-      other.catch(() => {});
-      const opening = archive.open({ name: 'a', peers, signal: ending.signal });
-      await expect(Promise.race([opening, other])).rejects.toThrow(reason);
-      ending.abort();
-      expect((await Promise.allSettled([opening, other])).map(({ status }) => status)).toEqual([
-        'rejected',
-        'rejected',
-      ]);
-    },
-  );
+  test.each(['finds another archive', 'has no backup option'])('is refused if a peer %s', async (reason) => {
+    using archive = new TestArchive();
+    const peers = await freePeers(['a', 'b']);
+    const own = join(archive.path, 'own');
+    mkdirSync(own);
+    const ending = new AbortController();
+    const options = reason.includes('has no') ? {} : archive.options({ to: own });
+    const other = open({ name: 'b', peers, signal: ending.signal, ...options });
+    other.catch(() => {});
+    const opening = archive.open({ name: 'a', peers, signal: ending.signal });
+    await expect(Promise.race([opening, other])).rejects.toThrow(reason);
+    ending.abort();
+    expect((await Promise.allSettled([opening, other])).map(({ status }) => status)).toEqual([
+      'rejected',
+      'rejected',
+    ]);
+  });
 
   test('does not take the archive of a running cluster, and names its owner', async () => {
     using archive = new TestArchive();
