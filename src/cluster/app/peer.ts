@@ -218,7 +218,7 @@ export class Peer {
     return this.worker.call('standings');
   }
 
-  /** Sends a message of `Spread` to the worker, unless the threads are stopped. */
+  /** Sends a message for the role of a shard to the worker, unless the threads are stopped. */
   tell(message: Extract<ToShard, { type: 'borrow' | 'save' }>, transfer?: Transferable[]): void {
     if (!this.#hasEnded) this.worker.post(message, transfer);
   }
