@@ -101,6 +101,19 @@ describe.for(repetitions(['redis-server'], SERVERS))('following %s', { timeout: 
     expect([await primary.differences(store), await primary.stat('sync_full')]).toEqual([[], 2]);
   });
 
+  test('continues in the database that the copy names, if the server is a replica itself', async () => {
+    await using primary = await start();
+    await using replica = await start('--replicaof', '127.0.0.1', String(primary.port));
+    await until(async () => (await replica.client.info()).includes('master_link_status:up'));
+    await primary.client.pipeline().select(5).set('before', 1).wait(1, 0).exec();
+    await using store = await open();
+    await store.upstream.follow(replica.url);
+    // The replica passes on the stream of its primary, which has sent `SELECT 5` before the copy and does not repeat it.
+    await primary.client.pipeline().set('after', 1).wait(1, 0).exec();
+    await store.upstream.takeOver();
+    expect(await replica.differences(store)).toEqual([]);
+  });
+
   test('keeps its data without replace, after an unusable copy, and when the server has another history', async () => {
     await using primary = await start('--databases', '20');
     await using store = await open();
