@@ -84,13 +84,18 @@ const RULES: readonly Rule[] = [
     broken: [
       file('src/a.ts', `export class A {\n${lines(20, '  #count = 0;')}}\n`),
       file('src/a.ts', `class A {\n${lines(10, '  readonly a: A;')}${lines(10, '  protected b?: B;')}}\n`),
+      file('src/a.ts', `export default class A {\n${lines(20, '  public count = 0;')}}\n`),
+      file(
+        'src/a.ts',
+        `function f() {\n  return class extends A {\n${lines(20, '    #count = 0;')}  };\n}\n`,
+      ),
     ],
     kept: [
       file(
         'src/a.ts',
         `class A {\n${lines(19, '  #count = 0;')}  run(\n    a: A,\n  ): void {}\n}\n`.repeat(2),
       ),
-      file('src/a.ts', `interface A {\n${lines(20, '  readonly a: A;')}}\n`),
+      file('src/a.ts', `class B {}\ninterface A {\n${lines(20, '  readonly a: A;')}}\n`),
     ],
   },
   {
@@ -421,6 +426,12 @@ describe('no folders import each other', () => {
     const closedBy = (text: string) => folderCycles([...open, file('src/resp/reference/catalog.ts', text)]);
     expect(closedBy("import type { Run } from '../command.js';")).toHaveLength(3);
     expect(closedBy("export { GEO } from './groups/geo.js';")).toHaveLength(2);
+  });
+
+  test('is noticed between an entry point and the folder of the same name', () => {
+    const entry = file('src/console.ts', "export { serve } from './console/api/serve.js';");
+    const inner = file('src/console/api/serve.ts', "import type { Server } from '../../console.js';");
+    expect(folderCycles([entry, inner])).toHaveLength(2);
   });
 });
 

@@ -123,7 +123,7 @@ export function folderCycles(files: readonly SourceFile[]): string[] {
   for (const file of files.filter(isSource)) {
     for (const target of importedFiles(file).filter((path) => areaOf(path) === areaOf(file.path))) {
       const [from, to] = siblingsOf(file.path, target);
-      if (from === to || from === 'src/*' || to === 'src/*') continue;
+      if (from === to) continue;
       graph.set(from, (graph.get(from) ?? new Map()).set(to, `${file.path} imports ${target}`));
     }
   }
