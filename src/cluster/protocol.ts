@@ -378,12 +378,12 @@ export interface WorkerSetup {
    */
   readonly lockedAtMs: number;
   /**
-   * All shards in order, with their native replicas. `disk` is the port to the disk thread, if there is
+   * All shards in order, with the ids of their keyspaces. `disk` is the port to the disk thread, if there is
    * a directory.
    */
   readonly shards: readonly {
     readonly shard: ShardId;
-    readonly replica: number;
+    readonly keyspace: number;
     readonly disk: MessagePort | undefined;
   }[];
   /** For each shard, until when the memory of this process is known to be complete, by the lease clock. */

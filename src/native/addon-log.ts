@@ -159,9 +159,9 @@ export interface NativeLogCaller {
   close(): void;
 }
 
-/** The functions that open them. `replica` is the first shard of the store. */
+/** The functions that open them. `keyspace` is the first shard of the store. */
 export interface NativeReplicatedLog {
   /** With `isStepped`, the log leaves each entry to the host and reads no real time, as a simulation needs it. */
-  logsOpen(replica: number | undefined, isStepped: boolean): NativeLogs;
-  logCallerOpen(replica: number, caller: number): NativeLogCaller;
+  logsOpen(keyspace: number | undefined, isStepped: boolean): NativeLogs;
+  logCallerOpen(keyspace: number, caller: number): NativeLogCaller;
 }

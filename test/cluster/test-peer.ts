@@ -156,7 +156,7 @@ export class TestPeer {
       settings: { ...workerSettingsOf(checkOpenOptions(given)), shards, copies },
       runId: 'run',
       lockedAtMs,
-      shards: replicas.map((replica, shard) => ({ shard, replica, disk: undefined })),
+      shards: replicas.map((keyspace, shard) => ({ shard, keyspace, disk: undefined })),
       freshness: new Float64Array(shards),
       lostData: false,
     };

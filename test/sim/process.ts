@@ -360,7 +360,7 @@ export class Process {
       lockedAtMs: this.now,
       shards: this.replicas.map(({ id }, shard) => ({
         shard,
-        replica: id,
+        keyspace: id,
         disk: this.#disk.connect(this.#peer.disk.log(shard)),
       })),
       freshness: this.freshness,

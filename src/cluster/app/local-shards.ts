@@ -7,8 +7,8 @@ import { newTimings, type ShardTimings } from '../timings.js';
 
 /** The shards in the memory of this process, and what the application's thread knows of them without asking the worker. */
 export class LocalShards {
-  /** Native ids of the replicas, by shard. */
-  readonly replicas: readonly number[];
+  /** The id of each shard's keyspace, which is also that of its state machine. */
+  readonly keyspaces: readonly number[];
   /** The shared memory in which the shard worker records durations. */
   readonly timings: readonly ShardTimings[];
   /** See `WorkerSetup.freshness`. */
@@ -24,8 +24,8 @@ export class LocalShards {
     const { shards: count, memoryLimit, limits } = options;
     const shards = Array.from({ length: count }, (_, shard) => shard);
     const first = native.replicaCreate(memoryLimit, undefined, limits);
-    this.replicas = [first, ...shards.slice(1).map(() => native.replicaCreate(memoryLimit, first, limits))];
-    for (const [shard, id] of this.replicas.entries()) native.replicaSetShard(id, shard, count);
+    this.keyspaces = [first, ...shards.slice(1).map(() => native.replicaCreate(memoryLimit, first, limits))];
+    for (const [shard, id] of this.keyspaces.entries()) native.replicaSetShard(id, shard, count);
     this.timings = shards.map(newTimings);
     this.freshness = new Float64Array(new SharedArrayBuffer(8 * count));
     this.leaders = shards.map(() => 0);
@@ -35,7 +35,7 @@ export class LocalShards {
 
   /** Whether this process has caught up in all shards. */
   get isReady(): boolean {
-    return this.ready.size === this.replicas.length;
+    return this.ready.size === this.keyspaces.length;
   }
 
   /**
@@ -49,13 +49,13 @@ export class LocalShards {
 
   /** Refuses all further reads from the memory. A worker that has failed may not have revoked its leases itself. */
   revokeLeases(): void {
-    for (const replica of this.replicas) {
-      native.replicaSetLease(replica, 0);
-      native.replicaSetReady(replica, false);
+    for (const id of this.keyspaces) {
+      native.replicaSetLease(id, 0);
+      native.replicaSetReady(id, false);
     }
   }
 
   close(): void {
-    for (const replica of this.replicas) native.replicaClose(replica);
+    for (const id of this.keyspaces) native.replicaClose(id);
   }
 }

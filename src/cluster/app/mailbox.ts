@@ -30,12 +30,12 @@ export class Mailbox implements Channel {
   /** Whether the last replies have woken several callers, which will probably all send their next requests. */
   #hasWokenSeveral = false;
 
-  /** @param replicas - The native ids of all shards. */
-  constructor(replicas: readonly number[], caller: CallerId, post: Post) {
+  /** @param keyspaces - The native ids of all shards. */
+  constructor(keyspaces: readonly number[], caller: CallerId, post: Post) {
     this.caller = caller;
     this.post = post;
-    this.#native = native.logCallerOpen(replicas[0] ?? 0, caller);
-    this.clients = replicas.map((_, shard) => new ShardClient(shard, this));
+    this.#native = native.logCallerOpen(keyspaces[0] ?? 0, caller);
+    this.clients = keyspaces.map((_, shard) => new ShardClient(shard, this));
   }
 
   /** Takes the replies whenever the worker has some. Calls `onError` if that is impossible, or becomes so. */

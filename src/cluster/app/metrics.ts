@@ -83,7 +83,7 @@ export class PeerMetrics {
 
   #dataOf(shard: ShardId): ShardData | undefined {
     try {
-      const { keys, memoryBytes } = native.statistics(this.#peer.shards.replicas[shard] ?? 0);
+      const { keys, memoryBytes } = native.statistics(this.#peer.shards.keyspaces[shard] ?? 0);
       return { keys, memoryBytes };
     } catch {
       // The store was closed after its worker had replied.
@@ -93,7 +93,7 @@ export class PeerMetrics {
 
   #readsOf(shard: ShardId): ReadCounts {
     try {
-      return native.replicaReads(this.#peer.shards.replicas[shard] ?? 0);
+      return native.replicaReads(this.#peer.shards.keyspaces[shard] ?? 0);
     } catch {
       // The store was closed after its worker had replied.
       return { leaderLease: 0, readLease: 0, barrier: 0 };

@@ -91,7 +91,7 @@ export class PeerEngine implements Engine, Cluster {
     });
     this.opening = this.newOpening(options, attempt, this.peer, this.#quorum, this.reporter);
     this.#metrics = new PeerMetrics(this.peer);
-    for (const id of this.peer.shards.replicas) native.setKeyspaceEvents(id, options.notifyKeyspaceEvents);
+    for (const id of this.peer.shards.keyspaces) native.setKeyspaceEvents(id, options.notifyKeyspaceEvents);
     const send = (shard: number, resp: Buffer) => this.peer.client(shard).encoded(resp);
     this.load = (path, watched) => loadKeys(path, options.shards, send, watched);
     this.data = this.localData();
@@ -112,7 +112,7 @@ export class PeerEngine implements Engine, Cluster {
   protected localData(): LocalData {
     const peer = this.peer;
     return {
-      keyspaces: peer.shards.replicas,
+      keyspaces: peer.shards.keyspaces,
       local: this.#reads(
         'local',
         () => peer.notReady(),
@@ -124,8 +124,8 @@ export class PeerEngine implements Engine, Cluster {
         () => 0,
       ),
       encodedExecutor: () => new ReplicatedEncodedExecutor(this.#executorDeps('lasting', false)),
-      changesReader: () => new Reader(peer.shards.replicas),
-      followSteps: [[...peer.shards.replicas.keys()]],
+      changesReader: () => new Reader(peer.shards.keyspaces),
+      followSteps: [[...peer.shards.keyspaces.keys()]],
       writeShard: (shard, argv) => peer.client(shard).request(argv, decodeText),
     };
   }
@@ -144,8 +144,8 @@ export class PeerEngine implements Engine, Cluster {
   #executorDeps(lifetime: 'application' | 'lasting', bytes: boolean): ExecutorDeps {
     const attach = (mode: HandleMode): NativeHandle<Bulk> =>
       bytes
-        ? native.attach(this.peer.shards.replicas, mode, true)
-        : native.attach(this.peer.shards.replicas, mode, false);
+        ? native.attach(this.peer.shards.keyspaces, mode, true)
+        : native.attach(this.peer.shards.keyspaces, mode, false);
     return {
       clients: this.peer.worker.mailbox.clients,
       afterBarrier: this.#held('lasting', attach('afterBarrier')),
@@ -200,7 +200,7 @@ export class PeerEngine implements Engine, Cluster {
   }
 
   compactLogs(): void {
-    for (const shard of this.peer.shards.replicas.keys()) this.peer.worker.post({ type: 'compact', shard });
+    for (const shard of this.peer.shards.keyspaces.keys()) this.peer.worker.post({ type: 'compact', shard });
   }
 
   transfer(shard: number, to: string | undefined): Promise<boolean> {
@@ -231,8 +231,8 @@ export class PeerEngine implements Engine, Cluster {
 
   #reads(mode: HandleMode, why: Why, staleness: () => number): StoreReads {
     const slots = mode === 'local' ? heldSlotsOf(this.options) : undefined;
-    const strings = this.#held('application', native.attach(this.peer.shards.replicas, mode, false, slots));
-    const buffers = this.#held('application', native.attach(this.peer.shards.replicas, mode, true, slots));
+    const strings = this.#held('application', native.attach(this.peer.shards.keyspaces, mode, false, slots));
+    const buffers = this.#held('application', native.attach(this.peer.shards.keyspaces, mode, true, slots));
     return new StoreReads(strings, buffers, why, staleness);
   }
 

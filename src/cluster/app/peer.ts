@@ -89,7 +89,7 @@ export class Peer {
     this.#deps = deps;
     this.#directory = options.dir === undefined ? undefined : new DirectoryAccess(options.dir, options);
     this.shards = new LocalShards(options);
-    this.worker = new WorkerLink(this.shards.replicas, CallerId.application);
+    this.worker = new WorkerLink(this.shards.keyspaces, CallerId.application);
     this.threads = new Threads(options, this.worker);
     if (options.tls !== undefined) options.tls.onChange = (tls) => this.worker.tell('setTls', tls);
   }
@@ -262,9 +262,9 @@ export class Peer {
       settings: workerSettingsOf(this.#options),
       runId: newId(),
       lockedAtMs,
-      shards: this.shards.replicas.map((replica, shard) => ({
+      shards: this.shards.keyspaces.map((keyspace, shard) => ({
         shard,
-        replica,
+        keyspace,
         disk: this.threads.disk?.connect(),
       })),
       freshness: this.shards.freshness,

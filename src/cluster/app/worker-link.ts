@@ -14,11 +14,11 @@ export class WorkerLink extends ThreadLink<object, WorkerCalls> {
   peers: readonly PeerInfo[] = [];
   #port: MessagePort | Worker | undefined;
 
-  /** @param replicas - The native ids of all shards. */
-  constructor(replicas: readonly number[], caller: CallerId) {
+  /** @param keyspaces - The native ids of all shards. */
+  constructor(keyspaces: readonly number[], caller: CallerId) {
     // Each pending `WAITAOF` asks for the status, so the limit is that of the application's calls.
     super((message, transfer) => this.post(message, transfer), {}, limits.pendingCallsMax);
-    this.mailbox = new Mailbox(replicas, caller, (message, transfer) => this.post(message, transfer));
+    this.mailbox = new Mailbox(keyspaces, caller, (message, transfer) => this.post(message, transfer));
   }
 
   /** Begins to use the port. `onNotice` receives the messages that are no replies. */

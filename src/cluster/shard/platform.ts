@@ -69,10 +69,10 @@ export interface Platform {
   readonly openArchive: typeof openArchive;
   /** The most that the logs of all shards keep for the archive (rule B2). Default: 256 MiB. */
   readonly archiveKeptBytesMax?: number | undefined;
-  /** Returns the logs of the store that has `replica` as its first shard. */
-  logs(replica: number | undefined): NativeLogs;
+  /** Returns the logs of the store that has `keyspace` as its first shard. */
+  logs(keyspace: number | undefined): NativeLogs;
   /** Returns the state machine with this id. */
-  machine(replica: number): StateMachine;
+  machine(keyspace: number): StateMachine;
 }
 
 /** The file system of this machine. */
@@ -91,7 +91,7 @@ export const systemIo: SnapshotIo = {
   isSaving: (keyspace) => translated(() => native.snapshotBusy([keyspace])),
 };
 
-/** The real clocks, files and native replicas of this process. */
+/** The real clocks, files and state machines of this process. */
 export const processPlatform: Platform = {
   clock: processClock,
   io: systemIo,
@@ -100,8 +100,8 @@ export const processPlatform: Platform = {
   raft: { rules: new Rules(), limits: {} },
   wakeUps: wakeUpSocket,
   openArchive,
-  logs: (replica) => native.logsOpen(replica, false),
-  machine: (replica) => new StateMachine(replica),
+  logs: (keyspace) => native.logsOpen(keyspace, false),
+  machine: (keyspace) => new StateMachine(keyspace),
 };
 
 /** Returns file operations that measure each successful save and load. */

@@ -62,7 +62,7 @@ export function closePorts({ shards, listPort }: WorkerSetup): void {
 
 async function openLog(
   dir: string,
-  { shard, replica: keyspace, disk: port }: WorkerSetup['shards'][number],
+  { shard, keyspace, disk: port }: WorkerSetup['shards'][number],
   clusterId: string | undefined,
   replica: RunningReplica,
 ) {

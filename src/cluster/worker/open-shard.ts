@@ -35,8 +35,8 @@ import type { LogDriver } from './log-driver.js';
 export interface ShardDeps extends Omit<Founded, 'type'> {
   readonly setup: WorkerSetup;
   readonly shard: ShardId;
-  /** The id of the native state machine. */
-  readonly replica: number;
+  /** The id of the keyspace and of its state machine. */
+  readonly keyspace: number;
   readonly disk: WorkerSetup['shards'][number]['disk'];
   /** Rule W4: set if this process was a replica until it got the lock of its directory. */
   readonly kept: KeptShard | undefined;
@@ -77,7 +77,7 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
   const { log } = stored;
   const timings = setup.timings?.[shard];
   const store = new SnapshotStore({ clusterId: founding.logId, shard }, dir, timedIo(platform, timings));
-  const machine = platform.machine(deps.replica);
+  const machine = platform.machine(deps.keyspace);
   const loaded = await load(deps, stored, store, machine).catch(async (error) => {
     await log.close();
     throw error;
@@ -189,13 +189,13 @@ const isUnsynced = ({ setup, incomplete }: ShardDeps): boolean =>
 /** Creates the native log from the content of the storage. After a take-over, it continues the session of the previous log. */
 function newLog(deps: ShardDeps, { stored, state, isRestored }: Loaded): ReplicatedLog {
   const { log, mark, entries } = stored;
-  const { shard, replica, founding, driver, kept } = deps;
+  const { shard, keyspace, founding, driver, kept } = deps;
   const { clock, raft, versions } = deps.platform;
   const options: NativeLogOptions = {
     ...LIMITS,
     ...raft.limits,
     shard,
-    replica,
+    replica: keyspace,
     id: deps.self,
     baseIndex: mark.index,
     baseTerm: mark.term,

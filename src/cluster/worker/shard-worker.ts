@@ -100,7 +100,7 @@ export class ShardWorker {
     this.#budget = new LogBudget(setup.settings.snapshotLogBytes, setup.shards.length);
     this.alarm = new Alarm(platform.clock, (maintains) => this.#try(() => this.#tick(maintains)));
     this.driver = new LogDriver({
-      logs: platform.logs(setup.shards[0]?.replica),
+      logs: platform.logs(setup.shards[0]?.keyspace),
       clock: platform.clock,
       network,
       alarm: this.alarm,

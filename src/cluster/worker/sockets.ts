@@ -147,7 +147,7 @@ export class Sockets implements Network {
       dialMembers: () => this.#dialMembers(),
     });
     this.#subscribers = platform.subscribers(
-      setup.shards.map(({ replica }) => replica),
+      setup.shards.map(({ keyspace }) => keyspace),
       this,
     );
     const isAlone =

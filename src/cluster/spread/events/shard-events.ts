@@ -23,8 +23,8 @@ export const FIRST_NEWS_MS = 2_000;
 export interface ShardEventsDeps extends Channel {
   readonly shards: number;
   readonly self: MemberId;
-  /** The id of the native replica. */
-  readonly replica: number;
+  /** The id of the shard's keyspace. */
+  readonly keyspace: number;
   readonly host: Pick<ShardHost, 'raft' | 'ready' | 'leads' | 'applying' | 'applied'>;
   readonly clock: Clock;
   readonly wakeUps: WakeUps;
@@ -46,10 +46,10 @@ export class ShardEvents {
   #isClosed = false;
 
   constructor(deps: ShardEventsDeps) {
-    const { replica, shard, shards, clock, wakeUps, guard } = deps;
+    const { keyspace, shard, shards, clock, wakeUps, guard } = deps;
     this.#deps = deps;
     // If the wake-up socket fails, frames are only sent later, by `maintain`.
-    this.#native = wakeUps.register((socket) => native.forwardingOpen(replica, shard, shards, socket), {
+    this.#native = wakeUps.register((socket) => native.forwardingOpen(keyspace, shard, shards, socket), {
       ready: () => guard(() => this.update()),
       failed: () => {},
     });

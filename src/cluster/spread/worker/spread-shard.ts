@@ -120,7 +120,7 @@ export class SpreadShard extends ShardRole {
     this.#divideLimit();
     const { wakeUps } = deps.platform;
     if (shard !== 0 && wakeUps !== undefined)
-      this.events = new ShardEvents({ ...deps, wakeUps, shards: settings.shards, replica: machine.id });
+      this.events = new ShardEvents({ ...deps, wakeUps, shards: settings.shards, keyspace: machine.id });
     if (shard === 0) post({ type: 'holds', shard, isHeld: true });
     else machine.setGuests([]);
   }
