@@ -18,30 +18,13 @@ use std::sync::atomic::Ordering;
 /// Number of bytes in a read. The buffer fits into the processor's cache.
 const READ_BYTES: usize = 128 * 1024;
 
-/// The keys of a file that are loaded. The default is all.
-#[derive(Clone, Copy, Default)]
-struct Selection {
-    db: Option<u64>,
-    skip_unsupported: bool,
-}
-
-/// Starts a job that replaces the content of a keyspace by that of a file. Loads only the keys of database
-/// `db`, if it is given. With `skip_unsupported`, keys that cannot be stored are left out.
+/// Starts a job that replaces the content of a keyspace by that of a file.
 #[napi(catch_unwind)]
-pub fn load_job(
-    keyspace_id: u32,
-    path: String,
-    db: Option<u32>,
-    skip_unsupported: Option<bool>,
-) -> Result<Job, Refused> {
+pub fn load_job(keyspace_id: u32, path: String) -> Result<Job, Refused> {
     let target = intact_keyspace(keyspace_id)?;
     let control = Arc::new(Progress::default());
     let progress = control.clone();
-    let selection = Selection {
-        db: db.map(u64::from),
-        skip_unsupported: skip_unsupported.unwrap_or(false),
-    };
-    let work = move || load(&target.keyspace, &path, selection, &progress);
+    let work = move || load(&target.keyspace, &path, &progress);
     job::start("holdfast-read", control, work)
 }
 
@@ -59,9 +42,7 @@ pub fn load_pipe_job(keyspace_id: u32, pipe: &RdbPipe, bytes: f64) -> Result<Job
 }
 
 fn load_pipe(target: &Keyspace, pipe: &Pipe, bytes: u64, progress: &Progress) -> Outcome {
-    let (loader, loaded) = stage(target, Selection::default(), bytes, progress, |buffer| {
-        Ok(pipe.read_or_wait(buffer))
-    })?;
+    let (loader, loaded) = stage(target, bytes, progress, |buffer| Ok(pipe.read_or_wait(buffer)))?;
     // The reader stops early if it tolerates the bytes after the checksum.
     while pipe.read_or_wait(&mut [0; 1024]) != Some(0) {
         progress.check()?;
@@ -71,7 +52,7 @@ fn load_pipe(target: &Keyspace, pipe: &Pipe, bytes: u64, progress: &Progress) ->
     Ok(Either4::B(loaded))
 }
 
-fn load(target: &Keyspace, path: &str, selection: Selection, progress: &Progress) -> Outcome {
+fn load(target: &Keyspace, path: &str, progress: &Progress) -> Outcome {
     let opened = platform::open_without_waiting(Path::new(path));
     let mut file = opened.map_err(|error| Failure::of("open", &error))?;
     let found = file.metadata().map_err(|error| Failure::of("fstat", &error))?;
@@ -83,7 +64,7 @@ fn load(target: &Keyspace, path: &str, selection: Selection, progress: &Progress
         Err(error) if error.kind() == ErrorKind::Interrupted => Ok(None),
         Err(error) => Err(Failure::of("read", &error)),
     };
-    let (loader, loaded) = stage(target, selection, found.len(), progress, read)?;
+    let (loader, loaded) = stage(target, found.len(), progress, read)?;
     progress.check()?;
     loader.commit(target);
     Ok(Either4::B(loaded))
@@ -93,16 +74,14 @@ fn load(target: &Keyspace, path: &str, selection: Selection, progress: &Progress
 /// must be called again.
 fn stage(
     target: &Keyspace,
-    Selection { db, skip_unsupported }: Selection,
     file_bytes: u64,
     progress: &Progress,
     mut read: impl FnMut(&mut [u8]) -> Result<Option<usize>, Failure>,
 ) -> Result<(Loader, RdbLoaded), Failure> {
     progress.total.store(file_bytes, Ordering::Relaxed);
     let now_ms = target.now_ms();
-    let mut loader = Loader::for_keyspace(LoadOptions { db, now_ms }, target)
-        .with_file_bytes(file_bytes)
-        .skipping_unsupported(skip_unsupported);
+    let mut loader =
+        Loader::for_keyspace(LoadOptions { db: None, now_ms }, target).with_file_bytes(file_bytes);
     let mut reader = Reader::new(Options {
         refuse_duplicate_keys: false,
     });
