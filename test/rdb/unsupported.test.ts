@@ -251,7 +251,7 @@ describe.runIf(redisVersion('redis-server-8'))('with Redis 8.8', SLOW, () => {
     await using store = await open();
     await expect(store.upstream.follow(primary.url)).rejects.toMatchObject({
       code: 'NOT_SUPPORTED',
-      message: expect.stringMatching(/key "\w+" in database 0 is an? .*such keys: \d\); remove/),
+      message: expect.stringMatching(/key "\w+" in database 0 is an? .*such keys: \d\); stop using/),
     });
   });
 });
