@@ -202,7 +202,7 @@ const CLUSTER: Family = {
     ),
     ...because('change the peers with `holdfast members`', 'FORGET MEET REPLICATE RESET'),
     ...because('the peers keep their configuration in the log', 'BUMPEPOCH SAVECONFIG SET-CONFIG-EPOCH'),
-    ...because('use SENTINEL FAILOVER, or store.transfer', 'FAILOVER'),
+    ...because('use SENTINEL FAILOVER', 'FAILOVER'),
   ]),
 };
 
