@@ -110,7 +110,8 @@ export function reportOf(replies: readonly Reply[], earlier: readonly Reply[] = 
 function versionLine({ current, available, blockedBy, rollbackUntilMs }: VersionStatus): string {
   const parts = [`cluster version ${current}`];
   if (available > current) parts.push(`${available} is available`);
-  if (rollbackUntilMs !== undefined) parts.push(`rollback until ${new Date(rollbackUntilMs).toJSON()}`);
+  if (rollbackUntilMs !== undefined)
+    parts.push(`rollback possible until ${new Date(rollbackUntilMs).toJSON()}`);
   return [...parts, ...blockedBy.map(({ name, reason }) => `${name} ${reason}`)].join('; ');
 }
 
@@ -154,7 +155,7 @@ function archiveLines(cluster: ClusterStatus): string[] {
   return backups
     .filter(({ to }, at) => at === backups.findIndex((backup) => backup.to === to))
     .map(({ to, timeline, ageMs }) => {
-      const owned = timeline === undefined ? 'this cluster has no timeline' : `timeline ${timeline}`;
+      const owned = timeline === undefined ? 'no uploads from this cluster' : `timeline ${timeline}`;
       const age = ageMs === undefined ? 'unknown' : `${(ageMs / 1000).toFixed(1)} s`;
       return `archive ${to}; ${owned}; age ${age}`;
     });
@@ -203,7 +204,7 @@ function whyNoShards(replies: readonly Reply[]): HoldfastError {
   const { address, status } = replies.find((reply) => reply.status !== undefined) ?? {};
   if (status === undefined) return failure ?? new HoldfastError('IO', 'no peer has replied');
   const reason = status.waitsFor ?? 'it has not joined a cluster yet';
-  const others = failure === undefined ? '' : `. Another peer gives no status: ${failure.message}`;
+  const others = failure === undefined ? '' : `. Asking another peer failed: ${failure.message}`;
   return new HoldfastError(
     'IO',
     printable(`peer ${status.name} at ${address} is still opening: ${reason}${others}`),

@@ -78,7 +78,7 @@ function diagnose(opening: Opening): Diagnosis {
     const self = peers.find(({ id }) => id === opening.id);
     return diagnoseLostMajority(peers, { ...opening, opening: self });
   }
-  const step = 'if the peers are only slow, raise openTimeoutMs. `holdfast status` shows their progress';
+  const step = 'if the peers are just slow, raise openTimeoutMs. `holdfast status` shows their progress';
   if (!hasLeaders)
     return ['a majority of the voters is connected, but not all shards have a leader yet', step];
   const reason = hasData
@@ -91,8 +91,7 @@ function diagnose(opening: Opening): Diagnosis {
 function diagnoseFounding({ peers, lost }: Opening): Diagnosis {
   const missing = namesOf(missingMembers(peers));
   if (lost !== undefined) {
-    const reason =
-      'it can copy the data only from a majority of the members that works without it, and there is none';
+    const reason = 'it must copy the data from a majority of the members, but too few others run and have it';
     return [reason, `start the other peers. If they have lost their data, too, ${GUIDE}`];
   }
   // With discovery, no member is known yet, and any listed process of an earlier cluster prevents a founding.
@@ -104,23 +103,23 @@ function diagnoseFounding({ peers, lost }: Opening): Diagnosis {
   // and this process has not joined it yet. So the advice to discard data must name its conditions.
   if (previous !== '')
     return [
-      `this peer has not joined the cluster of ${previous} yet, and cannot found another one`,
-      `if this lasts, and that is an earlier cluster whose data you do not need, restart ${previous} without data`,
+      `this peer has not joined the cluster of ${previous} yet, and cannot create another one`,
+      `if this lasts, and that is an earlier cluster whose data you do not need, restart ${previous} without data (with an empty directory, if there is one)`,
     ];
   // Without names, no peer can be missing, so this thread cannot tell whether all are connected.
   if (isDiscovered)
     return [
-      'this peer has not found a cluster among the processes in peers yet',
-      'if this lasts, check that they run, and that they have the same peers and roles',
+      'this peer has not found a cluster among the processes in the option peers yet',
+      'if this lasts, check that they run, have the same list in peers, and are not all replicas',
     ];
   if (missing === '')
     return [
-      'all peers are connected, but they have not founded a cluster',
-      'check that they have the same peers and roles, and that none of them reports damaged data',
+      'all peers are connected, but they have not formed a cluster',
+      'check that they have the same list in peers, and that none is a replica or reports damaged data',
     ];
   const reason =
-    'no peer with data is connected, and a new cluster needs all peers, so that it never replaces existing data';
-  return [reason, `start ${missing}, or correct the addresses in peers`];
+    'no peer with data is connected, and a new cluster starts only when all peers are connected, because a missing one may have data';
+  return [reason, `start ${missing}, or correct the addresses in the option peers`];
 }
 
 /** What the advice for a lost majority depends on. */

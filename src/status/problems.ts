@@ -90,14 +90,14 @@ export const PROBLEMS = {
     page: `${ALERTS_PAGE}#holdfastnoquorum`,
     *find({ self }) {
       if (self?.waitsFor !== undefined)
-        yield ['The store is not open yet', `open() waits: ${self.waitsFor}.`];
+        yield ['The store is not open yet', `open() is waiting: ${self.waitsFor}.`];
     },
   },
   Disconnected: {
     severity: 'error',
     page: 'docs/guides/light-clients.md#failures',
     *find({ self }) {
-      const remedy = 'Check the peers and the addresses in the option connect.';
+      const remedy = 'Check that the peers run, and the addresses in the option connect.';
       if (self?.isDisconnected) yield ['No peer can be reached', `Calls wait, and then fail. ${remedy}`];
     },
   },
@@ -106,14 +106,14 @@ export const PROBLEMS = {
     *find(facts) {
       if (!hasLostQuorum(facts)) return;
       const effect = `Calls ${facts.self ? 'on this peer ' : ''}${facts.spread ? 'can fail' : 'fail'}`;
-      yield ['No quorum', `${effect} until a majority is back. ${causeOfLostQuorum(facts)}.`];
+      yield ['No quorum', `${effect} until most members are connected again. ${causeOfLostQuorum(facts)}.`];
     },
   },
   DiskFull: {
     severity: 'error',
     *find({ self }) {
       if (self?.metrics?.cluster?.isDiskFull)
-        yield ['The log cannot be written', 'Writes may wait. Free or enlarge the disk.'];
+        yield ['The log cannot be written', 'Writes may wait. Free some disk space, or add more.'];
     },
   },
   ShardUnavailable: { severity: 'error', find: shardsWithoutLeader },
@@ -124,15 +124,15 @@ export const PROBLEMS = {
       // Without a leader, the data of every peer counts as stale, however fast its machine is.
       const hasLeaders = shards.every(({ leader }) => peers.some(({ name, up }) => name === leader && up));
       if (!hasQuorum || self?.hasLostQuorum || !hasLeaders || stalenessMs <= THRESHOLDS.stalenessMs) return;
-      const remedy = 'Compare its processor, disk and network with those of the others.';
-      yield ['This peer lags', `Its local reads return old data. ${remedy}`];
+      const remedy = 'Check whether its CPU, disk or network is overloaded.';
+      yield ['This peer lags', `Reads with store.local return old data. ${remedy}`];
     },
   },
   SnapshotFailed: {
     severity: 'warning',
     *find(facts) {
       const failing = statusesOf(facts).filter(({ shards }) => shards.some((one) => one.snapshots?.failures));
-      const detail = 'The log keeps growing. The event snapshotFailed has the reason.';
+      const detail = 'The log grows until a snapshot succeeds. The event snapshotFailed has the reason.';
       if (failing.length > 0) yield [`Snapshots fail on ${namesOf(failing)}`, detail];
     },
   },
@@ -142,7 +142,7 @@ export const PROBLEMS = {
       const recent =
         self?.failovers.filter(({ atMs }) => self.nowMs - atMs < THRESHOLDS.failoversWithinMs) ?? [];
       const counts = recent.map(({ shard }) => recent.filter((other) => other.shard === shard).length);
-      const detail = 'Calls pause each time. Look for restarting processes, CPU limits and lost packets.';
+      const detail = 'Each change pauses calls. Look for restarting processes, CPU limits and lost packets.';
       if (Math.max(...counts) > THRESHOLDS.failovers) yield ['The leader changes often', detail];
     },
   },
@@ -155,7 +155,7 @@ export const PROBLEMS = {
         const { name, error = 'it is not connected' } = member;
         // The command line can run on a machine with a worse network than that of the peers.
         if (self === undefined && peers.some((peer) => isConnected(peer, member))) {
-          const remedy = 'Check its load and the network from here, or raise --timeout-ms.';
+          const remedy = 'Check its load and the network between it and this machine, or raise --timeout-ms.';
           yield [`${name} does not reply`, `Other peers are connected to it. ${remedy}`];
         } else
           yield [
@@ -220,7 +220,10 @@ export const PROBLEMS = {
       if (backup === undefined || backup.problem !== undefined) return;
       // The age is unknown until all shards have been archived since the process has started.
       if ((backup.ageMs ?? metrics?.uptimeMs ?? 0) > THRESHOLDS.backupIntervals * backup.intervalMs)
-        yield ['The archive is behind', 'The archive is slower than the writes, or a shard has no leader.'];
+        yield [
+          'The archive is behind',
+          'A restore would miss recent writes. Uploads are too slow, or a shard has no leader.',
+        ];
     },
   },
   CertificateExpiring: {
@@ -228,7 +231,7 @@ export const PROBLEMS = {
     *find({ self }) {
       for (const { option, path, expiresAtMs } of self?.metrics?.certificates ?? []) {
         if (expiresAtMs - (self?.nowMs ?? 0) >= THRESHOLDS.certificateLeftMs) continue;
-        const effect = `No connection succeeds after ${new Date(expiresAtMs).toJSON()}.`;
+        const effect = `New connections will fail after ${new Date(expiresAtMs).toJSON()}.`;
         yield [`The certificate of ${option} expires`, `${effect} Replace ${path}; no restart is needed.`];
       }
     },
@@ -268,5 +271,5 @@ function causeOfLostQuorum(facts: Facts): string {
   const missing = missingMembers(peers);
   return missing.length > 0
     ? `There is no connection to ${namesOf(missing)}. Start the stopped peers, or repair the network`
-    : 'The members are connected, but have elected no leader. Check their load and their events';
+    : 'The members are connected, but have elected no leader. Check their CPU load and their log output';
 }

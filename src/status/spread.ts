@@ -149,10 +149,10 @@ export function shardsWithoutLeader(facts: Facts): Finding[] {
     // If no peer knows the members of the shard, any member can be one of them.
     const candidates = voters.length === 0 ? membersOf(facts).map(({ name }) => name) : voters;
     const down = candidates.filter((name) => !isRunning(facts, name));
-    const step = down.length === 0 ? 'Check their connections' : `Start ${down.join(', ')}`;
+    const step = down.length === 0 ? 'Check the network between them' : `Start ${down.join(', ')}`;
     return [
       voters.length === 0 ? 'no leader' : `no leader among ${voters.join(', ')}`,
-      `Calls that need these keys fail until a majority of their members is connected. ${step}. If their data is lost, ${RECOVER_A_SHARD}.`,
+      `Calls that need these keys fail until most of the members that hold them are connected. ${step}. If their data is lost, ${RECOVER_A_SHARD}.`,
     ];
   });
 }
@@ -172,7 +172,7 @@ export function shardsWithFewCopies(facts: Facts): Finding[] {
     const count = voters.filter(hasCopy).length;
     if (leader === undefined || count >= copies) return undefined;
     const has = `only ${count} of ${copies} copies`;
-    const effect = 'Fewer failures are tolerated, so postpone deployments';
+    const effect = 'The cluster now survives fewer failures, so postpone deployments';
     const lacking = voters.filter((name) => !hasCopy(name));
     if (lacking.length === 0) {
       const tooFew = tooFewMembersText(membersOf(facts).length, copies);
@@ -201,7 +201,7 @@ export function shardsInOneZone(facts: Facts): Finding[] {
     if (zone === undefined) return undefined;
     return [
       `${countIn(zone)} of ${voters.length} copies in zone ${zone}`,
-      'If this zone fails, the other copies are not a majority. Add members in another zone.',
+      'If this zone fails, calls fail, because the other copies are not a majority. Add members in another zone.',
     ];
   });
 }

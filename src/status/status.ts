@@ -118,7 +118,7 @@ export interface VersionStatus {
   readonly current: number;
   /** The newest version that this process or a connected one supports. */
   readonly available: number;
-  /** The peers that prevent the rise to `available`. Empty if this version is in use. */
+  /** The peers that prevent the upgrade to `available`. Empty if this version is in use. */
   readonly blockedBy: readonly { readonly name: string; readonly reason: string }[];
   /** Unix time in milliseconds at which the rollback window ends. Missing if no window has begun. */
   readonly rollbackUntilMs?: number;
@@ -137,7 +137,7 @@ export interface BackupStatus {
    * while uploads work. Undefined until all shards have been archived since this process started.
    */
   readonly ageMs: number | undefined;
-  /** Why uploads fail: `IO` if the archive is away, `ARCHIVE` if an operator has to act. */
+  /** Why uploads fail: `IO` if the archive cannot be reached, `ARCHIVE` if an operator has to act. */
   readonly problem: { readonly code: string; readonly message: string } | undefined;
 }
 

@@ -69,7 +69,7 @@ describe('opening a peer', () => {
     const opening = open({ name: 'a', peers, openTimeoutMs: 5_000 });
     await expect(opening).rejects.toMatchObject({
       code: 'NO_QUORUM',
-      message: expect.stringMatching(/a new cluster needs all peers, so that.*b \(.*ECONNREFUSED.*c \(/),
+      message: expect.stringMatching(/a new cluster starts only when all peers.*b \(.*ECONNREFUSED.*c \(/),
     });
   });
 
