@@ -141,7 +141,7 @@ export function withPortHint(error: HoldfastError, claimed: Hello | undefined): 
   if (claimed !== undefined || !isStranger) return error;
   return new HoldfastError(
     error.code,
-    `${error.message}; use the port in \`peers\`, not one for Redis or HTTP`,
+    `${error.message}; if this is a port for Redis or HTTP, use the port in \`peers\``,
   );
 }
 

@@ -184,7 +184,7 @@ async function tlsFor(addresses: readonly string[], flags: RemoteOptions) {
   const isGiven = [cacert, cert, key].some((path) => path !== undefined);
   if (isGiven && !addresses.every((address) => /^rediss:/i.test(address)))
     throw new UsageError('--cacert, --cert and --key need a rediss:// address');
-  if ((cert === undefined) !== (key === undefined)) throw new UsageError('--cert and --key need each other');
+  if ((cert === undefined) !== (key === undefined)) throw new UsageError('use --cert and --key together');
   if (!isGiven) return undefined;
   const tls = { caFile: cacert, certFile: cert, keyFile: key };
   await readTls(() => checkClientTls(tls));

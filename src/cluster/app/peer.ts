@@ -168,7 +168,7 @@ export class Peer {
     const slot = key === undefined ? 0 : native.slotOf(typeof key === 'object' ? key : String(key));
     const leader = this.nameOf(this.shards.leaders[shardOfSlot(slot, this.#options.shards)] ?? 0);
     const where = leader === undefined ? 'its shard has no leader' : `${leader} leads its shard`;
-    return new HoldfastError('NOT_LEASED', `store.leased needs a lease for this key, but ${where}`);
+    return new HoldfastError('NOT_LEASED', `this peer holds no lease for the key: ${where}`);
   }
 
   /** The members, and the connected replicas. */

@@ -101,6 +101,6 @@ function checkSpace(dir: string, neededBytes: number): void {
   const freeBytes = freeBytesOf(dir);
   const wantedBytes = neededBytes + SPARE_BYTES;
   if (freeBytes >= wantedBytes) return;
-  const text = `${dir} has ${freeBytes} free bytes, but this process must write ${wantedBytes} to take it over`;
+  const text = `${dir} has ${freeBytes} free bytes, but this process needs ${wantedBytes} to take it over`;
   throw new HoldfastError('IO', `${text}; free or enlarge the disk`);
 }
