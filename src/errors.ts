@@ -129,6 +129,11 @@ export function copyError(
   return new HoldfastError(code, message, { mayTakeEffect, cause, ...options });
 }
 
+/** Returns the error for a call to a store after its `close()`. Code `CLOSED`. */
+export function storeClosed(): HoldfastError {
+  return new HoldfastError('CLOSED', 'the store is closed');
+}
+
 /** Returns an error for malformed data of another process. Its connection is closed. Code `PROTOCOL`. */
 export function protocolError(reason: string, peer?: string): HoldfastError {
   return new HoldfastError('PROTOCOL', peer === undefined ? reason : `${peer}: ${reason}`);

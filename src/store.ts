@@ -17,7 +17,7 @@ import { Members, untilDone } from './engine/members.js';
 import { EngineParts } from './engine/parts.js';
 import { Saves, type StoreSaveOptions, type StoreSaveResult } from './engine/saves.js';
 import { ServerCommands } from './engine/server-commands.js';
-import { HoldfastError } from './errors.js';
+import { type HoldfastError, storeClosed } from './errors.js';
 import { EVENTS, type StoreEvents } from './events.js';
 import type { ChangeFeed, Feed, Message } from './feeds/feed.js';
 import { type ChangesOptions, type FeedBulk, type FeedOptions, Feeds } from './feeds/feeds.js';
@@ -110,7 +110,7 @@ export class Store extends ServerCommands implements AsyncDisposable {
       return this.#parts.data('upstream');
     });
     const savedData = () => {
-      if (this.isClosed) throw closed();
+      if (this.isClosed) throw storeClosed();
       this.#checkNotFaulted();
       return this.#parts.data();
     };
@@ -371,9 +371,10 @@ export class Store extends ServerCommands implements AsyncDisposable {
 
   #close(): Promise<void> {
     for (const source of this.#tls) source.close();
-    for (const commands of [this, this.bytes]) commands[COMPUTATIONS].close(closed());
-    const others = [this.#resp.endpoint?.close(), this.#saves.close(closed())];
-    return this.#engine.close(Promise.all([...others, this.#feeds.close(), this.upstream.close(closed())]));
+    for (const commands of [this, this.bytes]) commands[COMPUTATIONS].close(storeClosed());
+    const others = [this.#resp.endpoint?.close(), this.#saves.close(storeClosed())];
+    const all = Promise.all([...others, this.#feeds.close(), this.upstream.close(storeClosed())]);
+    return this.#engine.close(all);
   }
 
   /** Throws the error of a faulted store. Without a log, only the keyspace knows that a command has panicked. */
@@ -385,7 +386,7 @@ export class Store extends ServerCommands implements AsyncDisposable {
 
   /** Runs `ask`, or rejects with `CLOSED` or the error of a faulted store. Only misuse is thrown at once. */
   #unlessClosed<T>(ask: () => Promise<T>): Promise<T> {
-    if (this.#closing !== undefined) return Promise.reject(closed());
+    if (this.#closing !== undefined) return Promise.reject(storeClosed());
     try {
       this.#checkNotFaulted();
       return ask();
@@ -450,5 +451,3 @@ export class Store extends ServerCommands implements AsyncDisposable {
     return this.close();
   }
 }
-
-const closed = () => new HoldfastError('CLOSED', 'the store is closed');

@@ -3,7 +3,7 @@
  * a heartbeat may wait.
  */
 import type { Worker } from 'node:worker_threads';
-import { HoldfastError } from '../errors.js';
+import { HoldfastError, storeClosed } from '../errors.js';
 import { ThreadLink } from '../native/thread-link.js';
 import { startThread } from '../native/threads.js';
 import type { ArchiveCalls } from './archive.js';
@@ -49,7 +49,7 @@ export function openArchive(options: CheckedBackupOptions): OpenArchive {
         call(name, args),
   });
   const close = async (): Promise<void> => {
-    closed ??= new HoldfastError('CLOSED', 'the store is closed');
+    closed ??= storeClosed();
     running?.link.refuse(closed);
     await running?.worker.terminate();
   };

@@ -1,6 +1,6 @@
 /** The way of the console to the data of its store, as its ACL user. */
 import { randomUUID } from 'node:crypto';
-import { HoldfastError } from '../errors.js';
+import { HoldfastError, storeClosed } from '../errors.js';
 import type { Health } from '../health.js';
 import type { StoreInside } from '../monitoring/health-source.js';
 import { type Grant, Permissions } from '../resp/users/permissions.js';
@@ -56,7 +56,7 @@ export class Access {
     if (fault !== undefined) throw fault;
     if (!isOpen || inside === undefined)
       throw new HoldfastError('NOT_READY', 'the store is not open yet; the cluster screen shows why');
-    if (inside.store.isClosed) throw new HoldfastError('CLOSED', 'the store is closed');
+    if (inside.store.isClosed) throw storeClosed();
     return inside;
   }
 

@@ -3,7 +3,7 @@
 import { BlockedClients } from '../commands/blocking/blocked-clients.js';
 import { addressedArgv, type EncodedExecutor, type Executor, type Request } from '../commands/executor.js';
 import type { Bulk } from '../commands/variants.js';
-import { HoldfastError } from '../errors.js';
+import { HoldfastError, storeClosed } from '../errors.js';
 import { Reader } from '../feeds/local-sources.js';
 import { type NativeHandle, native, type ReplyValue } from '../native/addon.js';
 import { attachPlain, KeyspaceClock } from '../native/keyspace-clock.js';
@@ -27,8 +27,7 @@ export function memoryEngine(checked: CheckedOptions): Engine {
   const buffers = attachPlain(id, true);
   const clients = attachPlain(id, false);
   const blockedClients = new BlockedClients(clock);
-  const closed = () => new HoldfastError('CLOSED', 'the store is closed');
-  const reads = () => new StoreReads(strings, buffers, closed, () => 0);
+  const reads = () => new StoreReads(strings, buffers, storeClosed, () => 0);
   // All keys are here, but a test must meet the refusals of `store.local` in production.
   const slots = heldSlotsOf(checked);
   const held = slots && ([attachPlain(id, false, slots), attachPlain(id, true, slots)] as const);
@@ -41,7 +40,7 @@ export function memoryEngine(checked: CheckedOptions): Engine {
         clock?.update();
         return [id];
       },
-      local: held === undefined ? reads() : new StoreReads(...held, closed, () => 0),
+      local: held === undefined ? reads() : new StoreReads(...held, storeClosed, () => 0),
       leased: reads(),
       encodedExecutor: () => memoryEncodedExecutor(clients, blockedClients),
       changesReader: () => new Reader([id]),
@@ -63,7 +62,7 @@ export function memoryEngine(checked: CheckedOptions): Engine {
       };
     },
     close: async (others) => {
-      blockedClients.refuse(closed());
+      blockedClients.refuse(storeClosed());
       for (const handle of [strings, buffers, ...(held ?? [])]) handle.release();
       await others;
       clock?.close();

@@ -2,7 +2,7 @@
 import { bytes, type OneOrMore, pushAll } from '../commands/arguments.js';
 import { checkNames, checkSignal } from '../commands/options.js';
 import type { Bulk, Flag } from '../commands/variants.js';
-import { copyError, HoldfastError } from '../errors.js';
+import { copyError, type HoldfastError, storeClosed } from '../errors.js';
 import type { Bytes } from '../native/addon.js';
 import { trueOrFalse } from '../option-checks.js';
 import { type Change, ChangeFeed, Feed, type Message, type Progress, type Source } from './feed.js';
@@ -83,7 +83,7 @@ export class Feeds {
 
   /** Ends all feeds. Resolves when their connections are closed. */
   close(): Promise<unknown> {
-    this.#refusal = new HoldfastError('CLOSED', 'the store is closed');
+    this.#refusal = storeClosed();
     for (const feed of this.#open) feed.close();
     return this.#released;
   }

@@ -8,7 +8,7 @@ import { checkArgumentBytes } from '../cluster/app/executor.js';
 import type { Executor, Request } from '../commands/executor.js';
 import type { Engine, RemoteData } from '../engine/engine.js';
 import { type LoadOptions, type LoadResult, loadKeys } from '../engine/load.js';
-import { HoldfastError } from '../errors.js';
+import { HoldfastError, storeClosed } from '../errors.js';
 import type { StoreEvents } from '../events.js';
 import type { Sources } from '../feeds/sources.js';
 import { limits } from '../limits.js';
@@ -99,7 +99,7 @@ export class LightEngine implements Engine, RemoteData {
   }
 
   async close(others: Promise<unknown>): Promise<void> {
-    const closed = new HoldfastError('CLOSED', 'the store is closed');
+    const closed = storeClosed();
     this.#waits.refuse(closed);
     await Promise.all([this.#client.close(closed), others]);
     for (const socket of this.#sockets) socket.destroy();

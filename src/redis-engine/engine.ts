@@ -3,7 +3,7 @@ import type { Duplex } from 'node:stream';
 import { backOff } from '../base/backoff.js';
 import type { Executor } from '../commands/executor.js';
 import type { Engine, RemoteData } from '../engine/engine.js';
-import { HoldfastError } from '../errors.js';
+import { HoldfastError, storeClosed } from '../errors.js';
 import type { Sources } from '../feeds/sources.js';
 import { openWithin } from '../light-client/engine.js';
 import type { ConnectOptions } from '../light-client/options.js';
@@ -68,7 +68,7 @@ export class RedisEngine implements Engine, RemoteData {
   }
 
   async close(others: Promise<unknown>): Promise<void> {
-    const closed = new HoldfastError('CLOSED', 'the store is closed');
+    const closed = storeClosed();
     this.#waits.refuse(closed);
     await Promise.all([this.#servers.close(closed), others]);
   }

@@ -8,7 +8,7 @@ import type { Bulk } from '../../commands/variants.js';
 import { type Cluster, type Engine, type LocalData, StoreReads, type Why } from '../../engine/engine.js';
 import { loadKeys } from '../../engine/load.js';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
-import { HoldfastError } from '../../errors.js';
+import { storeClosed } from '../../errors.js';
 import type { StoreEvents } from '../../events.js';
 import { Reader } from '../../feeds/local-sources.js';
 import { type HandleMode, type NativeHandle, native } from '../../native/addon.js';
@@ -218,7 +218,7 @@ export class PeerEngine implements Engine, Cluster {
   }
 
   async close(others: Promise<unknown>): Promise<void> {
-    const closed = new HoldfastError('CLOSED', 'the store is closed');
+    const closed = storeClosed();
     this.#quorum.stop();
     for (const executor of this.#executors) executor.refuse(closed);
     for (const handle of this.#handles.application) handle.release();

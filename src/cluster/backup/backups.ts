@@ -14,7 +14,7 @@ import type { CheckedBackupOptions } from '../../archive/options.js';
 import type { OpenArchive } from '../../archive/thread.js';
 import { delay } from '../../base/wait.js';
 import type { ShardId } from '../../engine/router.js';
-import { HoldfastError } from '../../errors.js';
+import { storeClosed } from '../../errors.js';
 import type { VersionRange } from '../../log/entry-version.js';
 import type { FoundingRecord } from '../../log/identity.js';
 import type { WorkerSettings } from '../../options/open.js';
@@ -299,7 +299,7 @@ export class Backups {
 
   /** Ends all work at once. Resolves when no thread uses a keyspace. Idempotent. */
   async close(): Promise<void> {
-    this.#ending.abort(new HoldfastError('CLOSED', 'the store is closed'));
+    this.#ending.abort(storeClosed());
     this.#cancelTimer?.();
     // The logs must be closed even if the thread of the archive hangs in a mount. The worker ends only after that thread.
     void this.#archive?.close();

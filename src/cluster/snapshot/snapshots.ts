@@ -6,7 +6,7 @@
 
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { delay, within } from '../../base/wait.js';
-import { HoldfastError } from '../../errors.js';
+import { storeClosed } from '../../errors.js';
 import { FrameKind } from '../../net/codec/frame.js';
 import {
   decodeSnapshotAck,
@@ -231,7 +231,7 @@ export class Snapshots {
   /** Ends all transfers. Resolves when no file is in use any more. */
   async close(): Promise<void> {
     this.#closed = true;
-    this.#closing.abort(new HoldfastError('CLOSED', 'the store is closed'));
+    this.#closing.abort(storeClosed());
     for (const outgoing of this.outgoing.values()) outgoing.end();
     this.receiver.close();
     while (this.#pendingWork.size > 0) await Promise.allSettled(this.#pendingWork);

@@ -9,7 +9,7 @@ import { digestOf } from '../../base/digest.js';
 import { queueMicrotask } from '../../base/timers.js';
 import { type Deferred, deferred } from '../../base/wait.js';
 import type { LeaderlessRequest, MemberReply, MemberRequest } from '../../engine/member-requests.js';
-import { HoldfastError } from '../../errors.js';
+import { HoldfastError, storeClosed } from '../../errors.js';
 import type { StoreEvents } from '../../events.js';
 import { type FoundingLimits, type FoundingRecord, Identity } from '../../log/identity.js';
 import { native } from '../../native/addon.js';
@@ -114,7 +114,7 @@ const lifeCycle: LifeCycleDeps = {
   status: async () => {
     if (postponed !== undefined) await new Promise<void>((resolve) => postponed?.push(resolve));
     // Otherwise the wait would keep this thread alive.
-    if (hasEnded) throw new HoldfastError('CLOSED', 'the store is closed');
+    if (hasEnded) throw storeClosed();
     return worker.status();
   },
   peers: () => peers,

@@ -6,7 +6,7 @@ import type { Duplex } from 'node:stream';
 import type { Worker } from 'node:worker_threads';
 import { clearTimeout, setTimeout } from '../../base/timers.js';
 import type { Attachment, Cluster, LocalData } from '../../engine/engine.js';
-import { HoldfastError } from '../../errors.js';
+import { HoldfastError, storeClosed } from '../../errors.js';
 import { ThreadLink } from '../../native/thread-link.js';
 import { startThread } from '../../native/threads.js';
 import { formatAddress } from '../../net/address.js';
@@ -104,7 +104,7 @@ export class Endpoint {
     const shardPort = this.#cluster?.shardPort;
     const attachment = { keyspaces, shardPort, status: await this.#store.status() };
     // After a take-over, the application can close the store at any moment. A later worker would never be stopped.
-    if (this.#isClosed) throw new HoldfastError('CLOSED', 'the store is closed');
+    if (this.#isClosed) throw storeClosed();
     const setup: RespWorkerSetup = {
       attachment,
       shared: this.#shared,
@@ -126,7 +126,7 @@ export class Endpoint {
       link.refuse(error);
       onFault(error);
     });
-    worker.on('exit', () => link.refuse(new HoldfastError('CLOSED', 'the store is closed')));
+    worker.on('exit', () => link.refuse(storeClosed()));
     this.#worker = worker;
     this.#link = link;
     const { tls } = addresses;

@@ -1,7 +1,7 @@
 import type { EventEmitter } from 'node:events';
 import { messageOf } from '../../base/kinds.js';
 import type { Cluster, LocalData } from '../../engine/engine.js';
-import { HoldfastError } from '../../errors.js';
+import { HoldfastError, storeClosed } from '../../errors.js';
 import type { StoreEvents } from '../../events.js';
 import type { StoreServices } from '../client.js';
 import type { StoreConfig } from '../commands/config.js';
@@ -62,7 +62,7 @@ export class RedisClients {
     const { Endpoint } = await import('./endpoint.js');
     const { settingsOf } = await import('../commands/config.js');
     const { store, cluster, startedAtMs, data } = this.#deps;
-    if (store.isClosed) throw new HoldfastError('CLOSED', 'the store is closed');
+    if (store.isClosed) throw storeClosed();
     this.endpoint ??= new Endpoint(data(), cluster, store.services(), {
       startedAtMs,
       keyspaces: data().keyspaces,

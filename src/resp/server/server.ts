@@ -3,7 +3,7 @@
 import type { Duplex } from 'node:stream';
 import { within } from '../../base/wait.js';
 import type { EncodedExecutor } from '../../commands/executor.js';
-import { HoldfastError } from '../../errors.js';
+import { storeClosed } from '../../errors.js';
 import { limits } from '../../limits.js';
 import { native } from '../../native/addon.js';
 import { descriptorOf, writeText } from '../../net/socket-io.js';
@@ -86,7 +86,7 @@ export class RespServer {
 
   /** Accepts no further requests. Closes the connections after their last reply, but after `respCloseMs` at the latest. */
   async close(): Promise<void> {
-    const closed = new HoldfastError('CLOSED', 'the store is closed');
+    const closed = storeClosed();
     const connections = [...this.#connections.values()];
     const finishing = connections.map((connection) => connection.finish(closed));
     await within(Promise.all(finishing), limits.respCloseMs);
