@@ -3,7 +3,6 @@
  * executes it, and implement it there.
  */
 
-import { isPromise } from 'node:util/types';
 import type { MessagePort, Transferable, Worker } from 'node:worker_threads';
 import { codeOf, isError, messageOf } from '../base/kinds.js';
 import { type Deferred, deferred } from '../base/wait.js';
@@ -111,8 +110,8 @@ export class ThreadLink<Own extends Functions<Own>, Other extends Functions<Othe
   /** A result that is no promise is sent at once, so that no later message of this thread overtakes it. */
   async #reply(id: number, run: () => unknown): Promise<void> {
     try {
-      const result = run();
-      this.#post({ id, result: isPromise(result) ? await result : result });
+      const result = run() as PromiseLike<unknown> | undefined;
+      this.#post({ id, result: typeof result?.then === 'function' ? await result : result });
     } catch (thrown) {
       this.#post({ id, error: sentError(thrown) });
     }

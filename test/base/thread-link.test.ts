@@ -46,3 +46,15 @@ test('a result that is no promise is sent before the next message of its thread'
   link.receive({ id: 1, name: 'status', args: [] });
   expect(sent).toEqual([{ id: 1, result: 7 }]);
 });
+
+test('a promise of a library is awaited too, because an application can replace the global class', async () => {
+  const sent = deferred<LinkMessage>();
+  // biome-ignore lint/suspicious/noThenProperty: this is what Bluebird and Zone.js return.
+  const status = () => ({ then: (resolve: (value: number) => void) => resolve(7) });
+  new ThreadLink<{ status(): unknown }, object>(sent.resolve, { status }).receive({
+    id: 1,
+    name: 'status',
+    args: [],
+  });
+  expect(await sent.promise).toEqual({ id: 1, result: 7 });
+});
