@@ -157,7 +157,9 @@ function askUntil(
   deadlineMs: Milliseconds,
 ): Promise<MemberReply | undefined> {
   const connected = peers().flatMap(({ id, up }) => (up && id !== self.id ? [id] : []));
-  return within(ask({ action: 'leave', ...self, connected }), deadlineMs - clock.now(), { clock });
+  const reply = ask({ action: 'leave', ...self, connected });
+  // On the leader, `ask` does its work at once, and the deadline can pass meanwhile. Node.js warns of a negative delay.
+  return within(reply, Math.max(0, deadlineMs - clock.now()), { clock });
 }
 
 /** Whether a running process waits for the vote of another one: one of the same name, or with discovery any spare. */
