@@ -1,4 +1,4 @@
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
@@ -7,37 +7,10 @@ import { Worker } from 'node:worker_threads';
 import { describe, expect, it } from 'vitest';
 import { DirectoryLock } from '../../src/log/directory-lock.js';
 import { emptyDirectory } from './directories.js';
+import { kill, lockElsewhere } from './lock-holder.js';
 
 const unshare = ['unshare', '--pid', '--fork', '--kill-child', '--mount-proc'];
 const hasNamespaces = spawnSync(unshare[0] ?? '', [...unshare.slice(1), 'true']).status === 0;
-
-/** Prints `locked` or the error's message, and stays. */
-const script = `
-  import { DirectoryLock } from ${JSON.stringify(new URL('../../src/log/directory-lock.ts', import.meta.url).href)};
-  try {
-    DirectoryLock.acquire(process.argv[1]);
-    console.log('locked');
-  } catch (error) {
-    console.log(error.message);
-  }
-  setInterval(() => {}, 1000);`;
-
-/** Runs the script in another process. Returns the process, which is to be killed, and what it printed. */
-async function lockElsewhere(
-  dir: string,
-  prefix: readonly string[] = [],
-): Promise<{ child: ChildProcess; said: string }> {
-  const node = [process.execPath, '--import', 'tsx', '--input-type=module', '-e', script, '--', dir];
-  const [command = '', ...args] = [...prefix, ...node];
-  const child = spawn(command, args, { stdio: ['ignore', 'pipe', 'inherit'] });
-  const [data] = await once(child.stdout, 'data');
-  return { child, said: String(data).trim() };
-}
-
-async function kill(child: ChildProcess): Promise<void> {
-  child.kill('SIGKILL');
-  await once(child, 'exit');
-}
 
 const refused = (dir: string, holder: string) =>
   expect.objectContaining({ code: 'IO', message: `${dir} is in use by ${holder}; close that store first` });

@@ -6,6 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { Health, open } from 'holdfast';
 import { expect, onTestFinished, test } from 'vitest';
+import { kill, lockElsewhere } from '../log/lock-holder.js';
 import { freePeers, temporaryDirectory } from '../support/cluster.js';
 
 const LONG = { timeout: 60_000 };
@@ -49,6 +50,23 @@ test('a peer is alive but not ready while it opens, lacks a quorum, drains and c
   await closing;
   expect(await probes()).toEqual(['200 ok', '503 closing']);
 });
+
+test(
+  'the metrics have shards although they were first read before the worker had started',
+  LONG,
+  async () => {
+    using dir = temporaryDirectory();
+    const { child } = await lockElsewhere(dir.path);
+    onTestFinished(() => void child.kill('SIGKILL'));
+    const health = new Health({ metrics: true });
+    const get = await serve(health);
+    const opening = open({ dir: dir.path, health });
+    await expect.poll(() => get('/metrics'), WAIT).toContain('holdfast_quorum');
+    await kill(child);
+    await using store = await opening;
+    expect((await store.metrics()).cluster?.shards).toHaveLength(1);
+  },
+);
 
 test('a store without the option has a health, and works while it drains', async () => {
   await using store = await open();

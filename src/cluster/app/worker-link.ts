@@ -1,6 +1,6 @@
 /** What connects a thread that sends requests to the shard worker: the mailbox for writes, and the port for the rest. */
 import type { MessagePort, Transferable, Worker } from 'node:worker_threads';
-import type { HoldfastError } from '../../errors.js';
+import { HoldfastError } from '../../errors.js';
 import { limits } from '../../limits.js';
 import { type LinkMessage, ThreadLink } from '../../native/thread-link.js';
 import { isShardReply } from '../callers.js';
@@ -38,9 +38,14 @@ export class WorkerLink extends ThreadLink<object, WorkerCalls> {
     });
   }
 
-  /** Sends a message, unless the worker has not been started. */
+  /**
+   * Sends a message. Before the worker is started, a message is dropped, but a call rejects with `NOT_READY`: the metrics and
+   * the console ask for the status during `open()`, and do not ask again while a reply is missing.
+   */
   post(message: ToShard | LinkMessage, transfer?: readonly Transferable[]): void {
-    this.#port?.postMessage(message, transfer);
+    if (this.#port !== undefined) this.#port.postMessage(message, transfer);
+    else if ('id' in message)
+      throw new HoldfastError('NOT_READY', 'this peer has not finished its own start');
   }
 
   /** Rejects all pending and further requests and calls. */
