@@ -200,6 +200,10 @@ describe('the reply of a peer', () => {
     { ...sent, peers: 'a' },
     { ...sent, shards: [7] },
     { ...sent, shards: [{ ...sent.shards[0], term: '4' }] },
+    { ...sent, shards: [{ ...sent.shards[0], voters: 3 }] },
+    { ...sent, spread: { copies: 3 } },
+    { ...sent, spread: { copies: 3, moves: [], storedTable: { rows: [7] } } },
+    { ...sent, backup: null },
   ])('is refused if it is no status: %#', (value) => {
     expect(() => readStatus('10.0.0.1:7600', value)).toThrow('the peer at 10.0.0.1:7600');
   });
