@@ -65,6 +65,7 @@ export type { SaveOptions, SaveResult } from './rdb/index.js';
 export type { UnsupportedKey, UnsupportedKeys } from './rdb/unsupported.js';
 export type { RespAddress } from './resp/server/endpoint.js';
 export type { ClusterMetrics, KeyspaceMetrics, ShardData, ShardMetrics } from './status/metrics.js';
+export type { Problem } from './status/problems.js';
 export type { MoveProgress, MoveStatus, SpreadStatus } from './status/spread.js';
 export type {
   BackupStatus,

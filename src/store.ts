@@ -22,6 +22,7 @@ import { EVENTS, type StoreEvents } from './events.js';
 import type { ChangeFeed, Feed, Message } from './feeds/feed.js';
 import { type ChangesOptions, type FeedBulk, type FeedOptions, Feeds } from './feeds/feeds.js';
 import { Health } from './health.js';
+import { ownProblems } from './monitoring/diagnosis.js';
 import type { StoreEmitter } from './monitoring/emitter.js';
 import { healthSourceOf } from './monitoring/health-source.js';
 import { dataMetrics, type StoreMetrics } from './monitoring/metrics.js';
@@ -221,7 +222,8 @@ export class Store extends ServerCommands implements AsyncDisposable {
   }
 
   /**
-   * Returns the state of the cluster as this peer sees it. Does not need a majority.
+   * Returns the state of the cluster as this peer sees it. Does not need a majority. What is wrong with that state is in
+   * `problems` of {@link metrics}.
    *
    * @throws HoldfastError `CLOSED`, or the error of a faulted store.
    * @example
@@ -241,7 +243,7 @@ export class Store extends ServerCommands implements AsyncDisposable {
    */
   async metrics(): Promise<StoreMetrics> {
     const cluster = await this.#engine.cluster?.metrics();
-    return {
+    const metrics = {
       name: this.name,
       kind: this.#engine.kind,
       uptimeMs: native.boottimeMs() - this.#startedAtMs,
@@ -251,6 +253,8 @@ export class Store extends ServerCommands implements AsyncDisposable {
       cluster,
       certificates: this.certificates,
     };
+    const inside = { engine: this.#engine, events: this.#events };
+    return { ...metrics, problems: this.isClosed ? [] : ownProblems(this.health, { inside, metrics }) };
   }
 
   /**

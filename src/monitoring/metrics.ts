@@ -9,6 +9,7 @@ import type { StoreEvents } from '../events.js';
 import { native } from '../native/addon.js';
 import type { SharedCounters } from '../resp/shared/shared-counters.js';
 import type { ClusterMetrics, KeyspaceMetrics } from '../status/metrics.js';
+import type { Problem } from '../status/problems.js';
 import type { CertificateStatus } from '../status/status.js';
 
 /** The origin of a call: a method with a promise, `store.local`, `store.leased`, or a Redis client or light client. */
@@ -53,6 +54,8 @@ export interface StoreMetrics {
   readonly residentBytes?: number | undefined;
   /** The error of the event `fault`, if there was one. */
   readonly fault?: { readonly code: string; readonly message: string } | undefined;
+  /** What is wrong as far as this process knows, with the errors first and in the words of the console. Empty after `close`. */
+  readonly problems: readonly Problem[];
   /** How often each event was emitted. */
   readonly events: Readonly<Record<keyof StoreEvents, number>>;
   /** The commands that were called. */

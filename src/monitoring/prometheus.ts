@@ -3,6 +3,7 @@
 import type { Histogram } from '../base/histogram.js';
 import type { ClusterMetrics, KeyspaceMetrics, ShardMetrics } from '../status/metrics.js';
 import { onePerName } from '../status/peers.js';
+import { PROBLEM_NAMES } from '../status/problems.js';
 import type { ClientMetrics, StoreMetrics } from './metrics.js';
 
 type Labels = Readonly<Record<string, string | number>>;
@@ -68,6 +69,10 @@ function addStore(store: StoreMetrics, add: Add): void {
   add('uptime_seconds', 'Time since the store was opened.', seconds(store.uptimeMs));
   add('resident_memory_bytes', 'Resident memory of the process.', store.residentBytes);
   add('faulted', 'Whether the store has failed permanently.', store.fault !== undefined);
+  for (const name of PROBLEM_NAMES) {
+    const exists = store.problems.some((problem) => problem.name === name);
+    add('problem', 'Whether this process sees the problem with this name.', exists, { name });
+  }
   for (const [event, count] of Object.entries(store.events))
     add('events_total', 'Events of the store.', count, { event });
   for (const { command, source, calls, failed, latency } of store.commands) {

@@ -1,6 +1,6 @@
 /**
- * The diagnosis: everything that can be wrong with a store, each with its condition, its text and its remedy. The console and
- * `holdfast status` show these problems. The alerts for Prometheus in `docs/operations/alerts.yml` have the same names,
+ * The diagnosis: everything that can be wrong with a store, each with its condition, its text and its remedy. The metrics,
+ * the console and `holdfast status` show these problems. The alerts in `docs/operations/alerts.yml` have the same names,
  * severities and thresholds, which `test/monitoring/alerts.test.ts` checks.
  */
 import { bestInformed, type ClusterStatus, isConnected, statusesOf } from './cluster.js';
@@ -10,7 +10,7 @@ import { capitalized, lacksMajority, missingMembers, namesOf } from './peers.js'
 import { shardsInOneZone, shardsWithFewCopies, shardsWithoutLeader } from './spread.js';
 import type { CertificateStatus, PeerStatus } from './status.js';
 
-/** What a process knows only about itself. The console has these facts about its own process. */
+/** What a process knows only about itself. */
 export interface ProcessFacts {
   readonly isOpen: boolean;
   /** The message of the error with which the store or `open()` has failed. */
@@ -44,9 +44,7 @@ export interface Facts extends ClusterStatus {
 /** What is wrong, as a short sentence without a period, and then its effect and what to do, as whole sentences. */
 export type Finding = readonly [title: string, detail: string];
 
-interface ProblemKind {
-  /** With `error`, calls fail. With `warning`, they still work. */
-  readonly severity: 'error' | 'warning';
+interface ProblemKind extends Pick<Problem, 'severity'> {
   /** The section of the documentation that helps. Default: that of the alert with the name of the problem. */
   readonly page?: string;
   find(facts: Facts): Iterable<Finding>;
@@ -55,8 +53,10 @@ interface ProblemKind {
 /** A problem that exists now. `name` is stable, but the texts are for people and can change. */
 export interface Problem {
   readonly name: ProblemName;
-  readonly severity: ProblemKind['severity'];
+  /** With `error`, calls fail. With `warning`, they still work. */
+  readonly severity: 'error' | 'warning';
   readonly title: string;
+  /** The effect, and what to do. */
   readonly detail: string;
   /** The section of the documentation in the package, such as `docs/operations/failures.md#...`. */
   readonly page: string;
@@ -218,8 +218,10 @@ export const PROBLEMS = {
       const metrics = facts.self?.metrics;
       const { backup } = metrics?.cluster ?? facts;
       if (backup === undefined || backup.problem !== undefined) return;
-      // The age is unknown until all shards have been archived since the process has started.
-      if ((backup.ageMs ?? metrics?.uptimeMs ?? 0) > THRESHOLDS.backupIntervals * backup.intervalMs)
+      // The age is unknown until all shards have been archived since the process has started. A light client shows the
+      // archive of its peer, about which its own uptime says nothing.
+      const ageMs = backup.ageMs ?? (metrics?.cluster ? metrics.uptimeMs : 0);
+      if (ageMs > THRESHOLDS.backupIntervals * backup.intervalMs)
         yield [
           'The archive is behind',
           'A restore would miss recent writes. Uploads are too slow, or a shard has no leader.',

@@ -1,15 +1,17 @@
 /** The warnings of the cluster screen. Each case changes one fact in the survey of a real, healthy cluster. */
-import type { Health, StoreMetrics, StoreStatus } from 'holdfast';
+import { formatPrometheus, type Health, type StoreMetrics, type StoreStatus } from 'holdfast';
 import { beforeAll, expect, test } from 'vitest';
 import { type Inside, insideOf } from '../../dist/console/access.js';
 import { Survey } from '../../dist/console/cluster/survey.js';
-import { clusterViewOf, processFactsOf } from '../../dist/console/cluster/view.js';
+import { clusterViewOf } from '../../dist/console/cluster/view.js';
 import type { ClusterView } from '../../dist/console/protocol.js';
+import { processFactsOf } from '../../dist/monitoring/diagnosis.js';
 import { isConnected } from '../../dist/status/cluster.js';
 import { problemsOf } from '../../dist/status/problems.js';
 import { archived, TestArchive } from '../archive/support.js';
 import { DAY_MS } from '../support/certificates.js';
 import { TestCluster } from '../support/cluster.js';
+import { eventually } from './support.js';
 
 interface Change {
   readonly view?: Partial<ClusterView>;
@@ -118,6 +120,32 @@ test.each(Object.entries(CASES))('%s', (problem, changesOf) => {
   const [cause, ...harmless] = changesOf();
   expect(problemsAfter(cause)).toEqual([problem]);
   expect(harmless.flatMap(problemsAfter)).toEqual([]);
+});
+
+test('the uptime of a light client does not count as the age of the archive of its peer', () => {
+  const self = {
+    ...processFactsOf(health, undefined, 'ready'),
+    metrics: { uptimeMs: DAY_MS, certificates: [] },
+  };
+  expect(problemsOf({ ...view, backup: { ...ARCHIVE, ageMs: undefined, problem: undefined }, self })).toEqual(
+    [],
+  );
+});
+
+test('the metrics have the problems that a process sees by itself', { timeout: 60_000 }, async () => {
+  await using cluster = await TestCluster.open({ durable: true });
+  const store = cluster.store('a');
+  const titles = async () => (await store.metrics()).problems.map(({ title }) => title);
+  await eventually(titles).toEqual([]);
+  await cluster.stop('c');
+  await eventually(titles).toEqual(['c is down']);
+  await cluster.stop('b');
+  await eventually(titles).toEqual(['No quorum', 'b is down', 'c is down']);
+  const text = formatPrometheus(await store.metrics());
+  expect(text).toContain('holdfast_problem{peer="a",name="NoQuorum"} 1');
+  expect(text).toContain('holdfast_problem{peer="a",name="DiskFull"} 0');
+  await cluster.stop('a');
+  expect(await titles()).toEqual([]);
 });
 
 test('the view has the timeline and the age of the archive', async () => {

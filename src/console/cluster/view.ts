@@ -1,11 +1,10 @@
 /** Turns a survey into the cluster screen. */
 
-import { messageOf } from '../../base/kinds.js';
 import type { Health } from '../../health.js';
-import { native } from '../../native/addon.js';
+import { processFactsOf } from '../../monitoring/diagnosis.js';
 import { clusterStatusOf } from '../../status/cluster.js';
 import { lacksMajority, memberRows } from '../../status/peers.js';
-import { type ProcessFacts, problemsOf } from '../../status/problems.js';
+import { problemsOf } from '../../status/problems.js';
 import type { PeerStatus } from '../../status/status.js';
 import type { ClusterView, PeerView } from '../protocol.js';
 import type { Survey } from './survey.js';
@@ -36,32 +35,6 @@ function stateOf(
     (peer) => peer.name === leader && peer.hasVote && peer.up && !survey.isReporter(peer),
   );
   return lacksMajority(peers) && !follows ? 'no quorum' : state;
-}
-
-/** Returns what the diagnosis needs to know about the process of the console. It reports one reason at most why calls fail. */
-export function processFactsOf(
-  health: Health,
-  survey: Survey | undefined,
-  state: ClusterView['state'],
-): ProcessFacts {
-  const { fault, isOpen } = health.watched;
-  const { engine, events } = survey?.inside ?? {};
-  const isInUse = fault === undefined && state !== 'closing';
-  const isDisconnected = isInUse && engine?.kind === 'light-client' && engine.remote?.connections === 0;
-  const lacksQuorum = state === 'no quorum' || engine?.cluster?.hasQuorum === false;
-  return {
-    isOpen,
-    fault: fault === undefined ? undefined : messageOf(fault),
-    waitsFor: isInUse && !isOpen ? engine?.cluster?.reasonOfWaiting() : undefined,
-    isDisconnected,
-    hasLostQuorum: isInUse && isOpen && !isDisconnected && lacksQuorum,
-    peers: survey?.peers ?? [],
-    nowMs: native.wallMs(),
-    failovers: (events?.recent ?? []).flatMap((past) =>
-      past.event === 'failover' ? { shard: past.detail.shard, atMs: past.atMs } : [],
-    ),
-    metrics: survey?.metrics,
-  };
 }
 
 /** `survey` is missing before `open()` has created a store. */
