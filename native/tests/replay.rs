@@ -8,7 +8,7 @@ mod requests;
 use holdfast::command::{execute, execute_transaction};
 use holdfast::keyspace::{Keyspace, SEGMENTS};
 use holdfast::random::Rng;
-use holdfast::rdb::{LoadOptions, Loader, Options, Reader, Snapshot, WriteOptions};
+use holdfast::rdb::{Loader, Options, Reader, Snapshot, WriteOptions};
 use holdfast::reply::Reply;
 use holdfast::resp::{Progress, Protocol, decode_reply, encode_reply};
 use requests::{Request, Requests, Scene, printed};
@@ -63,7 +63,7 @@ fn restored(keyspace: &Keyspace, now_ms: i64) -> Keyspace {
         ..Default::default()
     };
     let snapshot = Snapshot::take(vec![keyspace], options).expect("there is no other snapshot");
-    let mut loader = Loader::new(LoadOptions { db: None, now_ms });
+    let mut loader = Loader::new(now_ms);
     let mut reader = Reader::new(Options {
         refuse_duplicate_keys: false,
     });

@@ -27,7 +27,6 @@ import type {
   NativeRdbPipe,
   NativeRdbRequestOptions,
   NativeRdbRequests,
-  NativeRdbUnsupported,
 } from './addon-rdb.js';
 import type { NativeReadLease } from './addon-read-lease.js';
 import type { NativeSpread } from './addon-spread.js';
@@ -274,9 +273,7 @@ export interface NativeLoaded {
   keys: number;
   expired: number;
   empty: number;
-  otherDatabases: number;
   moduleData: number;
-  unsupported: NativeRdbUnsupported;
   /** Metadata, in the order of the file. */
   aux: [string, string][];
   /** Size of the file up to the end of its checksum. */

@@ -11,7 +11,7 @@ pub mod stops;
 
 use arbitrary::{Arbitrary, Unstructured};
 use holdfast::keyspace::Keyspace;
-use holdfast::rdb::{LoadOptions, Loader, Options, Reader, Snapshot, WriteOptions};
+use holdfast::rdb::{Loader, Options, Reader, Snapshot, WriteOptions};
 
 /// Texts that commands and listpacks handle specially.
 const SPECIAL: [&str; 16] = [
@@ -65,7 +65,7 @@ pub fn snapshot(keyspace: &Keyspace) -> Vec<u8> {
 
 /// Loads an exact snapshot into a new keyspace.
 pub fn restored(snapshot: &[u8], now_ms: i64) -> Keyspace {
-    let mut loader = Loader::new(LoadOptions { db: None, now_ms });
+    let mut loader = Loader::new(now_ms);
     let mut reader = Reader::new(Options {
         refuse_duplicate_keys: false,
     });

@@ -3,13 +3,13 @@
 #![no_main]
 
 use holdfast::keyspace::Keyspace;
-use holdfast::rdb::{LoadOptions, Loader, Options, Reader, Snapshot, WriteOptions};
+use holdfast::rdb::{Loader, Options, Reader, Snapshot, WriteOptions};
 use holdfast_fuzz::rdb::{file_content, mutate_sealed};
 use holdfast_fuzz::{restored, snapshot};
 use libfuzzer_sys::{fuzz_mutator, fuzz_target};
 
 fn load(file: &[u8]) -> Option<Keyspace> {
-    let mut loader = Loader::new(LoadOptions { db: None, now_ms: 0 });
+    let mut loader = Loader::new(0);
     let mut reader = Reader::new(Options {
         refuse_duplicate_keys: false,
     });

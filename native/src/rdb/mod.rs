@@ -39,7 +39,7 @@ pub use format::{Magic, OLDEST_CHECKSUM_VERSION, type_name};
 pub use inspect::{Inspect, InspectOptions};
 pub use join::{JoinOptions, Joiner};
 pub use json::Json;
-pub use load::{LoadOptions, LoadStats, Loader};
+pub use load::{LoadStats, Loader};
 pub use reader::{Options, Reader};
 pub use requests::{RequestOptions, RequestStats, Requests};
 pub use unsupported::{Feature, UnsupportedKeys};

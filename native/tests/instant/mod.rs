@@ -3,11 +3,11 @@
 use crate::requests::Request;
 use holdfast::command::{execute, execute_transaction};
 use holdfast::keyspace::Keyspace;
-use holdfast::rdb::{LoadOptions, Loader, Options, Reader};
+use holdfast::rdb::{Loader, Options, Reader};
 
 /// Loads a snapshot, which must contain each key only once.
 pub fn loaded(bytes: &[u8], now_ms: i64) -> Keyspace {
-    let mut loader = Loader::new(LoadOptions { db: None, now_ms });
+    let mut loader = Loader::new(now_ms);
     let mut reader = Reader::new(Options {
         refuse_duplicate_keys: true,
     });

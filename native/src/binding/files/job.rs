@@ -4,7 +4,7 @@
 //! The caller polls for the end. Thread-safe functions of Node-API would avoid this, but crash Node.js before
 //! 24.14 when a worker ends.
 
-use crate::binding::files::rdb::{RdbUnsupported, intact_keyspace};
+use crate::binding::files::rdb::intact_keyspace;
 use crate::binding::runtime::guard::{Refused, finalize, guarded};
 use crate::number::reset_float_mode;
 use crate::platform::errno_of;
@@ -113,12 +113,8 @@ pub struct RdbLoaded {
     pub expired: f64,
     /// Empty collections, which were skipped.
     pub empty: f64,
-    /// Keys of other databases, which were skipped.
-    pub other_databases: f64,
     /// Records of module data, which were skipped.
     pub module_data: f64,
-    /// Keys that cannot be stored, which were skipped.
-    pub unsupported: RdbUnsupported,
     /// Auxiliary fields, in the order of the file.
     pub aux: Vec<(String, String)>,
     /// Size of the file up to the end of its checksum.

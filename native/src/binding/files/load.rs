@@ -7,7 +7,7 @@ use crate::binding::replica::VERSION;
 use crate::binding::runtime::guard::Refused;
 use crate::keyspace::Keyspace;
 use crate::platform;
-use crate::rdb::{LoadOptions, Loader, Options, RdbError, Reader};
+use crate::rdb::{Loader, Options, RdbError, Reader};
 use napi::bindgen_prelude::Either4;
 use napi_derive::napi;
 use std::io::{ErrorKind, Read};
@@ -80,8 +80,7 @@ fn stage(
 ) -> Result<(Loader, RdbLoaded), Failure> {
     progress.total.store(file_bytes, Ordering::Relaxed);
     let now_ms = target.now_ms();
-    let mut loader =
-        Loader::for_keyspace(LoadOptions { db: None, now_ms }, target).with_file_bytes(file_bytes);
+    let mut loader = Loader::for_keyspace(now_ms, target).with_file_bytes(file_bytes);
     let mut reader = Reader::new(Options {
         refuse_duplicate_keys: false,
     });
@@ -108,9 +107,7 @@ fn stage(
         keys: stats.keys as f64,
         expired: stats.expired as f64,
         empty: stats.empty as f64,
-        other_databases: stats.other_databases as f64,
         module_data: stats.module_data as f64,
-        unsupported: loader.unsupported().into(),
         aux: aux.map(|(key, value)| (text(key), text(value))).collect(),
         bytes: bytes as f64,
     };

@@ -2,7 +2,7 @@ use super::SharedString;
 use crate::command::execute;
 use crate::keyspace::{Entry, EntryView, Keyspace, SEGMENTS};
 use crate::random::Rng;
-use crate::rdb::load::{LoadOptions, Loader};
+use crate::rdb::load::Loader;
 use crate::rdb::write::{Role, Step};
 use crate::rdb::{Options, Reader, Snapshot, WriteOptions};
 use crate::reply::Reply;
@@ -58,13 +58,9 @@ fn content(keyspace: &Keyspace) -> Vec<(Vec<u8>, Vec<u8>, Option<i64>)> {
 
 fn loaded(file: &[u8]) -> Keyspace {
     let keyspace = Keyspace::with_log_clock(NOW_MS);
-    let options = LoadOptions {
-        db: None,
-        now_ms: NOW_MS,
-    };
     let (mut reader, mut loader) = (
         Reader::new(Options::default()),
-        Loader::for_keyspace(options, &keyspace),
+        Loader::for_keyspace(NOW_MS, &keyspace),
     );
     reader.push(file, &mut loader).expect("the file is sound");
     assert!(loader.commit(&keyspace));

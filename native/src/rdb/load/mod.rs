@@ -35,15 +35,6 @@ const PARTITION_BYTES: u64 = if cfg!(any(test, fuzzing)) { 16 } else { 1 << 18 }
 const AUX_FIELDS_MAX: usize = 1024;
 const AUX_BYTES_MAX: usize = 1 << 16;
 
-/// Selects what to load.
-#[derive(Clone, Copy, Debug)]
-pub struct LoadOptions {
-    /// Loads only this database, as database 0. `None` loads all databases.
-    pub db: Option<u64>,
-    /// Leaves out keys that expire at or before this Unix millisecond, except in an exact snapshot.
-    pub now_ms: i64,
-}
-
 /// Number of keys by result.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LoadStats {
@@ -53,8 +44,6 @@ pub struct LoadStats {
     pub expired: u64,
     /// Empty collections, left out.
     pub empty: u64,
-    /// Keys of other databases, left out.
-    pub other_databases: u64,
     /// Records of module data outside of values, left out.
     pub module_data: u64,
 }
@@ -62,7 +51,8 @@ pub struct LoadStats {
 /// A sink that loads keys.
 #[derive(Debug)]
 pub struct Loader {
-    options: LoadOptions,
+    /// Keys that expire at or before this Unix millisecond are left out, except in an exact snapshot.
+    now_ms: i64,
     /// Common settings of all staging tables.
     target: StagingPlan,
     magic: Magic,
@@ -88,14 +78,14 @@ pub struct Loader {
 
 impl Loader {
     /// Creates a loader.
-    pub fn new(options: LoadOptions) -> Self {
-        Loader::for_keyspace(options, &Keyspace::new())
+    pub fn new(now_ms: i64) -> Self {
+        Loader::for_keyspace(now_ms, &Keyspace::new())
     }
 
     /// Creates a loader for `target`, with its limits and its eviction policy.
-    pub fn for_keyspace(options: LoadOptions, target: &Keyspace) -> Self {
+    pub fn for_keyspace(now_ms: i64, target: &Keyspace) -> Self {
         Loader {
-            options,
+            now_ms,
             target: target.plan_staging(1, 0),
             magic: Magic::Redis,
             fidelity: Fidelity::Limits,
@@ -121,19 +111,6 @@ impl Loader {
             bytes: Some(bytes),
             ..self
         }
-    }
-
-    /// Sets whether keys that cannot be stored are left out. By default, they refuse the file.
-    pub fn skipping_unsupported(self, is_skipping: bool) -> Self {
-        Loader {
-            unsupported: UnsupportedKeys::new(is_skipping),
-            ..self
-        }
-    }
-
-    /// The keys that were left out because they cannot be stored.
-    pub fn unsupported(&self) -> &UnsupportedKeys {
-        &self.unsupported
     }
 
     /// Metadata in the order of the file.
@@ -252,18 +229,10 @@ impl Loader {
 
     fn begin_key(&mut self, head: &KeyHead<'_>) {
         self.is_wanted = false;
-        let database = match self.options.db {
-            Some(db) if db != head.db => {
-                self.stats.other_databases += 1;
-                return;
-            }
-            Some(_) => Some(0),
-            None => database_of(head, &mut self.unsupported),
-        };
-        let Some(database) = database else {
+        let Some(database) = database_of(head, &mut self.unsupported) else {
             return;
         };
-        let is_due = head.expire_at_ms.is_some_and(|ms| ms <= self.options.now_ms);
+        let is_due = head.expire_at_ms.is_some_and(|ms| ms <= self.now_ms);
         if is_due && self.fidelity != Fidelity::Exact {
             self.stats.expired += 1;
             return;

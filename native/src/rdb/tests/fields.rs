@@ -6,7 +6,7 @@ use super::writing::{load, write};
 use crate::command::testing::TestDb;
 use crate::keyspace::{Keyspace, Scope};
 use crate::rdb::write::SnapshotError;
-use crate::rdb::{LoadOptions, Reader, Requests, Snapshot, Unwritable, WriteOptions};
+use crate::rdb::{Reader, Requests, Snapshot, Unwritable, WriteOptions};
 use crate::reply::Reply;
 
 /// Creates a small and a large hash. Some of their fields expire, and the fields are not sorted by expiry.
@@ -32,13 +32,6 @@ fn filled() -> TestDb {
 
 const KEYS: [&str; 4] = ["small", "large", "text", "lost"];
 
-fn at(db: &TestDb) -> LoadOptions {
-    LoadOptions {
-        db: None,
-        now_ms: db.now_ms(),
-    }
-}
-
 fn fields_of(keyspace: &Keyspace, key: &str) -> Reply {
     let words: [&[u8]; 2] = [b"HGETALL", key.as_bytes()];
     crate::command::execute_now(keyspace, &words).expect("is a hash")
@@ -59,7 +52,7 @@ fn version_12_keeps_all_expiries() {
     };
     let bytes = write(&db.keyspace, options, 10_000);
     let target = TestDb::new();
-    load(&bytes, at(&db), &target.keyspace).expect("is valid");
+    load(&bytes, db.now_ms(), &target.keyspace).expect("is valid");
     assert_eq!(target.keyspace.digest(), db.keyspace.digest());
     for (key, encoding) in KEYS
         .iter()
@@ -85,7 +78,7 @@ fn an_exact_snapshot_keeps_order_and_encoding() {
     };
     let bytes = write(&db.keyspace, options, 1);
     let target = TestDb::new();
-    load(&bytes, at(&db), &target.keyspace).expect("is valid");
+    load(&bytes, db.now_ms(), &target.keyspace).expect("is valid");
     for step in 0..8 {
         assert_eq!(target.keyspace.digest(), db.keyspace.digest(), "step {step}");
         for key in KEYS {
@@ -194,8 +187,7 @@ fn files_of_real_servers_come_back_as_they_were() {
 
 fn four_keys_come_back(bytes: &[u8]) {
     let target = Keyspace::with_log_clock(0);
-    let options = LoadOptions { db: None, now_ms: 0 };
-    load(bytes, options, &target).expect("is valid");
+    load(bytes, 0, &target).expect("is valid");
     let mut wanted = keys_of(&canonical(std::iter::once(bytes)).expect("is valid"));
     for exact in [false, true] {
         let options = WriteOptions {

@@ -2,8 +2,8 @@
 
 use super::writing::{load, sample};
 use crate::keyspace::{Expiry, Keyspace, Scope};
+use crate::rdb::WriteOptions;
 use crate::rdb::write::{Snapshot, write_file};
-use crate::rdb::{LoadOptions, WriteOptions};
 use std::fs::File;
 use std::io::{Read, Seek};
 
@@ -36,7 +36,7 @@ fn contains_the_whole_keyspace() {
         file.read_to_end(&mut bytes).expect("a file");
         assert_eq!(written, Some(bytes.len() as u64));
         let copy = Keyspace::with_log_clock(0);
-        load(&bytes, LoadOptions { db: None, now_ms: 0 }, &copy).expect("a valid file");
+        load(&bytes, 0, &copy).expect("a valid file");
         assert_eq!(copy.digest(), keyspace.digest());
     }
 }

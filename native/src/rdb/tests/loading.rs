@@ -9,12 +9,10 @@ use crate::rdb::event::{Event, Sink, StreamId};
 use crate::rdb::format;
 use crate::rdb::load::{Builder, Built, Fidelity, database_of};
 use crate::rdb::write::EXACT_FIELD;
-use crate::rdb::{LoadOptions, Loader, Options, RdbError, Reader, UnsupportedKeys, WriteOptions};
+use crate::rdb::{Loader, Options, RdbError, Reader, UnsupportedKeys, WriteOptions};
 
-const ALL: LoadOptions = LoadOptions {
-    db: None,
-    now_ms: i64::MIN,
-};
+/// A time at which no key has expired.
+const ALL: i64 = i64::MIN;
 const ROUNDS: usize = 2000;
 
 /// A sink that builds values directly.

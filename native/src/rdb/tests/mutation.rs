@@ -10,7 +10,7 @@ use crate::rdb::json::JsonFormat;
 use crate::rdb::load::Built;
 use crate::rdb::parts::{self, Blob, Part};
 use crate::rdb::payload;
-use crate::rdb::{Inspect, Json, LoadOptions, Loader, Options, Reader, Requests, WriteOptions};
+use crate::rdb::{Inspect, Json, Loader, Options, Reader, Requests, WriteOptions};
 
 const ROUNDS: usize = 3000;
 
@@ -67,7 +67,7 @@ fn survive(bytes: &[u8], piece: usize) -> bool {
     let _ = Reader::default().push(bytes, &mut requests);
     let _ = Reader::default().push(bytes, &mut inspect);
     inspect.report();
-    let mut loader = Loader::new(LoadOptions { db: None, now_ms: 0 });
+    let mut loader = Loader::new(0);
     let mut reader = Reader::new(Options {
         refuse_duplicate_keys: false,
     });

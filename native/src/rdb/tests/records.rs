@@ -3,9 +3,7 @@
 use super::{file, read, text};
 use crate::command::testing::TestDb;
 use crate::keyspace::{Budget, Keyspace, MemoryLimit, Policy, Scope, Usage};
-use crate::rdb::{Checksum, LoadOptions, LoadStats, Loader, Reader, Requests};
-
-const DEFAULTS: LoadOptions = LoadOptions { db: None, now_ms: 0 };
+use crate::rdb::{Checksum, LoadStats, Loader, Reader, Requests};
 
 /// Like [`file`], with another header.
 fn file_of(header: &[u8], records: &[&[u8]]) -> Vec<u8> {
@@ -30,7 +28,7 @@ fn refusal(bytes: &[u8]) -> (u64, String) {
 }
 
 fn load(bytes: &[u8], target: &Keyspace) -> LoadStats {
-    let (mut reader, mut loader) = (Reader::default(), Loader::for_keyspace(DEFAULTS, target));
+    let (mut reader, mut loader) = (Reader::default(), Loader::for_keyspace(0, target));
     reader.push(bytes, &mut loader).expect("is valid");
     reader.finish().expect("is whole");
     let stats = loader.stats();
@@ -189,7 +187,7 @@ fn functions_of_either_form() {
     let now = read(&file(&[&library])).expect("is valid");
     assert_eq!(read(&file(&[early])).expect("is valid"), now);
     assert!(now.contains("name=lib"), "{now}");
-    let refused = Reader::default().push(&file(&[&library]), &mut Loader::new(DEFAULTS));
+    let refused = Reader::default().push(&file(&[&library]), &mut Loader::new(0));
     assert!(refused.is_err_and(|error| error.reason.contains("a function library is refused")));
 }
 

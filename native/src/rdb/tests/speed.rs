@@ -3,7 +3,7 @@
 use super::writing::write;
 use crate::keyspace::{Expiry, Keyspace, Scope};
 use crate::random::Rng;
-use crate::rdb::{Inspect, LoadOptions, Loader, Options, Reader, WriteOptions};
+use crate::rdb::{Inspect, Loader, Options, Reader, WriteOptions};
 use crate::value::{HashValue, ListValue, Value, ZSetValue};
 
 fn strings() -> Keyspace {
@@ -89,7 +89,7 @@ fn speed() {
             let mut reader = Reader::new(Options {
                 refuse_duplicate_keys: false,
             });
-            let mut loader = Loader::new(LoadOptions { db: None, now_ms: 0 });
+            let mut loader = Loader::new(0);
             for piece in bytes.chunks(1 << 20) {
                 reader.push(piece, &mut loader).expect("is valid");
             }

@@ -6,12 +6,10 @@ use crate::command::testing::{TestDb, run};
 use crate::keyspace::{EntryView, Keyspace, SEGMENTS};
 use crate::random::Rng;
 use crate::rdb::load::Built;
-use crate::rdb::{LoadOptions, Loader, Options, Reader, WriteOptions, payload};
+use crate::rdb::{Loader, Options, Reader, WriteOptions, payload};
 use crate::structure::listpack::Listpack;
 use crate::value::stream::StreamId;
 use crate::value::{LimitsRef, Value};
-
-const ALL: LoadOptions = LoadOptions { db: None, now_ms: 0 };
 
 /// Creates different streams with groups.
 fn sample(seed: u64) -> TestDb {
@@ -44,7 +42,7 @@ fn load(bytes: &[u8]) -> Keyspace {
     let mut reader = Reader::new(Options {
         refuse_duplicate_keys: false,
     });
-    let mut loader = Loader::new(ALL);
+    let mut loader = Loader::new(0);
     for piece in bytes.chunks(1000) {
         reader.push(piece, &mut loader).expect("is valid");
     }

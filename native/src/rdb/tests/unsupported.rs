@@ -2,31 +2,40 @@
 
 use super::fixtures::fixtures;
 use super::{file, mutation, read, text};
-use crate::keyspace::Keyspace;
-use crate::rdb::{LoadOptions, Loader, RdbError, Reader};
+use crate::rdb::requests::RequestOptions;
+use crate::rdb::{Loader, RdbError, Reader, Requests, Sink};
 
 fn fixture() -> Vec<u8> {
     std::fs::read(&fixtures(&["redis-8.8-unsupported.rdb"], "rdb")[0]).expect("is readable")
 }
 
-fn load(bytes: &[u8], piece: usize, is_skipping: bool) -> Result<Loader, RdbError> {
-    let options = LoadOptions { db: None, now_ms: 0 };
-    let mut loader = Loader::new(options).skipping_unsupported(is_skipping);
+fn push<S: Sink>(bytes: &[u8], piece: usize, mut sink: S) -> Result<S, RdbError> {
     let mut reader = Reader::default();
     for piece in bytes.chunks(piece) {
-        reader.push(piece, &mut loader)?;
+        reader.push(piece, &mut sink)?;
     }
-    reader.finish().map(|()| loader)
+    reader.finish().map(|()| sink)
+}
+
+fn load(bytes: &[u8], piece: usize) -> Result<Loader, RdbError> {
+    push(bytes, piece, Loader::new(0))
+}
+
+fn skip(bytes: &[u8], piece: usize) -> Requests {
+    let options = RequestOptions {
+        skip_unsupported: true,
+        ..RequestOptions::default()
+    };
+    push(bytes, piece, Requests::with(options)).expect("is valid")
 }
 
 #[test]
 fn keys_are_skipped_in_pieces_of_any_size() {
     let bytes = fixture();
     for piece in [1, 2, 7, 100, usize::MAX] {
-        let loader = load(&bytes, piece, true).expect("is valid");
-        assert_eq!((loader.stats().keys, loader.unsupported().count()), (2, 5));
-        assert!(loader.commit(&Keyspace::new()));
-        assert!(load(&bytes, piece, false).is_err_and(|error| error.is_unsupported));
+        let requests = skip(&bytes, piece);
+        assert_eq!((requests.stats().keys, requests.unsupported().count()), (2, 5));
+        assert!(load(&bytes, piece).is_err_and(|error| error.is_unsupported));
     }
 }
 
@@ -38,7 +47,7 @@ fn a_changed_or_missing_byte_is_damage() {
         let mut changed = good.clone();
         changed[at] ^= 4;
         for bad in [&changed[..], &good[..at]] {
-            let error = load(bad, usize::MAX, false).expect_err("was loaded");
+            let error = load(bad, usize::MAX).expect_err("was loaded");
             assert!(!error.is_unsupported, "byte {at}: {error}");
         }
     }
@@ -62,9 +71,12 @@ fn the_list_of_keys_is_bounded() {
         .concat()
     };
     let arrays: Vec<u8> = (0..150).flat_map(array).collect();
-    let loader = load(&file(&[&arrays]), usize::MAX, true).expect("is valid");
+    let requests = skip(&file(&[&arrays]), usize::MAX);
     assert_eq!(
-        (loader.unsupported().count(), loader.unsupported().listed().len()),
+        (
+            requests.unsupported().count(),
+            requests.unsupported().listed().len()
+        ),
         (150, 100)
     );
 }

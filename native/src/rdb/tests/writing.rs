@@ -3,7 +3,7 @@
 use super::RdbError;
 use crate::keyspace::{EntryView, Expiry, Keyspace, SEGMENTS, Scope};
 use crate::random::Rng;
-use crate::rdb::{LoadOptions, LoadStats, Loader, Options, Reader, Requests, Snapshot, WriteOptions};
+use crate::rdb::{LoadStats, Loader, Options, Reader, Requests, Snapshot, WriteOptions};
 use crate::structure::listpack::Listpack;
 use crate::value::{Collection, Element, HashValue, ListValue, SetValue, Value, ZSetValue};
 use std::collections::BTreeMap;
@@ -127,11 +127,11 @@ pub fn write(keyspace: &Keyspace, options: WriteOptions, bytes_wanted: usize) ->
     Snapshot::whole(keyspace, options).expect("the version can hold it")
 }
 
-pub fn load(bytes: &[u8], options: LoadOptions, target: &Keyspace) -> Result<LoadStats, RdbError> {
+pub fn load(bytes: &[u8], now_ms: i64, target: &Keyspace) -> Result<LoadStats, RdbError> {
     let mut reader = Reader::new(Options {
         refuse_duplicate_keys: false,
     });
-    let mut loader = Loader::new(options);
+    let mut loader = Loader::new(now_ms);
     reader.push(bytes, &mut loader)?;
     reader.finish()?;
     let stats = loader.stats();
@@ -139,11 +139,6 @@ pub fn load(bytes: &[u8], options: LoadOptions, target: &Keyspace) -> Result<Loa
     target.verify();
     Ok(stats)
 }
-
-const DEFAULTS: LoadOptions = LoadOptions {
-    db: None,
-    now_ms: NOW_MS,
-};
 
 #[test]
 fn every_version_can_be_loaded() {
@@ -158,7 +153,7 @@ fn every_version_can_be_loaded() {
             };
             let bytes = write(&source, options, 10_000);
             let target = Keyspace::with_log_clock(NOW_MS);
-            let stats = load(&bytes, DEFAULTS, &target).expect("is valid");
+            let stats = load(&bytes, NOW_MS, &target).expect("is valid");
             assert_eq!(
                 stats,
                 LoadStats {
@@ -180,11 +175,7 @@ fn an_exact_snapshot_keeps_encodings_and_expired_keys() {
     };
     let bytes = write(&source, options, 1);
     let target = Keyspace::with_log_clock(NOW_MS);
-    let later = LoadOptions {
-        db: None,
-        now_ms: NOW_MS * 3,
-    };
-    load(&bytes, later, &target).expect("is valid");
+    load(&bytes, NOW_MS * 3, &target).expect("is valid");
     assert_eq!(show(&target, true), show(&source, true));
 }
 
@@ -199,15 +190,7 @@ fn chunks_do_not_change_the_bytes() {
 fn expired_keys_are_left_out() {
     let bytes = write(&sample(70, 4), WriteOptions::default(), 1000);
     let target = Keyspace::new();
-    let stats = load(
-        &bytes,
-        LoadOptions {
-            db: None,
-            now_ms: NOW_MS * 3,
-        },
-        &target,
-    )
-    .expect("is valid");
+    let stats = load(&bytes, NOW_MS * 3, &target).expect("is valid");
     assert_eq!((stats.keys, stats.expired), (60, 10));
 }
 
@@ -218,8 +201,8 @@ fn a_damaged_file_leaves_the_keyspace_as_it_was() {
     let mut bytes = write(&sample(300, 6), WriteOptions::default(), 1000);
     let last = bytes.len() - 1;
     bytes[last] ^= 1;
-    load(&bytes, DEFAULTS, &target).expect_err("was loaded");
-    let mut loader = Loader::new(DEFAULTS);
+    load(&bytes, NOW_MS, &target).expect_err("was loaded");
+    let mut loader = Loader::new(NOW_MS);
     Reader::default()
         .push(&bytes[..last - 20], &mut loader)
         .expect("is valid so far");
@@ -228,18 +211,12 @@ fn a_damaged_file_leaves_the_keyspace_as_it_was() {
 }
 
 #[test]
-fn databases_above_15_are_refused_or_chosen() {
+fn databases_above_15_are_refused() {
     let key = |name: &[u8]| [&[0, 1][..], name, &[1, b'v']].concat();
     let bytes = super::file(&[&key(b"a"), &[0xfe, 16], &key(b"b")]);
     let target = Keyspace::new();
-    let error = load(&bytes, DEFAULTS, &target).expect_err("was loaded");
+    let error = load(&bytes, NOW_MS, &target).expect_err("was loaded");
     assert!(error.reason.contains("database 16"), "{error}");
-    let chosen = LoadOptions {
-        db: Some(16),
-        now_ms: 0,
-    };
-    let stats = load(&bytes, chosen, &target).expect("is valid");
-    assert_eq!((stats.keys, stats.other_databases), (1, 1));
 }
 
 #[test]
