@@ -87,7 +87,7 @@ class AnyPeer {
   }
 }
 
-function roleOf(
+function kindOf(
   { name, isMember, hasVote, isLeaving, isReplica }: PeerStatus,
   peers: readonly PeerStatus[],
 ): string {
@@ -101,11 +101,11 @@ function roleOf(
 function membersTable(peers: readonly PeerStatus[]): string {
   const hasZones = peers.some(({ zone }) => zone !== undefined);
   const rows = memberRows(peers).map((peer) => [
-    ...[peer.name, peer.address, roleOf(peer, peers)],
+    ...[peer.name, peer.address, kindOf(peer, peers)],
     `${peer.up ? 'up' : 'down'}${peer.waitsFor ? printable(`, waits for ${peer.waitsFor}`) : ''}`,
     ...(hasZones ? [printable(peer.zone ?? '')] : []),
   ]);
-  return tableOf(rows, { head: ['name', 'address', 'role', 'state', ...(hasZones ? ['zone'] : [])] });
+  return tableOf(rows, { head: ['name', 'address', 'kind', 'state', ...(hasZones ? ['zone'] : [])] });
 }
 
 /** `holdfast recover --peer`: makes a running peer the only voter of a new cluster. Resolves to the exit code. */
@@ -217,7 +217,7 @@ function printMembers({ peers, spread }: StoreStatus): void {
 }
 
 function explainSpares(peers: readonly PeerStatus[]): void {
-  for (const { name } of peers.filter((peer) => roleOf(peer, peers) === 'spare'))
+  for (const { name } of peers.filter((peer) => kindOf(peer, peers) === 'spare'))
     warn(`${name} runs, but is not a member. \`holdfast members add ${name}\` makes it one`);
 }
 

@@ -46,7 +46,7 @@ export interface ClientMetrics {
 export interface StoreMetrics {
   /** Name of the store. */
   readonly name: string;
-  /** The option `role` of a store with `peers` or `dir`. Otherwise the place of the data. */
+  /** `member` or `replica` (see the option `replica`) for a store with `peers` or `dir`. Otherwise the place of the data. */
   readonly kind: Engine['kind'];
   /** Milliseconds since `open` was called. */
   readonly uptimeMs: number;
