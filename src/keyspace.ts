@@ -6,7 +6,13 @@ import type { OneOrMore } from './commands/arguments.js';
 import { BlockedClients } from './commands/blocking/blocked-clients.js';
 import { checkNames, checkPath } from './commands/options.js';
 import type { Flag } from './commands/variants.js';
-import { checkLoadArguments, type LoadOptions, type LoadResult, loadKeys } from './engine/load.js';
+import {
+  checkLoadArguments,
+  fillKeyspace,
+  type LoadOptions,
+  type LoadResult,
+  loadKeys,
+} from './engine/load.js';
 import { HoldfastError } from './errors.js';
 import type { ChangeFeed, Feed, Message } from './feeds/feed.js';
 import { type ChangesOptions, type FeedBulk, type FeedOptions, Feeds } from './feeds/feeds.js';
@@ -200,6 +206,10 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
    * kept, and expired keys are skipped. The file is checked first: if it is damaged, or contains unsupported keys or keys
    * of databases above 15, nothing changes. To get exactly the content of the file, call `flushall` before.
    *
+   * Other threads fill an empty keyspace, and all keys appear at once. If the keyspace has keys, `maxMemory`, notifications
+   * or a feed of changes, or if the file has function libraries or unsupported keys, the calling thread adds the keys in
+   * small batches, which takes more than ten times as long.
+   *
    * @throws TypeError at once, if the path is invalid or an option is unknown.
    * @throws HoldfastError `CORRUPT` with the file, the reason and the offset; `NOT_SUPPORTED` for such databases, and
    * for a key that holdfast cannot store, unless `skipUnsupported` is set; `IO`; `OOM`; `CLOSED`, also if the
@@ -212,7 +222,10 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
     if (this.#closed) return Promise.reject(closed());
     this.#clock?.update();
     const restore = async (_shard: number, request: Buffer) => this.#buffers.call(decodeArguments(request));
-    return this.#jobs.run(options, (watched) => loadKeys(file, 1, restore, watched, this.#clock?.nowMs()));
+    return this.#jobs.run(options, async (watched) => {
+      const filled = await fillKeyspace(file, this.id, watched);
+      return filled ?? loadKeys(file, 1, restore, watched, this.#clock?.nowMs());
+    });
   }
 
   /**

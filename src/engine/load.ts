@@ -2,21 +2,24 @@
 
 import { stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
-import { performance } from '../base/timers.js';
+import { nextTurn, performance } from '../base/timers.js';
 import { Waiters } from '../base/wait.js';
 import { checkNames, checkPath } from '../commands/options.js';
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import { native } from '../native/addon.js';
 import { trueOrFalse } from '../option-checks.js';
-import { type Consistency, consistencyOfFile } from '../rdb/consistency.js';
+import { type Consistency, consistencyOf, consistencyOfFile } from '../rdb/consistency.js';
 import { checkRdb, LIBRARY_SLOT, type RequestStats, records, requests } from '../rdb/index.js';
+import { resultOf, whenFree } from '../rdb/native-jobs.js';
 import { readableTwice } from '../rdb/twice.js';
 import type { SkipUnsupported, UnsupportedKeys } from '../rdb/unsupported.js';
 import { type ShardId, shardOfSlot } from './router.js';
 
 /** Size of the pending requests above which reading waits. */
 const PENDING_BYTES_MAX = 4 * 1024 * 1024;
+/** Number of requests after which the event loop gets a turn. Without a log, they run at once on the calling thread. */
+const REQUESTS_PER_TURN = 1_000;
 
 /** The progress of a load. */
 export interface LoadProgress {
@@ -28,7 +31,7 @@ export interface LoadProgress {
 
 /** Options of `load`. */
 export interface LoadOptions extends SkipUnsupported {
-  /** Called repeatedly and at the end. An exception ends the load. */
+  /** Called while keys are added, and at the end. An exception ends the load. */
   onProgress?: (progress: LoadProgress) => void;
   /** Stops the load. Acknowledged keys remain. */
   signal?: AbortSignal;
@@ -54,6 +57,27 @@ export function checkLoadArguments(path: string | URL, options: LoadOptions): st
   checkNames('load', options, ['onProgress', 'signal', 'skipUnsupported']);
   trueOrFalse(options.skipUnsupported ?? false, 'skipUnsupported');
   return resolve(file);
+}
+
+/**
+ * Loads a file into an empty keyspace on native threads, which is more than ten times faster than {@link loadKeys}.
+ * Returns undefined, and has changed nothing, if the result would differ, as for a keyspace with keys, or if the file
+ * is refused. The caller then uses `loadKeys`, so that both ways report the same errors.
+ */
+export async function fillKeyspace(
+  path: string,
+  keyspaceId: number,
+  { onProgress, signal }: LoadOptions,
+): Promise<LoadResult | undefined> {
+  const startedMs = performance.now();
+  await readableTwice(path);
+  const fill = () => resultOf(native.fillJob(keyspaceId, path), path, signal && { signal });
+  const loaded = await whenFree(signal, async () => fill()).catch(() => signal?.throwIfAborted());
+  if (!loaded) return undefined;
+  const { keys, moduleData, bytes, aux } = loaded;
+  onProgress?.({ keys, totalKeys: keys + loaded.expired + loaded.empty });
+  const skipped = { moduleData, unsupported: { count: 0, keys: [] } };
+  return { keys, ...skipped, ...consistencyOf(aux), bytes, durationMs: performance.now() - startedMs };
 }
 
 /**
@@ -88,7 +112,9 @@ export async function loadKeys(
     skipped = { moduleData: stats.moduleData, unsupported: stats.unsupported };
   };
   for await (const piece of requests(path, { ...reading, onProgress: onRead })) {
+    let sent = 0;
     for (const { slot, resp } of records(piece)) {
+      if (sent++ % REQUESTS_PER_TURN === 0) await nextTurn().then(() => signal?.throwIfAborted());
       if (slot === LIBRARY_SLOT)
         await Promise.all(Array.from({ length: shards }, (_, shard) => send(shard, resp)));
       else pending.add(() => send(shardOfSlot(slot, shards), resp), resp.length);

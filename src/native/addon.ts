@@ -479,7 +479,9 @@ export interface Native
   snapshotCut(keyspaces: readonly number[], options?: NativeSnapshotOptions): NativeSnapshot | null;
   /** Starts a job that replaces the content of a keyspace by that of an RDB file. The progress is in bytes. */
   loadJob(keyspace: number, path: string): NativeJob<NativeLoaded>;
-  /** The same for a pipe with about `bytes` bytes. The keyspace changes only after the end of the pipe. */
+  /** Like `loadJob`, but fails and changes nothing unless the result is the same as with `RESTORE` of each key. */
+  fillJob(keyspace: number, path: string): NativeJob<NativeLoaded>;
+  /** Like `loadJob`, for a pipe with about `bytes` bytes. The keyspace changes only after the end of the pipe. */
   loadPipeJob(keyspace: number, pipe: NativeRdbPipe, bytes: number): NativeJob<NativeLoaded>;
   /** Starts a job that returns the same as `digest`. */
   digestJob(keyspace: number): NativeJob<string>;

@@ -515,18 +515,18 @@ impl Keyspace {
     pub fn replace_with(&self, mut other: Keyspace) {
         assert_eq!(self.hasher(), other.hasher());
         let segments = std::mem::take(&mut other.segments);
-        self.replace_segments(
-            segments
-                .into_iter()
-                .map(|segment| segment.0.into_inner())
-                .collect(),
-        );
+        let stripes = segments.into_iter().map(|segment| segment.0.into_inner());
+        self.replace_segments(stripes.collect(), |_| true);
     }
 
-    fn replace_segments(&self, segments: Vec<Stripe>) {
+    /// Returns false, and changes nothing, unless `accepts` returns true for the locked content.
+    fn replace_segments(&self, segments: Vec<Stripe>, accepts: impl FnOnce(&[Guard<'_>]) -> bool) -> bool {
         let bytes = self.statistics().memory();
         let mut replaced = Vec::with_capacity(SEGMENTS);
         let mut guards = self.lock_all();
+        if !accepts(&guards) {
+            return false;
+        }
         for (guard, new) in guards.iter_mut().zip(segments) {
             guard.replace(new, &mut replaced);
             if let Some(budget) = self.budget() {
@@ -539,6 +539,7 @@ impl Keyspace {
         drop(guards);
         self.wake_for_any_change();
         drop_lazily(replaced, bytes);
+        true
     }
 
     /// Returns statistics. Segments are counted one after the other.

@@ -24,7 +24,33 @@ pub fn load_job(keyspace_id: u32, path: String) -> Result<Job, Refused> {
     let target = intact_keyspace(keyspace_id)?;
     let control = Arc::new(Progress::default());
     let progress = control.clone();
-    let work = move || load(&target.keyspace, &path, &progress);
+    let work = move || {
+        let (loader, loaded) = stage_file(&target.keyspace, &path, &progress)?;
+        loader.commit(&target.keyspace);
+        Ok(Either4::B(loaded))
+    };
+    job::start("holdfast-read", control, work)
+}
+
+/// Starts a job that loads a file into an empty keyspace. The job fails with `NOT_SUPPORTED`, and changes nothing,
+/// if `RESTORE` of each key would have another result: see [`Loader::fill`].
+#[napi(catch_unwind)]
+pub fn fill_job(keyspace_id: u32, path: String) -> Result<Job, Refused> {
+    let target = intact_keyspace(keyspace_id)?;
+    let control = Arc::new(Progress::default());
+    let progress = control.clone();
+    let work = move || {
+        if target.keyspace.can_be_filled() {
+            let (loader, loaded) = stage_file(&target.keyspace, &path, &progress)?;
+            if loader.fill(&target.keyspace) {
+                return Ok(Either4::B(loaded));
+            }
+        }
+        Err(Failure::Refused(
+            "NOT_SUPPORTED",
+            "it must be restored key by key".into(),
+        ))
+    };
     job::start("holdfast-read", control, work)
 }
 
@@ -52,7 +78,7 @@ fn load_pipe(target: &Keyspace, pipe: &Pipe, bytes: u64, progress: &Progress) ->
     Ok(Either4::B(loaded))
 }
 
-fn load(target: &Keyspace, path: &str, progress: &Progress) -> Outcome {
+fn stage_file(target: &Keyspace, path: &str, progress: &Progress) -> Result<(Loader, RdbLoaded), Failure> {
     let opened = platform::open_without_waiting(Path::new(path));
     let mut file = opened.map_err(|error| Failure::of("open", &error))?;
     let found = file.metadata().map_err(|error| Failure::of("fstat", &error))?;
@@ -64,10 +90,9 @@ fn load(target: &Keyspace, path: &str, progress: &Progress) -> Outcome {
         Err(error) if error.kind() == ErrorKind::Interrupted => Ok(None),
         Err(error) => Err(Failure::of("read", &error)),
     };
-    let (loader, loaded) = stage(target, found.len(), progress, read)?;
+    let staged = stage(target, found.len(), progress, read)?;
     progress.check()?;
-    loader.commit(target);
-    Ok(Either4::B(loaded))
+    Ok(staged)
 }
 
 /// Reads and verifies a whole file, without changing `target`. `read` returns 0 at the end, or `None` if it

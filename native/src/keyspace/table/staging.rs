@@ -4,7 +4,8 @@ use crate::keyspace::memory::access::Tracking;
 use crate::keyspace::memory::usage::access_bits;
 use crate::keyspace::table::segment::{Partitioning, Segment};
 use crate::keyspace::{
-    Database, Entry, Expiry, KeyHasher, Keyspace, SEGMENTS, StringBuilder, Stripe, Usage, segment_of,
+    Classes, Database, Entry, Expiry, Guard, KeyHasher, Keyspace, SEGMENTS, StringBuilder, Stripe, Usage,
+    segment_of,
 };
 use crate::lazy_free::drop_lazily;
 use crate::value::{LimitsRef, Value};
@@ -209,9 +210,37 @@ impl Keyspace {
     }
 
     /// Replaces the content by that of all staging tables of a plan, which must be in their order.
-    pub fn replace_with_staging(&self, mut staging_tables: Vec<StagingTable>) {
+    pub fn replace_with_staging(&self, staging_tables: Vec<StagingTable>) {
+        self.replace_if(staging_tables, |_| true);
+    }
+
+    /// Whether replacing the content has the same effect as writing each key. The keyspace must be empty, must have
+    /// no memory limit, and must not report the changes of single keys.
+    pub fn can_be_filled(&self) -> bool {
+        self.is_fillable(&self.lock_all())
+    }
+
+    /// Like [`Keyspace::replace_with_staging`], but returns false and changes nothing unless
+    /// [`Keyspace::can_be_filled`]. Another thread can write while the tables are built. So the check and the
+    /// replacement happen under the same locks, or that write would be lost.
+    pub fn fill_with_staging(&self, staging_tables: Vec<StagingTable>) -> bool {
+        self.replace_if(staging_tables, |guards| self.is_fillable(guards))
+    }
+
+    fn is_fillable(&self, guards: &[Guard<'_>]) -> bool {
+        let listeners = self.listeners();
+        let is_observed = listeners.history.is_recording() || listeners.classes() != Classes::default();
+        let is_empty = |stripe: &Guard<'_>| stripe.iter().all(|(_, segment)| segment.len() == 0);
+        self.limit().bytes == 0 && !is_observed && guards.iter().all(is_empty)
+    }
+
+    fn replace_if(
+        &self,
+        mut staging_tables: Vec<StagingTable>,
+        accepts: impl FnOnce(&[Guard<'_>]) -> bool,
+    ) -> bool {
         let Some(plan) = staging_tables.first().map(|staging_table| staging_table.plan) else {
-            return;
+            return false;
         };
         assert_eq!(self.hasher(), plan.hasher);
         let databases: BTreeSet<Database> = staging_tables
@@ -230,7 +259,7 @@ impl Keyspace {
                     Segment::join_partitions(plan.hasher, of_one, &plan.partitioning_of(database));
             }
         }
-        self.replace_segments(stripes);
+        self.replace_segments(stripes, accepts)
     }
 }
 

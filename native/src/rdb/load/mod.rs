@@ -174,6 +174,15 @@ impl Loader {
         self.complete
     }
 
+    /// Adds the keys to an empty `target`. Returns false, and changes nothing, if `RESTORE` of each key would have
+    /// another result. That is so for a file with libraries, which must be merged with those of `target`, for an
+    /// exact snapshot, which has expired keys, and unless [`Keyspace::can_be_filled`].
+    pub fn fill(self, target: &Keyspace) -> bool {
+        let has_only_keys = self.fidelity != Fidelity::Exact && self.catalog.libraries.iter().len() == 0;
+        let fill = |pool: WorkerPool| target.fill_with_staging(pool.into_staging_tables());
+        self.complete && has_only_keys && self.pool.is_none_or(fill)
+    }
+
     fn aux_field(&mut self, key: &[u8], value: &[u8]) -> Result<(), String> {
         if key == EXACT_FIELD {
             self.fidelity = Fidelity::Exact;

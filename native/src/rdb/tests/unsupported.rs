@@ -2,8 +2,8 @@
 
 use super::fixtures::fixtures;
 use super::{file, mutation, read, text};
-use crate::rdb::requests::RequestOptions;
-use crate::rdb::{Loader, RdbError, Reader, Requests, Sink};
+use crate::rdb::event::Sink;
+use crate::rdb::{Loader, RdbError, Reader, RequestOptions, Requests};
 
 fn fixture() -> Vec<u8> {
     std::fs::read(&fixtures(&["redis-8.8-unsupported.rdb"], "rdb")[0]).expect("is readable")
