@@ -106,7 +106,7 @@ export class MemberChanges {
     return this.#logDepartures(current) || this.start(current, this.#nextMembers(current))?.done === false;
   }
 
-  /** Section 2.17: replaces the members without a majority. All shards get the same configuration. */
+  /** Section 2.17: replaces the members without a majority. All shards get the same configuration, so it must have no placement table. */
   recover(configuration: Configuration): void {
     this.#recovered = configuration;
     this.tick();

@@ -46,7 +46,7 @@ export class ShardRole {
     return this.#deps.raft.mayVote || this.#deps.raft.leads;
   }
 
-  /** Whether the keyspace lacks the effect of the entry at `index`. */
+  /** Whether the keyspace lacks the effect of the entry at `index`. A role that drops its keys also lacks an applied one. */
   lacksEntry(index: LogIndex): boolean {
     return index > this.#deps.machine.applied;
   }

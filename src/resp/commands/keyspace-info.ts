@@ -1,3 +1,4 @@
+/** The section `Keyspace` of `INFO`. */
 import { native } from '../../native/addon.js';
 import type { ServerContext } from '../client.js';
 import { type Field, sum } from '../statistics.js';
