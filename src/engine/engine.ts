@@ -109,8 +109,8 @@ export interface LocalData {
   readonly leased: StoreReads;
   /** Returns what runs the commands of the Redis clients on the application's thread. */
   encodedExecutor(): EncodedExecutor;
-  /** Returns a reader for a feed of changed keys. */
-  changesReader(): Reader;
+  /** Returns a reader for a feed of changed keys. Default: one that reads `keyspaces`. */
+  changesReader?(): Reader;
   /** The steps in which the shards advance while the store follows a Redis server. The shards of the last one stand for all. */
   readonly followSteps: readonly (readonly number[])[];
   /** Runs a write on one shard, whatever its keys. */

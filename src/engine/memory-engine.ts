@@ -4,7 +4,6 @@ import { BlockedClients } from '../commands/blocking/blocked-clients.js';
 import { addressedArgv, type EncodedExecutor, type Executor, type Request } from '../commands/executor.js';
 import type { Bulk } from '../commands/variants.js';
 import { HoldfastError, storeClosed } from '../errors.js';
-import { Reader } from '../feeds/local-sources.js';
 import { type NativeHandle, native, type ReplyValue } from '../native/addon.js';
 import { attachPlain, KeyspaceClock } from '../native/keyspace-clock.js';
 import { heldSlotsOf } from '../options/held-slots.js';
@@ -43,7 +42,6 @@ export function memoryEngine(checked: CheckedOptions): Engine {
       local: held === undefined ? reads() : new StoreReads(...held, storeClosed, () => 0),
       leased: reads(),
       encodedExecutor: () => memoryEncodedExecutor(clients, blockedClients),
-      changesReader: () => new Reader([id]),
       followSteps: [[0]],
       writeShard: async (_, argv) => answered(strings.call(argv)),
     },

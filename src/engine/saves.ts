@@ -43,21 +43,11 @@ export class Saves {
     this.data = data;
   }
 
-  /** See `Store.save`. */
-  save(path: string, { stale = false, ...options }: StoreSaveOptions): Promise<StoreSaveResult> {
+  /** See `Store.save`. The memory of this process has all shards, so a stale save is like any other. */
+  save(path: string, { stale: _, ...options }: StoreSaveOptions): Promise<StoreSaveResult> {
     const { keyspaces } = this.data();
     checkVersion(options.version);
-    return this.jobs.run(options, (watched) => this.write(keyspaces, path, watched, stale));
-  }
-
-  /** The memory of this process has all shards, so a stale save is like any other. */
-  protected write(
-    keyspaces: readonly number[],
-    path: string,
-    options: SaveOptions,
-    _stale: boolean,
-  ): Promise<StoreSaveResult> {
-    return saveFile(keyspaces, path, options);
+    return this.jobs.run(options, (watched) => saveFile(keyspaces, path, watched));
   }
 
   /** Called before `SAVE`. After `read`, this peer has all acknowledged writes. Without a majority, it saves the data that it has. */

@@ -10,7 +10,6 @@ import { loadKeys } from '../../engine/load.js';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import { storeClosed } from '../../errors.js';
 import type { StoreEvents } from '../../events.js';
-import { Reader } from '../../feeds/local-sources.js';
 import { type HandleMode, type NativeHandle, native } from '../../native/addon.js';
 import type { PeerCredentials } from '../../net/tls.js';
 import { heldSlotsOf } from '../../options/held-slots.js';
@@ -124,7 +123,6 @@ export class PeerEngine implements Engine, Cluster {
         () => 0,
       ),
       encodedExecutor: () => new ReplicatedEncodedExecutor(this.#executorDeps('lasting', false)),
-      changesReader: () => new Reader(peer.shards.keyspaces),
       followSteps: [[...peer.shards.keyspaces.keys()]],
       writeShard: (shard, argv) => peer.client(shard).request(argv, decodeText),
     };

@@ -6,7 +6,7 @@
  * An attempt can remove an element. Once it was sent, it cannot be cancelled, and its reply must reach a client. So a
  * client that has to stop during an attempt waits for the reply, and stops only if there is none. An attempt that was not
  * sent yet, because there is no leader, is withdrawn. Attempts of commands that only read are ignored, except that
- * with spread data a timeout waits briefly for the first one.
+ * a timeout waits up to `firstAttemptMs` for the first one.
  *
  * Clients with the same command and keys make their attempts at the same time. The client that came first gets the first
  * element, whichever attempt finds it: the two clients exchange their attempts.

@@ -1,7 +1,4 @@
-/**
- * `MEMORY` and the section `Memory` of `INFO`. The store runs `MEMORY USAGE`. The others describe this process, so with
- * spread data only the shards that it holds.
- */
+/** `MEMORY` and the section `Memory` of `INFO`. The store runs `MEMORY USAGE`. The others describe this process. */
 import { totalmem } from 'node:os';
 import { residentBytes } from '../../base/shortage.js';
 import { largestShardOf } from '../../engine/shard-memory.js';

@@ -64,14 +64,8 @@ export async function wait(
   if (wanted === undefined) return encode.error(NOT_INTEGER);
   if (typeof timeoutMs === 'string') return timeoutMs;
   const isEnough = (count: number) => count >= wanted;
-  return encode.integer(
-    await awaitGoal(
-      { timeoutMs, progressOf: server.distribution.followersWith, isEnough },
-      client,
-      server,
-      signal,
-    ),
-  );
+  const goal = { timeoutMs, progressOf: server.distribution.followersWith, isEnough };
+  return encode.integer(await awaitGoal(goal, client, server, signal));
 }
 
 /** Runs `WAITAOF`. As in Redis, the first number is about the disk of this peer, and the second counts the other peers. */
@@ -93,11 +87,7 @@ export async function waitAof(
   if (local > 0 && server.settings.get('appendonly') === 'no')
     return encode.error('ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.');
   const isEnough = ([own, others]: [number, number]) => own >= local && others >= wanted;
-  const counts = await awaitGoal(
-    { timeoutMs, progressOf: server.distribution.disksWith, isEnough },
-    client,
-    server,
-    signal,
-  );
+  const goal = { timeoutMs, progressOf: server.distribution.disksWith, isEnough };
+  const counts = await awaitGoal(goal, client, server, signal);
   return encode.array(counts.map((count) => encode.integer(count)));
 }

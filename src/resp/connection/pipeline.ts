@@ -1,7 +1,7 @@
 /**
  * The fast path for requests of Redis clients. One native call parses and runs consecutive requests if they need no log
- * and a lease allows them. Otherwise writes become one batch for the log, and reads share one read barrier. With
- * spread data, such reads of a held shard become one batch for the leader. The dispatcher runs all other requests one by one.
+ * and a lease allows them. Otherwise writes become one batch for the log, and reads share one read barrier.
+ * The dispatcher runs all other requests one by one.
  */
 import { mayBlock } from '../../commands/blocking/blocking-request.js';
 import type { EncodedExecutor } from '../../commands/executor.js';

@@ -180,11 +180,8 @@ export class RedisReplicaLink {
   }
 
   async #save(): Promise<SnapshotFile> {
-    const file = await this.#server.distribution.saveSnapshot(
-      this.#server,
-      this.#options,
-      this.#closed.signal,
-    );
+    const server = this.#server;
+    const file = await server.distribution.saveSnapshot(server, this.#options, this.#closed.signal);
     this.#stalenessMs ??= file.stalenessMs;
     return file;
   }

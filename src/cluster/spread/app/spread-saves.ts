@@ -1,8 +1,16 @@
+/** Saves a cluster with spread data: writes a temporary file for each shard, and joins them. */
+import { resolve } from 'node:path';
+import { codeOf } from '../../../base/kinds.js';
 import type { LocalData } from '../../../engine/engine.js';
-import { Saves, type StoreSaveResult } from '../../../engine/saves.js';
+import { Saves, type StoreSaveOptions, type StoreSaveResult } from '../../../engine/saves.js';
+import { checkCopyIsComplete } from '../../../engine/upstream-status.js';
+import { native } from '../../../native/addon.js';
+import { consistencyOf, missingShardsField, PER_SHARD_FIELD } from '../../../rdb/consistency.js';
 import { digest, type SaveOptions } from '../../../rdb/index.js';
+import { joinFiles } from '../../../rdb/join.js';
+import { fileFailure, Output } from '../../../rdb/output.js';
+import { checkVersion, DEFAULT_RDB_VERSION, saveSnapshot, takeSnapshot } from '../../../rdb/save.js';
 import type { Borrower } from './borrow.js';
-import { saveSpread } from './spread-save.js';
 
 /** The saves and digests of a process with spread data. They need all shards, which it does not hold. */
 export class SpreadSaves extends Saves {
@@ -16,13 +24,10 @@ export class SpreadSaves extends Saves {
   /** The save itself waits for each shard. */
   override async catchUp(): Promise<void> {}
 
-  protected override write(
-    keyspaces: readonly number[],
-    path: string,
-    options: SaveOptions,
-    stale: boolean,
-  ): Promise<StoreSaveResult> {
-    return saveSpread(this.#borrower, keyspaces, path, { ...options, stale });
+  override save(path: string, options: StoreSaveOptions): Promise<StoreSaveResult> {
+    const { keyspaces } = this.data();
+    checkVersion(options.version);
+    return this.jobs.run(options, (watched) => saveSpread(this.#borrower, keyspaces, path, watched));
   }
 
   protected override shardDigests(): Promise<string[]> {
@@ -33,5 +38,119 @@ export class SpreadSaves extends Saves {
         digests.push(await this.#borrower.borrow(shard, () => digest(id), signal));
       return digests;
     });
+  }
+}
+
+/**
+ * Writes all shards to one RDB file. It appears at `path` when it is complete and synced. A failure leaves no file.
+ * All shards are from the same moment (rule H12). That needs their leaders, so a stale save visits them in turn instead.
+ *
+ * @throws HoldfastError as `Store.save`; `NO_QUORUM` or `TIMEOUT` with the shard that cannot be copied. With `stale`, the
+ * file lacks a shard without a majority instead, and names it.
+ */
+async function saveSpread(
+  borrower: Borrower,
+  keyspaces: readonly number[],
+  path: string,
+  options: StoreSaveOptions,
+): Promise<StoreSaveResult> {
+  const { signal, onProgress, stale, version = DEFAULT_RDB_VERSION, compress = true } = options;
+  const startMs = native.boottimeMs();
+  const output = await Output.for(resolve(path));
+  // These files are never committed. As temporary files of `path`, the next save removes them if this process is killed.
+  const parts: Output[] = [];
+  try {
+    for (const _ of keyspaces) parts.push(await Output.for(resolve(path)));
+    const all = parts.map(({ temporary }) => temporary);
+    // The join counts as much as one shard.
+    const share = keyspaces.length / (keyspaces.length + 1);
+    const watched = {
+      ...(signal && { signal }),
+      onProgress: (done: number) => onProgress?.(done * share, 1),
+    };
+    const { paths, aux, ...staleness } = stale
+      ? await saveInTurn(borrower, keyspaces, all, { ...options, ...watched })
+      : await borrower.saveShards(all, { version, compress }, watched).then(() => ({ paths: all, aux: [] }));
+    const formats = [{ format: 'REDIS', version }] as const;
+    const joining = { aux, areShards: true, ...(signal && { signal }) };
+    const { keys, bytes } = await joinFiles(paths, formats, output.temporary, joining).catch((error) => {
+      signal?.throwIfAborted();
+      throw fileFailure(error, path);
+    });
+    onProgress?.(1, 1);
+    signal?.throwIfAborted();
+    await output.commit(consistencyOf(aux));
+    const durationMs = native.boottimeMs() - startMs;
+    return { bytes, keys, durationMs, ...consistencyOf(aux), ...staleness };
+  } finally {
+    await Promise.all([output, ...parts].map((file) => file.discard()));
+  }
+}
+
+/**
+ * Writes the shards of a stale save to `paths`, one after the other. Returns the files that were written, the AUX fields
+ * for the joined file, and the greatest possible age of a shard.
+ */
+async function saveInTurn(
+  borrower: Borrower,
+  keyspaces: readonly number[],
+  paths: readonly string[],
+  options: StoreSaveOptions,
+) {
+  let stalenessMs = 0;
+  const missing: number[] = [];
+  for (const [shard, keyspace] of keyspaces.entries()) {
+    const part = { shard, keyspace, path: paths[shard] ?? '' };
+    const onProgress = (done: number) => options.onProgress?.((shard + done) / keyspaces.length, 1);
+    const ageMs = await saveShard(borrower, part, { ...options, onProgress });
+    if (ageMs === undefined) missing.push(shard);
+    else stalenessMs = Math.max(stalenessMs, ageMs);
+  }
+  const aux = [PER_SHARD_FIELD, ...(missing.length > 0 ? [missingShardsField(missing)] : [])];
+  return { paths: paths.filter((_, shard) => !missing.includes(shard)), aux, stalenessMs };
+}
+
+/** A shard, and the temporary file for its keys. */
+interface Part {
+  readonly shard: number;
+  readonly keyspace: number;
+  readonly path: string;
+}
+
+/**
+ * Writes the file of one shard. Returns the greatest possible age of its data in milliseconds, or undefined if a stale save
+ * cannot get the shard.
+ */
+async function saveShard(
+  borrower: Borrower,
+  part: Part,
+  options: StoreSaveOptions,
+): Promise<number | undefined> {
+  const { shard, keyspace, path } = part;
+  const { onProgress, signal, version = DEFAULT_RDB_VERSION, compress = true } = options;
+  const take = () => {
+    // A full copy from a followed server can begin or end at any time, because another thread applies the entries.
+    checkCopyIsComplete([keyspace]);
+    const snapshot = takeSnapshot([keyspace], { version, compress });
+    try {
+      checkCopyIsComplete([keyspace]);
+    } catch (error) {
+      snapshot?.drop();
+      throw error;
+    }
+    return snapshot && { snapshot, path, inPlace: true };
+  };
+  const write = () =>
+    saveSnapshot([keyspace], take, { ...(onProgress && { onProgress }), ...(signal && { signal }) });
+  const ageMs = await borrower.ifHeld(shard, write);
+  if (ageMs !== undefined) return Math.ceil(ageMs);
+  // The attempt to borrow such a shard would fail only after `timeoutMs`, and many shards can be lost together.
+  if (!(await borrower.hasMajority(shard))) return undefined;
+  try {
+    await borrower.borrow(shard, write, signal);
+    return 0;
+  } catch (error) {
+    if (codeOf(error) === 'NO_QUORUM') return undefined;
+    throw error;
   }
 }
