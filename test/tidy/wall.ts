@@ -1,4 +1,7 @@
-/** The wall around the option `copies`: a reader of the default path meets no special case for spread data. */
+/**
+ * The wall around the option `copies`: the default path does not ask whether the data is spread. The rule matches names, so
+ * it cannot see a parameter or a method that only spread data uses, such as `firstAttemptMs` or `ReplyBudget.reserveGuess`.
+ */
 import type { SourceFile } from './tree.js';
 
 /** Behind the wall. Each layer that needs it has a folder with this name. */
@@ -23,9 +26,9 @@ export const CHOOSERS: Readonly<Record<string, string>> = {
 const DESCRIBERS = [
   /^src\/options\//,
   // The Raft core knows one thing more: that a process can lack the log (`holding.ts`).
-  /^src\/(raft|native)\//,
+  /^src\/raft\//,
   // Formats.
-  /^src\/(log\/identity|net\/handshake|cluster\/snapshot\/snapshot-store)\.ts$/,
+  /^src\/(native\/addon-log|log\/identity|net\/handshake|cluster\/snapshot\/snapshot-store)\.ts$/,
   // The status, and its displays.
   /^src\/(status|monitoring|cli|console\/page)\//,
   /^src\/cluster\/(store-status|worker\/shard-status|app\/metrics)\.ts$/,
