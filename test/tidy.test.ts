@@ -109,6 +109,7 @@ const RULES: readonly Rule[] = [
       file('src/cluster/members/life-cycle.ts', "return standing !== 'guest';"),
       file('src/cluster/worker/shard-worker.ts', 'spread?.peerUp(peer);'),
       file('src/engine/saves.ts', 'await shards.borrow(shard, work);'),
+      file('native/src/replica/mod.rs', 'if self.is_guest(run.session) {'),
       file('src/resp/commands/wait.ts', 'if (server.executor.leaderReads) return;'),
       file('src/resp/topology/redirect.ts', 'const isMisplaced = !shard.isHeld;'),
       file('src/feeds/local-sources.ts', 'const pages = leaderReads ? new Pages() : undefined;'),

@@ -45,7 +45,7 @@ function adoptsTerm(message: Message): boolean {
  *
  * Its parts are `Election` (votes), `Leadership` (one term as leader), `Follower`, `Promises` (the voter's side of the
  * lease) and `Reads`. `Leadership` has `Lease`, `Replication` and `Grants`, and `Follower` has `ReadLease`.
- * They share the state in `Core` and write to `Output`. `Rules` contains the decisions that safety depends on.
+ * They share the state in `Core` and write to `Output`. `Rules` contains the decisions about votes, leases and members.
  * Only this class changes roles and terms. The entries, their replication and their commit belong to the native `Log`.
  *
  * The class is a state machine without I/O or clock. Each input contains the time. After each input, the host
@@ -176,7 +176,7 @@ export class Raft {
     if (term > this.#core.term) this.#becomeFollower(term, 0);
   }
 
-  /** H11: commits the whole log of the survivor. Its last entries may have been acknowledged without its knowledge. */
+  /** With `copies`, H11: commits the log of the last copy. Its last entries may have been acknowledged without its knowledge. */
   commitOwnLog(): void {
     const { holding, installing, log } = this.#core;
     if (!holding.isDropped && installing === undefined) log.native.commitAll();

@@ -12,8 +12,8 @@ export interface LeaseState {
 }
 
 /**
- * The decisions that safety depends on, as pure functions. The simulator replaces each one by a wrong
- * version, and its checkers must find the violation.
+ * The decisions about votes, leases and members that safety depends on, as pure functions. The simulator replaces each one by a
+ * wrong version, and its checkers must find the violation. The commit rule (R5) is `Leader::commit` in the native log.
  */
 export class Rules {
   /** E2: a log is up to date if its last term is higher, or equal and the log is not shorter. */

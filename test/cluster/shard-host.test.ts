@@ -2,7 +2,7 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { DivergenceError } from '../../src/cluster/comparison.js';
 import type { FromWorker } from '../../src/cluster/protocol.js';
-import { MemoryLog } from '../../src/cluster/shard/shard-log.js';
+import { MemoryLog } from '../../src/cluster/shard/log-storage.js';
 import { LogBudget } from '../../src/cluster/snapshot/log-budget.js';
 import { ShardTransport } from '../../src/cluster/transport.js';
 import { native } from '../../src/native/addon.js';

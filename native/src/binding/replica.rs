@@ -378,7 +378,7 @@ pub fn replica_save(id: u32) -> Result<ReplicaState, Refused> {
     with_replica(id, |replica| ReplicaState {
         version: replica.version().into(),
         time: replica.clocks().into(),
-        sessions: replica.save_sessions().into(),
+        sessions: replica.save_state().into(),
         terms: terms.starts().iter().map(first_entry).collect(),
     })
 }

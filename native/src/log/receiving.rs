@@ -119,8 +119,8 @@ impl<M: Machine> ShardLog<M> {
         self.heard.count += 1;
         (self.heard.at, self.heard.sent_at) = (now, append.sent_at);
         // While the host installs a snapshot, it has already been told whether to keep the log. New entries could
-        // invalidate that verdict, or be dropped after they were acknowledged. Without the data, they could not be
-        // applied (rule H7). So the message is ignored, and the leader probes again.
+        // invalidate that verdict, or be dropped after they were acknowledged. A process that has dropped the shard
+        // (with `copies`, rule H7) could not apply them. So the message is ignored, and the leader probes again.
         if self.conditions.has(Condition::Installing) || self.conditions.has(Condition::Dropped) {
             return Ok(());
         }

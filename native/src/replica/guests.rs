@@ -7,7 +7,7 @@
 //! collected outcomes: (session u64, length u32, outcomes)*     (little endian)
 //! ```
 
-use super::{Outcomes, Replica, SessionId, SessionRun};
+use super::{EntryPayload, Outcomes, Position, Replica, SessionId, SessionRun, Thread};
 
 /// When the replies of an entry for guests have this size, the further ones are left out. Short requests can have long
 /// replies, and a total of 4 GiB would fit neither its length field nor a Buffer. That would fault the leader.
@@ -33,7 +33,33 @@ impl Replica {
         collected.map(std::mem::take).unwrap_or_default()
     }
 
-    pub(super) fn is_guest(&self, session: SessionId) -> bool {
+    /// Applies a run of another process, and returns whether it is complete. That process applies the entry too, so it needs
+    /// no outcomes from this one, unless it is a guest.
+    pub(super) fn apply_run_of_other(
+        &mut self,
+        run: &SessionRun<'_>,
+        payload: &EntryPayload<'_>,
+        at: &mut Position,
+        thread: Thread,
+    ) -> bool {
+        if !self.is_guest(run.session) {
+            return self.apply_session_run(run, payload, at, (None, false), thread);
+        }
+        let mut outcomes = Outcomes::default();
+        if at.expected.is_none() {
+            self.repeat_outcomes(run, &mut outcomes);
+        }
+        let is_complete = self.apply_session_run(run, payload, at, (Some(&mut outcomes), false), thread);
+        self.keep_for_guest(run.session, outcomes);
+        is_complete
+    }
+
+    /// Whether every peer executes the requests that only read, and remembers their replies, because a guest may ask for them.
+    pub(super) fn remembers_reads(&self) -> bool {
+        self.guests.is_some()
+    }
+
+    fn is_guest(&self, session: SessionId) -> bool {
         self.guests
             .as_ref()
             .is_some_and(|guests| guests.sessions.contains(&session))
@@ -45,7 +71,7 @@ impl Replica {
         collected + outcomes.size() < COLLECTED_BYTES_MAX
     }
 
-    pub(super) fn keep_for_guest(&mut self, session: SessionId, outcomes: Outcomes) {
+    fn keep_for_guest(&mut self, session: SessionId, outcomes: Outcomes) {
         let Some(Guests { collected, .. }) = self.guests.as_mut().filter(|_| !outcomes.is_empty()) else {
             return;
         };
@@ -57,7 +83,7 @@ impl Replica {
 
     /// Adds the remembered outcomes of the requests in `run` that were executed before. A run without requests
     /// asks for all outcomes that its sender still lacks.
-    pub(super) fn repeat_outcomes(&self, run: &SessionRun<'_>, outcomes: &mut Outcomes) {
+    fn repeat_outcomes(&self, run: &SessionRun<'_>, outcomes: &mut Outcomes) {
         let numbers = match run.requests.len() as u64 {
             0 => run.lowest_unacked..run.first_seq,
             count => run.first_seq..run.first_seq + count,

@@ -186,7 +186,8 @@ impl Replica {
         Ok(())
     }
 
-    /// Applies an entry. Adds the outcomes of the requests of the session `own` to `outcomes`.
+    /// Applies an entry at once, for tests; the log uses [`Replica::apply_inline`], which can pause. Adds the outcomes of
+    /// the requests of the session `own` to `outcomes`.
     ///
     /// # Errors
     /// If the entry does not follow the last one. Nothing has changed.
@@ -255,16 +256,11 @@ impl Replica {
         thread: Thread,
     ) -> Option<Position> {
         for run in &payload.runs[at.run..] {
-            let is_own = run.session == own;
-            let mut for_guest = (!is_own && self.is_guest(run.session)).then(Outcomes::default);
-            if let Some(outcomes) = for_guest.as_mut().filter(|_| at.expected.is_none()) {
-                self.repeat_outcomes(run, outcomes);
-            }
-            let wanted = for_guest.as_mut().or(is_own.then_some(&mut *outcomes));
-            let is_complete = self.apply_session_run(run, payload, &mut at, (wanted, is_own), thread);
-            if let Some(outcomes) = for_guest {
-                self.keep_for_guest(run.session, outcomes);
-            }
+            let is_complete = if run.session == own {
+                self.apply_session_run(run, payload, &mut at, (Some(&mut *outcomes), true), thread)
+            } else {
+                self.apply_run_of_other(run, payload, &mut at, thread)
+            };
             if !is_complete {
                 return Some(at);
             }
@@ -295,7 +291,7 @@ impl Replica {
 
     /// The watches, the sessions, the cursor of comparisons and the recent growth, for a snapshot (rules D5, D6, X5).
     /// Their layout belongs to [`Replica::version`].
-    pub fn save_sessions(&self) -> Vec<u8> {
+    pub fn save_state(&self) -> Vec<u8> {
         [
             watches::save(&self.registered.keyspace.watches()),
             self.sessions.save(),
@@ -429,6 +425,7 @@ impl Replica {
             }
             at.request += 1;
             at.ordinal += 1;
+            // It was executed before. Its process has the reply from the first entry, or from a snapshot (rule X2).
             if seq < expected {
                 continue;
             }
@@ -447,7 +444,7 @@ impl Replica {
                 outcomes.reply(seq, reply);
             }
             self.sessions
-                .remember(run.session, reply.filter(|_| writes || self.guests.is_some()));
+                .remember(run.session, reply.filter(|_| writes || self.remembers_reads()));
         }
         true
     }
@@ -485,7 +482,7 @@ impl Replica {
         let writes = request.writes(payload.version);
         let version = if writes { payload.version } else { LOCAL };
         Inbox::mute(request.origin().filter(|_| is_own));
-        let reply = (writes || is_own || self.guests.is_some())
+        let reply = (writes || is_own || self.remembers_reads())
             .then(|| self.execute(request, version, seed, payload.full));
         Inbox::mute(None);
         (writes, reply)

@@ -244,7 +244,7 @@ fn a_late_copy_does_not_open_an_expired_session_again() {
     log.clocks.group_ms += IDLE_MS;
     log.run(0, 0, &[]);
     let mut restored = Log::new();
-    let sessions = log.replica.save_sessions();
+    let sessions = log.replica.save_state();
     restored
         .replica
         .restore(log.index, NEWEST, log.clocks, &sessions)
@@ -359,13 +359,13 @@ fn the_last_part_executes_a_long_request() {
     assert_eq!(log.replica.received_bytes(), 60);
     // A snapshot contains the first parts, and a repeated part has no effect.
     let mut other = Log::new();
-    let saved = log.replica.save_sessions();
+    let saved = log.replica.save_state();
     other
         .replica
         .restore(log.index, NEWEST, clocks(NOW), &saved)
         .unwrap();
     other.index = log.index;
-    assert_eq!(other.replica.save_sessions(), saved);
+    assert_eq!(other.replica.save_state(), saved);
     for log in [&mut log, &mut other] {
         log.run(9, 1, &[request(&["INCR", "n"])]);
         let outcomes = log.run(7, 2, &parts[1..]);
@@ -406,13 +406,13 @@ fn sessions_survive_a_snapshot() {
         1,
         &[request(&["SET", "k", &"x".repeat(2_000)]), request(&["GET", "k"])],
     );
-    let saved = log.replica.save_sessions();
+    let saved = log.replica.save_state();
     let mut other = Replica::new(registered());
     other
         .restore(log.index, log.replica.version(), log.replica.clocks(), &saved)
         .unwrap();
     assert_eq!(other.applied(), log.index);
-    assert_eq!(other.save_sessions(), saved);
+    assert_eq!(other.save_state(), saved);
     let (mut a, mut b) = (Outcomes::default(), Outcomes::default());
     log.replica.remembered(7, 1, 0, &mut a);
     other.remembered(7, 1, 0, &mut b);

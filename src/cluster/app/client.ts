@@ -25,7 +25,7 @@ const TURN_BYTES_MAX = 128 * 1024;
 const COPIED_BYTES_MAX = 4 * 1024;
 /** Larger requests are sent in parts of this size. */
 const PART_BYTES_MAX = 120 * 1024;
-/** The command that contains a part, for `native/src/replica/mod.rs`. */
+/** The command that contains a part, for `native/src/replica/request.rs`. */
 const PART = 'HOLDFAST.PART';
 
 const RESOLVED = Promise.resolve();

@@ -12,7 +12,7 @@ import { firstConfiguration, hasVote } from '../../raft/configuration.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 import type { ArchiveWait, HostEvent } from '../protocol.js';
-import type { StoredLog } from '../shard/shard-log.js';
+import type { StoredLog } from '../shard/log-storage.js';
 import type { MachineState, StateMachine } from '../shard/state-machine.js';
 import type { SnapshotState, SnapshotStore } from '../snapshot/snapshot-store.js';
 import { bytesOf, Replay } from './replay.js';

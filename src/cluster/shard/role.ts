@@ -15,8 +15,8 @@ export type RoleDeps = Pick<
  */
 export class ShardRole {
   /**
-   * Whether the role needs {@link entryApplied} and {@link advanced} for each entry, and all proposals. Otherwise ordinary
-   * writes pass through native code alone.
+   * Whether the role needs {@link entryApplied} and {@link advanced} for each entry, and all proposals. Otherwise the log
+   * applies ordinary writes without a pause for the host.
    */
   readonly seesEntries: boolean = false;
   readonly #deps: RoleDeps;

@@ -27,13 +27,13 @@ import type { Barriers } from './barriers.js';
 import { type Allowance, compactIndex, lagBytes, type SentSnapshots, writeRate } from './compaction.js';
 import { Digests } from './digests.js';
 import type { GroupClock } from './group-clock.js';
+import type { LogStorage } from './log-storage.js';
 import { LongEntries } from './long-entries.js';
 import { Observer } from './observer.js';
-import { OwnRequests } from './own-requests.js';
+import { OwnCalls } from './own-calls.js';
 import { ReadLeaseHost } from './read-lease-host.js';
 import { checkMessage, parsing, type ReplicatedLog } from './replicated-log.js';
 import { ShardRole } from './role.js';
-import type { ShardLog } from './shard-log.js';
 import type { MachineState, StateMachine } from './state-machine.js';
 
 /** How soon a read barrier is sent again that the leader could not answer. */
@@ -60,7 +60,7 @@ export interface ShardHostDeps {
   /** Receives the time from each proposal to its commit. */
   readonly commitDurations: Durations | undefined;
   /** Where the entries are stored. */
-  readonly log: ShardLog;
+  readonly log: LogStorage;
   readonly transport: ShardTransport;
   readonly clock: Clock;
   readonly alarm: Pick<Alarm, 'set' | 'changed'>;
@@ -86,7 +86,8 @@ export interface ShardHostDeps {
 }
 
 /**
- * One shard on one peer. Runs on the shard worker and never blocks. Ordinary writes pass through the native log without it.
+ * One shard on one peer. Runs on the shard worker and never blocks. The native log handles ordinary writes, and the host
+ * only passes their entries to the disk, if the peer has `dir`.
  *
  *     messages, ticks, reports of the log  ->  Raft  ->  Ready: lease, messages, disk, reads  ->  the log advances
  */
@@ -97,7 +98,7 @@ export class ShardHost {
   role: ShardRole;
   readonly #deps: ShardHostDeps;
   readonly #clock: Clock;
-  readonly #own: OwnRequests;
+  readonly #own: OwnCalls;
   readonly #readLease: ReadLeaseHost;
   readonly #longEntries: LongEntries;
   readonly #digests: Digests;
@@ -117,7 +118,7 @@ export class ShardHost {
     this.#deps = deps;
     this.#clock = deps.clock;
     this.#digests = new Digests(deps);
-    this.#own = new OwnRequests(deps);
+    this.#own = new OwnCalls(deps);
     this.#readLease = new ReadLeaseHost(deps);
     this.observer =
       deps.kept?.observer ?? new Observer(deps.shard, (event) => deps.post({ type: 'event', event }));
@@ -464,7 +465,8 @@ export class ShardHost {
   }
 
   #statusChanged(status: RaftStatus): void {
-    if (!this.observer.status(status)) return;
+    const hasLeaderChanged = this.observer.status(status);
+    if (!hasLeaderChanged) return;
     this.#digests.clear();
     this.role.leaderChanged();
     this.#own.resend();

@@ -9,8 +9,8 @@ import { Identity, shardDirectory } from '../../log/identity.js';
 import { native } from '../../native/addon.js';
 import { checkCanListen, retryWhileInUse } from '../../net/address-in-use.js';
 import type { WorkerSetup } from '../protocol.js';
+import { type BytesAfter, DiskLog, type StoredLog } from '../shard/log-storage.js';
 import type { ReplicatedLog } from '../shard/replicated-log.js';
-import { type BytesAfter, DiskLog, type StoredLog } from '../shard/shard-log.js';
 import { type KeptShard, TakeOver } from './take-over.js';
 
 /** Room for the headers of the files, and for the entries that the replica applies until it stops. */

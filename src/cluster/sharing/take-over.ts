@@ -7,9 +7,9 @@
  */
 import { HoldfastError } from '../../errors.js';
 import type { Entry, HardState, LogIndex, SnapshotMark, Term } from '../../raft/types.js';
+import type { BytesAfter, StoredLog } from '../shard/log-storage.js';
 import type { ReplicatedLog } from '../shard/replicated-log.js';
 import type { KeptCalls } from '../shard/shard-host.js';
-import type { BytesAfter, StoredLog } from '../shard/shard-log.js';
 import type { StateMachine } from '../shard/state-machine.js';
 import type { SnapshotState, SnapshotStore } from '../snapshot/snapshot-store.js';
 

@@ -4,9 +4,9 @@ import type { Raft } from '../../raft/raft.js';
 import type { LogIndex, MemberId, SnapshotMark } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 import type { Failure } from '../protocol.js';
+import type { LogStorage } from '../shard/log-storage.js';
 import type { ShardRole } from '../shard/role.js';
 import type { ShardHost } from '../shard/shard-host.js';
-import type { ShardLog } from '../shard/shard-log.js';
 import type { StateMachine } from '../shard/state-machine.js';
 import type { ShardTransport } from '../transport.js';
 import type { LogBudget } from './log-budget.js';
@@ -44,7 +44,7 @@ export interface SnapshotsDeps {
     StateMachine,
     'id' | 'applied' | 'appliedTerm' | 'receivedBytes' | 'save' | 'restore' | 'drop'
   >;
-  readonly log: Pick<ShardLog, 'bytes' | 'mark' | 'drained' | 'setMark' | 'compact' | 'erase'>;
+  readonly log: Pick<LogStorage, 'bytes' | 'mark' | 'drained' | 'setMark' | 'compact' | 'erase'>;
   readonly store: Pick<
     SnapshotStore,
     | 'io'

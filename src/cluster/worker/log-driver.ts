@@ -1,6 +1,6 @@
 /**
- * Runs the native logs of all shards (`native/src/log/`). This is all the JavaScript that an ordinary write meets on the
- * worker: bytes go in, the logs advance, and bytes come out. The host of a shard is called only when its log reports something.
+ * Runs the native logs of all shards (`native/src/log/`): bytes go in, the logs advance, and bytes come out. The host of a
+ * shard is called only when its log reports something, which for an ordinary write is only the entry for the disk, with `dir`.
  */
 import type { ShardId } from '../../engine/router.js';
 import type { NativeLogs } from '../../native/addon-log.js';

@@ -105,6 +105,7 @@ impl Leader {
         let matched = |id: &MemberId| self.follower(*id).map_or(0, |progress| progress.matched);
         let held = self.holders.iter().map(matched);
         let index = held.fold(self.quorum_index(entries), Index::min);
+        // A `Break` is always off, except in the simulator.
         let is_own = entries.term(index) == Some(self.term) || Break::CommitOldTerm.is_on();
         if index <= entries.commit() || !is_own {
             return Ok(());

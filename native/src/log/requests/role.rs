@@ -1,5 +1,5 @@
-//! Where the outcomes of this process's requests come from (rule H3). All that differs between a process with a copy of
-//! the shard and a guest is in this file.
+//! Where the outcomes of this process's requests come from (rule H3). Without the option `copies`, the role is always
+//! `Copy`. The leader's side of the exchange with a guest is `replica/guests.rs`.
 
 use super::session::Session;
 use crate::log::breaks::Break;

@@ -13,7 +13,7 @@ use crate::replica::{Control, Cursor, Outcome, OutcomeKind, RunHeader, SessionId
 use std::collections::{BTreeSet, VecDeque};
 
 /// The request that replaces a cancelled one, so that the numbers have no gap.
-const NO_OP: &[u8] = b"*1\r\n$4\r\nPING\r\n";
+const PLACEHOLDER: &[u8] = b"*1\r\n$4\r\nPING\r\n";
 /// The size of a session run. A single chunk may be larger.
 const RUN_BYTES_MAX: usize = 256 * 1024;
 /// The size of the requests that a leader receives before their outcomes are known. A single chunk may be larger.
@@ -60,7 +60,7 @@ struct Chunk {
     first_seq: u64,
     deadline: Ms,
     /// How often the chunk was sent. At most this number of log entries of the current session contain it.
-    copies: u32,
+    times_sent: u32,
     /// The ids of the requests that the caller has withdrawn. The replies to their replacements must not reach it,
     /// because they could overtake the news of the withdrawal.
     withdrawn: BTreeSet<u64>,
@@ -91,7 +91,7 @@ impl Chunk {
             self.submission.first_id,
         );
         while let Ok(request) = cursor.sized("a request") {
-            let request = if is_cancelled(id) { NO_OP } else { request };
+            let request = if is_cancelled(id) { PLACEHOLDER } else { request };
             write_sized(request, &mut self.submission.requests);
             id += 1;
         }
@@ -190,7 +190,9 @@ impl Session {
     }
 
     fn has_left(&self, position: usize) -> bool {
-        self.chunks.get(position).is_some_and(|chunk| chunk.copies > 0)
+        self.chunks
+            .get(position)
+            .is_some_and(|chunk| chunk.times_sent > 0)
     }
 
     /// Adds a request chunk. `deadline` must not be before that of the previous one.
@@ -199,7 +201,7 @@ impl Session {
             submission,
             first_seq: self.end_seq(),
             deadline,
-            copies: 0,
+            times_sent: 0,
             withdrawn: BTreeSet::new(),
         });
     }
@@ -224,7 +226,7 @@ impl Session {
             }
             bytes += chunk.bytes();
             header.count += chunk.submission.count as u32;
-            chunk.copies = chunk.copies.saturating_add(1);
+            chunk.times_sent = chunk.times_sent.saturating_add(1);
             self.sent_chunks += 1;
         }
         self.sent_bytes += bytes;
@@ -275,8 +277,8 @@ impl Session {
     /// Called when this process may have missed outcomes of its requests: a snapshot has replaced their entries, or the
     /// leader that should have sent them is gone (rule H3). Each sent request may then have been executed unseen.
     pub fn outcomes_missed(&mut self) {
-        for chunk in self.chunks.iter_mut().filter(|chunk| chunk.copies > 0) {
-            chunk.copies = chunk.copies.saturating_add(1);
+        for chunk in self.chunks.iter_mut().filter(|chunk| chunk.times_sent > 0) {
+            chunk.times_sent = chunk.times_sent.saturating_add(1);
         }
     }
 
@@ -298,9 +300,9 @@ impl Session {
         }
         self.forget_before(outcome.seq);
         if let Some(chunk) = self.chunks.front().filter(|_| self.abandoned_chunks == 0) {
-            let seq = chunk.id_of(outcome.seq);
-            if !chunk.withdrawn.contains(&seq) {
-                replies.add(chunk.submission.caller, Outcome { seq, ..outcome });
+            let id = chunk.id_of(outcome.seq);
+            if !chunk.withdrawn.contains(&id) {
+                replies.add(chunk.submission.caller, Outcome { seq: id, ..outcome });
             }
         }
         self.forget_before(outcome.seq + 1);
@@ -321,10 +323,10 @@ impl Session {
 
     /// The session does not exist, so this copy of the requests from `seq` on had no effect. If the session was never
     /// seen open, the request that opens it was lost or too old, and no copy had an effect. Otherwise the session has
-    /// expired, and the outcome of requests with several copies is unknown.
+    /// expired, and the outcome of requests that were sent several times is unknown.
     fn on_expired(&mut self, seq: u64) {
         if self.is_open {
-            self.restart_with(|chunk| chunk.copies <= 1 && chunk.first_seq >= seq);
+            self.restart_with(|chunk| chunk.times_sent <= 1 && chunk.first_seq >= seq);
         } else {
             self.resend();
         }
@@ -357,7 +359,7 @@ impl Session {
             .get_mut(self.abandoned_chunks)
             .filter(|chunk| is_due(chunk))
         {
-            let (seq, may_take_effect) = (chunk.first_seq.max(self.pending_seq), chunk.copies > 0);
+            let (seq, may_take_effect) = (chunk.first_seq.max(self.pending_seq), chunk.times_sent > 0);
             if !may_take_effect {
                 chunk.cancel(|_| true);
             }
@@ -376,7 +378,7 @@ impl Session {
     pub fn withdraw(&mut self, caller: usize, mut ids: Vec<u64>) {
         ids.sort_unstable();
         let waiting = self.chunks.range_mut(self.abandoned_chunks..);
-        for chunk in waiting.filter(|chunk| chunk.copies == 0 && chunk.submission.caller == caller) {
+        for chunk in waiting.filter(|chunk| chunk.times_sent == 0 && chunk.submission.caller == caller) {
             let position_of = |seq| ids.partition_point(|id| *id < chunk.id_of(seq));
             let ids = &ids[position_of(chunk.first_seq)..position_of(chunk.end_seq())];
             if !ids.is_empty() {
@@ -395,7 +397,7 @@ impl Session {
 
     /// Continues in a new session. The requests that were sent get no reply.
     pub fn restart(&mut self) {
-        self.restart_with(|chunk| chunk.copies == 0);
+        self.restart_with(|chunk| chunk.times_sent == 0);
     }
 
     /// Continues in a new session with the last chunks, which had no effect. The chunks before them get no reply.
@@ -404,7 +406,7 @@ impl Session {
         self.chunks.drain(..std::mem::take(&mut self.abandoned_chunks));
         let mut seq = 1;
         for chunk in &mut self.chunks {
-            (chunk.first_seq, chunk.copies) = (seq, 0);
+            (chunk.first_seq, chunk.times_sent) = (seq, 0);
             seq = chunk.end_seq();
         }
         (self.id, self.is_open, self.pending_seq) = (new_id(&mut self.random), false, 1);

@@ -88,7 +88,7 @@ fn a_peer_with_a_snapshot_and_other_expired_keys_continues_with_the_same_part() 
         restored.replica = Replica::new(restored.replica.registered.clone());
         (restored
             .replica
-            .restore(log.index, NEWEST, log.clocks, &log.replica.save_sessions()))
+            .restore(log.index, NEWEST, log.clocks, &log.replica.save_state()))
         .unwrap();
         assert_eq!(restored.compare(), log.compare());
     }

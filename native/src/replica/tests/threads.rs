@@ -219,7 +219,7 @@ proptest! {
         let data = entry_payload::encode(clocks(NOW), 99, &runs);
         let members = Vec::from_iter((0..60).map(|member| member.to_string())).join(" ");
         let new_log = || Log::with(&[&format!("SADD set {members}")]);
-        let state = |log: &Log| (log.replica.registered.keyspace.digest(), log.replica.save_sessions());
+        let state = |log: &Log| (log.replica.registered.keyspace.digest(), log.replica.save_state());
 
         let (mut whole, mut outcomes) = (new_log(), Outcomes::default());
         whole.replica.apply(whole.index + 1, &parsed(&data), 7, &mut outcomes).unwrap();

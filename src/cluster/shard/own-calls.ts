@@ -12,7 +12,7 @@ const READ_STALL_MS = 1_000;
  * The calls of this process in one shard: sends and ends its read barriers, and decides when a call fails. The native log
  * sends, repeats and settles the writes. After each method, the host handles the output of Raft.
  */
-export class OwnRequests {
+export class OwnCalls {
   readonly #deps: ShardHostDeps;
   readonly barriers: Barriers;
   /** After a take-over, this process is isolated until it has connected again. `failFast` does not apply before this time. */
@@ -64,7 +64,8 @@ export class OwnRequests {
   /** The leader or the connection to it has changed, so all calls are sent again (rule X3). */
   resend(): void {
     const { clock, raft, replicated } = this.#deps;
-    // H11: the survivor may lack requests that already have their replies. It would wait for their numbers for ever.
+    // A failover keeps the generation and the session. After a recovery (L4, H11), the remaining log may lack requests that
+    // already have their replies. The leader would wait for their numbers for ever, so a new session begins.
     if (generationOf(raft.term) > generationOf(this.#term)) replicated.native.restartSession();
     if (raft.term > this.#term) this.barriers.forgetIndexAfter(replicated.get(Field.commit));
     this.#term = raft.term;

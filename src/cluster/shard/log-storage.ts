@@ -9,7 +9,7 @@ import type { Entry, HardState, LogIndex, Persist, SnapshotMark } from '../../ra
 export type BytesAfter = (index: LogIndex) => number;
 
 /** Where the log of one shard is stored. */
-export interface ShardLog {
+export interface LogStorage {
   /** Called for each {@link append}, in order, when it is durable. Set by the host. */
   onDurable: (persist: Persist) => void;
   /** Size of the log after the last snapshot. */
@@ -36,14 +36,14 @@ export interface ShardLog {
 
 /** An open log with its content: the term and vote, the newest snapshot, and the entries after it. */
 export interface StoredLog {
-  readonly log: ShardLog;
+  readonly log: LogStorage;
   readonly hardState: HardState;
   readonly mark: SnapshotMark;
   readonly entries: readonly Entry[];
 }
 
 /** The log of a peer without a directory. The native log keeps all entries in memory, so only terms and votes arrive here. */
-export class MemoryLog implements ShardLog {
+export class MemoryLog implements LogStorage {
   onDurable: (persist: Persist) => void = () => {};
   readonly full: boolean = false;
   mark: SnapshotMark = { index: 0, term: 0 };
@@ -82,7 +82,7 @@ interface Waiting {
 }
 
 /** A log in a directory, written by the disk thread. */
-export class DiskLog implements ShardLog {
+export class DiskLog implements LogStorage {
   onDurable: (persist: Persist) => void = () => {};
   mark: SnapshotMark;
   readonly #writer: LogWriter;
