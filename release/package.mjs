@@ -64,7 +64,7 @@ function replaceDeadLinks(page) {
 
 /** Copies the code, the types and the pages that a user can reach. */
 async function copyReachable() {
-  node('tools/bundle.mjs', '--types', '--package', join(BUILT, 'dist'));
+  node('tools/bundle.mjs', '--package', join(BUILT, 'dist'));
   const entries = [manifest.bin, ...Object.values(manifest.exports)]
     .flatMap((entry) => (typeof entry === 'string' ? entry : Object.values(entry)))
     .filter((path) => path !== './package.json');

@@ -30,7 +30,7 @@ export type {
   PendingSummary,
 } from './commands/families/stream-groups.js';
 export type { StreamEntries, StreamEntry, StreamInfo } from './commands/families/streams.js';
-export type { Incremented, LcsMatch, LcsMatches, SetOptions } from './commands/families/strings.js';
+export type { Incremented, LcsMatch, LcsMatches } from './commands/families/strings.js';
 export type { StandardSchema } from './commands/json/schema.js';
 export type { ComputeOptions, JsonValues } from './commands/json/values.js';
 export type { StoreReads } from './engine/engine.js';

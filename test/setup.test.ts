@@ -78,7 +78,7 @@ test('a build touches only the files of dist/ that have changed', LONG, () => {
   for (const name of ['src', 'tsconfig.json']) cpSync(join(ROOT, name), at(name), { recursive: true });
   symlinkSync(join(ROOT, 'node_modules'), at('node_modules'));
   const build = () => {
-    execFileSync(process.execPath, [at('tools/bundle.mjs')]);
+    execFileSync(process.execPath, [at('tools/bundle.mjs'), '--no-types']);
     const names = readdirSync(at('dist'), { recursive: true, encoding: 'utf8' });
     return new Map(names.map((name) => [name, statSync(at('dist', name)).mtimeMs]));
   };

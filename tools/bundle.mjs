@@ -4,7 +4,7 @@
 // Each source file also gets a file with its own path in dist/, which only re-exports from its chunk. So a test can
 // import `dist/native/addon.js`, and receives the same instance of the module as the package.
 //
-// `--types` adds the declarations, which only the compiler needs.
+// `--no-types` omits the declarations, which take most of the time. `npm run check` fails without them.
 // `--package DIR` writes to DIR instead, and without source maps, because the package does not contain the sources.
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -108,7 +108,7 @@ function writeTypes() {
 
 const manifest = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
 const { dependencies, peerDependencies } = manifest;
-const { values } = parseArgs({ options: { package: { type: 'string' }, types: { type: 'boolean' } } });
+const { values } = parseArgs({ options: { package: { type: 'string' }, 'no-types': { type: 'boolean' } } });
 const target = values.package ?? join(ROOT, 'dist');
 // Programs may be running from the target, so it changes only when the build is complete.
 const dir = mkdtempSync(join(tmpdir(), 'holdfast-build-'));
@@ -152,5 +152,5 @@ await bundlePage(dir);
 for (const entry of Object.values(manifest.exports)) if (entry.require !== undefined) writeCommonJs(entry);
 // A `.cjs` file in src/ is copied as it is. It replaces a generated entry point with the same path.
 for (const path of files) if (path.endsWith('.cjs')) await cp(join(SRC, path), join(dir, path));
-if (values.types) writeTypes();
+if (!values['no-types']) writeTypes();
 mirror(dir, target);

@@ -75,6 +75,6 @@ function copyPackage(dir: string, patches: readonly Patch[]): string {
     if (!code.includes(text)) throw new Error(`src/${file} lacks "${text}": update test/versions/builds.ts`);
     writeFileSync(path, code.replace(text, replacement));
   }
-  execFileSync(process.execPath, [join(dir, 'tools/bundle.mjs')]);
+  execFileSync(process.execPath, [join(dir, 'tools/bundle.mjs'), '--no-types']);
   return dir;
 }

@@ -15,6 +15,7 @@ export class Observer {
   readonly #shard: ShardId;
   readonly #emit: (event: HostEvent) => void;
   #role: RaftStatus['role'] = 'follower';
+  /** 0 while no leader is known, as during an election. */
   #leader: MemberId = 0;
   #term: Term = 0;
   /** The newest term in which an entry was applied. */
@@ -51,7 +52,7 @@ export class Observer {
     return this.#servedAtMs === 0 ? 0 : Math.max(0, nowMs - this.#servedAtMs);
   }
 
-  /** Handles a new status. Returns whether requests now go to another leader. */
+  /** Handles a new status. Returns whether the leader or the term has changed, also if no leader is known now. */
   status(status: RaftStatus): boolean {
     const changed = status.leader !== this.#leader || status.term !== this.#term;
     if (status.role !== this.#role) {

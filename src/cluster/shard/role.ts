@@ -136,6 +136,7 @@ export class ShardRole {
   entryApplied(_index: LogIndex): void {}
   /** Called with the replies to read barriers, and without any when entries were applied. */
   advanced(_reads: readonly ReadState[]): void {}
+  /** Called when the leader or the term changes, also when the leader becomes unknown. So one failover calls it several times. */
   leaderChanged(): void {}
   peerUp(_peer: MemberId): void {}
   peerDown(_peer: MemberId): void {}
