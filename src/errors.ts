@@ -4,6 +4,7 @@
  * but not the process.
  */
 import { types } from 'node:util';
+import { messageOf } from './base/kinds.js';
 
 /**
  * Stable error codes. Errors of commands have the first word of the Redis error, such as `ERR`, `WRONGTYPE`
@@ -132,6 +133,12 @@ export function copyError(
 /** Returns the error for a call to a store after its `close()`. Code `CLOSED`. */
 export function storeClosed(): HoldfastError {
   return new HoldfastError('CLOSED', 'the store is closed');
+}
+
+/** Converts an error of a file or a connection to `IO`. `place` names it. */
+export function ioError(cause: unknown, place: string): HoldfastError {
+  if (cause instanceof HoldfastError) return cause;
+  return new HoldfastError('IO', `${place}: ${messageOf(cause)}`, { cause });
 }
 
 /** Returns an error for malformed data of another process. Its connection is closed. Code `PROTOCOL`. */

@@ -7,7 +7,7 @@ import { limitList, peerList } from '../options/syntax.js';
 import { backups, SURVIVOR_ARCHIVE_FLAGS } from './backups/program.js';
 import { address, addresses, entryList, parserOf, port, seconds, wholeNumber } from './common/arguments.js';
 import { withCredentials } from './common/credentials.js';
-import { flagsWithoutVariables, flagValuesOf, withFlags } from './common/flags.js';
+import { flagsWithoutVariables, flagValuesOf, timeoutFlag, withFlags } from './common/flags.js';
 import { examples, type Finish } from './common/help.js';
 import { dev } from './dev/program.js';
 import type { MembersOptions } from './members.js';
@@ -19,7 +19,6 @@ import type { StatusOptions } from './status.js';
 
 const SHARDS_MAX = limits.shardsMax;
 const SECONDS_MAX = 600;
-const TIMEOUT_MS_MAX = 600_000;
 const LISTED_MAX = 10_000;
 
 const { version } = createRequire(import.meta.url)('../../package.json') as { version: string };
@@ -58,12 +57,7 @@ function status(finish: Finish): Command {
       'addresses of one or more peers, through which the others are found',
       addresses,
     )
-    .option(
-      '--timeout-ms <n>',
-      'milliseconds to wait for the reply of each peer',
-      wholeNumber(1, TIMEOUT_MS_MAX),
-      2_000,
-    )
+    .addOption(timeoutFlag('for the reply of each peer', 2_000))
     .addOption(
       new Option(
         '--wait-safe [seconds]',
@@ -85,6 +79,12 @@ function status(finish: Finish): Command {
     });
 }
 
+/** Adds the flags of a command that one peer runs for the whole cluster. */
+function onAnyPeer(command: Command): Command {
+  const help = 'addresses of one or more peers; the first that replies is used';
+  return withCredentials(command).requiredOption('--peer <host:port,...>', help, addresses);
+}
+
 function members(finish: Finish): Command {
   const run = async (request: MemberRequest | undefined, options: MembersOptions) => {
     const { membersCommand } = await import('./members.js');
@@ -92,19 +92,9 @@ function members(finish: Finish): Command {
   };
   const command = new Command('members').description('list and change the members of a running cluster');
   const sub = (usage: string, text: string) =>
-    withCredentials(command.command(usage))
+    onAnyPeer(command.command(usage))
       .description(text)
-      .requiredOption(
-        '--peer <host:port,...>',
-        'addresses of one or more peers; the first that replies is used',
-        addresses,
-      )
-      .option(
-        '--timeout-ms <n>',
-        'milliseconds to wait for the change; while shards move, the longest wait without progress',
-        wholeNumber(1, TIMEOUT_MS_MAX),
-        60_000,
-      );
+      .addOption(timeoutFlag('for the change; while shards move, the longest wait without progress', 60_000));
   sub('list', 'list the members and the connected spares and replicas').action((options) =>
     run(undefined, options),
   );
@@ -124,26 +114,16 @@ function members(finish: Finish): Command {
 }
 
 function upgrade(finish: Finish): Command {
-  return withCredentials(new Command('upgrade'))
+  return onAnyPeer(new Command('upgrade'))
     .description(
       'enable the features of the new release now; afterwards, no peer can return to the previous release',
-    )
-    .requiredOption(
-      '--peer <host:port,...>',
-      'addresses of one or more peers; the first that replies is used',
-      addresses,
     )
     .option(
       '--without <name,...>',
       'members that need not be connected; they can only return with the new release',
       (names) => names.split(','),
     )
-    .option(
-      '--timeout-ms <n>',
-      'milliseconds to wait until the request is complete',
-      wholeNumber(1, TIMEOUT_MS_MAX),
-      60_000,
-    )
+    .addOption(timeoutFlag('until the request is complete', 60_000))
     .addHelpText('after', examples('holdfast upgrade --peer 10.0.0.1:7600'))
     .action(async (options) => {
       const { upgradeCommand } = await import('./members.js');
@@ -186,12 +166,7 @@ function recover(finish: Finish): Command {
       entryList,
     );
   return withFlags(withRdbOptions(command), SURVIVOR_ARCHIVE_FLAGS)
-    .option(
-      '--timeout-ms <n>',
-      'milliseconds to wait for each other member, to check that it is really gone',
-      wholeNumber(1, TIMEOUT_MS_MAX),
-      2_000,
-    )
+    .addOption(timeoutFlag('for each other member, to check that it is really gone', 2_000))
     .addHelpText(
       'after',
       examples(

@@ -1,7 +1,7 @@
 import type { NativeRdbConvertOptions } from '../native/addon.js';
 import type { RdbType } from '../rdb/filter.js';
 import { checkOptions, listenerOf } from '../rdb/options.js';
-import { checkVersion } from '../rdb/save.js';
+import { checkVersion, DEFAULT_RDB_VERSION } from '../rdb/save.js';
 import { openSource, pathOf, type RdbSource } from '../rdb/source.js';
 import type { SkipUnsupported, UnsupportedKeys } from '../rdb/unsupported.js';
 import { runWatched, type Watched } from '../rdb/watched.js';
@@ -9,8 +9,6 @@ import { checkSelection } from './selection.js';
 import { openTarget, type RdbTarget } from './target.js';
 import { toolWork } from './tasks.js';
 import { convertFrom } from './tools.js';
-
-const VERSION_DEFAULT = 10;
 
 /** Options of {@link convertRdb}. */
 export interface ConvertOptions extends Watched, SkipUnsupported {
@@ -98,7 +96,7 @@ export async function convertRdb(
 /** @throws RangeError or TypeError for an invalid option. */
 function toolOptionsOf(options: ConvertOptions): NativeRdbConvertOptions {
   checkOptions(options, OPTIONS);
-  const { version = VERSION_DEFAULT } = options;
+  const { version = DEFAULT_RDB_VERSION } = options;
   checkVersion(version);
   return {
     ...checkSelection(options),

@@ -3,26 +3,14 @@
 import { isUint8Array } from 'node:util/types';
 import { whole } from '../option-checks.js';
 import type { RdbType } from '../rdb/filter.js';
+import { type KeyFilter, RDB_TYPES } from '../rdb/filter.js';
 
-/** All types, as `TYPE` returns them, and `module`. */
-export const RDB_TYPES: readonly RdbType[] = [
-  'string',
-  'list',
-  'set',
-  'zset',
-  'hash',
-  'stream',
-  'array',
-  'module',
-];
 /** The highest database number. */
 const DATABASE_MAX = 2 ** 31 - 1;
 
 /** The options of the caller. */
-export interface KeySelection {
-  match?: string | Uint8Array;
-  types?: readonly RdbType[];
-  db?: number;
+export interface KeySelection extends KeyFilter {
+  /** Prepended to each key. Default: nothing. */
   prefix?: string | Uint8Array;
 }
 

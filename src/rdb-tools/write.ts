@@ -6,7 +6,7 @@ import { native } from '../native/addon.js';
 import { asFailure } from '../rdb/corrupt.js';
 import { FACT, FactWriter } from '../rdb/facts.js';
 import { checkOptions } from '../rdb/options.js';
-import { checkVersion } from '../rdb/save.js';
+import { checkVersion, DEFAULT_RDB_VERSION } from '../rdb/save.js';
 import { pathOf } from '../rdb/source.js';
 import type { Watched } from '../rdb/watched.js';
 import { writeHead, writeValue } from './encode.js';
@@ -40,7 +40,6 @@ export interface Written {
   bytes: number;
 }
 
-const VERSION_DEFAULT = 10;
 /** Size of a batch of facts for the native writer. */
 const BATCH_BYTES = 64 * 1024;
 const OPTIONS = ['version', 'compress', 'aux', 'functions', 'tmpDir', 'onProgress', 'signal'];
@@ -70,7 +69,7 @@ export async function writeRdb(
   options: WriteOptions = {},
 ): Promise<Written> {
   checkOptions(options, OPTIONS);
-  const { version = VERSION_DEFAULT, compress = true, aux = [], functions = [] } = options;
+  const { version = DEFAULT_RDB_VERSION, compress = true, aux = [], functions = [] } = options;
   const { tmpDir: folder = tmpdir(), signal } = options;
   if (!Array.isArray(aux) || !aux.every(isPair))
     throw new TypeError('aux must be pairs of a name and a value, which is a string or bytes');

@@ -3,6 +3,9 @@ import type { Bytes, NativeRdbFilter } from '../native/addon.js';
 /** Type names as `TYPE` returns them. `module` stands for all module types. */
 export type RdbType = 'string' | 'list' | 'set' | 'zset' | 'hash' | 'stream' | 'array' | 'module';
 
+/** The values of {@link RdbType}. */
+export const RDB_TYPES = ['string', 'list', 'set', 'zset', 'hash', 'stream', 'array', 'module'] as const;
+
 /** Selects keys of a file. All conditions must hold. */
 export interface KeyFilter {
   /** Keys that match this glob pattern, as in `SCAN ... MATCH`. */

@@ -55,19 +55,15 @@ export class Client {
     this.#ending.abort(new Cancelled());
   }
 
-  check(): void {
-    this.signal.throwIfAborted();
-  }
-
   progress(done: number, total: number | undefined, note?: unknown): void {
-    this.check();
+    this.signal.throwIfAborted();
     this.#link.tell('progress', done, total, note);
   }
 
   async piece(bytes: Uint8Array): Promise<void> {
     if (bytes.length === 0) return;
     while (this.#credit === 0 && !this.signal.aborted) await once(this.#port, 'message');
-    this.check();
+    this.signal.throwIfAborted();
     this.#credit--;
     this.#link.tell('piece', bytes);
   }

@@ -1,7 +1,7 @@
 /** Creates the file of a backup atomically. */
 import { type FileHandle, rm, stat } from 'node:fs/promises';
-import { codeOf, messageOf } from '../base/kinds.js';
-import { HoldfastError } from '../errors.js';
+import { codeOf } from '../base/kinds.js';
+import { HoldfastError, ioError } from '../errors.js';
 import { openPrivate } from '../files/private-files.js';
 import type { Consistency } from './consistency.js';
 import { NewFile } from './new-file.js';
@@ -22,7 +22,7 @@ export class Output {
     try {
       return new Output(path, await NewFile.create(path));
     } catch (cause) {
-      throw fileFailure(cause, path);
+      throw ioError(cause, path);
     }
   }
 
@@ -54,7 +54,7 @@ export class Output {
     try {
       await this.#new.commit();
     } catch (cause) {
-      throw fileFailure(cause, this.#path);
+      throw ioError(cause, this.#path);
     }
   }
 
@@ -76,14 +76,6 @@ export async function openForWriting(path: string): Promise<FileHandle> {
   try {
     return await openPrivate(path, 'w');
   } catch (cause) {
-    throw fileFailure(cause, path);
+    throw ioError(cause, path);
   }
-}
-
-/** Converts an error of the file system to `IO`. */
-export function fileFailure(cause: unknown, path: string): HoldfastError {
-  if (cause instanceof HoldfastError) return cause;
-  return new HoldfastError('IO', `${path}: ${messageOf(cause)}`, {
-    cause,
-  });
 }

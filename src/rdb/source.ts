@@ -42,16 +42,12 @@ export async function openSource(source: RdbSource, signal?: AbortSignal): Promi
   const path = pathOf(source);
   if (path !== undefined) return openFile(path, { bytesMax: SLICE_BYTES, signal });
   if (isUint8Array(source)) {
-    return { name: '', total: source.length, chunks: slices(oneChunk(source)) };
+    return { name: '', total: source.length, chunks: slices([source]) };
   }
   if (typeof source !== 'object' || source === null || !(Symbol.asyncIterator in source)) {
     throw new TypeError('source must be a path, bytes, or an async iterable of bytes');
   }
   return { name: '', total: undefined, chunks: slices(impatient(source, signal)) };
-}
-
-async function* oneChunk(bytes: Uint8Array): AsyncGenerator<Uint8Array, void, undefined> {
-  yield bytes;
 }
 
 /** Returns the chunks of a stream until the signal is aborted, even if the stream never sends another one. */
@@ -73,7 +69,9 @@ async function* impatient(
   }
 }
 
-async function* slices(source: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void, undefined> {
+async function* slices(
+  source: AsyncIterable<Uint8Array> | Uint8Array[],
+): AsyncGenerator<Uint8Array, void, undefined> {
   for await (const chunk of source) {
     if (!isUint8Array(chunk)) throw new TypeError('the source must return Uint8Arrays');
     for (let at = 0; at < chunk.length; at += SLICE_BYTES) {

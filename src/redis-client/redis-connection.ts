@@ -3,12 +3,12 @@ import { connect as connectPlain, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { isError } from '../base/kinds.js';
 import { clearTimeout, setTimeout } from '../base/timers.js';
-import { HoldfastError, protocolError, withoutArguments } from '../errors.js';
+import { HoldfastError, ioError, protocolError, withoutArguments } from '../errors.js';
 import type { Argument, ReplyValue } from '../native/addon.js';
 import { serverNameOf } from '../net/tls.js';
 import { passwordWanted, type RedisAddress, redisLabel } from './redis-address.js';
 import { type ConnectLimits, failureOf, inTime } from './redis-client.js';
-import { ioError, RespClient } from './resp-client.js';
+import { RespClient } from './resp-client.js';
 
 /** Errors for a password that is not needed. */
 const OPEN_TO_ALL = /without any password configured|no password is set/;
@@ -159,7 +159,7 @@ async function openSocket(address: RedisAddress, options: ReachOptions): Promise
     });
   } catch (cause) {
     signal?.throwIfAborted();
-    throw ioError(redisLabel(address), cause);
+    throw ioError(cause, redisLabel(address));
   } finally {
     clearTimeout(timer);
   }

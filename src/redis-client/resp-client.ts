@@ -1,7 +1,7 @@
 /** The client for all code that sends requests in RESP and awaits their replies in order. */
 import type { Duplex } from 'node:stream';
 import { messageOf } from '../base/kinds.js';
-import { HoldfastError, protocolError } from '../errors.js';
+import { HoldfastError, ioError, protocolError } from '../errors.js';
 import type { Argument, ReplyValue } from '../native/addon.js';
 import { decodeReply } from '../resp-codec/reply.js';
 import { type ReplyLimits, ReplySplitter } from '../resp-codec/reply-splitter.js';
@@ -147,7 +147,7 @@ export class RespClient {
       this.close();
       // A reply that is nested too deeply overflows the stack of the decoder, which also counts as invalid.
       const failure = this.hasFailed
-        ? ioError(this.label, error)
+        ? ioError(error, this.label)
         : protocolError(messageOf(error), this.label);
       return { replies, failure };
     }
@@ -160,15 +160,7 @@ export class RespClient {
       throw this.#trouble ?? new Error('the connection was closed');
     } catch (cause) {
       this.hasFailed = true;
-      throw ioError(this.label, cause);
+      throw ioError(cause, this.label);
     }
   }
-}
-
-/** Returns the error for a connection that has failed. `label` names it. */
-export function ioError(label: string, cause: unknown): HoldfastError {
-  if (cause instanceof HoldfastError) return cause;
-  return new HoldfastError('IO', `${label}: ${messageOf(cause)}`, {
-    cause,
-  });
 }

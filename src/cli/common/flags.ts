@@ -3,13 +3,20 @@ import { type Command, Option } from 'commander';
 import { messageOf } from '../../base/kinds.js';
 import { parseVariable } from '../../options/environment.js';
 import { FLAGS, type Flag, variableOf } from '../../options/flags.js';
-import { parserOf } from './arguments.js';
+import { parserOf, wholeNumber } from './arguments.js';
 import { UsageError } from './failure.js';
 
 /** Returns an option with an environment variable that is named after its flag. */
 export function withVariable(flags: string, description: string): Option {
   const option = new Option(flags, description);
   return option.env(variableOf(option.name()));
+}
+
+/** Returns the flag `--timeout-ms`. `what` completes "milliseconds to wait". */
+export function timeoutFlag(what: string, defaultMs: number): Option {
+  return new Option('--timeout-ms <n>', `milliseconds to wait ${what}`)
+    .argParser(wholeNumber(1, 600_000))
+    .default(defaultMs);
 }
 
 function commanderOptionOf({ name, syntax, help, variable }: Flag): Option {

@@ -51,3 +51,11 @@ export function onInterrupt(listener: (signal: EndSignal, times: number) => void
     },
   };
 }
+
+/** Aborts `ending` at the first signal. The second one ends the process at once. */
+export function abortOnInterrupt(ending: AbortController): { stop(): void } {
+  return onInterrupt((signal, times) => {
+    if (times > 1) process.exit(new Interrupted(signal).exitCode);
+    ending.abort(new Interrupted(signal));
+  });
+}

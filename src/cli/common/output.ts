@@ -1,4 +1,5 @@
 import { once } from 'node:events';
+import { codeOf } from '../../base/kinds.js';
 import { EXIT } from './failure.js';
 import { printable } from './printable.js';
 
@@ -26,12 +27,7 @@ export function exitWhenStdoutCloses(): void {
 
 /** Whether the error means that the reader of the output has gone. */
 export function isClosedPipe(error: unknown): boolean {
-  return (
-    error instanceof Error &&
-    error.cause instanceof Error &&
-    'code' in error.cause &&
-    error.cause.code === 'EPIPE'
-  );
+  return error instanceof Error && codeOf(error.cause) === 'EPIPE';
 }
 
 /** Prints a line to stdout. */

@@ -52,12 +52,14 @@ function cell(text: string): string {
   return text.length > TEXT_CHARS_MAX ? `${shownText(text.slice(0, TEXT_CHARS_MAX))}...` : shownText(text);
 }
 
+/** Formats a table whose first columns contain names. The others contain numbers, and are aligned to the right. */
+function countTable(head: string[], rows: (string | number)[][], nameColumns = 1): string {
+  return tableOf(rows, { head, align: head.map((_, at) => (at < nameColumns ? 'left' : 'right')) });
+}
+
 function types(report: Report): string {
   const rows = report.types.map((sum) => [sum.type, sum.encoding, sum.keys, sum.elements, sum.bytes]);
-  return tableOf(rows, {
-    head: ['type', 'encoding', 'keys', 'elements', 'bytes'],
-    align: ['left', 'left', 'right', 'right', 'right'],
-  });
+  return countTable(['type', 'encoding', 'keys', 'elements', 'bytes'], rows, 2);
 }
 
 function biggest(report: Report): string {
@@ -65,10 +67,7 @@ function biggest(report: Report): string {
     const name = `${db === 0 ? '' : `[${db}] `}${cell(key)}`;
     return [name, type, elements, bytes];
   });
-  return tableOf(rows, {
-    head: ['biggest keys', 'type', 'elements', 'bytes'],
-    align: ['left', 'left', 'right', 'right'],
-  });
+  return countTable(['biggest keys', 'type', 'elements', 'bytes'], rows, 2);
 }
 
 const LIVES: readonly [keyof TimesToLive, string][] = [
@@ -85,31 +84,25 @@ const LIVES: readonly [keyof TimesToLive, string][] = [
 
 function lives(times: TimesToLive): string {
   const rows = LIVES.filter(([name]) => times[name] > 0).map(([name, words]) => [words, times[name]]);
-  return tableOf(rows, { head: ['time to live', 'keys'], align: ['left', 'right'] });
+  return countTable(['time to live', 'keys'], rows);
 }
 
 function libraries({ libraries: found }: Report): string {
   const rows = found.map(({ head, bytes }) => [cell(head), bytes]);
-  return tableOf(rows, { head: ['function library', 'bytes'], align: ['left', 'right'] });
+  return countTable(['function library', 'bytes'], rows);
 }
 
 function modules({ modules: found }: Report): string {
   const rows = found.map(({ name, versions, keys, aux }) => [name, versions.join(', '), keys, aux]);
-  return tableOf(rows, {
-    head: ['module', 'version', 'keys', 'auxiliary records'],
-    align: ['left', 'right', 'right', 'right'],
-  });
+  return countTable(['module', 'version', 'keys', 'auxiliary records'], rows);
 }
 
 function slotRanges({ ranges }: SlotCounts): string {
   const rows = ranges.map(({ from, to, keys, bytes }) => [`${from} to ${to}`, keys, bytes]);
-  return tableOf(rows, { head: ['slots', 'keys', 'bytes'], align: ['left', 'right', 'right'] });
+  return countTable(['slots', 'keys', 'bytes'], rows);
 }
 
 function heaviest({ heaviest: found, used }: SlotCounts): string {
   const rows = found.slice(0, SLOTS_SHOWN).map(({ slot, keys, bytes }) => [slot, keys, bytes]);
-  return tableOf(rows, {
-    head: [`largest of ${used} slots`, 'keys', 'bytes'],
-    align: ['left', 'right', 'right'],
-  });
+  return countTable([`largest of ${used} slots`, 'keys', 'bytes'], rows);
 }

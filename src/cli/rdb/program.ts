@@ -1,6 +1,8 @@
 /** Defines the commands of `holdfast rdb`. */
 import { Command, InvalidArgumentError, Option } from 'commander';
+import { RDB_TYPES } from '../../rdb/filter.js';
 import { serverAddresses, wholeNumber } from '../common/arguments.js';
+import { timeoutFlag } from '../common/flags.js';
 import { examples, type Finish } from '../common/help.js';
 import type { ConvertCommandOptions } from './convert.js';
 import type { BackupOptions, RestoreOptions } from './remote.js';
@@ -8,11 +10,10 @@ import { skipUnsupportedFlag } from './unsupported.js';
 
 const FILE = 'path of an RDB file, or - for stdin';
 const BIGGEST_MAX = 10_000;
-const TIMEOUT_MS_MAX = 600_000;
+const RETRY_MS_MAX = 600_000;
 const DATABASE_MAX = 2 ** 31 - 1;
 const PREFIX_MEANS =
   "text to put before the name of every key; to select keys by their prefix, use --match 'text*'";
-const TYPES = ['string', 'list', 'set', 'zset', 'hash', 'stream', 'array', 'module'];
 const VERSIONS = [9, 10, 11, 12];
 
 // Commands are imported when they run, so that `--help` does not load the addon.
@@ -79,7 +80,7 @@ function diff(finish: Finish): Command {
 }
 
 function convert(finish: Finish): Command {
-  return new Command('convert')
+  const command = new Command('convert')
     .description('copy an RDB file, and change its version, select keys or rename them')
     .argument('<in>', FILE)
     .argument(
@@ -93,16 +94,8 @@ function convert(finish: Finish): Command {
       )
         .argParser(oneOf(VERSIONS))
         .default(10),
-    )
-    .option('--match <glob>', 'include only the keys that match this pattern, as in KEYS (default: all)')
-    .option(
-      '--type <type>',
-      `include only the keys of this type, one of ${TYPES.join(', ')}; may be repeated`,
-      addType,
-    )
-    .option('--db <n>', 'include only the keys of this database (default: all)', wholeNumber(0, DATABASE_MAX))
-    .option('--prefix <text>', PREFIX_MEANS)
-    .addOption(skipUnsupportedFlag())
+    );
+  return withSelection(command)
     .option('--strip-ttl', 'remove the expiry times of keys and of hash fields')
     .option('--drop-functions', 'omit the function libraries, which RDB version 9 cannot store')
     .option('--json', 'print the summary as JSON')
@@ -124,19 +117,11 @@ const ELSEWHERE =
   'HOLDFAST_REDIS_PASSWORD can contain the password';
 
 function restore(finish: Finish): Command {
-  return remote(new Command('restore'))
+  const command = remote(new Command('restore'))
     .description('restore the keys of an RDB file into a running store, or into Redis')
     .argument('<file>', 'RDB file')
-    .requiredOption('--to <host:port,...>', ELSEWHERE, serverAddresses)
-    .option('--match <glob>', 'include only the keys that match this pattern, as in KEYS (default: all)')
-    .option(
-      '--type <type>',
-      `include only the keys of this type, one of ${TYPES.join(', ')}; may be repeated`,
-      addType,
-    )
-    .option('--db <n>', 'include only the keys of this database (default: all)', wholeNumber(0, DATABASE_MAX))
-    .option('--prefix <text>', PREFIX_MEANS)
-    .addOption(skipUnsupportedFlag())
+    .requiredOption('--to <host:port,...>', ELSEWHERE, serverAddresses);
+  return withSelection(command)
     .addOption(
       new Option('--on-conflict <mode>', 'what happens if a key exists in the target')
         .choices(['skip', 'replace', 'fail'])
@@ -183,6 +168,20 @@ function backup(finish: Finish): Command {
     });
 }
 
+/** Adds the flags that select and rename keys. */
+function withSelection(command: Command): Command {
+  return command
+    .option('--match <glob>', 'include only the keys that match this pattern, as in KEYS (default: all)')
+    .option(
+      '--type <type>',
+      `include only the keys of this type, one of ${RDB_TYPES.join(', ')}; may be repeated`,
+      addType,
+    )
+    .option('--db <n>', 'include only the keys of this database (default: all)', wholeNumber(0, DATABASE_MAX))
+    .option('--prefix <text>', PREFIX_MEANS)
+    .addOption(skipUnsupportedFlag());
+}
+
 /** Adds the common options of restores and backups. */
 function remote(command: Command): Command {
   return command
@@ -192,16 +191,11 @@ function remote(command: Command): Command {
     )
     .option('--cert <file>', 'client certificate (PEM) for a rediss:// server (default: none)')
     .option('--key <file>', 'private key (PEM) of --cert')
-    .option(
-      '--timeout-ms <n>',
-      'milliseconds to wait for a connection',
-      wholeNumber(1, TIMEOUT_MS_MAX),
-      2_000,
-    )
+    .addOption(timeoutFlag('for a connection', 2_000))
     .option(
       '--retry-ms <n>',
       'milliseconds to keep retrying while the server does not reply; 0 disables retries',
-      wholeNumber(0, TIMEOUT_MS_MAX),
+      wholeNumber(0, RETRY_MS_MAX),
       60_000,
     )
     .option('--json', 'print the result as JSON');
@@ -216,8 +210,8 @@ function oneOf(numbers: readonly number[]): (text: string) => number {
 }
 
 function addType(text: string, types: readonly string[] = []): readonly string[] {
-  if (TYPES.includes(text)) return [...types, text];
-  throw new InvalidArgumentError(`It must be one of ${TYPES.join(', ')}.`);
+  if (RDB_TYPES.some((type) => type === text)) return [...types, text];
+  throw new InvalidArgumentError(`It must be one of ${RDB_TYPES.join(', ')}.`);
 }
 
 /** Defines `holdfast rdb` and its subcommands. */

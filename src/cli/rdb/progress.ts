@@ -6,55 +6,40 @@ const REDRAW_MS = 100;
 const BAR_CHARS = 24;
 const MB = 1_000_000;
 
-export interface Progress {
-  /** Shows the number of processed bytes. The total is 0 if unknown. */
-  show(done: number, total: number): void;
-  /** Shows what the command is waiting for. */
-  say(what: string): void;
-  /** Starts another step with its own data rate. */
-  begin(label: string): void;
-  /** Removes the line. */
-  end(): void;
-}
-
-const nothing: Progress = { show() {}, say() {}, begin() {}, end() {} };
-
-/**
- * Returns a progress line on stderr. Shows nothing if stderr is no terminal, or if the command prints to the
- * same terminal.
- */
-export function progressOn(label: string, isPrinting: boolean): Progress {
-  const isTerminal = process.stderr.isTTY === true;
-  return isTerminal && !(isPrinting && process.stdout.isTTY) ? new Line(label) : nothing;
-}
-
 /** Moves to the start of the line, and clears it. */
 const EMPTY_LINE = '\r\x1b[2K';
 
-class Line implements Progress {
+/** A line on stderr. It shows nothing if stderr is no terminal, or if the command prints to the same terminal. */
+export class ProgressLine {
+  readonly #isHidden: boolean;
   #label: string;
   #startMs = performance.now();
   #shownMs = this.#startMs + QUIET_MS - REDRAW_MS;
   #isThere = false;
 
-  constructor(label: string) {
+  constructor(label: string, isPrinting = false) {
+    this.#isHidden = !process.stderr.isTTY || (isPrinting && process.stdout.isTTY);
     this.#label = label;
   }
 
+  /** Starts another step with its own data rate. */
   begin(label: string): void {
     if (label === this.#label) return;
     this.#label = label;
     this.#startMs = performance.now();
   }
 
+  /** Shows the number of processed bytes. The total is 0 if unknown. */
   show(done: number, total: number): void {
     this.#draw((nowMs) => lineOf(this.#label, done, total, (nowMs - this.#startMs) / 1_000));
   }
 
+  /** Shows what the command is waiting for. */
   say(what: string): void {
     this.#draw(() => `${this.#label}  ${what}`);
   }
 
+  /** Removes the line. */
   end(): void {
     if (this.#isThere) process.stderr.write(EMPTY_LINE);
     this.#isThere = false;
@@ -62,7 +47,7 @@ class Line implements Progress {
 
   #draw(textAt: (nowMs: number) => string): void {
     const nowMs = performance.now();
-    if (nowMs - this.#shownMs < REDRAW_MS) return;
+    if (this.#isHidden || nowMs - this.#shownMs < REDRAW_MS) return;
     this.#shownMs = nowMs;
     this.#isThere = true;
     process.stderr.write(EMPTY_LINE + cropped(textAt(nowMs)));

@@ -2,11 +2,9 @@
 import { constants } from 'node:fs';
 import { access } from 'node:fs/promises';
 import { basename } from 'node:path';
-import { messageOf } from '../../base/kinds.js';
 import { shortageOf } from '../../base/shortage.js';
-import { HoldfastError } from '../../errors.js';
+import { HoldfastError, ioError } from '../../errors.js';
 import { checkClientTls } from '../../options/tls.js';
-import type { RdbType } from '../../rdb/filter.js';
 import { closePool } from '../../rdb/index.js';
 import { readableTwice } from '../../rdb/twice.js';
 import {
@@ -20,12 +18,13 @@ import {
 import { SECRET_VARIABLES } from '../common/arguments.js';
 import { readTls } from '../common/credentials.js';
 import { asUsage, FileError, UsageError } from '../common/failure.js';
-import { type EndSignal, Interrupted, onInterrupt } from '../common/interrupt.js';
+import { abortOnInterrupt, Interrupted } from '../common/interrupt.js';
 import { printLine } from '../common/output.js';
 import { printable } from '../common/printable.js';
 import { tableOf } from '../common/table.js';
 import { consistencyRows } from './consistency.js';
-import { progressOn } from './progress.js';
+import type { SelectionFlags } from './convert.js';
+import { ProgressLine } from './progress.js';
 import { unsupportedLines } from './unsupported.js';
 
 interface RemoteOptions extends TlsFiles {
@@ -36,20 +35,15 @@ interface RemoteOptions extends TlsFiles {
 
 /** Files for `rediss://` addresses. */
 interface TlsFiles {
-  cacert?: string;
-  cert?: string;
-  key?: string;
+  cacert?: string | undefined;
+  cert?: string | undefined;
+  key?: string | undefined;
 }
 
 /** Options of `holdfast rdb restore`. */
-export interface RestoreOptions extends RemoteOptions {
+export interface RestoreOptions extends RemoteOptions, SelectionFlags {
   to: string[];
-  match?: string;
-  prefix?: string;
-  type?: readonly RdbType[];
-  db?: number;
   onConflict: Conflict;
-  skipUnsupported?: true;
 }
 
 /** Options of `holdfast rdb backup`. */
@@ -63,35 +57,27 @@ const REFUSALS_SHOWN = 10;
 
 /** Restores a file. Resolves to the exit code, which is 1 if a key was refused. */
 export async function rdbRestoreCommand(path: string, options: RestoreOptions): Promise<number> {
-  const { to, match, prefix, type, db, onConflict, timeoutMs, retryMs, json = false } = options;
+  const { to, type: types = [], json = false, cacert, cert, key, ...chosen } = options;
   await usable(path);
-  const tls = await tlsFor(to, options);
-  const bar = progressOn(`checking ${basename(path)}`, false);
+  const tls = await tlsFor(to, { cacert, cert, key });
+  const bar = new ProgressLine(`checking ${basename(path)}`);
   const tell = (report: RestoreReport, error?: unknown): void => {
     bar.end();
     printLine(json ? JSON.stringify(jsonOf(report, error), null, 2) : renderRestore(report));
   };
   try {
     const report = await interruptibly((signal) =>
-      asUsage(() =>
-        restoreRdb(path, to, {
-          password: readPassword(),
-          tls,
-          onConflict,
-          skipUnsupported: options.skipUnsupported,
-          timeoutMs,
-          retryMs,
-          signal,
-          ...(match !== undefined && { match }),
-          ...(prefix !== undefined && { prefix }),
-          ...(type !== undefined && { types: type }),
-          ...(db !== undefined && { db }),
-          onProgress: ({ stage, readBytes, totalBytes }) => {
-            bar.begin(`${stage === 'check' ? 'checking' : 'restoring'} ${basename(path)}`);
-            bar.show(readBytes, totalBytes);
-          },
-        }),
-      ),
+      restoreRdb(path, to, {
+        ...chosen,
+        types,
+        password: readPassword(),
+        tls,
+        signal,
+        onProgress: ({ stage, readBytes, totalBytes }) => {
+          bar.begin(`${stage === 'check' ? 'checking' : 'restoring'} ${basename(path)}`);
+          bar.show(readBytes, totalBytes);
+        },
+      }),
     );
     tell(report);
     return report.refused === 0 ? 0 : 1;
@@ -106,28 +92,26 @@ export async function rdbRestoreCommand(path: string, options: RestoreOptions): 
 
 /** Takes a backup. Resolves to the exit code, which is 1 if the file lacks shards. */
 export async function rdbBackupCommand(path: string, options: BackupOptions): Promise<number> {
-  const { from, rdbVersion, timeoutMs, retryMs, json = false } = options;
+  const { from, rdbVersion, stale, timeoutMs, retryMs, json = false } = options;
   if (path === '-')
     throw new UsageError('cannot write a backup to stdout, because it is verified first; name a file');
   const tls = await tlsFor(from, options);
-  const bar = progressOn(`backing up to ${basename(path)}`, false);
+  const bar = new ProgressLine(`backing up to ${basename(path)}`);
   try {
     const report = await interruptibly((signal) =>
-      asUsage(() =>
-        backupRdb(from, path, {
-          password: readPassword(),
-          tls,
-          timeoutMs,
-          retryMs,
-          signal,
-          stale: options.stale,
-          ...(rdbVersion !== undefined && { version: rdbVersion }),
-          onProgress: ({ stage, done, total }) => {
-            if (stage === 'transfer') bar.show(done, total ?? 0);
-            else bar.say('waiting for the server to take a snapshot');
-          },
-        }),
-      ),
+      backupRdb(from, path, {
+        password: readPassword(),
+        tls,
+        timeoutMs,
+        retryMs,
+        signal,
+        stale,
+        ...(rdbVersion !== undefined && { version: rdbVersion }),
+        onProgress: ({ stage, done, total }) => {
+          if (stage === 'transfer') bar.show(done, total ?? 0);
+          else bar.say('waiting for the server to take a snapshot');
+        },
+      }),
     );
     bar.end();
     printLine(json ? JSON.stringify(report, null, 2) : renderBackup(report));
@@ -153,13 +137,7 @@ async function usable(path: string): Promise<void> {
     await access(path, constants.R_OK);
     await readableTwice(path);
   } catch (cause) {
-    throw new FileError(
-      'IO',
-      cause instanceof HoldfastError ? cause.message : `${path}: ${messageOf(cause)}`,
-      {
-        cause,
-      },
-    );
+    throw new FileError('IO', ioError(cause, path).message, { cause });
   }
 }
 
@@ -179,8 +157,7 @@ function isFull(cause: Error): boolean {
 }
 
 /** Returns the option `tls`, after a check of its files. */
-async function tlsFor(addresses: readonly string[], flags: RemoteOptions) {
-  const { cacert, cert, key } = flags;
+async function tlsFor(addresses: readonly string[], { cacert, cert, key }: TlsFiles) {
   const isGiven = [cacert, cert, key].some((path) => path !== undefined);
   if (isGiven && !addresses.every((address) => /^rediss:/i.test(address)))
     throw new UsageError('--cacert, --cert and --key need a rediss:// address');
@@ -191,15 +168,12 @@ async function tlsFor(addresses: readonly string[], flags: RemoteOptions) {
   return tls;
 }
 
-/** Runs the work. The first signal aborts it, the second one ends the process at once. */
+/** Runs the work until a signal aborts it. Its misuse is a usage error. */
 async function interruptibly<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
   const ending = new AbortController();
-  const listening = onInterrupt((signal: EndSignal, times) => {
-    if (times > 1) process.exit(new Interrupted(signal).exitCode);
-    ending.abort(new Interrupted(signal));
-  });
+  const listening = abortOnInterrupt(ending);
   try {
-    return await work(ending.signal);
+    return await asUsage(() => work(ending.signal));
   } finally {
     listening.stop();
   }

@@ -5,9 +5,9 @@ import { HoldfastError } from '../../errors.js';
 import { closePool, type Watched } from '../../rdb/index.js';
 import type { RdbSource } from '../../rdb/source.js';
 import { FileError, UsageError } from '../common/failure.js';
-import { Interrupted, onInterrupt } from '../common/interrupt.js';
+import { abortOnInterrupt } from '../common/interrupt.js';
 import { printableJson } from '../common/printable.js';
-import { progressOn } from './progress.js';
+import { ProgressLine } from './progress.js';
 
 /** A command in progress. */
 export interface About {
@@ -37,12 +37,8 @@ export async function runTool<T>(
   work: (options: WorkOptions) => Promise<T>,
 ): Promise<T> {
   const abort = new AbortController();
-  const progress = progressOn(`${verb} ${path === '-' ? 'stdin' : basename(path)}`, isPrinting);
-  const interrupts = onInterrupt((signal, times) => {
-    const interrupted = new Interrupted(signal);
-    if (times > 1) process.exit(interrupted.exitCode);
-    abort.abort(interrupted);
-  });
+  const progress = new ProgressLine(`${verb} ${path === '-' ? 'stdin' : basename(path)}`, isPrinting);
+  const interrupts = abortOnInterrupt(abort);
   try {
     return await work({ signal: abort.signal, onProgress: (done, total) => progress.show(done, total) });
   } catch (error) {

@@ -3,7 +3,7 @@ import type { HoldfastError } from '../../errors.js';
 import type { OpenOptions } from '../../options/open.js';
 import type { Store } from '../../store.js';
 import { asUsage } from '../common/failure.js';
-import { Interrupted, onInterrupt, reasonOf } from '../common/interrupt.js';
+import { abortOnInterrupt, Interrupted, reasonOf } from '../common/interrupt.js';
 
 /** A Redis client has ended the process. */
 class Shutdown extends Error {}
@@ -22,10 +22,7 @@ export interface LifeCycle {
 /** Runs a store until a signal or `SHUTDOWN` ends it. Rejects after a fault. A second signal ends the process at once. */
 export async function runStore(phases: LifeCycle): Promise<void> {
   const ending = new AbortController();
-  const listening = onInterrupt((signal, times) => {
-    if (times > 1) process.exit(new Interrupted(signal).exitCode);
-    ending.abort(new Interrupted(signal));
-  });
+  const listening = abortOnInterrupt(ending);
   try {
     await runPhases(phases, ending);
   } catch (error) {

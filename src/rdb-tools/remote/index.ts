@@ -2,15 +2,15 @@
 
 import { isError } from '../../base/kinds.js';
 import { performance } from '../../base/timers.js';
-import { HoldfastError } from '../../errors.js';
+import { HoldfastError, ioError } from '../../errors.js';
 import type { ClientTlsOptions } from '../../options/tls.js';
 import { consistencyOf } from '../../rdb/consistency.js';
 import type { KeyFilter } from '../../rdb/index.js';
-import { fileFailure, Output } from '../../rdb/output.js';
+import { Output } from '../../rdb/output.js';
 import type { SkipUnsupported } from '../../rdb/unsupported.js';
 import { addressesOf } from './first-contact.js';
-import { checkBackupOptions, checkRestoreOptions, type TimeLimits } from './options.js';
-import { type Dump, dumpRedis } from './redis-backup.js';
+import { checkBackupOptions, checkRestoreOptions } from './options.js';
+import { dumpRedis } from './redis-backup.js';
 import { RedisTarget } from './redis-target.js';
 import type { BackupReport, RestoreReport } from './report.js';
 import { type Conflict, type RestoreProgress, RestoreRun } from './restore-run.js';
@@ -137,9 +137,18 @@ export async function backupRdb(
 ): Promise<BackupReport> {
   const startedMs = performance.now();
   const timeLimits = checkBackupOptions(options);
+  const { version, stale = false, signal, onProgress } = options;
   const output = await Output.for(path);
   try {
-    const { report, sources, stalenessMs } = await fetched(from, output, options, timeLimits);
+    const { report, sources, stalenessMs } = await dumpRedis(await addressesOf(from, options), output, {
+      ...timeLimits,
+      silenceMs: SILENCE_MS,
+      version,
+      stale,
+      signal,
+      onSnapshot: () => onProgress?.({ stage: 'snapshot', done: 0, total: 1 }),
+      onProgress: (done, total) => onProgress?.({ stage: 'transfer', done, total }),
+    });
     const { keys, bytes, checksum, aux } = report;
     await output.commit(consistencyOf(aux));
     const durationMs = performance.now() - startedMs;
@@ -150,11 +159,11 @@ export async function backupRdb(
       checksum,
       durationMs,
       ...consistencyOf(aux),
-      ...(options.stale && { stalenessMs }),
+      ...(stale && { stalenessMs }),
     };
   } catch (error) {
-    options.signal?.throwIfAborted();
-    throw isOfSystem(error) ? fileFailure(error, path) : error;
+    signal?.throwIfAborted();
+    throw isOfSystem(error) ? ioError(error, path) : error;
   } finally {
     await output.discard();
   }
@@ -163,22 +172,4 @@ export async function backupRdb(
 /** Whether the error comes from the file system. Errors of connections are already HoldfastErrors. */
 function isOfSystem(error: unknown): boolean {
   return isError(error) && !(error instanceof HoldfastError) && 'syscall' in error;
-}
-
-async function fetched(
-  from: string | readonly string[],
-  output: Output,
-  options: BackupRdbOptions,
-  timeLimits: TimeLimits,
-): Promise<Dump> {
-  const { version, stale = false, signal, onProgress } = options;
-  return dumpRedis(await addressesOf(from, options), output, {
-    ...timeLimits,
-    silenceMs: SILENCE_MS,
-    version,
-    stale,
-    signal,
-    onSnapshot: () => onProgress?.({ stage: 'snapshot', done: 0, total: 1 }),
-    onProgress: (done, total) => onProgress?.({ stage: 'transfer', done, total }),
-  });
 }

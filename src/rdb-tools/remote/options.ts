@@ -1,5 +1,3 @@
-/** Checks the options of restores and backups, before anything is sent. */
-import type { KeyFilter } from '../../rdb/index.js';
 import { checkOptions } from '../../rdb/options.js';
 import { checkVersion } from '../../rdb/save.js';
 import { checkSelection } from '../selection.js';
@@ -19,16 +17,8 @@ export interface TimeLimits {
   readonly retryMs: number;
 }
 
-/** Options of a restore with defaults. */
-export interface CheckedRestoreOptions extends TimeLimits {
-  readonly filter: KeyFilter;
-  readonly prefix: Uint8Array;
-  readonly onConflict: Conflict;
-  readonly skipUnsupported: boolean;
-}
-
-/** @throws TypeError or RangeError for an invalid option. */
-export function checkRestoreOptions(options: RestoreRdbOptions): CheckedRestoreOptions {
+/** Returns the options with their defaults. Throws a TypeError or RangeError for an invalid one. */
+export function checkRestoreOptions(options: RestoreRdbOptions) {
   checkOptions(options, ['match', 'types', 'db', 'prefix', 'onConflict', 'skipUnsupported', ...REMOTE]);
   const { onConflict = 'fail', skipUnsupported = false } = options;
   if (!CONFLICTS.includes(onConflict))

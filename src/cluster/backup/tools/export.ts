@@ -1,7 +1,8 @@
 /** Writes a moment of an archive as an RDB file. */
 import { resolve } from 'node:path';
+import { ioError } from '../../../errors.js';
 import { joinFiles } from '../../../rdb/join.js';
-import { fileFailure, Output } from '../../../rdb/output.js';
+import { Output } from '../../../rdb/output.js';
 import { DEFAULT_RDB_VERSION, needsNewerVersion, saveSnapshot, takeSnapshot } from '../../../rdb/save.js';
 import type { Watched } from '../../../rdb/watched.js';
 import { bytesOf } from '../replay.js';
@@ -55,7 +56,7 @@ export async function exportFile(
       areShards: true,
       signal,
     });
-    const { keys, bytes } = await joining.catch((error) => Promise.reject(fileFailure(error, path)));
+    const { keys, bytes } = await joining.catch((error) => Promise.reject(ioError(error, path)));
     signal.throwIfAborted();
     await output.commit();
     return { keys, bytes, version };

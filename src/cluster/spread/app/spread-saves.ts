@@ -4,11 +4,12 @@ import { codeOf } from '../../../base/kinds.js';
 import type { LocalData } from '../../../engine/engine.js';
 import { Saves, type StoreSaveOptions, type StoreSaveResult } from '../../../engine/saves.js';
 import { checkCopyIsComplete } from '../../../engine/upstream-status.js';
+import { ioError } from '../../../errors.js';
 import { native } from '../../../native/addon.js';
 import { consistencyOf, missingShardsField, PER_SHARD_FIELD } from '../../../rdb/consistency.js';
 import { digest, type SaveOptions } from '../../../rdb/index.js';
 import { joinFiles } from '../../../rdb/join.js';
-import { fileFailure, Output } from '../../../rdb/output.js';
+import { Output } from '../../../rdb/output.js';
 import { checkVersion, DEFAULT_RDB_VERSION, saveSnapshot, takeSnapshot } from '../../../rdb/save.js';
 import type { Borrower } from './borrow.js';
 
@@ -75,7 +76,7 @@ async function saveSpread(
     const joining = { aux, areShards: true, ...(signal && { signal }) };
     const { keys, bytes } = await joinFiles(paths, formats, output.temporary, joining).catch((error) => {
       signal?.throwIfAborted();
-      throw fileFailure(error, path);
+      throw ioError(error, path);
     });
     onProgress?.(1, 1);
     signal?.throwIfAborted();

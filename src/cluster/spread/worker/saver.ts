@@ -7,11 +7,10 @@ import { randomInt } from 'node:crypto';
 import { open } from 'node:fs/promises';
 import type { MessagePort } from 'node:worker_threads';
 import { sleep } from '../../../base/timers.js';
-import { HoldfastError } from '../../../errors.js';
+import { HoldfastError, ioError } from '../../../errors.js';
 import { ThreadLink } from '../../../native/thread-link.js';
 import type { MemberId, Milliseconds } from '../../../raft/types.js';
 import { writeAll } from '../../../rdb/new-file.js';
-import { fileFailure } from '../../../rdb/output.js';
 import type { SaveFormat } from '../../../rdb/save.js';
 import { processClock } from '../../clock.js';
 import type { SaveCalls, SaveJob } from '../../protocol.js';
@@ -46,7 +45,7 @@ export function serveSave(shards: readonly Shard[], port: MessagePort): void {
   const link = ThreadLink.over<SaveCalls['worker'], SaveCalls['application']>(port, {
     save: (job) =>
       save(shards, job, ending.signal, onProgress).catch((error: unknown) => {
-        throw fileFailure(error, 'a temporary file of the save');
+        throw ioError(error, 'a temporary file of the save');
       }),
   });
 }
