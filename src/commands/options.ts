@@ -1,7 +1,7 @@
 /** Encodes the options of commands: properties of an object become arguments. Unknown names throw. */
 
 import { isUrl } from '../base/kinds.js';
-import type { Argument, Bytes } from '../native/addon.js';
+import type { Argument } from '../native/addon.js';
 import { abortSignal, directory, trueOrFalse, unknownName, unknownNames } from '../option-checks.js';
 import { argument, bytes, count, finite, instant, integer } from './arguments.js';
 import { optionsAreNoObject } from './redis-style.js';
@@ -17,45 +17,33 @@ export function flag(argv: Argument[], value: boolean, token: string, name: stri
   if (trueOrFalse(value, `option '${name}'`)) argv.push(token);
 }
 
-/** An option with an integer. */
-export function integerOption(argv: Argument[], value: number | bigint, token: string, name: string): void {
-  argv.push(token, integer(value, `option '${name}'`));
+/** Returns the encoder of an option that is sent as its token and a value. */
+function withValue<V>(check: (value: V, name: string) => Argument): OptionEncoder<V> {
+  return (argv, value, token, name) => argv.push(token, check(value, `option '${name}'`));
 }
+
+/** An option with an integer. */
+export const integerOption = withValue(integer);
 
 /** An option with an integer that is not negative. */
-export function countOption(argv: Argument[], value: number, token: string, name: string): void {
-  argv.push(token, count(value, `option '${name}'`));
-}
+export const countOption = withValue(count);
 
 /** An option with a finite number that can have a fraction, or with a bigint. */
-export function numberOption(argv: Argument[], value: number | bigint, token: string, name: string): void {
-  argv.push(token, typeof value === 'bigint' ? value : finite(value, `option '${name}'`));
-}
+export const numberOption = withValue((value: number | bigint, name) =>
+  typeof value === 'bigint' ? value : finite(value, name),
+);
 
 /** An option with a value: bytes, or a number. */
-export function valueOption(argv: Argument[], value: Argument, token: string, name: string): void {
-  argv.push(token, argument(value, `option '${name}'`));
-}
+export const valueOption = withValue(argument);
 
 /** An option with bytes. */
-export function bytesOption(argv: Argument[], value: Bytes, token: string, name: string): void {
-  argv.push(token, bytes(value, `option '${name}'`));
-}
+export const bytesOption = withValue(bytes);
 
 /** An option with a Unix time in seconds, or a Date. */
-export function secondsOption(argv: Argument[], value: number | Date, token: string, name: string): void {
-  argv.push(token, instant(value, 1000, `option '${name}'`));
-}
+export const secondsOption = withValue((value: number | Date, name) => instant(value, 1000, name));
 
 /** An option with a Unix time in milliseconds, or a Date. */
-export function millisecondsOption(
-  argv: Argument[],
-  value: number | Date,
-  token: string,
-  name: string,
-): void {
-  argv.push(token, instant(value, 1, `option '${name}'`));
-}
+export const millisecondsOption = withValue((value: number | Date, name) => instant(value, 1, name));
 
 /** The option `limit`, as in SQL: skips `offset` results, then returns up to `count`. */
 export function limitOption(

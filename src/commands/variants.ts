@@ -55,11 +55,6 @@ export type Reply<F extends Variant, T> = F['reply'] extends 'now'
       ? (F & { readonly result: T })['next']
       : undefined;
 
-/** An iterator over items of type `T`: for `for` or, with promises, for `for await`. */
-export type Iteration<F extends Variant, T> = F['reply'] extends 'now'
-  ? Generator<T, void, undefined>
-  : AsyncGenerator<T, void, undefined>;
-
 /**
  * An optional count as the last parameter. It is a tuple because a type parameter for the count alone cannot
  * distinguish a missing count from a variable of type `number | undefined`.

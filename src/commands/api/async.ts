@@ -16,7 +16,7 @@ import type { FieldValue } from '../families/hashes.js';
 import type { KeyScanOptions } from '../families/keys.js';
 import { FIRST_PAGE, SCAN_OPTIONS, type ScanOptions, scanFrom } from '../families/scan.js';
 import type { ScoredMember } from '../families/sorted-sets.js';
-import { type Commands, reads, type ScanIterators, writes } from '../families/table.js';
+import { type Commands, reads, writes } from '../families/table.js';
 import { COMPUTATIONS, Computations } from '../json/computations.js';
 import type { Parsed, StandardSchema } from '../json/schema.js';
 import { JsonValues } from '../json/values.js';
@@ -30,10 +30,7 @@ import { printAsSummary } from './summary.js';
 import { Transaction } from './transaction.js';
 
 // `install` below adds the methods that the interface declares.
-export interface AsyncCommands<B extends Bulk>
-  extends Commands<Async<B>>,
-    ScanIterators<Async<B>>,
-    BlockingCommands<B> {}
+export interface AsyncCommands<B extends Bulk> extends Commands<Async<B>>, BlockingCommands<B> {}
 
 /** All commands, with promises. Misuse throws at once, every other error rejects. */
 // biome-ignore lint/suspicious/noUnsafeDeclarationMerging: every method of the interface is installed
@@ -132,7 +129,8 @@ export class AsyncCommands<B extends Bulk> {
   }
 
   /**
-   * Iterates over the keys with `SCAN`.
+   * Iterates over the keys with `SCAN`. Here and in the other iterators, an element that exists during the whole scan is
+   * returned at least once. An element that is added or removed meanwhile may be missing.
    *
    * @example
    * for await (const key of store.scanIterator({ match: 'cart:*' })) console.log(key);

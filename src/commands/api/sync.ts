@@ -18,13 +18,7 @@ import type { FieldValue } from '../families/hashes.js';
 import type { KeyScanOptions } from '../families/keys.js';
 import { FIRST_PAGE, SCAN_OPTIONS, type ScanOptions, scanFrom } from '../families/scan.js';
 import type { ScoredMember } from '../families/sorted-sets.js';
-import {
-  type ReadCommands,
-  reads,
-  type ScanIterators,
-  type WriteCommands,
-  writes,
-} from '../families/table.js';
+import { type ReadCommands, reads, type WriteCommands, writes } from '../families/table.js';
 import { checkNames } from '../options.js';
 import type { Bulk, Sync } from '../variants.js';
 import { type FastPathApi, fastReads, fastWrites, HANDLE, REFUSE } from './fast-path.js';
@@ -53,7 +47,7 @@ export interface Backend<B extends Bulk> {
 }
 
 // `install` below adds the methods that the interface declares.
-export interface ReadOnlyCommands<B extends Bulk> extends ReadCommands<Sync<B>>, ScanIterators<Sync<B>> {}
+export interface ReadOnlyCommands<B extends Bulk> extends ReadCommands<Sync<B>> {}
 
 /** The commands that read, run synchronously on the memory of this process. */
 // biome-ignore lint/suspicious/noUnsafeDeclarationMerging: every method of the interface is installed
@@ -88,7 +82,8 @@ export class ReadOnlyCommands<B extends Bulk> {
   }
 
   /**
-   * Iterates over the keys with `SCAN`.
+   * Iterates over the keys with `SCAN`. Here and in the other iterators, an element that exists during the whole scan is
+   * returned at least once. An element that is added or removed meanwhile may be missing.
    *
    * @example
    * for (const key of keyspace.scanIterator({ match: 'cart:*' })) console.log(key);

@@ -22,7 +22,9 @@ import { checkNames, checkSignal, countOption, optionsOf } from '../options.js';
 import * as shape from '../shapes.js';
 import type { Bulk } from '../variants.js';
 import type { ListEnd, LmpopOptions, PoppedItems } from './lists.js';
+import { ENDS, listWrites } from './lists.js';
 import type { PoppedMembers, ScoredMember, ScoreEnd, ZmpopOptions } from './sorted-sets.js';
+import { SCORE_ENDS, sortedSetWrites } from './sorted-sets.js';
 import { streamGroupWrites, type XreadgroupOptions } from './stream-groups.js';
 import { type StreamEntries, streamReads, type XreadOptions } from './streams.js';
 
@@ -163,8 +165,6 @@ type BlockingDefinitions<Api> = {
 
 /** The timeout in requests: none. The timeout of the options applies instead. */
 const NO_TIMEOUT = 0;
-const ENDS: readonly ListEnd[] = ['left', 'right'];
-const SCORE_ENDS: readonly ScoreEnd[] = ['min', 'max'];
 
 /** Checks the options of a wait. `others`: names of options that belong to the command. */
 function waitOptions(method: string, options: WaitOptions | undefined, others: string[] = []): WaitOptions {
@@ -185,25 +185,10 @@ function poppedItem(reply: ReplyValue): PoppedItem<Bulk> | null {
   return { key: shape.bulk(key), item: shape.bulk(item) };
 }
 
-function poppedItems(reply: ReplyValue): PoppedItems<Bulk> | null {
-  if (reply === null) return null;
-  const [key, items] = shape.entry(reply);
-  return { key: shape.bulk(key), items: shape.bulks(items) };
-}
-
 function poppedMember(reply: ReplyValue): PoppedMember<Bulk> | null {
   if (reply === null) return null;
   const [key = null, member = null, score = null] = shape.items(reply);
   return { key: shape.bulk(key), member: shape.bulk(member), score: shape.double(score) };
-}
-
-function poppedMembers(reply: ReplyValue): PoppedMembers<Bulk> | null {
-  if (reply === null) return null;
-  const [key, members] = shape.entry(reply);
-  const scored = shape.pairs(members).map(([member, score]) => {
-    return { member: shape.bulk(member), score: shape.double(score) };
-  });
-  return { key: shape.bulk(key), members: scored };
 }
 
 function oneFrom<R>(name: string, popped: (reply: ReplyValue) => R | null) {
@@ -239,21 +224,11 @@ function withBlock([name = '', ...argv]: readonly Argument[]): Argument[] {
   return [name, 'BLOCK', NO_TIMEOUT, ...argv];
 }
 
-/** Returns the options except those in `names`. */
-function without<O extends object, N extends keyof O>(
-  options: O | undefined,
-  names: readonly N[],
-): Omit<O, N> {
-  const others = { ...(options ?? ({} as O)) };
-  for (const name of names) delete others[name];
-  return others;
-}
-
 /** The definitions of {@link BlockingCommands}. */
 export const blocking = {
   blpop: oneFrom('BLPOP', poppedItem),
   brpop: oneFrom('BRPOP', poppedItem),
-  blmpop: severalFrom('BLMPOP', ENDS, poppedItems),
+  blmpop: severalFrom('BLMPOP', ENDS, listWrites.lmpop.shape),
   blmove: {
     encode: (source, destination, from, to) => [
       'BLMOVE',
@@ -278,10 +253,10 @@ export const blocking = {
   },
   bzpopmin: oneFrom('BZPOPMIN', poppedMember),
   bzpopmax: oneFrom('BZPOPMAX', poppedMember),
-  bzmpop: severalFrom('BZMPOP', SCORE_ENDS, poppedMembers),
+  bzmpop: severalFrom('BZMPOP', SCORE_ENDS, sortedSetWrites.zmpop.shape),
   xreadBlocking: {
     encode: (streams, options) => {
-      const read = without(options, ['timeoutMs', 'signal']);
+      const { timeoutMs: _, signal: __, ...read } = options ?? {};
       return withBlock(streamReads.xread.encode(streams, read));
     },
     waits: (_, options) => waitOptions('xreadBlocking', options, ['count']),
@@ -289,7 +264,7 @@ export const blocking = {
   },
   xreadgroupBlocking: {
     encode: (group, consumer, streams, options) => {
-      const read = without(options, ['timeoutMs', 'signal']);
+      const { timeoutMs: _, signal: __, ...read } = options ?? {};
       return withBlock(streamGroupWrites.xreadgroup.encode(group, consumer, streams, read));
     },
     waits: (_, __, ___, options) => waitOptions('xreadgroupBlocking', options, ['count', 'noack', 'claim']),

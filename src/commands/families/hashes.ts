@@ -289,6 +289,13 @@ function pushFieldNames(argv: Argument[], fields: OneOrMore<Bytes>): Argument[] 
   return argv;
 }
 
+/** Defines a command that takes the names of fields, and returns an integer for each. */
+function numberPerField(command: string) {
+  const encode = (key: Bytes, fields: OneOrMore<Bytes>) =>
+    pushFieldNames([command, bytes(key, 'key')], fields);
+  return { encode, shape: shape.integers };
+}
+
 const pushHgetexOptions = optionsOf<GetexOptions>('hgetex', { ...EXPIRY_OPTIONS, persist: flag });
 const pushHsetexOptions = optionsOf<HsetexOptions>('hsetex', {
   ...EXPIRY_OPTIONS,
@@ -359,22 +366,10 @@ export const hashReads = {
       return { cursor, entries: page };
     },
   },
-  httl: {
-    encode: (key, fields) => pushFieldNames(['HTTL', bytes(key, 'key')], fields),
-    shape: shape.integers,
-  },
-  hpttl: {
-    encode: (key, fields) => pushFieldNames(['HPTTL', bytes(key, 'key')], fields),
-    shape: shape.integers,
-  },
-  hexpiretime: {
-    encode: (key, fields) => pushFieldNames(['HEXPIRETIME', bytes(key, 'key')], fields),
-    shape: shape.integers,
-  },
-  hpexpiretime: {
-    encode: (key, fields) => pushFieldNames(['HPEXPIRETIME', bytes(key, 'key')], fields),
-    shape: shape.integers,
-  },
+  httl: numberPerField('HTTL'),
+  hpttl: numberPerField('HPTTL'),
+  hexpiretime: numberPerField('HEXPIRETIME'),
+  hpexpiretime: numberPerField('HPEXPIRETIME'),
 } satisfies Definitions<HashReads<Sync<Bulk>>>;
 
 /** The definitions of {@link HashWrites}. */
@@ -424,10 +419,7 @@ export const hashWrites = {
       expireArgv(['HPEXPIREAT', bytes(key, 'key'), instant(at, 1, 'at')], fields, condition),
     shape: shape.integers,
   },
-  hpersist: {
-    encode: (key, fields) => pushFieldNames(['HPERSIST', bytes(key, 'key')], fields),
-    shape: shape.integers,
-  },
+  hpersist: numberPerField('HPERSIST'),
   hgetdel: {
     encode: (key, fields) => pushFieldNames(['HGETDEL', bytes(key, 'key')], fields),
     shape: shape.arrayOf(shape.bulkOrNull),

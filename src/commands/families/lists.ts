@@ -153,7 +153,7 @@ const pushLposOptions = optionsOf<LposOptions>('lpos', {
 
 const pushLmpopOptions = optionsOf<LmpopOptions>('lmpop', { count: countOption });
 
-const ENDS: readonly ListEnd[] = ['left', 'right'];
+export const ENDS: readonly ListEnd[] = ['left', 'right'];
 
 /** The definitions of {@link ListReads}. */
 export const listReads = {

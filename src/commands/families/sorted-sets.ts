@@ -306,7 +306,7 @@ const pushZincrbyOptions = optionsOf<ZincrbyOptions>('zincrby', { nx: flag, xx: 
 
 const pushZmpopOptions = optionsOf<ZmpopOptions>('zmpop', { count: countOption });
 
-const SCORE_ENDS: readonly ScoreEnd[] = ['min', 'max'];
+export const SCORE_ENDS: readonly ScoreEnd[] = ['min', 'max'];
 
 const pushZaddOptions = optionsOf<ZaddOptions>('zadd', { nx: flag, xx: flag, gt: flag, lt: flag, ch: flag });
 

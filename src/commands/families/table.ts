@@ -1,19 +1,18 @@
 /** The complete client API, composed of the families of commands. */
 
-import type { Iteration, Variant } from '../variants.js';
+import type { Variant } from '../variants.js';
 import { type BitmapReads, type BitmapWrites, bitmapReads, bitmapWrites } from './bitmaps.js';
 import { type GeoReads, type GeoWrites, geoReads, geoWrites } from './geo.js';
-import { type FieldValue, type HashReads, type HashWrites, hashReads, hashWrites } from './hashes.js';
+import { type HashReads, type HashWrites, hashReads, hashWrites } from './hashes.js';
 import {
   type HyperloglogReads,
   type HyperloglogWrites,
   hyperloglogReads,
   hyperloglogWrites,
 } from './hyperloglogs.js';
-import { type KeyReads, type KeyScanOptions, type KeyWrites, keyReads, keyWrites } from './keys.js';
+import { type KeyReads, type KeyWrites, keyReads, keyWrites } from './keys.js';
 import { type ListReads, type ListWrites, listReads, listWrites } from './lists.js';
 import { type PubsubWrites, pubsubWrites } from './pubsub.js';
-import type { ScanOptions } from './scan.js';
 import { type ScriptReads, type ScriptWrites, scriptReads, scriptWrites } from './scripts.js';
 import { type SetReads, type SetWrites, setReads, setWrites } from './sets.js';
 import {
@@ -22,13 +21,7 @@ import {
   sortedSetAlgebraReads,
   sortedSetAlgebraWrites,
 } from './sorted-set-algebra.js';
-import {
-  type ScoredMember,
-  type SortedSetReads,
-  type SortedSetWrites,
-  sortedSetReads,
-  sortedSetWrites,
-} from './sorted-sets.js';
+import { type SortedSetReads, type SortedSetWrites, sortedSetReads, sortedSetWrites } from './sorted-sets.js';
 import { type SortReads, type SortWrites, sortReads, sortWrites } from './sorting.js';
 import {
   type StreamGroupReads,
@@ -76,21 +69,6 @@ export interface WriteCommands<F extends Variant>
 
 /** All commands. */
 export interface Commands<F extends Variant> extends ReadCommands<F>, WriteCommands<F> {}
-
-/**
- * Iterators over `SCAN` commands. An element that exists during the whole scan is returned at least once. An
- * element that is added or removed meanwhile may be missing.
- */
-export interface ScanIterators<F extends Variant> {
-  /** Iterates over the keys with `SCAN`. */
-  scanIterator(options?: KeyScanOptions): Iteration<F, F['bulk']>;
-  /** Iterates over the fields and values of a hash with `HSCAN`. */
-  hscanIterator(key: string | Uint8Array, options?: ScanOptions): Iteration<F, FieldValue<F['bulk']>>;
-  /** Iterates over the members of a set with `SSCAN`. */
-  sscanIterator(key: string | Uint8Array, options?: ScanOptions): Iteration<F, F['bulk']>;
-  /** Iterates over the members and scores of a sorted set with `ZSCAN`. */
-  zscanIterator(key: string | Uint8Array, options?: ScanOptions): Iteration<F, ScoredMember<F['bulk']>>;
-}
 
 /** The definitions of {@link ReadCommands}. */
 export const reads = {

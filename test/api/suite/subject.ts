@@ -6,13 +6,13 @@ import type { Argument, AsyncCommands, Bytes, ReplyValue, Transaction } from 'ho
 import { HoldfastError } from 'holdfast';
 import { afterAll, beforeAll, beforeEach } from 'vitest';
 import type { BlockingCommands } from '../../../dist/commands/families/blocking.js';
-import type { Commands, ScanIterators } from '../../../dist/commands/families/table.js';
+import type { Commands } from '../../../dist/commands/families/table.js';
 import type { Async, Bulk } from '../../../dist/commands/variants.js';
 
 /** A surface under test. */
 export interface Surface<B extends Bulk>
   extends Commands<Async<B>>,
-    ScanIterators<Async<B>>,
+    Pick<AsyncCommands<B>, `${'' | 'h' | 's' | 'z'}scanIterator`>,
     Pick<AsyncCommands<B>, 'transaction' | 'lock'>,
     BlockingCommands<B> {
   call(name: Bytes, ...argv: Argument[]): Promise<ReplyValue>;
