@@ -2,7 +2,7 @@
 import { type ClusterShard, isConnected } from '../../../status/cluster.js';
 import { type MoveStatus, progressText } from '../../../status/spread.js';
 import type { ClusterEvent, ClusterView, PeerView } from '../../protocol.js';
-import { Badge, Card, Dot, Meter, Scroll, State } from '../parts/controls.js';
+import { Badge, Card, Dot, Meter, Scroll, State, Table } from '../parts/controls.js';
 import { clock, whole } from '../parts/format.js';
 import { Icon } from '../parts/icon.js';
 import { Text } from '../parts/text.js';
@@ -60,27 +60,23 @@ function PeerRow({ peer, shards }: { peer: PeerView; shards: readonly ClusterSha
 
 export function Peers({ peers, shards, spread }: ClusterView) {
   const placement = spread ? ['Zone', 'Shards'] : [];
+  const titles = [
+    'Peer',
+    'Status',
+    'Safe to stop',
+    'Kind',
+    ...placement,
+    'Address',
+    'Redis clients',
+    'Version',
+  ];
   return (
     <Card title="Peers">
-      <Scroll label="Table of peers">
-        <table class="table">
-          <thead>
-            <tr>
-              {['Peer', 'Status', 'Safe to stop', 'Kind', ...placement, 'Address', 'Redis clients'].map(
-                (title) => (
-                  <th key={title}>{title}</th>
-                ),
-              )}
-              <th class="number">Version</th>
-            </tr>
-          </thead>
-          <tbody>
-            {peers.map((peer) => (
-              <PeerRow key={idOf(peer)} peer={peer} shards={spread && shards} />
-            ))}
-          </tbody>
-        </table>
-      </Scroll>
+      <Table label="Table of peers" titles={titles} numbers={['Version']}>
+        {peers.map((peer) => (
+          <PeerRow key={idOf(peer)} peer={peer} shards={spread && shards} />
+        ))}
+      </Table>
     </Card>
   );
 }
@@ -120,45 +116,36 @@ export function Shards({ shards, peers, spread }: ClusterView) {
   const moveOf = ({ shard }: ClusterShard) =>
     spread?.moves.find((move) => move.shard === shard && move.isRunning);
   const names = [...new Set(peers.map(({ name }) => name))];
+  const titles = ['Shard', ...names.map((name) => <Text key={name} value={name} />), 'Term', 'Commit'];
   return (
     <Card title="Shards" aside={<span class="muted">Lag in log entries</span>}>
-      <Scroll label="Table of shards" look="limited">
-        <table class="table shards">
-          <thead>
-            <tr>
-              <th>Shard</th>
-              {names.map((name) => (
-                <th key={name}>
-                  <Text value={name} />
-                </th>
-              ))}
-              <th class="number">Term</th>
-              <th class="number">Commit</th>
-            </tr>
-          </thead>
-          <tbody>
-            {shards.map((shard) => (
-              <tr key={shard.shard}>
-                <th scope="row" class="nowrap">
-                  <b>{shard.shard}</b>{' '}
-                  {shard.leader === undefined && (
-                    <span class="toned" data-tone="bad">
-                      no leader
-                    </span>
-                  )}
-                </th>
-                {names.map((name) => (
-                  <td key={name} class="nowrap">
-                    <ShardOnPeer shard={shard} peer={name} move={moveOf(shard)} />
-                  </td>
-                ))}
-                <td class="number">{whole(shard.term)}</td>
-                <td class="number">{whole(Math.max(0, ...shard.peers.map(({ commit }) => commit)))}</td>
-              </tr>
+      <Table
+        label="Table of shards"
+        look="limited"
+        kind="shards"
+        titles={titles}
+        numbers={['Term', 'Commit']}
+      >
+        {shards.map((shard) => (
+          <tr key={shard.shard}>
+            <th scope="row" class="nowrap">
+              <b>{shard.shard}</b>{' '}
+              {shard.leader === undefined && (
+                <span class="toned" data-tone="bad">
+                  no leader
+                </span>
+              )}
+            </th>
+            {names.map((name) => (
+              <td key={name} class="nowrap">
+                <ShardOnPeer shard={shard} peer={name} move={moveOf(shard)} />
+              </td>
             ))}
-          </tbody>
-        </table>
-      </Scroll>
+            <td class="number">{whole(shard.term)}</td>
+            <td class="number">{whole(Math.max(0, ...shard.peers.map(({ commit }) => commit)))}</td>
+          </tr>
+        ))}
+      </Table>
     </Card>
   );
 }
@@ -179,31 +166,20 @@ function MoveState(move: MoveStatus) {
 export function Moves({ moves }: { moves: readonly MoveStatus[] }) {
   return (
     <Card title="Moves" aside={<span class="muted">One at a time, {whole(moves.length)} left</span>}>
-      <Scroll label="Table of moves" look="limited">
-        <table class="table">
-          <thead>
-            <tr>
-              {['Shard', 'From', 'To', 'State'].map((title) => (
-                <th key={title}>{title}</th>
-              ))}
-            </tr>
-          </thead>
-          <tbody>
-            {moves.map((move) => (
-              <tr key={`${move.shard} ${move.from} ${move.to}`}>
-                <th scope="row" class="fit">
-                  <b>{move.shard}</b>
-                </th>
-                <td class="fit">{move.from ? <Text value={move.from} /> : '–'}</td>
-                <td class="fit">{move.to ? <Text value={move.to} /> : '–'}</td>
-                <td>
-                  <MoveState {...move} />
-                </td>
-              </tr>
-            ))}
-          </tbody>
-        </table>
-      </Scroll>
+      <Table label="Table of moves" look="limited" titles={['Shard', 'From', 'To', 'State']}>
+        {moves.map((move) => (
+          <tr key={`${move.shard} ${move.from} ${move.to}`}>
+            <th scope="row" class="fit">
+              <b>{move.shard}</b>
+            </th>
+            <td class="fit">{move.from ? <Text value={move.from} /> : '–'}</td>
+            <td class="fit">{move.to ? <Text value={move.to} /> : '–'}</td>
+            <td>
+              <MoveState {...move} />
+            </td>
+          </tr>
+        ))}
+      </Table>
     </Card>
   );
 }
@@ -220,36 +196,27 @@ function Link({ from, to }: { from: PeerView; to: PeerView }) {
 }
 
 export function Connections({ peers }: ClusterView) {
+  const targets = peers.map(({ name }) => (
+    <>
+      to <Text value={name} />
+    </>
+  ));
   return (
     <Card title="Connections">
-      <Scroll label="Table of connections" look="limited">
-        <table class="table matrix">
-          <thead>
-            <tr>
-              <th>From</th>
-              {peers.map((peer) => (
-                <th key={idOf(peer)}>
-                  to <Text value={peer.name} />
-                </th>
-              ))}
-            </tr>
-          </thead>
-          <tbody>
-            {peers.map((from) => (
-              <tr key={idOf(from)}>
-                <th scope="row" class="fit">
-                  <b>
-                    <Text value={from.name} />
-                  </b>
-                </th>
-                {peers.map((to) => (
-                  <td key={idOf(to)}>{to !== from && <Link from={from} to={to} />}</td>
-                ))}
-              </tr>
+      <Table label="Table of connections" look="limited" kind="matrix" titles={['From', ...targets]}>
+        {peers.map((from) => (
+          <tr key={idOf(from)}>
+            <th scope="row" class="fit">
+              <b>
+                <Text value={from.name} />
+              </b>
+            </th>
+            {peers.map((to) => (
+              <td key={idOf(to)}>{to !== from && <Link from={from} to={to} />}</td>
             ))}
-          </tbody>
-        </table>
-      </Scroll>
+          </tr>
+        ))}
+      </Table>
     </Card>
   );
 }

@@ -1,7 +1,7 @@
 /** What a value has besides its elements: the expiries of the fields of a hash, and the consumer groups of a stream. */
 import { useState } from 'preact/hooks';
 import type { Failure, Group, KeyDetails, KeyRequest, Row } from '../../protocol.js';
-import { Notice, Scroll } from '../parts/controls.js';
+import { Notice, Table } from '../parts/controls.js';
 import { Dialog } from '../parts/dialog.js';
 import { counted, period, whole } from '../parts/format.js';
 import { type Load, Reason, useLoad } from '../parts/load.js';
@@ -46,6 +46,7 @@ export function useExpiries(
 }
 
 function Pending({ name, pending, oldest }: Group) {
+  const numbers = ['Idle', 'Deliveries'];
   return (
     <>
       <p>
@@ -55,33 +56,26 @@ function Pending({ name, pending, oldest }: Group) {
         has not acknowledged {counted(pending, 'entry', 'entries')}.
         {oldest.length < pending && ` These are the oldest ${oldest.length}.`}
       </p>
-      <Scroll label="Table of pending entries" look="viewer">
-        <table class="table">
-          <thead>
-            <tr>
-              <th>ID</th>
-              <th>Consumer</th>
-              <th class="number">Idle</th>
-              <th class="number">Deliveries</th>
-            </tr>
-          </thead>
-          <tbody>
-            {oldest.map(({ id, consumer, idleMs, deliveries }) => (
-              <tr key={id}>
-                <td class="mono nowrap">
-                  {id}
-                  <DateOf value={id} />
-                </td>
-                <td class="mono nowrap">
-                  <Text value={consumer} />
-                </td>
-                <td class="number nowrap">{period(idleMs)}</td>
-                <td class="number">{whole(deliveries)}</td>
-              </tr>
-            ))}
-          </tbody>
-        </table>
-      </Scroll>
+      <Table
+        label="Table of pending entries"
+        look="viewer"
+        titles={['ID', 'Consumer', ...numbers]}
+        numbers={numbers}
+      >
+        {oldest.map(({ id, consumer, idleMs, deliveries }) => (
+          <tr key={id}>
+            <td class="mono nowrap">
+              {id}
+              <DateOf value={id} />
+            </td>
+            <td class="mono nowrap">
+              <Text value={consumer} />
+            </td>
+            <td class="number nowrap">{period(idleMs)}</td>
+            <td class="number">{whole(deliveries)}</td>
+          </tr>
+        ))}
+      </Table>
     </>
   );
 }
@@ -123,33 +117,22 @@ export function Groups({ target, revision }: Omit<ValueProps, 'onEdit'>) {
   const [viewed, setViewed] = useState<Group>();
   if (failure !== undefined) return <Unavailable what="consumer groups" failure={failure} />;
   if (!value?.groups.length) return null;
+  const numbers = ['Lag', 'Pending', 'Consumers'];
+  const titles = ['Group', ...numbers, 'Last delivered'];
   return (
     <>
-      <Scroll label="Consumer groups" look="groups">
-        <table class="table elements">
-          <thead>
-            <tr>
-              <th>Group</th>
-              <th class="number">Lag</th>
-              <th class="number">Pending</th>
-              <th class="number">Consumers</th>
-              <th>Last delivered</th>
-            </tr>
-          </thead>
-          <tbody>
-            {value.groups.map((group, at) => (
-              <GroupRow key={at} group={group} onView={setViewed} />
-            ))}
-            {value.omitted > 0 && (
-              <tr>
-                <td class="muted" colSpan={5}>
-                  and {counted(value.omitted, 'more group')}
-                </td>
-              </tr>
-            )}
-          </tbody>
-        </table>
-      </Scroll>
+      <Table label="Consumer groups" look="groups" kind="elements" titles={titles} numbers={numbers}>
+        {value.groups.map((group, at) => (
+          <GroupRow key={at} group={group} onView={setViewed} />
+        ))}
+        {value.omitted > 0 && (
+          <tr>
+            <td class="muted" colSpan={5}>
+              and {counted(value.omitted, 'more group')}
+            </td>
+          </tr>
+        )}
+      </Table>
       {viewed && (
         <Dialog title="Pending entries" onClose={() => setViewed(undefined)}>
           <Pending {...viewed} />

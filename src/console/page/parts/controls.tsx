@@ -1,5 +1,5 @@
 /** Small elements that all screens share. Their classes are in `styles/controls.css`. */
-import type { ComponentChildren } from 'preact';
+import type { ComponentChild, ComponentChildren } from 'preact';
 import { useId } from 'preact/hooks';
 import { Icon, type IconName } from './icon.js';
 
@@ -92,6 +92,36 @@ export function Scroll({ label, look = '', children }: Parent & { label: string;
     <section class={`scroll ${look}`} aria-label={label} tabIndex={0}>
       {children}
     </section>
+  );
+}
+
+interface TableProps extends Parent {
+  label: string;
+  look?: string;
+  /** A further class of the table. */
+  kind?: string;
+  titles: readonly ComponentChild[];
+  /** The titles of the columns that contain numbers. */
+  numbers?: readonly ComponentChild[];
+}
+
+/** A table that scrolls. Its children are the rows. */
+export function Table({ label, look = '', kind = '', titles, numbers = [], children }: TableProps) {
+  return (
+    <Scroll label={label} look={look}>
+      <table class={`table ${kind}`}>
+        <thead>
+          <tr>
+            {titles.map((title, at) => (
+              <th key={at} class={numbers.includes(title) ? 'number' : undefined}>
+                {title}
+              </th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>{children}</tbody>
+      </table>
+    </Scroll>
   );
 }
 
