@@ -57,3 +57,14 @@ export function mkdirPrivateSync(path: string): void {
   mkdirSync(path, DIRECTORY_MODE);
   restrictAccess(path);
 }
+
+/** Creates a private file with this content, and syncs it. */
+export async function writePrivate(path: string, bytes: Uint8Array): Promise<void> {
+  const file = await openPrivate(path, 'wx');
+  try {
+    await file.writeFile(bytes);
+    await file.sync();
+  } finally {
+    await file.close();
+  }
+}

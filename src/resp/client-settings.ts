@@ -73,7 +73,11 @@ interface ClientSetting {
 }
 
 /** Returns `number`, or the reason why it is invalid. */
-function within(number: number | bigint | undefined, min: number, max: number): number | string {
+export function checkedInteger(
+  number: number | bigint | undefined,
+  min: number,
+  max: number,
+): number | string {
   if (number === undefined) return NOT_INTEGER;
   return number < min || number > max
     ? `argument must be between ${min} and ${max} inclusive`
@@ -84,14 +88,14 @@ function seconds(property: 'idleSeconds' | 'keepAliveSeconds', effectiveMax: num
   return {
     get: (settings) => String(settings[property]),
     parse(value) {
-      const number = within(integerOf(Buffer.from(value)), 0, INT_MAX);
+      const number = checkedInteger(integerOf(Buffer.from(value)), 0, INT_MAX);
       return typeof number === 'string' ? number : { [property]: Math.min(number, effectiveMax) };
     },
   };
 }
 
 function parseMaxClients(value: string): Partial<ClientSettings> | string {
-  const maxClients = within(integerOf(Buffer.from(value)), 1, INT_MAX);
+  const maxClients = checkedInteger(integerOf(Buffer.from(value)), 1, INT_MAX);
   if (typeof maxClients === 'string') return maxClients;
   if (maxClients <= descriptorCeiling()) return { maxClients };
   return `the file descriptors of the process allow ${descriptorCeiling()} clients; raise ulimit -n for more`;
@@ -100,7 +104,7 @@ function parseMaxClients(value: string): Partial<ClientSettings> | string {
 function parseInputLimit(value: string): Partial<ClientSettings> | string {
   const bytes = parseSize(value);
   if (bytes === undefined) return 'argument must be a memory value';
-  const maxInputBytes = within(bytes, limits.respInputBytesMin, Number.MAX_SAFE_INTEGER);
+  const maxInputBytes = checkedInteger(bytes, limits.respInputBytesMin, Number.MAX_SAFE_INTEGER);
   return typeof maxInputBytes === 'string' ? maxInputBytes : { maxInputBytes };
 }
 

@@ -304,6 +304,7 @@ export interface ServerContext {
   readonly discovery?: Discovery | undefined;
   /** Returns the topology after the last change. Only the thread of the port has this function. */
   readonly recentTopology?: (() => Topology | undefined) | undefined;
+  /** When the store was opened, by `native.boottimeMs()`. */
   readonly startedAtMs: number;
 }
 

@@ -4,7 +4,7 @@ import { link, readdir, readFile, rmdir, stat, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { codeOf, isError, messageOf } from '../../base/kinds.js';
 import type { HoldfastError } from '../../errors.js';
-import { mkdirPrivate, openPrivate } from '../../files/private-files.js';
+import { mkdirPrivate, writePrivate } from '../../files/private-files.js';
 import { fsyncDirectory, NO_LINKS, retryWhileBusy, unlinkOpenFile } from '../../platform/files.js';
 import { type Call, Calls } from './calls.js';
 import type { ObjectStorage, StoredObject } from './storage.js';
@@ -59,7 +59,7 @@ export class DirectoryStorage implements ObjectStorage {
       await this.#removeLeftFiles();
       const temporary = this.#temporaryPath();
       try {
-        await writeDurably(temporary, bytes);
+        await writePrivate(temporary, bytes);
         // The caller has got its error long ago if the mount has hung, and no longer expects the object to appear.
         call.signal.throwIfAborted();
         const isEqual = await this.#publish(temporary, name, bytes);
@@ -236,16 +236,6 @@ async function isCreated(creation: Promise<void>): Promise<boolean> {
   } catch (error) {
     if (codeOf(error) === 'EEXIST') return false;
     throw error;
-  }
-}
-
-async function writeDurably(path: string, bytes: Uint8Array): Promise<void> {
-  const file = await openPrivate(path, 'wx');
-  try {
-    await file.writeFile(bytes);
-    await file.sync();
-  } finally {
-    await file.close();
   }
 }
 

@@ -3,7 +3,7 @@ import { randomBytes, randomUUID } from 'node:crypto';
 import { rm } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { REDACTED } from '../../errors.js';
-import { openPrivate } from '../../files/private-files.js';
+import { writePrivate } from '../../files/private-files.js';
 import { removeLeftFiles } from '../../files/temporary-files.js';
 import { rename } from '../../platform/files.js';
 import { array, bulk, error, integer, nil, OK, record, set } from '../../resp-codec/encode.js';
@@ -136,11 +136,7 @@ async function save(_: readonly Buffer[], __: Client, server: ServerContext): Pr
   const isTemporary = (name: string) => name.replace(/\.[\da-f-]{36}\.tmp$/, '/') === `${basename(file)}/`;
   await removeLeftFiles(dirname(file), isTemporary).catch(() => {});
   try {
-    const handle = await openPrivate(temporary, 'w');
-    await handle
-      .writeFile(text, 'latin1')
-      .then(() => handle.sync())
-      .finally(() => handle.close());
+    await writePrivate(temporary, Buffer.from(text, 'latin1'));
     await rename(temporary, file);
     return OK;
   } finally {

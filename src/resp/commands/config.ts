@@ -12,7 +12,7 @@ import type { CheckedRespOptions } from '../../options/resp.js';
 import * as encode from '../../resp-codec/encode.js';
 import { ACL_SETTINGS } from '../acl/settings.js';
 import type { Client, ServerContext, Settings } from '../client.js';
-import { CLIENT_SETTINGS, withChanges } from '../client-settings.js';
+import { CLIENT_SETTINGS, checkedInteger, withChanges } from '../client-settings.js';
 import { integerOf } from '../command.js';
 import { updateInboxLimits } from '../inbox.js';
 import { activityId } from '../statistics.js';
@@ -153,10 +153,8 @@ function refusalOf(name: string, value: string, server: ServerContext): string |
   if (typeof parsed === 'string') return parsed;
   const local = LOCAL_SETTINGS.get(name);
   if (local === undefined) return ACL_SETTINGS.get(name)?.refusalOf(value);
-  const number = integerOf(Buffer.from(value));
-  if (number === undefined) return "argument couldn't be parsed into an integer";
-  const { min, max } = local;
-  return number < min || number > max ? `argument must be between ${min} and ${max} inclusive` : undefined;
+  const number = checkedInteger(integerOf(Buffer.from(value)), local.min, local.max);
+  return typeof number === 'string' ? number : undefined;
 }
 
 /**

@@ -39,18 +39,16 @@ export function hello(
 
 async function describe({ id, protocol, cluster }: Client, server: ServerContext): Promise<string> {
   const { master } = roleOf(server, await server.status());
-  return encode.map(
-    [
-      [encode.bulk('server'), encode.bulk('redis')],
-      [encode.bulk('version'), encode.bulk(REDIS_VERSION)],
-      [encode.bulk('proto'), encode.integer(protocol)],
-      [encode.bulk('id'), encode.integer(id)],
-      [encode.bulk('mode'), encode.bulk(cluster.isEnabled ? 'cluster' : 'standalone')],
-      [encode.bulk('role'), encode.bulk(master ? 'master' : 'replica')],
-      [encode.bulk('modules'), encode.array([])],
-    ],
-    protocol,
-  );
+  const fields = {
+    server: encode.bulk('redis'),
+    version: encode.bulk(REDIS_VERSION),
+    proto: encode.integer(protocol),
+    id: encode.integer(id),
+    mode: encode.bulk(cluster.isEnabled ? 'cluster' : 'standalone'),
+    role: encode.bulk(master ? 'master' : 'replica'),
+    modules: encode.array([]),
+  };
+  return encode.record(fields, protocol);
 }
 
 /** Parses the arguments. Returns the text of the error if they are invalid. */

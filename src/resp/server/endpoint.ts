@@ -61,7 +61,8 @@ export class Endpoint {
   readonly #cluster: Cluster | undefined;
   readonly #store: StoreServices;
   readonly #shared: SharedSetup;
-  readonly #counters = new SharedCounters();
+  /** The numbers of connections of both threads. */
+  readonly counters = new SharedCounters();
   readonly #clientSettings = sharedClientSettings();
   readonly #server: RespServer;
   #worker: Worker | undefined;
@@ -77,7 +78,7 @@ export class Endpoint {
     this.#server = new RespServer({
       ...shared,
       store,
-      counters: this.#counters,
+      counters: this.counters,
       clientSettings: this.#clientSettings,
       executor: data.encodedExecutor(),
       status: () => store.status(),
@@ -108,7 +109,7 @@ export class Endpoint {
     const setup: RespWorkerSetup = {
       attachment,
       shared: this.#shared,
-      counters: this.#counters.memory,
+      counters: this.counters.memory,
       clientSettings: this.#clientSettings.memory,
     };
     const worker = startThread(new URL('./worker.js', import.meta.url), {
@@ -158,11 +159,6 @@ export class Endpoint {
       this.#cluster?.announceResp({ address: formatAddress({ host, port }), isTls });
   }
 
-  /** The numbers of connections of both threads. */
-  get counters(): SharedCounters {
-    return this.#counters;
-  }
-
   /** The ACL users, as this thread sees them. */
   get users(): Users {
     return this.#server.context().users;
@@ -170,7 +166,7 @@ export class Endpoint {
 
   /** Records the event `disk` for `INFO`. */
   setDiskFull(isFull: boolean): void {
-    this.#counters.set('isDiskFull', Number(isFull));
+    this.counters.set('isDiskFull', Number(isFull));
   }
 
   /** Makes the Redis clients of the port look for another peer, because this one has lost the majority. */

@@ -7,11 +7,10 @@ import { storeClosed } from '../../errors.js';
 import { limits } from '../../limits.js';
 import { native } from '../../native/addon.js';
 import { descriptorOf, writeText } from '../../net/socket-io.js';
-import type { Discovery } from '../../options/resp.js';
 import * as encode from '../../resp-codec/encode.js';
 import type { StoreStatus } from '../../status/status.js';
 import { PROTECTED } from '../acl/gate.js';
-import { Client, type ServerContext, type Settings, type StoreServices } from '../client.js';
+import { Client, type ServerContext, type StoreServices } from '../client.js';
 import { ClientLimits } from '../client-limits.js';
 import { descriptorCeiling } from '../client-settings.js';
 import { Connection } from '../connection/connection.js';
@@ -32,16 +31,10 @@ const TOO_MANY_CLIENTS = encode.error('ERR max number of clients reached');
 export type Origin = 'in-process' | 'path' | 'loopback' | 'network';
 
 /** Plain data that the servers of both threads receive. */
-export interface SharedSetup {
-  /** When the store was opened, by `native.boottimeMs()`. */
-  readonly startedAtMs: number;
-  /** The ids of the keyspaces, in the order of the shards. */
-  readonly keyspaces: readonly number[];
-  /** The settings that never change. */
-  readonly settings: Settings;
+export interface SharedSetup
+  extends Pick<ServerContext, 'startedAtMs' | 'keyspaces' | 'settings' | 'discovery'> {
   /** `undefined` if the store has only in-process clients. */
   readonly acl: AclSetup | undefined;
-  readonly discovery: Discovery | undefined;
 }
 
 /** What the server needs of its store. */
