@@ -2,7 +2,7 @@
 
 import * as encode from '../resp-codec/encode.js';
 import type { Client, ServerContext } from './client.js';
-import { excerpt, integerOf, nameOf, SYNTAX_ERROR } from './command.js';
+import { excerpt, integerOf, nameOf, type Run, SYNTAX_ERROR } from './command.js';
 import { onEveryThread } from './threads.js';
 
 /** Peers do not connect to the port for Redis clients, so `MASTER` selects no client. */
@@ -116,11 +116,7 @@ const describeClients = onEveryThread('describeClients', (server, filter: Client
 );
 
 /** Runs `CLIENT LIST`. */
-export async function listClients(
-  argv: readonly Buffer[],
-  { protocol }: Client,
-  server: ServerContext,
-): Promise<string> {
+export const listClients: Run = async (argv, { protocol }, server) => {
   const option = nameOf(argv[2]);
   const ids = option === 'ID' && argv.length > 3 ? argv.slice(3).map(integerOf) : undefined;
   if (ids?.includes(undefined)) return encode.error('ERR Invalid client ID');
@@ -131,7 +127,7 @@ export async function listClients(
   const lines = new Map((await describeClients(server, filter)).flat().sort(([a], [b]) => a - b));
   const selected = ids === undefined ? lines.keys() : ids.map(Number);
   return encode.verbatim(Array.from(selected, (id) => lines.get(id)).join(''), protocol);
-}
+};
 
 const kill = onEveryThread('killClients', (server, filter: ClientFilter, caller: number) => {
   const clients = matching(server, filter).filter(({ id }) => id !== caller || !filter.skipsCaller);
@@ -140,11 +136,7 @@ const kill = onEveryThread('killClients', (server, filter: ClientFilter, caller:
 });
 
 /** Runs `CLIENT KILL`. */
-export async function killClients(
-  argv: readonly Buffer[],
-  { id }: Client,
-  server: ServerContext,
-): Promise<string> {
+export const killClients: Run = async (argv, { id }, server) => {
   if (argv.length === 3) {
     const killed = await kill(server, { address: excerpt(argv[2]) }, id);
     return killed.flat().length > 0 ? encode.OK : encode.error('ERR No such client');
@@ -156,4 +148,4 @@ export async function killClients(
     Object.assign(filter, parsed);
   }
   return encode.integer((await kill(server, filter, id)).flat().length);
-}
+};

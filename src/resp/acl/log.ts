@@ -8,7 +8,7 @@ import type { Denial } from '../../native/addon-activity.js';
 import { array, bulk, double, error, integer, OK, record } from '../../resp-codec/encode.js';
 import type { Client, ServerContext } from '../client.js';
 import { describeClient } from '../client-list.js';
-import { integerOf, NOT_INTEGER, nameOf, wrongSubcommand } from '../command.js';
+import { integerOf, NOT_INTEGER, nameOf, type Run, wrongSubcommand } from '../command.js';
 import { onEveryThread } from '../threads.js';
 import type { LogEntry } from '../users/users.js';
 
@@ -85,11 +85,7 @@ const clearEntries = onEveryThread(
 );
 
 /** Runs `ACL LOG`. */
-export async function showLog(
-  argv: readonly Buffer[],
-  { protocol }: Client,
-  server: ServerContext,
-): Promise<string> {
+export const showLog: Run = async (argv, { protocol }, server) => {
   if (argv.length > 3) return wrongSubcommand(argv);
   if (nameOf(argv[2]) === 'RESET') {
     await clearEntries(server);
@@ -115,4 +111,4 @@ export async function showLog(
   const newestFirst = lists.flat().sort((a, b) => b.updatedAtMs - a.updatedAtMs);
   const entries = newestFirst.slice(0, Math.max(0, Math.min(kept, Number(count))));
   return array(entries.map((entry) => record(fieldsOf(entry), protocol)));
-}
+};

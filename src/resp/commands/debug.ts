@@ -9,7 +9,15 @@ import { withoutTouch } from '../../native/no-touch.js';
 import * as encode from '../../resp-codec/encode.js';
 import { decodeReply } from '../../resp-codec/reply.js';
 import type { Client, ServerContext } from '../client.js';
-import { type CommandTable, excerpt, integerOf, NOT_INTEGER, nameOf, wrongSubcommand } from '../command.js';
+import {
+  type CommandTable,
+  excerpt,
+  integerOf,
+  NOT_INTEGER,
+  nameOf,
+  type Run,
+  wrongSubcommand,
+} from '../command.js';
 import { REDIS_VERSION } from './info.js';
 
 const SLEEP_SECONDS_MAX = 86_400;
@@ -33,17 +41,12 @@ export function lolwut(_: readonly Buffer[], { protocol }: Client): string {
   return encode.verbatim(`${KELP}\n\nholdfast, compatible with Redis ver. ${REDIS_VERSION}\n`, protocol);
 }
 
-async function delay(
-  argv: readonly Buffer[],
-  _: Client,
-  __: ServerContext,
-  signal?: AbortSignal,
-): Promise<string> {
+const delay: Run = async (argv, _, __, signal) => {
   const seconds = Math.min(Number(excerpt(argv[2])), SLEEP_SECONDS_MAX);
   // A timer can end up to a millisecond early.
   if (signal && seconds > 0) await sleep(seconds * 1000 + 1, undefined, { signal }).catch(() => {});
   return encode.OK;
-}
+};
 
 async function digestOfShards(_: readonly Buffer[], __: Client, { store }: ServerContext): Promise<string> {
   const total = (await store.shardDigests()).reduce((sum, hex) => sum + BigInt(`0x${hex}`), 0n);
@@ -54,16 +57,12 @@ export function valueDigest(key: Buffer, database: number, { keyspaces }: Server
   return keyspaces.map((id) => native.valueDigest(id, database, key)).find((hex) => hex !== '0') ?? '';
 }
 
-async function digestsOfValues(
-  [, , ...keys]: readonly Buffer[],
-  { database }: Client,
-  server: ServerContext,
-): Promise<string> {
+const digestsOfValues: Run = async ([, , ...keys], { database }, server) => {
   const digests = await Promise.all(
     keys.map((key) => server.distribution.valueDigest(key, database, server)),
   );
   return encode.array(digests.map((hex) => encode.status(hex.padStart(DIGEST_DIGITS, '0'))));
-}
+};
 
 function reload(_: readonly Buffer[], __: Client, { keyspaces }: ServerContext): string {
   const error = keyspaces.map((id) => native.reloadValues(id)).find(Boolean);
@@ -85,16 +84,12 @@ export function killScript(_: readonly Buffer[], __: Client, { keyspaces }: Serv
 }
 
 /** Clients parse all of these fields. The address of the value stays secret. */
-async function describeValue(
-  [, , key = Buffer.alloc(0)]: readonly Buffer[],
-  { database }: Client,
-  { executor, keyspaces }: ServerContext,
-): Promise<string> {
+const describeValue: Run = async ([, , key = Buffer.alloc(0)], { database }, { executor, keyspaces }) => {
   // With spread data, the leader can run these reads, and `DUMP` then marks the key as used. So it comes last.
   const commands = [['OBJECT', 'IDLETIME'], ['OBJECT', 'ENCODING'], ['DUMP']];
   const requests = commands.map((words) => ({ ...requestOf([...words, key]), database }));
   const reply = await withoutTouch(() => executor.transaction(requests, 0, 'quickest'));
-  const values = decodeReply(typeof reply === 'string' ? Buffer.from(reply, 'latin1') : reply, true);
+  const values = decodeReply(encode.bytesOf(reply), true);
   if (!Array.isArray(values)) return String(reply);
   const [idleTime, encoding, payload] = values;
   if (!Buffer.isBuffer(payload)) return encode.error('ERR no such key');
@@ -103,13 +98,9 @@ async function describeValue(
   const access = `lru:${(Math.floor(wallMsOf(keyspaces) / 1000) - idle) % 2 ** 24} lru_seconds_idle:${idle}`;
   const size = `serializedlength:${payload.length - DUMP_OVERHEAD_BYTES}`;
   return encode.status(`Value at:0x0 refcount:1 encoding:${encoding} ${size} ${access}`);
-}
+};
 
-async function populate(
-  argv: readonly Buffer[],
-  { database }: Client,
-  { executor }: ServerContext,
-): Promise<string> {
+const populate: Run = async (argv, { database }, { executor }) => {
   if (argv.length > 5) return wrongSubcommand(argv);
   const prefix = argv[3] ?? Buffer.from('key');
   const count = Number(integerOf(argv[2]) ?? -1);
@@ -130,7 +121,7 @@ async function populate(
     await nextTurn();
   }
   return encode.OK;
-}
+};
 
 /** The tests of clients expect exactly these values. */
 function sampleReply([, , type]: readonly Buffer[], { protocol }: Client): string {

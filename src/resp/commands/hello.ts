@@ -5,7 +5,7 @@ import type { ReplyEncoding } from '../../native/addon.js';
 import * as encode from '../../resp-codec/encode.js';
 import { logIn } from '../acl/gate.js';
 import { BAD_CLIENT_NAME, type Client, clientName, type ServerContext } from '../client.js';
-import { excerpt } from '../command.js';
+import { excerpt, type Run } from '../command.js';
 import { REDIS_VERSION, roleOf } from './info.js';
 
 const PROTOCOLS: readonly ReplyEncoding[] = [0, 2, 3];
@@ -17,11 +17,7 @@ interface HelloOptions {
 }
 
 /** Runs `HELLO`. The reply already uses the new protocol. An error changes nothing. */
-export function hello(
-  argv: readonly Buffer[],
-  client: Client,
-  server: ServerContext,
-): string | Promise<string> {
+export const hello: Run = (argv, client, server) => {
   const options = parseHello(argv, client, server);
   if (typeof options === 'string') return encode.error(options);
   const refusal = options.credentials && logIn(options.credentials, client, server);
@@ -35,7 +31,7 @@ export function hello(
   if (options.protocol === 0) client.cluster.isEnabled = false;
   client.info.name = options.name ?? client.info.name;
   return describe(client, server);
-}
+};
 
 async function describe({ id, protocol, cluster }: Client, server: ServerContext): Promise<string> {
   const { master } = roleOf(server, await server.status());

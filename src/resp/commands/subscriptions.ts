@@ -7,6 +7,7 @@ import { Topic } from '../../native/addon-subscriber.js';
 import * as encode from '../../resp-codec/encode.js';
 import { lateRefusal } from '../acl/gate.js';
 import type { Client, ServerContext } from '../client.js';
+import type { Run } from '../command.js';
 import { type Kind, Subscriptions } from '../subscriptions.js';
 import { withOwnEvents } from '../topology/per-node.js';
 
@@ -83,11 +84,7 @@ export function subscriberReply(name: string, argv: readonly Buffer[]): string |
 }
 
 /** `HOLDFAST.CHANGES pattern [position]`, for light clients. Returns a page, after a short wait if it is empty. */
-export async function changesPage(
-  argv: readonly Buffer[],
-  client: Client,
-  server: ServerContext,
-): Promise<string> {
+export const changesPage: Run = async (argv, client, server) => {
   const [, pattern = Buffer.alloc(0), after] = argv;
   const reader = server.distribution.changesReader(client, server);
   const timer = setTimeout(() => reader.wake(), limits.respChangesWaitMs);
@@ -104,4 +101,4 @@ export async function changesPage(
     clearTimeout(timer);
     reader.close();
   }
-}
+};

@@ -4,7 +4,7 @@ import { TOO_MANY_SUBSCRIPTIONS } from '../../feeds/sources.js';
 import * as encode from '../../resp-codec/encode.js';
 import { prefixRefusal, TRACKING_REQUEST } from '../acl/gate.js';
 import type { Client, ServerContext } from '../client.js';
-import { integerOf, nameOf } from '../command.js';
+import { integerOf, nameOf, type Run } from '../command.js';
 import { redirect, Tracking, type TrackingOptions } from '../tracking.js';
 
 const FLAGS = ['bcast', 'optin', 'optout', 'noloop'];
@@ -83,11 +83,7 @@ function enable(options: TrackingOptions, client: Client, server: ServerContext)
 }
 
 /** `CLIENT TRACKING`. */
-export function setTracking(
-  [, , mode, ...args]: readonly Buffer[],
-  client: Client,
-  server: ServerContext,
-): string | Promise<string> {
+export const setTracking: Run = ([, , mode, ...args], client, server) => {
   const options = parse(args);
   if (typeof options === 'string') return encode.error(options);
   if (nameOf(mode) === 'OFF') {
@@ -99,7 +95,7 @@ export function setTracking(
   return redirect(server, options.redirect, []).then((exists) =>
     exists ? enable(options, client, server) : encode.error(NO_RECEIVER),
   );
-}
+};
 
 /** `CLIENT CACHING`. */
 export function setCaching([, , choice]: readonly Buffer[], { tracking }: Client): string {
@@ -134,12 +130,10 @@ export function trackingInfo(argv: readonly Buffer[], client: Client): string {
   const { tracking, protocol } = client;
   const flags = tracking === undefined ? ['off'] : flagsOf(tracking);
   const prefixes = tracking?.options.prefixes.toSorted(Buffer.compare) ?? [];
-  return encode.map(
-    [
-      [encode.bulk('flags'), encode.set(flags.map(encode.bulk), protocol)],
-      [encode.bulk('redirect'), getRedirect(argv, client)],
-      [encode.bulk('prefixes'), encode.array(prefixes.map(encode.bulk))],
-    ],
-    protocol,
-  );
+  const fields = {
+    flags: encode.set(flags.map(encode.bulk), protocol),
+    redirect: getRedirect(argv, client),
+    prefixes: encode.array(prefixes.map(encode.bulk)),
+  };
+  return encode.record(fields, protocol);
 }

@@ -4,7 +4,7 @@ import { sleep } from '../../base/timers.js';
 import * as encode from '../../resp-codec/encode.js';
 import type { StoreStatus } from '../../status/status.js';
 import type { Client, ServerContext } from '../client.js';
-import { integerOf, NOT_INTEGER, timeoutOf } from '../command.js';
+import { integerOf, NOT_INTEGER, type Run, timeoutOf } from '../command.js';
 import type { Goal } from '../distribution.js';
 
 const POLL_MS_MAX = 100;
@@ -54,27 +54,17 @@ async function awaitGoal<T>(
 }
 
 /** Runs `WAIT`. The earlier writes of the client must have their replies. */
-export async function wait(
-  argv: readonly Buffer[],
-  client: Client,
-  server: ServerContext,
-  signal?: AbortSignal,
-): Promise<string> {
+export const wait: Run = async (argv, client, server, signal) => {
   const [wanted, timeoutMs] = [integerOf(argv[1]), timeoutOf(argv[2])];
   if (wanted === undefined) return encode.error(NOT_INTEGER);
   if (typeof timeoutMs === 'string') return timeoutMs;
   const isEnough = (count: number) => count >= wanted;
   const goal = { timeoutMs, progressOf: server.distribution.followersWith, isEnough };
   return encode.integer(await awaitGoal(goal, client, server, signal));
-}
+};
 
 /** Runs `WAITAOF`. As in Redis, the first number is about the disk of this peer, and the second counts the other peers. */
-export async function waitAof(
-  argv: readonly Buffer[],
-  client: Client,
-  server: ServerContext,
-  signal?: AbortSignal,
-): Promise<string> {
+export const waitAof: Run = async (argv, client, server, signal) => {
   const [local, wanted, timeoutMs] = [integerOf(argv[1]), integerOf(argv[2]), timeoutOf(argv[3])];
   if (local === undefined) return encode.error(NOT_INTEGER);
   if (local < 0 || local > 1) return encode.error('ERR value is out of range, value must between 0 and 1');
@@ -90,4 +80,4 @@ export async function waitAof(
   const goal = { timeoutMs, progressOf: server.distribution.disksWith, isEnough };
   const counts = await awaitGoal(goal, client, server, signal);
   return encode.array(counts.map((count) => encode.integer(count)));
-}
+};

@@ -12,6 +12,7 @@ import {
   integerOf,
   NOT_INTEGER,
   nameOf,
+  type Run,
   SYNTAX_ERROR,
   timeoutOf,
 } from '../command.js';
@@ -94,12 +95,7 @@ function psync(argv: readonly Buffer[], client: Client, server: ServerContext): 
 }
 
 /** Counts the Redis replicas of this peer that have all writes that any peer has acknowledged before the call. */
-async function waitForReplicas(
-  argv: readonly Buffer[],
-  _: Client,
-  server: ServerContext,
-  signal?: AbortSignal,
-): Promise<string> {
+const waitForReplicas: Run = async (argv, _, server, signal) => {
   if (server.distribution.replicaRefusal) return encode.error(server.distribution.replicaRefusal);
   const [wanted, timeoutMs] = [integerOf(argv[1]), timeoutOf(argv[2])];
   if (wanted === undefined) return encode.error(NOT_INTEGER);
@@ -114,7 +110,7 @@ async function waitForReplicas(
     if (count >= wanted || remainingMs <= 0 || signal?.aborted !== false) return countReply(count, server);
     await sleep(Math.min(pollMs, remainingMs), undefined, { signal }).catch(() => {});
   }
-}
+};
 
 function countReply(count: number, { keyspaces }: ServerContext): string {
   const key = count > 0 && keyspaces.map((id) => native.backlogIncompleteHash(id)).find(Boolean);
