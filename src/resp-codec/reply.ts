@@ -191,9 +191,9 @@ function double(line: string): number {
   return Number(line);
 }
 
-/** Decodes one reply, and throws it if it is an error. Bulk strings are Buffers, unless `bytes` is false. */
-export function decodeOrThrow(reply: Encoded, bytes = true): ReplyValue {
-  const value = decodeReply(typeof reply === 'string' ? Buffer.from(reply, 'latin1') : reply, bytes);
+/** Decodes one reply, and throws it if it is an error. Bulk strings are Buffers. */
+export function decodeOrThrow(reply: Encoded): ReplyValue {
+  const value = decodeReply(typeof reply === 'string' ? Buffer.from(reply, 'latin1') : reply, true);
   if (value instanceof HoldfastError) throw value;
   return value;
 }

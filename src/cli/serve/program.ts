@@ -25,8 +25,8 @@ export function consoleAddressFlags(optionOf: (flags: string, description: strin
   ];
 }
 
-function withConsole(command: Command): Command {
-  const options = [
+function consoleFlags(): Option[] {
+  return [
     // Kubernetes sets HOLDFAST_CONSOLE_PORT to a URL for a Service named `holdfast-console`, and such values are ignored.
     new Option('--console <port>', 'HTTP port for the console in the browser (default: none)')
       .env('HOLDFAST_CONSOLE_PORT')
@@ -48,37 +48,32 @@ function withConsole(command: Command): Command {
       `file with the password of --console-user (default: the content of ${SECRET_VARIABLES.consolePassword})`,
     ),
   ];
-  for (const option of options) command.addOption(option);
-  return command;
 }
 
-/** Adds the flags of `serve` that are no options of `open()`. */
-function withMonitoring(command: Command): Command {
-  return command
-    .addOption(
-      withVariable(
-        '--http-port <port>',
-        'HTTP port for /metrics, /healthz and /readyz (default: none)',
-      ).argParser(port),
-    )
-    .addOption(
-      withVariable(
-        '--http-host <host>',
-        'host name or IP address on which --http-port listens (default: 127.0.0.1)',
-      ),
-    )
-    .addOption(
-      withVariable(
-        '--notify <command-or-url>',
-        'shell command or URL that is notified of failovers, a lost majority and faults (default: none)',
-      ),
-    )
-    .option('--json', 'print each line of the log as JSON');
+/** Returns the flags of `serve` that are no options of `open()`. */
+function monitoringFlags(): Option[] {
+  return [
+    withVariable(
+      '--http-port <port>',
+      'HTTP port for /metrics, /healthz and /readyz (default: none)',
+    ).argParser(port),
+    withVariable(
+      '--http-host <host>',
+      'host name or IP address on which --http-port listens (default: 127.0.0.1)',
+    ),
+    withVariable(
+      '--notify <command-or-url>',
+      'shell command or URL that is notified of failovers, a lost majority and faults (default: none)',
+    ),
+    new Option('--json', 'print each line of the log as JSON'),
+  ];
 }
 
 /** Defines `holdfast serve`. */
 export function serve(finish: Finish): Command {
-  return withConsole(withMonitoring(withFlags(new Command('serve'), FLAGS)))
+  const serving = withFlags(new Command('serve'), FLAGS);
+  for (const option of [...monitoringFlags(), ...consoleFlags()]) serving.addOption(option);
+  return serving
     .description(
       'run a single store or a peer of a cluster; on SIGTERM, hand over its leadership and exit with 0',
     )

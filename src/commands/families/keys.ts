@@ -163,20 +163,13 @@ function expireArgv(
   return condition === undefined ? argv : [...argv, checkCondition(condition)];
 }
 
+const KEY_TYPES: readonly KeyType[] = ['none', 'string', 'hash', 'list', 'set', 'zset', 'stream'];
+
 function keyType(reply: Parameters<typeof shape.text>[0]): KeyType {
   const type = shape.text(reply);
-  switch (type) {
-    case 'none':
-    case 'string':
-    case 'hash':
-    case 'list':
-    case 'set':
-    case 'zset':
-    case 'stream':
-      return type;
-    default:
-      throw new HoldfastError('PROTOCOL', `unexpected reply: unknown type '${type}'`);
-  }
+  const known = KEY_TYPES.find((one) => one === type);
+  if (known !== undefined) return known;
+  throw new HoldfastError('PROTOCOL', `unexpected reply: unknown type '${type}'`);
 }
 
 /** The definitions of {@link KeyReads}. */

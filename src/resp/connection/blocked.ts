@@ -37,7 +37,7 @@ export class BlockedRequest {
       nothing: nothing(protocol),
       run: (attempt) => executor.execute({ ...attempt, database }, protocol, 'quickest'),
       isNothing: (reply) => NOTHING.includes(reply),
-      valueOf: (reply) => decodeOrThrow(reply),
+      valueOf: decodeOrThrow,
       hasGone: () => client.connection.hasGone(),
     };
     const { signal } = this.#controller;

@@ -13,7 +13,7 @@ import { shardOfSlot } from '../../engine/router.js';
 import { HoldfastError } from '../../errors.js';
 import { type Encoded, native } from '../../native/addon.js';
 import * as encode from '../../resp-codec/encode.js';
-import { decodeMessages, decodeOrThrow, decodeReply, splitArray } from '../../resp-codec/reply.js';
+import { decodeMessages, decodeOrThrow, splitArray } from '../../resp-codec/reply.js';
 import type { Client, ServerContext } from '../client.js';
 import { type ClientRequest, excerpt, nameOf } from '../command.js';
 import type { Topology } from '../nodes.js';
@@ -250,9 +250,7 @@ export async function* keysInSlot(
   for (let cursor = first; clients.has(client.id); await nextTurn()) {
     const request = { ...requestOf(['SCAN', cursor, 'COUNT', STEP_KEYS]), database: client.database };
     const reply = await executor.execute(request, 2, 'quickest');
-    const page = decodeReply(typeof reply === 'string' ? Buffer.from(reply, 'latin1') : reply, true);
-    if (page instanceof HoldfastError) throw page;
-    const [next, keys] = page as [Buffer, Buffer[]];
+    const [next, keys] = decodeOrThrow(reply) as [Buffer, Buffer[]];
     yield* keys.filter((key) => native.slotOf(key) === slot);
     cursor = String(next);
     // The cursor of a store with one shard contains no number of a shard.

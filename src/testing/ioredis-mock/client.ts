@@ -8,8 +8,6 @@ import { HANDSHAKE_ENDS } from './call-order.js';
 import { ioredis } from './installed.js';
 import { type MockData, MockServer } from './server.js';
 
-export type { MockData };
-
 /** The options of ioredis, and those that ioredis-mock adds. */
 export interface MockOptions extends RedisOptions {
   /**

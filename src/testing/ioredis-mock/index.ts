@@ -1,7 +1,8 @@
 /** The entry point `holdfast/testing/ioredis-mock` for `import`. `index.cjs` is the one for `require`. */
 import { createMock, type RedisMock } from './client.js';
 
-export type { MockData, MockOptions, RedisMock } from './client.js';
+export type { MockOptions, RedisMock } from './client.js';
+export type { MockData } from './server.js';
 
 /**
  * Replaces the class of ioredis or of ioredis-mock. Its instances are real clients of the installed ioredis. Each

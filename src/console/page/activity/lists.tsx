@@ -3,9 +3,9 @@ import { type ComponentChildren, Fragment } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Bytes, LiveCommand, LiveMessage } from '../../protocol.js';
 import { literalPattern, octetsOf } from '../parts/bytes.js';
-import { Badge, Button, Card, Dot, Notice, Scroll, State } from '../parts/controls.js';
+import { Badge, Button, Card, Dot, Scroll, State } from '../parts/controls.js';
 import { clock, counted, latency, whole } from '../parts/format.js';
-import { Loaded, Reason, useLoad } from '../parts/load.js';
+import { FailureNotice, Loaded, useLoad } from '../parts/load.js';
 import { Text } from '../parts/text.js';
 import { call, stream } from '../state/api.js';
 import { type Feed, useFeed } from './feed.js';
@@ -76,16 +76,6 @@ function FeedStatus({ feed: { isRunning, hasBegun, dropped } }: { feed: Feed<unk
   );
 }
 
-function FeedFailure({ feed: { failure } }: { feed: Feed<unknown> }) {
-  return (
-    failure && (
-      <Notice tone="bad">
-        <Reason failure={failure} />
-      </Notice>
-    )
-  );
-}
-
 export function LiveCommands() {
   const feed = useFeed<LiveCommand>();
   const start = () => feed.start((signal) => stream('monitor', {}, signal));
@@ -99,7 +89,7 @@ export function LiveCommands() {
   );
   return (
     <Card title="Live commands" aside={controls}>
-      <FeedFailure feed={feed} />
+      <FailureNotice failure={feed.failure} />
       {feed.items.length === 0 ? (
         <State icon="terminal" title={feed.isRunning ? 'Waiting for commands' : 'Not watching'}>
           Shows the commands of this process and its clients as they run, like <code>MONITOR</code>. It slows
@@ -215,7 +205,7 @@ export function PubSub() {
     <div class="columns">
       <Channels onPick={listen} />
       <Card title="Messages" aside={controls}>
-        <FeedFailure feed={feed} />
+        <FailureNotice failure={feed.failure} />
         <Messages feed={feed} />
       </Card>
     </div>

@@ -14,10 +14,10 @@ import {
   type ValueRequest,
 } from '../../protocol.js';
 import { startsWith } from '../parts/bytes.js';
-import { Button, Choice, Notice, Scroll, State } from '../parts/controls.js';
+import { Button, Choice, Scroll, State } from '../parts/controls.js';
 import { Dialog } from '../parts/dialog.js';
 import { counted, whole } from '../parts/format.js';
-import { Loaded, Reason, useLoad } from '../parts/load.js';
+import { FailureNotice, Loaded, useLoad } from '../parts/load.js';
 import { Text } from '../parts/text.js';
 import { DateOf } from '../parts/time.js';
 import { call, failureOf } from '../state/api.js';
@@ -275,11 +275,7 @@ export function Elements(props: ElementsProps) {
     <>
       {type === 'stream' && <Groups target={target} revision={revision} />}
       <Toolbar {...props} {...page} />
-      {failure && (
-        <Notice tone="bad">
-          <Reason failure={failure} />
-        </Notice>
-      )}
+      <FailureNotice failure={failure} />
       {expiries.failure && <Unavailable what="expiries of the fields" failure={expiries.failure} />}
       <Loaded load={page.load} what="the value">
         {({ request, rows, next }) =>

@@ -5,7 +5,7 @@ import type { Failure } from '../../protocol.js';
 import { failureOf } from '../state/api.js';
 import { connection } from '../state/connection.js';
 import { useWatched } from '../state/watched.js';
-import { Button, Loading, State } from './controls.js';
+import { Button, Loading, Notice, State } from './controls.js';
 import { Text } from './text.js';
 
 export interface Load<T> {
@@ -88,4 +88,15 @@ export function Loaded<T>(props: { load: Load<T>; what: string; children(value: 
   const { load, what, children } = props;
   if (load.failure !== undefined) return <Failed what={what} failure={load.failure} retry={load.reload} />;
   return load.value === undefined ? <Loading what={what} /> : children(load.value);
+}
+
+/** Shows a failure beside content that stays usable. Shows nothing without a failure. */
+export function FailureNotice({ failure }: { failure: Failure | undefined }) {
+  return (
+    failure && (
+      <Notice tone="bad">
+        <Reason failure={failure} />
+      </Notice>
+    )
+  );
 }
