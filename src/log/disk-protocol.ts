@@ -64,7 +64,7 @@ export interface RecoveredShard {
  */
 export type DiskReply =
   | { readonly type: 'opened'; readonly recovered: RecoveredShard }
-  | { readonly type: 'durable'; readonly seq: number; readonly logBytes: number }
+  | { readonly type: 'durable'; readonly seq: number }
   | { readonly type: 'failed'; readonly code: string; readonly message: string }
   | { readonly type: 'closed' };
 

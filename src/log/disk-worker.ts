@@ -116,7 +116,7 @@ class ShardHandler {
     if (this.awaitsSync) this.sync();
     if (this.#failed || this.#written === this.#reported) return;
     this.#reported = this.#written;
-    this.#reply({ type: 'durable', seq: this.#written, logBytes: this.#log?.bytes ?? 0 });
+    this.#reply({ type: 'durable', seq: this.#written });
   }
 
   sync(): void {

@@ -237,7 +237,7 @@ export class LogFile {
     this.#startSegmentIfFull();
     const keepsLog = this.#state.matchTerm(mark);
     this.#state.setMark(mark, keepsLog);
-    this.#write(this.#active(), [encodeMark({ type: 'snapshotMark', mark, keepsLog })]);
+    this.#write(this.#active(), [encodeMark({ mark, keepsLog })]);
   }
 
   /** The descriptor that {@link sync} would sync now, if any. */

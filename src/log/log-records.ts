@@ -28,7 +28,6 @@ export type LogRecord =
 
 /** The record that contains the mark of a snapshot. */
 export interface MarkRecord {
-  readonly type: 'snapshotMark';
   readonly mark: SnapshotMark;
   /** Whether the entries after the mark remain. Otherwise the log is empty after the mark. */
   readonly keepsLog: boolean;
@@ -114,7 +113,7 @@ function visitRecord(type: number, payload: ByteReader, visitor: RecordVisitor):
     visitor.hardState({ term: payload.count(), vote: payload.count() });
   } else if (type === recordTypes.snapshotMark) {
     const mark = { index: payload.count(), term: payload.count() };
-    visitor.mark({ type: 'snapshotMark', mark, keepsLog: payload.flag() });
+    visitor.mark({ mark, keepsLog: payload.flag() });
   } else {
     throw protocolError(`record type ${type} is unknown`);
   }

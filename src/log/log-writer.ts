@@ -33,7 +33,6 @@ export class LogWriter {
   #queue: { seq: number; bytes: number }[] = [];
   #queuedBytes = 0;
   #lastSeq = 0;
-  #logBytes = 0;
   #failure: HoldfastError | undefined;
   #isClosing = false;
   /** Resolves when the disk thread has closed the log, or has ended. */
@@ -72,11 +71,6 @@ export class LogWriter {
   /** Whether at least `queueBytesMax` bytes are queued. Checked before the shard accepts more work. */
   get full(): boolean {
     return this.#queuedBytes >= this.#queueBytesMax;
-  }
-
-  /** Size of all files of the log at the last `onDurable`. */
-  get logBytes(): number {
-    return this.#logBytes;
   }
 
   /**
@@ -152,7 +146,6 @@ export class LogWriter {
         return;
       case 'durable':
         this.#removeDurable(reply.seq);
-        this.#logBytes = reply.logBytes;
         this.#options.onDurable(reply.seq);
         return;
       case 'failed':

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { readdirSync, statSync } from 'node:fs';
+import { readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { removeLeftover } from '../platform/files.js';
 import type { SnapshotMark } from '../raft/types.js';
@@ -9,7 +9,6 @@ import { fileError, makeDirectory } from './durable-file.js';
 export interface SnapshotFile {
   readonly path: string;
   readonly mark: SnapshotMark;
-  readonly sizeBytes: number;
 }
 
 const published = /^snapshot-([0-9]{1,16})-([0-9]{1,16})\.rdb$/;
@@ -61,8 +60,7 @@ export class SnapshotFiles {
   #describe(name: string): SnapshotFile[] {
     const [, term, index] = published.exec(name) ?? [];
     if (term === undefined || index === undefined) return [];
-    const path = join(this.#dir, name);
-    return [{ path, mark: { index: Number(index), term: Number(term) }, sizeBytes: statSync(path).size }];
+    return [{ path: join(this.#dir, name), mark: { index: Number(index), term: Number(term) } }];
   }
 
   /** Returns a path for a new snapshot. Several drafts can be written at the same time. */

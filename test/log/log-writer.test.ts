@@ -2,7 +2,7 @@
 
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { histogramOf, newDurations } from '../../src/base/histogram.js';
@@ -10,6 +10,7 @@ import type { HoldfastError } from '../../src/errors.js';
 import type * as Threads from '../../src/log/disk-thread.js';
 import { LogFile } from '../../src/log/log-file.js';
 import type { LogRecord } from '../../src/log/log-records.js';
+import { segmentPath } from '../../src/log/log-segment.js';
 import { readWatermark } from '../../src/log/log-watermark.js';
 import { LogWriter, type LogWriterOptions } from '../../src/log/log-writer.js';
 import { until } from '../net/links.js';
@@ -112,7 +113,7 @@ describe('log writer', () => {
       await until(() => shards.every(({ durable }) => durable.includes(seq)));
     }
     const syncedBytes = dirs.map((dir) => readWatermark(dir).position.bytes);
-    expect(syncedBytes).toEqual(shards.map(({ writer }) => writer.logBytes));
+    expect(syncedBytes).toEqual(dirs.map((dir) => statSync(segmentPath(dir, 1)).size));
     // The thread begins with the first request of a round, so a round usually needs two steps.
     expect(histogramOf(syncDurations).count).toBeLessThan(rounds * shards.length);
   });

@@ -20,9 +20,9 @@ describe('snapshot files', () => {
     writeFileSync(join(dir, 'snapshot-1-x.rdb'), 'not one of them');
     writeFileSync(join(dir, '0000000000000001.log'), 'nor this');
     expect(files.list()).toEqual([
-      { path: join(dir, 'snapshot-10-1000.rdb'), mark: { term: 10, index: 1_000 }, sizeBytes: 2 },
-      { path: join(dir, 'snapshot-3-1000.rdb'), mark: { term: 3, index: 1_000 }, sizeBytes: 1 },
-      { path: join(dir, 'snapshot-2-900.rdb'), mark: { term: 2, index: 900 }, sizeBytes: 1 },
+      { path: join(dir, 'snapshot-10-1000.rdb'), mark: { term: 10, index: 1_000 } },
+      { path: join(dir, 'snapshot-3-1000.rdb'), mark: { term: 3, index: 1_000 } },
+      { path: join(dir, 'snapshot-2-900.rdb'), mark: { term: 2, index: 900 } },
     ]);
   });
 

@@ -68,7 +68,7 @@ class Port extends EventEmitter {
     this.#mustSync ||= request.type === 'mark' || (request.type === 'append' && request.sync);
     if (request.type === 'append') {
       this.#records.push(request.records);
-      this.#replies.push({ type: 'durable', seq: request.seq, logBytes: 0 });
+      this.#replies.push({ type: 'durable', seq: request.seq });
       return;
     }
     this.#flush();
@@ -80,7 +80,7 @@ class Port extends EventEmitter {
       this.log?.setMark(request.mark);
       this.log?.sync();
       this.#durable.setMark(request.mark);
-      this.#replies.push({ type: 'durable', seq: request.seq, logBytes: 0 });
+      this.#replies.push({ type: 'durable', seq: request.seq });
     } else {
       this.log?.close();
       this.#replies.push({ type: 'closed' });
