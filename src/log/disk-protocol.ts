@@ -35,15 +35,19 @@ export interface DiskNotice {
   readonly lacks?: Shortage;
 }
 
+/** Where the log of a shard is, and what its files must match. */
+export interface LogLocation {
+  readonly dir: string;
+  readonly shard: number;
+  /** 32 hexadecimal digits. */
+  readonly clusterId: string;
+  /** The cluster versions that the caller supports. Without them, entries are not checked. */
+  readonly versions?: VersionRange | undefined;
+}
+
 /** Requests of a shard. */
 export type DiskRequest =
-  | {
-      readonly type: 'open';
-      readonly dir: string;
-      readonly shard: number;
-      readonly clusterId: string;
-      readonly versions: VersionRange | undefined;
-    }
+  | ({ readonly type: 'open' } & LogLocation)
   | { readonly type: 'append'; readonly seq: number; readonly records: Uint8Array; readonly sync: boolean }
   | { readonly type: 'mark'; readonly seq: number; readonly mark: SnapshotMark }
   | { readonly type: 'compact'; readonly index: LogIndex }
@@ -54,8 +58,9 @@ export type DiskRequest =
 export interface RecoveredShard {
   readonly hardState: HardState;
   readonly mark: SnapshotMark;
+  /** The entries after the mark, in ascending order and without gaps. Their data are views of the file content. */
   readonly entries: readonly Entry[];
-  /** Bytes of an incomplete write that were dropped. */
+  /** Bytes of an incomplete write at the end that were dropped. They were never acknowledged. */
   readonly droppedBytes: number;
 }
 

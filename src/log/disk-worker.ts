@@ -16,7 +16,14 @@ import { messageOf } from '../base/kinds.js';
 import type { Shortage } from '../base/shortage.js';
 import { clearInterval, setInterval } from '../base/timers.js';
 import { HoldfastError } from '../errors.js';
-import type { DiskControl, DiskNotice, DiskReply, DiskRequest, DiskThreadData } from './disk-protocol.js';
+import type {
+  DiskControl,
+  DiskNotice,
+  DiskReply,
+  DiskRequest,
+  DiskThreadData,
+  LogLocation,
+} from './disk-protocol.js';
 import { LogFile } from './log-file.js';
 import { SpaceReserve } from './space-reserve.js';
 import { syncTogether, type UnsyncedLog } from './sync-together.js';
@@ -197,9 +204,9 @@ class ShardHandler {
     this.#written = request.seq;
   }
 
-  #open({ dir, shard, clusterId, versions }: Extract<DiskRequest, { type: 'open' }>): void {
+  #open({ dir, shard, clusterId, versions }: LogLocation): void {
     const reserve = new SpaceReserve(dir);
-    const { log, hardState, mark, entries, droppedBytes } = LogFile.open(dir, {
+    const { log, ...recovered } = LogFile.open(dir, {
       shard,
       clusterId,
       versions,
@@ -217,8 +224,8 @@ class ShardHandler {
     this.#log = log;
     reserve.fill();
     // The entries are views of the segment files in memory, which are transferred without a copy.
-    const files = new Set<TransferListItem>(entries.map(({ data }) => data.buffer as ArrayBuffer));
-    this.#reply({ type: 'opened', recovered: { hardState, mark, entries, droppedBytes } }, [...files]);
+    const files = new Set<TransferListItem>(recovered.entries.map(({ data }) => data.buffer as ArrayBuffer));
+    this.#reply({ type: 'opened', recovered }, [...files]);
   }
 
   #flush(): void {

@@ -5,8 +5,8 @@ import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import { removeLeftover, retryWhileBusySync, unlinkOpenFileSync } from '../platform/files.js';
 import { readBootId } from '../platform/system.js';
-import type { Entry, HardState, LogIndex, SnapshotMark } from '../raft/types.js';
-import type { FsyncMode } from './disk-protocol.js';
+import type { LogIndex, SnapshotMark } from '../raft/types.js';
+import type { FsyncMode, LogLocation, RecoveredShard } from './disk-protocol.js';
 import {
   checkStillThere,
   type Disk,
@@ -18,7 +18,6 @@ import {
   syncDirectory,
   writeAll,
 } from './durable-file.js';
-import type { VersionRange } from './entry-version.js';
 import { encodeBlock, encodeMark, encodeRecords, type LogRecord, visitRecords } from './log-records.js';
 import { type RecoveredLog, recoverLog, type Segment } from './log-recovery.js';
 import {
@@ -34,12 +33,7 @@ import { LogState } from './log-state.js';
 import { type LogPosition, readWatermark, Watermark } from './log-watermark.js';
 
 /** Options of a {@link LogFile}. */
-export interface LogFileOptions {
-  readonly shard: number;
-  /** 32 hexadecimal digits. */
-  readonly clusterId: string;
-  /** The cluster versions that the caller supports. Without them, entries are not checked. */
-  readonly versions?: VersionRange | undefined;
+export interface LogFileOptions extends Omit<LogLocation, 'dir'> {
   /** With `everysec`, writes are acknowledged before they are synced. Default: `always`. */
   readonly fsync?: FsyncMode;
   /** Default: `logSegmentBytes`. */
@@ -52,17 +46,8 @@ export interface LogFileOptions {
 }
 
 /** An open log and its content. */
-export interface OpenedLog {
+export interface OpenedLog extends RecoveredShard {
   readonly log: LogFile;
-  readonly hardState: HardState;
-  readonly mark: SnapshotMark;
-  /**
-   * The entries after the mark, in ascending order and without gaps. Their data are views of the file
-   * content.
-   */
-  readonly entries: Entry[];
-  /** Bytes of an incomplete write at the end that were dropped. They were never acknowledged. */
-  readonly droppedBytes: number;
 }
 
 /**

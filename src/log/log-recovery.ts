@@ -3,8 +3,9 @@ import { join } from 'node:path';
 import { messageOf } from '../base/kinds.js';
 import { HoldfastError } from '../errors.js';
 import type { Entry, LogIndex } from '../raft/types.js';
+import type { LogLocation } from './disk-protocol.js';
 import { corrupt, fileError, newerFormat } from './durable-file.js';
-import { checkEntryVersions, type VersionRange } from './entry-version.js';
+import { checkEntryVersions } from './entry-version.js';
 import { blockVersion, decodeBlock, hasBlockFrom, type RecordVisitor, visitRecords } from './log-records.js';
 import {
   decodeHeader,
@@ -29,12 +30,7 @@ export interface Segment {
 }
 
 /** Options of {@link recoverLog}. */
-export interface RecoveryOptions {
-  readonly dir: string;
-  readonly shard: number;
-  readonly clusterId: string;
-  /** See `LogFileOptions`. */
-  readonly versions: VersionRange | undefined;
+export interface RecoveryOptions extends LogLocation {
   /** The position up to which the log is known to be durable. */
   readonly watermark: LogPosition;
   /**

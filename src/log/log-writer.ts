@@ -3,20 +3,13 @@ import { type Deferred, deferred } from '../base/wait.js';
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import type { LogIndex, SnapshotMark } from '../raft/types.js';
-import type { DiskReply, DiskRequest, RecoveredShard } from './disk-protocol.js';
-import type { VersionRange } from './entry-version.js';
+import type { DiskReply, DiskRequest, LogLocation, RecoveredShard } from './disk-protocol.js';
 import { encodeRecords, type LogRecord } from './log-records.js';
 
 /** Options of a {@link LogWriter}. */
-export interface LogWriterOptions {
+export interface LogWriterOptions extends LogLocation {
   /** The result of `DiskThread.connect()`. */
   readonly port: MessagePort;
-  readonly dir: string;
-  readonly shard: number;
-  /** 32 hexadecimal digits. */
-  readonly clusterId: string;
-  /** See `LogFileOptions`. */
-  readonly versions?: VersionRange | undefined;
   /** All records up to `seq` are durable. Not called for each number. */
   readonly onDurable: (seq: number) => void;
   /** A write or sync failed, or the disk thread ended. No more records become durable. Called once. */

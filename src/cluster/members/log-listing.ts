@@ -39,14 +39,7 @@ export function lastEntries(dir: string, count: number): ListedEntry[] {
   return Array.from({ length: founding.shards }).flatMap((_, shard) => {
     const log = shardDirectory(dir, shard);
     const watermark = readWatermark(log).position;
-    const options = {
-      dir: log,
-      shard,
-      clusterId: founding.logId,
-      versions: undefined,
-      watermark,
-      lossy: true,
-    };
+    const options = { dir: log, shard, clusterId: founding.logId, watermark, lossy: true };
     const listed: ListedEntry[] = [];
     for (const entry of recoverLog(options).entries.reverse()) {
       if (listed.length === count) break;
