@@ -41,6 +41,16 @@ export function parseAddress(text: string): Address {
   return { host, port: Number(port) };
 }
 
+/** Whether a text from another peer is `host:port`, or empty. */
+export function isAddress(address: string): boolean {
+  try {
+    if (address !== '') parseAddress(address);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
 /** Like {@link parseAddress}, but also accepts the path of a Unix domain socket, which becomes the host. */
 export function parseAddressOrPath(text: string): Address {
   return isSocketPath(text) ? { host: text, port: 0 } : parseAddress(text);

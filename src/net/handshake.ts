@@ -16,7 +16,7 @@ import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import { HoldfastError, protocolError } from '../errors.js';
 import type { VersionRange } from '../log/entry-version.js';
 import type { FirstShardRecovery } from '../raft/generation.js';
-import { parseAddress } from './address.js';
+import { isAddress } from './address.js';
 import { encodeFrame, type Frame, FrameKind, noShard } from './codec/frame.js';
 import { decodeBye, decodeJson, encodeJson } from './codec/json-body.js';
 
@@ -340,11 +340,7 @@ function text(fields: Record<string, unknown>, name: string, lengthMax: number):
 
 function address(fields: Record<string, unknown>): string {
   const value = text(fields, 'address', ADDRESS_LENGTH_MAX);
-  try {
-    if (value !== '') parseAddress(value);
-  } catch {
-    throw protocolError('a hello with an invalid address');
-  }
+  if (!isAddress(value)) throw protocolError('a hello with an invalid address');
   return value;
 }
 

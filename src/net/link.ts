@@ -140,16 +140,9 @@ export class Link {
   }
 
   #newHost(options: LinkOptions): PeerLinkHost {
-    const { secret, random, hello, onFrame, onRefused } = options;
     return {
-      secret,
-      localSecret: options.localSecret,
-      random,
-      hello,
+      ...options,
       onBytes: options.onBytes ?? ((_from, _bytes, start) => start),
-      onFrame,
-      onRefused,
-      isDiscovered: options.isDiscovered ?? false,
       limits: this.#limits,
       tls: () => this.#tls,
       accepted: () => this.#accepted,

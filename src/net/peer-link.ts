@@ -11,6 +11,7 @@ import { Dialer, REPLACED } from './dialer.js';
 import type { ConnectionRole, Hello } from './handshake.js';
 import { HeartbeatCollector } from './heartbeat-collector.js';
 import type { LinkLimits } from './limits.js';
+import type { LinkOptions } from './link.js';
 import { PathProbe } from './path-probe.js';
 import { RoundRobinQueue } from './round-robin-queue.js';
 import type { TlsMaterial } from './tls.js';
@@ -19,27 +20,22 @@ import type { TlsMaterial } from './tls.js';
 export type PeerConnection = Exclude<ConnectionRole, 'client'>;
 
 /** What a {@link PeerLink} needs from its {@link Link}. */
-export interface PeerLinkHost {
+export interface PeerLinkHost
+  extends Pick<
+    LinkOptions,
+    'secret' | 'localSecret' | 'isDiscovered' | 'random' | 'hello' | 'onFrame' | 'onRefused'
+  > {
   readonly limits: LinkLimits;
-  readonly secret: string | undefined;
-  /** As `localSecret` in the options of the link. */
-  readonly localSecret?: (() => string | undefined) | undefined;
-  /** See `LinkOptions.isDiscovered`. */
-  readonly isDiscovered: boolean;
   readonly tls: () => TlsMaterial | undefined;
-  readonly random: () => number;
   /** The number of connections that this process has accepted. */
   readonly accepted: () => number;
-  readonly hello: () => Hello;
   /** Returns why a process is refused, or undefined if it is accepted. */
   readonly refusalFor: (hello: Hello) => HoldfastError | undefined;
   /** Returns the link that {@link PeerLink.holds} this process. */
   readonly holderOf: (hello: Hello) => PeerLink | undefined;
   readonly onBytes: (from: MemberId, bytes: Buffer, start: number, end: number) => number;
-  readonly onFrame: (from: MemberId, frame: Frame) => void;
   readonly onUp: (peer: PeerLink, hello: Hello) => void;
   readonly onDown: (peer: MemberId, reason: HoldfastError | undefined) => void;
-  readonly onRefused: (name: string | undefined, error: HoldfastError) => void;
   /** A connection is closing. The promise resolves when it is closed. */
   readonly onLeaving: (closed: Promise<void>) => void;
   /** The peer is not connected, and this process does not connect to it. */

@@ -11,19 +11,6 @@ import { clientHello, type Hello } from './handshake.js';
 import { performHandshake, withPortHint } from './socket-handshake.js';
 import { connectTo, type PeerCredentials } from './tls.js';
 
-/** A connection for status requests. */
-export interface StatusClient {
-  /** The identity of the peer. */
-  readonly hello: Hello;
-  /**
-   * Requests the status. Only one request at a time is allowed. Rejects with the error of the peer, with `IO`
-   * if the connection ends, or with `TIMEOUT`.
-   */
-  status(request?: unknown): Promise<unknown>;
-  /** Idempotent. */
-  close(): Promise<void>;
-}
-
 /**
  * Connects to a peer in order to request its status. The signal only cancels connecting.
  *
@@ -36,7 +23,7 @@ export function connectClient(
   timeoutMs: number = limits.linkHandshakeMs,
   signal?: AbortSignal,
 ): Promise<StatusClient> {
-  return connect(address, credentials, timeoutMs, { signal }, (error) => error);
+  return connect(address, credentials, timeoutMs, { signal });
 }
 
 /**
@@ -49,8 +36,7 @@ export function connectProbe(
   signal: AbortSignal,
   lookup: LookupFunction,
 ): Promise<StatusClient> {
-  const options = { name: 'discovery probe', signal, lookup };
-  return connect(address, credentials, limits.linkHandshakeMs, options, (error) => error);
+  return connect(address, credentials, limits.linkHandshakeMs, { name: 'discovery probe', signal, lookup });
 }
 
 /** Like {@link connectClient}, for an address that a user has typed. It can be a port of another protocol, so errors ask about that. */
@@ -59,19 +45,21 @@ export function connectTyped(
   credentials: PeerCredentials,
   timeoutMs: number,
 ): Promise<StatusClient> {
-  return connect(address, credentials, timeoutMs, {}, withPortHint);
+  return connect(address, credentials, timeoutMs, { explain: withPortHint });
+}
+
+interface ConnectOptions {
+  readonly name?: string;
+  readonly signal?: AbortSignal | undefined;
+  readonly lookup?: LookupFunction;
+  readonly explain?: typeof withPortHint;
 }
 
 async function connect(
   address: string,
   { secret, tls }: PeerCredentials,
   timeoutMs: number,
-  {
-    name = 'status client',
-    signal,
-    lookup,
-  }: { name?: string; signal?: AbortSignal | undefined; lookup?: LookupFunction | undefined },
-  explain: typeof withPortHint,
+  { name = 'status client', signal, lookup, explain = (error) => error }: ConnectOptions,
 ): Promise<StatusClient> {
   const { host, port } = parseAddress(address);
   const label = formatAddress({ host, port });
@@ -85,7 +73,7 @@ async function connect(
       signal,
       leaveMs: limits.linkCloseMs,
       accept: () => undefined,
-      onReady: (connection, _role, peer) => resolve(new Client(connection, peer, label, timeoutMs)),
+      onReady: (connection, _role, peer) => resolve(new StatusClient(connection, peer, label, timeoutMs)),
       onFailed: (error, claimed) => reject(explain(error, claimed)),
     });
   });
@@ -95,7 +83,9 @@ interface PendingRequest extends Deferred<unknown> {
   readonly timer: NodeJS.Timeout;
 }
 
-class Client implements StatusClient {
+/** A connection for status requests. */
+export class StatusClient {
+  /** The identity of the peer. */
   readonly hello: Hello;
   readonly #connection: Connection;
   readonly #label: string;
@@ -116,6 +106,10 @@ class Client implements StatusClient {
     connection.setOwner(owner, this.#label, limits.frameBytesMax);
   }
 
+  /**
+   * Requests the status. Only one request at a time is allowed. Rejects with the error of the peer, with `IO`
+   * if the connection ends, or with `TIMEOUT`.
+   */
   status(request: unknown = null): Promise<unknown> {
     if (this.#connection.closed) return Promise.reject(new HoldfastError('CLOSED', `${this.#label}: closed`));
     if (this.#pending !== undefined) {
@@ -128,6 +122,7 @@ class Client implements StatusClient {
     return this.#pending.promise;
   }
 
+  /** Idempotent. */
   async close(): Promise<void> {
     const bye = encodeJson(FrameKind.bye, { code: 'CLOSING', message: 'done' });
     const leaving = this.#connection.closeWith(bye, limits.linkCloseMs);

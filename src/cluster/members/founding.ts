@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import type { ShardId } from '../../engine/router.js';
 import { HoldfastError, protocolError } from '../../errors.js';
 import type { FoundingLimits, FoundingRecord } from '../../log/identity.js';
-import { parseAddress } from '../../net/address.js';
+import { isAddress } from '../../net/address.js';
 import { firstConfiguration, type Member, votersOf } from '../../raft/configuration.js';
 import type { MemberId, Timers } from '../../raft/types.js';
 import { processClock } from '../clock.js';
@@ -99,16 +99,6 @@ function readMember(value: unknown): Member {
   const { id, name, address, ...later } = fields(value);
   if (typeof name !== 'string' || typeof address !== 'string' || !isAddress(address)) throw malformed();
   return { ...later, id: number(id), name, address };
-}
-
-/** Whether a text from another peer is `host:port`, or empty. */
-export function isAddress(address: string): boolean {
-  try {
-    if (address !== '') parseAddress(address);
-    return true;
-  } catch {
-    return false;
-  }
 }
 
 function readLimits(value: unknown): FoundingLimits {

@@ -7,10 +7,10 @@
  */
 
 import { protocolError } from '../../errors.js';
+import { isAddress } from '../../net/address.js';
 import type { Milliseconds } from '../../raft/types.js';
 import type { PeerList } from '../discovery/peer-list.js';
 import type { Listing, Unlisted } from '../transport.js';
-import { isAddress } from './founding.js';
 
 /** The time that a process gets to reach itself at a listed address, beyond the lag of the list. */
 const OWN_ADDRESS_MS = 5_000;

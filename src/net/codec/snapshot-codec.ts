@@ -43,10 +43,9 @@ export interface SnapshotAck {
    * `going`: the transfer continues. `done`: the snapshot is complete and durable. `refused`: the leader
    * stops sending.
    */
-  readonly state: SnapshotAckState;
+  readonly state: (typeof ackStates)[number];
   readonly reason: string;
 }
-export type SnapshotAckState = 'going' | 'done' | 'refused';
 
 const ackStates = ['going', 'done', 'refused'] as const;
 
