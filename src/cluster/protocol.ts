@@ -5,7 +5,6 @@ import type { Target } from '../archive/archive.js';
 import type { LogEnd, MemberReply, MemberRequest } from '../engine/member-requests.js';
 import type { ShardId } from '../engine/router.js';
 import type { StoreEvents } from '../events.js';
-import type { DiskNotice } from '../log/disk-protocol.js';
 import type { FoundingRecord, StoredIdentity } from '../log/identity.js';
 import type { NativeAbandoned } from '../native/addon-log.js';
 import type { ShardMemory } from '../native/addon-spread.js';
@@ -273,14 +272,16 @@ export interface ListWait {
   readonly untilMs?: number;
 }
 
+/** Events of the store that the worker sends with their public fields. */
+type Public<Name extends keyof StoreEvents> = Name extends unknown
+  ? { readonly event: Name } & StoreEvents[Name][0]
+  : never;
+
 /** An event that the store reports to the application. */
 export type HostEvent =
-  | {
-      readonly event: 'role';
-      readonly shard: ShardId;
-      readonly role: RaftStatus['role'];
-      readonly term: number;
-    }
+  | Public<'role' | 'peer' | 'refused' | 'voters' | 'tooFewMembers' | 'move' | 'listFailed' | 'slowEntry'>
+  | Public<'disk' | 'directory' | 'directoryFailed' | 'snapshotFailed'>
+  | Public<'backup' | 'backupFailed' | 'emptyArchive' | 'restore'>
   | { readonly event: 'leader'; readonly shard: ShardId; readonly leader: MemberId; readonly term: number }
   | {
       readonly event: 'failover';
@@ -289,36 +290,15 @@ export type HostEvent =
       readonly term: number;
       readonly unavailableMs: number;
     }
-  | { readonly event: 'peer'; readonly name: string; readonly up: boolean }
   /** With spread data: whether another process reaches more members than this one. */
   | { readonly event: 'cutOff'; readonly isCutOff: boolean }
-  | { readonly event: 'voters'; readonly voters: readonly string[]; readonly members: readonly string[] }
-  | ({ readonly event: 'tooFewMembers' } & StoreEvents['tooFewMembers'][0])
-  | ({ readonly event: 'move' } & StoreEvents['move'][0])
-  | ({ readonly event: 'disk' } & DiskNotice)
-  | { readonly event: 'slowEntry'; readonly shard: ShardId; readonly index: number }
-  | ({ readonly event: 'directory' } & StoreEvents['directory'][0])
-  | ({ readonly event: 'directoryFailed' } & StoreEvents['directoryFailed'][0])
   | { readonly event: 'repair'; readonly path: string }
   | { readonly event: 'rollCall'; readonly shard: ShardId; readonly leader: MemberId }
   /** What a process without a leader or a vote expects of the listed processes. Undefined when that wait is over. */
   | { readonly event: 'listWait'; readonly wait: ListWait | undefined }
-  | ({ readonly event: 'listFailed' } & StoreEvents['listFailed'][0])
   | { readonly event: 'archiveWait'; readonly wait: ArchiveWait | undefined }
   /** The archive has more than the cluster. A fault follows, but a process that is still opening starts again instead. */
-  | { readonly event: 'outdated' }
-  | ({ readonly event: 'backup' } & StoreEvents['backup'][0])
-  | ({ readonly event: 'backupFailed' } & StoreEvents['backupFailed'][0])
-  | ({ readonly event: 'emptyArchive' } & StoreEvents['emptyArchive'][0])
-  | ({ readonly event: 'restore' } & StoreEvents['restore'][0])
-  | ({ readonly event: 'snapshotFailed'; readonly shard: ShardId } & Failure)
-  | {
-      readonly event: 'refused';
-      /** The name of the other process, if it is known. */
-      readonly name: string | undefined;
-      readonly code: string;
-      readonly message: string;
-    };
+  | { readonly event: 'outdated' };
 
 /** What the shard worker sends besides the replies to {@link WorkerCalls}. */
 export type FromWorker =
