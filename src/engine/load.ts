@@ -119,10 +119,10 @@ export async function loadKeys(
         await Promise.all(Array.from({ length: shards }, (_, shard) => send(shard, resp)));
       else pending.add(() => send(shardOfSlot(slot, shards), resp), resp.length);
     }
-    await pending.belowMax();
+    await pending.drainTo(PENDING_BYTES_MAX);
     onProgress?.({ keys: pending.done, totalKeys });
   }
-  await pending.empty();
+  await pending.drainTo(0);
   onProgress?.({ keys: pending.done, totalKeys });
   return { keys: pending.done, ...skipped, ...consistency, bytes, durationMs: performance.now() - startedMs };
 }
@@ -155,15 +155,8 @@ class PendingRequests {
     );
   }
 
-  belowMax(): Promise<void> {
-    return this.#waitUntil(PENDING_BYTES_MAX);
-  }
-
-  empty(): Promise<void> {
-    return this.#waitUntil(0);
-  }
-
-  async #waitUntil(bytes: number): Promise<void> {
+  /** Waits until at most `bytes` are pending. Rejects with the first error of a request. */
+  async drainTo(bytes: number): Promise<void> {
     await this.#settled.until(() => this.#bytes <= bytes || this.#failure !== undefined);
     if (this.#failure !== undefined) throw this.#failure.error;
   }

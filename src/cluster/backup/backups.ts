@@ -1,5 +1,5 @@
 /**
- * The option `backup` on the shard worker (rules B1 to B9). The rest of the worker knows only this class.
+ * The option `backup` on the shard worker (rules B1 to B9). This class creates its parts.
  *
  *     before the founding     FoundingCheck    reads the archive, and waits for its previous owner
  *     before a shard opens    Restore          loads the state that the founding record names
@@ -18,17 +18,16 @@ import { storeClosed } from '../../errors.js';
 import type { VersionRange } from '../../log/entry-version.js';
 import type { FoundingRecord } from '../../log/identity.js';
 import type { WorkerSettings } from '../../options/open.js';
-import type { LogIndex, MemberId, Milliseconds, SnapshotMark } from '../../raft/types.js';
-import type { BackupStatus } from '../../status/status.js';
+import type { MemberId, Milliseconds, SnapshotMark } from '../../raft/types.js';
 import { type Clock, repeat } from '../clock.js';
-import type { ArchiveWait, BackupReport, Failure, Founded, HostEvent, ShardBackup } from '../protocol.js';
+import type { ArchiveWait, BackupReport, Failure, Founded, HostEvent } from '../protocol.js';
 import type { RollCallArchive } from '../roll-call/roll-call.js';
 import type { Network } from '../transport.js';
 import { FoundingCheck } from './founding-check.js';
 import { Ownership } from './ownership.js';
 import { BackupPeers } from './peers.js';
 import { Restore } from './restore.js';
-import type { Continues, UploadedShard } from './uploader.js';
+import type { Continues } from './uploader.js';
 import { Uploads } from './uploads.js';
 
 /** The longest time between two looks at the logs. */
@@ -56,6 +55,8 @@ export interface BackupsDeps {
 /** All that a process does with its archive. Without the option, it only joins a restored cluster and notices the difference. */
 export class Backups {
   readonly restore: Restore;
+  /** Undefined without the option, and with `backup.readOnly`. */
+  readonly uploads: Uploads | undefined;
   readonly #deps: BackupsDeps;
   readonly #peers: BackupPeers;
   readonly #ending = new AbortController();
@@ -64,8 +65,6 @@ export class Backups {
   readonly #ownership: Ownership | undefined;
   /** A replica uses it only for recoveries. */
   readonly #check: FoundingCheck | undefined;
-  /** Undefined with `backup.readOnly`. */
-  readonly #uploads: Uploads | undefined;
   #cancelTimer: (() => void) | undefined;
   #closing: BackupReport['closing'];
   #outdated: BackupReport['outdated'];
@@ -94,14 +93,14 @@ export class Backups {
     };
     const ownership = new Ownership({
       ...shared,
-      isRestored: () => this.#uploads?.haveBeenLed ?? false,
+      isRestored: () => this.uploads?.haveBeenLed ?? false,
       onEmpty: () => this.#warnOfEmpty('the cluster begins a new archive there. If you expected backups'),
     });
     if (role === 'member') this.#ownership = ownership;
     this.#check = new FoundingCheck({ ...shared, ownership, fail: (...args) => this.#fail(...args) });
     const onFork = (message: string) => emit({ event: 'backupFailed', code: 'ARCHIVE', message });
     if (!options.readOnly)
-      this.#uploads = new Uploads({ ...shared, shardCount, ownership: this.#ownership, onFork });
+      this.uploads = new Uploads({ ...shared, shardCount, ownership: this.#ownership, onFork });
   }
 
   /** Begins to read the archive. */
@@ -168,31 +167,6 @@ export class Backups {
     });
   }
 
-  /** A shard is open. */
-  add(shard: UploadedShard): void {
-    this.#uploads?.add(shard);
-  }
-
-  /** Returns the index after which the log of a shard has to be kept, or undefined. */
-  neededAfter(shard: ShardId): LogIndex | undefined {
-    return this.#uploads?.neededAfter(shard);
-  }
-
-  /** All shards are open, and the uploads can begin. */
-  opened(): void {
-    this.#uploads?.start();
-  }
-
-  /** The uploads of all shards. Undefined if this process makes none. */
-  get status(): BackupStatus | undefined {
-    return this.#uploads?.status();
-  }
-
-  /** Returns how far the uploads of a shard have come. */
-  statusOf(shard: ShardId): ShardBackup | undefined {
-    return this.#uploads?.statusOf(shard);
-  }
-
   /** What this process tells the others. Undefined without the option. */
   get report(): BackupReport | undefined {
     if (this.#archive === undefined) return undefined;
@@ -239,7 +213,7 @@ export class Backups {
     this.#closing = 'uploading';
     this.#tick();
     if (!(await this.#uploadAll(deadlineMs, (id) => !peers.isClosing(id)))) {
-      const failure = this.#uploads?.status().problem ?? this.#ownership.failure;
+      const failure = this.uploads?.status().problem ?? this.#ownership.failure;
       return failure?.message ?? `the upload has not ended within ${timeoutMs} ms`;
     }
     this.#closing = 'uploaded';
@@ -248,8 +222,8 @@ export class Backups {
     const isAnyUploading = () => peers.isAnyAt('begun', 'uploading');
     await this.#until(deadlineMs, () => !peers.areAllClosing || !isAnyUploading());
     if (!peers.areAllClosing || isAnyUploading()) return undefined;
-    let isStored = this.#uploads === undefined;
-    void this.#uploads?.putLastStatus().then(() => {
+    let isStored = this.uploads === undefined;
+    void this.uploads?.putLastStatus().then(() => {
       isStored = true;
     });
     await this.#until(deadlineMs, () => isStored);
@@ -268,12 +242,12 @@ export class Backups {
     const peers = this.#peers;
     if (!(await this.#flushUntil(deadlineMs, continues))) return false;
     await this.#until((clock.now() + deadlineMs) / 2, () => !peers.areAllClosing || !peers.isAnyAt('begun'));
-    if (!this.#ending.signal.aborted) guard(() => this.#uploads?.seal());
+    if (!this.#ending.signal.aborted) guard(() => this.uploads?.seal());
     return this.#flushUntil(deadlineMs, continues);
   }
 
   #flushUntil(deadlineMs: Milliseconds, continues: Continues): Promise<boolean> {
-    const [uploads, ownership] = [this.#uploads, this.#ownership];
+    const [uploads, ownership] = [this.uploads, this.#ownership];
     return this.#until(deadlineMs, () => {
       if (ownership === undefined || !uploads?.haveBeenLed) return true;
       ownership.tick();
@@ -303,7 +277,7 @@ export class Backups {
     this.#cancelTimer?.();
     // The logs must be closed even if the thread of the archive hangs in a mount. The worker ends only after that thread.
     void this.#archive?.close();
-    await this.#uploads?.stop();
+    await this.uploads?.stop();
   }
 
   #fail(failure: Failure, isOutdated = false): void {
@@ -330,7 +304,7 @@ export class Backups {
       const { network, settings } = this.#deps;
       // A read-only cluster needs the id of the archive only for its founding.
       if (!settings.backup?.readOnly || network.founding === undefined) this.#ownership?.tick();
-      this.#uploads?.tick();
+      this.uploads?.tick();
       this.#tellWait();
       this.#tellState();
       const { report } = this;
@@ -358,7 +332,7 @@ export class Backups {
 
   /** Emits an event when the uploads begin to work or to fail. The object that a message names is no news, nor is the kind of an outage. */
   #tellState(): void {
-    const { to, timeline, problem, ageMs } = this.#uploads?.status() ?? {};
+    const { to, timeline, problem, ageMs } = this.uploads?.status() ?? {};
     const isWorking = to !== undefined && timeline !== undefined && ageMs !== undefined;
     const failure = problem?.code === 'ARCHIVE' ? problem.message.replace(/\S*\d\S*/g, '') : problem?.code;
     const state = failure ?? (isWorking && `timeline ${timeline}`);

@@ -51,6 +51,7 @@ export class Uploads {
     this.#pruning = new Task(deps.clock, deps.options.intervalMs, deps.onChange);
   }
 
+  /** A shard is open. */
   add(shard: UploadedShard): void {
     // H12: a save waits until no shard has a snapshot. It would wait in vain if the shards took turns to upload one.
     const hasRoomFor = (kind: Heavy) =>

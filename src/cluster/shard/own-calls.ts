@@ -45,11 +45,6 @@ export class OwnCalls {
     return this.barriers.needsRequest && this.#deps.raft.leader !== 0;
   }
 
-  /** Whether a read barrier ends when further entries are applied. */
-  get awaitsApplied(): boolean {
-    return this.barriers.hasIndex;
-  }
-
   addBarrier(): void {
     this.barriers.add(this.#deps.clock.now() + this.#deps.timeoutMs);
     this.#requestBarrier();

@@ -405,7 +405,7 @@ export class ShardHost {
     replicated.set(Condition.reportsEntries, this.role.seesEntries);
     replicated.set(
       Condition.reportsApplied,
-      !this.ready || this.#own.awaitsApplied || this.raft.awaitsApplied,
+      !this.ready || this.#own.barriers.hasIndex || this.raft.awaitsApplied,
     );
     driver.advanceSoon();
     this.#retryAtMs = this.#own.needsRetry

@@ -1,5 +1,5 @@
 /** The state that results from committed entries. */
-import { type Native, type NativeMachineState, native } from '../../native/addon.js';
+import { type NativeMachineState, native } from '../../native/addon.js';
 import type { ShardMemory } from '../../native/addon-spread.js';
 import { wakeUpSocket } from '../../native/wake-up-socket.js';
 import { Field } from '../../raft/native-log.js';
@@ -31,7 +31,6 @@ export type Outcomes = Buffer | undefined;
  */
 export class StateMachine {
   readonly id: number;
-  readonly #native: Native = native;
   readonly #waitMs: number;
   #log: ReplicatedLog | undefined;
 
@@ -51,7 +50,7 @@ export class StateMachine {
    * restored.
    */
   hashBy(secret: string): void {
-    this.#native.replicaHashBy(this.id, secret);
+    native.replicaHashBy(this.id, secret);
   }
 
   /** The index of the last applied entry. */
@@ -71,7 +70,7 @@ export class StateMachine {
 
   /** Passes the outcomes of that entry to the log, which counts it as applied. Throws if an invariant is broken. */
   finishEntry(now: Milliseconds): void {
-    this.#log?.native.finishEntry(now, this.#native.replicaCollect(this.id) ?? undefined);
+    this.#log?.native.finishEntry(now, native.replicaCollect(this.id) ?? undefined);
   }
 
   /**
@@ -80,21 +79,21 @@ export class StateMachine {
    */
   replay(index: LogIndex, payload: Uint8Array): Promise<unknown> | undefined {
     const entry = payload.length === 0 ? null : payload;
-    if (this.#native.replicaApply(this.id, index, entry, 0, Math.max(this.#waitMs, REPLAY_WAIT_MS)) !== false)
+    if (native.replicaApply(this.id, index, entry, 0, Math.max(this.#waitMs, REPLAY_WAIT_MS)) !== false)
       return undefined;
     return new Promise<void>((resolve) => this.#awaitEnd(false, resolve)).then(() =>
-      this.#native.replicaCollect(this.id),
+      native.replicaCollect(this.id),
     );
   }
 
   /** H3: collects the outcomes of these sessions from the next entry on. Each peer with spread data calls it at its start. */
   setGuests(sessions: SessionId[]): void {
-    this.#native.replicaSetGuests(this.id, sessions);
+    native.replicaSetGuests(this.id, sessions);
   }
 
   /** Returns the outcomes that were collected for guests since the last call. No entry may be executing. */
   takeGuestOutcomes(): Outcomes {
-    return this.#native.replicaTakeGuestOutcomes(this.id) ?? undefined;
+    return native.replicaTakeGuestOutcomes(this.id) ?? undefined;
   }
 
   /**
@@ -104,24 +103,24 @@ export class StateMachine {
   read(requests: Uint8Array, firstSeq: number, onRead: () => void): Outcomes | 'pending' {
     // An entry on the other thread could lock a key for seconds, just after this thread has found it free.
     const mayInline = (this.#log?.get(Field.executing) ?? -1) < 0;
-    const outcomes = this.#native.replicaRead(this.id, requests, firstSeq, mayInline, this.#waitMs);
+    const outcomes = native.replicaRead(this.id, requests, firstSeq, mayInline, this.#waitMs);
     if (outcomes !== false) return outcomes ?? undefined;
     this.#awaitEnd(true, onRead);
     return 'pending';
   }
 
   collectRead(): Outcomes {
-    return this.#native.replicaCollect(this.id, true) ?? undefined;
+    return native.replicaCollect(this.id, true) ?? undefined;
   }
 
   /** H10: returns the size and the limit of a shard with spread data, or null without a memory limit. */
   memory(): ShardMemory | null {
-    return this.#native.replicaMemory(this.id);
+    return native.replicaMemory(this.id);
   }
 
   /** H7: frees the keys and the sessions. Only {@link restore} can follow. */
   drop(): void {
-    this.#native.replicaDrop(this.id);
+    native.replicaDrop(this.id);
   }
 
   /**
@@ -135,13 +134,10 @@ export class StateMachine {
     };
     let waiter: { readonly id: number };
     try {
-      waiter = wakeUpSocket.register(
-        (socket) => ({ id: this.#native.replicaWakeAtEnd(this.id, socket, isRead) }),
-        {
-          ready: after(onEnd),
-          failed: after(() => this.#askLater(isRead, onEnd)),
-        },
-      );
+      waiter = wakeUpSocket.register((socket) => ({ id: native.replicaWakeAtEnd(this.id, socket, isRead) }), {
+        ready: after(onEnd),
+        failed: after(() => this.#askLater(isRead, onEnd)),
+      });
     } catch {
       this.#askLater(isRead, onEnd);
     }
@@ -150,24 +146,24 @@ export class StateMachine {
   /** Polls until the other thread has finished, and then calls `onEnd`. */
   #askLater(isRead: boolean, onEnd: () => void): void {
     processClock.after(ASK_EVERY_MS, () => {
-      if (this.#native.replicaIsExecuting(this.id, isRead)) this.#askLater(isRead, onEnd);
+      if (native.replicaIsExecuting(this.id, isRead)) this.#askLater(isRead, onEnd);
       else onEnd();
     });
   }
 
   /** D6: returns the digest of the last applied comparison. */
   comparedDigest(): string {
-    return this.#native.replicaComparedDigest(this.id);
+    return native.replicaComparedDigest(this.id);
   }
 
   /** Size of the received parts of incomplete requests. */
   get receivedBytes(): number {
-    return this.#native.replicaReceivedBytes(this.id);
+    return native.replicaReceivedBytes(this.id);
   }
 
   /** Returns the cluster version, clocks, sessions and terms at {@link applied}. */
   save(): MachineState {
-    return this.#native.replicaSave(this.id);
+    return native.replicaSave(this.id);
   }
 
   /** Continues after a snapshot. The keyspace must already contain its keys. */
@@ -175,36 +171,36 @@ export class StateMachine {
     // The snapshot that begins a generation has a term in which no entry was applied (rule H11).
     const isListed = state.terms.at(-1)?.term === mark.term;
     const terms = isListed ? state.terms : [...state.terms, mark];
-    this.#native.replicaRestore(this.id, mark.index, { ...state, terms });
+    native.replicaRestore(this.id, mark.index, { ...state, terms });
   }
 
   /** Frees the recorded changes of the entries up to `index`. */
   compact(index: LogIndex): void {
-    this.#native.compactChanges(this.id, index);
+    native.compactChanges(this.id, index);
   }
 
   /** Publishes the end of the lease, or 0. Leased reads of all threads compare it with their clock. */
   publishLease(untilMs: number): void {
-    this.#native.replicaSetLease(this.id, untilMs);
+    native.replicaSetLease(this.id, untilMs);
   }
 
   /** Publishes the end of the read lease, or 0. The marks must be complete. */
   publishReadLease(untilMs: number): void {
-    this.#native.replicaSetReadLease(this.id, untilMs);
+    native.replicaSetReadLease(this.id, untilMs);
   }
 
   /** F4: marks all keys up to `index`, and drops the marks of later entries. */
   restartMarks(index: LogIndex): void {
-    this.#native.replicaRestartMarks(this.id, index);
+    native.replicaRestartMarks(this.id, index);
   }
 
   /** F7: returns whether a read has needed a read lease since the last call. */
   takeDemand(): boolean {
-    return this.#native.replicaTakeDemand(this.id);
+    return native.replicaTakeDemand(this.id);
   }
 
   /** Allows or refuses local reads. */
   publishReady(ready: boolean): void {
-    this.#native.replicaSetReady(this.id, ready);
+    native.replicaSetReady(this.id, ready);
   }
 }

@@ -45,25 +45,8 @@ export interface SnapshotsDeps {
     'id' | 'applied' | 'appliedTerm' | 'receivedBytes' | 'save' | 'restore' | 'drop'
   >;
   readonly log: Pick<LogStorage, 'bytes' | 'mark' | 'drained' | 'setMark' | 'compact' | 'erase'>;
-  readonly store: Pick<
-    SnapshotStore,
-    | 'io'
-    | 'isDurable'
-    | 'pathOf'
-    | 'draftPath'
-    | 'freeBytes'
-    | 'save'
-    | 'load'
-    | 'publish'
-    | 'keepOnly'
-    | 'remove'
-    | 'stream'
-    | 'stateOf'
-  >;
-  readonly transport: Pick<
-    ShardTransport,
-    'isUp' | 'isReplica' | 'message' | 'snapshot' | 'hasCapacityForChunk'
-  >;
+  readonly store: Omit<SnapshotStore, 'loadAt'>;
+  readonly transport: Omit<ShardTransport, 'report'>;
   readonly clock: Clock;
   readonly budget: LogBudget;
   /** Whether the cluster version has risen since `mark`. Later releases may not support older entries. */

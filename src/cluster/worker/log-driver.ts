@@ -2,11 +2,13 @@
  * Runs the native logs of all shards (`native/src/log/`): bytes go in, the logs advance, and bytes come out. The host of a
  * shard is called only when its log reports something, which for an ordinary write is only the entry for the disk, with `dir`.
  */
+
 import type { ShardId } from '../../engine/router.js';
 import type { NativeLogs } from '../../native/addon-log.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 import type { Alarm } from '../shard/alarm.js';
+import type { ShardHost } from '../shard/shard-host.js';
 import type { Network } from '../transport.js';
 
 /** How long one turn of the event loop advances the logs, so that a replay delays no heartbeat or vote (rule G4). */
@@ -19,21 +21,13 @@ const WAITING_MS_MAX = 50;
 /** The frames for one peer, until the socket or a copy has them. */
 const FRAMES = Buffer.allocUnsafeSlow(64 * 1024);
 
-/** The part of a shard that the driver calls. */
-export interface DrivenShard {
-  /** The log has left an entry to another thread. */
-  awaitEntry(): void;
-  /** The log has something for the host, such as entries to write. */
-  flush(): void;
-}
-
 /** Dependencies of a {@link LogDriver}. */
 export interface LogDriverDeps {
   readonly logs: NativeLogs;
   readonly clock: Clock;
   readonly network: Pick<Network, 'isUp' | 'hasCapacity' | 'sendFrames'>;
   readonly alarm: Pick<Alarm, 'set' | 'changed'>;
-  readonly host: (shard: ShardId) => DrivenShard | undefined;
+  readonly host: (shard: ShardId) => Pick<ShardHost, 'awaitEntry' | 'flush'> | undefined;
   /** Faults the store. */
   readonly fail: (error: unknown) => void;
 }

@@ -48,7 +48,7 @@ export interface ShardDeps extends Omit<Founded, 'type'> {
   /** Returns the roles of this process in all open shards. */
   readonly roles: () => readonly ShardRole[];
   readonly reports: LeaderReports;
-  readonly backups: Pick<Backups, 'restore' | 'add' | 'neededAfter'>;
+  readonly backups: Pick<Backups, 'restore' | 'uploads'>;
   readonly post: PostFromShard;
   readonly fault: (failure: Failure) => void;
   readonly guard: (work: () => void) => void;
@@ -120,14 +120,14 @@ function withHost(deps: ShardDeps, host: ShardHost, store: SnapshotStore, own: H
     store,
     clock: platform.clock,
     isOutdated: (mark) => versions.hasRisenSince(mark.index),
-    archivedIndex: () => deps.backups.neededAfter(shard),
+    archivedIndex: () => deps.backups.uploads?.neededAfter(shard),
     failed: (failure) => post({ type: 'event', event: { event: 'snapshotFailed', shard, ...failure } }),
   } satisfies SnapshotsDeps;
   const { members, snapshots } =
     founding.copies === undefined
       ? { members: new MemberChanges(changing), snapshots: new Snapshots(parts) }
       : openSpreadShard({ ...parts, kept: undefined, settings }, changing);
-  deps.backups.add({ ...parts, snapshots });
+  deps.backups.uploads?.add({ ...parts, snapshots });
   return {
     host,
     replicated,

@@ -158,7 +158,7 @@ export class ShardWorker {
     this.#earlyMessages = undefined;
     for (const deliver of early) deliver();
     this.alarm.start();
-    this.backups.opened();
+    this.backups.uploads?.start();
   }
 
   /** Returns undefined if the store stops or is faulted. An error faults it. */
@@ -344,7 +344,7 @@ export class ShardWorker {
       ...status,
       version: versions.status(),
       matches: this.#leaderReport(status)?.matches ?? own,
-      backup: this.backups.statusOf(status.shard),
+      backup: this.backups.uploads?.statusOf(status.shard),
       ...host.role.status(),
     };
   }
@@ -366,7 +366,7 @@ export class ShardWorker {
     const shards = opened.map(([shard, state]) =>
       shardStatusOf(shard, state, storedOf(state, this.#leaderReport(state)).filter(hasSynced), peers),
     );
-    return { id, shards, version, backup: this.backups.status, moves, storedTable };
+    return { id, shards, version, backup: this.backups.uploads?.status(), moves, storedTable };
   }
 
   /** A process has reported the shards that it leads. */

@@ -83,7 +83,7 @@ function unarchived(world: World, deployment: Deployment, watch: ArchiveWatch, d
     if (process?.isClosing || process?.isPaused) return `${id} is closing or paused`;
     if (clusterId === undefined && owner && disasters.siteOf(owner) !== disasters.siteOf(peer)) continue;
     if (clusterId === undefined || !process?.listed?.isOpen) return `${id} does not open`;
-    const { problem, ageMs = Number.POSITIVE_INFINITY } = process.worker.backups.status ?? {};
+    const { problem, ageMs = Number.POSITIVE_INFINITY } = process.worker.backups.uploads?.status() ?? {};
     if (owners.includes(peer)) {
       // A follower adds the time since the last report of the leader.
       if (problem !== undefined || ageMs > 2 * watch.swarm.intervalMs + 500)

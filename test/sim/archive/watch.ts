@@ -182,7 +182,7 @@ export class ArchiveWatch {
   stepped(peer: Peer, process: Process): void {
     const { timeline, tips = [] } = this.audit.newest ?? {};
     for (const [shard, tip] of tips.entries()) {
-      const { target, archived, ageMs } = process.worker.backups.statusOf(shard) ?? {};
+      const { target, archived, ageMs } = process.worker.backups.uploads?.statusOf(shard) ?? {};
       if (target === undefined || target.timeline !== timeline?.number) continue;
       const who = `${peer.id}/${shard}`;
       const isOwner = timeline.owner?.clusterId === clusterOf(peer);
