@@ -1,9 +1,11 @@
 /** The replicated log (`native/src/log/`), for the shard worker and for the threads that send requests. */
+
 import type { NativeLog } from '../raft/native-log.js';
+import type { Limits } from '../raft/types.js';
 import type { NativeGroupTime } from './addon.js';
 
-/** What does not change while a shard is open. The limits are those of `Limits` in `src/raft/types.ts`. */
-export interface NativeLogOptions {
+/** What does not change while a shard is open. */
+export interface NativeLogOptions extends Omit<Limits, 'replayBytesMax' | 'readsMax'> {
   readonly shard: number;
   /** The state machine. Without one, entries may contain any bytes, and the host finishes each of them. */
   readonly replica?: number;
@@ -12,10 +14,6 @@ export interface NativeLogOptions {
   /** The newest snapshot. */
   readonly baseIndex: number;
   readonly baseTerm: number;
-  readonly appendBytesMax: number;
-  readonly inflightBytesMax: number;
-  readonly inflightMessagesMax: number;
-  readonly uncommittedBytesMax: number;
   readonly heartbeatMs: number;
   /** How long a request may wait for its outcome. */
   readonly timeoutMs: number;

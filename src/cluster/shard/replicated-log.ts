@@ -1,6 +1,6 @@
 /** The native log of a shard, as its host uses it. */
 
-import { isError } from '../../base/kinds.js';
+import { codeOf, messageOf } from '../../base/kinds.js';
 import { protocolError } from '../../errors.js';
 import { checkEntryVersions, type VersionRange } from '../../log/entry-version.js';
 import type { NativeShardLog } from '../../native/addon-log.js';
@@ -16,9 +16,7 @@ export function parsing<T>(call: () => T): T {
   try {
     return call();
   } catch (error) {
-    throw isError(error) && 'code' in error && error.code === 'PROTOCOL'
-      ? protocolError(error.message)
-      : error;
+    throw codeOf(error) === 'PROTOCOL' ? protocolError(messageOf(error)) : error;
   }
 }
 

@@ -1,4 +1,5 @@
 /** Decides which shards have lost their majority, and which process continues each of them (rules H11 and H13). */
+
 import { NO_ENTRY } from '../../archive/layout.js';
 import type { Connections, PlannedRecovery, ShardCopy, Survey } from '../../engine/member-requests.js';
 import type { ShardId } from '../../engine/router.js';
@@ -13,6 +14,7 @@ import {
 } from '../../raft/generation.js';
 import { hasQuorum } from '../../raft/quorum.js';
 import type { MemberId, SnapshotMark } from '../../raft/types.js';
+import { refused } from '../members/member-changes.js';
 
 /** What one process has of one shard. */
 type Found = ShardCopy & Omit<Survey, 'shards'>;
@@ -282,5 +284,3 @@ export function withRecoveries(
   const others = (current.recoveries ?? []).filter(({ shard }) => added.every((one) => one.shard !== shard));
   return { ...current, recoveries: [...others, ...added], revision: revisionOf(current) + 1 };
 }
-
-const refused = (message: string): HoldfastError => new HoldfastError('NOT_ALLOWED', message);

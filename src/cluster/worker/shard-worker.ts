@@ -3,7 +3,7 @@
  * messages from the application, the peers and the disk.
  */
 
-import { isError } from '../../base/kinds.js';
+import { codeOf } from '../../base/kinds.js';
 import { delay } from '../../base/wait.js';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import type { ShardId } from '../../engine/router.js';
@@ -280,8 +280,7 @@ export class ShardWorker {
       return this.#change(request);
     } catch (error) {
       // A refusal is a reply for the operator. After a broken invariant, the Raft core must not be used again.
-      if (error instanceof InvariantError || (isError(error) && 'code' in error && error.code === 'FAULTED'))
-        this.fault(failureOf(error));
+      if (error instanceof InvariantError || codeOf(error) === 'FAULTED') this.fault(failureOf(error));
       throw error;
     }
   }
