@@ -1,6 +1,6 @@
-import { once } from 'node:events';
 import { MessageChannel, type MessagePort, type Worker } from 'node:worker_threads';
 import type { Durations } from '../base/histogram.js';
+import { firstEvent } from '../base/wait.js';
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import { startThread } from '../native/threads.js';
@@ -48,10 +48,7 @@ export class DiskThread {
       workerData,
       name: 'holdfast-disk',
     });
-    this.#ended = once(this.#worker, 'exit').then(
-      () => {},
-      () => {},
-    );
+    this.#ended = firstEvent(this.#worker, 'exit');
     this.#worker.on('message', (notice: DiskNotice) => onFull?.(notice));
     this.#worker.on('error', (error) => {
       onError?.(new HoldfastError('FAULTED', `the disk thread failed: ${error}`, { cause: error }));

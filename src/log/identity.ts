@@ -170,13 +170,7 @@ export class Identity {
       checkLogs(dir, found, options.isLossy ?? isOnlyVoter(found));
     }
     const { name } = options;
-    const made = {
-      name,
-      incarnation: randomBytes(16).toString('hex'),
-      founding: null,
-      members: [],
-      ends: [],
-    };
+    const made = newRecord({ name, incarnation: randomBytes(16).toString('hex'), bootId });
     const incomplete = found !== undefined && isIncomplete(dir, found, bootId);
     const record: IdentityRecord = { ...(found ?? made), name, bootId, incomplete };
     try {
@@ -210,15 +204,7 @@ export class Identity {
     // but it still continues this log.
     if (before !== undefined && before.logId !== founding.logId) throw otherCluster(dir, before, founding);
     const lostPath = moveLostFiles(dir, nowMs);
-    const record = {
-      name,
-      incarnation,
-      founding: null,
-      members: [],
-      ends: [],
-      bootId: readBootId(),
-    };
-    const identity = new Identity(path, record, undefined);
+    const identity = new Identity(path, newRecord({ name, incarnation, bootId: readBootId() }), undefined);
     identity.found(founding);
     return { identity, lostPath };
   }
@@ -364,6 +350,11 @@ export class Identity {
 
 const shardsOf = ({ shards }: FoundingRecord): number[] =>
   Array.from({ length: shards }, (_, shard) => shard);
+
+function newRecord(own: Pick<IdentityRecord, 'name' | 'incarnation' | 'bootId'>): IdentityRecord {
+  const { name, incarnation, bootId } = own;
+  return { name, incarnation, founding: null, members: [], ends: [], bootId };
+}
 
 function writeRecord(path: string, identity: IdentityRecord): void {
   const checksum = checksumOf(FORMAT, identity);

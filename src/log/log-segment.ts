@@ -109,23 +109,15 @@ export function decodeHeader(path: string, file: Buffer): SegmentHeader {
   const reader = new ByteReader(file.subarray(MAGIC.length, segmentHeaderBytes));
   const version = reader.u16();
   if (version !== VERSION) throw newerFormat(path, version);
-  const shard = reader.u16();
-  const salt = reader.u32();
-  const clusterId = reader.bytes(16).toString('hex');
-  const sequence = reader.count();
-  const lastIndex = reader.count();
-  const hardState = { term: reader.count(), vote: reader.count() };
-  const previousCrc = reader.u32();
-  const mark = { index: reader.count(), term: reader.count() };
   return {
-    shard,
-    salt,
-    clusterId,
-    sequence,
-    lastIndex,
-    hardState,
-    previousCrc,
-    mark,
+    shard: reader.u16(),
+    salt: reader.u32(),
+    clusterId: reader.bytes(16).toString('hex'),
+    sequence: reader.count(),
+    lastIndex: reader.count(),
+    hardState: { term: reader.count(), vote: reader.count() },
+    previousCrc: reader.u32(),
+    mark: { index: reader.count(), term: reader.count() },
     previousBytes: reader.count(),
   };
 }
