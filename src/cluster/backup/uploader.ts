@@ -57,12 +57,12 @@ interface OwnChain {
   readonly links: Task;
   /** Stores the parts of a snapshot meanwhile. */
   readonly parts: Task;
-  state: Chain | undefined;
+  state?: Chain;
   /** Whether a large log object is being stored. */
   isLarge?: boolean;
-  snapshot: SnapshotUpload | undefined;
+  snapshot?: SnapshotUpload | undefined;
   /** A snapshot whose parts are stored, and when it was begun. It is published when the log has reached it. */
-  stored: { readonly facts: SnapshotFacts; readonly beganAtMs: Milliseconds } | undefined;
+  stored?: { readonly facts: SnapshotFacts; readonly beganAtMs: Milliseconds } | undefined;
 }
 
 /**
@@ -217,15 +217,7 @@ export class Uploader {
     if (!isResponsible || this.#chain?.target !== target || this.#chain?.term !== term) void this.stop();
     if (!isResponsible || target === undefined) return;
     const task = () => new Task(clock, this.#deps.options.intervalMs, this.#deps.onChange);
-    this.#chain ??= {
-      target,
-      term,
-      links: task(),
-      parts: task(),
-      state: undefined,
-      snapshot: undefined,
-      stored: undefined,
-    };
+    this.#chain ??= { target, term, links: task(), parts: task() };
     this.#continue(this.#chain);
   }
 

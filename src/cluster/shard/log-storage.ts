@@ -3,49 +3,16 @@ import type { HoldfastError } from '../../errors.js';
 import type { RecoveredShard } from '../../log/disk-protocol.js';
 import type { LogRecord } from '../../log/log-records.js';
 import { LogWriter, type LogWriterOptions } from '../../log/log-writer.js';
-import type { Entry, HardState, LogIndex, Persist, SnapshotMark } from '../../raft/types.js';
+import type { LogIndex, Persist, SnapshotMark } from '../../raft/types.js';
 
 /** Returns the size of the entries in memory after `index`. */
 export type BytesAfter = (index: LogIndex) => number;
 
 /** Where the log of one shard is stored. */
-export interface LogStorage {
+export abstract class LogStorage {
   /** Called for each {@link append}, in order, when it is durable. Set by the host. */
-  onDurable: (persist: Persist) => void;
-  /** Size of the log after the last snapshot. */
-  readonly bytes: number;
-  /** Whether the disk queue is full, so that the host should start no further work. */
-  readonly full: boolean;
-  /** The newest snapshot that the log refers to. Its index is 0 if there is none. */
-  readonly mark: SnapshotMark;
-  /** Makes these changes durable after all earlier ones. */
-  append(persist: Persist): void;
-  /** Resolves when all earlier changes are durable. */
-  drained(): Promise<void>;
-  /**
-   * Records a durable snapshot, and resolves when the mark is durable. If the log does not continue the
-   * snapshot, its entries are removed in the same step (rule S3).
-   */
-  setMark(mark: SnapshotMark): Promise<void>;
-  /** Entries up to `index` are no longer needed. */
-  compact(index: LogIndex): void;
-  /** H7: removes all entries from the files, unless one follows the mark. {@link compact} leaves those in the newest file. */
-  erase(): void;
-  close(): Promise<void>;
-}
-
-/** An open log with its content: the term and vote, the newest snapshot, and the entries after it. */
-export interface StoredLog {
-  readonly log: LogStorage;
-  readonly hardState: HardState;
-  readonly mark: SnapshotMark;
-  readonly entries: readonly Entry[];
-}
-
-/** The log of a peer without a directory. The native log keeps all entries in memory, so only terms and votes arrive here. */
-export class MemoryLog implements LogStorage {
   onDurable: (persist: Persist) => void = () => {};
-  readonly full: boolean = false;
+  /** The newest snapshot that the log refers to. Its index is 0 if there is none. */
   mark: SnapshotMark = { index: 0, term: 0 };
   readonly #bytesAfter: BytesAfter;
 
@@ -53,9 +20,37 @@ export class MemoryLog implements LogStorage {
     this.#bytesAfter = bytesAfter;
   }
 
+  /** Size of the log after the last snapshot. */
   get bytes(): number {
     return this.#bytesAfter(this.mark.index);
   }
+
+  /** Whether the disk queue is full, so that the host should start no further work. */
+  abstract readonly full: boolean;
+  /** Makes these changes durable after all earlier ones. */
+  abstract append(persist: Persist): void;
+  /** Resolves when all earlier changes are durable. */
+  abstract drained(): Promise<void>;
+  /**
+   * Records a durable snapshot, and resolves when the mark is durable. If the log does not continue the
+   * snapshot, its entries are removed in the same step (rule S3).
+   */
+  abstract setMark(mark: SnapshotMark): Promise<void>;
+  /** Entries up to `index` are no longer needed. */
+  abstract compact(index: LogIndex): void;
+  /** H7: removes all entries from the files, unless one follows the mark. {@link compact} leaves those in the newest file. */
+  abstract erase(): void;
+  abstract close(): Promise<void>;
+}
+
+/** An open log with its content: the term and vote, the newest snapshot, and the entries after it. */
+export interface StoredLog extends Omit<RecoveredShard, 'droppedBytes'> {
+  readonly log: LogStorage;
+}
+
+/** The log of a peer without a directory. The native log keeps all entries in memory, so only terms and votes arrive here. */
+export class MemoryLog extends LogStorage {
+  readonly full: boolean = false;
 
   append(persist: Persist): void {
     this.onDurable(persist);
@@ -82,19 +77,16 @@ interface Waiting {
 }
 
 /** A log in a directory, written by the disk thread. */
-export class DiskLog implements LogStorage {
-  onDurable: (persist: Persist) => void = () => {};
-  mark: SnapshotMark;
+export class DiskLog extends LogStorage {
   readonly #writer: LogWriter;
-  readonly #bytesAfter: BytesAfter;
   #seq = 0;
   #durableSeq = 0;
   #waiting: Waiting[] = [];
   #failure: HoldfastError | undefined;
 
   private constructor(writer: LogWriter, mark: SnapshotMark, bytesAfter: BytesAfter) {
+    super(bytesAfter);
     this.#writer = writer;
-    this.#bytesAfter = bytesAfter;
     this.mark = mark;
   }
 
@@ -113,10 +105,6 @@ export class DiskLog implements LogStorage {
     const { writer, recovered } = await LogWriter.open({ ...options, onDurable, onError: failed });
     log = new DiskLog(writer, recovered.mark, bytesAfter);
     return { log, recovered };
-  }
-
-  get bytes(): number {
-    return this.#bytesAfter(this.mark.index);
   }
 
   get full(): boolean {

@@ -18,27 +18,26 @@ import { repeat } from '../clock.js';
 import { readFounding } from '../members/founding.js';
 import { KnownMembers } from '../members/known-members.js';
 import type { Membership } from '../members/membership.js';
-import type { OpenedStatus, PeerInfo, WorkerSetup } from '../protocol.js';
+import type { PeerInfo, WorkerSetup } from '../protocol.js';
 import { MemberService } from '../reports/member-service.js';
 import { type Move, Placement } from '../reports/placement.js';
 import { Reports, type ReportsOwner } from '../reports/reports.js';
 import { Roster } from '../reports/roster.js';
 import { decodeRollCall } from '../roll-call/messages.js';
-import type { RollCallShard } from '../roll-call/roll-call.js';
 import { type DirectorySocket, directorySocketOf } from '../sharing/directory-socket.js';
 import { SpreadMemberService, SpreadReports } from '../spread/worker/spread-reports.js';
 import { storeStatusOf } from '../store-status.js';
 import type { ConnectedPeer, Listing, Network } from '../transport.js';
 import { ListedPeers } from './listed-peers.js';
+import type { ShardWorker } from './shard-worker.js';
 import { type PeerLinks, processSockets, type SocketsPlatform } from './sockets-platform.js';
 
 /** Handles the messages and events of the connections. */
-export interface SocketsOwner extends ReportsOwner {
+export interface SocketsOwner
+  extends ReportsOwner,
+    Pick<ShardWorker, 'message' | 'frame' | 'change' | 'openedStatus' | 'rollCallShard'> {
   /** See `LinkOptions.onBytes`. */
   offer(from: MemberId, bytes: Buffer, start: number, end: number): number;
-  message(shard: ShardId, message: Message): void;
-  /** Another frame of a shard. */
-  frame(from: MemberId, kind: FrameKind, shard: ShardId, body: Buffer): void;
   up(peer: ConnectedPeer): void;
   down(peer: ConnectedPeer): void;
   refused(name: string | undefined, error: HoldfastError): void;
@@ -46,16 +45,10 @@ export interface SocketsOwner extends ReportsOwner {
   peers(peers: readonly PeerInfo[]): void;
   /** The members or the cluster version have changed. Stores them for the next start. */
   members(configuration: Configuration): void;
-  /** Changes the members. Called if this process leads shard 0. */
-  change(request: MemberRequest): MemberReply;
   /** Handles the requests of a recovery that need no leader. */
   recover(request: LeaderlessRequest): MemberReply | Promise<MemberReply>;
-  /** See `ShardWorker.openedStatus`. */
-  openedStatus(peers: readonly PeerInfo[]): OpenedStatus | undefined;
   /** Transfers the leadership of a shard. */
   transfer(move: Move): void;
-  /** Returns a shard for a roll call, or undefined until the shards are open. */
-  rollCallShard(shard: ShardId): RollCallShard | undefined;
   /** The founding record could not be stored. */
   failed(error: unknown): void;
 }
