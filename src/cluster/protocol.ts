@@ -239,23 +239,26 @@ export interface Copying extends MoveProgress {
   readonly transfer?: number;
 }
 
+/** The fields of its state that a leader reports unchanged. */
+export const REPORTED_FIELDS = [
+  'shard',
+  'term',
+  'voters',
+  'joint',
+  'current',
+  'matches',
+  'durable',
+  'revision',
+  'commit',
+  'copies',
+  'usedBytes',
+  'memoryLimit',
+  'copying',
+  'backup',
+] as const;
+
 /** The voters and the version of a shard, as its leader reports them. */
-export type ShardReport = Pick<
-  HostStatus,
-  | 'shard'
-  | 'term'
-  | 'voters'
-  | 'joint'
-  | 'current'
-  | 'matches'
-  | 'durable'
-  | 'revision'
-  | 'copies'
-  | 'usedBytes'
-  | 'memoryLimit'
-  | 'copying'
-  | 'backup'
-> & {
+export type ShardReport = Pick<HostStatus, Exclude<(typeof REPORTED_FIELDS)[number], 'commit'>> & {
   readonly version: Pick<HostStatus['version'], 'current'>;
   /** The commit index, for processes that lack the shard. */
   readonly commit?: number;

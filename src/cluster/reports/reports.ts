@@ -11,6 +11,7 @@ import type { KnownMembers } from '../members/known-members.js';
 import { readListing } from '../members/listing.js';
 import type { Membership } from '../members/membership.js';
 import type { BackupReport, HostEvent, HostStatus, ShardReport } from '../protocol.js';
+import { REPORTED_FIELDS } from '../protocol.js';
 import type { ConnectedPeer, Listing, Network } from '../transport.js';
 import type { MemberService } from './member-service.js';
 import type { Placement } from './placement.js';
@@ -164,25 +165,8 @@ export class Reports {
 
 /** Returns what the leader of a shard reports. */
 export function shardReportOf(status: HostStatus): ShardReport {
-  const { shard, term, voters, joint, current, matches, durable, revision, commit, copies, copying } = status;
-  const memory = { usedBytes: status.usedBytes, memoryLimit: status.memoryLimit };
-  const version = { current: status.version.current };
-  return {
-    shard,
-    term,
-    voters,
-    joint,
-    current,
-    matches,
-    durable,
-    revision,
-    commit,
-    copies,
-    ...memory,
-    copying,
-    backup: status.backup,
-    version,
-  };
+  const fields = Object.fromEntries(REPORTED_FIELDS.map((name) => [name, status[name]]));
+  return { ...fields, version: { current: status.version.current } } as ShardReport;
 }
 
 /** Decodes a report. Throws `PROTOCOL` if it is malformed. */
