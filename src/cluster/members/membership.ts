@@ -16,7 +16,6 @@ import type { LinkPeer, Refusal } from '../../net/link.js';
 import { isNew, type Member, memberIdOf } from '../../raft/configuration.js';
 import { majority } from '../../raft/quorum.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
-import type { RollCallFounding } from '../roll-call/roll-call.js';
 import { filledUp } from './diversity.js';
 import {
   continuationOf,
@@ -80,7 +79,7 @@ export interface MembershipDeps
 }
 
 /** The cluster of one process. */
-export class Membership implements RollCallFounding {
+export class Membership {
   readonly #deps: MembershipDeps;
   /** The connected processes, each with the cluster id that it has stated last. */
   readonly #connected = new Map<MemberId, Hello>();
@@ -105,11 +104,14 @@ export class Membership implements RollCallFounding {
     return this.#founding;
   }
 
+  /** Whether this process belongs to a cluster. */
   get hasRecord(): boolean {
     return this.#founding !== undefined;
   }
 
   /**
+   * Whether this process takes part in a founding now.
+   *
    * A listed process with a record prevents a founding, because it takes no part in the roll call. A connected voter does
    * so even if it is not listed, because a new cluster would hide its data. An unlisted replica or spare must not (rule C15).
    */
@@ -364,7 +366,7 @@ export class Membership implements RollCallFounding {
     this.#admit((id) => founders.includes(id) || this.#deps.isServing());
   }
 
-  /** L3: a roll call is about to give the cluster a leader again, and needs the votes of these processes. */
+  /** L3: sends the record although the cluster does not work, because a roll call needs the votes of these processes. */
   admitListed(ids: readonly MemberId[]): void {
     this.#admit((id) => ids.includes(id));
   }

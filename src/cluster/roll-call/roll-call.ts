@@ -10,12 +10,14 @@
  * A founding is the same election among processes that have no log. One round of questions serves all shards, but each shard
  * has its own candidate and its own votes.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import type { ShardId } from '../../engine/router.js';
 import { rollCallGenerationOf } from '../../raft/generation.js';
 import type { MemberId, Milliseconds, Position, SnapshotMark, Term } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 import type { PeerList } from '../discovery/peer-list.js';
+import type { Membership } from '../members/membership.js';
 import type { Network } from '../transport.js';
 import { type Answer, type Call, encodeRollCall, type RollCallMessage, type Subject } from './messages.js';
 import { type Positions, type ProcessesAt, positionsIn, type Roll, Round } from './round.js';
@@ -45,17 +47,8 @@ export interface RollCallShard {
   win(): void;
 }
 
-/** What a roll call needs of the founding. `Membership` implements it. */
-export interface RollCallFounding {
-  /** Whether this process belongs to a cluster. */
-  readonly hasRecord: boolean;
-  /** Whether this process takes part in a founding now. */
-  readonly mayFound: boolean;
-  /** Founds a cluster with these processes, which include this one and may all vote. */
-  found(founders: readonly MemberId[]): void;
-  /** Sends the founding record to these processes, although the cluster does not work. */
-  admitListed(ids: readonly MemberId[]): void;
-}
+/** What a roll call needs of the founding. */
+export type RollCallFounding = Pick<Membership, 'hasRecord' | 'mayFound' | 'found' | 'admitListed'>;
 
 /** What a roll call asks with the option `backup`. Each process asks, so that each can report why it waits or gives up. */
 export interface RollCallArchive {
