@@ -204,7 +204,6 @@ const setUp = (overrides: Overrides = {}) => {
       term,
       mark,
       sizeBytes,
-      header: new Uint8Array(),
     });
     snapshots.frame(from, FrameKind.snapshotOffer, bodyOf(frame));
   };

@@ -154,7 +154,6 @@ describe('snapshot frames', () => {
       term: 3,
       mark: { index: 100, term: 2 },
       sizeBytes: 2 ** 40,
-      header: data,
     };
     expect(decodeSnapshotOffer(only(encodeSnapshotOffer(1, offer)).body)).toEqual(offer);
     const chunk = { transfer: 7, offset: 2 ** 33, last: true, data };

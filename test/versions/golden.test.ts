@@ -69,7 +69,7 @@ function recordFrames(): string {
     new Handshake({ secret: undefined, hello: helloOf(1), dial: 'control' }).start(),
     ...sample(message, 80).map((one) => encodeFullMessage(1, one)),
     messages.encodeHeartbeats(sample(heartbeat, 2).map((one, shard) => ({ shard, message: one }))),
-    snapshots.encodeSnapshotOffer(1, { transfer: 2, from: 3, term: 6, mark, sizeBytes: 7, header: data }),
+    snapshots.encodeSnapshotOffer(1, { transfer: 2, from: 3, term: 6, mark, sizeBytes: 7 }),
     snapshots.encodeSnapshotChunk(1, { transfer: 2, offset: 3, last: true, data }),
     snapshots.encodeSnapshotAck(1, { transfer: 2, offset: 3, creditBytes: 4, state: 'done', reason: '' }),
   ]).toString('base64');

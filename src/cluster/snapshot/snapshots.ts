@@ -349,8 +349,7 @@ export class Snapshots {
     this.sent.set(to, mark.index);
     outgoing.totalBytes = sizeBytes;
     const term = host.raft.status().term;
-    const header = new Uint8Array();
-    const offer = encodeSnapshotOffer(shard, { transfer, from: self, term, mark, sizeBytes, header });
+    const offer = encodeSnapshotOffer(shard, { transfer, from: self, term, mark, sizeBytes });
     if (!(await this.#sendFrame(outgoing, mark, offer))) return false;
     for (let offset = 0; ; ) {
       const chunk = await this.#nextChunk(outgoing, source, offset);

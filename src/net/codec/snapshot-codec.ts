@@ -18,8 +18,6 @@ export interface SnapshotOffer {
   readonly mark: SnapshotMark;
   /** Size of the snapshot, or an estimate if it is encoded while it is sent. */
   readonly sizeBytes: number;
-  /** Further data of the sender, such as clocks. */
-  readonly header: Uint8Array;
 }
 
 /** A chunk of a snapshot. */
@@ -51,28 +49,28 @@ const ackStates = ['going', 'done', 'refused'] as const;
 
 /** Encodes a frame with an offer. */
 export function encodeSnapshotOffer(shard: number, offer: SnapshotOffer): Buffer {
-  const bodyBytes = 8 + memberIdBytes + 8 + 16 + 8 + offer.header.length;
+  const bodyBytes = 8 + memberIdBytes + 8 + 16 + 8;
   const writer = beginFrame(FrameKind.snapshotOffer, shard, bodyBytes).count(offer.transfer);
   writeMemberId(writer, offer.from)
     .count(offer.term)
     .count(offer.mark.index)
     .count(offer.mark.term)
-    .count(offer.sizeBytes)
-    .bytes(offer.header);
+    .count(offer.sizeBytes);
   return endFrame(writer);
 }
 
 /** @throws HoldfastError `PROTOCOL` */
 export function decodeSnapshotOffer(body: Uint8Array): SnapshotOffer {
   const reader = new ByteReader(body);
-  return {
+  const offer = {
     transfer: reader.count(),
     from: readMemberId(reader),
     term: reader.count(),
     mark: { index: reader.count(), term: reader.count() },
     sizeBytes: reader.count(),
-    header: reader.rest(),
   };
+  reader.finish();
+  return offer;
 }
 
 /** Encodes a frame with a chunk. Copies its data. */
