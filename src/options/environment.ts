@@ -5,12 +5,15 @@ import { messageOf } from '../base/kinds.js';
 import { testGlobal } from '../base/test-global.js';
 import { HoldfastError, withoutCredentials } from '../errors.js';
 import { object } from '../option-checks.js';
-import { FLAGS, type Flag, optionsOf } from './flags.js';
+import { FLAGS, type Flag, optionsOf, variableOf } from './flags.js';
 import type { OpenOptions } from './open.js';
 import { yesOrNo } from './syntax.js';
 
 /** Environment variables by name, like `process.env`. */
 type Environment = Readonly<Record<string, string | undefined>>;
+
+/** What Kubernetes and Docker set besides the URL of {@link isServiceLink}, such as `HOLDFAST_RESP_SERVICE_HOST=10.0.0.7`. */
+const LINK_DETAIL = /^\w+_(SERVICE_HOST=|SERVICE_PORT|PORT_\d+_|ENV_|NAME=\/)/;
 
 /**
  * Returns the options of `open()` that the `HOLDFAST_` variables set, with the same names and values as for
@@ -24,8 +27,8 @@ type Environment = Readonly<Record<string, string | undefined>>;
  * so the port can be here and its password in the environment.
  * @param env - The variables. Default: `process.env`.
  * @throws TypeError or RangeError for an invalid value, with the name of its variable. TypeError if a password, users or
- * TLS are set for Redis clients, but neither a port nor a path. TypeError for a misspelled variable, and for a name and a
- * secret without peers.
+ * TLS are set for Redis clients, but neither a port nor a path. TypeError for a misspelled variable, for a name and a
+ * secret without peers, and for options of an archive without its location.
  * @throws HoldfastError `IO` if the file with a secret cannot be read, or is empty.
  * @example
  * const store = await open(optionsFromEnv({ maxMemory: '512mb', logger: console }));
@@ -49,6 +52,8 @@ export function optionsFromEnv(
       'a password, users or TLS are set for Redis clients, but no address; set HOLDFAST_RESP_PORT, or call optionsFromEnv({ resp: { port } })',
     );
   }
+  if (options.backup !== undefined && options.backup.to === undefined)
+    throw new TypeError('options of an archive are set, but not its location; set HOLDFAST_BACKUP_TO');
   // Each process would open a store of its own and report that it is ready, and each would have a part of the writes.
   const isAlone = (options.peers ?? options.statefulSet ?? options.listen) === undefined;
   if (isAlone && options.name !== defaults.name && options.secret !== defaults.secret) {
@@ -60,8 +65,9 @@ export function optionsFromEnv(
 }
 
 /**
- * Throws a `TypeError` for a variable that is one typing error away from a known one, or lacks its unit. Without `HOLDFAST_PEERS` or
- * `HOLDFAST_DIR`, a store would open and seem to work. Other unknown names are allowed, because platforms set them.
+ * Throws a `TypeError` for a variable that is one typing error away from a known one, lacks its unit, or begins with the
+ * name of an option. Without `HOLDFAST_PEERS`, `HOLDFAST_DIR` or `HOLDFAST_BACKUP_TO`, a store would open and seem to work.
+ * Other unknown names are allowed, because platforms set them.
  */
 export function checkSpelling(env: Environment): void {
   const known = FLAGS.flatMap(({ variable, secretVariable }) =>
@@ -69,10 +75,18 @@ export function checkSpelling(env: Environment): void {
   );
   for (const [name, text] of Object.entries(env)) {
     if (text === undefined || known.includes(name) || isServiceLink(name, text)) continue;
-    const meant = known.find((variable) => isTypo(name, variable) || variable === `${name}_MS`);
-    if (meant !== undefined)
-      throw new TypeError(`unknown variable ${name}; rename it to ${meant}, or remove it`);
+    if (LINK_DETAIL.test(`${name}=${text}`)) continue;
+    const similar = known.find((variable) => isTypo(name, variable) || variable === `${name}_MS`);
+    const meant = similar ?? variablesOfOptionIn(name).join(' or ');
+    if (meant !== '') throw new TypeError(`unknown variable ${name}; rename it to ${meant}, or remove it`);
   }
+}
+
+/** Returns the variables of the option with whose name `name` begins. The archive is set by the option `backup`. */
+function variablesOfOptionIn(name: string): string[] {
+  const given = name.replace(/^HOLDFAST_ARCHIVE/, 'HOLDFAST_BACKUP');
+  const prefixOf = (option: string) => variableOf(option.replace(/\..*/, '').replaceAll(/[A-Z]/g, '-$&'));
+  return FLAGS.flatMap(({ option, variable = [] }) => (given.startsWith(prefixOf(option)) ? variable : []));
 }
 
 /** Whether one character is missing, added or replaced in `given`, or two neighbours are swapped. */

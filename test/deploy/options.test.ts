@@ -52,6 +52,40 @@ describe('optionsFromEnv', () => {
     },
   );
 
+  test.each([
+    ['BACKUP', 'BACKUP_TO'],
+    ['BACKUP_DIR', 'BACKUP_TO'],
+    ['ARCHIVE', 'BACKUP_TO'],
+    ['ARCHIVE_PATH', 'BACKUP_TO'],
+    ['DIRECTORY', 'DIR,'],
+    ['MAX_MEMORY_BYTES', 'MAX_MEMORY'],
+  ])('refuses HOLDFAST_%s, which begins like an option', (name, meant) => {
+    expect(() => optionsFromEnv({}, { [`HOLDFAST_${name}`]: '/x' })).toThrow(
+      `rename it to HOLDFAST_${meant}`,
+    );
+  });
+
+  test.each([
+    ['SERVICE_HOST', '10.0.0.7'],
+    ['SERVICE_PORT', '80'],
+    ['SERVICE_PORT_HTTP', '80'],
+    ['PORT', 'tcp://10.0.0.7:80'],
+    ['PORT_80_TCP', 'tcp://10.0.0.7:80'],
+    ['PORT_80_TCP_PORT', '80'],
+    ['NAME', '/web/link'],
+    ['ENV_LANG', 'C'],
+  ])('ignores %s of a linked service that is named like an option', (suffix, text) => {
+    const env = { [`HOLDFAST_RESP_${suffix}`]: text, [`HOLDFAST_ARCHIVE_${suffix}`]: text };
+    expect(optionsFromEnv({}, env)).toStrictEqual({});
+  });
+
+  test('names the variable for the location of an archive', () => {
+    const env = { HOLDFAST_BACKUP_INTERVAL_MS: '500' };
+    expect(() => optionsFromEnv({}, env)).toThrow('set HOLDFAST_BACKUP_TO');
+    expect(optionsFromEnv({ backup: { to: 'a' } }, env)).toEqual({ backup: { to: 'a', intervalMs: 500 } });
+    expect(optionsFromEnv({}, { ...env, HOLDFAST_BACKUP_TO: '' })).toEqual({});
+  });
+
   test('holdfast serve refuses a misspelled variable, too', LONG, async () => {
     const { stderr } = await run(['serve'], { HOLDFAST_PEER: 'a=127.0.0.1:1' });
     expect(stderr).toContain('rename it to HOLDFAST_PEERS');
