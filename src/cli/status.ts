@@ -200,6 +200,10 @@ async function mayStop(
 
 /** Returns the error for replies without any shard. A process that replies without shards has not joined a cluster yet. */
 function whyNoShards(replies: readonly Reply[]): HoldfastError {
+  if (replies.every(({ failure }) => failure?.message.includes('ECONNREFUSED'))) {
+    const addresses = replies.map(({ address }) => address).join(', ');
+    return new HoldfastError('IO', `no process listens at ${addresses}; start the peers, or correct --peer`);
+  }
   const failure = replies.find((reply) => reply.failure !== undefined)?.failure;
   const { address, status } = replies.find((reply) => reply.status !== undefined) ?? {};
   if (status === undefined) return failure ?? new HoldfastError('IO', 'no peer has replied');

@@ -64,7 +64,7 @@ export function checkDiscovery(source: PeerSource, values: Values) {
     );
   const isConstant = source.kind === 'addresses';
   if (isConstant && role === 'member' && source.addresses.length < voters) {
-    const reason = `the first start waits for ${voters} voters, but peers lists only ${source.addresses.length}`;
+    const reason = `a new or restored cluster waits for ${voters} voters, but peers lists only ${source.addresses.length}`;
     throw new TypeError(`${reason}; list the address of each process, or lower voters`);
   }
   return {

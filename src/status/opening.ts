@@ -36,6 +36,7 @@ export interface Opening {
   /** The option `copies`. */
   readonly copies?: number | undefined;
   readonly hasDirectory: boolean;
+  readonly hasArchive?: boolean;
   /** What it expects of the listed processes, with the time that is left of a wait which ends by itself. */
   readonly listWait?:
     | { readonly reason: string; readonly step: string; readonly leftMs: number | undefined }
@@ -70,7 +71,8 @@ function diagnose(opening: Opening): Diagnosis {
   const { peers, hasLeaders, hasData, awaited = [], listWait } = opening;
   if (listWait !== undefined) {
     const { reason, step, leftMs } = listWait;
-    return [leftMs === undefined ? reason : `${reason} (at most ${Math.ceil(leftMs / 1_000)} s left)`, step];
+    if (leftMs === undefined) return [reason, step];
+    return [`${reason} (at most ${Math.max(1, Math.ceil(leftMs / 1_000))} s left)`, step];
   }
   if (!peers.some(({ hasVote }) => hasVote)) return diagnoseFounding(opening);
   // A leader has its majority, even if this process cannot reach all of it.
@@ -88,7 +90,7 @@ function diagnose(opening: Opening): Diagnosis {
 }
 
 /** No connected process knows the voters of a cluster. */
-function diagnoseFounding({ peers, lost }: Opening): Diagnosis {
+function diagnoseFounding({ peers, lost, hasArchive }: Opening): Diagnosis {
   const missing = namesOf(missingMembers(peers));
   if (lost !== undefined) {
     const reason = 'it must copy the data from a majority of the members, but too few others run and have it';
@@ -117,8 +119,7 @@ function diagnoseFounding({ peers, lost }: Opening): Diagnosis {
       'all peers are connected, but they have not formed a cluster',
       'check that they have the same list in peers, and that none is a replica or reports damaged data',
     ];
-  const reason =
-    'no peer with data is connected, and a new cluster starts only when all peers are connected, because a missing one may have data';
+  const reason = `no peer with data is connected, and ${hasArchive ? 'the archive is read' : 'a new cluster starts'} only when all peers are connected, because a missing one may have data`;
   return [reason, `start ${missing}, or correct the addresses in the option peers`];
 }
 

@@ -102,7 +102,9 @@ describe('serve and status', () => {
     const address = await freeAddress();
     const { exitCode, stdout, stderr } = await run(['status', '--peer', address]);
     expect({ exitCode, stdout }).toEqual({ exitCode: 1, stdout: '' });
-    expect(stderr).toMatch(/^holdfast: IO: .*\n$/);
+    expect(stderr).toBe(
+      `holdfast: IO: no process listens at ${address}; start the peers, or correct --peer\n`,
+    );
   });
 
   it('point to the right port if that for Redis clients is used', { timeout: WITHIN_MS }, async () => {

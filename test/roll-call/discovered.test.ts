@@ -74,7 +74,7 @@ test('the first start waits for the voters and then for the lag, says so, and do
   const first = platform.start({ on: { waiting: ({ reason }) => reasons.push(reason) } });
   await expect
     .poll(() => reasons.at(-1), SOON)
-    .toMatch(/^the first start needs 2 processes that may vote, but the option peers has 1/);
+    .toMatch(/^a new or restored cluster needs 2 processes that may vote, but the option peers has 1/);
   const [store] = await Promise.all([first, platform.start({ openTimeoutMs: 9_000 })]);
   expect(reasons.at(-1)).toMatch(/has just started may not be listed yet \(at most \d+ s left\)/);
   expect(await votersOf(store)).toHaveLength(2);

@@ -2,6 +2,8 @@
 import { execFile } from 'node:child_process';
 import { type OpenOptions, open, type Store } from 'holdfast';
 import { afterEach, expect, test, vi } from 'vitest';
+import { FixedList } from '../../dist/cluster/discovery/peer-list.js';
+import { describeWait } from '../../dist/cluster/roll-call/wait-text.js';
 import { freeAddress, temporaryDirectory } from '../support/cluster.js';
 import { ROOT } from '../support/markdown.js';
 import { PeerProcess } from '../support/processes.js';
@@ -28,10 +30,10 @@ function warningsOf(code: string): () => unknown[] {
   return () => spy.mock.calls.filter(([, options]) => options?.code === code).map(([text]) => text);
 }
 
-/** Resolves to the first reason for which `open()` waits. */
-function firstReason(options: OpenOptions): Promise<unknown> {
+/** Resolves to the first reason for which `open()` waits, and that contains `part`. */
+function firstReason(options: OpenOptions, part = ''): Promise<unknown> {
   const opening = new AbortController();
-  const on = { waiting: ({ reason }: { reason: string }) => opening.abort(reason) };
+  const on = { waiting: ({ reason }: { reason: string }) => reason.includes(part) && opening.abort(reason) };
   return start({ ...options, signal: opening.signal, on }).catch((reason) => reason);
 }
 
@@ -112,6 +114,39 @@ test('a process that has found nobody does not claim that all peers are connecte
   const [listen, dead] = [await freeAddress(), await freeAddress()];
   const reason = await firstReason({ peers: () => [dead], listen, replica: true });
   expect(reason).toMatch(/^this peer has not found a cluster/);
+});
+
+test.each([
+  [1, 'remove the address from peers'],
+  [2, 'remove the address from peers and lower voters'],
+])('with %i voters, the advice for a dead address is to %s', async (voters, advice) => {
+  using archive = temporaryDirectory();
+  const [listen, dead] = [await freeAddress(), await freeAddress()];
+  const reason = firstReason(
+    { peers: [listen, dead], listen, voters, backup: { to: archive.path } },
+    'ECONN',
+  );
+  expect(await reason).toBe(
+    'no cluster was found, and the archive is read when every process in the option peers has answered, ' +
+      `but no answer comes from ${dead} (connect ECONNREFUSED). Start a process at each of these addresses, or ${advice}`,
+  );
+});
+
+test('a peer with a name also says when the archive is read', async () => {
+  using archive = temporaryDirectory();
+  const peers = { a: await freeAddress(), b: await freeAddress() };
+  const options = { name: 'a', peers, backup: { to: archive.path }, voters: undefined, listLagMs: undefined };
+  expect(await firstReason(options, 'ECONN')).toContain(
+    'the archive is read only when all peers are connected',
+  );
+});
+
+test('a list without a lag is not blamed for a wait', () => {
+  const list = new FixedList([], { name: 'a', address: '127.0.0.1:1' }, { now: () => 0 });
+  const settings = { voters: 3, listLagMs: 0, backup: undefined };
+  const wait = describeWait({ for: 'lag', isFounding: true, untilMs: 1 }, list, settings, () => undefined);
+  expect(`${wait.reason}. ${wait.step}`).not.toMatch(/listed|listLagMs/);
+  expect(wait.untilMs).toBe(1);
 });
 
 test('a port that is in use comes with the next step', async () => {

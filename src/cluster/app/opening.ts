@@ -157,6 +157,7 @@ export class Opening {
       peers: this.#known,
       hasLeaders: this.#quorum.hasQuorum,
       hasData: this.peer.shards.isReady,
+      hasArchive: this.#options.backup !== undefined,
       awaited: this.awaited,
       copies: this.#options.copies,
       hasDirectory: this.#options.dir !== undefined,

@@ -1,23 +1,24 @@
 /** Explains to users what a roll call waits for. */
 import type { PeerList } from '../discovery/peer-list.js';
-import type { ListWait } from '../protocol.js';
+import type { ListWait, WorkerSetup } from '../protocol.js';
 import type { RollCallWait } from './roll-call.js';
 
 /** The most addresses that a text names. */
 const NAMED_MAX = 10;
 
 /**
- * Returns the reason and the next step. `voters` is the option of this name. `refusalAt` returns why the process at an
- * address and this one refuse each other, if they do.
+ * Returns the reason and the next step. `refusalAt` returns why the process at an address and this one refuse each other,
+ * if they do.
  */
 export function describeWait(
   wait: RollCallWait,
   list: PeerList,
-  voters: number | undefined,
+  { voters, listLagMs, backup }: Pick<WorkerSetup['settings'], 'voters' | 'listLagMs' | 'backup'>,
   refusalAt: (address: string) => string | undefined,
 ): ListWait {
+  const start = backup === undefined ? 'a new one starts only' : 'the archive is read';
   const goal = wait.isFounding
-    ? 'no cluster was found, and a new one starts only when every process in the option peers has answered'
+    ? `no cluster was found, and ${start} when every process in the option peers has answered`
     : 'the cluster has no leader, and continues when every process in the option peers has answered';
   switch (wait.for) {
     case 'list':
@@ -33,22 +34,29 @@ export function describeWait(
     case 'answers': {
       const detailAt = (address: string) =>
         list.fixed?.find((peer) => peer.address === address)?.name ?? list.errorAt(address);
+      // A founding needs `voters` addresses, and `open()` refuses a constant list that has fewer.
+      const left = list.answer?.addresses.filter((address) => !wait.addresses.includes(address)) ?? [];
+      const isTooFew = (wait.isFounding || list.constant !== undefined) && left.length < (voters ?? 0);
       return (
         describeRefusals(wait.addresses, refusalAt) ?? {
           reason: `${goal}, but no answer comes from ${namesOf(wait.addresses, detailAt)}`,
-          step: `start a process at each of these addresses, or remove the address from peers${wait.isFounding ? '' : '. If neither helps, run `holdfast recover --peer` with the address of a process that has the data'}`,
+          step: `start a process at each of these addresses, or remove the address from peers${isTooFew ? ' and lower voters' : ''}${wait.isFounding ? '' : '. If neither helps, run `holdfast recover --peer` with the address of a process that has the data'}`,
         }
       );
     }
     case 'founders':
       return {
-        reason: `the first start needs ${voters ?? 'all listed'} processes that may vote, but the option peers has ${wait.count}`,
+        reason: `a new or restored cluster needs ${voters ?? 'all listed'} processes that may vote, but the option peers has ${wait.count}`,
         step:
           voters === undefined
             ? 'check whether a process in peers has replica: true'
             : 'start more processes, or lower voters. The option peers must give the address of each process, not that of a load balancer',
       };
     case 'lag':
+      if (listLagMs === 0) {
+        const reason = `${goal}. All have answered, and must confirm their answers`;
+        return { reason, step: 'this wait ends by itself', untilMs: wait.untilMs };
+      }
       return {
         reason: `${goal}. All have answered, but a process that has just started may not be listed yet`,
         step: 'this wait ends by itself. If new processes always appear in peers sooner, lower listLagMs',
@@ -75,7 +83,8 @@ function describeRefusals(
 
 function namesOf(addresses: readonly string[], detailAt: (address: string) => string | undefined): string {
   const named = addresses.slice(0, NAMED_MAX).map((address) => {
-    const detail = detailAt(address);
+    // The error of a failed connection has the address both before and after its code.
+    const detail = detailAt(address)?.replace(/^\S+: (connect E[A-Z]+) \S+$/, '$1');
     return detail === undefined ? address : `${address} (${detail})`;
   });
   const more = addresses.length - named.length;

@@ -158,7 +158,7 @@ export class ListedPeers {
     if (wait !== undefined)
       return wait.isFounding && this.list.fixed
         ? undefined
-        : describeWait(wait, this.list, settings.voters, (address) => this.#refusalAt(address));
+        : describeWait(wait, this.list, settings, (address) => this.#refusalAt(address));
     const untilMs = founding.hasRecord ? this.listedByMs : undefined;
     if (untilMs === undefined) return undefined;
     return {
