@@ -26,8 +26,14 @@ const server = createServer((request, response) => {
 // Workers of PM2 share their port, and each one gets requests as soon as it listens. So they listen last.
 if (cluster.isPrimary) server.listen(Number(PORT));
 
+/** One line for each event. `console` itself would print each field on a line of its own. */
+const logger = {};
+for (const level of ['info', 'warn', 'error'])
+  logger[level] = ({ store, event, ...fields }, title) =>
+    console[level](`${store} ${title} ${JSON.stringify(fields)}`);
+
 // Without any variable, the store is in the memory of this process. It has one shard, because the keys have no hash tags.
-const options = optionsFromEnv({ health, logger: console, signal: stopping.signal });
+const options = optionsFromEnv({ health, logger, signal: stopping.signal });
 const store = await open({ ...options, shards: 1 }).catch((error) => {
   // A process that is stopped while it waits for the other pods has had no requests.
   if (error === stopping.signal.reason) process.exit(0);
@@ -49,6 +55,12 @@ try {
   await once(server.close(), 'close');
   await service.close();
   // A rollout also stops this pod while another member is down. The third one then needs this vote until that one returns.
+  if (!(await store.safeToStop())) {
+    process.on('SIGINT', () => process.exit(130));
+    console.log(
+      `process ${process.pid} waits up to ${OTHER_MEMBERS_MS / 1_000} s for another one to start, because the cluster needs its vote. Ctrl-C (SIGINT) ends it now`,
+    );
+  }
   const deadline = Date.now() + OTHER_MEMBERS_MS;
   while (Date.now() < deadline && !(await store.safeToStop())) await sleep(100);
 } finally {

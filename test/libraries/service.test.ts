@@ -9,7 +9,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { expect, onTestFailed, onTestFinished, test } from 'vitest';
 import { parseAllDocuments } from 'yaml';
-import { Guide } from '../deploy/guide.js';
+import { Guide, WAIT } from '../deploy/guide.js';
+import { freeAddress } from '../support/cluster.js';
 import { blocksOf, ROOT } from '../support/markdown.js';
 import { freePort } from '../support/ports.js';
 import type { Pod } from './kubernetes/pod.js';
@@ -32,11 +33,33 @@ test('the commands of its README get an order back after all processes are lost'
   await using guide = new Guide();
   for (const port of [3001, 3002, 3003, 7601, 7602, 7603]) await guide.movePort(port);
   const blocks = blocksOf(read('README.md').split('## Lose all three processes')[1] ?? '');
-  const script = blocks.map(({ text }) => text).join('echo the second block\n');
+  const textsIn = (wanted: string) =>
+    blocks.flatMap(({ language, text }) => (language === wanted ? text : []));
+  const script = textsIn('sh').join('echo the next block\n');
   const local = script.replaceAll(/\d{4}/g, (port) => guide.replaced.get(port) ?? port);
   const terminal = guide.start('sh -c "cd $SERVICE; $SCRIPT"', { SERVICE, SCRIPT: local, TMPDIR: guide.cwd });
   expect(await terminal.ended, terminal.output).toBe(0);
-  expect(terminal.output.split('the second block')[1]).toContain('{"items":{"tea":2}');
+  const [, restore, end] = terminal.output.split('the next block');
+  // On a slow machine, the worker may not have numbered the invoice before the loss.
+  expect(restore?.replace('"invoice":null', '"invoice":1')).toContain(`\n${textsIn('text')[0]}`);
+  expect(end).toMatch(/^archive .*; timeline 2;/m);
+  expect(terminal.output).toMatch(/ holdfast: emptyArchive \{.*\}$/m);
+  expect(terminal.output).not.toContain('may not be listed yet');
+});
+
+test('a process that the cluster needs says why it waits, and ends at a second SIGINT', {
+  timeout: 120_000,
+}, async () => {
+  await using guide = new Guide();
+  const peers = [await freeAddress(), await freeAddress(), await freeAddress()];
+  const env = { PORT: '0', HOLDFAST_PEERS: peers.join(), MAIN: join(SERVICE, 'main.js') };
+  const all = peers.map((address) => guide.start('node "$MAIN"', { ...env, HOLDFAST_LISTEN: address }));
+  for (const terminal of all) await expect.poll(() => terminal.output, WAIT).toContain('is ready');
+  const [first, second] = all;
+  expect(await first?.signal('SIGINT')).toBe(0);
+  void second?.signal('SIGINT');
+  await expect.poll(() => second?.output, WAIT).toContain('waits up to 30 s for another one to start');
+  expect(await second?.signal('SIGINT')).toBe(130);
 });
 
 /** Applies the manifest with the command of the Dockerfile. Only the ports differ, because they may be in use here. */
