@@ -130,6 +130,8 @@ export function shardDirectory(dir: string, shard: number): string {
 
 /** The identity of this process, stored in its data directory. */
 export class Identity {
+  /** Rule E5: whether this incarnation ran before. It may have made promises and votes. */
+  readonly restarted: boolean;
   /** Rule D3: whether the system has not restarted since the last run. */
   readonly isSameBoot: boolean;
   readonly #path: string;
@@ -141,6 +143,7 @@ export class Identity {
   private constructor(path: string, record: IdentityRecord, found: IdentityRecord | undefined) {
     this.#path = path;
     this.#record = record;
+    this.restarted = found !== undefined;
     this.isSameBoot = found?.bootId === record.bootId;
   }
 

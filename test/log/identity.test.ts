@@ -77,12 +77,12 @@ describe('identity', () => {
     const dir = emptyDirectory();
     const first = open(dir);
     expect(first.incarnation).toMatch(/^[0-9a-f]{32}$/);
-    expect([readName(dir), first.founding]).toEqual(['a', undefined]);
+    expect([readName(dir), first.restarted, first.founding]).toEqual(['a', false, undefined]);
     first.found(founding);
     first.close(false);
     first.close(true);
     const again = open(dir);
-    expect(again.incarnation).toBe(first.incarnation);
+    expect([again.restarted, again.incarnation]).toEqual([true, first.incarnation]);
     expect(again.founding).toEqual(founding);
     again.found(founding);
     expect(() => again.found({ ...founding, clusterId: 'd2'.repeat(16) })).toThrow(
@@ -292,7 +292,11 @@ describe('identity', () => {
     // A recovered cluster has the same log.
     const recovered = { ...founding, clusterId: 'd2'.repeat(16) };
     const { identity, lostPath } = replace(recovered);
-    expect([identity.incarnation, identity.founding]).toEqual([incarnation, recovered]);
+    expect([identity.incarnation, identity.restarted, identity.founding]).toEqual([
+      incarnation,
+      false,
+      recovered,
+    ]);
     identity.close(true);
     expect(readFileSync(join(shardDirectory(lostPath, 1), 'old.rdb'), 'utf8')).toBe('old');
     expect(readdirSync(lostPath).sort()).toEqual(['identity', 'shard-0', 'shard-1', 'shard-2']);
