@@ -90,4 +90,5 @@ test('a build touches only the files of dist/ that have changed', LONG, () => {
   expect(touched.map(([name]) => name)).toEqual(['commonjs.cjs']);
   const { sources } = JSON.parse(readFileSync(at('dist/cli/main.js.map'), 'utf8'));
   expect(sources).toContain('../../src/cli/main.ts');
+  expect(statSync(at('dist/cli/main.js')).mode & 0o100, 'the command line is executable').not.toBe(0);
 });

@@ -27,7 +27,8 @@ function replaceIfChanged(path, bytes) {
   if (existsSync(path) && readFileSync(path).equals(bytes)) return;
   const temporary = `${path}.${process.pid}${UNFINISHED}`;
   mkdirSync(dirname(path), { recursive: true });
-  writeFileSync(temporary, bytes);
+  // npm makes a program executable when it links it, and a later build must not undo that.
+  writeFileSync(temporary, bytes, { mode: bytes.subarray(0, 2).toString() === '#!' ? 0o777 : 0o666 });
   renameWhenFree(temporary, path);
 }
 
