@@ -3,7 +3,7 @@
  * file in Jest, has its own `Error`, `Map` and `Date`: `instanceof` returns false for them. `node:util/types`
  * has the other checks.
  */
-import { isNativeError } from 'node:util/types';
+import { isNativeError, isUint8Array } from 'node:util/types';
 
 /** Whether the value is an error of any realm. */
 export function isError(value: unknown): value is Error {
@@ -33,4 +33,8 @@ export function isUrl(value: unknown): value is URL {
 /** Whether the error reports misuse. The addon's own `TypeError` belongs to the realm that loaded it. */
 export function isMisuse(thrown: unknown): thrown is TypeError | RangeError {
   return isError(thrown) && (thrown.name === 'TypeError' || thrown.name === 'RangeError');
+}
+
+export function isBytes(value: unknown): value is string | Uint8Array {
+  return typeof value === 'string' || isUint8Array(value);
 }

@@ -12,7 +12,6 @@ import type { TlsMaterial } from '../net/tls.js';
 import type { WorkerSettings } from '../options/open.js';
 import type { Electorate } from '../raft/quorum.js';
 import type { MemberId, RaftStatus, SnapshotMark } from '../raft/types.js';
-import type { SaveFormat } from '../rdb/save.js';
 import type { PeerInfo } from '../status/opening.js';
 import type { MoveProgress, MoveStatus, SpreadStatus } from '../status/spread.js';
 import type { RespPort, ShardStatus, StoreStatus, VersionStatus } from '../status/status.js';
@@ -48,22 +47,9 @@ export type ToShard =
   | { readonly type: 'barrier'; readonly shard: ShardId }
   /** With spread data: a caller begins or ceases to need this shard in the memory of this process. */
   | { readonly type: 'borrow'; readonly shard: ShardId; readonly change: 1 | -1 }
-  /** With spread data: offers {@link SaveCalls} on `port`. Closing the port aborts the save. */
+  /** With spread data: offers `SaveCalls` on `port`. Closing the port aborts the save. */
   | { readonly type: 'save'; readonly shard: 0; readonly port: MessagePort }
   | { readonly type: 'compact'; readonly shard: ShardId };
-
-/** A save of all shards at the same moment (rule H12). */
-export interface SaveJob {
-  /** For each shard, the existing file that receives its keys. */
-  readonly paths: readonly string[];
-  readonly format: SaveFormat;
-}
-
-/** The functions at the two ends of the port of a {@link SaveJob}. `done` is a fraction of 1. */
-export interface SaveCalls {
-  readonly worker: { save(job: SaveJob): Promise<void> };
-  readonly application: { progress(done: number): void };
-}
 
 /** The functions of the shard worker, which other threads call through a `ThreadLink`. */
 export interface WorkerCalls {

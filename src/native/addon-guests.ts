@@ -2,7 +2,7 @@
 
 /** `id` is that of a state machine. Only `replicaRead` may be called while it executes an entry. */
 export interface NativeGuests {
-  /** Sets the sessions for which the state machine collects outcomes. */
+  /** H3: collects the outcomes of these sessions from the next entry on. Each peer with spread data calls it at its start. */
   replicaSetGuests(id: number, sessions: readonly number[]): void;
   /** Returns the outcomes that were collected since the last call, `null` for none. */
   replicaTakeGuestOutcomes(id: number): Buffer | null;

@@ -79,10 +79,10 @@ export class Election {
 
   /** E11: whether this peer may campaign. */
   get electable(): boolean {
-    const { votes, mayBeNeeded, installing, log, holding, term } = this.#core;
-    if ((!votes && !mayBeNeeded) || holding.isDropped) return false;
+    const { votes, mayBeNeeded, log, holding, term } = this.#core;
+    if ((!votes && !mayBeNeeded) || !holding.hasState) return false;
     if (this.#core.rules.isFenced(log.last, term)) return false;
-    return installing === undefined && this.#recovery.mayCampaign && this.#isComplete(log.last);
+    return this.#recovery.mayCampaign && this.#isComplete(log.last);
   }
 
   /**

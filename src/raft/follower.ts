@@ -59,7 +59,7 @@ export class Follower {
     // Without these two signs, the leader may not have committed its no-op entry yet.
     if (message.leased || message.echoAt > 0) this.#core.checkLeaderIndex(message.commit);
     log.native.heartbeat(now, message.commit, message.time);
-    if (holding.isSpread && holding.needsLog) holding.noteUse();
+    if (holding.isOnRequest && holding.needsLog) holding.noteUse();
     if (message.echoAt > 0 && message.echoAt <= now) {
       this.#measureDelay(message);
       // An older pair is kept until its index is applied. If each heartbeat replaced it, a follower that

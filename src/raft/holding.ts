@@ -16,7 +16,8 @@ const QUIET_MS = 1_000;
  */
 export class Holding {
   readonly #core: Core;
-  readonly isSpread: boolean;
+  /** Whether a process without a vote receives the log only if it asks for it. */
+  readonly isOnRequest: boolean;
   #isWanted: boolean | undefined;
   #isDropped = false;
   /** The process follows the log until it knows whether the entries up to this index are committed. */
@@ -25,7 +26,7 @@ export class Holding {
 
   constructor(core: Core, { isSpread = false, isDropped = false, now }: RaftOptions) {
     this.#core = core;
-    this.isSpread = isSpread;
+    this.isOnRequest = isSpread;
     this.#isWanted = isSpread ? undefined : true;
     this.#setDropped(isDropped);
     this.#openIndex = core.log.lastIndex;
@@ -40,6 +41,11 @@ export class Holding {
   /** Whether the data was dropped. Entries cannot be applied then, and `commit` stays until a snapshot is loaded. */
   get isDropped(): boolean {
     return this.#isDropped;
+  }
+
+  /** Whether the state continues the log: it is neither missing nor being replaced by a snapshot. */
+  get hasState(): boolean {
+    return !this.#isDropped && this.#core.installing === undefined;
   }
 
   /** The host has freed the data. */

@@ -152,7 +152,7 @@ export class Raft {
   recover(now: Milliseconds, configuration: Configuration): boolean {
     this.#advance(now);
     const core = this.#core;
-    if (core.installing !== undefined || core.holding.isDropped) return false;
+    if (!core.holding.hasState) return false;
     this.#becomeFollower(core.term + 1, 0);
     // No voter reports its promise here, so the commits wait for the longest one that is possible (rule L5).
     this.#promises.renew(core.now);
@@ -178,8 +178,7 @@ export class Raft {
 
   /** With `copies`, H11: commits the log of the last copy. Its last entries may have been acknowledged without its knowledge. */
   commitOwnLog(): void {
-    const { holding, installing, log } = this.#core;
-    if (!holding.isDropped && installing === undefined) log.native.commitAll();
+    if (this.#core.holding.hasState) this.#core.log.native.commitAll();
   }
 
   /** The newest configuration in the log, and whether it is committed. */

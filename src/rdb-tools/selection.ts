@@ -2,8 +2,7 @@
 
 import { isUint8Array } from 'node:util/types';
 import { whole } from '../option-checks.js';
-import type { RdbType } from '../rdb/filter.js';
-import { type KeyFilter, RDB_TYPES } from '../rdb/filter.js';
+import { type KeyFilter, RDB_TYPES, type RdbType } from '../rdb/filter.js';
 
 /** The highest database number. */
 const DATABASE_MAX = 2 ** 31 - 1;

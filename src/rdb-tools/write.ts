@@ -1,6 +1,5 @@
 import { tmpdir } from 'node:os';
-import { isUint8Array } from 'node:util/types';
-import { isMisuse } from '../base/kinds.js';
+import { isBytes, isMisuse } from '../base/kinds.js';
 import { nextTurn } from '../base/timers.js';
 import { native } from '../native/addon.js';
 import { asFailure } from '../rdb/corrupt.js';
@@ -111,10 +110,6 @@ function checkLibraries(functions: readonly unknown[]): void {
 function libraryName(source: unknown): string | undefined {
   if (!isBytes(source)) return undefined;
   return /^#!\S+[^\n]*? name=(\S+)[^\n]*\n/.exec(Buffer.from(source).toString('latin1'))?.[1];
-}
-
-function isBytes(value: unknown): value is string | Uint8Array {
-  return typeof value === 'string' || isUint8Array(value);
 }
 
 class KeyWriter {

@@ -1,9 +1,10 @@
 /** How the requests of the calling threads reach the log, and how each thread gets its own replies. */
 import { expect, test } from 'vitest';
-import { decodeText, ShardClient } from '../../src/cluster/app/client.js';
+import { decodeText } from '../../src/cluster/app/client.js';
 import { type Caller, Callers, isShardReply } from '../../src/cluster/callers.js';
 import { decodeOutcomes, RequestWriter, requestsOf } from '../../src/cluster/entry-payload.js';
 import { CallerId, type ToShard } from '../../src/cluster/protocol.js';
+import { SpreadClient } from '../../src/cluster/spread/app/read-path.js';
 import { Attempt } from '../../src/commands/executor.js';
 import { decodeRun, encodeOutcome, encodePayload } from '../support/payloads.js';
 import { SeededRandom } from '../support/random.js';
@@ -58,7 +59,7 @@ test('each read at the leader receives its own outcome (H2)', async () => {
   const clients = Object.values(CallerId).map((id) => {
     const caller: Caller = (message) => isShardReply(message) && client.receive(message);
     const post = (message: ToShard) => callers.accept(caller, message);
-    const client: ShardClient = new ShardClient(0, {
+    const client: SpreadClient = new SpreadClient(0, {
       caller: id,
       post,
       submit: () => {},

@@ -1,4 +1,5 @@
 import { decodeText } from '../../src/cluster/app/client.js';
+import { spreadClientOf } from '../../src/cluster/spread/app/read-path.js';
 import { HoldfastError } from '../../src/errors.js';
 import { check } from './checkers/violation.js';
 import type { Peer } from './peer.js';
@@ -124,7 +125,8 @@ export class Client {
     const { scheduler, random } = this.#world;
     const read = async () => {
       const start = scheduler.now;
-      const length = Number(await this.#process.clients[shard]?.reads.request(['LLEN', key], decodeText));
+      const { reads } = spreadClientOf(this.#process.clients, shard);
+      const length = Number(await reads.request(['LLEN', key], decodeText));
       this.#world.checked(() =>
         this.#world.list(`${shard}/${key}`).read('leader', start, scheduler.now, length),
       );

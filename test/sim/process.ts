@@ -83,6 +83,7 @@ export class Process {
     this.#mailbox = new VirtualMailbox(
       this,
       this.replicas.map(({ id }) => id),
+      world.swarm.spread !== undefined,
     );
     this.clients = this.#mailbox.clients;
     this.closing = new Promise((resolve) => {

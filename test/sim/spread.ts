@@ -2,7 +2,6 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { shardReportOf } from '../../src/cluster/reports/reports.js';
-import { plannedMoves } from '../../src/cluster/spread/placement-table.js';
 import type { MemberRequest } from '../../src/engine/member-requests.js';
 import {
   type Configuration,
@@ -16,6 +15,7 @@ import {
 } from '../../src/raft/configuration.js';
 import { generationOf, startOf } from '../../src/raft/generation.js';
 import type { Entry, MemberId } from '../../src/raft/types.js';
+import { plannedMoves } from '../support/planned-moves.js';
 import { check } from './checkers/violation.js';
 import { checkMemory, type MemorySwarm } from './memory.js';
 import type { Peer } from './peer.js';

@@ -3,10 +3,11 @@ import { describe, expect, it, vi } from 'vitest';
 import { LeaderReports } from '../../src/cluster/leader-reports.js';
 import { memoryConflict, partsOf } from '../../src/cluster/spread/budgets.js';
 import { Moves } from '../../src/cluster/spread/moves.js';
-import { firstPlacement, plannedMoves } from '../../src/cluster/spread/placement-table.js';
+import { firstPlacement } from '../../src/cluster/spread/placement-table.js';
 import type { MaxMemoryPolicy } from '../../src/native/addon.js';
 import type { Configuration, Member } from '../../src/raft/configuration.js';
 import { membersOfRow } from '../../src/raft/configuration.js';
+import { plannedMoves } from '../support/planned-moves.js';
 
 // Planning all removals takes some seconds on a busy machine.
 vi.setConfig({ testTimeout: 120_000 });

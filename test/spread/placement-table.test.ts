@@ -1,12 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import {
-  firstPlacement,
-  plannedMoves,
-  targetOf,
-  withMove,
-} from '../../src/cluster/spread/placement-table.js';
+import { firstPlacement, targetOf, withMove } from '../../src/cluster/spread/placement-table.js';
 import type { Member, Placed, PlacementTable } from '../../src/raft/configuration.js';
+import { plannedMoves } from '../support/planned-moves.js';
 
 const membersOf = (count: number, zones = 0): Member[] =>
   Array.from({ length: count }, (_, at) => ({

@@ -1,6 +1,6 @@
 /**
  * The wall around the option `copies`: the default path does not ask whether the data is spread. The rule matches names, so
- * it cannot see a parameter or a method that only spread data uses, such as `firstAttemptMs` or `ReplyBudget.reserveGuess`.
+ * it cannot see a parameter or a method that only spread data uses, unless `SPREAD_ONLY` names it.
  */
 import type { SourceFile } from './tree.js';
 
@@ -25,8 +25,12 @@ export const CHOOSERS: Readonly<Record<string, string>> = {
 /** Code that may test the fields for spread data, because it checks, stores or shows them. It imports nothing from behind the wall. */
 const DESCRIBERS = [
   /^src\/options\//,
-  // The Raft core knows one thing more: that a process can lack the log (`holding.ts`).
-  /^src\/raft\//,
+  // The Raft core knows one thing more: that a process can lack the log. These files define that, and hand it to the host.
+  /^src\/raft\/(holding|types|core|raft)\.ts$/,
+  // Who receives the log (H1), and which snapshot replaces dropped data (H7).
+  /^src\/raft\/(follower|leadership|replication)\.ts$/,
+  // The placement table is part of a configuration.
+  /^src\/raft\/configuration\.ts$/,
   // Formats.
   /^src\/(native\/addon-log|log\/identity|net\/handshake|cluster\/snapshot\/snapshot-store)\.ts$/,
   // The status, and its displays.
@@ -35,7 +39,8 @@ const DESCRIBERS = [
 ];
 
 /** Names that only a special case needs. A connection to Redis can be borrowed, too. */
-const NAMES = /\b(?:isSpread|isGuest)\b|\.holding\b|\bholding\.|(?<!server)\.borrow\(|[=!]== 'guest'/;
+const NAMES =
+  /\b(?:isSpread|isGuest)\b|\.holding\b|\bholding\.(?!hasState\b)|(?<!server)\.borrow\(|[=!]== 'guest'/;
 /** Fields that other code may declare and pass on, but not test. A lock can be held, too. */
 const FIELD = String.raw`(?:copies|placement|spread|moves|leaderReads|isDropped|isEligible|awaitsMove|awaitsVoter|(?<!(?:lock\??|this)\.)isHeld)`;
 const TESTS = new RegExp(
@@ -44,12 +49,33 @@ const TESTS = new RegExp(
     String.raw`(?:\bif \(|[^!]!|&& |\|\| )[\w.#?]*\b${FIELD}(?:[);,]|$)`,
   ].join('|'),
 );
+/** Names and messages that only spread data uses, even without a condition. */
+const SPREAD_ONLY =
+  /\b(?:reserveGuess|hasGuessed|heldSlotsOf|largestShardOf|replica(?:SetGuests|TakeGuestOutcomes))\b|\btype(?::| ===) '(?:reads|holds|outcomes|borrow)'|\bisHeld = (?:false|message)/;
+/** The special cases that remain on the default path. This list must not grow. */
+const REMAINING = [
+  // The guessed size of a reply from a lacked shard.
+  /^src\/resp\/connection\/(reply-budget|pipeline|dispatcher)\.ts$/,
+  // The keys that `store.local` may read.
+  /^src\/(engine\/memory-engine|cluster\/app\/(local-shards|peer-engine))\.ts$/,
+  // The part of `maxMemory` for each shard.
+  /^src\/(engine\/shard-memory|resp\/commands\/memory)\.ts$/,
+  // The messages between threads, and the request ids of reads at the leader.
+  /^src\/cluster\/(protocol|callers|app\/peer)\.ts$/,
+  // Declarations of the addon.
+  /^src\/native\/addon-guests\.ts$/,
+];
 const IMPORT = /(?:\bfrom|\bimport)\s*\(?\s*'(\.[^']+)'/g;
 const COMMENT = /^\s*(?:\/\/|\/?\*)/;
 
 /** Returns the lines of code that ask whether the data is spread. */
 export function spreadConditions(text: string): string[] {
   return text.split('\n').filter((line) => !COMMENT.test(line) && (NAMES.test(line) || TESTS.test(line)));
+}
+
+function spreadOnlyUses({ path, text }: SourceFile): string[] {
+  if (REMAINING.some((pattern) => pattern.test(path))) return [];
+  return text.split('\n').filter((line) => !COMMENT.test(line) && SPREAD_ONLY.test(line));
 }
 
 /** Native code for guests, and tests. */
@@ -78,7 +104,8 @@ export function wallBreaches({ path, text }: SourceFile): string[] {
   const imports = [...text.matchAll(IMPORT)]
     .map(([, from = '']) => from)
     .filter((from) => SPREAD_FOLDER.test(from));
-  const conditions = DESCRIBERS.some((pattern) => pattern.test(path)) ? [] : spreadConditions(text);
+  const isDescriber = DESCRIBERS.some((pattern) => pattern.test(path));
+  const conditions = isDescriber ? [] : [...spreadConditions(text), ...spreadOnlyUses({ path, text })];
   return [...imports, ...conditions].map(
     (found) => `${path}: ${found.trim()}: add a method, and override it in a folder named spread`,
   );

@@ -45,7 +45,7 @@ class AttachedPeer implements AttachedEngine {
 
   constructor({ keyspaces, status }: Attachment, port: MessagePort, readPath: ReadPath) {
     this.#own = { name: status.name, copies: status.spread?.copies, isDiscovered: status.isDiscovered };
-    this.#link = new WorkerLink(keyspaces, CallerId.respWorker);
+    this.#link = new WorkerLink(keyspaces, CallerId.respWorker, readPath.Client);
     this.executor = new ReplicatedEncodedExecutor({
       clients: this.#link.mailbox.clients,
       afterBarrier: native.attach(keyspaces, 'afterBarrier', false),

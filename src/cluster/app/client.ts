@@ -10,9 +10,8 @@ import { limits } from '../../limits.js';
 import type { Argument, Encoded, ReplyValue } from '../../native/addon.js';
 import type { Milliseconds } from '../../raft/types.js';
 import { decodeReply, errorOfLine } from '../../resp-codec/reply.js';
-import type { ShardReply } from '../callers.js';
-import { asBuffer, decodeOutcome, RequestWriter } from '../entry-payload.js';
-import type { Abandoned, CallerId, ToShard } from '../protocol.js';
+import { decodeOutcome, RequestWriter } from '../entry-payload.js';
+import type { Abandoned, CallerId, FromWorker, ToShard } from '../protocol.js';
 import { PendingBatch } from './pending-batch.js';
 import { PendingQueue } from './pending-queue.js';
 import { ReadBarriers } from './read-barriers.js';
@@ -21,8 +20,6 @@ import { ReadBarriers } from './read-barriers.js';
 export const REQUEST_BYTES_MAX = 516 * 1024 * 1024;
 /** With this size, a request chunk is sent before the turn of the event loop ends. */
 const TURN_BYTES_MAX = 128 * 1024;
-/** Up to this size, copying a request chunk to the worker is faster than transferring its memory. */
-const COPIED_BYTES_MAX = 4 * 1024;
 /** Larger requests are sent in parts of this size. */
 const PART_BYTES_MAX = 120 * 1024;
 /** The command that contains a part, for `native/src/replica/request.rs`. */
@@ -91,12 +88,12 @@ export interface Channel {
 /** The requests of the application to one shard. */
 export class ShardClient {
   readonly shard: ShardId;
-  /** With spread data: whether this process has the keys of the shard, as far as this thread knows. */
-  isHeld = false;
-  readonly #onlyReads: boolean;
-  #reads: ShardClient | undefined;
-  readonly #channel: Channel;
-  readonly #writer = new RequestWriter();
+  /** Requests above this size are sent in parts. */
+  protected readonly wholeBytesMax: number = PART_BYTES_MAX;
+  /** Whether a request can change data. Only then is it worth withdrawing, and its outcome unknown without a reply. */
+  protected readonly mayTakeEffect: boolean = true;
+  protected readonly channel: Channel;
+  protected readonly writer = new RequestWriter();
   /** The requests without an outcome, by request id. */
   readonly #pending = new PendingQueue<Pending>();
   #pendingBytes = 0;
@@ -107,29 +104,15 @@ export class ShardClient {
   readonly #barriers: ReadBarriers;
   #refusal: HoldfastError | undefined;
 
-  /** @param onlyReads - See {@link reads}. */
-  constructor(shard: ShardId, channel: Channel, onlyReads = false) {
+  constructor(shard: ShardId, channel: Channel) {
     this.shard = shard;
-    this.#channel = channel;
-    this.#onlyReads = onlyReads;
+    this.channel = channel;
     this.#barriers = new ReadBarriers({
       now: () => channel.now(),
       defer: (work) => channel.defer(work),
       waitAsHolder: (at, onEnd) => this.#waitAsHolder(at, onEnd),
       askLeader: () => channel.post({ type: 'barrier', shard }, []),
     });
-  }
-
-  /**
-   * With spread data: a client for requests that only read. The leader executes them in order, outside of the log (rule
-   * H2). They are linearizable, but can overtake the pending requests of this client.
-   */
-  get reads(): ShardClient {
-    if (this.#reads === undefined) {
-      this.#reads = new ShardClient(this.shard, this.#channel, true);
-      this.#reads.#refusal = this.#refusal;
-    }
-    return this.#reads;
   }
 
   /** Number of requests without an outcome. */
@@ -139,17 +122,17 @@ export class ShardClient {
 
   /** Runs a command through the log. `decode` converts its reply. */
   request<T>(argv: readonly Argument[], decode: Decode<T>, attempt?: Attempt): Promise<T> {
-    return this.#enqueue(decode, () => this.#writer.write(argv), attempt);
+    return this.#enqueue(decode, () => this.writer.write(argv), attempt);
   }
 
   /** Runs commands atomically through the log. `decode` converts the array of their replies. */
   transaction<T>(requests: readonly (readonly Argument[])[], decode: Decode<T>): Promise<T> {
-    return this.#enqueue(decode, () => this.#writer.writeTransaction(requests));
+    return this.#enqueue(decode, () => this.writer.writeTransaction(requests));
   }
 
   /** Runs a request that is already encoded as RESP. */
   encoded(resp: Uint8Array): Promise<ReplyValue> {
-    return this.#enqueue(decodeText, () => this.#writer.writeEncoded(resp));
+    return this.#enqueue(decodeText, () => this.writer.writeEncoded(resp));
   }
 
   /** Runs requests that are already encoded. Returns `undefined` if single requests may be rejected now. */
@@ -158,7 +141,7 @@ export class ShardClient {
     const isFull =
       this.#pending.size + count > limits.pendingCallsMax || this.#pendingBytes >= limits.pendingBytesMax;
     if (isFull || this.#refusal !== undefined) return undefined;
-    this.#writer.writeChunk(requests, count);
+    this.writer.writeChunk(requests, count);
     return new Promise((resolve) => {
       const pending = new PendingBatch(batch, decode, resolve);
       for (let i = 0; i < count; i++) this.#pending.add(++this.#lastId, pending);
@@ -174,12 +157,9 @@ export class ShardClient {
   }
 
   /** Handles a message of the shard's worker. */
-  receive(message: ShardReply): void {
-    if (message.type === 'outcomes')
-      this.reads.outcomes(asBuffer(message.outcomes), 0, message.outcomes.length, message.base);
-    else if (message.type === 'abandoned')
-      (message.caller === undefined ? this.reads : this).abandoned(message.abandoned);
-    else {
+  receive(message: FromWorker): void {
+    if (message.type === 'abandoned') this.abandoned(message.abandoned);
+    else if (message.type === 'barriers') {
       const { count, failure } = message;
       this.#barriers.ended(count, failure && new HoldfastError(failure.code, failure.message));
     }
@@ -211,7 +191,6 @@ export class ShardClient {
   /** Rejects all further requests with this error. Pending ones continue. */
   close(error: HoldfastError): void {
     this.#refusal ??= error;
-    this.#reads?.close(error);
     // The worker is asked next to finish its pending requests, so it must have received them.
     this.#flush();
     this.#barriers.close();
@@ -220,12 +199,11 @@ export class ShardClient {
   /** Rejects all pending and further requests. */
   refuse(error: HoldfastError): void {
     this.#refusal = error;
-    this.#reads?.refuse(error);
     this.#barriers.rejectAll(error);
     const pendingRequests = this.#pending.takeAll();
     this.#pendingBytes = 0;
     for (const pending of pendingRequests) {
-      pending.reject(copyError(error, { mayTakeEffect: !this.#onlyReads }));
+      pending.reject(copyError(error, { mayTakeEffect: this.mayTakeEffect }));
     }
   }
 
@@ -239,17 +217,16 @@ export class ShardClient {
       const text = `${this.#pendingBytes} bytes of requests are already pending; this one was not sent`;
       return Promise.reject(new HoldfastError('BUSY', text));
     }
-    const { bytes, count } = this.#writer;
+    const { bytes, count } = this.writer;
     const error = this.#tryWrite(write);
-    const sizeBytes = this.#writer.bytes - bytes;
+    const sizeBytes = this.writer.bytes - bytes;
     if (error !== undefined || sizeBytes > REQUEST_BYTES_MAX) {
-      this.#writer.removeLast(bytes, count);
+      this.writer.removeLast(bytes, count);
       return Promise.reject(error ?? tooLarge(sizeBytes));
     }
-    if (sizeBytes > PART_BYTES_MAX && !this.#onlyReads && !this.#sendParts(bytes, count))
-      return Promise.reject(noMemory());
+    if (sizeBytes > this.wholeBytesMax && !this.#sendParts(bytes, count)) return Promise.reject(noMemory());
     const id = ++this.#lastId;
-    if (attempt !== undefined && !this.#onlyReads) attempt.withdraw = () => this.#cancel(id);
+    if (attempt !== undefined && this.mayTakeEffect) attempt.withdraw = () => this.#cancel(id);
     this.#pendingBytes += sizeBytes;
     const promise = new Promise<T>((resolve, reject) => {
       this.#pending.add(id, new PendingRequest(sizeBytes, decode, resolve, reject));
@@ -259,19 +236,19 @@ export class ShardClient {
   }
 
   #written(): void {
-    if (this.#writer.bytes >= TURN_BYTES_MAX) this.#flush();
+    if (this.writer.bytes >= TURN_BYTES_MAX) this.#flush();
     else this.#flushSoon();
   }
 
-  /**
-   * Writes go to the mailbox in a microtask, so that they leave whatever the caller does next. Each chunk of reads costs a
-   * message, so they wait for the end of the turn while others are under way. Their replies could not arrive earlier.
-   */
   #flushSoon(): void {
     if (this.#flushing) return;
     this.#flushing = true;
-    if (this.#onlyReads && this.#pending.size > this.#writer.count) this.#channel.defer(this.#flush);
-    else void RESOLVED.then(this.#flush);
+    this.schedule(this.#flush);
+  }
+
+  /** Requests go to the mailbox in a microtask, so that they leave whatever the caller does next. */
+  protected schedule(flush: () => void): void {
+    void RESOLVED.then(flush);
   }
 
   #cancel(id: number): void {
@@ -303,7 +280,7 @@ export class ShardClient {
    * there is no memory for them.
    */
   #sendParts(start: number, count: number): boolean {
-    const request = this.#writer.removeLast(start, count);
+    const request = this.writer.removeLast(start, count);
     this.#flush();
     const parts = new RequestWriter();
     let isSent = true;
@@ -312,30 +289,27 @@ export class ShardClient {
       // Each part uses a request id. That of the last part is released after the loop, because `#enqueue`
       // assigns it.
       this.#lastId++;
-      isSent = this.#submit(parts, offset + PART_BYTES_MAX < request.length);
+      isSent = this.submit(parts, offset + PART_BYTES_MAX < request.length);
     }
     this.#lastId--;
     // The writer still has the large buffer of the request, which `clear` releases.
-    this.#writer.clear();
+    this.writer.clear();
     return isSent;
   }
 
   readonly #flush = (): void => {
     this.#flushing = false;
-    if (this.#writer.count > 0) {
-      if (this.#onlyReads) this.#postReads();
-      else this.#submit(this.#writer, false);
-    }
+    if (this.writer.count > 0) this.submit(this.writer, false);
     if (this.#cancelled.length === 0) return;
-    const { caller } = this.#channel;
-    this.#channel.post({ type: 'withdraw', shard: this.shard, caller, ids: this.#cancelled.splice(0) }, []);
+    const { caller } = this.channel;
+    this.channel.post({ type: 'withdraw', shard: this.shard, caller, ids: this.#cancelled.splice(0) }, []);
   };
 
   /** The chunk ends with the newest request. Returns false, and rejects its requests, if there is no memory for it. */
-  #submit(chunk: RequestWriter, continues: boolean): boolean {
+  protected submit(chunk: RequestWriter, continues: boolean): boolean {
     const firstId = this.#lastId - chunk.count + 1;
     try {
-      this.#channel.submit(this.shard, firstId, chunk, continues);
+      this.channel.submit(this.shard, firstId, chunk, continues);
       return true;
     } catch {
       for (let id = firstId; id <= this.#lastId; id++) this.#remove(id)?.reject(noMemory());
@@ -343,13 +317,6 @@ export class ShardClient {
     } finally {
       chunk.clear();
     }
-  }
-
-  #postReads(): void {
-    const { count } = this.#writer;
-    const requests = this.#writer.take();
-    const transfer = requests.length > COPIED_BYTES_MAX ? [requests.buffer] : [];
-    this.#channel.post({ type: 'reads', shard: this.shard, count, requests }, transfer);
   }
 
   /** The wait takes a request id, so the requests before it have to leave first. */
@@ -360,7 +327,7 @@ export class ShardClient {
       settle: () => onEnd(true),
       reject: () => onEnd(false),
     });
-    this.#channel.waitAsHolder(this.shard, this.#lastId, at);
+    this.channel.waitAsHolder(this.shard, this.#lastId, at);
   }
 }
 

@@ -56,6 +56,8 @@ export interface ExecutorDeps {
 export interface ReadPath {
   /** Runs an operation that does not write. */
   read<R>(deps: ExecutorDeps, operation: Operation<R>, strategy: ReadStrategy): R | Promise<R>;
+  /** The class of the clients that `read` needs. */
+  readonly Client?: typeof ShardClient;
   /** See `EncodedExecutor.leaderReads`. */
   leaderReadsOf?(clients: readonly ShardClient[]): LeaderReads;
   /** See the constructor of {@link BlockedClients}. */

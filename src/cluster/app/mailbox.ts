@@ -31,11 +31,11 @@ export class Mailbox implements Channel {
   #hasWokenSeveral = false;
 
   /** @param keyspaces - The native ids of all shards. */
-  constructor(keyspaces: readonly number[], caller: CallerId, post: Post) {
+  constructor(keyspaces: readonly number[], caller: CallerId, post: Post, Client = ShardClient) {
     this.caller = caller;
     this.post = post;
     this.#native = native.logCallerOpen(keyspaces[0] ?? 0, caller);
-    this.clients = keyspaces.map((_, shard) => new ShardClient(shard, this));
+    this.clients = keyspaces.map((_, shard) => new Client(shard, this));
   }
 
   /** Takes the replies whenever the worker has some. Calls `onError` if that is impossible, or becomes so. */

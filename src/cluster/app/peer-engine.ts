@@ -70,6 +70,7 @@ export class PeerEngine implements Engine, Cluster {
     );
     this.peer = new Peer({
       options,
+      Client: this.readPath.Client,
       lostData: attempt.lost !== undefined,
       onEvent: (event) => this.#emit(event),
       onUnsafeClose: (reason) => this.#warnOfUnsafeClose(reason),

@@ -7,8 +7,7 @@ import type { Transferable } from 'node:worker_threads';
 import { messageOf } from '../../base/kinds.js';
 import { deferred, within } from '../../base/wait.js';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
-import type { ShardId } from '../../engine/router.js';
-import { shardOfSlot } from '../../engine/router.js';
+import { type ShardId, shardOfSlot } from '../../engine/router.js';
 import { HoldfastError } from '../../errors.js';
 import { limits } from '../../limits.js';
 import type { DiskNotice } from '../../log/disk-protocol.js';
@@ -44,6 +43,7 @@ import { WorkerLink } from './worker-link.js';
 /** The options of the store, and what a {@link Peer} needs beyond them. */
 export interface PeerDeps {
   readonly options: CheckedOptions;
+  readonly Client?: typeof ShardClient | undefined;
   /** Whether the files in `dir` lack data, so that it has to be copied from the others. */
   readonly lostData: boolean;
   /** Reports an event to the application. Must not throw. */
@@ -89,7 +89,7 @@ export class Peer {
     this.#deps = deps;
     this.#directory = options.dir === undefined ? undefined : new DirectoryAccess(options.dir, options);
     this.shards = new LocalShards(options);
-    this.worker = new WorkerLink(this.shards.keyspaces, CallerId.application);
+    this.worker = new WorkerLink(this.shards.keyspaces, CallerId.application, deps.Client);
     this.threads = new Threads(options, this.worker);
     if (options.tls !== undefined) options.tls.onChange = (tls) => this.worker.tell('setTls', tls);
   }

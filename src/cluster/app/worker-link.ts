@@ -5,6 +5,7 @@ import { limits } from '../../limits.js';
 import { type LinkMessage, ThreadLink } from '../../native/thread-link.js';
 import { isShardReply } from '../callers.js';
 import type { CallerId, FromWorker, PeerInfo, ToShard, WorkerCalls } from '../protocol.js';
+import type { ShardClient } from './client.js';
 import { Mailbox } from './mailbox.js';
 
 /** The end in the application's thread, or in the worker for Redis clients. */
@@ -15,10 +16,10 @@ export class WorkerLink extends ThreadLink<object, WorkerCalls> {
   #port: MessagePort | Worker | undefined;
 
   /** @param keyspaces - The native ids of all shards. */
-  constructor(keyspaces: readonly number[], caller: CallerId) {
+  constructor(keyspaces: readonly number[], caller: CallerId, Client?: typeof ShardClient) {
     // Each pending `WAITAOF` asks for the status, so the limit is that of the application's calls.
     super((message, transfer) => this.post(message, transfer), {}, limits.pendingCallsMax);
-    this.mailbox = new Mailbox(keyspaces, caller, (message, transfer) => this.post(message, transfer));
+    this.mailbox = new Mailbox(keyspaces, caller, this.post.bind(this), Client);
   }
 
   /** Begins to use the port. `onNotice` receives the messages that are no replies. */
@@ -28,13 +29,9 @@ export class WorkerLink extends ThreadLink<object, WorkerCalls> {
     port.on('message', (message: FromWorker | LinkMessage) => {
       this.mailbox.takeReplies();
       if (!('type' in message)) return this.receive(message);
-      if (isShardReply(message)) return clients[message.shard]?.receive(message);
+      if ('shard' in message) clients[message.shard]?.receive(message);
       if (message.type === 'peers') this.peers = message.peers;
-      else if (message.type === 'holds') {
-        const client = clients[message.shard];
-        if (client !== undefined) client.isHeld = message.isHeld;
-      }
-      onNotice(message);
+      if (!isShardReply(message)) onNotice(message);
     });
   }
 

@@ -48,9 +48,10 @@ export interface EmptyShard {
   readonly hasLeader: () => boolean;
 }
 
-/** The content of the storage after a restore, and the state in memory if one was loaded. */
+/** The content of the storage after a restore or a take-over. */
 export interface Restored {
   readonly stored: StoredLog;
+  /** The state in memory. Undefined if none was loaded, or if the snapshot on the disk is newer and has to be loaded. */
   readonly state: SnapshotState | undefined;
 }
 

@@ -5,7 +5,6 @@ import { wakeUpSocket } from '../../native/wake-up-socket.js';
 import { Field } from '../../raft/native-log.js';
 import type { LogIndex, Milliseconds, SnapshotMark, Term } from '../../raft/types.js';
 import { processClock } from '../clock.js';
-import type { SessionId } from '../entry-payload.js';
 import type { ReplicatedLog } from './replicated-log.js';
 
 /** How long the caller waits for reads on another thread. Most of them take less. */
@@ -84,16 +83,6 @@ export class StateMachine {
     return new Promise<void>((resolve) => this.#awaitEnd(false, resolve)).then(() =>
       native.replicaCollect(this.id),
     );
-  }
-
-  /** H3: collects the outcomes of these sessions from the next entry on. Each peer with spread data calls it at its start. */
-  setGuests(sessions: SessionId[]): void {
-    native.replicaSetGuests(this.id, sessions);
-  }
-
-  /** Returns the outcomes that were collected for guests since the last call. No entry may be executing. */
-  takeGuestOutcomes(): Outcomes {
-    return native.replicaTakeGuestOutcomes(this.id) ?? undefined;
   }
 
   /**

@@ -7,11 +7,12 @@
  */
 import { HoldfastError } from '../../errors.js';
 import type { Entry, HardState, LogIndex, SnapshotMark, Term } from '../../raft/types.js';
+import type { Restored } from '../backup/restore.js';
 import type { BytesAfter, StoredLog } from '../shard/log-storage.js';
 import type { ReplicatedLog } from '../shard/replicated-log.js';
 import type { KeptCalls } from '../shard/shard-host.js';
 import type { StateMachine } from '../shard/state-machine.js';
-import type { SnapshotState, SnapshotStore } from '../snapshot/snapshot-store.js';
+import type { SnapshotStore } from '../snapshot/snapshot-store.js';
 
 /** What a process keeps of a shard from its time as a replica. Its keys, and the sessions in them, stay in the native replica. */
 export interface KeptShard {
@@ -31,14 +32,6 @@ export interface Storage {
   readonly machine: Pick<StateMachine, 'id' | 'save'>;
 }
 
-/** The result of {@link TakeOver.storeApplied}. */
-export interface Continued {
-  /** The content of the disk now. */
-  readonly stored: StoredLog;
-  /** The state in memory. Undefined if the snapshot on the disk is newer, and has to be loaded. */
-  readonly state: SnapshotState | undefined;
-}
-
 /** The steps of a take-over that safety depends on. They are methods, so that the simulator can break each of them. */
 export class TakeOver {
   /**
@@ -46,7 +39,7 @@ export class TakeOver {
    *
    * @throws HoldfastError `FAULTED` if a later leader has replaced that entry, which only a lossy recovery does (rule P4).
    */
-  async storeApplied(kept: KeptShard, { stored: found, store, machine }: Storage): Promise<Continued> {
+  async storeApplied(kept: KeptShard, { stored: found, store, machine }: Storage): Promise<Restored> {
     const { replicated } = kept;
     const applied = { index: replicated.applied, term: replicated.term(replicated.applied) ?? 0 };
     refuseLostEntry(found, applied, kept.term);

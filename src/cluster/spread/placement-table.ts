@@ -24,20 +24,15 @@ export function withMove(table: PlacementTable, { shard, from, to }: PlannedMove
   return table.with(shard, to === undefined ? others : [...others, to]);
 }
 
-/**
- * Returns the fewest moves to a table that fits the members. Rows that lack a copy come first, because their data is at
- * risk. Each move is valid by itself, so they can be made in any order. Rule H10 chooses one.
- */
-export function plannedMoves(placed: Placed): readonly PlannedMove[] {
-  return movesTo(placed, targetOf(placed));
-}
-
 /** Returns the table that fits the members and is closest to the present one. It takes some milliseconds for 64 shards. */
 export function targetOf(placed: Placed): PlacementTable {
   return new Planner(placed).solve();
 }
 
-/** Returns the moves from the present table to `target`, in the order of {@link plannedMoves}. */
+/**
+ * Returns the fewest moves from the present table to `target`. Rows that lack a copy come first, because their data is at
+ * risk. Each move is valid by itself, so they can be made in any order. Rule H10 chooses one.
+ */
 export function movesTo({ members, placement }: Placed, target: PlacementTable): PlannedMove[] {
   const hasSource = ({ from }: PlannedMove) => Number(members.some(({ name }) => name === from));
   const moves = target.flatMap((row, shard) => movesBetween(shard, placement?.[shard] ?? [], row));

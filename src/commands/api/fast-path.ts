@@ -6,7 +6,7 @@
  * now.
  */
 
-import { isUint8Array } from 'node:util/types';
+import { isBytes } from '../../base/kinds.js';
 import { HoldfastError } from '../../errors.js';
 import type { Argument, Bytes, NativeHandle } from '../../native/addon.js';
 import { listed, recorded, scored } from '../../native/elements.js';
@@ -50,10 +50,6 @@ type FastPaths<S, Handle = NativeHandle<Bulk>> = {
     ? (this: FastPathApi<Handle>, ...args: A) => R
     : never;
 };
-
-function isBytes(value: unknown): value is string | Uint8Array {
-  return typeof value === 'string' || isUint8Array(value);
-}
 
 function isArgument(value: unknown): value is Argument {
   return isBytes(value) || typeof value === 'number' || typeof value === 'bigint';

@@ -9,6 +9,7 @@ import type { SaveFormat } from '../../../rdb/save.js';
 import type { Watched } from '../../../rdb/watched.js';
 import { decodeText } from '../../app/client.js';
 import type { Peer } from '../../app/peer.js';
+import { spreadClientOf } from './read-path.js';
 import { saveShards } from './save-shards.js';
 
 const ASK_EVERY_MS = 50;
@@ -62,7 +63,7 @@ export class Borrower {
   borrow<T>(shard: ShardId, work: () => Promise<T>, signal?: AbortSignal): Promise<T> {
     const peer = this.#peer;
     return this.#inTurn(async () => {
-      const client = peer.client(shard);
+      const client = spreadClientOf(peer.worker.mailbox.clients, shard);
       peer.tell({ type: 'borrow', shard, change: 1 });
       try {
         const checkAttempts = await attemptLimit(peer, shard);

@@ -1,6 +1,7 @@
 /** The reads of a process that may lack shards. The leader executes those that no lease allows here (rule H2). */
 import type { LeaderReads, ReadStrategy, Request } from '../../../commands/executor.js';
-import { decodeBytes, decodeText, type ShardClient } from '../../app/client.js';
+import type { HoldfastError } from '../../../errors.js';
+import { decodeBytes, decodeText, ShardClient } from '../../app/client.js';
 import {
   clientsOf,
   type ExecutorDeps,
@@ -9,7 +10,65 @@ import {
   type ReadPath,
   sendToLog,
 } from '../../app/executor.js';
+import { asBuffer, type RequestWriter } from '../../entry-payload.js';
+import type { FromWorker } from '../../protocol.js';
 import { readAllShards } from './all-shards.js';
+
+/** Up to this size, copying a request chunk to the worker is faster than transferring its memory. */
+const COPIED_BYTES_MAX = 4 * 1024;
+
+/** The client of a shard that this process may lack. */
+export class SpreadClient extends ShardClient {
+  /** Whether this process has the keys of the shard, as far as this thread knows. */
+  isHeld = false;
+  /** Its requests are linearizable, but can overtake the pending requests of this client. */
+  readonly reads: ShardClient = new ReadClient(this.shard, this.channel);
+
+  override receive(message: FromWorker): void {
+    if (message.type === 'holds') this.isHeld = message.isHeld;
+    else if (message.type === 'outcomes')
+      this.reads.outcomes(asBuffer(message.outcomes), 0, message.outcomes.length, message.base);
+    else if (message.type === 'abandoned' && message.caller === undefined) this.reads.receive(message);
+    else super.receive(message);
+  }
+
+  override close(error: HoldfastError): void {
+    this.reads.close(error);
+    super.close(error);
+  }
+
+  override refuse(error: HoldfastError): void {
+    this.reads.refuse(error);
+    super.refuse(error);
+  }
+}
+
+/** Returns the client of a shard, in a thread that has chosen {@link SpreadClient}. */
+export function spreadClientOf(clients: readonly ShardClient[], shard: number): SpreadClient {
+  const client = clients[shard];
+  if (client instanceof SpreadClient) return client;
+  throw new RangeError(`there is no shard ${shard}`);
+}
+
+/** For requests that only read. The leader executes them in order, outside of the log (rule H2). */
+class ReadClient extends ShardClient {
+  protected override readonly wholeBytesMax = Number.POSITIVE_INFINITY;
+  protected override readonly mayTakeEffect = false;
+
+  /** Each chunk costs a message, so it waits for the end of the turn while others are under way. Its replies could not arrive earlier. */
+  protected override schedule(flush: () => void): void {
+    if (this.pending > this.writer.count) this.channel.defer(flush);
+    else super.schedule(flush);
+  }
+
+  protected override submit(chunk: RequestWriter): boolean {
+    const { count } = chunk;
+    const requests = chunk.take();
+    const transfer = requests.length > COPIED_BYTES_MAX ? [requests.buffer] : [];
+    this.channel.post({ type: 'reads', shard: this.shard, count, requests }, transfer);
+    return true;
+  }
+}
 
 export const LEADER_READS: ReadPath = {
   read(deps, operation, strategy) {
@@ -19,6 +78,7 @@ export const LEADER_READS: ReadPath = {
     const reply = strategy === 'quickest' ? operation.read(deps.linearizable, requests) : undefined;
     return reply === undefined ? operation.send(readerOf(deps.clients, route === 'any' ? 0 : route)) : reply;
   },
+  Client: SpreadClient,
   leaderReadsOf,
   firstAttemptMs: 1_000,
 };
@@ -32,20 +92,17 @@ function readAll<R>(deps: ExecutorDeps, operation: Operation<R>, strategy: ReadS
   const reply = mayBeLocal ? operation.read(deps.linearizable, requests) : undefined;
   if (reply !== undefined) return reply;
   const clients = clientsOf(deps, 'all', request.shards);
-  return readAllShards(request, strategy === 'log' ? clients : clients.map(({ reads }) => reads), decode);
+  const readers = strategy === 'log' ? clients : clients.map(({ shard }) => readerOf(deps.clients, shard));
+  return readAllShards(request, readers, decode);
 }
 
-function readerOf(clients: readonly ShardClient[], shard: number): ShardClient {
-  const client = clients[shard];
-  if (client === undefined) throw new RangeError(`there is no shard ${shard}`);
-  return client.reads;
-}
+const readerOf = (clients: readonly ShardClient[], shard: number) => spreadClientOf(clients, shard).reads;
 
 export function leaderReadsOf(clients: readonly ShardClient[]): LeaderReads {
   return {
     request: async (shard, argv) => readerOf(clients, shard).request(argv, decodeText),
     requestBytes: async (shard, argv) => readerOf(clients, shard).request(argv, decodeBytes),
-    lacks: (shard) => shard !== 0 && clients[shard]?.isHeld === false,
-    batch: (shard, batch, encoding) => clients[shard]?.reads.batch(batch, encodeReplyAs(encoding)),
+    lacks: (shard) => shard !== 0 && shard in clients && !spreadClientOf(clients, shard).isHeld,
+    batch: (shard, batch, encoding) => readerOf(clients, shard).batch(batch, encodeReplyAs(encoding)),
   };
 }

@@ -122,7 +122,7 @@ export class SpreadShard extends ShardRole {
     if (shard !== 0 && wakeUps !== undefined)
       this.events = new ShardEvents({ ...deps, wakeUps, shards: settings.shards, keyspace: machine.id });
     if (shard === 0) post({ type: 'holds', shard, isHeld: true });
-    else machine.setGuests([]);
+    else native.replicaSetGuests(machine.id, []);
   }
 
   /** Whether reads of this process have no outcome yet, or outcomes for other processes have not left. */
@@ -156,7 +156,7 @@ export class SpreadShard extends ShardRole {
   /** H1: a process ceases to be ready when it no longer follows the log. */
   override observeReadiness(): void {
     const { holding } = this.#deps.raft;
-    if (holding.isSpread && (holding.isDropped || !holding.needsLog)) this.resetReadiness();
+    if (holding.isOnRequest && (holding.isDropped || !holding.needsLog)) this.resetReadiness();
     else super.observeReadiness();
   }
 
@@ -246,12 +246,12 @@ export class SpreadShard extends ShardRole {
     const { machine, replicated } = this.#deps;
     // Before the outcomes: a caller must not find its own write missing from its cache.
     this.events?.entryApplied(index);
-    const collected = machine.takeGuestOutcomes();
+    const collected = native.replicaTakeGuestOutcomes(machine.id);
     // After a snapshot, a guest would take the outcomes for complete, although those of the replaced entries are missing.
     const isOver = !this.#deps.host.leads && (index > this.#guestsUntil || index !== this.#appliedIndex + 1);
     this.#appliedIndex = index;
     if (isOver) for (const guest of [...this.#guests.keys()]) this.#setGuest(guest, undefined);
-    if (collected === undefined) return;
+    if (collected === null) return;
     const bySession = splitGuestOutcomes(collected);
     for (const [to, key] of this.#guests) {
       const outcomes = bySession.get(key);
@@ -438,7 +438,7 @@ export class SpreadShard extends ShardRole {
     if (this.#guests.get(peer) === session) return;
     if (session === undefined) this.#guests.delete(peer);
     else this.#guests.set(peer, session);
-    this.#deps.machine.setGuests([...this.#guests.values()]);
+    native.replicaSetGuests(this.#deps.machine.id, [...this.#guests.values()]);
   }
 
   #piece(from: MemberId, body: Buffer): void {

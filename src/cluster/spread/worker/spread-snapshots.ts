@@ -91,7 +91,7 @@ export class SpreadSnapshots extends Snapshots {
   protected override forgetFollowers(): void {
     const followerOf = (id: MemberId) => this.#deps.host.raft.followers().find((one) => one.id === id);
     for (const id of this.sent.keys()) {
-      if (!this.#holding.isSpread || followerOf(id) !== undefined) continue;
+      if (!this.#holding.isOnRequest || followerOf(id) !== undefined) continue;
       this.sent.delete(id);
       this.outgoing.get(id)?.end();
     }
@@ -107,7 +107,7 @@ export class SpreadSnapshots extends Snapshots {
 
   /** H1: a follower that has borrowed the shard receives no offer, and would otherwise wait for one without an end. */
   protected override refuse(to: MemberId): void {
-    if (this.#holding.isSpread) this.#inform(to, `the leader cannot take a snapshot (${this.#failure})`);
+    if (this.#holding.isOnRequest) this.#inform(to, `the leader cannot take a snapshot (${this.#failure})`);
     super.refuse(to);
   }
 
@@ -124,7 +124,7 @@ export class SpreadSnapshots extends Snapshots {
     const outgoing = this.outgoing.get(from);
     // Only the first refusal has the reason. The later ones reply to chunks that were already under way.
     const isFirst = outgoing?.transfer === ack.transfer && !outgoing.hasEnded;
-    if (ack.state === 'refused' && isFirst && this.#holding.isSpread) this.#refusals.set(from, ack.reason);
+    if (ack.state === 'refused' && isFirst && this.#holding.isOnRequest) this.#refusals.set(from, ack.reason);
     if (ack.transfer === NO_TRANSFER) this.receiver.onRefusal(ack.reason);
     else super.onAck(from, ack);
   }
