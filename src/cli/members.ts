@@ -111,25 +111,21 @@ function membersTable(peers: readonly PeerStatus[]): string {
 /** `holdfast recover --peer`: makes a running peer the only voter of a new cluster. Resolves to the exit code. */
 export async function recoverPeerCommand(options: MembersOptions & RecoverOptions): Promise<number> {
   for (const address of options.peer) await requireOneProcess(address, 'recover');
-  const client = await connectAny(options, await readCredentials(options));
-  try {
-    const { name } = (await client.status()) as StoreStatus;
-    const ask = (request: MemberRequest) => complete(client, request, { ...options, timeoutMs: RECOVER_MS });
-    const { stalenessMs, shards } = await recoverOn(name, ask, options);
-    if (shards !== undefined) {
-      printRecovered(shards);
-      return 0;
-    }
-    const since = Number.isFinite(stalenessMs)
-      ? ` This affects at most the last ${Math.ceil(stalenessMs / 1_000)} s.`
-      : '';
-    printLine(`${name} is the only voter of a new cluster, and accepts writes.`);
-    printLine(`Writes that ${name} did not receive are lost.${since}`);
-    printLine('Start the other members now. They will copy the data and vote again.');
+  await using client = await connectAny(options, await readCredentials(options));
+  const { name } = (await client.status()) as StoreStatus;
+  const ask = (request: MemberRequest) => complete(client, request, { ...options, timeoutMs: RECOVER_MS });
+  const { stalenessMs, shards } = await recoverOn(name, ask, options);
+  if (shards !== undefined) {
+    printRecovered(shards);
     return 0;
-  } finally {
-    await client.close();
   }
+  const since = Number.isFinite(stalenessMs)
+    ? ` This affects at most the last ${Math.ceil(stalenessMs / 1_000)} s.`
+    : '';
+  printLine(`${name} is the only voter of a new cluster, and accepts writes.`);
+  printLine(`Writes that ${name} did not receive are lost.${since}`);
+  printLine('Start the other members now. They will copy the data and vote again.');
+  return 0;
 }
 
 function printRecovered(shards: readonly RecoveredShard[]): void {
@@ -147,15 +143,11 @@ function printRecovered(shards: readonly RecoveredShard[]): void {
 
 /** `holdfast upgrade`: raises the cluster version. Resolves to the exit code. */
 export async function upgradeCommand(options: MembersOptions & { without?: string[] }): Promise<number> {
-  const client = await connectAny(options, await readCredentials(options));
-  try {
-    const request = { action: 'upgrade', without: options.without ?? [] } as const;
-    const { version } = await complete(client, request, options);
-    printLine(`cluster version ${version}`);
-    return 0;
-  } finally {
-    await client.close();
-  }
+  await using client = await connectAny(options, await readCredentials(options));
+  const request = { action: 'upgrade', without: options.without ?? [] } as const;
+  const { version } = await complete(client, request, options);
+  printLine(`cluster version ${version}`);
+  return 0;
 }
 
 function complete(client: StatusClient, request: MemberRequest, { timeoutMs }: MembersOptions) {

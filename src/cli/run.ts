@@ -26,18 +26,10 @@ function fail(error: unknown): void {
   if (error instanceof Interrupted) setTimeout(() => process.exit(), FLUSH_MS).unref();
 }
 
-async function main(): Promise<void> {
-  ignoreClosedStdout();
-  ignoreServiceLinks();
-  process.stderr.on('error', () => {});
-  const commands = program((exitCode) => {
-    process.exitCode = exitCode;
-  });
-  try {
-    await commands.parseAsync();
-  } catch (error) {
-    fail(error);
-  }
-}
-
-void main();
+ignoreClosedStdout();
+ignoreServiceLinks();
+process.stderr.on('error', () => {});
+const commands = program((exitCode) => {
+  process.exitCode = exitCode;
+});
+commands.parseAsync().catch(fail);

@@ -1,4 +1,3 @@
-/** `holdfast status --watch`. */
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createLogUpdate } from 'log-update';
@@ -6,17 +5,14 @@ import { Interrupted, onInterrupt } from './common/interrupt.js';
 import { exitWhenStdoutCloses } from './common/output.js';
 import { type Reply, render, reportOf } from './status.js';
 
-/** Dependencies of {@link watchStatus}. */
-interface WatchDeps {
-  /** Asks the peers. `earlier`: the last replies, with the addresses of the peers. */
-  ask(earlier: readonly Reply[]): Promise<Reply[]>;
-  /** Whether each update is one line of JSON, so that other programs can read it. */
-  isJson: boolean;
-  everyMs: number;
-}
+/** Asks the peers. `earlier`: the last replies, with the addresses of the peers. */
+type Ask = (earlier: readonly Reply[]) => Promise<Reply[]>;
 
-/** Shows the status until a signal ends the process. Terminals show it in place, other outputs receive each change. */
-export async function watchStatus({ ask, isJson, everyMs }: WatchDeps): Promise<never> {
+/**
+ * `holdfast status --watch`: shows the status until a signal ends the process. Terminals show it in place, other outputs
+ * receive each change. With `isJson`, each update is one line of JSON, so that other programs can read it.
+ */
+export async function watchStatus(ask: Ask, everyMs: number, isJson = false): Promise<never> {
   const { stdout } = process;
   // The terminal of a container can have no size, and would show no line.
   const redraw =

@@ -3,8 +3,13 @@ import { untilDone } from '../engine/members.js';
 import { HoldfastError } from '../errors.js';
 import { connectClient, connectTyped } from '../net/status-client.js';
 import type { PeerCredentials } from '../net/tls.js';
-import type { AskedPeer, ClusterStatus } from '../status/cluster.js';
-import { bestInformed, clusterStatusOf, statusesOf } from '../status/cluster.js';
+import {
+  type AskedPeer,
+  bestInformed,
+  type ClusterStatus,
+  clusterStatusOf,
+  statusesOf,
+} from '../status/cluster.js';
 import { memberRows } from '../status/peers.js';
 import { type Problem, problemsOf } from '../status/problems.js';
 import { readStatus } from '../status/read-status.js';
@@ -50,12 +55,8 @@ async function ask(
   connect = connectTyped,
 ): Promise<Reply> {
   try {
-    const client = await connect(address, credentials, timeoutMs);
-    try {
-      return { address, status: readStatus(address, await client.status()) };
-    } finally {
-      await client.close();
-    }
+    await using client = await connect(address, credentials, timeoutMs);
+    return { address, status: readStatus(address, await client.status()) };
   } catch (error) {
     if (!(error instanceof HoldfastError)) throw error;
     return { address, failure: error };
@@ -181,13 +182,9 @@ async function mayStop(
 ): Promise<MemberReply> {
   const [address = ''] = peer;
   try {
-    const client = await connectTyped(address, credentials, timeoutMs);
-    try {
-      const { name } = readStatus(address, await client.status());
-      return (await client.status({ members: { action: 'stop', name } })) as MemberReply;
-    } finally {
-      await client.close();
-    }
+    await using client = await connectTyped(address, credentials, timeoutMs);
+    const { name } = readStatus(address, await client.status());
+    return (await client.status({ members: { action: 'stop', name } })) as MemberReply;
   } catch (error) {
     if (error instanceof HoldfastError && error.code !== 'FOREIGN' && error.code !== 'TLS')
       return { done: false, reason: error.message };
@@ -222,11 +219,11 @@ export async function statusCommand(options: StatusOptions): Promise<number> {
   }
   if (options.watch !== undefined) {
     const { watchStatus } = await import('./status-watch.js');
-    return watchStatus({
-      ask: (earlier) => askAll(options, credentials, earlier),
-      isJson: options.json ?? false,
-      everyMs: options.watch * 1_000,
-    });
+    return watchStatus(
+      (earlier) => askAll(options, credentials, earlier),
+      options.watch * 1_000,
+      options.json,
+    );
   }
   const replies = await askAll(options, credentials);
   const report = reportOf(replies);

@@ -1,4 +1,3 @@
-/** Saves and digests of a store. */
 import { digestOf } from '../base/digest.js';
 import type { Consistency } from '../rdb/consistency.js';
 import { digest, Jobs, type SaveOptions, type SaveResult, saveFile } from '../rdb/index.js';

@@ -1,4 +1,3 @@
-/** Opens the feeds of a store or keyspace, and ends them with it. */
 import { bytes, type OneOrMore, pushAll } from '../commands/arguments.js';
 import { checkNames, checkSignal } from '../commands/options.js';
 import type { Bulk, Flag } from '../commands/variants.js';
@@ -25,7 +24,7 @@ export interface ChangesOptions<Binary extends Flag = Flag> extends FeedOptions<
 /** The type of keys and messages for a value of the option `bytes`. */
 export type FeedBulk<Binary extends Flag> = Binary extends true ? Buffer : string;
 
-/** The open feeds of a store or keyspace. */
+/** Opens the feeds of a store or keyspace, and ends them with it. */
 export class Feeds {
   readonly #sources: () => Sources;
   readonly #open = new Set<Feed<unknown>>();

@@ -29,11 +29,11 @@ export class Call {
   sent: { readonly connection: Connection; readonly receivedBytes: number } | undefined;
   /** Whether a blocking command has to end. */
   isStopped = false;
+  isSettled = false;
   readonly #onSettled: () => void;
   readonly #timer: NodeJS.Timeout | undefined;
   /** Why a command of a transaction could not be queued. */
   #refusal: HoldfastError | undefined;
-  #isSettled = false;
   #resolve: (value: ReplyValue) => void = () => {};
   #reject: (error: HoldfastError) => void = () => {};
 
@@ -46,10 +46,6 @@ export class Call {
       this.#resolve = resolve;
       this.#reject = reject;
     });
-  }
-
-  get isSettled(): boolean {
-    return this.#isSettled;
   }
 
   /** Accepts the reply to `MULTI`, or to a command that was queued. */
@@ -75,8 +71,8 @@ export class Call {
 
   /** Sets the result, or the error. Does nothing if there is one already. */
   settle(result: ReplyValue): void {
-    if (this.#isSettled) return;
-    this.#isSettled = true;
+    if (this.isSettled) return;
+    this.isSettled = true;
     clearTimeout(this.#timer);
     this.#onSettled();
     if (result instanceof HoldfastError) this.#reject(result);

@@ -65,6 +65,8 @@ export async function prepare(socket: Socket, argv: readonly string[], what: str
  */
 export class Connection {
   readonly address: string;
+  /** Whether the peer has closed the connection, and ignored all requests without a reply. */
+  isRefused = false;
   readonly #socket: Socket;
   readonly #events: ConnectionEvents;
   readonly #splitter = new ReplySplitter();
@@ -82,8 +84,6 @@ export class Connection {
   #ended: number | undefined;
   #isOpen = false;
   #isLeaving = false;
-  /** Whether the peer has ignored all requests without a reply. */
-  #isRefused = false;
   #reason: HoldfastError | undefined;
 
   /** Connects. `name`: the name of this process in `CLIENT LIST`. */
@@ -105,7 +105,7 @@ export class Connection {
 
   /** Whether further calls can be sent. */
   get isOpen(): boolean {
-    return this.#isOpen && !this.#isLeaving && !this.#isRefused && this.#socket.writable;
+    return this.#isOpen && !this.#isLeaving && !this.isRefused && this.#socket.writable;
   }
 
   /** Sends requests. */
@@ -119,11 +119,6 @@ export class Connection {
       this.#socket.write(resp);
     }
     this.#socket.uncork();
-  }
-
-  /** Whether the peer has closed the connection, and ignored all requests without a reply. */
-  get isRefused(): boolean {
-    return this.#isRefused;
   }
 
   /**
@@ -175,7 +170,7 @@ export class Connection {
       this.#events.onPush(reply);
     } else if (reply[0] === WAIT_ID) {
       this.#ended = Number(reply.toString('latin1', 1));
-      if (reply.toString('latin1') === GOODBYE) this.#isRefused = true;
+      if (reply.toString('latin1') === GOODBYE) this.isRefused = true;
     } else if (this.#ended !== undefined) {
       const call = this.#waits.get(this.#ended);
       this.#waits.delete(this.#ended);

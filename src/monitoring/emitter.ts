@@ -1,4 +1,3 @@
-/** Passes each event of a store to the diagnostics channel, the logger and the listeners, and counts it. */
 import { channel } from 'node:diagnostics_channel';
 import { EventEmitter } from 'node:events';
 import { HoldfastError } from '../errors.js';
@@ -18,7 +17,7 @@ const RECENT_EVENTS_MAX = 100;
 
 const diagnostics = channel('holdfast:event');
 
-/** The emitter of a store. */
+/** Passes each event of a store to the diagnostics channel, the logger and the listeners, and counts it. */
 export class StoreEmitter extends EventEmitter<StoreEvents> {
   /** How often each event was emitted. */
   readonly counts = Object.fromEntries(EVENTS.map((event) => [event, 0])) as Record<

@@ -45,10 +45,22 @@ export interface NativeRdbRequestOptions {
   nowMs?: number;
 }
 
-/** The number of keys that a keyspace cannot store, and the first ones. */
-export interface NativeRdbUnsupported {
-  count: number;
-  keys: { db: number; key: string; reason: string }[];
+/** A key that holdfast cannot store. */
+export interface UnsupportedKey {
+  /** The number of its database in the file. */
+  readonly db: number;
+  /** The first 256 bytes of the key as UTF-8. Invalid bytes are replaced. */
+  readonly key: string;
+  /** What the value is, such as `an array`. */
+  readonly reason: string;
+}
+
+/** The keys of an RDB file that holdfast cannot store. */
+export interface UnsupportedKeys {
+  /** Number of all such keys. */
+  readonly count: number;
+  /** The first 100 of them, in the order of the file. */
+  readonly keys: readonly UnsupportedKey[];
 }
 
 /** Numbers of processed keys. */
@@ -60,7 +72,7 @@ export interface NativeRdbRequestStats {
   refused: number;
   functions: number;
   moduleData: number;
-  unsupported: NativeRdbUnsupported;
+  unsupported: UnsupportedKeys;
 }
 
 /**
@@ -129,20 +141,31 @@ export interface NativeRdbInspect extends NativeRdbReader {
   finish(): string;
 }
 
+/** The result for an intact file. */
+export interface Checked {
+  /** Size of the file up to the end of its checksum. */
+  bytes: number;
+  format: 'REDIS' | 'VALKEY';
+  /** RDB version. */
+  version: number;
+  /** `disabled`: the file contains 0; `none`: its version has no checksum. */
+  checksum: 'right' | 'disabled' | 'none';
+  keys: number;
+  /** Number of keys in other databases than 0. */
+  otherDatabases: number;
+  /** The highest number of a database with keys, or 0 without keys. */
+  lastDatabase: number;
+  /** Number of function libraries. */
+  functions: number;
+  /** The keys that are intact, but that holdfast cannot store. They are included in `keys`. */
+  unsupported: UnsupportedKeys;
+}
+
 /** Checks an RDB file. */
 export interface NativeRdbCheck extends NativeRdbReader {
   /** Throws if the file is incomplete. */
   finish(): void;
-  readonly counts: {
-    format: 'REDIS' | 'VALKEY';
-    version: number;
-    checksum: 'right' | 'disabled' | 'none';
-    keys: number;
-    otherDatabases: number;
-    lastDatabase: number;
-    functions: number;
-    unsupported: NativeRdbUnsupported;
-  };
+  readonly counts: Omit<Checked, 'bytes'>;
 }
 
 /** Compares two RDB files. */
@@ -174,7 +197,7 @@ export interface NativeRdbConvert extends NativeRdbReader {
   read(target: Uint8Array): number;
   /** Throws if the file is incomplete. Returns the last bytes of the new file. */
   finish(): Buffer;
-  readonly unsupported: NativeRdbUnsupported;
+  readonly unsupported: UnsupportedKeys;
   /** Number of keys written, keys skipped, and bytes written. */
   readonly counts: number[];
 }
@@ -182,7 +205,7 @@ export interface NativeRdbConvert extends NativeRdbReader {
 /** Converts an RDB file to the facts that `rdb/facts.ts` parses. */
 export interface NativeRdbFacts extends NativeRdbReader {
   take(): Buffer;
-  readonly unsupported: NativeRdbUnsupported;
+  readonly unsupported: UnsupportedKeys;
   /** Throws if the file is incomplete. */
   finish(): void;
 }

@@ -130,6 +130,10 @@ export class StatusClient {
     await leaving;
   }
 
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
   #receive(frame: Frame): void {
     if (frame.kind === FrameKind.bye) {
       this.#connection.destroy();

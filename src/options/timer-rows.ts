@@ -1,4 +1,3 @@
-/** The part of the table of options for `timers`. */
 import { TIMERS } from '../raft/limits.js';
 import type { Timers } from '../raft/types.js';
 import type { RowsOf } from './rows.js';
@@ -12,7 +11,7 @@ export interface TimerOptions
 const timer = (name: keyof TimerOptions, help: string) =>
   ({ kind: kind.positiveNumber, default: TIMERS[name], flag: false, help }) as const;
 
-/** The rows of the option `timers`. */
+/** The rows of the table of options for `timers`. */
 export const TIMER_OPTIONS = {
   heartbeatMs: timer('heartbeatMs', "interval of the leader's heartbeats"),
   leaseMs: timer(

@@ -85,12 +85,7 @@ export async function convertRdb(
     return runWatched(toolWork({ tool: 'convert', from, to, toolOptions }), options);
   options.signal?.throwIfAborted();
   const opened = await openSource(source, options.signal);
-  return (await convertFrom(
-    opened,
-    () => openTarget(target, options.signal),
-    toolOptions,
-    listenerOf(options),
-  )) as Converted;
+  return convertFrom(opened, () => openTarget(target, options.signal), toolOptions, listenerOf(options));
 }
 
 /** @throws RangeError or TypeError for an invalid option. */

@@ -1,5 +1,3 @@
-/** Builds keys from the facts of a file. */
-
 import { HoldfastError } from '../errors.js';
 import { FACT, FactReader, KEY_FLAG } from '../rdb/facts.js';
 import type {
@@ -63,7 +61,7 @@ const FILE_FACTS_MAX = 10_000;
 const ELEMENT_OVERHEAD_BYTES = 64;
 const CHECKSUMS = ['right', 'disabled', 'none'] as const;
 
-/** Converts facts to keys. */
+/** Converts the facts of a file to keys. */
 export class Decoder<B extends RdbBytes> {
   readonly file: FileFacts = {
     format: undefined,

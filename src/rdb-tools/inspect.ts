@@ -109,9 +109,5 @@ export async function inspectRdb(source: RdbSource, options: InspectOptions = {}
   const toolOptions = { biggest, slots };
   if (path !== undefined) return runWatched(toolWork({ tool: 'inspect', path, toolOptions }), options);
   signal?.throwIfAborted();
-  return (await inspectFrom(
-    await openSource(source, options.signal),
-    toolOptions,
-    listenerOf(options),
-  )) as Report;
+  return inspectFrom(await openSource(source, signal), toolOptions, listenerOf(options));
 }

@@ -132,19 +132,16 @@ class StreamTarget implements OpenTarget {
     if (this.#stream.destroyed) throw new HoldfastError('IO', 'the stream was closed');
   }
 
-  async commit(): Promise<void> {
-    this.#letGo();
-  }
-
-  async discard(): Promise<void> {
-    this.#letGo();
+  /** What was written to a stream cannot be taken back. */
+  discard(): Promise<void> {
+    return this.commit();
   }
 
   /**
    * A stream can emit an error long after a failed write, so the listener stays. Otherwise the error would be
    * uncaught.
    */
-  #letGo(): void {
+  async commit(): Promise<void> {
     const { destroyed, writableLength } = this.#stream;
     if (this.#failure === null && !destroyed && writableLength === 0)
       this.#stream.off('error', this.#onError);

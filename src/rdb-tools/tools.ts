@@ -1,14 +1,13 @@
 /** Runs the native RDB tools on any thread: reads the sources, and writes the results. */
 import { type NativeRdbConvertOptions, native } from '../native/addon.js';
 import { step } from '../rdb/corrupt.js';
-import { feed, type Listener, type OpenSource, type Trailing } from '../rdb/source.js';
+import { feed, type Listener, type OpenSource } from '../rdb/source.js';
+import type { Converted } from './convert.js';
+import type { InspectOptions, Report } from './inspect.js';
 import type { OpenTarget } from './target.js';
 
-/** Options of {@link inspectRdb}. */
-export interface InspectToolOptions {
-  biggest: number;
-  slots: boolean;
-}
+/** The options of `inspectRdb` that the native tool needs, with their defaults. */
+export type InspectToolOptions = Required<Pick<InspectOptions, 'biggest' | 'slots'>>;
 
 /** Size of a write to a file. */
 const WRITE_BYTES = 1024 * 1024;
@@ -21,11 +20,11 @@ export async function inspectFrom(
   source: OpenSource,
   toolOptions: InspectToolOptions,
   listener: Listener,
-): Promise<Trailing & object> {
+): Promise<Report> {
   const tool = new native.RdbInspect(toolOptions);
   const push = (chunk: Uint8Array) => step(source.name, tool, () => tool.push(chunk));
   const { bytes, trailingBytes } = await feed(source, push, listener);
-  return { bytes, trailingBytes, ...(JSON.parse(step(source.name, tool, () => tool.finish())) as object) };
+  return { bytes, trailingBytes, ...JSON.parse(step(source.name, tool, () => tool.finish())) };
 }
 
 /** Compares two files. Returns batches for `differencesIn`. */
@@ -59,7 +58,7 @@ export async function convertFrom(
   openTarget: () => Promise<OpenTarget>,
   toolOptions: NativeRdbConvertOptions,
   listener: Listener,
-): Promise<object> {
+): Promise<Converted> {
   const tool = new native.RdbConvert(toolOptions);
   const buffers = [Buffer.allocUnsafeSlow(WRITE_BYTES), Buffer.allocUnsafeSlow(WRITE_BYTES)];
   const target = await openTarget();

@@ -11,10 +11,8 @@ async function run(task: Task, client: Client): Promise<unknown> {
     case 'inspect':
       return inspectFrom(await openFile(task.path, { signal }), task.toolOptions, client);
     case 'diff': {
-      const [before, after] = [
-        await openFile(task.before, { signal }),
-        await openFile(task.after, { signal }),
-      ];
+      const before = await openFile(task.before, { signal });
+      const after = await openFile(task.after, { signal });
       return passOn(diffFrom(before, after, task.folder, client), client);
     }
     case 'convert': {

@@ -1,4 +1,3 @@
-/** Reads the metadata of an RDB file without its keys. */
 import { native } from '../native/addon.js';
 import { step } from './corrupt.js';
 import { FACT, FactReader } from './facts.js';

@@ -1,36 +1,18 @@
 import { tmpdir } from 'node:os';
 import { native } from '../native/addon.js';
+import type { Checked } from '../native/addon-rdb.js';
 import { step } from './corrupt.js';
 import { rdbWork } from './jobs.js';
 import { checkOptions, listenerOf } from './options.js';
 import { feed, type Listener, type OpenSource, openSource, pathOf, type RdbSource } from './source.js';
-import type { UnsupportedKeys } from './unsupported.js';
 import { runWatched, type Watched } from './watched.js';
+
+export type { Checked };
 
 /** Options of {@link checkRdb}. */
 export interface CheckOptions extends Watched {
   /** Directory for temporary files, which have no names. Default: that of the system. */
   tmpDir?: string;
-}
-
-/** The result for an intact file. */
-export interface Checked {
-  /** Size of the file up to the end of its checksum. */
-  bytes: number;
-  format: 'REDIS' | 'VALKEY';
-  /** RDB version. */
-  version: number;
-  /** `disabled`: the file contains 0; `none`: its version has no checksum. */
-  checksum: 'right' | 'disabled' | 'none';
-  keys: number;
-  /** Number of keys in other databases than 0. */
-  otherDatabases: number;
-  /** The highest number of a database with keys, or 0 without keys. */
-  lastDatabase: number;
-  /** Number of function libraries. */
-  functions: number;
-  /** The keys that are intact, but that holdfast cannot store. They are included in `keys`. */
-  unsupported: UnsupportedKeys;
 }
 
 /**

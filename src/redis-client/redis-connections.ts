@@ -1,8 +1,7 @@
-/** The connections of a restore, one for each Redis server. */
 import { HoldfastError } from '../errors.js';
 import type { RedisConnection } from './redis-connection.js';
 
-/** Connections that are opened on demand. */
+/** The connections of a restore, one for each Redis server. They are opened on demand. */
 export class RedisConnections {
   readonly #connectTo: (server: string) => Promise<RedisConnection>;
   readonly #open = new Map<string, Promise<RedisConnection>>();

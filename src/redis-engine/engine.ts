@@ -1,4 +1,3 @@
-/** A store that keeps its data in Redis, Valkey or a Redis Cluster. */
 import type { Duplex } from 'node:stream';
 import { backOff } from '../base/backoff.js';
 import type { Executor } from '../commands/executor.js';
@@ -13,7 +12,7 @@ import { isRepeatable, isTimeout, RedisServers } from './servers.js';
 import { RedisSubscription } from './subscription.js';
 import { RedisWaits } from './waits.js';
 
-/** A store on Redis. The servers run all commands. */
+/** A store that keeps its data in Redis, Valkey or a Redis Cluster. The servers run all commands. */
 export class RedisEngine implements Engine, RemoteData {
   readonly kind = 'redis';
   readonly remote: RemoteData = this;

@@ -1,5 +1,3 @@
-/** Disconnects the clients of a thread that exceed a limit of `client-settings.ts`, and reports them. */
-
 import { clearInterval, setInterval } from '../base/timers.js';
 import { limits } from '../limits.js';
 import { native } from '../native/addon.js';
@@ -42,7 +40,7 @@ function canBeIdle({ connection, subscriptions, monitor, replica, protocol, orig
   );
 }
 
-/** The limits of the clients of one server. */
+/** Disconnects the clients of one server that exceed a limit of `client-settings.ts`, and reports them. */
 export class ClientLimits {
   readonly #server: LimitedServer;
   readonly #observations = new WeakMap<Client, Observation>();

@@ -43,12 +43,7 @@ export interface ShardMetrics extends ShardStatus {
 }
 
 /** The size of one shard. It is the same in each process that holds the shard, so a sum must count each shard once. */
-export interface ShardData {
-  /** Number of keys, including expired keys that are not yet removed. */
-  readonly keys: number;
-  /** Bytes of keys, values and their tables. */
-  readonly memoryBytes: number;
-}
+export interface ShardData extends Pick<KeyspaceMetrics, 'keys' | 'memoryBytes'> {}
 
 /** The status of a store with a log, and its measurements. */
 export interface ClusterMetrics extends StoreStatus {

@@ -256,15 +256,11 @@ function diagnoseLeaderless(shards: readonly AwaitedShard[], peers: readonly Pee
 }
 
 /** The moves for which a change of the members waits. */
-export interface PendingMoves {
+export interface PendingMoves extends Pick<MoveProgress, 'sentBytes' | 'lag'> {
   /** The number of moves, including the running one. Missing before they are planned, while a new member copies shard 0. */
   readonly left?: number;
   /** Identifies the transfer of a snapshot that is under way. Each repetition has another id. */
   readonly transfer?: string | undefined;
-  /** See `MoveProgress.sentBytes`. */
-  readonly sentBytes?: number | undefined;
-  /** See `MoveProgress.lag`. */
-  readonly lag?: number | undefined;
 }
 
 /** Whether the peer `name` is meant to have a shard. Without spread data, each one is. */

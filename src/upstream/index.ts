@@ -1,5 +1,3 @@
-/** The public `Upstream`: a store follows a Redis or Valkey server, and then takes over. */
-
 import type { EventEmitter } from 'node:events';
 import { tmpdir } from 'node:os';
 import { messageOf } from '../base/kinds.js';

@@ -1,5 +1,3 @@
-/** The connections to a server that a store follows. They are opened again until an error needs an operator. */
-
 import { rm } from 'node:fs/promises';
 import { backoffMs, type PauseRange } from '../base/backoff.js';
 import { messageOf } from '../base/kinds.js';
@@ -47,7 +45,7 @@ export interface LinkOptions {
   readonly onProgress: () => void;
 }
 
-/** Follows one server. */
+/** Follows one server. Its connections are opened again until an error needs an operator. */
 export class UpstreamLink {
   readonly #options: LinkOptions;
   readonly #writer: ShardWriter;
@@ -97,18 +95,14 @@ export class UpstreamLink {
    * So it is enough that the store has committed a section, `from` one offset `to` another, with nothing else.
    */
   async catchUp(signal: AbortSignal): Promise<void> {
-    const source = await this.#connect(signal);
-    try {
-      for (let [from, to] = [-1, -1]; ; await sleep(CATCH_UP_POLL_MS, undefined, { signal })) {
-        const server = await positionOf(source);
-        const own = this.#status.state === 'streaming' ? this.#writer.committed : undefined;
-        if (own?.replicationId !== server.replicationId || own.offset < to) continue;
-        if (own.offset === server.offset || (this.#decoder?.writeOffset ?? Infinity) <= from) return;
-        from = Math.min(own.offset, server.offset);
-        to = server.offset;
-      }
-    } finally {
-      source.close();
+    using source = await this.#connect(signal);
+    for (let [from, to] = [-1, -1]; ; await sleep(CATCH_UP_POLL_MS, undefined, { signal })) {
+      const server = await positionOf(source);
+      const own = this.#status.state === 'streaming' ? this.#writer.committed : undefined;
+      if (own?.replicationId !== server.replicationId || own.offset < to) continue;
+      if (own.offset === server.offset || (this.#decoder?.writeOffset ?? Infinity) <= from) return;
+      from = Math.min(own.offset, server.offset);
+      to = server.offset;
     }
   }
 

@@ -38,9 +38,8 @@ export interface RoutedRequest {
 /** Makes the store writable. Without `force`, only if its copy is complete. Returns false if it was writable. */
 export async function release(access: ShardAccess, force: boolean): Promise<boolean> {
   const { keyspaces, writeShard } = access;
-  const texts = (await Promise.all(keyspaces.map((_, shard) => writeShard(shard, ['HOLDFAST.FOLLOW'])))).map(
-    String,
-  );
+  const replies = await Promise.all(keyspaces.map((_, shard) => writeShard(shard, ['HOLDFAST.FOLLOW'])));
+  const texts = replies.map(String);
   if (texts.every((text) => text === '')) return false;
   if (!force && !earliestOf(texts.map(decodePosition))?.isComplete)
     throw new HoldfastError('DIVERGED', 'the copy is incomplete; follow the server again');

@@ -1,5 +1,3 @@
-/** Converts the replication stream of a server to requests for shards. */
-
 import { codeOf, messageOf } from '../base/kinds.js';
 import { factOf } from '../commands/facts.js';
 import { routeOf } from '../engine/router.js';
@@ -17,7 +15,7 @@ const REQUEST_OVERHEAD_BYTES = 128;
 /** A server that refuses writes still sends messages, and removes expired keys and fields. */
 const WITHOUT_WRITERS = new Set(['PUBLISH', 'SPUBLISH', 'DEL', 'UNLINK', 'HDEL']);
 
-/** Decodes the stream of one connection. */
+/** Converts the replication stream of one connection to a server to requests for shards. */
 export class StreamDecoder {
   /** The end of the last complete command or transaction. */
   position: StreamPosition;

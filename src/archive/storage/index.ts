@@ -1,4 +1,3 @@
-/** Selects the storage of an archive. */
 import { DirectoryStorage } from './directory.js';
 import { bucketOf } from './location.js';
 import { openBucket } from './s3.js';

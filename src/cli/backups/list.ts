@@ -1,4 +1,3 @@
-/** `holdfast backups list`: shows what an archive can restore, or searches its log. */
 import { folders } from '../../archive/layout.js';
 import type { StoredTimeline, Timelines } from '../../archive/timelines.js';
 import { ArchivedShard, type EntrySearch } from '../../cluster/backup/tools/archived-shard.js';
@@ -23,7 +22,7 @@ export interface ListOptions extends ArchiveFlags {
 /** The entries that one call makes in several shards are at most this far apart. */
 const SAME_CALL_MS = 10_000;
 
-/** Resolves to the exit code. */
+/** `holdfast backups list`: shows what an archive can restore, or searches its log. Resolves to the exit code. */
 export async function listCommand(archive: string | undefined, options: ListOptions): Promise<number> {
   const { command, around: aroundMs, timeline } = options;
   const isSearch = (command ?? aroundMs ?? options.count) !== undefined;

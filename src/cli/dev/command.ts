@@ -9,7 +9,6 @@ import { optionsWithSecrets } from '../../options/environment.js';
 import type { Flag } from '../../options/flags.js';
 import type { OpenOptions } from '../../options/open.js';
 import type { RespAddress } from '../../resp/server/endpoint.js';
-import type { Store } from '../../store.js';
 import { hasDesktop, openInBrowser } from '../common/browser.js';
 import { asFileUse, UsageError } from '../common/failure.js';
 import { printLine } from '../common/output.js';
@@ -34,7 +33,7 @@ export async function devCommand(values: ReadonlyMap<Flag, unknown>, flags: DevO
   refuseSecondProcess(dir);
   await refuseTakenPorts(flags, given.resp?.host);
   // With `everysec`, only a power failure can lose writes, and no write waits for the slow sync of a laptop.
-  await runStore(new DevStore({ ...given, fsync: 'everysec' }, dir, flags));
+  await runStore(devStore({ ...given, fsync: 'everysec' }, dir, flags));
   return 0;
 }
 
@@ -54,49 +53,38 @@ async function refuseTakenPorts(flags: DevOptions, respHost: string | undefined)
   throw new HoldfastError('IO', `${facts}; stop the other program, or run holdfast dev ${remedy}`);
 }
 
-class DevStore implements LifeCycle {
-  readonly #options: OpenOptions;
-  readonly #dir: string;
-  readonly #flags: DevOptions;
-  #stopForwarding: (() => void) | undefined;
-  #console: ConsoleServer | undefined;
+function devStore(options: OpenOptions, dir: string, flags: DevOptions): LifeCycle {
+  let stopForwarding: (() => void) | undefined;
+  let page: ConsoleServer | undefined;
+  return {
+    async open(ending) {
+      const health = new Health();
+      page = await startConsole(health, flags, { token: await storedToken(dir), writable: true });
+      // The elections of a single store are of no interest, but a full disk is.
+      const logger = { ...loggerOf(printingLog(false)), info() {} };
+      const resp = { ...options.resp, port: flags.respPort };
+      return open({ ...options, ...ending, dir, resp, health, logger });
+    },
 
-  constructor(options: OpenOptions, dir: string, flags: DevOptions) {
-    this.#options = options;
-    this.#dir = dir;
-    this.#flags = flags;
-  }
+    async ready(store) {
+      const server = page as ConsoleServer;
+      const { host, port } = store.respAddress as RespAddress;
+      const reachable = isAnyAddress(host) ? '127.0.0.1' : host;
+      if (reachable === '127.0.0.1' && host !== '::') stopForwarding = await forwardIpv6(port);
+      const redis = `redis://${formatAddress({ host: reachable, port })}`;
+      // After a restart, the page of the previous start reconnects, and a further tab would be a nuisance.
+      const opensBrowser = flags.open ?? (isFirstStart(dir) && hasDesktop());
+      noteAddresses(dir, `${redis} and the console at ${withoutToken(server)}`);
+      const lines = [`Redis    ${redis}`, `Console  ${server.url}`, `Data     ${dir}`];
+      printLine(
+        `holdfast is ready. Press Ctrl-C to stop it.\n\n${lines.map((line) => `  ${line}\n`).join('')}`,
+      );
+      if (opensBrowser) await openInBrowser(server.url);
+    },
 
-  async open(ending: Parameters<LifeCycle['open']>[0]): Promise<Store> {
-    const [health, dir] = [new Health(), this.#dir];
-    this.#console = await startConsole(health, this.#flags, {
-      token: await storedToken(dir),
-      writable: true,
-    });
-    // The elections of a single store are of no interest, but a full disk is.
-    const logger = { ...loggerOf(printingLog(false)), info() {} };
-    const resp = { ...this.#options.resp, port: this.#flags.respPort };
-    return open({ ...this.#options, ...ending, dir, resp, health, logger });
-  }
-
-  async ready(store: Store): Promise<void> {
-    const page = this.#console as ConsoleServer;
-    const { host, port } = store.respAddress as RespAddress;
-    const reachable = isAnyAddress(host) ? '127.0.0.1' : host;
-    if (reachable === '127.0.0.1' && host !== '::') this.#stopForwarding = await forwardIpv6(port);
-    const redis = `redis://${formatAddress({ host: reachable, port })}`;
-    // After a restart, the page of the previous start reconnects, and a further tab would be a nuisance.
-    const opensBrowser = this.#flags.open ?? (isFirstStart(this.#dir) && hasDesktop());
-    noteAddresses(this.#dir, `${redis} and the console at ${withoutToken(page)}`);
-    const lines = [`Redis    ${redis}`, `Console  ${page.url}`, `Data     ${this.#dir}`];
-    printLine(
-      `holdfast is ready. Press Ctrl-C to stop it.\n\n${lines.map((line) => `  ${line}\n`).join('')}`,
-    );
-    if (opensBrowser) await openInBrowser(page.url);
-  }
-
-  async cleanUp(): Promise<void> {
-    this.#stopForwarding?.();
-    await this.#console?.close();
-  }
+    async cleanUp() {
+      stopForwarding?.();
+      await page?.close();
+    },
+  };
 }

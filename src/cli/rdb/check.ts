@@ -10,18 +10,15 @@ import { unsupportedLines } from './unsupported.js';
 export async function checkCommand(path: string, { json = false }: { json?: boolean }): Promise<number> {
   try {
     const checked = await runTool({ verb: 'checking', path }, (options) => checkRdb(sourceOf(path), options));
-    printLine(json ? jsonOf({ sound: true, ...checked }) : sentencesOf(checked));
+    printLine(json ? JSON.stringify({ sound: true, ...checked }, null, 2) : sentencesOf(checked));
     return EXIT.fine;
   } catch (error) {
     if (!(error instanceof CorruptRdbError)) throw error;
     const { offset, reason } = error;
-    printLine(json ? jsonOf({ sound: false, offset, reason }) : `damaged at offset ${offset}: ${reason}`);
+    const result = { sound: false, offset, reason };
+    printLine(json ? JSON.stringify(result, null, 2) : `damaged at offset ${offset}: ${reason}`);
     return EXIT.failed;
   }
-}
-
-function jsonOf(result: object): string {
-  return JSON.stringify(result, null, 2);
 }
 
 function sentencesOf({ format, version, keys, bytes, checksum, unsupported }: Checked): string {

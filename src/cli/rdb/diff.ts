@@ -2,7 +2,7 @@ import { HoldfastError } from '../../errors.js';
 import { type Difference, diffRdb } from '../../rdb-tools/diff.js';
 import { EXIT, FileError } from '../common/failure.js';
 import { printAll } from '../common/output.js';
-import { runTool, shownKey, sourceOf, type WorkOptions } from './run.js';
+import { runTool, shownKey, sourceOf } from './run.js';
 
 /**
  * `holdfast rdb diff`: prints the differences between two files. Resolves to the exit code, which is 1 if
@@ -17,7 +17,7 @@ export async function diffCommand(
   const about = { verb: 'comparing', path: after, isPrinting: true };
   try {
     await runTool(about, (options) => {
-      const differences = counted(before, after, options, counts);
+      const differences = counted(diffRdb(sourceOf(before), sourceOf(after), options), counts);
       const text = json ? jsonLines(differences, counts) : textLines(differences, counts);
       return printAll(text, options.signal);
     });
@@ -33,13 +33,8 @@ type Counts = Record<Difference['kind'], number>;
 
 const isEqual = ({ added, removed, changed }: Counts): boolean => added + removed + changed === 0;
 
-async function* counted(
-  before: string,
-  after: string,
-  options: WorkOptions,
-  counts: Counts,
-): AsyncGenerator<Difference> {
-  for await (const difference of diffRdb(sourceOf(before), sourceOf(after), options)) {
+async function* counted(differences: AsyncIterable<Difference>, counts: Counts): AsyncGenerator<Difference> {
+  for await (const difference of differences) {
     counts[difference.kind]++;
     yield difference;
   }

@@ -1,4 +1,3 @@
-/** Defines the commands of `holdfast rdb`. */
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { RDB_TYPES } from '../../rdb/filter.js';
 import { serverAddresses, wholeNumber } from '../common/arguments.js';

@@ -61,12 +61,10 @@ export async function rdbRestoreCommand(path: string, options: RestoreOptions): 
   await usable(path);
   const tls = await tlsFor(to, { cacert, cert, key });
   const bar = new ProgressLine(`checking ${basename(path)}`);
-  const tell = (report: RestoreReport, error?: unknown): void => {
-    bar.end();
+  const tell = (report: RestoreReport, error?: unknown): void =>
     printLine(json ? JSON.stringify(jsonOf(report, error), null, 2) : renderRestore(report));
-  };
   try {
-    const report = await interruptibly((signal) =>
+    const report = await interruptibly(bar, (signal) =>
       restoreRdb(path, to, {
         ...chosen,
         types,
@@ -82,11 +80,8 @@ export async function rdbRestoreCommand(path: string, options: RestoreOptions): 
     tell(report);
     return report.refused === 0 ? 0 : 1;
   } catch (error) {
-    bar.end();
     if (error instanceof RestoreError) tell(error.report, error);
     throw interruptionOf(error);
-  } finally {
-    await closePool();
   }
 }
 
@@ -98,7 +93,7 @@ export async function rdbBackupCommand(path: string, options: BackupOptions): Pr
   const tls = await tlsFor(from, options);
   const bar = new ProgressLine(`backing up to ${basename(path)}`);
   try {
-    const report = await interruptibly((signal) =>
+    const report = await interruptibly(bar, (signal) =>
       backupRdb(from, path, {
         password: readPassword(),
         tls,
@@ -113,14 +108,10 @@ export async function rdbBackupCommand(path: string, options: BackupOptions): Pr
         },
       }),
     );
-    bar.end();
     printLine(json ? JSON.stringify(report, null, 2) : renderBackup(report));
     return report.missingShards === undefined ? 0 : 1;
   } catch (error) {
-    bar.end();
     throw asOfFile(interruptionOf(error));
-  } finally {
-    await closePool();
   }
 }
 
@@ -168,14 +159,16 @@ async function tlsFor(addresses: readonly string[], { cacert, cert, key }: TlsFi
   return tls;
 }
 
-/** Runs the work until a signal aborts it. Its misuse is a usage error. */
-async function interruptibly<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+/** Runs the work until a signal aborts it, and then removes `bar`. Its misuse is a usage error. */
+async function interruptibly<T>(bar: ProgressLine, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
   const ending = new AbortController();
   const listening = abortOnInterrupt(ending);
   try {
     return await asUsage(() => work(ending.signal));
   } finally {
     listening.stop();
+    bar.end();
+    await closePool();
   }
 }
 

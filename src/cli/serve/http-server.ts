@@ -1,4 +1,3 @@
-/** `holdfast serve --http-port`: the routes for Prometheus and for probes. */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -11,7 +10,7 @@ const CONNECTIONS_MAX = 256;
 /** A connection is closed after this time without traffic. */
 const IDLE_MS = 10_000;
 
-/** The server. It listens before the store is open, and until it is closed. */
+/** `--http-port`: the routes for Prometheus and for probes. It listens before the store is open, and until it is closed. */
 export class HttpServer {
   /** The option `health` of the store. */
   readonly health = new Health({ metrics: true });

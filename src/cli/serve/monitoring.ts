@@ -1,5 +1,3 @@
-/** How operators observe `holdfast serve`: its log, its HTTP port, its console and its notifications. */
-
 import { HoldfastError } from '../../errors.js';
 import { open } from '../../open/open.js';
 import type { OpenOptions } from '../../options/open.js';
@@ -18,7 +16,7 @@ export interface MonitoringOptions extends ConsoleFlags {
   json?: boolean;
 }
 
-/** It starts before the store and ends after it. */
+/** The log, HTTP port, console and notifications of `holdfast serve`. They start before the store and end after it. */
 export class Monitoring {
   /** Prints an event, and passes it to `--notify`. */
   readonly log: Log;

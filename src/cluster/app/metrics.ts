@@ -1,5 +1,3 @@
-/** The metrics of a store with a log. */
-
 import { addDuration, histogramOf, newDurations } from '../../base/histogram.js';
 import { within } from '../../base/wait.js';
 import type { ShardId } from '../../engine/router.js';

@@ -1,5 +1,3 @@
-/** One attempt of `open()`: its time limit, its reports to the application, and the reasons to give it up. */
-
 import { checkSdk } from '../../archive/storage/sdk.js';
 import { clearInterval, setInterval } from '../../base/timers.js';
 import { deferred, untilAborted } from '../../base/wait.js';
@@ -24,7 +22,7 @@ const WAITING_EVERY_MS = 5_000;
 /** How long a process that is opening must be without the voters of its cluster before it starts again. */
 const ORPHANED_MS = 2_000;
 
-/** Waits for a {@link Peer} to start, and knows what it waits for. */
+/** One attempt of `open()` to start a {@link Peer}: its time limit, its reports of what it waits for, and the reasons to give it up. */
 export class Opening {
   isOpen = false;
   readonly #options: CheckedOptions;

@@ -1,5 +1,3 @@
-/** A store with a log. */
-
 import type { EventEmitter } from 'node:events';
 import type { MessagePort } from 'node:worker_threads';
 import { BlockedClients } from '../../commands/blocking/blocked-clients.js';

@@ -1,9 +1,8 @@
-/** Requests that share a promise. */
 import type { RequestBatch } from '../../commands/executor.js';
 import type { Encoded } from '../../native/addon.js';
 import type { Decode, Pending } from './client.js';
 
-/** Receives the outcome of each request, in their order. */
+/** Requests that share a promise. Receives the outcome of each request, in their order. */
 export class PendingBatch implements Pending {
   /** The average size of a request. */
   readonly sizeBytes: number;

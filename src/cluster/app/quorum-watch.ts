@@ -1,5 +1,3 @@
-/** Decides from the leaders of the shards whether this peer is connected to a working majority. */
-
 import { clearTimeout, setImmediate, setTimeout } from '../../base/timers.js';
 import type { ShardId } from '../../engine/router.js';
 import type { Timers } from '../../raft/types.js';

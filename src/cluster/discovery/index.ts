@@ -1,4 +1,3 @@
-/** Creates the list of peers on the shard worker. */
 import type { PeerSource } from '../../options/discovery.js';
 import { processClock } from '../clock.js';
 import type { WorkerSetup } from '../protocol.js';
@@ -8,7 +7,7 @@ import { dnsReader } from './dns-reader.js';
 import { functionReader } from './function-reader.js';
 import { FixedList, type PeerList } from './peer-list.js';
 
-/** Returns the list that the option `peers` describes. Call `start` when the `Link` listens. */
+/** Creates the list that the option `peers` describes, on the shard worker. Call `start` when the `Link` listens. */
 export function peerListOf(
   { settings, listPort }: Pick<WorkerSetup, 'settings' | 'listPort'>,
   deps: DiscoveryDeps,

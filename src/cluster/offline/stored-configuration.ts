@@ -1,5 +1,3 @@
-/** Reads the members of a shard from the directory of a stopped peer. */
-
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { damaged } from '../../log/durable-file.js';
 import { type FoundingRecord, shardDirectory } from '../../log/identity.js';
@@ -9,7 +7,7 @@ import { type Configuration, decodeConfiguration, firstConfiguration } from '../
 import { readAuxFields } from '../../rdb/aux-fields.js';
 import { DROPPED_FIELD, MEMBERS_FIELD } from '../snapshot/snapshot-store.js';
 
-/** Returns the newest configuration in the files of a shard, or undefined if the peer has dropped the shard (rule H7). */
+/** Returns the newest configuration in the files that a stopped peer has of a shard, or undefined if the peer has dropped the shard (rule H7). */
 export async function storedConfiguration(
   dir: string,
   shard: number,

@@ -1,4 +1,3 @@
-/** Divides the memory for logs among the shards of a process, and chooses the shard that takes a snapshot (rule S5). */
 import type { ShardId } from '../../engine/router.js';
 import { limits } from '../../limits.js';
 import type { Allowance } from '../shard/compaction.js';
@@ -22,7 +21,7 @@ const SAVES_MAX = 2;
 /** The size of the logs relative to the data, when the default budget grows. */
 const LOG_TO_DATA = 0.25;
 
-/** The budget for the logs of all shards of a process. */
+/** Divides the memory for logs among the shards of a process, and chooses the shard that takes a snapshot (rule S5). */
 export class LogBudget {
   /** The option `snapshotLogBytes`. */
   readonly #configuredBytes: number | undefined;

@@ -1,5 +1,3 @@
-/** Counts the snapshots that a shard takes. */
-
 import type { SnapshotCounts } from '../../status/status.js';
 import type { Clock } from '../clock.js';
 

@@ -1,5 +1,3 @@
-/** Connects the list of peers and the roll calls of a process to its sockets and its application. */
-
 import { isDeepStrictEqual } from 'node:util';
 import { limits } from '../../limits.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
@@ -29,7 +27,7 @@ export interface ListedPeersDeps
   readonly emit: (event: HostEvent) => void;
 }
 
-/** What follows from the list of peers for one process. */
+/** Connects the list of peers and the roll calls of a process to its sockets and its application. */
 export class ListedPeers {
   readonly rollCall: RollCall;
   readonly list: ListedPeersDeps['list'];

@@ -1,5 +1,3 @@
-/** Opens a shard of this peer: its log, its Raft core, its host and its snapshots. */
-
 import type { ShardId } from '../../engine/router.js';
 import { shardDirectory } from '../../log/identity.js';
 import type { NativeLogOptions } from '../../native/addon-log.js';
@@ -66,7 +64,9 @@ export interface OpenedShard {
 }
 
 /**
- * Opens a shard. Rejects with `CORRUPT`, `FOREIGN` or `IO` if its directory cannot be used. In this case no
+ * Opens a shard of this peer: its log, its Raft core, its host and its snapshots.
+ *
+ * Rejects with `CORRUPT`, `FOREIGN` or `IO` if its directory cannot be used. In this case no
  * file is changed.
  */
 export async function openShard(deps: ShardDeps): Promise<OpenedShard> {

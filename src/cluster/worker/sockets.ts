@@ -1,5 +1,3 @@
-/** The connections of the shard worker to the other peers. Passes each frame and each change to the part that needs it. */
-
 import type { LeaderlessRequest, MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import type { ShardId } from '../../engine/router.js';
 import { HoldfastError, protocolError } from '../../errors.js';
@@ -56,7 +54,7 @@ export interface SocketsOwner
 /** How often members exchange the number of members that they reach, and shards are transferred. */
 const MAINTENANCE_EVERY_MS = 500;
 
-/** The connections to other peers. */
+/** The connections of the shard worker to the other peers. Passes each frame and each change to the part that needs it. */
 export class Sockets implements Network {
   readonly connected = new Map<MemberId, ConnectedPeer>();
   readonly listed: ListedPeers;

@@ -1,5 +1,3 @@
-/** Turns a survey into the cluster screen. */
-
 import type { Health } from '../../health.js';
 import { processFactsOf } from '../../monitoring/diagnosis.js';
 import { clusterStatusOf } from '../../status/cluster.js';
@@ -37,7 +35,7 @@ function stateOf(
   return lacksMajority(peers) && !follows ? 'no quorum' : state;
 }
 
-/** `survey` is missing before `open()` has created a store. */
+/** Turns a survey into the cluster screen. `survey` is missing before `open()` has created a store. */
 export function clusterViewOf(health: Health, survey: Survey | undefined): ClusterView {
   const cluster = clusterStatusOf(
     survey ? memberRows(survey.peers).map((peer) => peerViewOf(peer, survey)) : [],

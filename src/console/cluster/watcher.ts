@@ -49,10 +49,8 @@ export class Watcher {
         const { atMs, view } = this.#current();
         const cluster = await view;
         const recent = this.#survey?.inside.events.recent ?? [];
-        const [samples, events] = [
-          after(this.#samples, lastSample),
-          after(recent, lastEvent).map(clusterEventOf),
-        ];
+        const samples = after(this.#samples, lastSample);
+        const events = after(recent, lastEvent).map(clusterEventOf);
         lastSample = this.#samples.at(-1);
         lastEvent = recent.at(-1);
         yield { type: 'state', cluster, samples, events };

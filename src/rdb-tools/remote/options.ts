@@ -12,10 +12,7 @@ const CONFLICTS: readonly Conflict[] = ['skip', 'replace', 'fail'];
 const REMOTE = ['password', 'tls', 'timeoutMs', 'retryMs', 'signal', 'onProgress'];
 
 /** Time limits with defaults. */
-export interface TimeLimits {
-  readonly timeoutMs: number;
-  readonly retryMs: number;
-}
+export type TimeLimits = Required<Pick<RemoteOptions, 'timeoutMs' | 'retryMs'>>;
 
 /** Returns the options with their defaults. Throws a TypeError or RangeError for an invalid one. */
 export function checkRestoreOptions(options: RestoreRdbOptions) {

@@ -1,4 +1,3 @@
-/** Parses the records that `requests` returns. */
 import { LIBRARY_SLOT, REFUSED_SLOT, records } from '../../rdb/index.js';
 import { decodeArguments } from '../../resp-codec/request-parser.js';
 import type { RestoreKey } from './restore-key.js';

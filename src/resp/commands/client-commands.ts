@@ -1,5 +1,3 @@
-/** `CLIENT`, which shows and manages the connections of this process. */
-
 import * as encode from '../../resp-codec/encode.js';
 import { BAD_CLIENT_NAME, type Client, clientName, type ServerContext, type UnblockKind } from '../client.js';
 import { describeClient, killClients, listClients } from '../client-list.js';
@@ -70,7 +68,7 @@ function setFlag([, , argument]: readonly Buffer[], client: Client, flag: 'noEvi
   return encode.OK;
 }
 
-/** The subcommands of `CLIENT`. */
+/** The subcommands of `CLIENT`, which show and manage the connections of this process. */
 export const CLIENT: CommandTable = {
   ID: (_, client) => encode.integer(client.id),
   GETNAME: (_, { info: { name }, protocol }) => (name === '' ? encode.nil(protocol) : encode.bulk(name)),

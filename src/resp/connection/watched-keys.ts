@@ -1,5 +1,3 @@
-/** `WATCH` and `UNWATCH` of a connection. */
-
 import { Watcher } from '../../commands/api/watch.js';
 import type { EncodedExecutor, ReadStrategy, Request } from '../../commands/executor.js';
 import type { Encoded, ReplyEncoding } from '../../native/addon.js';
@@ -23,7 +21,7 @@ function andThen(start: () => Pending, next: (reply: Encoded) => Encoded): Pendi
   }
 }
 
-/** The keys that a client watches until its next `EXEC`. */
+/** The keys that a client watches from `WATCH` until its next `EXEC` or `UNWATCH`. */
 export class WatchedKeys {
   readonly #executor: EncodedExecutor;
   #watcher: Watcher | undefined;

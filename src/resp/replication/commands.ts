@@ -1,5 +1,3 @@
-/** The commands with which Redis replicas follow a store, and `HOLDFAST.WAITREPLICAS`. */
-
 import { sleep } from '../../base/timers.js';
 import { limits } from '../../limits.js';
 import { native } from '../../native/addon.js';
@@ -121,7 +119,7 @@ function countReply(count: number, { keyspaces }: ServerContext): string {
   );
 }
 
-/** The commands of this file. */
+/** The commands with which Redis replicas follow a store, and `HOLDFAST.WAITREPLICAS`. */
 export const REPLICATION: CommandTable = {
   REPLCONF: replconf,
   PSYNC: psync,

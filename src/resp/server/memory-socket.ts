@@ -1,11 +1,10 @@
-/** A connection within one thread. It has backpressure, and can be half closed, as a socket. */
 import { Duplex } from 'node:stream';
 import { nextTick, setImmediate } from '../../base/timers.js';
 
 /** Unread bytes above which the other end waits. */
 const BUFFERED_BYTES_MAX = 64 * 1024;
 
-/** One end of the connection. */
+/** One end of a connection within one thread. It has backpressure, and can be half closed, as a socket. */
 export class MemorySocket extends Duplex {
   readonly #defer: (work: () => void) => void;
   #other: MemorySocket = this;

@@ -1,5 +1,3 @@
-/** The server for the Redis clients of one thread. It supports RESP2 and RESP3. */
-
 import type { Duplex } from 'node:stream';
 import { within } from '../../base/wait.js';
 import type { EncodedExecutor } from '../../commands/executor.js';
@@ -53,7 +51,7 @@ const plainDispatcher = (client: Client, server: ServerContext): Dispatcher =>
     ? new Dispatcher(server.executor, client, server)
     : new SpreadDispatcher(client, server);
 
-/** Accepts connections of Redis clients. */
+/** The server for the Redis clients of one thread. It supports RESP2 and RESP3. */
 export class RespServer {
   readonly #dependencies: RespDependencies & Pick<ServerContext, 'distribution'>;
   readonly #clients = new Map<number, Client>();

@@ -74,15 +74,8 @@ export function contentOf({ id, bytes }: Keyspace): Write[] {
       const value = call('DUMP', key) as Buffer | null;
       // The key can expire between these commands.
       if (value === null) continue;
-      writes.push([
-        'HOLDFAST.DB',
-        database,
-        'RESTORE',
-        key,
-        expiresAtMs < 0 ? 0 : expiresAtMs,
-        value,
-        'ABSTTL',
-      ]);
+      const restore = ['RESTORE', key, expiresAtMs < 0 ? 0 : expiresAtMs, value, 'ABSTTL'];
+      writes.push(['HOLDFAST.DB', database, ...restore]);
     }
   }
   return writes;

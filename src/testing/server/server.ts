@@ -1,4 +1,3 @@
-/** Serves the redirected connections of a test store. Clients see what they would see on a port. */
 import type { Duplex } from 'node:stream';
 import { native } from '../../native/addon.js';
 import { type Address, formatAddress } from '../../net/address.js';
@@ -36,7 +35,7 @@ export interface Configuration {
   readonly settings: Settings | undefined;
 }
 
-/** The server of one test store. */
+/** Serves the redirected connections of one test store. Clients see what they would see on a port. */
 export class TestServer {
   readonly commands = new CommandLog();
   readonly faults = new Faults();
