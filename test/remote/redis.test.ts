@@ -427,6 +427,7 @@ describe.skipIf(version === undefined)('a Redis Cluster', () => {
   });
 
   it('has one database', { timeout: WITHIN_MS }, async () => {
-    await expect(restoreRdb(sample.path, `${url}/1`)).rejects.toMatchObject({ code: 'NOT_SUPPORTED' });
+    // The server itself refuses `SELECT`, so the error has its code.
+    await expect(restoreRdb(sample.path, `${url}/1`)).rejects.toMatchObject({ code: 'ERR' });
   });
 });
