@@ -2,20 +2,19 @@
 
 import type { MessagePort } from 'node:worker_threads';
 import type { Target } from '../archive/archive.js';
-import type { LogEnd, MemberReply, MemberRequest } from '../engine/member-requests.js';
+import type { MemberReply, MemberRequest } from '../engine/member-requests.js';
 import type { ShardId } from '../engine/router.js';
 import type { StoreEvents } from '../events.js';
 import type { FoundingRecord, StoredIdentity } from '../log/identity.js';
 import type { NativeAbandoned } from '../native/addon-log.js';
-import type { ShardMemory } from '../native/addon-spread.js';
 import type { TlsMaterial } from '../net/tls.js';
 import type { WorkerSettings } from '../options/open.js';
 import type { Electorate } from '../raft/quorum.js';
 import type { MemberId, RaftStatus, SnapshotMark } from '../raft/types.js';
 import type { PeerInfo } from '../status/opening.js';
-import type { MoveProgress, MoveStatus, SpreadStatus } from '../status/spread.js';
 import type { RespPort, ShardStatus, StoreStatus, VersionStatus } from '../status/status.js';
 import type { RequestOutcome } from './entry-payload.js';
+import type { SpreadNotice, SpreadRequest, SpreadStanding, SpreadState } from './spread-protocol.js';
 import type { ShardTimings } from './timings.js';
 import type { Unlisted } from './transport.js';
 
@@ -25,7 +24,7 @@ export type CallerId = number;
 
 /** Consecutive requests that get no reply. */
 export interface Abandoned extends Omit<NativeAbandoned, 'caller'> {
-  /** With spread data: names the shard and its members, because calls to other shards can still succeed. */
+  /** Names the shard and its members, if calls to other shards can still succeed. */
   readonly where?: string | undefined;
   /** For `NO_QUORUM`: what has happened, if that is not a missing majority of the peers. */
   readonly reason?: string | undefined;
@@ -35,8 +34,7 @@ export interface Abandoned extends Omit<NativeAbandoned, 'caller'> {
 
 /** From a calling thread to the shard worker, about one shard. Writes use the mailbox instead (`app/mailbox.ts`). */
 export type ToShard =
-  /** A request chunk with reads that the leader executes (rule H2). Their request ids count separately. */
-  | { readonly type: 'reads'; readonly shard: ShardId; readonly count: number; readonly requests: Uint8Array }
+  | SpreadRequest
   /** The callers have cancelled these writes. Those that are not sent yet have no effect. */
   | {
       readonly type: 'withdraw';
@@ -45,10 +43,6 @@ export type ToShard =
       readonly ids: readonly number[];
     }
   | { readonly type: 'barrier'; readonly shard: ShardId }
-  /** With spread data: a caller begins or ceases to need this shard in the memory of this process. */
-  | { readonly type: 'borrow'; readonly shard: ShardId; readonly change: 1 | -1 }
-  /** With spread data: offers `SaveCalls` on `port`. Closing the port aborts the save. */
-  | { readonly type: 'save'; readonly shard: 0; readonly port: MessagePort }
   | { readonly type: 'compact'; readonly shard: ShardId };
 
 /** The functions of the shard worker, which other threads call through a `ThreadLink`. */
@@ -105,7 +99,10 @@ export interface Founded {
 export type Standing = 'voter' | 'spare' | 'joining' | 'guest';
 
 /** What `open()`, `close()` and the borrowing of a shard wait for. */
-export interface ShardStanding extends Pick<RaftStatus, 'id' | 'role' | 'leader' | 'commit'>, Electorate {
+export interface ShardStanding
+  extends Pick<RaftStatus, 'id' | 'role' | 'leader' | 'commit'>,
+    Electorate,
+    SpreadStanding {
   readonly shard: ShardId;
   readonly ready: boolean;
   readonly standing: Standing;
@@ -117,26 +114,6 @@ export interface ShardStanding extends Pick<RaftStatus, 'id' | 'role' | 'leader'
   readonly hasMajority: boolean;
   /** The last index that each follower has stored. Other peers than the leader know it from its reports. */
   readonly matches?: readonly (readonly [MemberId, number])[] | undefined;
-  /** With spread data: whether this process has the keys and has caught up. */
-  readonly isHeld?: boolean;
-  /**
-   * With spread data: whether the shard may need the vote of this process. That holds until its removal is committed (rule C5).
-   * It also holds while the process has the log and reaches the leader, which could make it a voter.
-   */
-  readonly isEligible?: boolean;
-  /** With spread data: the names of the voters. */
-  readonly copies?: readonly string[] | undefined;
-  /** With spread data: whether a running process still copies the shard, to receive a vote. */
-  readonly awaitsVoter?: boolean;
-  /**
-   * With spread data: whether the shard moves away from this member, and still counts the vote of its previous process. Also
-   * true on a new process during the last step of any change that replaces a lost vote.
-   */
-  readonly awaitsMove?: boolean;
-  /** With spread data, in shard 0: the moves that run or are planned. Empty until this process has caught up. */
-  readonly moves?: readonly MoveStatus[];
-  /** With spread data: the snapshots that this process has begun to receive. */
-  readonly attempts?: TransferAttempts | undefined;
 }
 
 /**
@@ -150,7 +127,7 @@ export interface HostStatus
       ShardStatus,
       'leased' | 'hasReadLease' | 'silentMs' | 'logBytes' | 'snapshotIndex' | 'usedBytes' | 'connectedVoters'
     >,
-    Pick<SpreadStatus, 'storedTable'> {
+    SpreadState {
   /** The last entry of the log that this process has stored, committed or not. */
   readonly durable?: number | undefined;
   readonly version: VersionStatus;
@@ -158,12 +135,6 @@ export interface HostStatus
   readonly current: readonly MemberId[];
   /** On the leader: the voters that still have to apply many entries (rule G9). */
   readonly replaying?: readonly MemberId[];
-  /** With spread data: what this process could contribute to a recovery (rule H11). */
-  readonly logEnd?: LogEnd;
-  /** With spread data: the memory limit of a shard that this process holds. `CONFIG SET` changes it in each shard by itself. */
-  readonly memoryLimit?: Pick<ShardMemory, 'maxMemory' | 'policy'> | undefined;
-  /** With spread data, on the leader: the followers without a vote, which may receive one. */
-  readonly copying?: readonly Copying[] | undefined;
   /** With `backup`: the uploads of this shard. */
   readonly backup?: ShardBackup | undefined;
 }
@@ -209,20 +180,6 @@ export interface ArchiveWait {
   readonly reason: string;
   /** Whether the wait makes progress. It then does not count against `openTimeoutMs`. */
   readonly endsByItself: boolean;
-}
-
-/** How often a process has begun to receive a snapshot of a shard, or the leader could not take one. */
-export interface TransferAttempts {
-  readonly count: number;
-  /** Why the last failed attempt has ended. */
-  readonly refusal: string | undefined;
-}
-
-/** How far a follower without a vote has come. */
-export interface Copying extends MoveProgress {
-  readonly id: MemberId;
-  /** The number of the transfer that sends it a snapshot now. */
-  readonly transfer?: number;
 }
 
 /** The fields of its state that a leader reports unchanged. */
@@ -291,14 +248,7 @@ export type HostEvent =
 
 /** What the shard worker sends besides the replies to {@link WorkerCalls}. */
 export type FromWorker =
-  /** The outcomes of reads. */
-  | {
-      readonly type: 'outcomes';
-      readonly shard: ShardId;
-      /** The difference between request ids and sequence numbers. */
-      readonly base: number;
-      readonly outcomes: Uint8Array;
-    }
+  | SpreadNotice
   | {
       readonly type: 'abandoned';
       readonly shard: ShardId;
@@ -317,8 +267,6 @@ export type FromWorker =
   | { readonly type: 'peers'; readonly peers: readonly PeerInfo[] }
   | Founded
   | { readonly type: 'ready'; readonly shard: ShardId }
-  /** With spread data: this process has caught up with a shard, or ceases to follow it. */
-  | { readonly type: 'holds'; readonly shard: ShardId; readonly isHeld: boolean }
   | { readonly type: 'event'; readonly event: HostEvent }
   | { readonly type: 'fault'; readonly failure: Failure }
   /** The worker no longer uses the directory or the keys, and is about to end. */

@@ -54,16 +54,14 @@ const SPREAD_ONLY =
   /\b(?:reserveGuess|hasGuessed|heldSlotsOf|largestShardOf|replica(?:SetGuests|TakeGuestOutcomes))\b|\btype(?::| ===) '(?:reads|holds|outcomes|borrow)'|\bisHeld = (?:false|message)/;
 /** The special cases that remain on the default path. This list must not grow. */
 const REMAINING = [
-  // The guessed size of a reply from a lacked shard.
-  /^src\/resp\/connection\/(reply-budget|pipeline|dispatcher)\.ts$/,
   // The keys that `store.local` may read.
   /^src\/(engine\/memory-engine|cluster\/app\/(local-shards|peer-engine))\.ts$/,
   // The part of `maxMemory` for each shard.
   /^src\/(engine\/shard-memory|resp\/commands\/memory)\.ts$/,
-  // The messages between threads, and the request ids of reads at the leader.
-  /^src\/cluster\/(protocol|callers|app\/peer)\.ts$/,
-  // Declarations of the addon.
-  /^src\/native\/addon-guests\.ts$/,
+  // The request ids of reads at the leader, and the requests to borrow or save a shard.
+  /^src\/cluster\/(callers|app\/peer)\.ts$/,
+  // Declarations of the addon, and of the messages between threads.
+  /^src\/(native\/addon-guests|cluster\/spread-protocol)\.ts$/,
 ];
 const IMPORT = /(?:\bfrom|\bimport)\s*\(?\s*'(\.[^']+)'/g;
 const COMMENT = /^\s*(?:\/\/|\/?\*)/;

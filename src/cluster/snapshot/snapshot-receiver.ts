@@ -15,7 +15,7 @@ import {
 import { generationOf } from '../../raft/generation.js';
 import type { MemberId, SnapshotMark } from '../../raft/types.js';
 import { LOST_COMMIT } from '../comparison.js';
-import type { TransferAttempts } from '../protocol.js';
+import type { TransferAttempts } from '../spread-protocol.js';
 import { createDraft, type Draft } from './draft.js';
 import { ACK_TIMEOUT_MS } from './outgoing-transfer.js';
 import type { SnapshotsDeps } from './snapshot-deps.js';

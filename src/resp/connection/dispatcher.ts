@@ -24,7 +24,7 @@ import { TRUSTED } from '../users/users.js';
 import { type Blocked, BlockedRequest, blockedCommand } from './blocked.js';
 import { DEBUGGER_GATE, noteDebugRequest } from './debugger-gate.js';
 import { MessageBarrier } from './message-barrier.js';
-import { type Pipeline, Pipelines } from './pipeline.js';
+import { type MayStart, type Pipeline, Pipelines } from './pipeline.js';
 import { ReplyBudget } from './reply-budget.js';
 import { ShardOrder } from './shard-order.js';
 import { Supervisor } from './supervisor.js';
@@ -55,6 +55,12 @@ const CONTROLS: ReadonlyMap<string, number> = new Map(
 /** The first words of HTTP requests. As in Redis, they end the connection, so that web pages cannot send commands. */
 const HTTP_WORDS = ['POST', 'HOST:'];
 
+/** What a subclass can replace. */
+interface Parts {
+  readonly budget: ReplyBudget;
+  newPipelines(mayStart: MayStart): Pipelines;
+}
+
 /** The dispatcher of a connection. */
 export class Dispatcher {
   /** Blocking commands that do not block the connection. */
@@ -66,7 +72,7 @@ export class Dispatcher {
   readonly #server: ServerContext;
   readonly #watched: WatchedKeys;
   readonly #messageBarrier: MessageBarrier;
-  protected readonly budget: ReplyBudget;
+  readonly #budget: ReplyBudget;
   readonly #order: ShardOrder;
   #queue: TransactionQueue | undefined;
   /**
@@ -81,21 +87,17 @@ export class Dispatcher {
   #exclusive = false;
   #ended = false;
 
-  constructor(executor: EncodedExecutor, client: Client, server: ServerContext, Starter = Pipelines) {
+  constructor(executor: EncodedExecutor, client: Client, server: ServerContext, parts?: Parts) {
     this.#executor = executor;
     this.#watched = new WatchedKeys(executor);
     this.#messageBarrier = new MessageBarrier(client, server);
     this.#client = client;
     this.#server = server;
-    this.budget = new ReplyBudget(executor);
+    this.#budget = parts?.budget ?? new ReplyBudget(executor);
     this.#order = new ShardOrder(client, server.keyspaces.length);
-    this.#pipelines = new Starter(
-      executor,
-      client,
-      this.budget,
-      (shard, onlyReads) =>
-        this.#order.admits(shard) && redirectionOf(shard, onlyReads, client, server) === undefined,
-    );
+    const mayStart: MayStart = (shard, onlyReads) =>
+      this.#order.admits(shard) && redirectionOf(shard, onlyReads, client, server) === undefined;
+    this.#pipelines = parts?.newPipelines(mayStart) ?? new Pipelines(executor, client, mayStart);
     this.#supervisor = new Supervisor(client, server, (name, argv) => this.#dispatch(name, argv));
   }
 
@@ -141,7 +143,7 @@ export class Dispatcher {
 
   /** Starts the requests of the input that need no {@link dispatch}. Returns `undefined` if the first one does. */
   readonly startPipeline = (input: Buffer, start: number): Pipeline | undefined => {
-    const isWaiting = this.#blocked !== undefined || this.#exclusive || this.#awaitsReadLease;
+    const isWaiting = this.#blocked !== undefined || this.#exclusive || this.awaitsReadLease;
     if (isWaiting || this.#queue !== undefined || !this.#supervisor.isPlain) return undefined;
     if (!GATES.every((gate) => gate.isInPipelines || gate.isOpen(this.#client, this.#server)))
       return undefined;
@@ -376,7 +378,7 @@ export class Dispatcher {
 
   /** Returns whether a read may start now, and reserves the memory for its reply. */
   protected admitsRead(request: Request): boolean {
-    return (this.logRequests === 0 && this.barrierReads === 0) || this.budget.reserve(request);
+    return (this.logRequests === 0 && this.barrierReads === 0) || this.#budget.reserve(request);
   }
 
   /** Returns whether a transaction that only reads may start now. */
@@ -452,7 +454,7 @@ export class Dispatcher {
     writes: boolean,
     start: (strategy: ReadStrategy) => Encoded | Promise<Encoded>,
   ): Dispatched {
-    if (writes ? this.barrierReads > 0 : this.#awaitsReadLease) return undefined;
+    if (writes ? this.barrierReads > 0 : this.awaitsReadLease) return undefined;
     if (!this.#order.admits(requests)) return undefined;
     const strategy = this.logRequests > 0 ? 'log' : this.barrierReads > 0 ? 'barrier' : 'quickest';
     const reply = start(strategy);
@@ -465,7 +467,7 @@ export class Dispatcher {
     this.#count(logged, 1);
     try {
       const encoded = await reply;
-      this.budget.received(encoded);
+      this.#budget.received(encoded);
       return encoded;
     } catch (thrown) {
       return encode.failure(thrown);
@@ -478,7 +480,7 @@ export class Dispatcher {
     if (isLogged) this.logRequests += change;
     else this.barrierReads += change;
     if (this.logRequests === 0 && this.barrierReads === 0) {
-      this.budget.release();
+      this.#budget.release();
       this.#order.release();
     }
     if (isLogged || change < 0 || this.#hasNewBarrier) return;
@@ -491,10 +493,10 @@ export class Dispatcher {
   /**
    * Whether the next read waits for the pending ones, so that it can use the read lease afterwards. Suppose that a busy
    * client sends a read while each barrier is under way. If each of these reads began another barrier, one would always
-   * be pending, and the client would never read from memory again. A lacked shard has no lease to wait for.
+   * be pending, and the client would never read from memory again.
    */
-  get #awaitsReadLease(): boolean {
-    if (this.barrierReads === 0 || this.#hasNewBarrier || this.budget.hasGuessed) return false;
+  protected get awaitsReadLease(): boolean {
+    if (this.barrierReads === 0 || this.#hasNewBarrier) return false;
     return this.#executor.handle.asksForReadLease();
   }
 }

@@ -11,7 +11,6 @@ import { PipelineState } from '../../native/pipeline.js';
 import * as encode from '../../resp-codec/encode.js';
 import type { Client } from '../client.js';
 import { descriptionOf } from '../reference/requests.js';
-import type { ReplyBudget } from './reply-budget.js';
 
 /** Requests that were started together. */
 export interface Pipeline {
@@ -33,7 +32,7 @@ export interface PendingCounts {
 }
 
 /** Returns whether requests for a shard may start now. Otherwise the dispatcher delays, redirects or refuses them. */
-type MayStart = (shard: number, onlyReads: boolean) => boolean;
+export type MayStart = (shard: number, onlyReads: boolean) => boolean;
 
 /** Takes encoded requests for a shard: the log, or the leader if they only read. */
 type Target = Pick<EncodedExecutor, 'batch'>;
@@ -101,11 +100,9 @@ function runReads(handle: NativeHandle, { requests, count, database, protocol, l
 export class Pipelines {
   protected readonly executor: EncodedExecutor;
   protected readonly client: Client;
-  readonly #budget: ReplyBudget;
   readonly #mayStart: MayStart;
 
-  constructor(executor: EncodedExecutor, client: Client, budget: ReplyBudget, mayStart: MayStart) {
-    this.#budget = budget;
+  constructor(executor: EncodedExecutor, client: Client, mayStart: MayStart) {
     this.#mayStart = mayStart;
     this.executor = executor;
     this.client = client;
@@ -150,7 +147,7 @@ export class Pipelines {
 
   /** Whether the dispatcher has to take each read at the start of the input, because the sizes of the replies are unknown. */
   protected takesOnlyWrites(_input: Buffer, _state: Int32Array): boolean {
-    return this.#budget.hasGuessed;
+    return false;
   }
 
   /** Lets the reads at the start of the input wait for one barrier, if there is a log. */

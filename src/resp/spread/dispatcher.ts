@@ -1,19 +1,31 @@
 /** The requests of a connection to a process that lacks some shards. A read that a leader runs counts as one that waits for a barrier. */
-import type { Request } from '../../commands/executor.js';
+import type { EncodedExecutor, Request } from '../../commands/executor.js';
 import { routeOf } from '../../engine/router.js';
+import { limits } from '../../limits.js';
 import type { Encoded } from '../../native/addon.js';
 import { PipelineState } from '../../native/pipeline.js';
 import type { Client, ServerContext } from '../client.js';
 import { Dispatcher } from '../connection/dispatcher.js';
-import { Pipelines } from '../connection/pipeline.js';
+import { type MayStart, Pipelines } from '../connection/pipeline.js';
+import { ReplyBudget } from '../connection/reply-budget.js';
 import { noteWrite } from './wait.js';
 
+/** A new connection starts with about eight pending reads of lacked shards. */
+const FIRST_GUESS_BYTES = limits.respPendingBytesMax / 8;
+/** Small replies prove nothing about the next ones, so a connection never has more than about 32 such reads. */
+const GUESS_BYTES_MIN = limits.respPendingBytesMax / 32;
+
 export class SpreadDispatcher extends Dispatcher {
+  readonly #budget: GuessingBudget;
   readonly #client: Client;
   readonly #server: ServerContext;
 
   constructor(client: Client, server: ServerContext) {
-    super(server.executor, client, server, SpreadPipelines);
+    const budget = new GuessingBudget(server.executor);
+    const newPipelines = (mayStart: MayStart) =>
+      new SpreadPipelines(server.executor, client, mayStart, budget);
+    super(server.executor, client, server, { budget, newPipelines });
+    this.#budget = budget;
     this.#client = client;
     this.#server = server;
   }
@@ -29,7 +41,12 @@ export class SpreadDispatcher extends Dispatcher {
 
   /** Reads of a lacked shard wait for the earlier writes. In the log, each copy would build replies of an unknown size. */
   #admitsLackedReads(count: number): boolean {
-    return this.logRequests === 0 && (this.barrierReads === 0 || this.budget.reserveGuess(count));
+    return this.logRequests === 0 && (this.barrierReads === 0 || this.#budget.reserveGuess(count));
+  }
+
+  /** A lacked shard has no lease to wait for. */
+  protected override get awaitsReadLease(): boolean {
+    return !this.#budget.hasGuessed && super.awaitsReadLease;
   }
 
   #lacks(requests: readonly Request[]): boolean {
@@ -65,10 +82,49 @@ export class SpreadDispatcher extends Dispatcher {
   }
 }
 
+/**
+ * For a shard that this process lacks, the size of a reply is a guess from earlier replies. A large reply raises the guess at
+ * once. Whenever all pending requests have ended with small replies, the guess is halved.
+ */
+class GuessingBudget extends ReplyBudget {
+  /** Whether a read of a lacked shard has started since no request was pending. */
+  hasGuessed = false;
+  #guessBytes = FIRST_GUESS_BYTES;
+  /** The largest reply since no request was pending. */
+  #largestBytes = 0;
+
+  /** Like {@link reserve}, for `count` reads of a lacked shard that follow pending requests. */
+  reserveGuess(count: number): boolean {
+    if (this.reservedBytes >= limits.respPendingBytesMax) return false;
+    this.reservedBytes += count * this.#guessBytes;
+    this.hasGuessed = true;
+    return true;
+  }
+
+  override received({ length }: Encoded): void {
+    this.#largestBytes = Math.max(this.#largestBytes, length);
+    this.#guessBytes = Math.max(this.#guessBytes, length);
+  }
+
+  override release(): void {
+    super.release();
+    this.#guessBytes = Math.max(this.#largestBytes, this.#guessBytes / 2, GUESS_BYTES_MIN);
+    this.#largestBytes = 0;
+    this.hasGuessed = false;
+  }
+}
+
 class SpreadPipelines extends Pipelines {
+  readonly #budget: GuessingBudget;
+
+  constructor(executor: EncodedExecutor, client: Client, mayStart: MayStart, budget: GuessingBudget) {
+    super(executor, client, mayStart);
+    this.#budget = budget;
+  }
+
   /** The replies of a lacked shard can have any size. */
   protected override takesOnlyWrites(input: Buffer, state: Int32Array): boolean {
-    if (super.takesOnlyWrites(input, state)) return true;
+    if (this.#budget.hasGuessed) return true;
     const { handle, leaderReads } = this.executor;
     // Only this function finds the shard of both reads and writes.
     handle.encodePipeline(input, state, 1);

@@ -5,7 +5,7 @@ import { deferred, untilAborted } from '../../../base/wait.js';
 import { ThreadLink } from '../../../native/thread-link.js';
 import type { Watched } from '../../../rdb/watched.js';
 import type { Peer } from '../../app/peer.js';
-import type { SaveCalls, SaveJob } from '../save-calls.js';
+import type { SaveCalls, SaveJob } from '../../spread-protocol.js';
 
 /** See `Borrower.saveShards`. */
 export async function saveShards(

@@ -13,7 +13,7 @@ import type { MemberId, Milliseconds } from '../../../raft/types.js';
 import { writeAll } from '../../../rdb/new-file.js';
 import type { SaveFormat } from '../../../rdb/save.js';
 import { processClock } from '../../clock.js';
-import type { SaveCalls, SaveJob } from '../save-calls.js';
+import type { SaveCalls, SaveJob } from '../../spread-protocol.js';
 import { POSTPONED_MS_MAX, type SaveReply, type SaveRequest } from './save-frames.js';
 import type { SpreadShard } from './spread-shard.js';
 

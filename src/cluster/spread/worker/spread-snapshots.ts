@@ -1,11 +1,11 @@
 import { messageOf } from '../../../base/kinds.js';
 import { encodeSnapshotAck, type SnapshotAck } from '../../../net/codec/snapshot-codec.js';
 import type { LogIndex, MemberId, SnapshotMark } from '../../../raft/types.js';
-import type { Copying, TransferAttempts } from '../../protocol.js';
 import type { ShardHost } from '../../shard/shard-host.js';
 import type { StateMachine } from '../../shard/state-machine.js';
 import type { SnapshotsDeps } from '../../snapshot/snapshot-deps.js';
 import { Snapshots } from '../../snapshot/snapshots.js';
+import type { Copying, TransferAttempts } from '../../spread-protocol.js';
 
 /** The number with which a leader refuses a snapshot that it has not offered. Transfers count from 1. */
 const NO_TRANSFER = 0;
