@@ -241,7 +241,10 @@ const RULES: readonly Rule[] = [
   {
     name: 'kinds are checked for all realms',
     check: realmChecks,
-    broken: [file('src/store.ts', 'if (value instanceof Map) return;')],
+    broken: [
+      file('src/store.ts', 'if (value instanceof Map) return;'),
+      file('src/upstream/link.ts', '  using source = await connect();'),
+    ],
     kept: [
       file('src/store.ts', 'if (value instanceof HoldfastError || value instanceof Mapping) return;'),
       file('src/cli/main.ts', 'if (value instanceof Error) return;'),

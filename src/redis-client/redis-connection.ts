@@ -124,10 +124,6 @@ export class RedisConnection extends RespClient {
     this.#closing.abort();
   }
 
-  [Symbol.dispose](): void {
-    this.close();
-  }
-
   async #logIn(): Promise<void> {
     const { user, password, db = 0 } = this.#address;
     if (password !== undefined || user !== undefined) {

@@ -95,14 +95,18 @@ export class UpstreamLink {
    * So it is enough that the store has committed a section, `from` one offset `to` another, with nothing else.
    */
   async catchUp(signal: AbortSignal): Promise<void> {
-    using source = await this.#connect(signal);
-    for (let [from, to] = [-1, -1]; ; await sleep(CATCH_UP_POLL_MS, undefined, { signal })) {
-      const server = await positionOf(source);
-      const own = this.#status.state === 'streaming' ? this.#writer.committed : undefined;
-      if (own?.replicationId !== server.replicationId || own.offset < to) continue;
-      if (own.offset === server.offset || (this.#decoder?.writeOffset ?? Infinity) <= from) return;
-      from = Math.min(own.offset, server.offset);
-      to = server.offset;
+    const source = await this.#connect(signal);
+    try {
+      for (let [from, to] = [-1, -1]; ; await sleep(CATCH_UP_POLL_MS, undefined, { signal })) {
+        const server = await positionOf(source);
+        const own = this.#status.state === 'streaming' ? this.#writer.committed : undefined;
+        if (own?.replicationId !== server.replicationId || own.offset < to) continue;
+        if (own.offset === server.offset || (this.#decoder?.writeOffset ?? Infinity) <= from) return;
+        from = Math.min(own.offset, server.offset);
+        to = server.offset;
+      }
+    } finally {
+      source.close();
     }
   }
 

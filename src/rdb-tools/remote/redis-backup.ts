@@ -128,18 +128,26 @@ async function unchanged(
 /** Returns the masters and their slots, or an empty array if the server has all keys. */
 function clusterOf(address: RedisAddress, options: DumpOptions): Promise<SlotRange[]> {
   return patiently(options, async () => {
-    using source = await RedisConnection.connect(address, options);
-    const ranges = await slotRanges((...argv) => source.call(...argv), address);
-    for (const master of mastersOf(ranges)) await settled(serverAt(address, master), options);
-    return ranges;
+    const source = await RedisConnection.connect(address, options);
+    try {
+      const ranges = await slotRanges((...argv) => source.call(...argv), address);
+      for (const master of mastersOf(ranges)) await settled(serverAt(address, master), options);
+      return ranges;
+    } finally {
+      source.close();
+    }
   });
 }
 
 /** Throws if the master is importing or migrating slots. */
 async function settled(address: RedisAddress, options: ReachOptions): Promise<void> {
-  using source = await RedisConnection.connect(address, options);
-  const nodes = String(await source.call('CLUSTER', 'NODES'));
-  const own = nodes.split('\n').find((line) => line.includes('myself'));
-  if (own?.includes('[') !== true) return;
-  throw new HoldfastError('TRYAGAIN', `${source.label}: slots are being moved; try again later`);
+  const source = await RedisConnection.connect(address, options);
+  try {
+    const nodes = String(await source.call('CLUSTER', 'NODES'));
+    const own = nodes.split('\n').find((line) => line.includes('myself'));
+    if (own?.includes('[') !== true) return;
+    throw new HoldfastError('TRYAGAIN', `${source.label}: slots are being moved; try again later`);
+  } finally {
+    source.close();
+  }
 }
