@@ -151,7 +151,7 @@ export function describeHashes(open: Open): void {
         ['other', 'w'],
       ]);
       expect(await on.bytes.hexpire('h', 100, field)).toEqual([1]);
-      expect(await on.bytes.httl('h', [field, 'other'])).toEqual([100, -1]);
+      expect((await on.bytes.httl('h', [field, 'other'])).map(about)).toEqual([100, -1]);
       const answers = await on.db
         .multi()
         .hset('t', 'f', 'v')
