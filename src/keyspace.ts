@@ -212,8 +212,8 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
    *
    * @throws TypeError at once, if the path is invalid or an option is unknown.
    * @throws HoldfastError `CORRUPT` with the file, the reason and the offset; `NOT_SUPPORTED` for such databases, and
-   * for a key that holdfast cannot store, unless `skipUnsupported` is set; `IO`; `OOM`; `CLOSED`, also if the
-   * keyspace is closed meanwhile. An aborted `signal` rejects with its reason.
+   * for a key that holdfast cannot store, unless `skipUnsupported` is set; `IO`; `OOM`; `FAULTED`; `CLOSED`, also if
+   * the keyspace is closed meanwhile. An aborted `signal` rejects with its reason.
    * @example
    * await keyspace.load('dump.rdb');
    */
@@ -223,6 +223,7 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
     this.#clock?.update();
     const restore = async (_shard: number, request: Buffer) => this.#buffers.call(decodeArguments(request));
     return this.#jobs.run(options, async (watched) => {
+      native.checkNotFaulted(this.id);
       const filled = await fillKeyspace(file, this.id, watched);
       return filled ?? loadKeys(file, 1, restore, watched, this.#clock?.nowMs());
     });
