@@ -93,7 +93,7 @@ describe('rdb', () => {
     for (const file of [cut, flipped]) {
       const { exitCode, stderr } = await run(['rdb', command, file]);
       expect(exitCode).toBe(1);
-      expect(stderr).toMatch(/^holdfast: CORRUPT: .*\.rdb.* offset \d+.*\n$/);
+      expect(stderr).toMatch(/^holdfast: CORRUPT: .*\.rdb.*\(offset \d+\).*\n$/);
       expect(stderr).toContain(file);
     }
   });

@@ -39,7 +39,7 @@ test('SCRIPT KILL stops a read-only script, but no script of the log', async () 
   const finished = client.ask(['EVAL', 'for _ = 1, 2e8 do end return 1', '0']);
   await expect
     .poll(() => ask(redis, 'SCRIPT KILL'), { ...PATIENT, interval: 1 })
-    .toMatch(/^UNKILLABLE .* log/);
+    .toMatch(/^UNKILLABLE .* replicated/);
   expect(await finished).toBe(':1\r\n');
 });
 
