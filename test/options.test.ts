@@ -220,8 +220,8 @@ describe('the flags of serve', () => {
   test.each(FLAGS)('read the variable of $name as optionsFromEnv does', (flag) => {
     const { placeholder = 'yes|no', choices = [] } = flag.syntax ?? {};
     const variable = flag.variable ?? variableOf(flag.name);
-    // The other parts of `resp` count only with a port.
-    const base = { HOLDFAST_RESP_PORT: '1' };
+    // The other parts of `resp` count only with a port, and those of `backup` need its location.
+    const base = { HOLDFAST_RESP_PORT: '1', HOLDFAST_BACKUP_TO: 'archive' };
     const env = { ...base, [variable]: choices[1] ?? SAMPLES[placeholder] ?? '7' };
     for (const [name, value] of Object.entries(env)) vi.stubEnv(name, value);
     onTestFinished(() => void vi.unstubAllEnvs());

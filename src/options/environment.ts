@@ -84,6 +84,8 @@ export function checkSpelling(env: Environment): void {
 
 /** Returns the variables of the option with whose name `name` begins. The archive is set by the option `backup`. */
 function variablesOfOptionIn(name: string): string[] {
+  // A switch that lowers the security has no variable on purpose. Ignoring it is safe, and no other name would do instead.
+  if (FLAGS.some((flag) => variableOf(flag.name) === name)) return [];
   const given = name.replace(/^HOLDFAST_ARCHIVE/, 'HOLDFAST_BACKUP');
   const prefixOf = (option: string) => variableOf(option.replace(/\..*/, '').replaceAll(/[A-Z]/g, '-$&'));
   return FLAGS.flatMap(({ option, variable = [] }) => (given.startsWith(prefixOf(option)) ? variable : []));
