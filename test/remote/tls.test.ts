@@ -103,7 +103,7 @@ describe.skipIf(!isReady)('a Redis behind TLS', () => {
 
   it.each([
     [['--from', 'redis://localhost:1', '--cacert', 'x'], /^holdfast: USAGE: .* need a rediss:/],
-    [['--from', 'rediss://localhost:1', '--cert', 'x'], /^holdfast: USAGE: --cert and --key/],
+    [['--from', 'rediss://localhost:1', '--cert', 'x'], /^holdfast: USAGE: use --cert and --key together/],
     [['--from', 'rediss://localhost:1', '--cacert', 'no/file'], /^holdfast: TLS: .*no\/file .*ENOENT/],
   ])('is asked for as it has to be: %j', async (args, argv) => {
     const { exitCode, stderr } = await run(['rdb', 'backup', path('no.rdb'), ...args]);

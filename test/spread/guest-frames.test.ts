@@ -68,11 +68,11 @@ describe('the frames between a leader and a guest', () => {
     writer.write(['SET', 'k', 'v']);
     writer.writeTransaction([['DEL', 'k']]);
     const chunk = writer.take();
-    expect(
-      read(chunk)
-        .toString()
-        .match(/only a read/g),
-    ).toHaveLength(2);
+    // A call ends after a slice of time, and only its first request is certain to run. So each one gets its own call.
+    writer.write(['SET', 'k', 'v']);
+    expect(read(writer.take()).toString()).toContain('only a read');
+    writer.writeTransaction([['DEL', 'k']]);
+    expect(read(writer.take()).toString()).toContain('only a read');
     fc.assert(
       fc.property(fc.nat(chunk.length - 1), fc.nat(255), fc.nat(chunk.length), (at, byte, length) => {
         decodeOutcomes(read(chunk.with(at, byte).subarray(0, length)));
