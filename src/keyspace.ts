@@ -238,7 +238,7 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
    * @throws HoldfastError `IO`; `CLOSED`, also if the keyspace is closed meanwhile; `NOT_SUPPORTED` for a key that the
    * RDB version cannot store. An aborted `signal` rejects with its reason.
    * @example
-   * await keyspace.save('backup.rdb', { version: 12 }); // version 12 can store the expiry of hash fields
+   * await keyspace.save('dump.rdb', { version: 12 }); // version 12 can store the expiry of hash fields
    */
   save(path: string | URL, options: SaveOptions = {}): Promise<SaveResult> {
     const file = checkPath(path);

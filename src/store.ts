@@ -286,7 +286,7 @@ export class Store extends ServerCommands implements AsyncDisposable {
    * @throws HoldfastError `IO`; `CLOSED`, also if the store is closed meanwhile; `NOT_SUPPORTED` for a key that the RDB
    * version cannot store; the error of a faulted store. An aborted `signal` rejects with its reason.
    * @example
-   * await store.save('backup.rdb', { version: 12 }); // version 12 can store the expiry of hash fields
+   * await store.save('dump.rdb', { version: 12 }); // version 12 can store the expiry of hash fields
    */
   save(path: string | URL, options: StoreSaveOptions = {}): Promise<StoreSaveResult> {
     const file = checkPath(path);

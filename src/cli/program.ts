@@ -134,7 +134,7 @@ function upgrade(finish: Finish): Command {
 function recover(finish: Finish): Command {
   const command = withCredentials(new Command('recover'))
     .description(
-      'create a new cluster from one surviving peer or from a backup, after a majority of the members is lost; with --peer and the option copies, recover each shard from its newest copy',
+      'create a new cluster from one surviving peer or from an RDB file, after a majority of the members is lost; with --peer and the option copies, recover each shard from its newest copy',
     )
     .argument('[dir]', 'data directory of the surviving peer, which must be stopped')
     .option('--name <name>', 'name of the peer that owns <dir> (default: the name that <dir> has stored)')
@@ -178,7 +178,7 @@ function recover(finish: Finish): Command {
     .action(async (dir, options) => finish(await runRecover(dir, options, command)));
 }
 
-/** Adds the options with which `holdfast recover` makes a new cluster of a backup. */
+/** Adds the options with which `holdfast recover` makes a new cluster of an RDB file. */
 function withRdbOptions(command: Command): Command {
   return command
     .option('--rdb <file>', 'RDB file with the data of the new cluster; <dir> must be empty')

@@ -1,4 +1,4 @@
-/** `holdfast recover`: makes a new cluster of one surviving peer, or of a backup. */
+/** `holdfast recover`: makes a new cluster of one surviving peer, or of an RDB file. */
 import { rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { lastEntries } from '../cluster/members/log-listing.js';
@@ -34,7 +34,7 @@ export interface RecoverCommandOptions extends CredentialFlags, SurvivorArchiveF
 
 /** Recovers the directory, and prints what may be lost. Resolves to the exit code. */
 export async function recoverCommand(dir: string, options: RecoverCommandOptions): Promise<number> {
-  const { timeoutMs, rdb: backup, before, list } = options;
+  const { timeoutMs, rdb, before, list } = options;
   if (list !== undefined) {
     printLine(entryTable(lastEntries(dir, list)));
     return 0;
@@ -45,9 +45,9 @@ export async function recoverCommand(dir: string, options: RecoverCommandOptions
   // An operator who drops entries goes back on purpose.
   const check = before === undefined ? survivorCheck(options) : undefined;
   printLine(
-    backup === undefined
+    rdb === undefined
       ? await ofSurvivor({ ...peer, ...(check && { check }) })
-      : await ofBackup(peer, backup, options),
+      : await ofRdbFile(peer, rdb, options),
   );
   printLine(`Start ${name} now: it is the only voter.`);
   printLine('Then start the other members with empty directories. They will copy the data and vote again.');
@@ -70,9 +70,9 @@ async function ofSurvivor(peer: RecoverOptions): Promise<string> {
   return `${table}\nWrites that ${peer.name} did not receive before it stopped are lost.`;
 }
 
-async function ofBackup(
+async function ofRdbFile(
   peer: RecoverOptions,
-  backup: string,
+  path: string,
   options: RecoverCommandOptions,
 ): Promise<string> {
   const { peers = {}, shards = 1, limits = {}, copies, skipUnsupported } = options;
@@ -93,10 +93,10 @@ async function ofBackup(
       removeStaging();
       throw error;
     });
-    printLine(`Loading ${backup}`);
+    printLine(`Loading ${path}`);
     const store = await open({ name: peer.name, dir, shards, limits });
     const { keys, moduleData, unsupported, ...loaded } = await store
-      .load(backup, { skipUnsupported })
+      .load(path, { skipUnsupported })
       .finally(() => store.close());
     for (const line of unsupportedLines(unsupported)) printLine(line);
     for (const row of consistencyRows(loaded)) printLine(row.join(': '));
@@ -105,9 +105,9 @@ async function ofBackup(
     syncDirectory(peer.dir);
     removeStaging();
     syncDirectory(peer.dir);
-    const written = statSync(backup).mtime.toISOString();
+    const written = statSync(path).mtime.toISOString();
     const skipped = moduleData === 0 ? '' : ` Records of modules that were skipped: ${moduleData}.`;
-    return `Loaded ${keys} keys of ${backup}, last modified ${written}.${skipped} Writes after this backup are lost.`;
+    return `Loaded ${keys} keys of ${path}, last modified ${written}.${skipped} Writes that the file lacks are lost.`;
   } finally {
     lock.release();
   }

@@ -105,7 +105,7 @@ export interface RecoveredShard {
   readonly isEmpty: boolean;
   /** See {@link Recovery.stalenessMs}. */
   readonly stalenessMs: number;
-  /** Set if the copy may lack more than the last writes, with the reason. A backup may then be newer. */
+  /** Set if the copy may lack more than the last writes, with the reason. The archive or an RDB file may then be newer. */
   readonly warning?: string;
 }
 

@@ -22,10 +22,10 @@ export interface StoreSaveResult extends SaveResult, Consistency {
 
 /** What Redis clients need to save all shards. */
 export interface SaveServices {
-  /** Writes a backup for `PSYNC`. Without `version`, it uses the oldest usual one that can store all values. */
-  saveBackup(path: string, options: Pick<StoreSaveOptions, 'version' | 'stale'>): Promise<StoreSaveResult>;
-  /** Aborts the {@link saveBackup} with this path, because its client has left. */
-  abortBackup(path: string): Promise<void>;
+  /** Writes the file for `PSYNC`. Without `version`, it uses the oldest usual one that can store all values. */
+  saveForClient(path: string, options: Pick<StoreSaveOptions, 'version' | 'stale'>): Promise<StoreSaveResult>;
+  /** Aborts the {@link saveForClient} with this path, because its client has left. */
+  abortSave(path: string): Promise<void>;
   /** Returns the digest of each shard. */
   shardDigests(): Promise<string[]>;
 }
@@ -34,8 +34,8 @@ export interface SaveServices {
 export class Saves {
   protected readonly data: () => LocalData;
   protected readonly jobs = new Jobs();
-  /** The backups of Redis clients by their paths. A signal cannot be sent from the thread of the port. */
-  readonly #backups = new Map<string, AbortController>();
+  /** The saves for Redis clients by their paths. A signal cannot be sent from the thread of the port. */
+  readonly #forClients = new Map<string, AbortController>();
 
   /** `data` throws if the store is faulted, or has no copy of the data. */
   constructor(data: () => LocalData) {
@@ -77,14 +77,14 @@ export class Saves {
 
   services(): SaveServices {
     return {
-      saveBackup: (path, options) => {
+      saveForClient: (path, options) => {
         const ending = new AbortController();
-        this.#backups.set(path, ending);
+        this.#forClients.set(path, ending);
         return this.saveInAnyVersion(path, { ...options, signal: ending.signal }).finally(() =>
-          this.#backups.delete(path),
+          this.#forClients.delete(path),
         );
       },
-      abortBackup: async (path) => this.#backups.get(path)?.abort(),
+      abortSave: async (path) => this.#forClients.get(path)?.abort(),
       shardDigests: async () => this.shardDigests(),
     };
   }

@@ -73,7 +73,7 @@ export function storedStatus(keyspaces: readonly number[]): UpstreamStatus | und
   return { state: 'detached', host, port, peer, isReadOnly: true, isComplete, offset, appliedAtMs };
 }
 
-/** Throws `NOT_ALLOWED` if the keyspaces follow a server and lack a part of its keys. Their backup would look complete. */
+/** Throws `NOT_ALLOWED` if the keyspaces follow a server and lack a part of its keys. Their RDB file would look complete. */
 export function checkCopyIsComplete(keyspaces: readonly number[]): void {
   if (storedStatus(keyspaces)?.isComplete === false)
     throw new HoldfastError('NOT_ALLOWED', 'the store follows a Redis server, and its copy is incomplete');

@@ -4,23 +4,23 @@ import { readdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { performance } from '../base/timers.js';
 
-const BACKUP = 'holdfast-backup-';
+const RDB_PREFIX = 'holdfast-rdb-';
 
-/** Returns a new path that {@link removeLeftBackups} recognizes. */
-export function temporaryBackupPath(dir: string): string {
-  return join(dir, `${BACKUP}${process.pid}-${randomUUID()}.rdb`);
+/** Returns a new path that {@link removeLeftRdbFiles} recognizes. */
+export function temporaryRdbPath(dir: string): string {
+  return join(dir, `${RDB_PREFIX}${process.pid}-${randomUUID()}.rdb`);
 }
 
 /**
- * Removes the temporary files of backups that other processes have left.
+ * Removes the temporary RDB files that other processes have left.
  *
  * @param isRunning - Whether a process with this id shares `dir`, and may still write its files.
  */
-export async function removeLeftBackups(dir: string, isRunning: (pid: number) => boolean): Promise<void> {
+export async function removeLeftRdbFiles(dir: string, isRunning: (pid: number) => boolean): Promise<void> {
   for (const name of await readdir(dir)) {
-    if (!name.startsWith(BACKUP)) continue;
+    if (!name.startsWith(RDB_PREFIX)) continue;
     const path = join(dir, name);
-    const pid = Number.parseInt(name.slice(BACKUP.length), 10);
+    const pid = Number.parseInt(name.slice(RDB_PREFIX.length), 10);
     // In a container, each start can have the same id, so only the time tells whether this process has written the file.
     const isLeft =
       pid === process.pid ? (await stat(path)).mtimeMs < performance.timeOrigin : !isRunning(pid);

@@ -72,7 +72,7 @@ export function fileError(doing: string, path: string, cause: unknown): Holdfast
 }
 
 const GO_ON =
-  'let the other peers continue if they are a majority. Without peers, restore the archive or a backup into a new directory';
+  'let the other peers continue if they are a majority. Without peers, restore the archive or an RDB file into a new directory';
 const ADVICE = `no file was changed. Restore this file, or ${GO_ON}`;
 
 /** Creates the error for a damaged or missing file of a data directory. Acknowledged data may be lost. */

@@ -26,7 +26,7 @@ import { LogFile } from './log-file.js';
 import { type LogPosition, readWatermark } from './log-watermark.js';
 import { SHORTAGE_RETRY_MS } from './waiting-disk.js';
 
-/** The directory inside a data directory into which `holdfast recover` loads a backup. */
+/** The directory inside a data directory into which `holdfast recover` loads an RDB file. */
 export const RECOVERY_STAGING = 'recovering';
 
 /** Limits for the encodings of collections, by name. */
@@ -464,7 +464,7 @@ function refuseLogs(dir: string, reason: string, matters: (log: string) => boole
 
 /**
  * Throws if `holdfast recover --rdb` was interrupted in `dir`. The directory would otherwise start an
- * empty cluster, although the operator expects the data of the backup.
+ * empty cluster, although the operator expects the data of the RDB file.
  */
 function refuseUnfinishedRecovery(dir: string): void {
   const staging = join(dir, RECOVERY_STAGING);
@@ -544,7 +544,7 @@ function refuseForeign(dir: string, record: IdentityRecord, options: IdentityOpt
   }
   if (founding.copies !== copies) {
     const reason = `belongs to a cluster with ${copiesText(founding.copies)}, which cannot be changed to ${copiesText(copies)}`;
-    throw new HoldfastError('FOREIGN', `${dir} ${reason}. Restore a backup into a new cluster instead`);
+    throw new HoldfastError('FOREIGN', `${dir} ${reason}. Restore an RDB file into a new cluster instead`);
   }
   const differing = limits && differingLimit(founding.limits, limits);
   if (differing !== undefined) {

@@ -1,4 +1,4 @@
-/** Marks backups in which each shard has its own point in time, or which lack shards. */
+/** Marks files in which each shard has its own point in time, or which lack shards. */
 import { readAuxFields } from './aux-fields.js';
 
 /** The AUX field of such a file, with its value. */
@@ -7,12 +7,12 @@ export const PER_SHARD_FIELD = ['holdfast-consistency', 'per-shard'] as const;
 /** The name of the AUX field that lists the shards which a file lacks. */
 export const MISSING_SHARDS = 'holdfast-missing-shards';
 
-/** Returns the AUX field of a file that lacks these shards. Without it, the file could be taken for a complete backup. */
+/** Returns the AUX field of a file that lacks these shards. Without it, the file could be taken for a complete one. */
 export function missingShardsField(shards: readonly number[]): readonly [string, string] {
   return [MISSING_SHARDS, shards.join()];
 }
 
-/** The part of a result that describes at which points in time a backup was taken. */
+/** The part of a result that describes at which points in time the shards of a file were saved. */
 export interface Consistency {
   /**
    * Set for a stale save of a cluster with `copies`, which takes the shards one after another. Each shard is consistent, but

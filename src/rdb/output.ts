@@ -1,4 +1,4 @@
-/** Creates the file of a backup atomically. */
+/** Creates an RDB file atomically. */
 import { type FileHandle, rm, stat } from 'node:fs/promises';
 import { codeOf } from '../base/kinds.js';
 import { HoldfastError, ioError } from '../errors.js';
@@ -41,7 +41,7 @@ export class Output {
   /**
    * Syncs the file, and renames it to its final path.
    *
-   * @throws HoldfastError `NOT_EMPTY` if the file lacks shards and would replace another one, which may be their only backup.
+   * @throws HoldfastError `NOT_EMPTY` if the file lacks shards and would replace another one, which may be their only copy.
    */
   async commit({ missingShards }: Consistency = {}): Promise<void> {
     if (missingShards !== undefined && (await hasContent(this.#path))) {

@@ -1,4 +1,4 @@
-/** A connection to the address of a Redis server, for restores, backups and replication. It needs no package. */
+/** A connection to the address of a Redis server, for restores, saves and replication. It needs no package. */
 import { connect as connectPlain, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { isError } from '../base/kinds.js';

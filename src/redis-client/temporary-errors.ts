@@ -36,7 +36,7 @@ const FOR_RESTORES: ReadonlySet<string> = new Set([
  */
 const FOR_CALLS = [...NOT_READY, 'CLUSTERDOWN', 'TRYAGAIN Multiple', 'READONLY You', 'UNBLOCKED force'];
 
-/** Whether a backup, or a store that follows a server, connects again after an error with this code. */
+/** Whether a save, or a store that follows a server, connects again after an error with this code. */
 export const isTemporaryForReplica = (code: string): boolean => FOR_REPLICAS.has(code);
 
 /** Whether a restore sends a key again after an error with this code. */

@@ -19,13 +19,13 @@ export interface Goal<T> {
 /** What a client has asked of its snapshot with `REPLCONF`. */
 export interface SnapshotOptions {
   /** The client wants no stream. */
-  isBackup?: boolean;
+  isRdbOnly?: boolean;
   /**
-   * Set by `holdfast rdb backup`. A `'fresh'` backup has every acknowledged write, like the snapshot for a replica. A
+   * Set by `holdfast rdb save`. A `'fresh'` save has every acknowledged write, like the snapshot for a replica. A
    * `'stale'` one has the data of this peer as it is, so it needs no majority.
    */
   freshness?: 'fresh' | 'stale';
-  /** The RDB version of a backup. */
+  /** The RDB version of a saved file. */
   rdbVersion?: number;
 }
 
@@ -79,7 +79,7 @@ export interface Distribution {
 
   /** The error for Redis replicas, if there can be none. */
   readonly replicaRefusal?: string;
-  /** Resolves when the data may be sent to a replica or a backup. Returns the age of the data of a stale backup, if it is known. */
+  /** Resolves when the data may be sent to a replica or for a save. Returns the age of the data of a stale save, if it is known. */
   prepareSnapshot(server: ServerContext, options: SnapshotOptions): Promise<number | undefined>;
   saveSnapshot(server: ServerContext, options: SnapshotOptions, signal: AbortSignal): Promise<SnapshotFile>;
 

@@ -5,7 +5,7 @@ import { shortageOf } from '../base/shortage.js';
 import { clearInterval, clearTimeout, setInterval, setTimeout, sleep } from '../base/timers.js';
 import type { StreamPosition, UpstreamStatus } from '../engine/upstream-status.js';
 import { HoldfastError, protocolError } from '../errors.js';
-import { temporaryBackupPath } from '../files/temporary-files.js';
+import { temporaryRdbPath } from '../files/temporary-files.js';
 import { type RedisAddress, redisLabel } from '../redis-client/redis-address.js';
 import { RedisConnection } from '../redis-client/redis-connection.js';
 import { introduce, receiveFile } from '../redis-client/replica.js';
@@ -205,7 +205,7 @@ export class UpstreamLink {
     // An empty store has nothing to lose. It must not accept writes, or pass for a finished move.
     if (!replace && this.#writer.positions.every((each) => each === undefined))
       await this.#writer.begin({ ...start, database: 0 }, false);
-    const path = temporaryBackupPath(tmpDir);
+    const path = temporaryRdbPath(tmpDir);
     try {
       this.#report({ state: 'receiving' });
       await receiveFile(source, path, onProgress);
@@ -272,7 +272,7 @@ async function positionOf(source: RedisConnection): Promise<Omit<StreamPosition,
   if (/^repl_backlog_offset:/m.test(text))
     throw new HoldfastError(
       'NOT_ALLOWED',
-      'it is a holdfast store; add a member to its cluster, or restore a backup',
+      'it is a holdfast store; add a member to its cluster, or restore an RDB file',
     );
   const replicationId = /^master_replid:(\w+)/m.exec(text)?.[1];
   const offset = /^master_repl_offset:(\d+)/m.exec(text)?.[1];

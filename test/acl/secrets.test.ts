@@ -65,10 +65,10 @@ async function libraryOutput(url: string): Promise<string> {
 }
 
 async function commandLineOutput(url: string, files: Temporary): Promise<string> {
-  const path = files.path('backup.rdb');
+  const path = files.path('dump.rdb');
   const lines = [
-    `rdb backup ${path} --from ${url} --verbose`,
-    `rdb backup ${path} --from x${url}`,
+    `rdb save ${path} --from ${url} --verbose`,
+    `rdb save ${path} --from x${url}`,
     `serve --peers a=${url}`,
     `serve --password=${PW}`,
     `status ${url}`,

@@ -192,11 +192,11 @@ test('the keyspaces of a worker that has evaluated the package twice are closed 
   expect(await run(script, twoEvaluations())).toBe('CLOSED');
 });
 
-test('a backup and a restore work after their first call had no free descriptor', async () => {
+test('a save and a restore work after their first call had no free descriptor', async () => {
   const script = `
     import { closeSync, openSync } from 'node:fs';
     import { open } from 'holdfast';
-    import { backupRdb, restoreRdb } from 'holdfast/rdb';
+    import { saveRdb, restoreRdb } from 'holdfast/rdb';
     const [path, address] = process.argv.slice(1);
     const store = await open({ name: 'a', peers: { a: address }, resp: { port: 0 } });
     const a = '127.0.0.1:' + store.respAddress.port;
@@ -205,14 +205,14 @@ test('a backup and a restore work after their first call had no free descriptor'
     try {
       for (;;) hoarded.push(openSync('/dev/null'));
     } catch {}
-    const failed = await Promise.allSettled([backupRdb(a, path), restoreRdb(path, a, { retryMs: 0 })]);
+    const failed = await Promise.allSettled([saveRdb(a, path), restoreRdb(path, a, { retryMs: 0 })]);
     for (const fd of hoarded) closeSync(fd);
-    const { keys } = await backupRdb(a, path);
+    const { keys } = await saveRdb(a, path);
     const { restored } = await restoreRdb(path, a, { onConflict: 'replace' });
     console.log(...failed.map(({ reason }) => reason?.code), keys, restored);
     await store.close();`;
   const node = [process.execPath, '--input-type=module', '-e', script];
-  const args = [...node, join(temporary(), 'backup.rdb'), await freeAddress()];
+  const args = [...node, join(temporary(), 'dump.rdb'), await freeAddress()];
   const { stdout } = await promisify(execFile)('sh', ['-c', 'ulimit -n 256 && exec "$@"', 'sh', ...args]);
   expect(stdout.trim()).toBe('IO IO 1 1');
 });

@@ -3,7 +3,7 @@ import { existsSync, readdirSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { type AddressInfo, createServer } from 'node:net';
 import { open } from 'holdfast';
-import { type BackupReport, type RestoreReport, writeRdb } from 'holdfast/rdb';
+import { type RestoreReport, type SaveReport, writeRdb } from 'holdfast/rdb';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Temporary } from '../rdb/temporary.js';
 import { type Sample, writeSample } from '../remote/files.js';
@@ -119,9 +119,9 @@ describe('a file that cannot be used', () => {
   it.each([
     [['restore', '/no/file.rdb'], /^holdfast: IO: \/no\/file\.rdb: ENOENT/],
     [['restore', '/'], /^holdfast: IO: \/: it is a directory/],
-    [['backup', '/no/folder/out.rdb'], /^holdfast: IO: \/no\/folder\/out\.rdb: ENOENT/],
-    [['backup', '/'], /^holdfast: IO: \/: it is a directory/],
-    [['backup', '/dev/null'], /^holdfast: IO: \/dev\/null: it is not a regular file/],
+    [['save', '/no/folder/out.rdb'], /^holdfast: IO: \/no\/folder\/out\.rdb: ENOENT/],
+    [['save', '/'], /^holdfast: IO: \/: it is a directory/],
+    [['save', '/dev/null'], /^holdfast: IO: \/dev\/null: it is not a regular file/],
   ])('is told before anybody is asked: %j', async ([command = '', file = ''], words) => {
     const where = command === 'restore' ? '--to' : '--from';
     const { exitCode, stderr } = await run(['rdb', command, file, where, await freeAddress()]);
@@ -133,25 +133,25 @@ describe('a file that cannot be used', () => {
       ['restore', 'x', '--to', 'http://host:1'],
       /It must be host:port, or an address that begins with redis:/,
     ],
-    [['backup', '-', '--from', 'redis://host:1'], /USAGE: cannot write a backup to stdout/],
-    [['backup', 'x', '--from', 'redis://host:port'], /USAGE: the address is not redis:/],
+    [['save', '-', '--from', 'redis://host:1'], /USAGE: cannot save to stdout/],
+    [['save', 'x', '--from', 'redis://host:port'], /USAGE: the address is not redis:/],
   ])('nor is what cannot be meant asked for: %j', async (args, words) => {
     const { exitCode, stderr } = await run(['rdb', ...args], { HOLDFAST_REDIS_PASSWORD: 'p' });
     expect({ exitCode, stderr }).toEqual({ exitCode: 2, stderr: expect.stringMatching(words) });
   });
 });
 
-describe('rdb backup', () => {
+describe('rdb save', () => {
   it('prints the number of keys and bytes', { timeout: WITHIN_MS }, async () => {
     await restore('--on-conflict', 'replace');
     const out = temporary.path('out.rdb');
-    const args = ['rdb', 'backup', out, '--from', cluster.respAddress('c')];
+    const args = ['rdb', 'save', out, '--from', cluster.respAddress('c')];
     const table = await run(args, env);
     expect(table).toMatchObject({ exitCode: 0, stderr: '' });
     expect(table.stdout).toMatch(/keys\s+│ 602 /);
     await rm(out);
     const { stdout } = await run([...args, '--json'], env);
-    const report = JSON.parse(stdout) as BackupReport;
+    const report = JSON.parse(stdout) as SaveReport;
     expect(report).toMatchObject({ keys: 602, sources: 1, checksum: 'right' });
     expect(existsSync(out)).toBe(true);
   });
@@ -161,7 +161,7 @@ describe('rdb backup', () => {
     const out = temporary.path('large.rdb');
     const words = [
       'rdb',
-      'backup',
+      'save',
       out,
       '--from',
       `redis://:${encodeURIComponent(password)}@${cluster.respAddress('c')}`,
@@ -176,7 +176,7 @@ describe('rdb backup', () => {
 
   it('leaves nothing where it fails', { timeout: WITHIN_MS }, async () => {
     const out = temporary.path('none.rdb');
-    const { exitCode, stderr } = await run(['rdb', 'backup', out, '--from', await freeAddress()]);
+    const { exitCode, stderr } = await run(['rdb', 'save', out, '--from', await freeAddress()]);
     expect(exitCode).toBe(1);
     expect(stderr).toMatch(/^holdfast: IO: .*\n$/);
     expect(existsSync(out)).toBe(false);

@@ -24,7 +24,7 @@ describe('help', () => {
     ['rdb json'],
     ['rdb inspect'],
     ['rdb restore'],
-    ['rdb backup'],
+    ['rdb save'],
   ])('of %s says how it is used, with an example', async (command) => {
     const { exitCode, stdout, stderr } = await run([...command.split(' '), '--help']);
     expect({ exitCode, stderr }).toEqual({ exitCode: 0, stderr: '' });

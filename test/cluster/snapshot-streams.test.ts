@@ -338,13 +338,13 @@ test('a member does not wait for the transfer to a replica', async () => {
 
 test('a member does not share a snapshot with a replica, and comes before one that has waited longer', async () => {
   const leader = leaderWithData(1);
-  const backup = takeSnapshot([leader.keyspace.id], {});
+  const save = takeSnapshot([leader.keyspace.id], {});
   const replica = Object.assign(new Peer(2), { isReplica: true });
   // Without acknowledgements, the snapshot of the member keeps its first chunk, so others could join it.
   const member = Object.assign(new Peer(3), { stopsAtBytes: 0 });
   leader.snapshots.send(2);
   leader.snapshots.send(3);
-  backup?.drop();
+  save?.drop();
   await expect.poll(() => member.held.length, LONG).toBeGreaterThan(0);
   leader.applied = 11;
   member.resume();
@@ -388,13 +388,13 @@ test('the log is not kept for a follower that waits for its next snapshot', asyn
   // The last acknowledgement is on its way for one turn of the event loop.
   await new Promise(setImmediate);
   expect(sentAfter(leader)).toEqual([[2, 9]]);
-  const backup = takeSnapshot([leader.keyspace.id], {}) ?? expect.fail('no other snapshot exists');
+  const save = takeSnapshot([leader.keyspace.id], {}) ?? expect.fail('no other snapshot exists');
   leader.snapshots.send(2);
   expect(sentAfter(leader)).toEqual([]);
-  backup.drop();
+  save.drop();
 });
 
-test('a transfer ends when the log no longer continues it, and the next one leaves time for backups', async () => {
+test('a transfer ends when the log no longer continues it, and the next one leaves time for saves', async () => {
   const leader = leaderWithData();
   const follower = await stalled(leader, 2);
   leader.base.index = 9;
@@ -436,13 +436,13 @@ test('a load that has failed refuses further bytes', async () => {
   await expect(stream.write(Buffer.alloc(1))).rejects.toMatchObject({ code: 'CORRUPT' });
 });
 
-test('a transfer waits for a backup', async () => {
+test('a transfer waits for a save', async () => {
   const leader = leaderWithData(1);
-  const backup = takeSnapshot([leader.keyspace.id], {});
+  const save = takeSnapshot([leader.keyspace.id], {});
   const follower = new Peer(2);
   leader.snapshots.send(2);
   expect(leader.snapshots.statistics.counts.count).toBe(0);
-  backup?.drop();
+  save?.drop();
   await loaded(follower);
 });
 

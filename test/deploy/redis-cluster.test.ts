@@ -11,7 +11,7 @@ import { commandsOf, Guide } from './guide.js';
 const LONG = { timeout: 120_000 };
 const LIBRARY =
   "#!lua name=shop\nredis.register_function('read', function(keys) return redis.call('GET', keys[1]) end)";
-const [BACKUP = '', RESTORE = '', ...COMPARE] = commandsOf('Move to a Redis Cluster', 'guides/migration.md');
+const [SAVE = '', RESTORE = '', ...COMPARE] = commandsOf('Move to a Redis Cluster', 'guides/migration.md');
 
 /** Returns the type, the expiry and the value of a key. */
 async function read(store: Store, key: string): Promise<unknown> {
@@ -55,7 +55,7 @@ describe.skipIf(redisVersion() === undefined)('the move to a Redis Cluster', () 
     await store.load(sample.path);
     await store.call('FUNCTION', 'LOAD', LIBRARY);
     await store.set('last', 'write');
-    for (const line of [BACKUP, RESTORE, ...COMPARE]) await guide.run(line);
+    for (const line of [SAVE, RESTORE, ...COMPARE]) await guide.run(line);
 
     const moved = await readAll(redis);
     expect(Object.keys(moved)).toHaveLength(sample.keys + 1);
@@ -75,7 +75,7 @@ describe.skipIf(redisVersion() === undefined)('the move to a Redis Cluster', () 
       await store.call('HEXPIRE', 'cart', '1000', 'FIELDS', '1', 'teapot');
       await store.set('other', 'database');
       await store.call('MOVE', 'other', '1');
-      await guide.run(BACKUP);
+      await guide.run(SAVE);
       await expect(guide.run(RESTORE)).rejects.toThrow('not in database 0');
       await guide.run(`${RESTORE} --db 1 --prefix one: --on-conflict replace`);
       expect(await redis.get('one:other')).toBe('database');

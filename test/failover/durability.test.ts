@@ -77,7 +77,7 @@ describe('a store without peers', () => {
       for (let attempt = 0; attempt < 2; attempt++) {
         await expect(open({ dir })).rejects.toMatchObject({
           code: 'CORRUPT',
-          message: expect.stringMatching(/\.log, offset \d+: .* backup/),
+          message: expect.stringMatching(/\.log, offset \d+: .* RDB file/),
         });
       }
     }),

@@ -94,13 +94,13 @@ test('changes no log if another one is damaged', TIMEOUT, async () => {
   expect(await recover(cluster, 'a')).toEqual(await recover(cluster, 'a', copy));
 });
 
-test('a backup becomes a new cluster when no peer is left', TIMEOUT, async () => {
+test('an RDB file becomes a new cluster when no peer is left', TIMEOUT, async () => {
   await using cluster = await TestCluster.open({ durable: true, shards: 2 });
-  const backup = `${cluster.dir('a')}.rdb`;
+  const saved = `${cluster.dir('a')}.rdb`;
   await Promise.all(['k1', 'k2', 'k3'].map((key) => cluster.store('b').set(key, key)));
-  await cluster.store('b').save(backup);
+  await cluster.store('b').save(saved);
   const peers = cluster.names.map((name) => `${name}=${cluster.address(name)}`).join();
-  const restore = (file = backup) =>
+  const restore = (file = saved) =>
     run(['recover', cluster.dir('a'), '--name', 'a', '--rdb', file, '--peers', peers, '--shards', '2']);
   const destroy = async (name: string) => {
     await cluster.stop(name);
@@ -112,7 +112,7 @@ test('a backup becomes a new cluster when no peer is left', TIMEOUT, async () =>
     stderr: expect.stringContaining('b, c can be reached'),
   });
   await Promise.all(['b', 'c'].map(destroy));
-  expect((await restore(`${backup}.missing`)).stderr).toContain('ENOENT');
+  expect((await restore(`${saved}.missing`)).stderr).toContain('ENOENT');
   await expect(cluster.start('a')).rejects.toThrow('`holdfast recover --rdb` has not finished');
   expect(await restore()).toMatchObject({ exitCode: 0, stdout: expect.stringContaining('Loaded 3 keys') });
   expect(await restore()).toMatchObject({ exitCode: 1, stderr: expect.stringContaining('contains a store') });

@@ -16,13 +16,13 @@ async function withOnlyA(): Promise<ProcessCluster> {
   return cluster;
 }
 
-test('the survivor is backed up with --stale, and continues as a new cluster without stopping', async () => {
+test('the survivor is saved with --stale, and continues as a new cluster without stopping', async () => {
   await using cluster = await withOnlyA();
   using dir = temporaryDirectory();
   const [address, path] = [cluster.address('a'), join(dir.path, 'data.rdb')];
-  const backup = ['rdb', 'backup', path, '--from', await cluster.respAddress('a')];
-  expect((await run(backup)).stderr).toMatch(/NO_QUORUM.*--stale/s);
-  expect((await run([...backup, '--stale'])).stdout).toMatch(/maximum age\W+\d+\.\d s/);
+  const save = ['rdb', 'save', path, '--from', await cluster.respAddress('a')];
+  expect((await run(save)).stderr).toMatch(/NO_QUORUM.*--stale/s);
+  expect((await run([...save, '--stale'])).stdout).toMatch(/maximum age\W+\d+\.\d s/);
   using keyspace = new Keyspace();
   await keyspace.load(path);
   expect(keyspace.get('k')).toBe('kept');

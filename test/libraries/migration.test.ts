@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { Queue, Worker } from 'bullmq';
 import { open } from 'holdfast';
 import { redisOptions } from 'holdfast/ioredis';
-import { backupRdb, restoreRdb } from 'holdfast/rdb';
+import { restoreRdb, saveRdb } from 'holdfast/rdb';
 import { expect, onTestFinished, test } from 'vitest';
 import { temporaryDirectory } from '../support/cluster.js';
 import { redisVersion, startRedis } from '../support/redis.js';
@@ -19,7 +19,7 @@ test.skipIf(redisVersion() === undefined)('a queue moves from Redis to holdfast,
   await before.addBulk(
     [{}, { priority: 1 }, { delay: 100 }].map((opts, data) => ({ name: 'send', data, opts })),
   );
-  await backupRdb(url, file);
+  await saveRdb(url, file);
   await before.obliterate();
 
   const store = closing(await open({ dir: join(dir.path, 'data') }));

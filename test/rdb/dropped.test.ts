@@ -49,7 +49,7 @@ describe('an append-only file', { timeout: 60_000 }, () => {
     expect([keyspace.dbsize(), await store.dbsize(), existsSync(out)]).toEqual([0, 0, false]);
   });
 
-  test('is no backup for holdfast recover', async () => {
+  test('is no RDB file for holdfast recover', async () => {
     using temporary = new Temporary();
     const path = temporary.path('appendonly.aof');
     writeFileSync(path, followedBy(COMMAND));

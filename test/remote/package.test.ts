@@ -42,7 +42,7 @@ it('is asked for the package by its name, and only where it is needed', { timeou
   expect(
     rdb('restore', temporary.path('sample.rdb'), '--to', 'redis://localhost:1', '--retry-ms', '0').stderr,
   ).toMatch(/ECONNREFUSED/);
-  expect(rdb('backup', temporary.path('x.rdb'), '--from', 'redis://localhost:1').stderr).toMatch(
+  expect(rdb('save', temporary.path('x.rdb'), '--from', 'redis://localhost:1').stderr).toMatch(
     /ECONNREFUSED/,
   );
   expect(rdb('check', temporary.path('sample.rdb')).status).toBe(0);

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { type AddressInfo, createServer, type Server as NetServer } from 'node:net';
 import { Keyspace } from 'holdfast';
-import { backupRdb, RestoreError, restoreRdb } from 'holdfast/rdb';
+import { RestoreError, restoreRdb, saveRdb } from 'holdfast/rdb';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { formatOf } from '../../dist/rdb-tools/remote/redis-version.js';
@@ -75,14 +75,14 @@ describe('a server that accepts and never replies', () => {
     const [url, times] = [`redis://${address}`, { timeoutMs: 200, retryMs: 0 }];
     const silence = { code: 'IO', message: expect.stringMatching(/no reply within 200 ms\. /) };
     await expect(restoreRdb(sample.path, url, times)).rejects.toMatchObject(silence);
-    await expect(backupRdb(url, temporary.path('never.rdb'), times)).rejects.toMatchObject(silence);
+    await expect(saveRdb(url, temporary.path('never.rdb'), times)).rejects.toMatchObject(silence);
   });
 
   it.each(['', 'redis://'])('is not waited for any longer than wanted: %s', async (scheme) => {
     const to = scheme + address;
     const attempts = [
       (signal: AbortSignal) => restoreRdb(sample.path, to, { timeoutMs: 600_000, signal }),
-      (signal: AbortSignal) => backupRdb(to, temporary.path('never.rdb'), { timeoutMs: 600_000, signal }),
+      (signal: AbortSignal) => saveRdb(to, temporary.path('never.rdb'), { timeoutMs: 600_000, signal }),
     ];
     for (const attempt of attempts) {
       const ending = new AbortController();
@@ -115,7 +115,7 @@ describe.skipIf(version === undefined)('one Redis', () => {
     await server[Symbol.asyncDispose]();
   });
 
-  it('is restored to, and a backup of it has the same keys', { timeout: WITHIN_MS }, async () => {
+  it('is restored to, and its saved file has the same keys', { timeout: WITHIN_MS }, async () => {
     await client.flushall();
     const report = await restoreRdb(sample.path, url);
     expect(report).toMatchObject({ restored: sample.keys, skipped: 0, refused: 0, unsent: 0 });
@@ -124,9 +124,9 @@ describe.skipIf(version === undefined)('one Redis', () => {
     for (const diskless of ['no', 'yes']) {
       await client.config('SET', 'repl-diskless-sync', diskless);
       await client.config('SET', 'repl-diskless-sync-delay', '0');
-      const out = temporary.path(`backup-${diskless}.rdb`);
-      const backup = await backupRdb(url, out);
-      expect(backup).toMatchObject({ keys: sample.keys, sources: 1, checksum: 'right' });
+      const out = temporary.path(`save-${diskless}.rdb`);
+      const report = await saveRdb(url, out);
+      expect(report).toMatchObject({ keys: sample.keys, sources: 1, checksum: 'right' });
       expect(await digestOf(out)).toBe(sample.digest);
     }
     expect(await client.info('replication')).toContain('connected_slaves:0');
@@ -154,16 +154,16 @@ describe.skipIf(version === undefined)('one Redis', () => {
     await client.set('zero', '0');
     expect(await client.info('keyspace')).toMatch(/db0:keys=1,[\s\S]*db3:keys=10,/);
     const all = temporary.path('all.rdb');
-    expect((await backupRdb(url, all)).keys).toBe(11);
+    expect((await saveRdb(url, all)).keys).toBe(11);
     const third = temporary.path('third.rdb');
-    expect((await backupRdb(`${url}/3`, third)).keys).toBe(10);
+    expect((await saveRdb(`${url}/3`, third)).keys).toBe(10);
     expect((await inspectRdb(third)).databases).toEqual([{ db: 3, keys: 10 }]);
     await client.flushall();
     expect(await restoreRdb(all, url, { db: 3 })).toMatchObject({ restored: 10, unwanted: 1 });
     await client.flushall();
     await expect(restoreRdb(all, url)).rejects.toThrow(/10 of its 11 keys are not in database 0; .* --db/);
     expect(await client.dbsize()).toBe(0);
-    await expect(backupRdb(url, third, { version: 9 })).rejects.toThrow(TypeError);
+    await expect(saveRdb(url, third, { version: 9 })).rejects.toThrow(TypeError);
   });
 
   it('is left alone if it has not the database of the address', { timeout: WITHIN_MS }, async () => {
@@ -173,9 +173,9 @@ describe.skipIf(version === undefined)('one Redis', () => {
     expect(await client.dbsize()).toBe(0);
   });
 
-  it('refuses a backup of a missing database', { timeout: WITHIN_MS }, async () => {
+  it('refuses to save a missing database', { timeout: WITHIN_MS }, async () => {
     const out = temporary.path('sixteenth.rdb');
-    await expect(backupRdb(`${url}/16`, out)).rejects.toThrow(/DB index is out of range/);
+    await expect(saveRdb(`${url}/16`, out)).rejects.toThrow(/DB index is out of range/);
     expect(existsSync(out)).toBe(false);
   });
 
@@ -183,13 +183,13 @@ describe.skipIf(version === undefined)('one Redis', () => {
     await using open = await startRedis(['--dir', temporary.folder, '--repl-diskless-sync-delay', '0']);
     const needless = `redis://:${encodeURIComponent(PASSWORD)}@127.0.0.1:${open.port}`;
     expect((await restoreRdb(sample.path, needless)).restored).toBe(sample.keys);
-    expect((await backupRdb(needless, temporary.path('open.rdb'))).keys).toBe(sample.keys);
+    expect((await saveRdb(needless, temporary.path('open.rdb'))).keys).toBe(sample.keys);
   });
 
   it('is given up before it begins its dump', { timeout: WITHIN_MS }, async () => {
     await client.config('SET', 'repl-diskless-sync-delay', '3600');
     const ending = new AbortController();
-    const aborted = backupRdb(url, temporary.path('aborted.rdb'), {
+    const aborted = saveRdb(url, temporary.path('aborted.rdb'), {
       signal: ending.signal,
       onProgress: ({ stage }) => {
         expect(stage).toBe('snapshot');
@@ -208,18 +208,18 @@ describe.skipIf(version === undefined)('one Redis', () => {
       message: expect.stringMatching(/: the server requires a password, as in redis:/),
     };
     await expect(restoreRdb(sample.path, without)).rejects.toMatchObject(wanted);
-    await expect(backupRdb(without, temporary.path('none.rdb'))).rejects.toMatchObject(wanted);
+    await expect(saveRdb(without, temporary.path('none.rdb'))).rejects.toMatchObject(wanted);
   });
 
   it('refuses a wrong password, in its own words', { timeout: WITHIN_MS }, async () => {
     const wrong = `redis://:wrong@127.0.0.1:${server.port}`;
     await expect(restoreRdb(sample.path, wrong)).rejects.toMatchObject({ code: 'WRONGPASS' });
     const out = temporary.path('none.rdb');
-    await expect(backupRdb(wrong, out)).rejects.toMatchObject({ code: 'WRONGPASS' });
-    await expect(backupRdb(`redis://127.0.0.1:${server.port}`, out)).rejects.toMatchObject({
+    await expect(saveRdb(wrong, out)).rejects.toMatchObject({ code: 'WRONGPASS' });
+    await expect(saveRdb(`redis://127.0.0.1:${server.port}`, out)).rejects.toMatchObject({
       code: 'NOAUTH',
     });
-    await expect(backupRdb(`redis://${await freeAddress()}`, out)).rejects.toMatchObject({ code: 'IO' });
+    await expect(saveRdb(`redis://${await freeAddress()}`, out)).rejects.toMatchObject({ code: 'IO' });
     expect(existsSync(out)).toBe(false);
     expect(leftovers()).toEqual([]);
   });
@@ -312,7 +312,7 @@ describe.skipIf(version === undefined)('one Redis', () => {
       await client.call('ACL', 'SETUSER', name, ...rights.replaceAll("'", '').split(' '));
     const as = (name: string) => `redis://${name}:secret@127.0.0.1:${server.port}`;
     expect((await restoreRdb(sample.path, as('restorer'))).restored).toBe(sample.keys);
-    expect((await backupRdb(as('archivist'), temporary.path('rights.rdb'))).keys).toBe(sample.keys);
+    expect((await saveRdb(as('archivist'), temporary.path('rights.rdb'))).keys).toBe(sample.keys);
   });
 
   it('that ends the connection because of a key gets the others', { timeout: WITHIN_MS }, async () => {
@@ -375,7 +375,7 @@ describe.skipIf(version === undefined)('a Redis Cluster', () => {
     for (const i of cluster.ports.keys()) cli(i, 'flushall');
   };
 
-  it('receives every key on the master of its slot, and returns a backup of all masters', {
+  it('receives every key on the master of its slot, and saves the keys of all masters', {
     timeout: WITHIN_MS,
   }, async () => {
     const report = await restoreRdb(sample.path, url);
@@ -385,7 +385,7 @@ describe.skipIf(version === undefined)('a Redis Cluster', () => {
     const again = await restoreRdb(sample.path, url, { onConflict: 'skip' });
     expect(again).toMatchObject({ restored: 0, skipped: sample.keys });
     const out = temporary.path('cluster.rdb');
-    expect(await backupRdb(url, out)).toMatchObject({ keys: sample.keys, sources: 3, checksum: 'right' });
+    expect(await saveRdb(url, out)).toMatchObject({ keys: sample.keys, sources: 3, checksum: 'right' });
     expect(await digestOf(out)).toBe(sample.digest);
     expect((await inspectRdb(out)).aux).toContainEqual(['redis-ver', version]);
     expect(leftovers()).toEqual([]);
@@ -399,15 +399,15 @@ describe.skipIf(version === undefined)('a Redis Cluster', () => {
     const taker = (owner + 1) % 3;
     cli(taker, 'cluster', 'setslot', slot, 'importing', ids[owner] ?? '');
     cli(owner, 'cluster', 'setslot', slot, 'migrating', ids[taker] ?? '');
-    await expect(backupRdb(url, temporary.path('moving.rdb'))).rejects.toMatchObject({ code: 'TRYAGAIN' });
+    await expect(saveRdb(url, temporary.path('moving.rdb'))).rejects.toMatchObject({ code: 'TRYAGAIN' });
     expect((await restoreRdb(sample.path, url)).restored).toBe(sample.keys);
     for (const i of [taker, owner, 3 - taker - owner])
       cli(i, 'cluster', 'setslot', slot, 'node', ids[taker] ?? '');
     expect((await restoreRdb(sample.path, url, { onConflict: 'skip' })).skipped).toBe(sample.keys);
-    expect((await backupRdb(url, temporary.path('moved.rdb'))).keys).toBe(sample.keys);
+    expect((await saveRdb(url, temporary.path('moved.rdb'))).keys).toBe(sample.keys);
   });
 
-  it('refuses a backup that no server could load', { timeout: WITHIN_MS }, async () => {
+  it('refuses a file that no server could load', { timeout: WITHIN_MS }, async () => {
     const load = (i: number, result: number): string =>
       cli(
         i,
@@ -416,10 +416,10 @@ describe.skipIf(version === undefined)('a Redis Cluster', () => {
       );
     expect(cluster.ports.map((_, i) => load(i, 1))).toEqual(['mylib', 'mylib', 'mylib']);
     const out = temporary.path('functions.rdb');
-    await backupRdb(url, out);
+    await saveRdb(url, out);
     expect((await inspectRdb(out)).libraries).toHaveLength(1);
     load(2, 2);
-    await expect(backupRdb(url, out)).rejects.toMatchObject({
+    await expect(saveRdb(url, out)).rejects.toMatchObject({
       code: 'NOT_SUPPORTED',
       message: expect.stringMatching(/^the function library 'mylib' differs between the masters/),
     });

@@ -4,7 +4,7 @@ import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { createServer, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { backupRdb, restoreRdb } from 'holdfast/rdb';
+import { restoreRdb, saveRdb } from 'holdfast/rdb';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { smallFile } from '../rdb/build.js';
 import { Temporary } from '../rdb/temporary.js';
@@ -60,10 +60,10 @@ const single = {
 };
 const resync = '+FULLRESYNC 0123456789012345678901234567890123456789 1\r\n';
 
-async function backup(answers: Record<string, string | readonly (string | Buffer)[]>, name: string) {
+async function save(answers: Record<string, string | readonly (string | Buffer)[]>, name: string) {
   await using redis = await server({ ...single, ...answers });
   const out = temporary.path(`${name}.rdb`);
-  const result = await backupRdb(redis.url, out, { retryMs: 400 }).catch((error: unknown) => error);
+  const result = await saveRdb(redis.url, out, { retryMs: 400 }).catch((error: unknown) => error);
   expect(readdirSync(temporary.folder).filter((file) => file.includes('.tmp'))).toEqual([]);
   if (result instanceof Error) expect(existsSync(out)).toBe(false);
   else expect(await readFile(out)).toEqual(dump);
@@ -83,7 +83,7 @@ it('a restore waits for a server that is loading', async () => {
 describe('a dump', () => {
   it('begins with its length, after empty lines that keep the connection alive', async () => {
     const head = Buffer.from(`$${dump.length}\r\n`);
-    const { result, asked } = await backup({ PSYNC: ['\n', '\n', resync, '\n', '\n', head, dump] }, 'length');
+    const { result, asked } = await save({ PSYNC: ['\n', '\n', resync, '\n', '\n', head, dump] }, 'length');
     expect(result).toMatchObject({ keys: 5, bytes: dump.length, checksum: 'right' });
     expect(asked.slice(-7)).toEqual([
       'AUTH user secret',
@@ -105,7 +105,7 @@ describe('a dump', () => {
       [whole, ...bytes(dump), mark.subarray(0, 7), mark.subarray(7)],
       [whole, dump, ...bytes(mark)],
     ]) {
-      const { result } = await backup({ PSYNC: [resync, ...pieces] }, 'mark');
+      const { result } = await save({ PSYNC: [resync, ...pieces] }, 'mark');
       expect(result).toMatchObject({ keys: 5, bytes: dump.length });
       await import('node:fs/promises').then(({ rm }) => rm(temporary.path('mark.rdb')));
     }
@@ -117,7 +117,7 @@ describe('a dump', () => {
       dump,
       Buffer.from('*1\r\n$4\r\nPING\r\n'),
     ]);
-    expect((await backup({ PSYNC: [resync, sent] }, 'followed')).result).toMatchObject({ keys: 5 });
+    expect((await save({ PSYNC: [resync, sent] }, 'followed')).result).toMatchObject({ keys: 5 });
   });
 
   it('works with servers that do not support all REPLCONF options', async () => {
@@ -125,7 +125,7 @@ describe('a dump', () => {
       'REPLCONF rdb-only': '-ERR Unrecognized REPLCONF option: rdb-only\r\n',
       PSYNC: [resync, `$${dump.length}\r\n`, dump],
     };
-    expect((await backup(answers, 'older')).result).toMatchObject({ keys: 5 });
+    expect((await save(answers, 'older')).result).toMatchObject({ keys: 5 });
   });
 });
 
@@ -168,14 +168,14 @@ describe('no dump', () => {
     ],
     ['when too short', { PSYNC: [resync, '$20\r\n', dump.subarray(0, 20)] }, 'CORRUPT'],
   ])('%s', async (name, answers, code) => {
-    expect((await backup(answers, name.replaceAll(' ', '-'))).result).toMatchObject({ code });
+    expect((await save(answers, name.replaceAll(' ', '-'))).result).toMatchObject({ code });
   });
 
   it('when it is given up', async () => {
     await using redis = await server({ ...single, PSYNC: [resync] });
     const out = temporary.path('aborted.rdb');
     const signal = AbortSignal.timeout(100);
-    await expect(backupRdb(redis.url, out, { signal })).rejects.toThrow();
+    await expect(saveRdb(redis.url, out, { signal })).rejects.toThrow();
     expect(readdirSync(temporary.folder).filter((file) => file.includes('.tmp'))).toEqual([]);
   });
 });

@@ -1,7 +1,7 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Keyspace, open, type Store, type StoreStatus } from 'holdfast';
-import { backupRdb, RestoreError, type RestoreProgress, restoreRdb } from 'holdfast/rdb';
+import { RestoreError, type RestoreProgress, restoreRdb, saveRdb } from 'holdfast/rdb';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Temporary } from '../rdb/temporary.js';
 import { repliesOf } from '../resp/raw-client.js';
@@ -395,7 +395,7 @@ describe('a cluster with users, several shards and a port in cluster mode', () =
     await store.call('SWAPDB', 0, db);
   }
 
-  it('keeps databases, functions and expiries in a restore and a backup', {
+  it('keeps databases, functions and expiries in a restore and a save', {
     timeout: WITHIN_MS,
   }, async () => {
     const [path, copy] = [temporary.path('all.rdb'), temporary.path('all-again.rdb')];
@@ -422,7 +422,7 @@ describe('a cluster with users, several shards and a port in cluster mode', () =
       restoredFunctions: 1,
     });
     for (const key of ['a', 'b', 'c']) expect(await sharded.store('a').call('FCALL', 'one', 1, key)).toBe(1);
-    await backupRdb(as('archivist'), copy);
+    await saveRdb(as('archivist'), copy);
     await using loaded = await open();
     await loaded.load(copy);
     for (let db = 0; db < 16; db++) await expectExpiries(loaded, db);

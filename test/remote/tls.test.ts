@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { Keyspace, open } from 'holdfast';
-import { backupRdb, restoreRdb } from 'holdfast/rdb';
+import { restoreRdb, saveRdb } from 'holdfast/rdb';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { run, start } from '../cli/run-cli.js';
 import { Temporary } from '../rdb/temporary.js';
@@ -38,13 +38,13 @@ describe.skipIf(!isReady)('a Redis behind TLS', () => {
   afterAll(() => server[Symbol.asyncDispose]());
 
   it.each(['localhost', '127.0.0.1'])(
-    'is restored to and backed up, at %s',
+    'is restored to and saved, at %s',
     { timeout: WITHIN_MS },
     async (host) => {
       const url = `rediss://${host}:${tlsPort}`;
       expect((await restoreRdb(sample.path, url, { tls, onConflict: 'replace' })).restored).toBe(sample.keys);
       const out = path(`${host}.rdb`);
-      expect((await backupRdb(url, out, { tls })).keys).toBe(sample.keys);
+      expect((await saveRdb(url, out, { tls })).keys).toBe(sample.keys);
       using keyspace = new Keyspace();
       await keyspace.load(out);
       expect(keyspace.digest()).toBe(sample.digest);
@@ -69,7 +69,7 @@ describe.skipIf(!isReady)('a Redis behind TLS', () => {
   it('is reached by the command line', { timeout: WITHIN_MS }, async () => {
     const from = ['--from', `rediss://127.0.0.1:${tlsPort}`];
     const out = path('cli.rdb');
-    const ended = await run(['rdb', 'backup', out, ...from, '--cacert', tls.caFile, ...own, '--json']);
+    const ended = await run(['rdb', 'save', out, ...from, '--cacert', tls.caFile, ...own, '--json']);
     // No warning about names of servers either.
     expect({ ...ended, stdout: '' }).toMatchObject({ exitCode: 0, stderr: '' });
     expect(existsSync(out)).toBe(true);
@@ -82,12 +82,12 @@ describe.skipIf(!isReady)('a Redis behind TLS', () => {
     timeout: WITHIN_MS,
   }, async () => {
     const from = ['--from', `rediss://localhost:${tlsPort}`];
-    const unknown = await run(['rdb', 'backup', path('no.rdb'), ...from, ...own]);
+    const unknown = await run(['rdb', 'save', path('no.rdb'), ...from, ...own]);
     expect(unknown).toMatchObject({
       exitCode: 1,
       stderr: expect.stringMatching(/^holdfast: IO: .*self-signed.*\n$/),
     });
-    const nameless = await run(['rdb', 'backup', path('no.rdb'), ...from, '--cacert', tls.caFile]);
+    const nameless = await run(['rdb', 'save', path('no.rdb'), ...from, '--cacert', tls.caFile]);
     expect(nameless).toMatchObject({
       exitCode: 1,
       stderr: expect.stringMatching(/^holdfast: IO: .*certificate.*\n$/),
@@ -96,7 +96,7 @@ describe.skipIf(!isReady)('a Redis behind TLS', () => {
   });
 
   it('is verified even if the process accepts all certificates', { timeout: WITHIN_MS }, async () => {
-    const args = ['rdb', 'backup', path('no.rdb'), '--from', `rediss://localhost:${tlsPort}`];
+    const args = ['rdb', 'save', path('no.rdb'), '--from', `rediss://localhost:${tlsPort}`];
     const { stderr } = await start(args, { NODE_TLS_REJECT_UNAUTHORIZED: '0' }).ended;
     expect(stderr).toMatch(/^holdfast: IO: .*self-signed/m);
   });
@@ -106,7 +106,7 @@ describe.skipIf(!isReady)('a Redis behind TLS', () => {
     [['--from', 'rediss://localhost:1', '--cert', 'x'], /^holdfast: USAGE: use --cert and --key together/],
     [['--from', 'rediss://localhost:1', '--cacert', 'no/file'], /^holdfast: TLS: .*no\/file .*ENOENT/],
   ])('is asked for as it has to be: %j', async (args, argv) => {
-    const { exitCode, stderr } = await run(['rdb', 'backup', path('no.rdb'), ...args]);
+    const { exitCode, stderr } = await run(['rdb', 'save', path('no.rdb'), ...args]);
     expect({ exitCode, stderr }).toEqual({ exitCode: 2, stderr: expect.stringMatching(argv) });
   });
 });

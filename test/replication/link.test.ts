@@ -125,7 +125,7 @@ describe.for(SERVERS)('%s', { timeout: 60_000 }, (program) => {
 });
 
 describe.skipIf(redisVersion() === undefined)('tools', { timeout: 60_000 }, () => {
-  anyTest('redis-cli and holdfast rdb backup receive files, writes and pings', async () => {
+  anyTest('redis-cli and holdfast rdb save receive files, writes and pings', async () => {
     using dir = temporaryDirectory();
     await using store = await open(RESP);
     const [port, file] = [String(store.respAddress?.port), join(dir.path, 'file.rdb')];
@@ -147,7 +147,7 @@ describe.skipIf(redisVersion() === undefined)('tools', { timeout: 60_000 }, () =
     await promisify(execFile)('redis-cli', ['-p', port, '--functions-rdb', file]);
     expect(await content()).toEqual([0, 1, [-2]]);
     await store.call('HEXPIRE', 'h', 9000, 'FIELDS', 1, 'a');
-    expect(await start(['rdb', 'backup', file, '--from', `redis://127.0.0.1:${port}`]).ended).toMatchObject({
+    expect(await start(['rdb', 'save', file, '--from', `redis://127.0.0.1:${port}`]).ended).toMatchObject({
       exitCode: 0,
     });
     expect(await content()).toEqual([1, 1, [1]]);

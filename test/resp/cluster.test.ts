@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { open, type Store } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
-import { backupRdb, restoreRdb } from 'holdfast/rdb';
+import { restoreRdb, saveRdb } from 'holdfast/rdb';
 import { Cluster, type ClusterOptions, Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
 import { firstSlotOf, shardOfSlot } from '../../dist/engine/router.js';
@@ -37,12 +37,12 @@ async function expectEachKeyOnce(client: Cluster): Promise<void> {
   expect(pages.flat(2).sort()).toEqual(KEYS);
 }
 
-/** Checks `open({ redis })`, backups and restores through the port of `store`, which has {@link KEYS}. */
+/** Checks `open({ redis })`, saves and restores through the port of `store`, which has {@link KEYS}. */
 async function expectOwnToolsWork(store: Store): Promise<void> {
   using dir = temporaryDirectory();
-  const [url, path] = [`redis://127.0.0.1:${portOf(store)}`, join(dir.path, 'backup.rdb')];
+  const [url, path] = [`redis://127.0.0.1:${portOf(store)}`, join(dir.path, 'dump.rdb')];
   await using remote = await open({ redis: url });
-  await backupRdb(url, path);
+  await saveRdb(url, path);
   await remote.flushall();
   expect(await store.dbsize()).toBe(0);
   await restoreRdb(path, url);
@@ -236,7 +236,7 @@ describe('with the option cluster', () => {
     );
   });
 
-  test('open({ redis }), backups and restores work', async () => {
+  test('open({ redis }), saves and restores work', async () => {
     await fill(a);
     await expectOwnToolsWork(b);
   });

@@ -156,7 +156,7 @@ describe('without peers', () => {
     const [first, paused] = [await workers.start(), await workers.start()];
     const lock = join(workers.dir, 'lock');
     await using store = await open({ dir: workers.dir });
-    const names = [first, paused].map(({ pid }) => `holdfast-backup-${pid}-1.rdb`);
+    const names = [first, paused].map(({ pid }) => `holdfast-rdb-${pid}-1.rdb`);
     for (const name of names) writeFileSync(join(workers.dir, name), 'a part');
     paused.signal('SIGSTOP');
     await workers.end(first, 'kill');

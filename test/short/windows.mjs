@@ -155,7 +155,7 @@ export const CHECKS = {
       const client = new Redis(url);
       assertEqual(await client.incr('n'), expected);
       await rejects(holdfast(...args), /holdfast dev already runs/);
-      await holdfast('rdb', 'backup', dump, '--from', url);
+      await holdfast('rdb', 'save', dump, '--from', url);
       await holdfast('rdb', 'convert', dump, copy);
       await holdfast('rdb', 'check', copy);
       await holdfast('rdb', 'diff', dump, copy);

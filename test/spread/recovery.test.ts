@@ -115,36 +115,36 @@ describe('the recovery of a shard', { timeout: 180_000 }, () => {
     expect(await asked.get(KEY)).toBe('1');
   });
 
-  it('empties a shard without a copy only on request, and a backup fills it again', async () => {
+  it('empties a shard without a copy only on request, and an RDB file fills it again', async () => {
     using dir = temporaryDirectory();
     await using cluster = await openSpread({ ...SMALL, copies: 1 });
     await fill(cluster.store('a'));
     const [lost = ''] = await copiesOf(cluster.store('a'), 2);
     const [store] = cluster.stores.filter(({ name }) => name !== lost) as [Store];
-    const backup = join(dir.path, 'all.rdb');
-    await store.save(backup);
+    const saved = join(dir.path, 'all.rdb');
+    await store.save(saved);
     await lose(cluster, lost);
     await expect(store.members.recover()).rejects.toThrow(`no copy is left of shard 2 (on ${lost})`);
     await expect(store.members.recover({ emptyShards: [1, 2] })).rejects.toThrow('shard 1 cannot be emptied');
     const { stdout } = await run(['recover', '--peer', cluster.address(store.name), '--empty-shards', '2']);
     expect(stdout).toMatch(/2\W+\w\W+all keys/);
     expect(await valuesOf(store)).toEqual(TAGS.with(2, null as never));
-    await store.load(backup);
+    await store.load(saved);
     await store.members.remove(lost);
     expect(await valuesOf(store)).toEqual(TAGS);
   });
 });
 
 describe('the recovery of a whole cluster with spread data', { timeout: 180_000 }, () => {
-  it('refuses the only survivor if it lacks a shard, running or stopped, and continues from a backup', async () => {
+  it('refuses the only survivor if it lacks a shard, running or stopped, and continues from an RDB file', async () => {
     using dir = temporaryDirectory();
     await using cluster = await openSpread({ ...SMALL, copies: 2 });
     const a = cluster.store('a');
     await fill(a);
     const held = await heldShards(a);
     const lacked = [1, 2, 3].find((shard) => !held.includes(shard));
-    const backup = join(dir.path, 'all.rdb');
-    await a.save(backup);
+    const saved = join(dir.path, 'all.rdb');
+    await a.save(saved);
     await vi.waitFor(async () => expect(await heldShards(a)).toEqual(held), LONG);
     await lose(cluster, 'b', 'c');
     const reason = new RegExp(`it lacks shard ${lacked} \\(on (b, c|c, b)\\)\\.`);
@@ -154,7 +154,7 @@ describe('the recovery of a whole cluster with spread data', { timeout: 180_000 
 
     const peers = await freePeers(['x', 'y', 'z']);
     const flags = ['--shards', '4', '--copies', '2', '--peers', `x=${peers.x},y=${peers.y},z=${peers.z}`];
-    const recovered = await run(['recover', join(dir.path, 'x'), '--name', 'x', '--rdb', backup, ...flags]);
+    const recovered = await run(['recover', join(dir.path, 'x'), '--name', 'x', '--rdb', saved, ...flags]);
     expect(recovered).toMatchObject({ exitCode: 0 });
     const options = { ...PATIENT, peers, shards: 4, copies: 2, closeTimeoutMs: 100 };
     await using x = await open({ ...options, name: 'x', dir: join(dir.path, 'x') });

@@ -64,7 +64,7 @@ const NOT_COMPARED: Readonly<Record<string, RegExp>> = {
   'they depend on the members: see resp.test.ts and resp-cluster.test.ts':
     /^(wait|waitaof|sentinel\|.*|cluster\|(info|myid|nodes|replicas|shards|slaves|slots))$/,
   'the tests of subscriptions with spread data have them': /subscribe$|^pubsub\|/,
-  'the tests of backups with spread data have them':
+  'the tests of saves with spread data have them':
     /^(save|bgsave|p?sync|replconf|replicaof|slaveof|holdfast\.waitreplicas|debug\|digest)$/,
 };
 

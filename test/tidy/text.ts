@@ -21,7 +21,7 @@ const CLOCK_READERS: Readonly<Record<string, string>> = {
   'src/redis-engine/servers.ts': 'limits the repetitions of a request',
   'src/redis-engine/waits.ts': 'passes the remaining time to the server',
   'src/rdb-tools/remote/first-contact.ts': 'limits the wait for a server that is starting',
-  'src/rdb-tools/remote/index.ts': 'tells how long a backup took',
+  'src/rdb-tools/remote/index.ts': 'tells how long a save took',
   'src/rdb-tools/remote/restore-run.ts': 'gives up when too long nothing moves',
   'src/rdb-tools/remote/tally.ts': 'reports the duration of a restore',
 };

@@ -138,7 +138,7 @@ describe('peers with TLS', WITHIN, () => {
   });
 
   it('serve the commands of the command line', async () => {
-    const [address, respPort, file] = [await freeAddress(), await freePort(), join(dir, 'backup.rdb')];
+    const [address, respPort, file] = [await freeAddress(), await freePort(), join(dir, 'dump.rdb')];
     const env = { HOLDFAST_SECRET: secret, HOLDFAST_TLS_CA: tls.caFile };
     const flags = ['--tls-cert', tls.certFile, '--tls-key', tls.keyFile];
     const forClients = authority.issue({ names: 'DNS:holdfast-peer,DNS:localhost' });
@@ -159,11 +159,11 @@ describe('peers with TLS', WITHIN, () => {
     await client.set('key', 'value');
     const url = `rediss://localhost:${respPort}`;
     for (const args of [
-      ['backup', file, '--from', url],
+      ['save', file, '--from', url],
       ['restore', file, '--to', url, '--prefix', 'old:'],
     ])
       expect(await run(['rdb', ...args, '--cacert', tls.caFile])).toMatchObject({ exitCode: 0, stderr: '' });
-    expect((await run(['rdb', 'backup', file, '--from', address])).stderr).toContain('use its RESP port');
+    expect((await run(['rdb', 'save', file, '--from', address])).stderr).toContain('use its RESP port');
     expect(await client.get('old:key')).toBe('value');
     const recover = [
       'recover',

@@ -13,8 +13,7 @@ import { type Primary, startPrimary, until } from './support.js';
 
 const fails = (call: Promise<unknown>, code: string) => expect(call).rejects.toMatchObject({ code });
 const isReceiving = (store: Store) => until(() => store.upstream.status()?.progress?.bytes);
-const temporaryFiles = (dir: string) =>
-  readdirSync(dir).filter((name) => name.startsWith('holdfast-backup-'));
+const temporaryFiles = (dir: string) => readdirSync(dir).filter((name) => name.startsWith('holdfast-rdb-'));
 
 /** Starts a server that needs 30 seconds for a copy. */
 async function startSlow(program: string): Promise<Primary> {

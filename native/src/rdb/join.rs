@@ -22,7 +22,7 @@ pub struct JoinOptions {
     /// Selects the keys.
     pub filter: Filter,
     /// Whether the function libraries of all files but the first are dropped. Each shard of a store receives a
-    /// library at its own time, and a deployment that replaces one during a backup must not make the backup fail.
+    /// library at its own time, and a deployment that replaces one during a save must not make the save fail.
     pub only_first_libraries: bool,
 }
 

@@ -4,7 +4,7 @@ import { serverAddresses, wholeNumber } from '../common/arguments.js';
 import { timeoutFlag } from '../common/flags.js';
 import { examples, type Finish } from '../common/help.js';
 import type { ConvertCommandOptions } from './convert.js';
-import type { BackupOptions, RestoreOptions } from './remote.js';
+import type { RestoreOptions, SaveCommandOptions } from './remote.js';
 import { skipUnsupportedFlag } from './unsupported.js';
 
 const FILE = 'path of an RDB file, or - for stdin';
@@ -139,9 +139,9 @@ function restore(finish: Finish): Command {
     });
 }
 
-function backup(finish: Finish): Command {
-  return remote(new Command('backup'))
-    .description('take a backup of a running store, or of Redis, as an RDB file')
+function save(finish: Finish): Command {
+  return remote(new Command('save'))
+    .description('save the data of a running store, or of Redis, as an RDB file')
     .argument('<out>', 'file to write; an existing file is replaced when the new one is complete')
     .requiredOption('--from <host:port,...>', ELSEWHERE, serverAddresses)
     .addOption(
@@ -157,13 +157,13 @@ function backup(finish: Finish): Command {
     .addHelpText(
       'after',
       examples(
-        'holdfast rdb backup backup.rdb --from 10.0.0.1:6379',
-        'holdfast rdb backup cluster.rdb --from redis://10.0.0.9:7000',
+        'holdfast rdb save dump.rdb --from 10.0.0.1:6379',
+        'holdfast rdb save cluster.rdb --from redis://10.0.0.9:7000',
       ),
     )
-    .action(async (out: string, options: BackupOptions) => {
-      const { rdbBackupCommand } = await import('./remote.js');
-      finish(await rdbBackupCommand(out, options));
+    .action(async (out: string, options: SaveCommandOptions) => {
+      const { rdbSaveCommand } = await import('./remote.js');
+      finish(await rdbSaveCommand(out, options));
     });
 }
 
@@ -181,7 +181,7 @@ function withSelection(command: Command): Command {
     .addOption(skipUnsupportedFlag());
 }
 
-/** Adds the common options of restores and backups. */
+/** Adds the common options of restores and saves. */
 function remote(command: Command): Command {
   return command
     .option(
@@ -216,11 +216,11 @@ function addType(text: string, types: readonly string[] = []): readonly string[]
 /** Defines `holdfast rdb` and its subcommands. */
 export function rdb(finish: Finish): Command {
   const command = new Command('rdb')
-    .description('inspect, compare, convert and restore RDB files, and take backups')
+    .description('inspect, compare, convert, save and restore RDB files')
     .addHelpText(
       'after',
       `${examples('holdfast rdb inspect dump.rdb')}\n\nExit code 2 can also mean that a file cannot be used.`,
     );
-  for (const make of [inspect, check, json, diff, convert, restore, backup]) command.addCommand(make(finish));
+  for (const make of [inspect, check, json, diff, convert, save, restore]) command.addCommand(make(finish));
   return command;
 }

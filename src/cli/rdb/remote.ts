@@ -1,4 +1,4 @@
-/** `holdfast rdb restore` and `holdfast rdb backup`. */
+/** `holdfast rdb restore` and `holdfast rdb save`. */
 import { constants } from 'node:fs';
 import { access } from 'node:fs/promises';
 import { basename } from 'node:path';
@@ -8,12 +8,12 @@ import { checkClientTls } from '../../options/tls.js';
 import { closePool } from '../../rdb/index.js';
 import { readableTwice } from '../../rdb/twice.js';
 import {
-  type BackupReport,
-  backupRdb,
   type Conflict,
   RestoreError,
   type RestoreReport,
   restoreRdb,
+  type SaveReport,
+  saveRdb,
 } from '../../rdb-tools/remote/index.js';
 import { SECRET_VARIABLES } from '../common/arguments.js';
 import { readTls } from '../common/credentials.js';
@@ -46,8 +46,8 @@ export interface RestoreOptions extends RemoteOptions, SelectionFlags {
   onConflict: Conflict;
 }
 
-/** Options of `holdfast rdb backup`. */
-export interface BackupOptions extends RemoteOptions {
+/** Options of `holdfast rdb save`. */
+export interface SaveCommandOptions extends RemoteOptions {
   from: string[];
   rdbVersion?: number;
   stale?: boolean;
@@ -85,16 +85,16 @@ export async function rdbRestoreCommand(path: string, options: RestoreOptions): 
   }
 }
 
-/** Takes a backup. Resolves to the exit code, which is 1 if the file lacks shards. */
-export async function rdbBackupCommand(path: string, options: BackupOptions): Promise<number> {
+/** Saves the data of a server. Resolves to the exit code, which is 1 if the file lacks shards. */
+export async function rdbSaveCommand(path: string, options: SaveCommandOptions): Promise<number> {
   const { from, rdbVersion, stale, timeoutMs, retryMs, json = false } = options;
   if (path === '-')
-    throw new UsageError('cannot write a backup to stdout, because it is verified first; name a file');
+    throw new UsageError('cannot save to stdout, because the file is verified first; name a file');
   const tls = await tlsFor(from, options);
-  const bar = new ProgressLine(`backing up to ${basename(path)}`);
+  const bar = new ProgressLine(`saving to ${basename(path)}`);
   try {
     const report = await interruptibly(bar, (signal) =>
-      backupRdb(from, path, {
+      saveRdb(from, path, {
         password: readPassword(),
         tls,
         timeoutMs,
@@ -108,7 +108,7 @@ export async function rdbBackupCommand(path: string, options: BackupOptions): Pr
         },
       }),
     );
-    printLine(json ? JSON.stringify(report, null, 2) : renderBackup(report));
+    printLine(json ? JSON.stringify(report, null, 2) : renderSave(report));
     return report.missingShards === undefined ? 0 : 1;
   } catch (error) {
     throw asOfFile(interruptionOf(error));
@@ -132,7 +132,7 @@ async function usable(path: string): Promise<void> {
   }
 }
 
-/** Converts errors of the backup file, which have another exit code than those of the server. */
+/** Converts errors of the saved file, which have another exit code than those of the server. */
 function asOfFile(error: unknown): unknown {
   if (!(error instanceof HoldfastError) || error.code !== 'IO') return error;
   const { cause, message } = error;
@@ -210,7 +210,7 @@ function renderRestore(report: RestoreReport): string {
   return [...lines, ...unsupportedLines(report.unsupported)].join('\n');
 }
 
-function renderBackup(report: BackupReport): string {
+function renderSave(report: SaveReport): string {
   const { keys, bytes, sources, checksum, stalenessMs, durationMs } = report;
   const rows = [
     ['keys', keys],

@@ -111,7 +111,7 @@ export class Peer {
     await Promise.all([this.#ready.promise, directory?.reachSocket()]);
     this.worker.tell('caughtUp');
     await this.worker.call('joined');
-    if (this.hasLock) await directory?.removeLeftBackups();
+    if (this.hasLock) await directory?.removeLeftRdbFiles();
   }
 
   /** False while another process has the lock of the directory, so that this one is a replica (rule W1). */
@@ -135,7 +135,7 @@ export class Peer {
     this.#replicaName = undefined;
     this.worker.tell('caughtUp');
     this.#event({ event: 'directory', hasLock: true });
-    void this.#directory?.removeLeftBackups();
+    void this.#directory?.removeLeftRdbFiles();
     return undefined;
   }
 

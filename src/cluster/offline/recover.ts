@@ -31,7 +31,7 @@ export interface RecoverOptions extends PeerCredentials {
   readonly name: string;
   /** How long to wait for each of the other members. */
   readonly timeoutMs: number;
-  /** The members of the new cluster, if the directory was made of a backup. Default: the previous ones. */
+  /** The members of the new cluster, if the directory was made of an RDB file. Default: the previous ones. */
   readonly members?: readonly Member[];
   /** With `members`: the option `copies` of the new cluster. The survivor has all shards at first. */
   readonly copies?: number | undefined;
@@ -97,7 +97,7 @@ export async function recoverCluster(options: RecoverOptions): Promise<readonly 
 }
 
 /**
- * Returns the members of a cluster that is made of a backup, or undefined for a survivor.
+ * Returns the members of a cluster that is made of an RDB file, or undefined for a survivor.
  *
  * The placement table gives no shard to a new member until it votes (rule H4). Such a member would be open as soon as it has
  * shard 0, while all other shards have their only copy on the first member. So with `copies`, the members count as ones that
@@ -130,7 +130,7 @@ async function tablesOf(
 }
 
 /**
- * Throws `HAS_QUORUM` if the survivor and the reachable members form a majority, or, for a backup, `NOT_ALLOWED` if any member is
+ * Throws `HAS_QUORUM` if the survivor and the reachable members form a majority, or, for an RDB file, `NOT_ALLOWED` if any member is
  * reachable. The previous cluster could then continue beside the recovered one, and both would acknowledge
  * writes.
  */
@@ -153,7 +153,7 @@ export async function refuseMajority(members: readonly Member[], options: Recove
   );
   const up = replies.filter((found) => found !== undefined);
   if (options.members !== undefined && up.length > 0) {
-    const text = `${up.join(', ')} can be reached, and may have newer data than the backup`;
+    const text = `${up.join(', ')} can be reached, and may have newer data than the RDB file`;
     throw new HoldfastError(
       'NOT_ALLOWED',
       `${text}: stop all peers first, and recover a surviving peer if there is one`,

@@ -6,7 +6,7 @@ import { backoffMs } from '../../base/backoff.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { clearTimeout, setTimeout, sleep } from '../../base/timers.js';
 import { HoldfastError } from '../../errors.js';
-import { removeLeftBackups } from '../../files/temporary-files.js';
+import { removeLeftRdbFiles } from '../../files/temporary-files.js';
 import { DirectoryLock } from '../../log/directory-lock.js';
 import { checkStillThere, type OpenFile } from '../../log/durable-file.js';
 import { readFounding, readIdentity, type StoredIdentity } from '../../log/identity.js';
@@ -276,11 +276,11 @@ export class DirectoryAccess {
     void takingOver.then(() => clearTimeout(timer));
   }
 
-  /** Removes the temporary files of backups that killed processes have left. After an error, the next start tries again. */
-  async removeLeftBackups(): Promise<void> {
+  /** Removes the temporary RDB files that killed processes have left. After an error, the next start tries again. */
+  async removeLeftRdbFiles(): Promise<void> {
     // This call removes the files of the killed processes from the folder, so that they no longer count as waiting.
     hasOtherProcesses(this.#dir);
-    await removeLeftBackups(this.#dir, (pid) => isWaiting(this.#dir, pid)).catch(() => {});
+    await removeLeftRdbFiles(this.#dir, (pid) => isWaiting(this.#dir, pid)).catch(() => {});
   }
 
   /** Calls `onShared` once, as soon as another process has the directory open. {@link stopWatching} cancels that. */

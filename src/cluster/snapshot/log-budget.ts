@@ -73,7 +73,7 @@ export class LogBudget {
    * Returns whether the logs together exceed `limitBytes`, and a snapshot of `shard` would free the most.
    *
    * Each running snapshot raises the limit. Otherwise fast writes would start the snapshots of all shards at once. It does
-   * not forbid another one, because it can wait long for a slow entry or a backup, while the other logs grow.
+   * not forbid another one, because it can wait long for a slow entry or a save, while the other logs grow.
    */
   isDue(shard: ShardId, limitBytes: number): boolean {
     const own = this.usageOf(shard).coverableBytes;

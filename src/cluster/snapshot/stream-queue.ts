@@ -37,7 +37,7 @@ export class StreamQueue {
    * Ends transfers that have become useless. Those of a former leader would notice that only with their next chunk.
    *
    * If the log no longer continues a snapshot, its followers would need the next one right after it. They would
-   * occupy the only snapshot of the keyspace almost all the time. So they back off, and backups can run meanwhile.
+   * occupy the only snapshot of the keyspace almost all the time. So they back off, and saves can run meanwhile.
    */
   tick(): void {
     const { clock, host } = this.#deps;
@@ -105,7 +105,7 @@ export class StreamQueue {
     return this.#deps.host.raft.status().role === 'leader';
   }
 
-  /** Returns undefined if a backup has begun meanwhile. */
+  /** Returns undefined if a save has begun meanwhile. */
   #start(): SharedStream | undefined {
     const { store, machine, clock } = this.#deps;
     const { mark, state } = describeApplied(this.#deps);

@@ -246,7 +246,7 @@ function noCopyError(
     `no copy is left of ${describeShards(decided, shards)}, so nothing was recovered. Start one of these members with ` +
       `its directory. If the cluster has an archive (the option backup), start all peers with empty directories to restore it. ` +
       `Otherwise discard the keys with emptyShards: [${shards.join(', ')}] (--empty-shards ${shards.join()}), ` +
-      `and restore a backup.${rescue}`,
+      `and restore an RDB file.${rescue}`,
   );
 }
 

@@ -1,4 +1,4 @@
-/** Finds the server that a restore or a backup talks to, and whether it is a holdfast peer. */
+/** Finds the server that a restore or a save talks to, and whether it is a holdfast peer. */
 import { backoffMs, type PauseRange } from '../../base/backoff.js';
 import { performance, sleep } from '../../base/timers.js';
 import { HoldfastError } from '../../errors.js';

@@ -1,4 +1,4 @@
-/** Restores RDB files to running stores, Redis servers and Redis Clusters, and takes backups of them. */
+/** Restores RDB files to running stores, Redis servers and Redis Clusters, and saves their data as RDB files. */
 
 import { isError } from '../../base/kinds.js';
 import { performance } from '../../base/timers.js';
@@ -9,13 +9,13 @@ import type { KeyFilter } from '../../rdb/index.js';
 import { Output } from '../../rdb/output.js';
 import type { SkipUnsupported } from '../../rdb/unsupported.js';
 import { addressesOf } from './first-contact.js';
-import { checkBackupOptions, checkRestoreOptions } from './options.js';
-import { dumpRedis } from './redis-backup.js';
+import { checkRestoreOptions, checkSaveOptions } from './options.js';
+import { dumpRedis } from './redis-save.js';
 import { RedisTarget } from './redis-target.js';
-import type { BackupReport, RestoreReport } from './report.js';
+import type { RestoreReport, SaveReport } from './report.js';
 import { type Conflict, type RestoreProgress, RestoreRun } from './restore-run.js';
 
-export { type BackupReport, type RefusedKey, RestoreError, type RestoreReport } from './report.js';
+export { type RefusedKey, RestoreError, type RestoreReport, type SaveReport } from './report.js';
 export type { Conflict, RestoreProgress } from './restore-run.js';
 
 /** How to connect to a store or to Redis. */
@@ -86,8 +86,8 @@ export async function restoreRdb(
   }
 }
 
-/** Progress of a backup. */
-export interface BackupProgress {
+/** Progress of a save. */
+export interface SaveProgress {
   /**
    * `'snapshot'`: the server creates the snapshot, `done` is 0 of 1. `'transfer'`: `done` is the
    * number of received bytes.
@@ -98,8 +98,8 @@ export interface BackupProgress {
   readonly total: number | undefined;
 }
 
-/** Options of {@link backupRdb}. */
-export interface BackupRdbOptions extends RemoteOptions {
+/** Options of {@link saveRdb}. */
+export interface SaveRdbOptions extends RemoteOptions {
   /**
    * RDB version of the file, 9 to 12. Only for stores, because Redis uses its own version. Default: 10, or 12 if a hash
    * has fields that expire.
@@ -108,11 +108,11 @@ export interface BackupRdbOptions extends RemoteOptions {
   /**
    * Saves the data that the peer has, also without a majority. It can lack the last writes: see `stalenessMs` in the result.
    * With `copies`, it can also lack shards: see `missingShards`. Such a file replaces no existing one: the call rejects with `NOT_EMPTY`.
-   * Only for stores. Default: false, so the backup has every write that was acknowledged before the call.
+   * Only for stores. Default: false, so the file has every write that was acknowledged before the call.
    */
   stale?: boolean | undefined;
-  /** Called regularly. If it throws, the backup ends. */
-  onProgress?: (progress: BackupProgress) => void;
+  /** Called regularly. If it throws, the save ends. */
+  onProgress?: (progress: SaveProgress) => void;
 }
 
 /** Maximum time without data from a Redis server, equal to its default `repl-timeout`. */
@@ -120,7 +120,7 @@ const SILENCE_MS = 60_000;
 
 /**
  * Saves the data of a running store or of Redis as an RDB file. The file contains the state at a single point
- * in time. A Redis Cluster has one for each master, and a stale backup with `copies` one for each shard. The file appears at `path`
+ * in time. A Redis Cluster has one for each master, and a stale save with `copies` one for each shard. The file appears at `path`
  * when it is complete, verified and synced.
  *
  * @param from - An address like `to` of {@link restoreRdb}. The server sends its data as to a replica (`PSYNC`). With a
@@ -130,13 +130,13 @@ const SILENCE_MS = 60_000;
  * received data is damaged; `NOT_SUPPORTED` for a key that the RDB version cannot store; `TRYAGAIN` if slots of a Redis
  * Cluster move meanwhile; the code of a server error.
  */
-export async function backupRdb(
+export async function saveRdb(
   from: string | readonly string[],
   path: string,
-  options: BackupRdbOptions = {},
-): Promise<BackupReport> {
+  options: SaveRdbOptions = {},
+): Promise<SaveReport> {
   const startedMs = performance.now();
-  const timeLimits = checkBackupOptions(options);
+  const timeLimits = checkSaveOptions(options);
   const { version, stale = false, signal, onProgress } = options;
   const output = await Output.for(path);
   try {

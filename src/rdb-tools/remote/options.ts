@@ -1,7 +1,7 @@
 import { checkOptions } from '../../rdb/options.js';
 import { checkVersion } from '../../rdb/save.js';
 import { checkSelection } from '../selection.js';
-import type { BackupRdbOptions, RemoteOptions, RestoreRdbOptions } from './index.js';
+import type { RemoteOptions, RestoreRdbOptions, SaveRdbOptions } from './index.js';
 import type { Conflict } from './restore-run.js';
 
 const TIMEOUT_MS = 2_000;
@@ -26,7 +26,7 @@ export function checkRestoreOptions(options: RestoreRdbOptions) {
 }
 
 /** @throws TypeError or RangeError for an invalid option. */
-export function checkBackupOptions(options: BackupRdbOptions): TimeLimits {
+export function checkSaveOptions(options: SaveRdbOptions): TimeLimits {
   checkOptions(options, ['version', 'stale', ...REMOTE]);
   checkVersion(options.version);
   return checkTimeLimits(options);

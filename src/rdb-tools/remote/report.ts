@@ -1,4 +1,4 @@
-/** The reports of restores and backups. */
+/** The reports of restores and saves. */
 import { HoldfastError } from '../../errors.js';
 import type { Consistency } from '../../rdb/consistency.js';
 import type { UnsupportedKeys } from '../../rdb/unsupported.js';
@@ -52,8 +52,8 @@ export interface RestoreReport extends Consistency {
   readonly durationMs: number;
 }
 
-/** The result of a backup. */
-export interface BackupReport extends Consistency {
+/** The result of a save. */
+export interface SaveReport extends Consistency {
   /** Number of keys in the file. */
   readonly keys: number;
   /** Size of the file. */
@@ -62,7 +62,7 @@ export interface BackupReport extends Consistency {
   readonly sources: number;
   /** `disabled` or `none` if the server does not write a checksum. */
   readonly checksum: 'right' | 'disabled' | 'none';
-  /** With the option `stale`: the greatest possible age of the data in milliseconds, when the backup began. */
+  /** With the option `stale`: the greatest possible age of the data in milliseconds, when the save began. */
   readonly stalenessMs?: number;
   /** Duration in milliseconds. */
   readonly durationMs: number;

@@ -38,11 +38,11 @@ function parseOption(name: Buffer | undefined, value: Buffer | undefined): Redis
     case 'VERSION':
       return { hasFieldExpiries: Number.parseInt(text, 10) >= FIELD_EXPIRY_VERSION };
     case 'RDB-ONLY':
-      return number === 0 || number === 1 ? { isBackup: number === 1 } : NOT_INTEGER;
-    case 'HOLDFAST-BACKUP':
+      return number === 0 || number === 1 ? { isRdbOnly: number === 1 } : NOT_INTEGER;
+    case 'HOLDFAST-SAVE':
       return text === 'fresh' || text === 'stale'
-        ? { isBackup: true, freshness: text }
-        : 'ERR holdfast-backup must be fresh or stale';
+        ? { isRdbOnly: true, freshness: text }
+        : 'ERR holdfast-save must be fresh or stale';
     case 'HOLDFAST-RDB-VERSION':
       return RDB_VERSIONS.includes(number)
         ? { rdbVersion: number }
@@ -71,7 +71,7 @@ function replconf(argv: readonly Buffer[], client: Client): string {
 function startLink(client: Client, server: ServerContext, wanted?: WantedPosition): string {
   if (client.replica !== undefined) return '';
   const { replicaRefusal } = server.distribution;
-  if (replicaRefusal && !DECLARED.get(client)?.isBackup) return encode.error(replicaRefusal);
+  if (replicaRefusal && !DECLARED.get(client)?.isRdbOnly) return encode.error(replicaRefusal);
   if ([...server.clients.values()].filter(({ replica }) => replica).length >= limits.respReplicasMax) {
     return encode.error(
       `NOMASTERLINK this peer already has ${limits.respReplicasMax} replicas; use another peer`,
@@ -115,7 +115,7 @@ function countReply(count: number, { keyspaces }: ServerContext): string {
   if (!key) return encode.integer(count);
   return encode.error(
     `ERR all writes have reached ${count} of the replicas, but the fields of '${excerpt(key)}' would never expire there; ` +
-      'use only Valkey 9 or later as replicas, or restore a backup',
+      'use only Valkey 9 or later as replicas, or restore an RDB file',
   );
 }
 

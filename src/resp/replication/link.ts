@@ -49,28 +49,28 @@ export async function catchUp(server: ServerContext): Promise<void> {
 
 /**
  * Returns the greatest possible age of this peer's data in milliseconds. Refuses a peer that has never caught up,
- * because it has only a part of the keys, and its backup would look complete.
+ * because it has only a part of the keys, and its file would look complete.
  */
 async function knownStaleness(server: ServerContext): Promise<number> {
   const stalenessMs = await server.store.staleness();
   if (!Number.isFinite(stalenessMs))
-    throw new HoldfastError('NOT_READY', 'this peer has not caught up since its start; back up another one');
+    throw new HoldfastError('NOT_READY', 'this peer has not caught up since its start; use another peer');
   checkCopyIsComplete(server.keyspaces);
   return Math.ceil(stalenessMs);
 }
 
-/** A peer that lags must not replace the newer data of a replica, so only a stale backup skips {@link catchUp}. */
+/** A peer that lags must not replace the newer data of a replica, so only a stale save skips {@link catchUp}. */
 export async function prepareSnapshot(
   server: ServerContext,
-  { isBackup, freshness }: SnapshotOptions,
+  { isRdbOnly, freshness }: SnapshotOptions,
 ): Promise<number | undefined> {
-  if (isBackup && freshness === 'stale') return knownStaleness(server);
+  if (isRdbOnly && freshness === 'stale') return knownStaleness(server);
   await catchUp(server);
   return undefined;
 }
 
-/** Returns the error for `holdfast rdb backup`. It has the real code, so that the user need not wait for retries. */
-function backupRefusal(error: unknown): string {
+/** Returns the error for `holdfast rdb save`. It has the real code, so that the user need not wait for retries. */
+function saveRefusal(error: unknown): string {
   const code = error instanceof HoldfastError ? error.code : 'IO';
   const reason = messageOf(error).replace(`${code} `, '');
   const step = '. To save the data that this peer has, which can lack the last writes, set stale (--stale)';
@@ -89,7 +89,7 @@ export class RedisReplicaLink {
   #phase: 'preparing' | 'snapshot' | 'stream' = 'preparing';
   /** The offset of the next byte to send. */
   #offset = 0;
-  /** Only for a stale backup, which receives it as a further word of `FULLRESYNC`. */
+  /** Only for a stale save, which receives it as a further word of `FULLRESYNC`. */
   #stalenessMs: number | undefined;
   #progressAtMs: number;
   #idleTicks = 0;
@@ -117,11 +117,11 @@ export class RedisReplicaLink {
   }
 
   async #serve(): Promise<void> {
-    const { isBackup } = this.#options;
+    const { isRdbOnly } = this.#options;
     this.#stalenessMs = await this.#server.distribution.prepareSnapshot(this.#server, this.#options);
     this.#closed.signal.throwIfAborted();
     const newId = randomBytes(20).toString('hex');
-    if (isBackup) {
+    if (isRdbOnly) {
       await this.#sendSnapshot(newId);
       return this.#client.connection.end();
     }
@@ -240,9 +240,7 @@ export class RedisReplicaLink {
     const { connection } = this.#client;
     if (this.#phase === 'preparing') {
       const forReplicas = `NOMASTERLINK this peer cannot send its data: ${messageOf(error)}`;
-      connection.push(
-        encode.error(this.#options.freshness === undefined ? forReplicas : backupRefusal(error)),
-      );
+      connection.push(encode.error(this.#options.freshness === undefined ? forReplicas : saveRefusal(error)));
     }
     connection.end();
   }

@@ -2,7 +2,7 @@
 import { closeSync, createReadStream, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { openPrivateSync } from '../../files/private-files.js';
-import { temporaryBackupPath } from '../../files/temporary-files.js';
+import { temporaryRdbPath } from '../../files/temporary-files.js';
 import { type NativeSnapshot, native } from '../../native/addon.js';
 import { saveSnapshot, takeSnapshot } from '../../rdb/save.js';
 import type { ServerContext } from '../client.js';
@@ -10,8 +10,11 @@ import type { SnapshotFile, SnapshotOptions } from '../distribution.js';
 
 export const PIECE_BYTES = 512 * 1024;
 
-/** A backup omits nothing, so unless the client has chosen a version, expiring hash fields need that of Redis 7.4. */
-function takeBackup(keyspaces: readonly number[], version: number | undefined): NativeSnapshot | undefined {
+/** A saved file omits nothing, so unless the client has chosen a version, expiring hash fields need that of Redis 7.4. */
+function takeCompleteSnapshot(
+  keyspaces: readonly number[],
+  version: number | undefined,
+): NativeSnapshot | undefined {
   if (version !== undefined) return takeSnapshot(keyspaces, { version });
   try {
     return takeSnapshot(keyspaces, {});
@@ -20,16 +23,18 @@ function takeBackup(keyspaces: readonly number[], version: number | undefined): 
   }
 }
 
-/** Saves all shards at a single point in time, for the attached replicas or as a backup. */
+/** Saves all shards at a single point in time, for the attached replicas or for a client that wants only the file. */
 export async function saveSnapshotFile(
   { keyspaces, settings }: ServerContext,
-  { isBackup, rdbVersion }: SnapshotOptions,
+  { isRdbOnly, rdbVersion }: SnapshotOptions,
   signal: AbortSignal,
 ): Promise<SnapshotFile> {
-  const path = temporaryBackupPath(settings.get('dir') || tmpdir());
+  const path = temporaryRdbPath(settings.get('dir') || tmpdir());
   let offset = 0;
   const take = () => {
-    const snapshot = isBackup ? takeBackup(keyspaces, rdbVersion) : native.backlogSnapshot(keyspaces);
+    const snapshot = isRdbOnly
+      ? takeCompleteSnapshot(keyspaces, rdbVersion)
+      : native.backlogSnapshot(keyspaces);
     if (!snapshot) return undefined;
     offset = snapshot.backlogOffset;
     return { snapshot, path, inPlace: true };

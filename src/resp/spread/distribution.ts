@@ -6,7 +6,7 @@ import { requestOf } from '../../commands/client-api.js';
 import type { LeaderReads } from '../../commands/executor.js';
 import { RUNS_SCRIPT } from '../../commands/script-caller.js';
 import { checkCopyIsComplete } from '../../engine/upstream-status.js';
-import { temporaryBackupPath } from '../../files/temporary-files.js';
+import { temporaryRdbPath } from '../../files/temporary-files.js';
 import { integer } from '../../resp-codec/encode.js';
 import { decodeOrThrow } from '../../resp-codec/reply.js';
 import type { Client, ServerContext } from '../client.js';
@@ -21,7 +21,7 @@ import { awaitedIndexes, awaitedStatus, disksWith, followersWith } from './wait.
 /** The stream consists of the writes that one process applies. With spread data, these are only those of some shards. */
 const NO_REPLICAS =
   'ERR a cluster with the option copies cannot have Redis replicas, because no process applies all writes; ' +
-  'use holdfast rdb backup and holdfast rdb restore';
+  'use holdfast rdb save and holdfast rdb restore';
 
 export function spreadDistribution(reads: LeaderReads): Distribution {
   /** A leader may reply only after the page that has asked it, so the next request of the client takes that reply. */
@@ -67,7 +67,7 @@ export function spreadDistribution(reads: LeaderReads): Distribution {
     followersWith,
     disksWith,
     replicaRefusal: NO_REPLICAS,
-    // The backup itself waits for each shard, and its error names the one that has no majority.
+    // The save itself waits for each shard, and its error names the one that has no majority.
     prepareSnapshot: async ({ keyspaces }) => void checkCopyIsComplete(keyspaces.slice(0, 1)),
     saveSnapshot: saveSpreadFile,
     // A shard fails alone, as in Redis with `cluster-require-full-coverage no`. ioredis does not connect while the state is `fail`.
@@ -99,7 +99,7 @@ function sizesCache(reads: LeaderReads): (shard: number, nowMs: number) => Promi
 }
 
 /**
- * Saves a cluster with spread data as a backup. The application's thread does it, so that this backup takes turns with
+ * Saves a cluster with spread data as an RDB file. The application's thread does it, so that this save takes turns with
  * its others. With `stale`, the result has the greatest possible age of the data.
  */
 async function saveSpreadFile(
@@ -107,15 +107,15 @@ async function saveSpreadFile(
   { rdbVersion, freshness }: SnapshotOptions,
   signal: AbortSignal,
 ): Promise<SnapshotFile> {
-  const path = temporaryBackupPath(settings.get('dir') || tmpdir());
-  const abort = (): void => void store.abortBackup(path).catch(() => {});
+  const path = temporaryRdbPath(settings.get('dir') || tmpdir());
+  const abort = (): void => void store.abortSave(path).catch(() => {});
   signal.addEventListener('abort', abort);
   try {
     const options = {
       stale: freshness === 'stale',
       ...(rdbVersion !== undefined && { version: rdbVersion }),
     };
-    const { bytes, stalenessMs } = await store.saveBackup(path, options);
+    const { bytes, stalenessMs } = await store.saveForClient(path, options);
     const content = createReadStream(path, { fd: openSync(path, 'r'), highWaterMark: PIECE_BYTES });
     return { offset: 0, bytes, content, stalenessMs };
   } finally {

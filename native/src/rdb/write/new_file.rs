@@ -116,7 +116,7 @@ fn remove_abandoned(folder: &Path, prefix: &OsStr) {
 }
 
 /// Returns the name of the temporary file that `name` belongs to, or `None` for any other file. It is `name` itself,
-/// except for the parts of a backup of a Redis Cluster, which append a dot and a number.
+/// except for the parts of the file of a Redis Cluster, which append a dot and a number.
 fn temporary_of<'n>(name: &'n OsStr, prefix: &OsStr) -> Option<&'n OsStr> {
     let (letters, end) = name
         .as_encoded_bytes()

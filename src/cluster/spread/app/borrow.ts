@@ -16,7 +16,7 @@ const ASK_EVERY_MS = 50;
 
 /**
  * Returns a function that rejects when too many transfers of a shard have failed since now. The leader repeats them without
- * an end, for example while the disk of this process or its own is full. All later backups would wait for this one.
+ * an end, for example while the disk of this process or its own is full. All later saves would wait for this one.
  */
 async function attemptLimit(
   peer: Pick<Peer, 'standings' | 'nameOf'>,
@@ -70,7 +70,7 @@ export class Borrower {
         // Copying can take minutes, so there is no time limit. Instead, the read fails if the shard has no leader or the store
         // closes. Its reply also follows all messages that the worker has sent before, so `isHeld` is not outdated.
         for (;;) {
-          // A shard without a leader replies only after `timeoutMs`, and `close()` must not wait that long for a backup.
+          // A shard without a leader replies only after `timeoutMs`, and `close()` must not wait that long for a save.
           await untilAborted(client.reads.request(['PING'], decodeText), signal);
           if (client.isHeld) break;
           await checkAttempts();

@@ -14,7 +14,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Keyspace, open, type Store } from 'holdfast';
-import { type BackupProgress, backupRdb, restoreRdb } from 'holdfast/rdb';
+import { restoreRdb, type SaveProgress, saveRdb } from 'holdfast/rdb';
 import { afterAll, beforeAll, describe, expect, it, test } from 'vitest';
 import { Temporary } from '../rdb/temporary.js';
 import { freeAddress, TestCluster } from '../support/cluster.js';
@@ -46,13 +46,13 @@ async function expiriesIn(source: Store | Keyspace): Promise<number[]> {
 }
 
 /**
- * Runs `backup`, and checks that its file at `path` has exactly the keys of the sample.
+ * Runs `save`, and checks that its file at `path` has exactly the keys of the sample.
  *
- * The group clock can shift expiries, so the file must have those that `store` reports before or after the backup.
+ * The group clock can shift expiries, so the file must have those that `store` reports before or after the save.
  */
-async function expectSample<T>(store: Store, path: string, backup: () => Promise<T>): Promise<T> {
+async function expectSample<T>(store: Store, path: string, save: () => Promise<T>): Promise<T> {
   const before = await expiriesIn(store);
-  const result = await backup();
+  const result = await save();
   const after = await expiriesIn(store);
   using keyspace = new Keyspace();
   await keyspace.load(path);
@@ -62,18 +62,18 @@ async function expectSample<T>(store: Store, path: string, backup: () => Promise
   return result;
 }
 
-const backupsIn = (folder: string): string[] =>
-  readdirSync(folder).filter((name) => name.includes('backup') && !name.endsWith('.done'));
+const temporaryFilesIn = (folder: string): string[] =>
+  readdirSync(folder).filter((name) => name.startsWith('holdfast-rdb-') && !name.endsWith('.done'));
 const leftovers = (): string[] => readdirSync(temporary.folder).filter((name) => name.includes('.tmp'));
 
 async function nothingLeft(): Promise<void> {
-  while (cluster.names.some((name) => backupsIn(cluster.dir(name)).length > 0)) await sleep(5);
+  while (cluster.names.some((name) => temporaryFilesIn(cluster.dir(name)).length > 0)) await sleep(5);
 }
 
-test('what a killed process has left of a backup goes when its store is opened again', async () => {
+test('what a killed process has left of a save goes when its store is opened again', async () => {
   const dir = temporary.path('store');
   mkdirSync(dir);
-  const [left, begun] = ['1.rdb.2.tmp', '3.rdb'].map((end) => `holdfast-backup-${process.pid}-${end}`) as [
+  const [left, begun] = ['1.rdb.2.tmp', '3.rdb'].map((end) => `holdfast-rdb-${process.pid}-${end}`) as [
     string,
     string,
   ];
@@ -81,23 +81,23 @@ test('what a killed process has left of a backup goes when its store is opened a
   utimesSync(join(dir, left), 1, 1);
   await using store = await open({ dir });
   expect(store.name).toBe('main');
-  expect(backupsIn(dir)).toEqual([begun]);
+  expect(temporaryFilesIn(dir)).toEqual([begun]);
 });
 
-describe('a backup of a running store', () => {
+describe('a save of a running store', () => {
   it('keeps the permissions of the previous file', { timeout: WITHIN_MS }, async () => {
     const out = temporary.path('private.rdb');
     writeFileSync(out, 'older', { mode: 0o600 });
-    await backupRdb(cluster.respAddress('a'), out, { password });
+    await saveRdb(cluster.respAddress('a'), out, { password });
     expect(readFileSync(out, 'latin1')).toMatch(/^REDIS/);
     expect(statSync(out).mode & 0o777).toBe(0o600);
   });
 
   it.each(['a', 'b', 'c'])('from peer %s has every key', { timeout: WITHIN_MS }, async (name) => {
     const out = temporary.path(`${name}.rdb`);
-    const seen: BackupProgress[] = [];
+    const seen: SaveProgress[] = [];
     const report = await expectSample(cluster.store(name), out, () =>
-      backupRdb(cluster.respAddress(name), out, {
+      saveRdb(cluster.respAddress(name), out, {
         password,
         onProgress: (one) => seen.push(one),
       }),
@@ -109,13 +109,13 @@ describe('a backup of a running store', () => {
   });
 
   it('is complete if several run at once', { timeout: WITHIN_MS }, async () => {
-    const backups = ['one', 'two', 'three'].map((name) => {
+    const saves = ['one', 'two', 'three'].map((name) => {
       const out = temporary.path(`${name}.rdb`);
       return expectSample(cluster.store('a'), out, () =>
-        backupRdb(cluster.respAddress('a'), out, { password }),
+        saveRdb(cluster.respAddress('a'), out, { password }),
       );
     });
-    for (const report of await Promise.all(backups)) expect(report.keys).toBe(sample.keys);
+    for (const report of await Promise.all(saves)) expect(report.keys).toBe(sample.keys);
     await nothingLeft();
   });
 
@@ -124,7 +124,7 @@ describe('a backup of a running store', () => {
     for (let i = 0; i < 5; i++) {
       await (await cluster.leader()).set('counter', String(i));
       const out = temporary.path(`fresh-${i}.rdb`);
-      await backupRdb(cluster.respAddress(follower?.name ?? ''), out, { password });
+      await saveRdb(cluster.respAddress(follower?.name ?? ''), out, { password });
       using keyspace = new Keyspace();
       await keyspace.load(out);
       expect(keyspace.get('counter')).toBe(String(i));
@@ -137,7 +137,7 @@ describe('a backup of a running store', () => {
     await restoreRdb(sample.path, sharded.respAddress('a'), { password });
     const out = temporary.path('sharded.rdb');
     const from = [await freeAddress(), sharded.respAddress('b')];
-    const report = await expectSample(sharded.store('b'), out, () => backupRdb(from, out, { password }));
+    const report = await expectSample(sharded.store('b'), out, () => saveRdb(from, out, { password }));
     expect(report).toMatchObject({ keys: sample.keys, sources: 1 });
   });
 
@@ -147,22 +147,22 @@ describe('a backup of a running store', () => {
     await store.hset('timed', { field: 'v' });
     await store.hpexpire('timed', 100_000, ['field']);
     const out = temporary.path('timed.rdb');
-    await expect(backupRdb(address, out, { password, version: 10 })).rejects.toMatchObject({
+    await expect(saveRdb(address, out, { password, version: 10 })).rejects.toMatchObject({
       code: 'NOT_SUPPORTED',
     });
     expect(existsSync(out)).toBe(false);
-    expect(await backupRdb(address, out, { password, version: 12 })).toMatchObject({ keys: 1 });
-    expect(await backupRdb(address, out, { password })).toMatchObject({ keys: 1 });
+    expect(await saveRdb(address, out, { password, version: 12 })).toMatchObject({ keys: 1 });
+    expect(await saveRdb(address, out, { password })).toMatchObject({ keys: 1 });
     expect(readFileSync(out, 'latin1')).toMatch(/^REDIS0012/);
-    await expect(backupRdb(address, out, { password, version: 8 })).rejects.toThrow(RangeError);
+    await expect(saveRdb(address, out, { password, version: 8 })).rejects.toThrow(RangeError);
   });
 
   it('is refused with another password, and without a server', { timeout: WITHIN_MS }, async () => {
     const out = temporary.path('refused.rdb');
-    await expect(backupRdb(cluster.respAddress('a'), out, { password: 'other' })).rejects.toMatchObject({
+    await expect(saveRdb(cluster.respAddress('a'), out, { password: 'other' })).rejects.toMatchObject({
       code: 'WRONGPASS',
     });
-    await expect(backupRdb(await freeAddress(), out)).rejects.toMatchObject({ code: 'IO' });
+    await expect(saveRdb(await freeAddress(), out)).rejects.toMatchObject({ code: 'IO' });
     expect(existsSync(out)).toBe(false);
     expect(leftovers()).toEqual([]);
   });
@@ -171,8 +171,8 @@ describe('a backup of a running store', () => {
     timeout: WITHIN_MS,
   }, async () => {
     const [from, out] = [cluster.address('a'), temporary.path('wrong-port.rdb')];
-    await expect(backupRdb(from, out)).rejects.toThrow(/use its RESP port .* not its port in peers$/);
-    await expect(backupRdb(from, out, { stale: true })).rejects.toThrow(
+    await expect(saveRdb(from, out)).rejects.toThrow(/use its RESP port .* not its port in peers$/);
+    await expect(saveRdb(from, out, { stale: true })).rejects.toThrow(
       /store\.save\(\).* holdfast recover --peer$/,
     );
   });
@@ -185,12 +185,12 @@ describe('a backup of a running store', () => {
       // The file is larger than the buffers of the sockets, so the peer keeps it open while the client does not read.
       await store.set('large', randomBytes(32 * 2 ** 20));
       const client = connect(store.respAddress?.port ?? 0, '127.0.0.1');
-      client.write('REPLCONF holdfast-backup fresh\r\nSYNC\r\n');
+      client.write('REPLCONF holdfast-save fresh\r\nSYNC\r\n');
       for await (const piece of client.iterator({ destroyOnReturn: false })) if (piece.includes('$')) break;
       const modes = readdirSync('/proc/self/fd').flatMap((fd) => {
         const path = `/proc/self/fd/${fd}`;
         try {
-          return readlinkSync(path).startsWith(join(tmpdir(), 'holdfast-backup-'))
+          return readlinkSync(path).startsWith(join(tmpdir(), 'holdfast-rdb-'))
             ? statSync(path).mode & 0o777
             : [];
         } catch {
@@ -206,7 +206,7 @@ describe('a backup of a running store', () => {
   it('is given up', { timeout: WITHIN_MS }, async () => {
     const out = temporary.path('aborted.rdb');
     const ending = new AbortController();
-    const aborted = backupRdb(cluster.respAddress('b'), out, {
+    const aborted = saveRdb(cluster.respAddress('b'), out, {
       password,
       signal: ending.signal,
       onProgress: ({ stage }) => {
@@ -234,7 +234,7 @@ describe('a backup of a running store', () => {
     async (direction, bytes) => {
       await using proxy = await cutter(cluster.respAddress('c'), direction, bytes);
       const out = temporary.path('cut.rdb');
-      await expect(backupRdb(proxy.address, out, { password })).rejects.toMatchObject({ code: 'IO' });
+      await expect(saveRdb(proxy.address, out, { password })).rejects.toMatchObject({ code: 'IO' });
       expect(existsSync(out)).toBe(false);
       expect(leftovers()).toEqual([]);
       await nothingLeft();

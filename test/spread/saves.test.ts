@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { open, type Store } from 'holdfast';
-import { backupRdb, diffRdb, inspectRdb } from 'holdfast/rdb';
+import { diffRdb, inspectRdb, saveRdb } from 'holdfast/rdb';
 import { Cluster, Redis } from 'ioredis';
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import { run } from '../cli/run-cli.js';
@@ -52,7 +52,7 @@ async function differences(before: string, after: string): Promise<unknown[]> {
   return found;
 }
 
-describe('backups with spread data, during failures and moves', { timeout: 120_000 }, () => {
+describe('saves with spread data, during failures and moves', { timeout: 120_000 }, () => {
   it('rejects a save if the process cannot store a shard that it lacks, and saves again later', async () => {
     using dir = temporaryDirectory();
     await using cluster = await openSpread({ ...SMALL, names: ['a'], shards: 2 });
@@ -187,7 +187,7 @@ describe('backups with spread data, during failures and moves', { timeout: 120_0
       message: expect.stringContaining('shard 1 (on '),
     });
     expect(readdirSync(dir.path)).toEqual([]);
-    const report = await backupRdb(cluster.respAddress(survivor), path, { stale: true });
+    const report = await saveRdb(cluster.respAddress(survivor), path, { stale: true });
     expect(report).toMatchObject({ keys: KEYS.length, consistency: 'per-shard' });
     expect(report.stalenessMs).toBeGreaterThan(0);
     expect(report).not.toHaveProperty('missingShards');
@@ -197,7 +197,7 @@ describe('backups with spread data, during failures and moves', { timeout: 120_0
     const complete = readFileSync(path);
     const refusal = { code: 'NOT_EMPTY', message: expect.stringContaining('would lack the shards 1') };
     await expect(guest.save(path, { stale: true })).rejects.toMatchObject(refusal);
-    await expect(backupRdb(from, path, { stale: true })).rejects.toMatchObject(refusal);
+    await expect(saveRdb(from, path, { stale: true })).rejects.toMatchObject(refusal);
     expect([readdirSync(dir.path), readFileSync(path)]).toEqual([['all.rdb'], complete]);
 
     rmSync(path);
@@ -205,14 +205,14 @@ describe('backups with spread data, during failures and moves', { timeout: 120_0
     await using single = await open();
     expect(await single.load(path)).toMatchObject({ keys: held.length, missingShards: [1] });
     rmSync(path);
-    const { stdout, exitCode } = await run(['rdb', 'backup', path, '--stale', '--from', from]);
+    const { stdout, exitCode } = await run(['rdb', 'save', path, '--stale', '--from', from]);
     expect(exitCode).toBe(1);
     expect(stdout).toContain('for each shard, not across shards');
     expect(stdout).toMatch(/NOT in the file\W+1\b/);
   });
 });
 
-describe('backups of a healthy cluster with spread data', { timeout: 120_000 }, () => {
+describe('saves of a healthy cluster with spread data', { timeout: 120_000 }, () => {
   let cluster: TestCluster;
 
   beforeAll(async () => {
@@ -265,7 +265,7 @@ describe('backups of a healthy cluster with spread data', { timeout: 120_000 }, 
     await cluster.store('a').hset(`${tagOf(3)}hash`, { field: 1 });
     await cluster.store('a').call('HEXPIRE', `${tagOf(3)}hash`, 3_600, 'FIELDS', 1, 'field');
     const path = join(dir.path, 'cli.rdb');
-    const { stdout } = await run(['rdb', 'backup', path, '--from', cluster.respAddress('b')]);
+    const { stdout } = await run(['rdb', 'save', path, '--from', cluster.respAddress('b')]);
     expect(stdout).toMatch(/keys\W+201\b/);
     expect(stdout).not.toContain('for each shard');
 
@@ -280,7 +280,7 @@ describe('backups of a healthy cluster with spread data', { timeout: 120_000 }, 
     expect(readdirSync(cluster.dir('b')).filter((name) => name.includes('.rdb'))).toEqual([]);
   });
 
-  it.runIf(hasRedis)('restores a backup into a Redis Cluster', async () => {
+  it.runIf(hasRedis)('restores a saved file into a Redis Cluster', async () => {
     using dir = temporaryDirectory();
     await using redis = await startRedisCluster();
     await fill(cluster.store('a'));

@@ -1,4 +1,4 @@
-/** Takes a backup of a holdfast peer, of a Redis server, or of all masters of a Redis Cluster as a single file. */
+/** Saves the data of a holdfast peer, of a Redis server, or of all masters of a Redis Cluster as a single file. */
 import { HoldfastError } from '../../errors.js';
 import { MISSING_SHARDS, PER_SHARD_FIELD } from '../../rdb/consistency.js';
 import { joinFiles } from '../../rdb/join.js';
@@ -10,30 +10,34 @@ import { type DumpOptions, patiently, takeDump } from '../../redis-client/replic
 import { inspectRdb, type Report } from '../inspect.js';
 import { type Addresses, firstContact } from './first-contact.js';
 
-/** Options of a backup. */
-export interface BackupOptions extends DumpOptions {
+/** Options of a save. */
+export interface RedisSaveOptions extends DumpOptions {
   /** The RDB version of the file. Only holdfast lets the client choose it. */
   readonly version: number | undefined;
   /** Whether a holdfast peer sends its data without asking a majority. */
   readonly stale: boolean;
 }
 
-/** What a backup has written. */
+/** What a save has written. */
 export interface Dump {
   readonly report: Report;
   /** Number of servers that the data comes from. */
   readonly sources: number;
-  /** The greatest possible age of the data in milliseconds. 0 unless the backup is stale. */
+  /** The greatest possible age of the data in milliseconds. 0 unless the save is stale. */
   readonly stalenessMs: number;
 }
 
 const SURVIVOR_ADVICE =
   '. Without that port, call store.save() in the process of the peer, or continue with holdfast recover --peer';
 
-/** Writes the backup of the first server that replies to `output`. */
-export async function dumpRedis(addresses: Addresses, output: Output, options: BackupOptions): Promise<Dump> {
+/** Writes the data of the first server that replies to `output`. */
+export async function dumpRedis(
+  addresses: Addresses,
+  output: Output,
+  options: RedisSaveOptions,
+): Promise<Dump> {
   const { timeoutMs, retryMs, signal = new AbortController().signal, version, stale } = options;
-  // A server that runs a slow command must not make the backup fail, unless there is another one to ask.
+  // A server that runs a slow command must not make the save fail, unless there is another one to ask.
   const replyMs = addresses.length > 1 ? timeoutMs : Math.max(timeoutMs, retryMs);
   const { address, connection, isHoldfast } = await patiently(options, () =>
     firstContact(addresses, { timeoutMs, replyMs, signal }, stale ? SURVIVOR_ADVICE : ''),
@@ -41,7 +45,7 @@ export async function dumpRedis(addresses: Addresses, output: Output, options: B
   connection.close();
   if (isHoldfast) {
     // Each peer sends all shards. It is not asked for its slots, which it names only with a majority.
-    const declarations = [['holdfast-backup', stale ? 'stale' : 'fresh']];
+    const declarations = [['holdfast-save', stale ? 'stale' : 'fresh']];
     if (version !== undefined) declarations.push(['holdfast-rdb-version', String(version)]);
     return dumpMasters(address, [], output, { ...options, declarations });
   }
@@ -62,7 +66,7 @@ async function dumpMasters(
   const watched = signal === undefined ? {} : { signal };
   let stalenessMs = 0;
   const dump = async (server: RedisAddress, path: string, onProgress: DumpOptions['onProgress']) => {
-    // The reply is `FULLRESYNC id offset`. A peer appends the age of its data for a stale backup.
+    // The reply is `FULLRESYNC id offset`. A peer appends the age of its data for a stale save.
     const [, , , age = 0] = await takeDump(server, path, { ...options, onProgress });
     stalenessMs = Number(age);
   };
@@ -108,7 +112,7 @@ const KEPT_AUX: ReadonlySet<string> = new Set([
   MISSING_SHARDS,
 ]);
 
-/** Throws if slots have moved during the backup. Their keys could be in two files or in none. */
+/** Throws if slots have moved during the save. Their keys could be in two files or in none. */
 async function unchanged(
   address: RedisAddress,
   before: readonly SlotRange[],
@@ -122,7 +126,7 @@ async function unchanged(
       .join();
   const after = await clusterOf(address, options);
   if (text(after) === text(before)) return;
-  throw new HoldfastError('TRYAGAIN', `${redisLabel(address)}: slots moved during the backup; try again`);
+  throw new HoldfastError('TRYAGAIN', `${redisLabel(address)}: slots moved during the save; try again`);
 }
 
 /** Returns the masters and their slots, or an empty array if the server has all keys. */
