@@ -14,6 +14,7 @@ import {
   unguardedExports,
   unreachable,
 } from './tidy/imports.js';
+import { rustWallBreaches } from './tidy/rust-wall.js';
 import {
   clockReads,
   handMadeWaits,
@@ -113,7 +114,6 @@ const RULES: readonly Rule[] = [
       file('src/cluster/app/worker-link.ts', "if (message.type === 'holds') return;"),
       file('src/cluster/shard/state-machine.ts', 'native.replicaSetGuests(this.id, sessions);'),
       file('src/engine/saves.ts', 'await shards.borrow(shard, work);'),
-      file('native/src/replica/mod.rs', 'if self.is_guest(run.session) {'),
       file('src/resp/commands/wait.ts', 'if (server.executor.leaderReads) return;'),
       file('src/resp/topology/redirect.ts', 'const isMisplaced = !shard.isHeld;'),
       file('src/feeds/local-sources.ts', 'const pages = leaderReads ? new Pages() : undefined;'),
@@ -139,6 +139,12 @@ const RULES: readonly Rule[] = [
       file('src/raft/election.ts', 'if (!holding.hasState) return false;'),
       file('src/log/directory-lock.ts', 'if (this.isHeld) release();'),
     ],
+  },
+  {
+    name: 'the default path in Rust has no special case for spread data',
+    check: rustWallBreaches,
+    broken: [file('native/src/replica/mod.rs', 'if self.is_guest(run.session) {')],
+    kept: [file('native/src/replica/guests.rs', 'if self.is_guest(run.session) {')],
   },
   {
     name: 'Rust modules use lower layers',

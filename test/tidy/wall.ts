@@ -76,28 +76,8 @@ function spreadOnlyUses({ path, text }: SourceFile): string[] {
   return text.split('\n').filter((line) => !COMMENT.test(line) && SPREAD_ONLY.test(line));
 }
 
-/** Native code for guests, and tests. */
-const RUST_BEHIND_WALL = /\/(?:guests?\.rs|forwarding|tests|testing)\b/;
-/** The other native files that may ask whether a process lacks the shard. */
-const RUST_CHOOSERS: Readonly<Record<string, string>> = {
-  'native/src/log/requests/role.rs': 'where the outcomes of requests come from',
-  'native/src/log/receiving.rs': 'whether entries can be accepted',
-  'native/src/keyspace/blocking/mod.rs': 'where a blocked client learns of a new element',
-  'native/src/keyspace/changes/broker.rs': 'which subscriptions a leader has to know',
-  'native/src/keyspace/changes/notify.rs': 'whether events arise here or come from the leader',
-  'native/src/keyspace/changes/history/reader.rs': 'where a change feed reads',
-};
-const RUST_TESTS = /\.is_guest\(|\.guests\b|\bRole::Guest\b|\bCondition::Dropped\b/;
-
-function rustBreaches({ path, text }: SourceFile): string[] {
-  if (RUST_BEHIND_WALL.test(path) || path in RUST_CHOOSERS) return [];
-  const found = text.split('\n').filter((line) => !COMMENT.test(line) && RUST_TESTS.test(line));
-  return found.map((line) => `${path}: ${line.trim()}: move it to the file for guests`);
-}
-
 /** Conditions on spread data, and imports of its code, on the default path. */
 export function wallBreaches({ path, text }: SourceFile): string[] {
-  if (/^native\/src\/.*\.rs$/.test(path)) return rustBreaches({ path, text });
   if (!/^src\/.*\.tsx?$/.test(path) || SPREAD_FOLDER.test(path) || path in CHOOSERS) return [];
   const imports = [...text.matchAll(IMPORT)]
     .map(([, from = '']) => from)
