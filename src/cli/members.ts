@@ -136,7 +136,7 @@ function printRecovered(shards: readonly RecoveredShard[]): void {
   printLine(tableOf(rows, { head: ['shard', 'continues on', 'lost'] }));
   for (const { shard, warning } of shards)
     if (warning !== undefined)
-      printLine(`Warning for shard ${shard}: ${warning}. The archive or an RDB file may be newer.`);
+      printLine(`Warning for shard ${shard}: ${warning}. A backup or an RDB file may be newer.`);
   printLine(
     'These shards accept writes again. Start or remove the lost members, so that each shard gets all its copies again.',
   );

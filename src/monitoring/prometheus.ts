@@ -90,7 +90,7 @@ function addStore(store: StoreMetrics, add: Add): void {
     'Acknowledged writes older than this are in the archive.',
     seconds(backup && (backup.ageMs ?? store.uptimeMs)),
   );
-  add('backup_failing', 'Whether uploads to the archive fail.', backup && backup.problem !== undefined);
+  add('backup_failing', 'Whether uploads to the archive fail.', backup && backup.error !== undefined);
   for (const { expiresAtMs, option, path } of store.certificates)
     add('certificate_expiry_timestamp_seconds', 'Expiry of a TLS certificate.', seconds(expiresAtMs), {
       option,

@@ -206,8 +206,8 @@ export const PROBLEMS = {
     *find(facts) {
       // The peers differ if a single one has another archive or wrong credentials.
       const statuses = statusesOf(facts);
-      for (const message of new Set(statuses.flatMap(({ backup }) => backup?.problem?.message ?? []))) {
-        const failing = statuses.filter(({ backup }) => backup?.problem?.message === message);
+      for (const message of new Set(statuses.flatMap(({ backup }) => backup?.error?.message ?? []))) {
+        const failing = statuses.filter(({ backup }) => backup?.error?.message === message);
         yield [`Uploads to the archive fail on ${namesOf(failing)}`, message];
       }
     },
@@ -217,7 +217,7 @@ export const PROBLEMS = {
     *find(facts) {
       const metrics = facts.self?.metrics;
       const { backup } = metrics?.cluster ?? facts;
-      if (backup === undefined || backup.problem !== undefined) return;
+      if (backup === undefined || backup.error !== undefined) return;
       // The age is unknown until all shards have been archived since the process has started. A light client shows the
       // archive of its peer, about which its own uptime says nothing.
       const ageMs = backup.ageMs ?? (metrics?.cluster ? metrics.uptimeMs : 0);

@@ -138,7 +138,7 @@ export interface BackupStatus {
    */
   readonly ageMs: number | undefined;
   /** Why uploads fail: `IO` if the archive cannot be reached, `ARCHIVE` if an operator has to act. */
-  readonly problem: { readonly code: string; readonly message: string } | undefined;
+  readonly error: { readonly code: string; readonly message: string } | undefined;
 }
 
 /** The snapshots of a shard since this peer was opened. */

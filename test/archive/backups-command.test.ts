@@ -122,7 +122,7 @@ describe('the moment before a FLUSHALL', () => {
       stderr: expect.stringContaining('its own entry in each shard'),
     });
     expect((await backups(archive, 'rewind', ...before)).match(/FLUSHALL/g)).toHaveLength(3);
-    const problem = async () => (await store.status()).backup?.problem?.message ?? '';
+    const problem = async () => (await store.status()).backup?.error?.message ?? '';
     await expect.poll(problem, PATIENT).toContain('it was rewound');
     const [, takeOver = ''] = /`holdfast backups (take-over .*)`/.exec(await problem()) ?? [];
     {

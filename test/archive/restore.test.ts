@@ -187,7 +187,7 @@ describe('a founding', () => {
     await archived(production);
     await expect(archive.open({ openTimeoutMs: 3_000 })).rejects.toThrow(/peer production, which still runs/);
     expect(archive.names(/^timelines/)).toHaveLength(1);
-    expect((await production.status()).backup).toMatchObject({ timeline: 1, problem: undefined });
+    expect((await production.status()).backup).toMatchObject({ timeline: 1, error: undefined });
   });
 
   test('tells another process of its directory that it waits for the owner, so that open() does not time out there', async () => {
@@ -252,7 +252,7 @@ describe('a founding', () => {
     await staging.close();
     await using careless = await archive.open({ dir: dir.path });
     await expect
-      .poll(async () => (await careless.status()).backup?.problem?.message, PATIENT)
+      .poll(async () => (await careless.status()).backup?.error?.message, PATIENT)
       .toContain('take-over');
     await careless.close();
     expect(archive.content()).toEqual(content);

@@ -105,7 +105,7 @@ describe.skipIf(!hasS3())('a store with a bucket of SeaweedFS', LONG, () => {
 
   test('starts with its data despite a wrong secret or an outage, reports them, and catches up', async () => {
     using dir = temporaryDirectory();
-    const problemOf = async (store: Store) => (await store.status()).backup?.problem;
+    const problemOf = async (store: Store) => (await store.status()).backup?.error;
     await using first = await openLogged({ dir: dir.path });
     await first.incr('starts');
     await first.close();

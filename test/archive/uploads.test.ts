@@ -53,7 +53,7 @@ describe('an archive that is away', () => {
       for (let n = 0; n < 100; n++) await first.set(`key:${n}`, 'x'.repeat(1_000));
       for (const store of cluster.stores) {
         await expect
-          .poll(async () => (await backupOf(store))?.problem?.message, PATIENT)
+          .poll(async () => (await backupOf(store))?.error?.message, PATIENT)
           .toContain(archive.path);
         await expect
           .poll(async () => (await store.status()).shards[0]?.snapshotIndex, PATIENT)
@@ -64,7 +64,7 @@ describe('an archive that is away', () => {
     }
     const second = await cluster.leader();
     await archived(second);
-    await expect.poll(async () => (await backupOf(second))?.problem, PATIENT).toBeUndefined();
+    await expect.poll(async () => (await backupOf(second))?.error, PATIENT).toBeUndefined();
     expect(archive.names(/snapshots/)).toEqual([]);
     expect(await restoredDigest(archive)).toBe(await second.digest());
   });
@@ -77,7 +77,7 @@ describe('an archive that is away', () => {
     using _ = takeAway(archive);
     await leader.set('k', 'v');
     for (const store of cluster.stores)
-      await expect.poll(async () => (await backupOf(store))?.problem, PATIENT).toBeDefined();
+      await expect.poll(async () => (await backupOf(store))?.error, PATIENT).toBeDefined();
     const [follower] = await cluster.followers();
     await follower?.close();
     expect(archive.events.unsafeClose).toEqual([]);
@@ -239,7 +239,7 @@ describe('a cluster that already has data', () => {
     const logs = archive.names(/shard/);
     await using reverted = await archive.open({ dir: copy });
     await expect
-      .poll(async () => (await backupOf(reverted))?.problem?.message, PATIENT)
+      .poll(async () => (await backupOf(reverted))?.error?.message, PATIENT)
       .toContain('has newer writes');
     expect(archive.names(/shard/)).toEqual(logs);
   });

@@ -61,7 +61,11 @@ describe('wrong usage', () => {
     ['an unknown command', ['restore'], "unknown command 'restore'"],
     ['backups without an archive', ['backups', 'list'], 'or in HOLDFAST_BACKUP_TO'],
     ['a rewind without a moment', ['backups', 'rewind', '.'], '--at, --before or --latest'],
-    ['a time without a zone', ['backups', 'rewind', '.', '--at', '2026-03-01T14:30:00'], 'with its zone'],
+    [
+      'a time without a time zone',
+      ['backups', 'rewind', '.', '--at', '2026-03-01T14:30:00'],
+      'with its time zone',
+    ],
     ['a day that does not exist', ['backups', 'rewind', '.', '--at', '2026-02-30T14:30Z'], 'must be a time'],
     [
       'two entries of a shard',

@@ -63,7 +63,7 @@ const reportedByB = (change: (status: StoreStatus) => object, peers = view.peers
 const snapshots = (failures: number) =>
   reportedByB(({ shards }) => ({ shards: shards.map((shard) => ({ ...shard, snapshots: { failures } })) }));
 const ARCHIVE = { to: '/backups', intervalMs: MINUTE_MS, timeline: 1 };
-const uploads = (problem?: object) => reportedByB(() => ({ backup: { ...ARCHIVE, ageMs: 0, problem } }));
+const uploads = (error?: object) => reportedByB(() => ({ backup: { ...ARCHIVE, ageMs: 0, error } }));
 const backup = (ageMs: number | undefined, uptimeMs: number): Change => ({
   metrics: { uptimeMs },
   cluster: { backup: { ...ARCHIVE, ageMs } },
@@ -127,7 +127,7 @@ test('the uptime of a light client does not count as the age of the archive of i
     ...processFactsOf(health, undefined, 'ready'),
     metrics: { uptimeMs: DAY_MS, certificates: [] },
   };
-  expect(problemsOf({ ...view, backup: { ...ARCHIVE, ageMs: undefined, problem: undefined }, self })).toEqual(
+  expect(problemsOf({ ...view, backup: { ...ARCHIVE, ageMs: undefined, error: undefined }, self })).toEqual(
     [],
   );
 });

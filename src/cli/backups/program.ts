@@ -52,7 +52,7 @@ function withMoment(command: Command): Command {
     .addOption(
       new Option(
         '--at <time>',
-        'in each shard, the state before the first entry with a later time; written with its zone, as 2026-03-01T14:30:00Z',
+        'in each shard, the state before the first entry with a later time; written with its time zone, as 2026-03-01T14:30:00Z',
       )
         .argParser(time)
         .conflicts('before'),

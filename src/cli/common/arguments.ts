@@ -55,7 +55,7 @@ export function time(text: string): number {
   // `Date` turns February 30 into a day of March.
   if (!Number.isNaN(ms) && new Date(`${day}T00:00Z`).toISOString().startsWith(`${day}`)) return ms;
   throw new InvalidArgumentError(
-    'It must be a time with its zone, such as 2026-03-01T14:30:00Z or 2026-03-01T15:30:00+01:00.',
+    'It must be a time with its time zone, such as 2026-03-01T14:30:00Z or 2026-03-01T15:30:00+01:00.',
   );
 }
 

@@ -213,7 +213,7 @@ export class Backups {
     this.#closing = 'uploading';
     this.#tick();
     if (!(await this.#uploadAll(deadlineMs, (id) => !peers.isClosing(id)))) {
-      const failure = this.uploads?.status().problem ?? this.#ownership.failure;
+      const failure = this.uploads?.status().error ?? this.#ownership.failure;
       return failure?.message ?? `the upload has not ended within ${timeoutMs} ms`;
     }
     this.#closing = 'uploaded';
@@ -332,13 +332,13 @@ export class Backups {
 
   /** Emits an event when the uploads begin to work or to fail. The object that a message names is no news, nor is the kind of an outage. */
   #tellState(): void {
-    const { to, timeline, problem, ageMs } = this.uploads?.status() ?? {};
+    const { to, timeline, error, ageMs } = this.uploads?.status() ?? {};
     const isWorking = to !== undefined && timeline !== undefined && ageMs !== undefined;
-    const failure = problem?.code === 'ARCHIVE' ? problem.message.replace(/\S*\d\S*/g, '') : problem?.code;
+    const failure = error?.code === 'ARCHIVE' ? error.message.replace(/\S*\d\S*/g, '') : error?.code;
     const state = failure ?? (isWorking && `timeline ${timeline}`);
     if (state === false || state === this.#told.state) return;
     this.#told.state = state;
-    if (problem !== undefined) this.#deps.emit({ event: 'backupFailed', ...problem });
+    if (error !== undefined) this.#deps.emit({ event: 'backupFailed', ...error });
     else if (isWorking) this.#deps.emit({ event: 'backup', to, timeline });
   }
 }

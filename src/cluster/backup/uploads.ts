@@ -170,7 +170,7 @@ export class Uploads {
       intervalMs: options.intervalMs,
       timeline: (ownership === undefined ? shards[0]?.target : ownership.target)?.timeline,
       ageMs: Number.isFinite(ageMs) ? ageMs : undefined,
-      problem: shards.find((shard) => shard?.problem !== undefined)?.problem,
+      error: shards.find((shard) => shard?.problem !== undefined)?.problem,
     };
   }
 }

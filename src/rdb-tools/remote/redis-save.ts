@@ -11,7 +11,7 @@ import { inspectRdb, type Report } from '../inspect.js';
 import { type Addresses, firstContact } from './first-contact.js';
 
 /** Options of a save. */
-export interface RedisSaveOptions extends DumpOptions {
+export interface PsyncOptions extends DumpOptions {
   /** The RDB version of the file. Only holdfast lets the client choose it. */
   readonly version: number | undefined;
   /** Whether a holdfast peer sends its data without asking a majority. */
@@ -31,11 +31,7 @@ const SURVIVOR_ADVICE =
   '. Without that port, call store.save() in the process of the peer, or continue with holdfast recover --peer';
 
 /** Writes the data of the first server that replies to `output`. */
-export async function dumpRedis(
-  addresses: Addresses,
-  output: Output,
-  options: RedisSaveOptions,
-): Promise<Dump> {
+export async function dumpRedis(addresses: Addresses, output: Output, options: PsyncOptions): Promise<Dump> {
   const { timeoutMs, retryMs, signal = new AbortController().signal, version, stale } = options;
   // A server that runs a slow command must not make the save fail, unless there is another one to ask.
   const replyMs = addresses.length > 1 ? timeoutMs : Math.max(timeoutMs, retryMs);

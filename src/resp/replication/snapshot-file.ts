@@ -11,10 +11,7 @@ import type { SnapshotFile, SnapshotOptions } from '../distribution.js';
 export const PIECE_BYTES = 512 * 1024;
 
 /** A saved file omits nothing, so unless the client has chosen a version, expiring hash fields need that of Redis 7.4. */
-function takeCompleteSnapshot(
-  keyspaces: readonly number[],
-  version: number | undefined,
-): NativeSnapshot | undefined {
+function takeForSave(keyspaces: readonly number[], version: number | undefined): NativeSnapshot | undefined {
   if (version !== undefined) return takeSnapshot(keyspaces, { version });
   try {
     return takeSnapshot(keyspaces, {});
@@ -32,9 +29,7 @@ export async function saveSnapshotFile(
   const path = temporaryRdbPath(settings.get('dir') || tmpdir());
   let offset = 0;
   const take = () => {
-    const snapshot = isRdbOnly
-      ? takeCompleteSnapshot(keyspaces, rdbVersion)
-      : native.backlogSnapshot(keyspaces);
+    const snapshot = isRdbOnly ? takeForSave(keyspaces, rdbVersion) : native.backlogSnapshot(keyspaces);
     if (!snapshot) return undefined;
     offset = snapshot.backlogOffset;
     return { snapshot, path, inPlace: true };

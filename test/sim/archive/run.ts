@@ -83,12 +83,12 @@ function unarchived(world: World, deployment: Deployment, watch: ArchiveWatch, d
     if (process?.isClosing || process?.isPaused) return `${id} is closing or paused`;
     if (clusterId === undefined && owner && disasters.siteOf(owner) !== disasters.siteOf(peer)) continue;
     if (clusterId === undefined || !process?.listed?.isOpen) return `${id} does not open`;
-    const { problem, ageMs = Number.POSITIVE_INFINITY } = process.worker.backups.uploads?.status() ?? {};
+    const { error, ageMs = Number.POSITIVE_INFINITY } = process.worker.backups.uploads?.status() ?? {};
     if (owners.includes(peer)) {
       // A follower adds the time since the last report of the leader.
-      if (problem !== undefined || ageMs > 2 * watch.swarm.intervalMs + 500)
-        return `${id} reports an age of ${ageMs} ms: ${problem?.message}`;
-    } else if (problem?.code !== 'ARCHIVE') return `${id} does not report that it uploads nothing`;
+      if (error !== undefined || ageMs > 2 * watch.swarm.intervalMs + 500)
+        return `${id} reports an age of ${ageMs} ms: ${error?.message}`;
+    } else if (error?.code !== 'ARCHIVE') return `${id} does not report that it uploads nothing`;
     else if (owner === undefined) disasters.grant(clusterId).catch((error) => world.failed(error));
   }
   const { tips = [], isShort = true } = watch.audit.newest ?? {};
