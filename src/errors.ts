@@ -79,7 +79,7 @@ export type ErrorCode =
   | 'DIVERGED'
   /** `upstream.takeOver`: this process does not follow the server, so writes may be missing. */
   | 'DETACHED'
-  /** A restore was aborted by its signal, or `upstream.follow` or a change of the members by a later call. */
+  /** A restore was aborted by its signal or its `onProgress`, or `upstream.follow` or a change of the members by a later call. */
   | 'ABORTED'
   /** An optional package or the native addon is missing. The message says what to install. */
   | 'NEEDS_PACKAGE'

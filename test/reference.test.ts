@@ -5,6 +5,7 @@ import { Keyspace, open } from 'holdfast';
 import { describe, expect, test } from 'vitest';
 import { program } from '../dist/cli/program.js';
 import { native } from '../dist/native/addon.js';
+import { ERROR_CODES } from './support/error-codes.js';
 import { type Page, ROOT, readPages } from './support/markdown.js';
 
 const README_WORDS_MAX = 450;
@@ -106,10 +107,8 @@ describe('the documentation lists', () => {
   });
 
   test('all error codes', () => {
-    const source = readFileSync(`${ROOT}src/errors.ts`, 'utf8');
-    const codes = [...source.matchAll(/^ {2}\| '([A-Z_]+)'$/gm)].map(([, code = '']) => code);
-    expect(codes.length).toBeGreaterThan(10);
-    expect(firstColumn('docs/reference/errors.md', 'Error codes').sort()).toEqual(codes.sort());
+    expect(ERROR_CODES.length).toBeGreaterThan(10);
+    expect(firstColumn('docs/reference/errors.md', 'Error codes').sort()).toEqual(ERROR_CODES.toSorted());
   });
 
   test('all flags of holdfast serve', () => {

@@ -67,7 +67,7 @@ export class StatusServer {
     try {
       return { ok: true, value: await this.#getStatus(request) };
     } catch (error) {
-      const code = error instanceof HoldfastError ? error.code : 'FAULTED';
+      const code = error instanceof HoldfastError ? error.code : 'INTERNAL';
       return { ok: false, code, message: messageOf(error) };
     }
   }

@@ -90,8 +90,9 @@ export function verbatim(text: string, protocol: ReplyEncoding): string {
 }
 
 /**
- * The codes of Redis for errors after which a request can be repeated. Redis clients do so automatically. If a write may still
- * take effect, clients must not repeat it. They receive the original code instead, which they do not know.
+ * The codes that Redis clients receive instead of ours. Our code follows, so that {@link thrownBy} can restore it for a light
+ * client. Redis clients repeat a request after each of these codes except `ERR`. If a write may still take effect, they must
+ * not repeat it, so they receive the original code instead, which they do not know.
  */
 const CODES: Readonly<Record<string, string>> = {
   NOT_READY: 'LOADING',
@@ -100,13 +101,18 @@ const CODES: Readonly<Record<string, string>> = {
   SESSION_EXPIRED: 'TRYAGAIN',
   TIMEOUT: 'TRYAGAIN',
   BUSY: 'TRYAGAIN',
+  NOT_FOUND: 'ERR',
+  NOT_ALLOWED: 'ERR',
+  INTERNAL: 'ERR',
 };
 
-/** Redis has no code for these, and its clients and tools expect `ERR`. */
-const GENERAL_CODES = ['NOT_FOUND', 'NOT_ALLOWED', 'INTERNAL'];
-
 /** Codes of a store, not of a command. If {@link failure} has not replaced them, a write may still take effect. */
-const STORE_CODES = [...Object.keys(CODES), 'FAULTED', 'IO', 'CORRUPT'];
+const STORE_CODES = [
+  ...Object.keys(CODES).filter((code) => CODES[code] !== 'ERR'),
+  'FAULTED',
+  'IO',
+  'CORRUPT',
+];
 
 /**
  * Returns the exception that {@link failure} has encoded. `error`: the error reply. An error of a command is returned
@@ -122,8 +128,7 @@ export function thrownBy(error: HoldfastError): HoldfastError {
 
 /** Encodes an exception as an error reply. */
 export function failure(thrown: unknown): string {
-  if (!(thrown instanceof HoldfastError) || GENERAL_CODES.includes(thrown.code))
-    return error(`ERR ${messageOf(thrown)}`);
+  if (!(thrown instanceof HoldfastError)) return error(`ERR ${messageOf(thrown)}`);
   const { code, message, mayTakeEffect } = thrown;
   if (message.startsWith(`${code} `)) return error(message);
   const known = mayTakeEffect ? undefined : CODES[code];

@@ -295,7 +295,7 @@ describe('a restore that ends early', () => {
         },
       }),
     );
-    expect(error).toMatchObject({ message: 'no more', report: { keys: sample.keys } });
+    expect(error).toMatchObject({ code: 'ABORTED', message: 'no more', report: { keys: sample.keys } });
     expect(error.report.restored).toBeGreaterThan(0);
   });
 });

@@ -16,6 +16,7 @@ import { SharedCounters } from '../../src/resp/shared/shared-counters.js';
 import { Users } from '../../src/resp/users/users.js';
 import { failure, thrownBy } from '../../src/resp-codec/encode.js';
 import { decodeReply } from '../../src/resp-codec/reply.js';
+import { ERROR_CODES } from '../support/error-codes.js';
 
 /** Records requests with their strategies, and replies when the test requests it. */
 class HeldExecutor implements EncodedExecutor {
@@ -146,6 +147,7 @@ describe('failures', () => {
     expect(line('BUSY', false)).toBe('-TRYAGAIN BUSY: why\r\n');
     expect(line('TIMEOUT', false)).toBe('-TRYAGAIN TIMEOUT: why\r\n');
     expect(line('TIMEOUT', true)).toBe('-TIMEOUT why\r\n');
+    expect(line('NOT_ALLOWED', false)).toBe('-ERR NOT_ALLOWED: why\r\n');
     expect(line('FAULTED', false)).toBe('-FAULTED why\r\n');
     expect(failure(new HoldfastError('CROSSSLOT', 'CROSSSLOT Keys differ'))).toBe(
       '-CROSSSLOT Keys differ\r\n',
@@ -158,7 +160,9 @@ describe('failures', () => {
       new HoldfastError(code, 'why: so', { mayTakeEffect: true }),
       new HoldfastError(code, 'why: so'),
     ]),
-    new HoldfastError('NOT_READY', 'why'),
+    ...['NOT_READY', 'NOT_FOUND', 'NOT_ALLOWED', 'INTERNAL'].map((code) => new HoldfastError(code, 'why')),
+    // A script can fail with any code.
+    new HoldfastError('NOT_FOUND', 'NOT_FOUND no such user'),
     new HoldfastError('FAULTED', 'why', { mayTakeEffect: true }),
     new HoldfastError('CROSSSLOT', 'CROSSSLOT Keys differ'),
     new HoldfastError('ERR', 'ERR value is BUSY: yes'),
@@ -166,5 +170,15 @@ describe('failures', () => {
     const { code, message, mayTakeEffect } = error;
     const reply = decodeReply(Buffer.from(failure(error)), false);
     expect(thrownBy(reply as HoldfastError)).toMatchObject({ code, message, mayTakeEffect });
+  });
+
+  test.each(ERROR_CODES)('keep the code %s on the way to a light client', (code) => {
+    for (const mayTakeEffect of [false, true]) {
+      const reply = decodeReply(
+        Buffer.from(failure(new HoldfastError(code, 'why', { mayTakeEffect }))),
+        false,
+      );
+      expect(thrownBy(reply as HoldfastError).code).toBe(code);
+    }
   });
 });

@@ -1,5 +1,5 @@
 /** Rules about the text of single files. */
-import { readFileSync } from 'node:fs';
+import { ERROR_CODES } from '../support/error-codes.js';
 import type { SourceFile } from './tree.js';
 
 const FILE_LINES_MAX = 600;
@@ -42,7 +42,6 @@ function linesOf(file: SourceFile): string[] {
 const REDIS_CODES = ['CROSSSLOT', 'NOAUTH', 'NOPERM', 'OOM', 'READONLY', 'TRYAGAIN', 'WRONGPASS'];
 /** The codes that only the page of the console receives. */
 const CONSOLE_CODES = ['BAD_REQUEST', 'FORBIDDEN', 'UNAUTHORIZED'];
-const ERRORS = readFileSync(new URL('../../src/errors.ts', import.meta.url), 'utf8');
 
 /**
  * A caller cannot act on `ERR`, and cannot look up a code that `ErrorCode` and the reference lack. The error of a Redis
@@ -53,7 +52,7 @@ export function vagueCodes(file: SourceFile): string[] {
   const known = [...REDIS_CODES, ...(file.path.startsWith('src/console') ? CONSOLE_CODES : [])];
   const codes = [...file.text.matchAll(/new (?:Holdfast|File)Error\(\s*(?:[\w.()]+ \?\? )?'(\w+)'/g)];
   return codes
-    .filter(([, code = '']) => !known.includes(code) && !ERRORS.includes(`| '${code}'`))
+    .filter(([, code = '']) => !known.includes(code) && !ERROR_CODES.includes(code))
     .map(([, code]) => `${file.path}: use a specific code of ErrorCode instead of ${code}`);
 }
 

@@ -106,7 +106,7 @@ export class Exchange {
 
   /** Ends the response with an error, unless it has already ended. */
   fail(error: unknown): Promise<void> {
-    const failure: Failure = { code: codeOf(error) ?? 'FAULTED', message: messageOf(error) };
+    const failure: Failure = { code: codeOf(error) ?? 'INTERNAL', message: messageOf(error) };
     if (this.#isStreaming)
       return this.#end(`${JSON.stringify({ type: 'failed', ...failure } satisfies FailedLine)}\n`);
     // Otherwise the server would read a body of any length before the next request of the connection.

@@ -49,7 +49,7 @@ export interface RestoreRdbOptions extends RemoteOptions, KeyFilter, SkipUnsuppo
    * `'fail'`.
    */
   onConflict?: Conflict;
-  /** Called regularly and at the end. If it throws, the restore ends. */
+  /** Called regularly and at the end. If it throws, the restore ends with `ABORTED`. */
   onProgress?: (progress: RestoreProgress) => void;
 }
 

@@ -119,11 +119,7 @@ export class RestoreRun {
       clearInterval(watch);
       signal?.removeEventListener('abort', aborted);
     }
-    try {
-      this.#tell();
-    } catch (error) {
-      this.#failWith(error);
-    }
+    this.#tell();
     if (this.#failure === undefined) return this.#report();
     const { code, message, cause } = this.#failure;
     throw new RestoreError(code, message, this.#report(), cause);
@@ -323,8 +319,7 @@ export class RestoreRun {
   }
 
   #failWith(error: unknown): void {
-    const code = error instanceof HoldfastError ? error.code : 'FAILED';
-    this.#fail(code, messageOf(error), error);
+    this.#fail(error instanceof HoldfastError ? error.code : 'INTERNAL', messageOf(error), error);
   }
 
   #fail(code: string, message: string, cause?: unknown): void {
@@ -350,7 +345,11 @@ export class RestoreRun {
       totalBytes: this.#tally.file.bytes,
     },
   ): void {
-    this.#options.onProgress?.({ ...progress, report: this.#report() });
+    try {
+      this.#options.onProgress?.({ ...progress, report: this.#report() });
+    } catch (error) {
+      this.#fail('ABORTED', messageOf(error), error);
+    }
   }
 
   #report(): RestoreReport {

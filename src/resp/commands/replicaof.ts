@@ -1,6 +1,7 @@
 /** `REPLICAOF`, and the replies of `INFO` and `ROLE` while the store follows a Redis server. */
 import { storedStatus, type UpstreamStatus } from '../../engine/upstream-status.js';
 import { native } from '../../native/addon.js';
+import { formatAddress, isAddress } from '../../net/address.js';
 import * as encode from '../../resp-codec/encode.js';
 import type { Client, ServerContext } from '../client.js';
 import { integerOf, nameOf } from '../command.js';
@@ -14,7 +15,8 @@ export async function replicaOf(argv: readonly Buffer[], _: Client, server: Serv
   if (takesOver) return server.store.takeOver(hasOption).then(() => encode.OK);
   const [host, port] = [String(argv[1]), Number(integerOf(argv[2]))];
   if (!(port >= 1 && port <= 0xffff)) return encode.error('ERR Invalid master port');
-  if (!/^[\w.:-]{1,255}$/.test(host)) return encode.error('ERR Invalid master host');
+  if (!/^[\w.:-]+$/.test(host) || !isAddress(formatAddress({ host, port })))
+    return encode.error('ERR Invalid master host');
   server.replicaOf.isRequested = true;
   await server.store.follow(server.replicaOf.urlOf(host, port), hasOption);
   return encode.OK;
