@@ -65,7 +65,7 @@ export function optionsFromEnv(
 }
 
 /**
- * Throws a `TypeError` for a variable that is one typing error away from a known one, lacks its unit, or begins with the
+ * Throws a `TypeError` for a variable that is one typing error away from a known one, lacks its unit, or adds words to the
  * name of an option. Without `HOLDFAST_PEERS`, `HOLDFAST_DIR` or `HOLDFAST_BACKUP_TO`, a store would open and seem to work.
  * Other unknown names are allowed, because platforms set them.
  */
@@ -82,12 +82,13 @@ export function checkSpelling(env: Environment): void {
   }
 }
 
-/** Returns the variables of the option with whose name `name` begins. The archive is set by the option `backup`. */
+/** Returns the variables of the option whose name is the first words of `name`. So `HOLDFAST_NAMESPACE` has none. */
 function variablesOfOptionIn(name: string): string[] {
   // A switch that lowers the security has no variable on purpose. Ignoring it is safe, and no other name would do instead.
   if (FLAGS.some((flag) => variableOf(flag.name) === name)) return [];
-  const given = name.replace(/^HOLDFAST_ARCHIVE/, 'HOLDFAST_BACKUP');
-  const prefixOf = (option: string) => variableOf(option.replace(/\..*/, '').replaceAll(/[A-Z]/g, '-$&'));
+  // Users also write the words of the documentation and of the command line for these two options.
+  const given = `${name}_`.replace(/_(ARCHIVES?|BACKUPS)_/, '_BACKUP_').replace('_DIRECTORY_', '_DIR_');
+  const prefixOf = (option: string) => variableOf(`${option.split('.')[0]}-`.replaceAll(/[A-Z]/g, '-$&'));
   return FLAGS.flatMap(({ option, variable = [] }) => (given.startsWith(prefixOf(option)) ? variable : []));
 }
 

@@ -55,6 +55,8 @@ describe('optionsFromEnv', () => {
   test.each([
     ['BACKUP', 'BACKUP_TO'],
     ['BACKUP_DIR', 'BACKUP_TO'],
+    ['BACKUPS', 'BACKUP_TO'],
+    ['PEERS_LIST', 'PEERS'],
     ['ARCHIVE', 'BACKUP_TO'],
     ['ARCHIVE_PATH', 'BACKUP_TO'],
     ['DIRECTORY', 'DIR,'],
@@ -64,6 +66,13 @@ describe('optionsFromEnv', () => {
       `rename it to HOLDFAST_${meant}`,
     );
   });
+
+  test.each(['NAMESPACE', 'DIRECT', 'HOLDER', 'LISTENERS', 'REPLICATION', 'RESPONSE_MS', 'ARCHIVED'])(
+    'ignores HOLDFAST_%s, which only shares its first letters with an option',
+    (name) => {
+      expect(optionsFromEnv({}, { [`HOLDFAST_${name}`]: 'x' })).toStrictEqual({});
+    },
+  );
 
   test.each([
     ['SERVICE_HOST', '10.0.0.7'],
