@@ -481,6 +481,20 @@ test('the tree has been read', () => {
   }
 });
 
+test('the table of folders in docs/design.md is complete', () => {
+  const page = tree.find(({ path }) => path === 'docs/design.md')?.text ?? '';
+  const firstColumn = page.match(/^\| `src\/[^|]+/gm)?.join() ?? '';
+  const listed: string[] = firstColumn.match(/src\/[\w/-]+\/(?=`)/g) ?? [];
+  const sources = tree.map(({ path }) => path).filter((path) => path.startsWith('src/'));
+  const folders = [...new Set(sources.map((path) => path.replace(/[^/]+$/, '')))];
+  // A row also describes the subfolders of its folder, unless one of them has its own row.
+  const leaves = listed.filter((row) => !listed.some((other) => other !== row && other.startsWith(row)));
+  const isDescribed = (folder: string) =>
+    listed.includes(folder) || leaves.some((row) => folder.startsWith(row));
+  expect(folders.filter((folder) => folder !== 'src/' && !isDescribed(folder))).toEqual([]);
+  expect(listed.filter((row) => !sources.some((path) => path.startsWith(row)))).toEqual([]);
+});
+
 test('docs/correctness.md names tests that exist', () => {
   const rows = readFileSync(new URL('../docs/correctness.md', import.meta.url), 'utf8').matchAll(
     /`(\S+\.(?:ts|mjs|rs))`: ([^|]+) \|$/gm,

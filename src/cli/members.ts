@@ -15,6 +15,7 @@ import { memberRows } from '../status/peers.js';
 import { tooFewMembersText } from '../status/spread.js';
 import type { PeerStatus, StoreStatus } from '../status/status.js';
 import { type CredentialFlags, readCredentials } from './common/credentials.js';
+import { whyNoPeer } from './common/failure.js';
 import { Interrupted, onInterrupt } from './common/interrupt.js';
 import { printLine, warn } from './common/output.js';
 import { printable } from './common/printable.js';
@@ -49,7 +50,7 @@ async function connectAny(
       errors.push(error);
     }
   }
-  throw errors[0];
+  throw whyNoPeer(peer, errors);
 }
 
 /** A change can take hours, during which a deployment can restart the peer. So a failed connection is replaced. */
@@ -135,8 +136,7 @@ function printRecovered(shards: readonly RecoveredShard[]): void {
   });
   printLine(tableOf(rows, { head: ['shard', 'continues on', 'lost'] }));
   for (const { shard, warning } of shards)
-    if (warning !== undefined)
-      printLine(`Warning for shard ${shard}: ${warning}. A backup or an RDB file may be newer.`);
+    if (warning) printLine(`Warning for shard ${shard}: ${warning}. A backup or an RDB file may be newer.`);
   printLine(
     'These shards accept writes again. Start or remove the lost members, so that each shard gets all its copies again.',
   );

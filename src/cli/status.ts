@@ -1,6 +1,7 @@
 import type { MemberReply } from '../engine/member-requests.js';
 import { untilDone } from '../engine/members.js';
 import { HoldfastError } from '../errors.js';
+import { noListenerText } from '../net/address.js';
 import { connectClient, connectTyped } from '../net/status-client.js';
 import type { PeerCredentials } from '../net/tls.js';
 import {
@@ -16,6 +17,7 @@ import { readStatus } from '../status/read-status.js';
 import { progressText, type SpreadStatus } from '../status/spread.js';
 import type { StoreStatus, VersionStatus } from '../status/status.js';
 import { type CredentialFlags, readCredentials } from './common/credentials.js';
+import { whyNoPeer } from './common/failure.js';
 import { printLine } from './common/output.js';
 import { printable } from './common/printable.js';
 import { tableOf } from './common/table.js';
@@ -187,22 +189,18 @@ async function mayStop(
     return (await client.status({ members: { action: 'stop', name } })) as MemberReply;
   } catch (error) {
     if (error instanceof HoldfastError && error.code !== 'FOREIGN' && error.code !== 'TLS')
-      return { done: false, reason: error.message };
+      return { done: false, reason: noListenerText([address], [error]) ?? error.message };
     throw error;
   }
 }
 
 /** Returns the error for replies without any shard. A process that replies without shards has not joined a cluster yet. */
-function whyNoShards(replies: readonly Reply[]): HoldfastError {
-  if (replies.every(({ failure }) => failure?.message.includes('ECONNREFUSED'))) {
-    const addresses = replies.map(({ address }) => address).join(', ');
-    return new HoldfastError('IO', `no process listens at ${addresses}; start the peers, or correct --peer`);
-  }
-  const failure = replies.find((reply) => reply.failure !== undefined)?.failure;
+function whyNoShards(addresses: readonly string[], replies: readonly Reply[]): unknown {
+  const failures = replies.flatMap(({ failure }) => failure ?? []);
   const { address, status } = replies.find((reply) => reply.status !== undefined) ?? {};
-  if (status === undefined) return failure ?? new HoldfastError('IO', 'no peer has replied');
+  if (status === undefined) return whyNoPeer(addresses, failures);
   const reason = status.waitsFor ?? 'it has not joined a cluster yet';
-  const others = failure === undefined ? '' : `. Asking another peer failed: ${failure.message}`;
+  const others = failures[0] ? `. Asking another peer failed: ${failures[0].message}` : '';
   return new HoldfastError(
     'IO',
     printable(`peer ${status.name} at ${address} is still opening: ${reason}${others}`),
@@ -227,7 +225,7 @@ export async function statusCommand(options: StatusOptions): Promise<number> {
   }
   const replies = await askAll(options, credentials);
   const report = reportOf(replies);
-  if (report.shards.length === 0) throw whyNoShards(replies);
+  if (report.shards.length === 0) throw whyNoShards(options.peer, replies);
   printLine(options.json ? JSON.stringify(report, null, 2) : render(report));
   return report.shards.every(({ leader }) => leader !== undefined) ? 0 : 1;
 }

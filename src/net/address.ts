@@ -1,4 +1,5 @@
 import { BlockList, isIP, isIPv6 } from 'node:net';
+import { messageOf } from '../base/kinds.js';
 import { withoutCredentials } from '../errors.js';
 import { isSocketPath } from '../platform/local-sockets.js';
 
@@ -92,4 +93,10 @@ export function isAnyAddress(host: string): boolean {
 /** Whether a process can connect to the address. Port 0 and `0.0.0.0` are only valid for listening. */
 export function isDialable({ host, port }: Address): boolean {
   return port !== 0 && !isAnyAddress(host);
+}
+
+/** Returns a text for the user if each of `addresses` has refused the connection. `errors` has the error of each attempt. */
+export function noListenerText(addresses: readonly string[], errors: readonly unknown[]): string | undefined {
+  const areRefused = errors.every((error) => messageOf(error).includes('ECONNREFUSED'));
+  return areRefused ? `no process listens at ${addresses.join(', ')}` : undefined;
 }

@@ -11,55 +11,27 @@ import { clientHello, type Hello } from './handshake.js';
 import { performHandshake, withPortHint } from './socket-handshake.js';
 import { connectTo, type PeerCredentials } from './tls.js';
 
-/**
- * Connects to a peer in order to request its status. The signal only cancels connecting.
- *
- * @throws TypeError if `address` is invalid. Rejects with `IO` if the peer is unreachable, and with `FOREIGN`
- * if the secrets differ.
- */
-export function connectClient(
-  address: string,
-  credentials: PeerCredentials = {},
-  timeoutMs: number = limits.linkHandshakeMs,
-  signal?: AbortSignal,
-): Promise<StatusClient> {
-  return connect(address, credentials, timeoutMs, { signal });
-}
-
-/**
- * Like {@link connectClient}, for a peer that finds out who runs at a listed address. It has its own name, because the other
- * side logs that name if it refuses the connection. `lookup` replaces `dns.lookup`.
- */
-export function connectProbe(
-  address: string,
-  credentials: PeerCredentials,
-  signal: AbortSignal,
-  lookup: LookupFunction,
-): Promise<StatusClient> {
-  return connect(address, credentials, limits.linkHandshakeMs, { name: 'discovery probe', signal, lookup });
-}
-
-/** Like {@link connectClient}, for an address that a user has typed. It can be a port of another protocol, so errors ask about that. */
-export function connectTyped(
-  address: string,
-  credentials: PeerCredentials,
-  timeoutMs: number,
-): Promise<StatusClient> {
-  return connect(address, credentials, timeoutMs, { explain: withPortHint });
-}
-
 interface ConnectOptions {
+  /** The other side logs this name if it refuses the connection. */
   readonly name?: string;
+  /** Only cancels connecting. */
   readonly signal?: AbortSignal | undefined;
+  /** Replaces `dns.lookup`. */
   readonly lookup?: LookupFunction;
   readonly explain?: typeof withPortHint;
 }
 
-async function connect(
+/**
+ * Connects to a peer in order to request its status.
+ *
+ * @throws TypeError if `address` is invalid. Rejects with `IO` if the peer is unreachable, and with `FOREIGN`
+ * if the secrets differ.
+ */
+export async function connectClient(
   address: string,
-  { secret, tls }: PeerCredentials,
-  timeoutMs: number,
-  { name = 'status client', signal, lookup, explain = (error) => error }: ConnectOptions,
+  { secret, tls }: PeerCredentials = {},
+  timeoutMs: number = limits.linkHandshakeMs,
+  { name = 'status client', signal, lookup, explain = (error) => error }: ConnectOptions = {},
 ): Promise<StatusClient> {
   const { host, port } = parseAddress(address);
   const label = formatAddress({ host, port });
@@ -77,6 +49,15 @@ async function connect(
       onFailed: (error, claimed) => reject(explain(error, claimed)),
     });
   });
+}
+
+/** Like {@link connectClient}, for an address that a user has typed. It can be a port of another protocol, so errors ask about that. */
+export function connectTyped(
+  address: string,
+  credentials: PeerCredentials,
+  timeoutMs: number,
+): Promise<StatusClient> {
+  return connectClient(address, credentials, timeoutMs, { explain: withPortHint });
 }
 
 interface PendingRequest extends Deferred<unknown> {

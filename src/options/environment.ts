@@ -86,7 +86,7 @@ export function checkSpelling(env: Environment): void {
 function variablesOfOptionIn(name: string): string[] {
   // A switch that lowers the security has no variable on purpose. Ignoring it is safe, and no other name would do instead.
   if (FLAGS.some((flag) => variableOf(flag.name) === name)) return [];
-  // Users also write the words of the documentation and of the command line for these two options.
+  // The documentation speaks of the archive and the directory, so users try these words for `backup` and `dir`.
   const given = `${name}_`.replace(/_(ARCHIVES?|BACKUPS)_/, '_BACKUP_').replace('_DIRECTORY_', '_DIR_');
   const prefixOf = (option: string) => variableOf(`${option.split('.')[0]}-`.replaceAll(/[A-Z]/g, '-$&'));
   return FLAGS.flatMap(({ option, variable = [] }) => (given.startsWith(prefixOf(option)) ? variable : []));

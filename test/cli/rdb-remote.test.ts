@@ -110,7 +110,7 @@ describe('rdb restore', () => {
       '0',
     ]);
     expect({ exitCode, stdout }).toEqual({ exitCode: 1, stdout: '' });
-    expect(stderr).toMatch(/^holdfast: IO: 127\.0\.0\.1:\d+: .*ECONNREFUSED.*\n$/);
+    expect(stderr).toMatch(/^holdfast: IO: no process listens at 127\.0\.0\.1:\d+\. .*\n$/);
     expect(stderr).not.toContain('hidden');
   });
 });

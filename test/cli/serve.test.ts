@@ -98,14 +98,18 @@ describe('serve and status', () => {
     expect(stderr).toMatch(/^holdfast: FOREIGN: .*\n$/);
   });
 
-  it('report that no peer has replied', { timeout: WITHIN_MS }, async () => {
-    const address = await freeAddress();
-    const { exitCode, stdout, stderr } = await run(['status', '--peer', address]);
-    expect({ exitCode, stdout }).toEqual({ exitCode: 1, stdout: '' });
-    expect(stderr).toBe(
-      `holdfast: IO: no process listens at ${address}; start the peers, or correct --peer\n`,
-    );
-  });
+  it.each(['status', 'members list', 'upgrade', 'recover'])(
+    'report that no process listens: %s',
+    { timeout: WITHIN_MS },
+    async (command) => {
+      const address = await freeAddress();
+      const { exitCode, stdout, stderr } = await run([...command.split(' '), '--peer', address]);
+      expect({ exitCode, stdout }).toEqual({ exitCode: 1, stdout: '' });
+      expect(stderr).toBe(
+        `holdfast: IO: no process listens at ${address}; start the peers, or correct --peer\n`,
+      );
+    },
+  );
 
   it('point to the right port if that for Redis clients is used', { timeout: WITHIN_MS }, async () => {
     const [, address = ''] = /ready name=a resp=(\S+)/.exec(peers.get('a')?.stdout() ?? '') ?? [];

@@ -41,9 +41,9 @@ it('is asked for the package by its name, and only where it is needed', { timeou
   expect(node('-e', opening).stdout).toBe(`NEEDS_PACKAGE ${text}\n`);
   expect(
     rdb('restore', temporary.path('sample.rdb'), '--to', 'redis://localhost:1', '--retry-ms', '0').stderr,
-  ).toMatch(/ECONNREFUSED/);
+  ).toMatch(/no process listens/);
   expect(rdb('save', temporary.path('x.rdb'), '--from', 'redis://localhost:1').stderr).toMatch(
-    /ECONNREFUSED/,
+    /no process listens/,
   );
   expect(rdb('check', temporary.path('sample.rdb')).status).toBe(0);
 });

@@ -287,6 +287,7 @@ test('without the option, one master has all slots and each peer forwards', asyn
   const redis = connect(c);
   expect(await Promise.all(KEYS.map((key) => redis.get(key)))).toEqual(KEYS);
   expect(await infoOf(redis)).toMatchObject({ cluster_enabled: '0', redis_mode: 'standalone' });
+  expect(await ask(redis, 'CLUSTER FAILOVER')).toMatch(/^ERR .* not supported: .*close a peer/);
   expect(await ask(redis, 'CLUSTER MEET 127.0.0.1 1')).toMatch(
     /^ERR CLUSTER MEET is not supported: .*holdfast members/,
   );

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { open, type Store } from 'holdfast';
 import { test as anyTest, describe, expect, onTestFinished } from 'vitest';
 import { clientOf, RESP, replicaOf } from '../replication/support.js';
+import { repliesOf } from '../resp/raw-client.js';
 import { temporaryDirectory } from '../support/cluster.js';
 import { redisVersion, SERVERS } from '../support/redis.js';
 import { type Primary, startPrimary, until } from './support.js';
@@ -122,5 +123,9 @@ anyTest('a store does not follow itself', async () => {
   await store.set('k', 1);
   const following = store.upstream.follow(`redis://127.0.0.1:${store.respAddress?.port}`, { replace: true });
   await expect(following).rejects.toThrow('it is a holdfast store');
+  await expect(following).rejects.toMatchObject({ code: 'NOT_ALLOWED' });
+  const port = store.respAddress?.port ?? 0;
+  const replies = await repliesOf(port, `REPLICAOF 127.0.0.1 ${port} REPLACE; REPLICAOF a:b 1`);
+  expect(replies.join('\n')).toMatch(/ERR NOT_ALLOWED: .*it is a holdfast store.*ERR Invalid master host/s);
   expect(await store.incr('k')).toBe(2);
 });

@@ -1,5 +1,6 @@
 import { isMisuse, messageOf } from '../../base/kinds.js';
 import { HoldfastError } from '../../errors.js';
+import { noListenerText } from '../../net/address.js';
 import { Interrupted } from './interrupt.js';
 import { printable } from './printable.js';
 
@@ -41,6 +42,12 @@ export async function asFileUse<T>(read: () => T | Promise<T>): Promise<T> {
   } catch (error) {
     throw error instanceof HoldfastError ? new FileError(error.code, error.message, { cause: error }) : error;
   }
+}
+
+/** Returns the error for the addresses of `--peer`, if none of them could be used. `errors` has the reason for each. */
+export function whyNoPeer(addresses: readonly string[], errors: readonly unknown[]): unknown {
+  const text = noListenerText(addresses, errors);
+  return text ? new HoldfastError('IO', `${text}; start the peers, or correct --peer`) : errors[0];
 }
 
 /** The code that precedes the error message. */

@@ -11,7 +11,7 @@ import { parseAddress } from '../../net/address.js';
 import type { Hello } from '../../net/handshake.js';
 import { hostLookup } from '../../net/host-lookup.js';
 import type { LinkTarget } from '../../net/link-targets.js';
-import { connectProbe } from '../../net/status-client.js';
+import { connectClient } from '../../net/status-client.js';
 import type { PeerCredentials } from '../../net/tls.js';
 import { memberIdOf } from '../../raft/configuration.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
@@ -238,7 +238,8 @@ export class DiscoveredList implements PeerList {
   }
 
   async #handshake({ address, lookup }: Listed, signal: AbortSignal): Promise<Hello> {
-    const client = await connectProbe(address, this.#deps.credentials(), signal, lookup);
+    const options = { name: 'discovery probe', signal, lookup };
+    const client = await connectClient(address, this.#deps.credentials(), undefined, options);
     await client.close();
     return client.hello;
   }

@@ -28,15 +28,11 @@ class Remote extends Latest<StoreStatus> {
   }
 
   ask(address: string, cluster: Cluster): Promise<void> {
+    const { signal } = this.#closing;
     return this.refresh(async () => {
       try {
-        this.#client ??= await connectClient(
-          address,
-          cluster.credentials(),
-          REPLY_MS_MAX,
-          this.#closing.signal,
-        );
-        this.#closing.signal.throwIfAborted();
+        this.#client ??= await connectClient(address, cluster.credentials(), REPLY_MS_MAX, { signal });
+        signal.throwIfAborted();
         return readStatus(address, await this.#client.status());
       } catch (error) {
         void this.#client?.close();

@@ -2,8 +2,8 @@
 import { backoffMs, type PauseRange } from '../../base/backoff.js';
 import { performance, sleep } from '../../base/timers.js';
 import { HoldfastError } from '../../errors.js';
-import { parseAddress } from '../../net/address.js';
-import { isRedisAddress, type RedisAddress, redisAt } from '../../redis-client/redis-address.js';
+import { noListenerText, parseAddress } from '../../net/address.js';
+import { isRedisAddress, type RedisAddress, redisAt, redisLabel } from '../../redis-client/redis-address.js';
 import { type ConnectLimits, codeOf } from '../../redis-client/redis-client.js';
 import { RedisConnection } from '../../redis-client/redis-connection.js';
 import { patiently } from '../../redis-client/replica.js';
@@ -86,7 +86,8 @@ export async function firstContact(
   const notReady = failures.find(({ code }) => isTemporaryForReplica(code));
   if (notReady !== undefined) throw notReady;
   const { code = 'IO', message = '', cause } = failures[0] ?? {};
-  throw new HoldfastError(code, `${message.trim()}. ${PORT_ADVICE}${moreAdvice}`, { cause });
+  const reason = noListenerText(addresses.map(redisLabel), failures) ?? message.trim();
+  throw new HoldfastError(code, `${reason}. ${PORT_ADVICE}${moreAdvice}`, { cause });
 }
 
 /** Like {@link firstContact}, but waits for a server that is about to start, and for `retryMs` while it loads its data. */

@@ -202,7 +202,7 @@ const CLUSTER: Family = {
     ),
     ...because('change the peers with `holdfast members`', 'FORGET MEET REPLICATE RESET'),
     ...because('the peers keep their configuration in the log', 'BUMPEPOCH SAVECONFIG SET-CONFIG-EPOCH'),
-    ...because('use SENTINEL FAILOVER', 'FAILOVER'),
+    ...because('the peers elect the leaders; close a peer to move its shards to other leaders', 'FAILOVER'),
   ]),
 };
 
