@@ -41,6 +41,8 @@ export interface Request {
   readonly shards?: readonly number[] | undefined;
   /** Set if the caller may cancel the request. */
   readonly attempt?: Attempt | undefined;
+  /** Set for a read that later writes of the caller must not overtake. It uses the log, unless a lease lets it run at once. */
+  readonly keepsOrder?: boolean;
 }
 
 /** Returns `argv` as native code and the log need it: prefixes name the origin, and any database other than 0. */

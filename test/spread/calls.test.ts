@@ -51,6 +51,14 @@ describe('calls to a shard that the process lacks', () => {
     expect((await guest.bytes.getdel(`${tag}big`))?.equals(value)).toBe(true);
   });
 
+  it('resolves $ before a later write of the caller, although other reads are waiting', async () => {
+    await guest.rpush(`${tag}list`, Array.from({ length: 2_000 }, String));
+    const slowReads = Array.from({ length: 300 }, () => guest.lrange(`${tag}list`, 0, -1));
+    const read = guest.xreadBlocking({ [`${tag}s`]: '$' }, { timeoutMs: 5_000 });
+    await Promise.all([guest.xadd(`${tag}s`, { f: 'v' }, { id: '5-0' }), ...slowReads]);
+    expect(await read).toMatchObject([{ entries: [{ id: '5-0' }] }]);
+  });
+
   it('counts each write once, and fails no call, while the leader changes', async () => {
     let isDone = false;
     const count = async () => {

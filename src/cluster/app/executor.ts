@@ -211,7 +211,9 @@ export class ReplicatedExecutor implements Executor {
         decode: this.#decode,
         read: (handle, [own = request]) => handle.call(own.argv),
       };
-      const reply = run(this.#deps, operation, 'quickest');
+      const reply = request.keepsOrder
+        ? (operation.read(this.reads, operation.requests) ?? sendToLog(this.#deps, operation, false))
+        : run(this.#deps, operation, 'quickest');
       return reply instanceof Promise ? reply : Promise.resolve(reply);
     } catch (error) {
       return Promise.reject(error);

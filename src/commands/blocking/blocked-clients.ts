@@ -326,7 +326,8 @@ export class BlockedClients {
     const parsed = parseBlocking(request);
     if (parsed === undefined) return runner.run(request);
     const run: RunArgv = (argv) => {
-      const reply = runner.run(requestOf(argv));
+      // If an `XADD` that follows the call ran before this read, `$` would skip its entry.
+      const reply = runner.run({ ...requestOf(argv), keepsOrder: true });
       return reply instanceof Promise ? reply.then(runner.valueOf) : runner.valueOf(reply);
     };
     // An `await` that is not needed would change the order in which clients are served.
