@@ -1,6 +1,6 @@
 /** Snapshots as files: what is loaded equals what was saved. */
 import { randomFillSync } from 'node:crypto';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Keyspace } from 'holdfast';
@@ -36,6 +36,22 @@ test('a snapshot contains keys, clocks, terms and long sessions', async () => {
   expect([state.time, state.configuration]).toEqual([time, configuration]);
   expect(state.terms).toEqual(terms);
   expect(state.sessions.equals(sessions)).toBe(true);
+});
+
+test('a snapshot replaces one of the same mark, and older ones stay until they are removed', async () => {
+  const store = new SnapshotStore({ clusterId: 'c', shard: 0 }, dir, systemIo);
+  const draft = join(dir, 'draft');
+  const publish = (index: number, content: string) => {
+    writeFileSync(draft, content);
+    return store.publish(draft, { term: 2, index });
+  };
+  await publish(5, 'old');
+  await publish(7, 'first');
+  expect(readFileSync(await publish(7, 'second'), 'utf8')).toBe('second');
+  expect(readdirSync(dir).sort()).toEqual(['snapshot-2-5.rdb', 'snapshot-2-7.rdb']);
+  await store.keepOnly(mark);
+  await expect(store.publish(draft, mark)).rejects.toThrow(draft);
+  expect(readdirSync(dir)).toEqual(['snapshot-2-7.rdb']);
 });
 
 test.each([
