@@ -9,6 +9,7 @@ import {
   importsAcrossThreads,
   mixedBuilds,
   nodeApiUses,
+  privateImports,
   rustImportDirections,
   rustPlatformUses,
   unguardedExports,
@@ -77,6 +78,22 @@ const RULES: readonly Rule[] = [
     kept: [
       file('src/cluster/app/peer.ts', "import { borrow } from '../spread/app/borrow.js';"),
       file('src/cluster/worker/worker.ts', "import { Session } from '../shard/session.js';"),
+    ],
+  },
+  {
+    name: 'examples use only the public entries',
+    check: privateImports,
+    broken: [
+      file('examples/demo/main.ts', "export { native } from '../../dist/native/addon.js';"),
+      file('examples/demo/live/peer.ts', "import type { Store } from '../../../src/store.js';"),
+      file('examples/apps/shop.js', "const { open } = await import('../../dist/index.js');"),
+      file('examples/service/config.cjs', 'require("../../dist/index.cjs");'),
+      file('examples/demo/page/main.tsx', "import { codeOf } from '../../../src/base/kinds.js';"),
+    ],
+    kept: [
+      file('examples/demo/live/server.ts', "import { consoleHandler } from 'holdfast/console';"),
+      file('examples/demo/live/peer.ts', "import { codeOf } from '../failure.js';"),
+      file('examples/demo/page/main.tsx', "import { App } from '../../../src/console/page/shell/app.js';"),
     ],
   },
   {

@@ -6,12 +6,6 @@ import { build } from 'esbuild';
 import { BROWSERS } from '../../tools/bundle-page.mjs';
 import { mirror } from '../../tools/mirror.mjs';
 
-/** Imports of the built package stay. They are valid in build/demo/, which is as deep in the checkout as this folder. */
-const keepDist = {
-  name: 'keep-dist',
-  setup: ({ onResolve }) => onResolve({ filter: /^\.\.\/\.\.\/dist\// }, () => ({ external: true })),
-};
-
 // A demo may be running from the target, and starts its peers from there. So the target changes only through `mirror`.
 const dir = mkdtempSync(join(tmpdir(), 'holdfast-build-'));
 process.on('exit', () => rmSync(dir, { recursive: true, force: true }));
@@ -22,7 +16,6 @@ await build({
   platform: 'node',
   target: 'node20.19',
   packages: 'external',
-  plugins: [keepDist],
 });
 await build({ ...common, entryPoints: ['page/main.tsx', 'page/main.css'], target: BROWSERS, minify: true });
 mirror(dir, join(import.meta.dirname, '../../build/demo'));

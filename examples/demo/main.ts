@@ -2,25 +2,15 @@
 
 import { access, constants } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
-import { Command, CommanderError, Option } from 'commander';
+import { inspect } from 'node:util';
+import { Command, CommanderError, InvalidArgumentError, Option } from 'commander';
 import { HoldfastError } from 'holdfast';
-import {
-  describeFailure,
-  EXIT,
-  exitCodeOf,
-  exitWhenStdoutCloses,
-  Interrupted,
-  ignoreClosedStdout,
-  onInterrupt,
-  port,
-  printLine,
-  seconds,
-  UsageError,
-  wholeNumber,
-} from './cli-helpers.js';
+import { describeFailure, exitCodeOf, Interrupted, messageOf, UsageError } from './failure.js';
 import { liveCommand } from './live/command.js';
+import { printLine } from './output.js';
 import { rateExplanation, resultTable } from './result.js';
 import { Demo } from './run.js';
+import { interruption } from './signals.js';
 import { TerminalView } from './terminal-view.js';
 import { PlainView, silentView, type View } from './view.js';
 
@@ -49,6 +39,15 @@ interface Flags {
   open: boolean;
 }
 
+/** Returns the parser of a flag whose value is a number in a range. */
+function inRange(kind: 'an integer' | 'a number', min: number, max: number): (text: string) => number {
+  const syntax = kind === 'an integer' ? /^\d+$/ : /^\d+(\.\d+)?$/;
+  return (text) => {
+    if (syntax.test(text) && Number(text) >= min && Number(text) <= max) return Number(text);
+    throw new InvalidArgumentError(`It must be ${kind} from ${min} to ${max}.`);
+  };
+}
+
 function viewFor(json: boolean): View {
   if (json) return silentView;
   if (!process.stdout.isTTY) return new PlainView(printLine);
@@ -57,11 +56,7 @@ function viewFor(json: boolean): View {
 
 async function checkReadable(path: string): Promise<void> {
   await access(path, constants.R_OK).catch((cause) => {
-    throw new HoldfastError(
-      'IO',
-      `${path} cannot be read: ${cause instanceof Error ? cause.message : cause}`,
-      { cause },
-    );
+    throw new HoldfastError('IO', `${path} cannot be read: ${messageOf(cause)}`, { cause });
   });
 }
 
@@ -69,31 +64,24 @@ async function checkReadable(path: string): Promise<void> {
 async function runDemo(options: Flags): Promise<number> {
   const { rdb, shards, seconds, inFlight, keep = false, json = false } = options;
   if (rdb !== undefined) await checkReadable(rdb);
-  if (!json) exitWhenStdoutCloses();
-  const abort = new AbortController();
-  // A second signal ends the process at once. Its data is removed on exit.
-  const listening = onInterrupt((signal, times) => {
-    if (times > 1) process.exit(new Interrupted(signal).exitCode);
-    abort.abort(new Interrupted(signal));
-  });
-  try {
-    if (options.console !== undefined) {
-      return await liveCommand({ rdb, shards, inFlight, keep }, options.console, options.open, abort.signal);
-    }
-    const demo = new Demo({ rdb, shards, seconds, inFlight, keep }, viewFor(json), abort.signal);
-    const result = await demo.run();
-    if (json) printLine(JSON.stringify(result, null, 2));
-    else {
-      printLine(resultTable(result));
-      printLine(rateExplanation(result, inFlight, availableParallelism()));
-      for (const example of result.examples) printLine(example);
-      if (keep) printLine(`the data is in ${demo.dir}`);
-      printLine(`\nTo watch the demo in a browser, and to kill its peers yourself: npm start -- --console`);
-    }
-    return result.ok ? 0 : 1;
-  } finally {
-    listening.stop();
+  // A reader such as `head` may stop reading. With `--json`, the exit code still reports the result.
+  process.stdout.on('error', () => json || process.exit(0));
+  // The data is also removed if a second Ctrl-C ends the process at once.
+  const signal = interruption();
+  if (options.console !== undefined) {
+    return liveCommand({ rdb, shards, inFlight, keep }, options.console, options.open, signal);
   }
+  const demo = new Demo({ rdb, shards, seconds, inFlight, keep }, viewFor(json), signal);
+  const result = await demo.run();
+  if (json) printLine(JSON.stringify(result, null, 2));
+  else {
+    printLine(resultTable(result));
+    printLine(rateExplanation(result, inFlight, availableParallelism()));
+    for (const example of result.examples) printLine(example);
+    if (keep) printLine(`the data is in ${demo.dir}`);
+    printLine(`\nTo watch the demo in a browser, and to kill its peers yourself: npm start -- --console`);
+  }
+  return result.ok ? 0 : 1;
 }
 
 const program = new Command('npm start --')
@@ -101,9 +89,14 @@ const program = new Command('npm start --')
     'start three peers on this machine, kill the leader during writes, and check that no acknowledged write is lost',
   )
   .option('--rdb <file>', 'RDB file to restore (default: a shop of 22,245 keys that comes with the demo)')
-  .option('--shards <n>', 'number of shards of the cluster', wholeNumber(1, SHARDS_MAX), 1)
-  .option('--seconds <n>', 'duration of the writes in seconds', seconds(1, SECONDS_MAX), 9)
-  .option('--in-flight <n>', 'number of concurrent writes on each peer', wholeNumber(1, IN_FLIGHT_MAX), 32)
+  .option('--shards <n>', 'number of shards of the cluster', inRange('an integer', 1, SHARDS_MAX), 1)
+  .option('--seconds <n>', 'duration of the writes in seconds', inRange('a number', 1, SECONDS_MAX), 9)
+  .option(
+    '--in-flight <n>',
+    'number of concurrent writes on each peer',
+    inRange('an integer', 1, IN_FLIGHT_MAX),
+    32,
+  )
   .option('--keep', 'keep the data directory instead of deleting it at the end')
   .option('--json', 'print only the result, as JSON')
   .addOption(
@@ -112,7 +105,7 @@ const program = new Command('npm start --')
       'run until Ctrl-C, with a page on which you kill, pause and restart the peers (default: a free port)',
     )
       .preset('0')
-      .argParser(port)
+      .argParser(inRange('an integer', 0, 65_535))
       .conflicts(['seconds', 'json']),
   )
   .option('--no-open', 'with --console: do not open the page in a browser')
@@ -123,19 +116,19 @@ const program = new Command('npm start --')
 
 function fail(thrown: unknown): void {
   // Commander throws after it has printed the help, too.
-  if (thrown instanceof CommanderError && thrown.exitCode === EXIT.fine) return;
+  if (thrown instanceof CommanderError && thrown.exitCode === 0) return;
   const error =
     thrown instanceof CommanderError
       ? new UsageError(`${thrown.message.replace(/^error: /, '')} (see npm start -- --help)`)
       : thrown;
-  process.stderr.write(`${describeFailure(error, process.argv.includes('--verbose'))}\n`);
+  process.stderr.write(`${describeFailure(error)}\n`);
+  if (process.argv.includes('--verbose')) process.stderr.write(`${inspect(error)}\n`);
   process.exitCode = exitCodeOf(error);
   // Output may wait for a reader that never reads it.
   if (error instanceof Interrupted) setTimeout(() => process.exit(), FLUSH_MS).unref();
 }
 
-ignoreClosedStdout();
-process.stderr.on('error', () => {});
+for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {});
 try {
   process.exitCode = await runDemo(program.parse().opts<Flags>());
 } catch (error) {

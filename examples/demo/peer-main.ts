@@ -3,9 +3,10 @@ import { rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Store } from 'holdfast';
 import { HoldfastError, open } from 'holdfast';
-import { END_SIGNALS, messageOf } from './internals.js';
+import { messageOf } from './failure.js';
 import type { FromPeer, PeerCall, PeerCalls, PeerOptions, ShardView, ToPeer } from './messages.js';
 import { WORKLOAD_KEYS, workloadKeys } from './plan.js';
+import { END_SIGNALS } from './signals.js';
 import { prepareKeys, readTrace } from './trace.js';
 import { receiveMessages, Workload } from './workload.js';
 

@@ -4,8 +4,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { HoldfastError } from 'holdfast';
 import { BUILT } from './built.js';
-import { SHELL, withoutPreloads } from './internals.js';
 import type { FromPeer, PeerCall, PeerCalls, PeerEvent } from './messages.js';
+import { canSendSignals } from './signals.js';
 
 const ENTRY = fileURLToPath(new URL('peer-main.js', BUILT));
 /** Number of characters of stderr to keep for error messages. */
@@ -43,7 +43,9 @@ export class PeerProcess {
     this.name = name;
     this.#listener = listener;
     this.#child = fork(ENTRY, [], {
-      ...withoutPreloads(),
+      // A debugger or a preloaded agent would start once more in each peer, and fail because its port is in use.
+      execArgv: [],
+      env: { ...process.env, NODE_OPTIONS: '' },
       serialization: 'advanced',
       stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
     });
@@ -92,8 +94,8 @@ export class PeerProcess {
    * killed, and would stay forever. So a shell waits for the end of a pipe from this process, and then continues the peer.
    */
   pause(): void {
-    if (this.#killed || this.#failure !== undefined || SHELL === undefined) return;
-    this.#pause ??= spawn(SHELL, ['-c', `read line; kill -CONT ${this.pid}`], {
+    if (this.#killed || this.#failure !== undefined || !canSendSignals) return;
+    this.#pause ??= spawn('/bin/sh', ['-c', `read line; kill -CONT ${this.pid}`], {
       stdio: ['pipe', 'ignore', 'ignore'],
       // Otherwise, Ctrl-C or a closed terminal would end the shell first.
       detached: true,

@@ -1,5 +1,5 @@
-import { tableOf } from './cli-helpers.js';
 import type { PeerName } from './cluster.js';
+import { tableOf } from './output.js';
 
 /** The result of the demo, as `--json` prints it. */
 export interface DemoResult {
@@ -69,7 +69,7 @@ export function resultTable(result: DemoResult): string {
     ['catch-up', `${number(result.catchUpMs)} ms`],
     ...Object.entries(result.digests).map(([name, digest]) => [`digest of ${name}`, digest]),
   ];
-  return tableOf(rows, { align: ['left', 'right'] });
+  return tableOf(rows, { colAligns: ['left', 'right'] });
 }
 
 /** Explains what limits the rate of the demo, in lines for a terminal. */

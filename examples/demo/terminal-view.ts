@@ -1,7 +1,7 @@
 import { styleText } from 'node:util';
 import { createLogUpdate } from 'log-update';
-import { tableOf } from './cli-helpers.js';
 import type { PeerView } from './cluster.js';
+import { tableOf } from './output.js';
 import { number } from './result.js';
 import { type Picture, percent, roleText, type View } from './view.js';
 
@@ -51,7 +51,7 @@ export class TerminalView implements View {
     });
     return tableOf(rows, {
       head: ['peer', 'process', 'role', 'term', 'commit', 'applied'],
-      align: ['left', 'right', 'left', 'right', 'right', 'right'],
+      colAligns: ['left', 'right', 'left', 'right', 'right', 'right'],
     });
   }
 

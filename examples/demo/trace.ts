@@ -1,6 +1,6 @@
 import type { Store } from 'holdfast';
 import type { Trace } from './check.js';
-import { codeOf } from './internals.js';
+import { codeOf } from './failure.js';
 import { idIn, STOCK_AT_START, type WorkloadKeys } from './plan.js';
 
 /** Deletes the keys of a workload. */

@@ -1,10 +1,10 @@
 import { randomInt } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
+import slotOf from 'cluster-key-slot';
 import type { Store } from 'holdfast';
 import { HoldfastError } from 'holdfast';
 import { AckRecorder, monotonicMs } from './ack-spans.js';
 import { anyProduct, anyRemark } from './data.js';
-import { native } from './internals.js';
 import type { PeerEvent, WriterOptions } from './messages.js';
 import {
   CHANNELS,
@@ -105,7 +105,7 @@ export class Workload {
       await sleep(AFTER_FAILURE_MS);
       return;
     }
-    this.#recorder.note((native.slotOf(write.key) * this.#shards) >> SLOT_BITS, monotonicMs());
+    this.#recorder.note((slotOf(write.key) * this.#shards) >> SLOT_BITS, monotonicMs());
     this.#acknowledged.push(sequence);
   }
 

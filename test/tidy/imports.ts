@@ -210,6 +210,26 @@ export function mixedBuilds(file: SourceFile): string[] {
   return roots.includes('src') && loadsBuild ? [`${file.path}: import from dist only`] : [];
 }
 
+/**
+ * The only files of `examples/` that may import files from outside of it, each with the folder that it may use. The console
+ * has no API for further screens, so the page of the demo is built from its sources. `build.mjs` is part of the build.
+ */
+const EXAMPLE_EXCEPTIONS = [
+  ['examples/demo/page/', 'src/console/'],
+  ['examples/demo/build.mjs', 'tools/'],
+] as const;
+const RELATIVE_PATH = /(?:\bfrom|\bimport|\brequire|\bURL)\s*\(?\s*['"`](\.\.?\/[^'"`]*\.\w+)['"`]/g;
+
+/** Examples that use a file of the checkout. A user who copies an example has only the public entries of the package. */
+export function privateImports(file: SourceFile): string[] {
+  if (!/^examples\/.*\.([cm]?js|tsx?|css)$/.test(file.path)) return [];
+  const exceptions = EXAMPLE_EXCEPTIONS.filter(([user]) => file.path.startsWith(user));
+  const allowed = ['examples/', ...exceptions.map(([, folder]) => folder)];
+  return specifiers(file.text, RELATIVE_PATH)
+    .filter((specifier) => !allowed.some((folder) => resolved(file, specifier).startsWith(folder)))
+    .map((specifier) => `${file.path}: use a public entry of holdfast instead of ${specifier}`);
+}
+
 /** Anything but `native/addon.ts` that loads the addon. */
 export function addonLoaders(file: SourceFile): string[] {
   if (!isSource(file) || file.path === 'src/native/addon.ts') return [];

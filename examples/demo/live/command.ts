@@ -1,6 +1,9 @@
 /** `npm start -- --console`: the demo runs until Ctrl-C, and its user causes the faults. */
-import { EXIT, hasDesktop, Interrupted, openInBrowser, printLine, reasonOf } from '../cli-helpers.js';
+import { Interrupted } from '../failure.js';
+import { printLine } from '../output.js';
 import { number } from '../result.js';
+import { reasonOf } from '../signals.js';
+import { openInBrowser } from './browser.js';
 import { LiveDemo, type LiveOptions } from './demo.js';
 import { servePage } from './server.js';
 
@@ -18,7 +21,7 @@ export async function liveCommand(
   printLine(
     `The demo runs until you press Ctrl-C. Kill, pause and restart its peers here:\n\n  ${page.url}\n`,
   );
-  if (opensBrowser && hasDesktop()) await openInBrowser(page.url);
+  if (opensBrowser) await openInBrowser(page.url);
   const reason = await reasonOf(demo.signal);
   if (!(reason instanceof Interrupted)) throw reason;
   const { acknowledged } = demo.state();
@@ -27,5 +30,5 @@ export async function liveCommand(
   const others = `${number(stray)} stray, ${number(torn)} torn`;
   printLine(`\n${number(acknowledged)} writes acknowledged, ${found}, ${others}`);
   if (options.keep) printLine(`the data is in ${demo.dir}`);
-  return lost + duplicated + stray + torn === 0 ? EXIT.fine : EXIT.failed;
+  return lost + duplicated + stray + torn === 0 ? 0 : 1;
 }

@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Store } from 'holdfast';
 import { Health, HoldfastError, open } from 'holdfast';
-import { reasonOf } from '../cli-helpers.js';
 import { DemoCluster, PEER_NAMES } from '../cluster.js';
-import { messageOf } from '../internals.js';
+import { messageOf } from '../failure.js';
 import type { PeerEvent, PeerSettings, WriterOptions } from '../messages.js';
 import type { DemoOptions } from '../run.js';
+import { reasonOf } from '../signals.js';
 import { deleteKeys, prepareKeys } from '../trace.js';
 import { receiveMessages, Workload } from '../workload.js';
 import { History, shopState } from './display.js';

@@ -1,8 +1,9 @@
 import { HoldfastError } from 'holdfast';
 import type { DemoCluster, PeerName } from '../cluster.js';
-import { canSendSignals, codeOf } from '../internals.js';
+import { codeOf } from '../failure.js';
 import type { WriterOptions } from '../messages.js';
 import type { PeerProcess } from '../peer-process.js';
+import { canSendSignals } from '../signals.js';
 import type { DemoAction, DemoState } from './protocol.js';
 import type { Round, Rounds } from './rounds.js';
 

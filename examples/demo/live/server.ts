@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net';
 import { HoldfastError } from 'holdfast';
 import { consoleHandler } from 'holdfast/console';
 import { BUILT } from '../built.js';
-import { messageOf } from '../internals.js';
+import { messageOf } from '../failure.js';
 import type { LiveDemo } from './demo.js';
 import { type DemoAction, TOKEN_HEADER } from './protocol.js';
 

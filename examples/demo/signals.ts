@@ -1,0 +1,33 @@
+/** Ctrl-C and the other signals that end the demo. */
+import { once } from 'node:events';
+import { Interrupted } from './failure.js';
+
+/** On Windows, `kill` ends a process at once, whatever the signal is. So a peer cannot be paused there. */
+export const canSendSignals = process.platform !== 'win32';
+
+/** The signals that ask a process to end. Windows reports Ctrl-Break as SIGBREAK, and a closed console as SIGHUP. */
+export const END_SIGNALS = ['SIGINT', canSendSignals ? 'SIGTERM' : 'SIGBREAK', 'SIGHUP'] as const;
+
+/** One Ctrl-C can arrive twice within this time: from the terminal, and forwarded by `npm`. */
+const DUPLICATE_MS = 500;
+
+/** Returns a signal that aborts at the first Ctrl-C, with an {@link Interrupted}. The second one ends the process at once. */
+export function interruption(): AbortSignal {
+  const controller = new AbortController();
+  let firstAtMs: number | undefined;
+  for (const signal of END_SIGNALS) {
+    process.on(signal, () => {
+      const reason = new Interrupted(signal);
+      firstAtMs ??= performance.now();
+      if (performance.now() - firstAtMs > DUPLICATE_MS) process.exit(reason.exitCode);
+      controller.abort(reason);
+    });
+  }
+  return controller.signal;
+}
+
+/** Resolves to the reason of `signal` when it has aborted. */
+export async function reasonOf(signal: AbortSignal): Promise<unknown> {
+  if (!signal.aborted) await once(signal, 'abort');
+  return signal.reason;
+}
