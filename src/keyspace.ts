@@ -6,18 +6,12 @@ import type { OneOrMore } from './commands/arguments.js';
 import { BlockedClients } from './commands/blocking/blocked-clients.js';
 import { checkNames, checkPath } from './commands/options.js';
 import type { Flag } from './commands/variants.js';
-import {
-  checkLoadArguments,
-  fillKeyspace,
-  type LoadOptions,
-  type LoadResult,
-  loadKeys,
-} from './engine/load.js';
+import { checkLoadArguments, type LoadOptions, type LoadResult, mergeFile } from './engine/load.js';
 import { HoldfastError } from './errors.js';
 import type { ChangeFeed, Feed, Message } from './feeds/feed.js';
 import { type ChangesOptions, type FeedBulk, type FeedOptions, Feeds } from './feeds/feeds.js';
 import { localSources } from './feeds/local-sources.js';
-import { type Bytes, type NativeHandle, type NativeStatistics, native } from './native/addon.js';
+import { type Bytes, type NativeStatistics, native } from './native/addon.js';
 import type { CollectionLimits } from './native/collection-limits.js';
 import { attachPlain, KeyspaceClock } from './native/keyspace-clock.js';
 import {
@@ -29,7 +23,6 @@ import {
 import { checkValues, namesFor } from './options/rows.js';
 import { OPTIONS } from './options/table.js';
 import { Jobs, type SaveOptions, type SaveResult, saveFile } from './rdb/index.js';
-import { decodeArguments } from './resp-codec/request-parser.js';
 
 /** Options of a {@link Keyspace}. Unknown options throw. */
 export interface KeyspaceOptions extends MemoryOptions, NotificationOptions, ClockOptions {
@@ -70,7 +63,6 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
   readonly id: number;
   /** The same commands on the same data, with Buffers instead of strings. */
   readonly bytes: SyncCommands<Buffer>;
-  readonly #buffers: NativeHandle<Buffer>;
   readonly #release: () => void;
   readonly #created: boolean;
   readonly #jobs = new Jobs();
@@ -96,7 +88,6 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
     super({ handle: strings, bytes: false, refusal: closed, blockedClients });
     this.id = id;
     this.bytes = new SyncCommands({ handle: buffers, bytes: true, refusal: closed, blockedClients });
-    this.#buffers = buffers;
     this.#created = !attached;
     this.#clock = clock;
     this.#feeds = new Feeds(() => {
@@ -206,9 +197,8 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
    * kept, and expired keys are skipped. The file is checked first: if it is damaged, or contains unsupported keys or keys
    * of databases above 15, nothing changes. To get exactly the content of the file, call `flushall` before.
    *
-   * Other threads fill an empty keyspace, and all keys appear at once. If the keyspace has keys, `maxMemory`, notifications
-   * or a feed of changes, or if the file has function libraries or unsupported keys, the calling thread adds the keys in
-   * small batches, which takes more than ten times as long.
+   * Other threads do the work, and commands continue meanwhile, so they can see a part of the keys. Without `maxMemory`,
+   * the new values are in memory before they replace the old ones. With it, the file is read twice instead.
    *
    * @throws TypeError at once, if the path is invalid or an option is unknown.
    * @throws HoldfastError `CORRUPT` with the file, the reason and the offset; `NOT_SUPPORTED` for such databases, and
@@ -221,12 +211,7 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
     const file = checkLoadArguments(path, options);
     if (this.#closed) return Promise.reject(closed());
     this.#clock?.update();
-    const restore = async (_shard: number, request: Buffer) => this.#buffers.call(decodeArguments(request));
-    return this.#jobs.run(options, async (watched) => {
-      native.checkNotFaulted(this.id);
-      const filled = await fillKeyspace(file, this.id, watched);
-      return filled ?? loadKeys(file, 1, restore, watched, this.#clock?.nowMs());
-    });
+    return this.#jobs.run(options, (watched) => mergeFile(file, this.id, watched));
   }
 
   /**

@@ -1,4 +1,4 @@
-/** Loads an RDB file into a store or a keyspace. Each key becomes a `RESTORE` request to its shard. */
+/** Loads an RDB file into a store or a keyspace. Native threads do it if there is no log, and `RESTORE` requests otherwise. */
 
 import { stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
@@ -11,14 +11,14 @@ import { native } from '../native/addon.js';
 import { trueOrFalse } from '../option-checks.js';
 import { type Consistency, consistencyOf, consistencyOfFile } from '../rdb/consistency.js';
 import { checkRdb, LIBRARY_SLOT, type RequestStats, records, requests } from '../rdb/index.js';
-import { resultOf, whenFree } from '../rdb/native-jobs.js';
+import { resultOf, translated, whenFree } from '../rdb/native-jobs.js';
 import { readableTwice } from '../rdb/twice.js';
 import type { SkipUnsupported, UnsupportedKeys } from '../rdb/unsupported.js';
 import { type ShardId, shardOfSlot } from './router.js';
 
 /** Size of the pending requests above which reading waits. */
 const PENDING_BYTES_MAX = 4 * 1024 * 1024;
-/** Number of requests after which the event loop gets a turn. Without a log, they run at once on the calling thread. */
+/** Number of requests after which the event loop gets a turn, because the next chunk of the file is always ready. */
 const REQUESTS_PER_TURN = 1_000;
 
 /** The progress of a load. */
@@ -60,37 +60,32 @@ export function checkLoadArguments(path: string | URL, options: LoadOptions): st
 }
 
 /**
- * Loads a file into an empty keyspace on native threads, which is more than ten times faster than {@link loadKeys}.
- * Returns undefined, and has changed nothing, if the result would differ, as for a keyspace with keys, or if the file
- * is refused. The caller then uses `loadKeys`, so that both ways report the same errors.
+ * Adds all keys and libraries of a file to a keyspace without a log, on native threads. The result is the same as that of
+ * {@link loadKeys}, which is more than ten times slower.
  */
-export async function fillKeyspace(
-  path: string,
-  keyspaceId: number,
-  { onProgress, signal }: LoadOptions,
-): Promise<LoadResult | undefined> {
+export async function mergeFile(path: string, keyspaceId: number, options: LoadOptions): Promise<LoadResult> {
+  const { onProgress, signal, skipUnsupported = false } = options;
   const startedMs = performance.now();
   await readableTwice(path);
-  const fill = () => resultOf(native.fillJob(keyspaceId, path), path, signal && { signal });
-  const loaded = await whenFree(signal, async () => fill()).catch(() => signal?.throwIfAborted());
-  if (!loaded) return undefined;
-  const { keys, moduleData, bytes, aux } = loaded;
-  onProgress?.({ keys, totalKeys: keys + loaded.expired + loaded.empty });
-  const skipped = { moduleData, unsupported: { count: 0, keys: [] } };
-  return { keys, ...skipped, ...consistencyOf(aux), bytes, durationMs: performance.now() - startedMs };
+  const start = () => translated(() => native.mergeJob(keyspaceId, path, skipUnsupported));
+  const report = (keys: number, totalKeys: number) => keys > 0 && onProgress?.({ keys, totalKeys });
+  const watched = { onProgress: report, ...(signal && { signal }) };
+  const { expired, empty, aux, ...loaded } = await whenFree(signal, async () =>
+    resultOf(start(), path, watched),
+  );
+  onProgress?.({ keys: loaded.keys, totalKeys: loaded.keys + expired + empty + loaded.unsupported.count });
+  return { ...loaded, ...consistencyOf(aux), durationMs: performance.now() - startedMs };
 }
 
 /**
- * Loads all keys and libraries of a file. The whole file is verified first, so a damaged one changes nothing. Rejects with
- * the first error of a request. Keys that were acknowledged before it remain. Keys that have expired at `nowMs` are
- * skipped.
+ * Sends all keys and libraries of a file to their shards, and skips expired keys. The whole file is verified first, so a
+ * damaged one changes nothing. Rejects with the first error of a request. Keys that were acknowledged before it remain.
  */
 export async function loadKeys(
   path: string,
   shards: number,
   send: (shard: ShardId, resp: Buffer) => Promise<unknown>,
   { onProgress, signal, skipUnsupported = false }: LoadOptions,
-  nowMs = native.wallMs(),
 ): Promise<LoadResult> {
   const startedMs = performance.now();
   const watched = signal === undefined ? {} : { signal };
@@ -100,7 +95,7 @@ export async function loadKeys(
     const text = `${path} has keys in database ${lastDatabase}, but a store has only 0 to 15; select one with the option db of restoreRdb()`;
     throw new HoldfastError('NOT_SUPPORTED', text);
   }
-  const reading = { ...watched, nowMs, skipUnsupported, withLibraries: true };
+  const reading = { ...watched, nowMs: native.wallMs(), skipUnsupported, withLibraries: true };
   // `requests` refuses such keys at the end of the file, when the other keys would already have been sent. So it reads
   // the file once without sending. The count alone cannot decide, because it includes keys that have expired.
   if (unsupported.count > 0 && !skipUnsupported) for await (const _ of requests(path, reading));

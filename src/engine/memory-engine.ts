@@ -8,10 +8,9 @@ import { type NativeHandle, native, type ReplyValue } from '../native/addon.js';
 import { attachPlain, KeyspaceClock } from '../native/keyspace-clock.js';
 import { heldSlotsOf } from '../options/held-slots.js';
 import type { CheckedOptions } from '../options/open.js';
-import { decodeArguments } from '../resp-codec/request-parser.js';
 import type { ShardStatus } from '../status/status.js';
 import { type Engine, StoreReads } from './engine.js';
-import { loadKeys } from './load.js';
+import { mergeFile } from './load.js';
 
 /** No other release reads this data. */
 const VERSION = native.clusterVersions.newest;
@@ -46,8 +45,10 @@ export function memoryEngine(checked: CheckedOptions): Engine {
       writeShard: async (_, argv) => answered(strings.call(argv)),
     },
     start: async () => {},
-    load: (path, options) =>
-      loadKeys(path, 1, async (_, resp) => buffers.call(decodeArguments(resp)), options, clock?.nowMs()),
+    load: (path, options) => {
+      clock?.update();
+      return mergeFile(path, id, options);
+    },
     status: async () => {
       clock?.update();
       native.statistics(id);

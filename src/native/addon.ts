@@ -27,6 +27,7 @@ import type {
   NativeRdbPipe,
   NativeRdbRequestOptions,
   NativeRdbRequests,
+  UnsupportedKeys,
 } from './addon-rdb.js';
 import type { NativeReadLease } from './addon-read-lease.js';
 import type { NativeSpread } from './addon-spread.js';
@@ -262,6 +263,8 @@ export interface NativeJob<T> {
   readonly isRunning: boolean;
   /** The completed amount and the total. */
   readonly progress: readonly [number, number];
+  /** The defect of the file, if the job has failed because of one. */
+  readonly fault: { offset: number; reason: string } | null;
   /** Ends the job at its next step, unless it is complete. */
   cancel(): void;
   /** The result of a job that has ended, or `null` if it was cancelled. Throws other errors. */
@@ -274,6 +277,7 @@ export interface NativeLoaded {
   expired: number;
   empty: number;
   moduleData: number;
+  unsupported: UnsupportedKeys;
   /** Metadata, in the order of the file. */
   aux: [string, string][];
   /** Size of the file up to the end of its checksum. */
@@ -479,8 +483,8 @@ export interface Native
   snapshotCut(keyspaces: readonly number[], options?: NativeSnapshotOptions): NativeSnapshot | null;
   /** Starts a job that replaces the content of a keyspace by that of an RDB file. The progress is in bytes. */
   loadJob(keyspace: number, path: string): NativeJob<NativeLoaded>;
-  /** Like `loadJob`, but fails and changes nothing unless the result is the same as with `RESTORE` of each key. */
-  fillJob(keyspace: number, path: string): NativeJob<NativeLoaded>;
+  /** Adds the keys of a file to a keyspace without a log. The progress counts keys, once the file is verified. */
+  mergeJob(keyspace: number, path: string, skipUnsupported: boolean): NativeJob<NativeLoaded>;
   /** Like `loadJob`, for a pipe with about `bytes` bytes. The keyspace changes only after the end of the pipe. */
   loadPipeJob(keyspace: number, pipe: NativeRdbPipe, bytes: number): NativeJob<NativeLoaded>;
   /** Starts a job that returns the same as `digest`. */

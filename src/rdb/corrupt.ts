@@ -23,7 +23,7 @@ export interface Faulty {
   readonly fault: { offset: number; reason: string } | null;
 }
 
-const OWN_CODES = new Set(['CORRUPT', 'NOT_SUPPORTED', 'CLOSED', 'FAULTED', 'IO', 'OOM', 'VERSION']);
+const OWN_CODES = ['CORRUPT', 'NOT_SUPPORTED', 'CLOSED', 'FAULTED', 'IO', 'OOM', 'READONLY', 'VERSION'];
 
 /** Returns the stable code of a native error, or `undefined` for other codes. */
 export function ownCode({ code, message }: { code?: unknown; message: string }): string | undefined {
@@ -31,7 +31,7 @@ export function ownCode({ code, message }: { code?: unknown; message: string }):
   if (code === 'GenericFailure') return message.startsWith('OOM ') ? 'OOM' : 'FAULTED';
   // The writers refuse what the file cannot contain, such as a key twice, or a value that its RDB version lacks.
   if (code === 'ERR') return 'NOT_SUPPORTED';
-  return typeof code === 'string' && OWN_CODES.has(code) ? code : undefined;
+  return typeof code === 'string' && OWN_CODES.includes(code) ? code : undefined;
 }
 
 /** Converts an error of a native tool or of the file system to one of this library. */

@@ -3,7 +3,7 @@
 import { systemError } from '../base/system-error.js';
 import { sleep } from '../base/timers.js';
 import type { NativeJob, NativeSystemError } from '../native/addon.js';
-import { asFailure } from './corrupt.js';
+import { asFailure, step } from './corrupt.js';
 import { threadsMax } from './pool.js';
 import type { Watched } from './watched.js';
 
@@ -58,7 +58,7 @@ export async function resultOf<T extends object | string>(
     }
   }
   if (thrown !== undefined) throw thrown.error;
-  const result = translated(() => job.result(), path);
+  const result = step(path, job, () => job.result());
   if (result === null) throw signal?.reason;
   if (isSystemError(result)) throw asFailure(systemError(result.errno, result.syscall), path);
   return result;

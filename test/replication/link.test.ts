@@ -109,6 +109,15 @@ describe.for(SERVERS)('%s', { timeout: 60_000 }, (program) => {
     await replica.expectEqual();
   });
 
+  test('receives the keys of store.load, without starting again', async () => {
+    await using store = await open(RESP);
+    await using replica = await replicaOf(store, program);
+    await replica.caughtUp();
+    await store.load('test/cli/demo.rdb');
+    await replica.expectEqual();
+    expect(await infoOf(replica.source)).toMatchObject({ sync_full: '1' });
+  });
+
   test('follows a port with TLS', async () => {
     using dir = temporaryDirectory();
     const tls = new Authority(dir.path).issue({ names: LOCAL_NAMES });

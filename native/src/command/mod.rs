@@ -38,7 +38,7 @@ pub use database::{origin_of, parse_database, split_database};
 pub use execute::{
     KeyList, execute, execute_by, execute_now, execute_resolved, find, grows, known, resolve, writes,
 };
-pub use families::rdb::reload;
+pub use families::rdb::{reload, restore_loaded};
 pub use inline::{is_inline, is_inline_script};
 pub use script::prediction::Reach;
 pub use script::{kill_script, observe, wrap_for_client};

@@ -25,7 +25,8 @@ pub const COMMANDS: &[Spec] = &[
 /// Precedes the position after a command has failed. The keys then belong to no position.
 const FAILED: &[u8] = b"!";
 
-const READ_ONLY: Status = Status::Text(
+/// The error for a write while the keyspace follows a server.
+pub(super) const READ_ONLY: Status = Status::Text(
     "READONLY You can't write against a read only replica. The store follows a Redis server until it takes over.",
 );
 

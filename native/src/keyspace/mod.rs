@@ -13,7 +13,7 @@
 //! - `entry`: a key and its value in one allocation; `hasher`, `segment`: the hash table; `stripe`: databases.
 //! - `db`, `strings`: the interface for commands; `scan`, `digest`: operations on all keys.
 //! - `registry`, `replica_state`, `marks`: how threads find a keyspace, and whether they may read it.
-//! - [`blocking`]: blocked clients; [`snapshot`]: point-in-time snapshots; `staging`: loads.
+//! - [`blocking`]: blocked clients; [`snapshot`]: point-in-time snapshots; `staging`, `merging`: loads.
 //! - `notify`: reports changed keys to the subscribers of the [`broker`], and to the [`history`].
 //! - `effects`, [`backlog`]: the command stream for Redis replicas.
 //! - `access`, `budget`, `eviction`, `spread`: limited memory; `time`: the clock; `cron`: background work.
@@ -67,6 +67,7 @@ pub use strings::{NO_MEMORY, check_memory};
 pub use table::entry::StringBuilder;
 pub use table::hasher::KeyHasher;
 pub use table::locking::Gate;
+pub use table::merging::{KeyReceiver, LoadedKey};
 pub use table::staging::{StagingPlan, StagingTable};
 pub use table::stripe::{DATABASE_PREFIX, DATABASES, Database, DatabaseKey};
 pub use time::{TestTime, WallOffset};
@@ -516,17 +517,13 @@ impl Keyspace {
         assert_eq!(self.hasher(), other.hasher());
         let segments = std::mem::take(&mut other.segments);
         let stripes = segments.into_iter().map(|segment| segment.0.into_inner());
-        self.replace_segments(stripes.collect(), |_| true);
+        self.replace_segments(self.lock_all(), stripes.collect());
     }
 
-    /// Returns false, and changes nothing, unless `accepts` returns true for the locked content.
-    fn replace_segments(&self, segments: Vec<Stripe>, accepts: impl FnOnce(&[Guard<'_>]) -> bool) -> bool {
-        let bytes = self.statistics().memory();
+    /// Replaces the content of all segments, and releases their `guards`.
+    fn replace_segments(&self, mut guards: Vec<Guard<'_>>, segments: Vec<Stripe>) {
+        let bytes = guards.iter().map(|guard| guard.used()).sum();
         let mut replaced = Vec::with_capacity(SEGMENTS);
-        let mut guards = self.lock_all();
-        if !accepts(&guards) {
-            return false;
-        }
         for (guard, new) in guards.iter_mut().zip(segments) {
             guard.replace(new, &mut replaced);
             if let Some(budget) = self.budget() {
@@ -539,7 +536,6 @@ impl Keyspace {
         drop(guards);
         self.wake_for_any_change();
         drop_lazily(replaced, bytes);
-        true
     }
 
     /// Returns statistics. Segments are counted one after the other.

@@ -4,10 +4,12 @@
 //! The caller polls for the end. Thread-safe functions of Node-API would avoid this, but crash Node.js before
 //! 24.14 when a worker ends.
 
-use crate::binding::files::rdb::intact_keyspace;
+use crate::binding::files::rdb::{RdbUnsupported, intact_keyspace, unreadable};
+use crate::binding::files::rdb_tools::RdbFault;
 use crate::binding::runtime::guard::{Refused, finalize, guarded};
 use crate::number::reset_float_mode;
 use crate::platform::errno_of;
+use crate::rdb::RdbError;
 use napi::bindgen_prelude::Either4;
 use napi_derive::napi;
 use std::io;
@@ -26,7 +28,7 @@ pub(in crate::binding) trait Control: Send + Sync {
     fn cancel(&self);
 }
 
-/// The progress of a job, in bytes. The caller can cancel the job.
+/// The progress of a job, in bytes or keys. The caller can cancel the job.
 #[derive(Default)]
 pub(in crate::binding) struct Progress {
     pub done: AtomicU64,
@@ -60,6 +62,8 @@ pub(in crate::binding) enum Failure {
     Cancelled,
     /// A system call failed.
     System(SystemError),
+    /// The file is damaged, or not supported.
+    Unreadable(RdbError),
     /// A stable code and the reason.
     Refused(&'static str, String),
 }
@@ -115,6 +119,8 @@ pub struct RdbLoaded {
     pub empty: f64,
     /// Records of module data, which were skipped.
     pub module_data: f64,
+    /// Keys that a keyspace cannot store, which were skipped.
+    pub unsupported: RdbUnsupported,
     /// Auxiliary fields, in the order of the file.
     pub aux: Vec<(String, String)>,
     /// Size of the file up to the end of its checksum.
@@ -161,7 +167,17 @@ impl Job {
             Ok(output) => Ok(Some(output)),
             Err(Failure::Cancelled) => Ok(None),
             Err(Failure::System(error)) => Ok(Some(Either4::D(error))),
+            Err(Failure::Unreadable(error)) => Err(unreadable(error)),
             Err(Failure::Refused(code, reason)) => Err(Refused::new(code, reason)),
+        }
+    }
+
+    /// The defect of the file, if the job has failed because of one.
+    #[napi(getter, catch_unwind)]
+    pub fn fault(&self) -> Option<RdbFault> {
+        match self.outcome.get()? {
+            Err(Failure::Unreadable(error)) if !error.is_unsupported => Some(error.into()),
+            _ => None,
         }
     }
 }

@@ -2,15 +2,18 @@
 
 use crate::command::args::{int, is_option};
 use crate::command::row::*;
+use crate::command::upstream::READ_ONLY;
 use crate::command::{Args, CommandResult};
 use crate::keyspace::{
-    Class, DATABASES, Db, EntryView, Expiry, Keyspace, SEGMENTS, Usage, WRITTEN_BYTES_PER_STEP, size_within,
+    Class, DATABASES, Db, EntryView, Expiry, Keyspace, LoadedKey, SEGMENTS, Usage, WRITTEN_BYTES_PER_STEP,
+    size_within,
 };
 use crate::rdb::load::Built;
 use crate::rdb::payload::{self, PayloadError};
 use crate::rdb::unsupported::NOT_SUPPORTED;
 use crate::reply::Reply;
 use crate::status::Status;
+use smallvec::SmallVec;
 use std::iter::repeat;
 
 /// The family.
@@ -57,6 +60,27 @@ pub fn reload(keyspace: &Keyspace) -> CommandResult {
         }
     }
     Ok(Reply::OK)
+}
+
+/// Has the effect of `RESTORE` with `REPLACE`, for a key whose value is already built. The keyspace must have no log.
+///
+/// # Errors
+/// `OOM`, or `READONLY` if the keyspace follows a server. The key is unchanged.
+pub fn restore_loaded(keyspace: &Keyspace, loaded: LoadedKey) -> Result<(), Status> {
+    keyspace.evict_for(&loaded)?;
+    let key = SmallVec::<[u8; 64]>::from_slice(loaded.key());
+    let mut db = keyspace.db_for(&key);
+    if db.upstream().is_followed() {
+        return Err(READ_ONLY);
+    }
+    db.select(loaded.database);
+    if db.put_loaded(&key, loaded) {
+        db.notify(Class::Generic, "restore", &key);
+        if db.backlog().is_active() {
+            crate::command::propagate::value(&db, &key);
+        }
+    }
+    Ok(())
 }
 
 #[derive(Default)]

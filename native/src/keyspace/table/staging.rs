@@ -1,11 +1,11 @@
-//! Staging tables contain loaded keys before they replace the content of a keyspace.
+//! Staging tables contain loaded keys before they replace the content of a keyspace, or are added to it.
 
 use crate::keyspace::memory::access::Tracking;
 use crate::keyspace::memory::usage::access_bits;
 use crate::keyspace::table::segment::{Partitioning, Segment};
 use crate::keyspace::{
-    Classes, Database, Entry, Expiry, Guard, KeyHasher, Keyspace, SEGMENTS, StringBuilder, Stripe, Usage,
-    segment_of,
+    Database, Entry, Expiry, KeyHasher, KeyReceiver, Keyspace, LoadedKey, SEGMENTS, StringBuilder, Stripe,
+    Usage, segment_of,
 };
 use crate::lazy_free::drop_lazily;
 use crate::value::{LimitsRef, Value};
@@ -76,6 +76,7 @@ impl StagingPlan {
             database: 0,
             segments: self.segments(0, part),
             others: BTreeMap::new(),
+            receiver: None,
         };
         (0..self.parts()).map(staging_table).collect()
     }
@@ -92,6 +93,8 @@ pub struct StagingTable {
     segments: Vec<Segment>,
     /// The same for the databases that were selected before.
     others: BTreeMap<Database, Vec<Segment>>,
+    /// If it is set, it gets each key, and the table stays empty.
+    receiver: Option<KeyReceiver>,
 }
 
 impl std::fmt::Debug for StagingTable {
@@ -101,6 +104,11 @@ impl std::fmt::Debug for StagingTable {
 }
 
 impl StagingTable {
+    /// Sets the function that gets each key instead of this table.
+    pub fn set_receiver(&mut self, receiver: Option<KeyReceiver>) {
+        self.receiver = receiver;
+    }
+
     /// Selects the database of the next keys.
     #[inline]
     pub fn select(&mut self, database: Database) {
@@ -175,7 +183,11 @@ impl StagingTable {
         } = self.plan;
         let used = usage.and_then(|usage| access_bits(tracking, usage, access_s));
         entry.set_access(used.unwrap_or_else(|| tracking.fresh(access_s)));
-        self.segments[segment_of(hash)].insert(hash, entry);
+        let database = self.database;
+        match &self.receiver {
+            Some(KeyReceiver(receive)) => receive(LoadedKey { database, entry }),
+            None => self.segments[segment_of(hash)].insert(hash, entry),
+        }
     }
 }
 
@@ -211,37 +223,13 @@ impl Keyspace {
 
     /// Replaces the content by that of all staging tables of a plan, which must be in their order.
     pub fn replace_with_staging(&self, staging_tables: Vec<StagingTable>) {
-        self.replace_if(staging_tables, |_| true);
+        let stripes = self.join_staging(staging_tables);
+        self.replace_segments(self.lock_all(), stripes);
     }
 
-    /// Whether replacing the content has the same effect as writing each key. The keyspace must be empty, must have
-    /// no memory limit, and must not report the changes of single keys.
-    pub fn can_be_filled(&self) -> bool {
-        self.is_fillable(&self.lock_all())
-    }
-
-    /// Like [`Keyspace::replace_with_staging`], but returns false and changes nothing unless
-    /// [`Keyspace::can_be_filled`]. Another thread can write while the tables are built. So the check and the
-    /// replacement happen under the same locks, or that write would be lost.
-    pub fn fill_with_staging(&self, staging_tables: Vec<StagingTable>) -> bool {
-        self.replace_if(staging_tables, |guards| self.is_fillable(guards))
-    }
-
-    fn is_fillable(&self, guards: &[Guard<'_>]) -> bool {
-        let listeners = self.listeners();
-        let is_observed = listeners.history.is_recording() || listeners.classes() != Classes::default();
-        let is_empty = |stripe: &Guard<'_>| stripe.iter().all(|(_, segment)| segment.len() == 0);
-        self.limit().bytes == 0 && !is_observed && guards.iter().all(is_empty)
-    }
-
-    fn replace_if(
-        &self,
-        mut staging_tables: Vec<StagingTable>,
-        accepts: impl FnOnce(&[Guard<'_>]) -> bool,
-    ) -> bool {
-        let Some(plan) = staging_tables.first().map(|staging_table| staging_table.plan) else {
-            return false;
-        };
+    /// Joins all staging tables of a plan, which must be in their order, to one stripe for each segment.
+    pub(super) fn join_staging(&self, mut staging_tables: Vec<StagingTable>) -> Vec<Stripe> {
+        let plan = staging_tables.first().expect("a plan has a table").plan;
         assert_eq!(self.hasher(), plan.hasher);
         let databases: BTreeSet<Database> = staging_tables
             .iter()
@@ -259,7 +247,7 @@ impl Keyspace {
                     Segment::join_partitions(plan.hasher, of_one, &plan.partitioning_of(database));
             }
         }
-        self.replace_segments(stripes, accepts)
+        stripes
     }
 }
 

@@ -2,6 +2,7 @@
 //!
 //! Values go to staging tables ([`crate::keyspace::StagingTable`]). They replace the content of the target when
 //! the whole file has been read and its checksum matches. A damaged file does not change the target.
+//! A caller that wants to keep the content of the target uses [`Loader::for_merge`], and adds the keys itself.
 //!
 //! The reader only determines where values end, and the [`Loader`] passes the encoded values to a worker pool
 //! ([`workers`]). The reader itself parses the values of excluded keys, because the whole file must be valid.
@@ -20,7 +21,10 @@ use super::format::Magic;
 use super::scripts::SCRIPT_FIELD;
 use super::write::{EXACT_FIELD, SETTING_PREFIX, VERSION_FIELD};
 use super::{RdbError, UnsupportedKeys};
-use crate::keyspace::{DATABASES, Database, Expiry, Keyspace, Scope, StagingPlan, Usage, check_settings};
+use crate::keyspace::{
+    DATABASES, Database, Expiry, KeyReceiver, Keyspace, Scope, StagingPlan, StagingTable, Usage,
+    check_settings,
+};
 use crate::script::{Catalog, LibraryLoader, Script};
 use crate::version;
 use batch::Key;
@@ -46,6 +50,14 @@ pub struct LoadStats {
     pub empty: u64,
     /// Records of module data outside of values, left out.
     pub module_data: u64,
+}
+
+/// The state of a loader whose keys are added to those of the target.
+#[derive(Debug)]
+struct Merge {
+    /// The sources of the function libraries, in the order of the file.
+    libraries: Vec<Vec<u8>>,
+    receiver: Option<KeyReceiver>,
 }
 
 /// A sink that loads keys.
@@ -74,6 +86,7 @@ pub struct Loader {
     unsupported: UnsupportedKeys,
     has_unknown_version: bool,
     complete: bool,
+    merge: Option<Merge>,
 }
 
 impl Loader {
@@ -101,6 +114,7 @@ impl Loader {
             unsupported: UnsupportedKeys::default(),
             has_unknown_version: false,
             complete: false,
+            merge: None,
         }
     }
 
@@ -111,6 +125,30 @@ impl Loader {
             bytes: Some(bytes),
             ..self
         }
+    }
+
+    /// Prepares the loader for adding keys to those of the target. It then treats an exact snapshot like any other
+    /// file, and only collects the libraries.
+    ///
+    /// A `receiver` gets each key as soon as it is built, and so before the file is known to be valid. The loader then
+    /// needs no memory for keys, and cannot find duplicates among them.
+    pub fn for_merge(self, skip_unsupported: bool, receiver: Option<KeyReceiver>) -> Self {
+        let libraries = Vec::new();
+        Loader {
+            unsupported: UnsupportedKeys::new(skip_unsupported),
+            merge: Some(Merge { libraries, receiver }),
+            ..self
+        }
+    }
+
+    /// The sources of the function libraries. Empty without [`Loader::for_merge`].
+    pub fn library_sources(&self) -> &[Vec<u8>] {
+        self.merge.as_ref().map_or(&[], |merge| &merge.libraries)
+    }
+
+    /// The keys that were left out because a keyspace cannot store them.
+    pub fn unsupported(&self) -> &UnsupportedKeys {
+        &self.unsupported
     }
 
     /// Metadata in the order of the file.
@@ -174,17 +212,14 @@ impl Loader {
         self.complete
     }
 
-    /// Adds the keys to an empty `target`. Returns false, and changes nothing, if `RESTORE` of each key would have
-    /// another result. That is so for a file with libraries, which must be merged with those of `target`, for an
-    /// exact snapshot, which has expired keys, and unless [`Keyspace::can_be_filled`].
-    pub fn fill(self, target: &Keyspace) -> bool {
-        let has_only_keys = self.fidelity != Fidelity::Exact && self.catalog.libraries.iter().len() == 0;
-        let fill = |pool: WorkerPool| target.fill_with_staging(pool.into_staging_tables());
-        self.complete && has_only_keys && self.pool.is_none_or(fill)
+    /// Returns the staging tables, or `None` if no key was loaded. The file must be complete.
+    pub fn into_staging_tables(self) -> Option<Vec<StagingTable>> {
+        assert!(self.complete, "the file is incomplete");
+        self.pool.map(WorkerPool::into_staging_tables)
     }
 
     fn aux_field(&mut self, key: &[u8], value: &[u8]) -> Result<(), String> {
-        if key == EXACT_FIELD {
+        if key == EXACT_FIELD && self.merge.is_none() {
             self.fidelity = Fidelity::Exact;
         }
         if key == SCRIPT_FIELD && self.fidelity == Fidelity::Exact {
@@ -197,7 +232,7 @@ impl Loader {
             self.settings.extend([name.to_vec(), value.to_vec()]);
             return Ok(());
         }
-        if key == VERSION_FIELD {
+        if key == VERSION_FIELD && self.merge.is_none() {
             // It is written twice: a damaged version must not look like a later one.
             let text = String::from_utf8_lossy(value);
             let written = text.split_once('/').filter(|(first, second)| first == second);
@@ -222,6 +257,9 @@ impl Loader {
     fn library(&mut self, source: &[u8]) {
         if self.unsupported.is_file_refused() {
             return;
+        }
+        if let Some(merge) = &mut self.merge {
+            return merge.libraries.push(source.to_vec());
         }
         // The libraries of a snapshot were accepted one at a time, so a limit for all of them must not refuse it.
         if self.fidelity == Fidelity::Exact {
@@ -269,12 +307,18 @@ impl Loader {
     fn pool(&mut self) -> &mut WorkerPool {
         let (target, bytes, declared_keys) = (self.target, self.bytes, self.declared_keys);
         self.pool.get_or_insert_with(|| {
-            let expected_keys = bytes.map_or(0, |bytes| declared_keys.min(bytes / BYTES_PER_KEY));
-            let useful_partitions = bytes.map_or(usize::MAX, |bytes| (bytes / PARTITION_BYTES) as usize);
+            let receiver = self.merge.as_ref().and_then(|merge| merge.receiver.clone());
+            // A receiver needs no room in the tables. It gets the keys from one thread, because several threads that add
+            // keys to a full cache would mostly wait for each other's evictions.
+            let staged_bytes = if receiver.is_some() { Some(0) } else { bytes };
+            let expected_keys = staged_bytes.map_or(0, |bytes| declared_keys.min(bytes / BYTES_PER_KEY));
+            let useful_partitions =
+                staged_bytes.map_or(usize::MAX, |bytes| (bytes / PARTITION_BYTES) as usize);
             let partitions = useful_partitions.clamp(1, workers::partitions_max());
             WorkerPool::new(
                 target.with_partitions(partitions, expected_keys as usize),
                 bytes.unwrap_or(0),
+                receiver,
             )
         })
     }

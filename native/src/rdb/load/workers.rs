@@ -2,7 +2,7 @@
 
 use super::batch::{Batch, Key};
 use super::partition::{Counts, PartitionBuilder};
-use crate::keyspace::{StagingPlan, StagingTable};
+use crate::keyspace::{KeyReceiver, StagingPlan, StagingTable};
 use crate::number::reset_float_mode;
 use crate::rdb::RdbError;
 use parking_lot::{Condvar, Mutex, MutexGuard};
@@ -199,11 +199,14 @@ impl std::fmt::Debug for WorkerPool {
 
 impl WorkerPool {
     /// Creates a partition for each staging table of the plan. `file_bytes` limits the size of strings; 0 if
-    /// it is unknown.
-    pub fn new(plan: StagingPlan, file_bytes: u64) -> Self {
-        let partition = |staging_table| Partition {
-            builder: Some(Box::new(PartitionBuilder::new(staging_table, file_bytes))),
-            batches: VecDeque::new(),
+    /// it is unknown. With a `receiver`, the keys go there instead of to the tables.
+    pub fn new(plan: StagingPlan, file_bytes: u64, receiver: Option<KeyReceiver>) -> Self {
+        let partition = |mut staging_table: StagingTable| {
+            staging_table.set_receiver(receiver.clone());
+            Partition {
+                builder: Some(Box::new(PartitionBuilder::new(staging_table, file_bytes))),
+                batches: VecDeque::new(),
+            }
         };
         let queues = Queues {
             partitions: plan.staging_tables().into_iter().map(partition).collect(),
@@ -372,7 +375,7 @@ mod tests {
     use std::panic::{AssertUnwindSafe, catch_unwind};
 
     fn pool() -> WorkerPool {
-        let mut pool = WorkerPool::new(Keyspace::new().plan_staging(partitions_max(), 0), 0);
+        let mut pool = WorkerPool::new(Keyspace::new().plan_staging(partitions_max(), 0), 0, None);
         pool.start_workers();
         assert_eq!(pool.workers.len(), worker_count());
         pool

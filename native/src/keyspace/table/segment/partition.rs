@@ -2,7 +2,7 @@
 //! Finally, the parts are joined.
 
 use super::{DEPTH_MAX, PAGE_KEYS_MAX, Page, SEGMENT_BITS, Segment, entry_hash};
-use crate::keyspace::KeyHasher;
+use crate::keyspace::{Entry, KeyHasher};
 use crate::structure::chunk_table::ChunkTable;
 
 /// Average number of keys in a page if the total number is known in advance.
@@ -52,6 +52,16 @@ impl Partitioning {
 }
 
 impl Segment {
+    /// Returns all entries, page by page.
+    pub fn into_entries(self) -> impl Iterator<Item = Entry> {
+        let hash_of = entry_hash(self.hasher);
+        self.pages.into_iter().flat_map(move |mut page| {
+            let mut entries = Vec::with_capacity(page.entries.len());
+            page.entries.drain_with(hash_of, |_, entry| entries.push(entry));
+            entries
+        })
+    }
+
     /// Creates an empty segment for the keys of one partition.
     pub fn part(hasher: KeyHasher, partitioning: &Partitioning, part: usize) -> Segment {
         let depth = partitioning.depth;
