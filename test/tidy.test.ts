@@ -15,7 +15,7 @@ import {
   unguardedExports,
   unreachable,
 } from './tidy/imports.js';
-import { rustWallBreaches } from './tidy/rust-wall.js';
+import { RUST_CHOOSERS, rustWallBreaches } from './tidy/rust-wall.js';
 import {
   clockReads,
   handMadeWaits,
@@ -160,8 +160,32 @@ const RULES: readonly Rule[] = [
   {
     name: 'the default path in Rust has no special case for spread data',
     check: rustWallBreaches,
-    broken: [file('native/src/replica/mod.rs', 'if self.is_guest(run.session) {')],
-    kept: [file('native/src/replica/guests.rs', 'if self.is_guest(run.session) {')],
+    broken: [
+      file('native/src/replica/mod.rs', 'if self.is_guest(run.session) {'),
+      file('native/src/replica/guests.rs', 'struct Guests {'),
+      file('native/src/replica/mod.rs', 'if self.spread.is_active() {'),
+      file('native/src/command/script/observed.rs', 'if db.is_spread() {'),
+      file('native/src/log/frames.rs', 'pub const GUEST_PROPOSE: u8 = 27;'),
+      file('native/src/log/receiving.rs', 'if self.conditions.has(Condition::Dropped) {'),
+      file('native/src/log/applying.rs', '/// The events leave before the reply (rule H9).'),
+      file('native/src/command/script/info.rs', '// With spread data, only this shard counts.'),
+      file('native/src/command/script/info.rs', '// Only this shard counts if the data is spread'),
+      file('native/src/log/shard.rs', '// With `copies`, a process can be without the keys.'),
+      file('native/src/keyspace/changes/notify.rs', 'if self.history.spread.journal.place().is_some() {'),
+      file('native/src/binding/log/logs.rs', 'if options.is_guest {'),
+    ],
+    kept: [
+      file('native/src/replica/spread/mod.rs', '// Rule H3.\nif self.is_guest(run.session) {'),
+      file('native/src/keyspace/blocking/spread.rs', 'keyspace.listeners.journal().is_guest()'),
+      file(
+        'native/src/replica/mod.rs',
+        'mod spread;\nspread: spread::Extension,\nself.spread.after_open(id);',
+      ),
+      file('native/src/binding/replica.rs', 'use super::spread;\nself\n    .spread\n    .executor(is_read)'),
+      file('native/src/log/conditions.rs', '/// Never set by default: see `log/spread.rs`.\nDropped,'),
+      file('native/src/binding/log/logs.rs', 'outcome_source: OutcomeSource::new(options.is_guest),'),
+      file('native/src/structure/geohash.rs', 'fn spread(number: u32) -> u64 {'),
+    ],
   },
   {
     name: 'Rust modules use lower layers',
@@ -434,6 +458,11 @@ describe.each(RULES)('$name', ({ check, broken, kept }) => {
 test('each file that may choose the code for spread data does so', () => {
   const choosing = tree.filter(({ path, text }) => path in CHOOSERS && spreadConditions(text).length > 0);
   expect(choosing.map(({ path }) => path).sort()).toEqual(Object.keys(CHOOSERS).sort());
+});
+
+test('each Rust file that may name a guest does so', () => {
+  for (const [path, { words }] of Object.entries(RUST_CHOOSERS))
+    expect(tree.find((source) => source.path === path)?.text, path).toMatch(words);
 });
 
 test('no folder of the product has more than 25 files', () => {

@@ -116,7 +116,7 @@ export function skipRequests(requests: Uint8Array, count: number): Uint8Array {
   return requests.subarray(at);
 }
 
-/** Splits the outcomes that a replica has collected by their sessions. `native/src/replica/guests.rs` describes the layout. */
+/** Splits the outcomes that a replica has collected by their sessions. `native/src/replica/spread/mod.rs` describes the layout. */
 export function splitGuestOutcomes(collected: Uint8Array): Map<SessionId, Buffer> {
   const view = viewOf(collected);
   const parts = new Map<SessionId, Uint8Array[]>();

@@ -112,7 +112,7 @@ impl Host {
             timeout_ms: 5_000.0,
             is_stored,
             is_unsynced,
-            is_guest,
+            outcome_source: holdfast::log::OutcomeSource::new(is_guest),
             versions: version::OLDEST..=version::NEWEST,
             seed: 1,
         };

@@ -1,10 +1,10 @@
 //! The addon's exports.
 
 use super::calls::handle::{Handle, Mode, registered};
-use super::calls::held_slots::HeldSlots;
+use super::calls::spread::KeyFilter;
 use super::command_table::{command_table, key_flags};
 use super::runtime::argument::{self, Accept, ArgBuffer, Requests, each_element};
-use super::runtime::env::{check, make, remember, text, throw};
+use super::runtime::env::{make, remember, text, throw};
 use super::runtime::failure::{CLOSED, FAULTED, Failure, Outcome};
 use super::runtime::guard::caught;
 use super::runtime::js::{array, bulk, integer, null, number, object, set, undefined};
@@ -88,7 +88,7 @@ fn attach(env: napi_env, [ids, mode, as_buffer, slots]: [napi_value; 4]) -> Outc
         _ => return Err(Failure::Type("mode must be the name of a mode of handles".into())),
     };
     let buffers = flag(env, as_buffer, "bytes")?;
-    let handle = Rc::new(Handle::new(shards, mode, buffers, held_slots(env, slots)?));
+    let handle = Rc::new(Handle::new(shards, mode, buffers, KeyFilter::read(env, slots)?));
     let functions = object(env, &[])?;
     fast_path::add_all(env, functions, &handle)?;
     fast_collections::add_all(env, functions, &handle)?;
@@ -97,22 +97,6 @@ fn attach(env: napi_env, [ids, mode, as_buffer, slots]: [napi_value; 4]) -> Outc
     resp_reply::add_all(env, functions, &handle)?;
     super::calls::pipeline::add_all(env, functions, &handle)?;
     Ok(functions)
-}
-
-/// Reads the optional last argument of [`attach`].
-fn held_slots(env: napi_env, value: napi_value) -> Result<Option<HeldSlots>, Failure> {
-    let mut is_array = false;
-    // SAFETY: an argument of the running call.
-    check(unsafe { sys::napi_is_array(env, value, &mut is_array) })?;
-    if !is_array {
-        return Ok(None);
-    }
-    let mut slots = Vec::new();
-    each_element(env, value, "slots", |slot| {
-        slots.push(argument::integer(env, slot, "slot")? as u16);
-        Ok(())
-    })?;
-    Ok(Some(HeldSlots::new(slots)))
 }
 
 fn keyspace_close(env: napi_env, [id]: [napi_value; 1]) -> Outcome {

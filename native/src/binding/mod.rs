@@ -13,8 +13,6 @@ mod command_table;
 mod debug;
 mod exports;
 mod files;
-mod forwarding;
-mod guests;
 mod log;
 mod memory_limit;
 mod peer_socket;

@@ -6,6 +6,7 @@ use super::collection_limits::{CollectionLimits, with_limits};
 use super::memory_limit::{MemoryLimitOptions, limited};
 use super::runtime::env::{is_main_thread, thread_state};
 use super::runtime::guard::{Refused, caught, guarded, panicked};
+use super::spread;
 use crate::clock::boottime_ns;
 use crate::keyspace::changes::history::{TermStart, Terms};
 use crate::keyspace::registry::{self, Registered};
@@ -19,7 +20,7 @@ use napi_derive::napi;
 use parking_lot::{Mutex, RwLock};
 use std::cell::RefCell;
 use std::collections::HashMap;
-use std::sync::{Arc, LazyLock, OnceLock};
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 pub(super) const CLOSED: &str = "CLOSED";
@@ -37,10 +38,7 @@ const COPIED_BYTES_MAX: usize = 16 * 1024;
 pub(super) struct Shard {
     replica: Mutex<Replica>,
     background: Executor,
-    /// Executes the long reads of other processes. Only a leader with spread data starts it.
-    pub reader: OnceLock<Executor>,
-    /// The sessions of guests from the next entry on. They wait here, because a long entry keeps the replica locked.
-    pub next_guests: Mutex<Option<Vec<SessionId>>>,
+    pub spread: spread::Extension,
     /// The queues of the callers. A store uses that of its first shard for all shards.
     pub mailbox: Arc<Mailbox>,
 }
@@ -67,8 +65,7 @@ pub(super) fn with_replica<T>(id: u32, work: impl FnOnce(&mut Replica) -> T) -> 
 
 impl Shard {
     fn executor(&self, is_read: Option<bool>) -> &Executor {
-        let reader = self.reader.get().filter(|_| is_read == Some(true));
-        reader.unwrap_or(&self.background)
+        self.spread.executor(is_read).unwrap_or(&self.background)
     }
 
     /// Applies an entry, and returns the outcomes of the session `own`. Returns `None` if the apply thread needs longer
@@ -81,9 +78,7 @@ impl Shard {
         wait: Duration,
     ) -> Result<Option<Outcomes>, Refused> {
         let mut outcomes = Outcomes::default();
-        if let Some(guests) = self.next_guests.lock().take() {
-            self.run(|replica| replica.set_guests(guests))?;
-        }
+        self.spread.before_entry(&self)?;
         let Some(payload) = payload else {
             let skipped = self.run(|replica| replica.skip(index))?;
             return skipped.map(|()| Some(outcomes)).map_err(|error| refused(&error));
@@ -105,7 +100,8 @@ impl Shard {
         self.background.take().transpose()
     }
 
-    fn run<T>(&self, work: impl FnOnce(&mut Replica) -> T) -> Result<T, Refused> {
+    /// See [`with_replica`].
+    pub fn run<T>(&self, work: impl FnOnce(&mut Replica) -> T) -> Result<T, Refused> {
         let mut replica = self.replica.lock();
         if replica.registered().keyspace.is_faulted() {
             return Err(panicked());
@@ -155,8 +151,7 @@ pub fn replica_create(
     let shard = Shard {
         replica: Mutex::new(Replica::new(registered)),
         background: Background::new().map_err(|error| Refused::new(IO, error.to_string()))?,
-        reader: OnceLock::new(),
-        next_guests: Mutex::default(),
+        spread: spread::Extension::default(),
         mailbox: Arc::default(),
     };
     REPLICAS.write().insert(id, Arc::new(shard));
@@ -260,7 +255,7 @@ pub fn replica_apply<'env>(
 }
 
 /// Wakes this thread through `socket` when the apply thread has finished the entry. Returns the id of the waiter.
-/// With `is_read`, this function and the next two refer to the thread for reads instead.
+/// Only `spread/replica.rs` needs `is_read`, in this function and the next two.
 #[napi(catch_unwind)]
 pub fn replica_wake_at_end(env: Env, id: u32, socket: i64, is_read: Option<bool>) -> Result<f64, Refused> {
     let socket = socket_by_id(env.raw(), socket)

@@ -137,19 +137,6 @@ impl Keyspace {
         (skips > 0 || !self.is_written.load(Ordering::Relaxed)) && !is_awaited
     }
 
-    /// Whether all expired keys and fields are removed. Also false if a segment is locked.
-    pub(super) fn is_swept(&self) -> bool {
-        let now = self.now_ms();
-        self.segments.iter().all(|segment| {
-            let stripe = segment.0.try_lock();
-            stripe.is_some_and(|stripe| {
-                stripe
-                    .iter()
-                    .all(|(_, table)| table.next_due().is_none_or(|at| at > now))
-            })
-        })
-    }
-
     /// Removes expired keys, a few of each segment in turn. Returns whether some may be left. It visits the
     /// segments in descending order, because commands that lock all segments ascend. So both meet only once.
     fn reclaim_for(&self, slice: Duration) -> bool {

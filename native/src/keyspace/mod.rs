@@ -16,7 +16,8 @@
 //! - [`blocking`]: blocked clients; [`snapshot`]: point-in-time snapshots; `staging`, `merging`: loads.
 //! - `notify`: reports changed keys to the subscribers of the [`broker`], and to the [`history`].
 //! - `effects`, [`backlog`]: the command stream for Redis replicas.
-//! - `access`, `budget`, `eviction`, `spread`: limited memory; `time`: the clock; `cron`: background work.
+//! - `access`, `budget`, `eviction`: limited memory; `time`: the clock; `cron`: background work.
+//! - The modules named `spread` do nothing by default, so a first reading can skip them.
 
 pub mod blocking;
 pub mod browse;

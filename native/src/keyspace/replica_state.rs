@@ -1,5 +1,7 @@
 //! Whether the keyspace of a replica can be read at the moment.
 
+mod spread;
+
 use super::{Keyspace, Marks};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -24,7 +26,8 @@ struct ReadCounts([AtomicU64; 3]);
 #[derive(Debug, Default)]
 pub struct ReplicaState {
     ready: AtomicBool,
-    drops: AtomicU64,
+    /// Can make a read in progress void. By default it never does.
+    pub spread: spread::Extension,
     lease_until_ns: AtomicU64,
     read_lease_until_ns: AtomicU64,
     /// The last entry that is applied completely.
@@ -45,20 +48,6 @@ impl ReplicaState {
     /// Allows or forbids reads.
     pub fn set_ready(&self, ready: bool) {
         self.ready.store(ready, Ordering::Release);
-    }
-
-    /// How often this process has dropped the shard. A read loads this before its checks and after its end, and
-    /// discards its result if the numbers differ. Otherwise a thread could pass the checks, pause during a drop, and
-    /// then report that its key does not exist (rule H7).
-    #[inline]
-    pub fn drops(&self) -> u64 {
-        self.drops.load(Ordering::SeqCst)
-    }
-
-    /// Refuses further reads, and invalidates those in progress. Must precede the removal of the keys.
-    pub fn begin_drop(&self) {
-        self.set_ready(false);
-        self.drops.fetch_add(1, Ordering::SeqCst);
     }
 
     /// Whether this process is the leader and its lease is valid at `now_ns` of the lease clock (`CLOCK_BOOTTIME`).

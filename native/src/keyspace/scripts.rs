@@ -98,6 +98,11 @@ impl Keyspace {
         Some(sum)
     }
 
+    /// The limit with which [`Keyspace::limited_bytes`] is compared, or 0 if there is none.
+    pub fn budget_bytes(&self) -> usize {
+        self.budget.bytes().unwrap_or(0)
+    }
+
     /// The memory that counts towards [`Keyspace::budget_bytes`], or `None` if there is no limit.
     pub fn limited_bytes(&self) -> Option<usize> {
         self.budget().map(|budget| budget.used())

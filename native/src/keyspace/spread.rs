@@ -22,9 +22,17 @@ impl Keyspace {
         self.budget.is_divided()
     }
 
-    /// The limit with which [`Keyspace::limited_bytes`] is compared, or 0 if there is none.
-    pub fn budget_bytes(&self) -> usize {
-        self.budget.bytes().unwrap_or(0)
+    /// Whether all expired keys and fields are removed. Also false if a segment is locked.
+    pub(super) fn is_swept(&self) -> bool {
+        let now = self.now_ms();
+        self.segments.iter().all(|segment| {
+            let stripe = segment.0.try_lock();
+            stripe.is_some_and(|stripe| {
+                stripe
+                    .iter()
+                    .all(|(_, table)| table.next_due().is_none_or(|at| at > now))
+            })
+        })
     }
 
     /// Adds the reason to an `OOM` error. The text of Redis alone would mislead, because `INFO` shows free memory.

@@ -13,8 +13,8 @@ enum State {
     /// Another thread executes the next entry, with outcomes for this session. Meanwhile the host continues with
     /// heartbeats and votes (rule G4).
     Executing(SessionId),
-    /// The host has to see the state after the last entry. These outcomes wait for it, because the events of a write
-    /// must be on their way before its reply (rule H9).
+    /// The host has to see the state after the last entry. These outcomes wait for it, so that whatever the host
+    /// sends for the entry is on its way before the replies.
     Paused(SessionId, Vec<u8>),
 }
 
@@ -27,7 +27,7 @@ pub struct Applying {
 }
 
 impl Applying {
-    /// While an entry is being executed, returns the session of its outcomes, or 0 on a guest.
+    /// While an entry is being executed, returns the session of its outcomes, or 0 if none are needed.
     pub fn executing(&self) -> Option<SessionId> {
         match self.state {
             State::Executing(session) => Some(session),

@@ -8,7 +8,7 @@ pub(super) enum Break {
     CommitOldTerm,
     /// An `append` truncates the uncommitted entries that it overlaps, equal or not (rule R1).
     TruncateWithoutCompare,
-    /// A guest accepts an outcome although an earlier one is missing (rule H3).
+    /// `requests/own/spread.rs` accepts an outcome although an earlier one is missing.
     OutcomeAfterGap,
 }
 

@@ -9,7 +9,7 @@ pub enum Condition {
     Transferring,
     /// A snapshot is being loaded, so entries are neither accepted nor applied (rule S3).
     Installing,
-    /// The data was dropped, so the log stands still until a snapshot is loaded (rule H7).
+    /// Never set by default: see `spread.rs`.
     Dropped,
     /// This process has a read lease, so it marks the keys of each new entry (rule F3).
     Marking,
@@ -23,7 +23,7 @@ pub enum Condition {
     ReportsReplies,
     /// The host wants to be called when entries were applied.
     ReportsApplied,
-    /// The host wants to be called between any two entries, and to see all `propose` frames (rules H3 and H9).
+    /// The host wants to be called between any two entries, and to see all `propose` frames.
     ReportsEntries,
     /// The host wants to be called before new requests of this process leave.
     ReportsRequests,

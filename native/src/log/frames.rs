@@ -22,8 +22,6 @@ pub const MESSAGE: u8 = 7;
 pub const PROPOSE: u8 = 8;
 /// The kind of the empty frame by which a peer refuses session runs.
 pub const PROPOSE_REPLY: u8 = 9;
-/// As [`PROPOSE`], from a process that needs its outcomes in frames (rule H3).
-pub const GUEST_PROPOSE: u8 = 27;
 /// The largest number of entries in one `append`.
 pub const ENTRIES_MAX: u64 = 65_536;
 
@@ -315,7 +313,7 @@ pub fn parse_message(body: &[u8]) -> Result<(Envelope, Message<'_>), Malformed> 
     Ok((envelope, message))
 }
 
-/// The content of a frame of the kind [`PROPOSE`] or [`GUEST_PROPOSE`].
+/// The content of a frame of the kind [`PROPOSE`].
 #[derive(Debug, Default)]
 pub struct Proposal<'a> {
     /// The encoded session runs.

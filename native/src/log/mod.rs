@@ -30,6 +30,7 @@ mod raft;
 mod receiving;
 mod requests;
 mod shard;
+mod spread;
 
 pub use conditions::{Condition, Conditions};
 pub use excerpt::Excerpt;
@@ -37,7 +38,9 @@ pub use group_clock::{GroupClock, Time};
 pub use logs::{AT_ONCE, Logs};
 pub use machine::{Machine, Room};
 pub use raft::{ConfigurationChange, Entries, Entry, EntryKind, Leader, Mark, Progress, Supply, Voters};
-pub use requests::{AbandonCode, Abandoned, CALLERS, Call, Mailbox, Queue, ReadWait, Submission};
+pub use requests::{
+    AbandonCode, Abandoned, CALLERS, Call, Mailbox, OutcomeSource, Queue, ReadWait, Submission,
+};
 pub use shard::{Options, ShardLog};
 
 /// The index of a log entry. The first entry has index 1.

@@ -2,7 +2,7 @@
 //! decide something: a term, a leader, the members, or the cluster version. Then it passes the same bytes back.
 
 use super::frames::{self, Append, Envelope, Frame, Message, Proposal, ReceivedEntry};
-use super::{Condition, EntryKind, Fault, Index, Machine, MemberId, Ms, ShardLog, invariant};
+use super::{Condition, EntryKind, Fault, Index, Machine, MemberId, Ms, ShardLog, invariant, spread};
 use crate::heap;
 use crate::replica::{MalformedPayload, PayloadHeader};
 
@@ -119,9 +119,9 @@ impl<M: Machine> ShardLog<M> {
         self.heard.count += 1;
         (self.heard.at, self.heard.sent_at) = (now, append.sent_at);
         // While the host installs a snapshot, it has already been told whether to keep the log. New entries could
-        // invalidate that verdict, or be dropped after they were acknowledged. A process that has dropped the shard
-        // (with `copies`, rule H7) could not apply them. So the message is ignored, and the leader probes again.
-        if self.conditions.has(Condition::Installing) || self.conditions.has(Condition::Dropped) {
+        // invalidate that verdict, or be dropped after they were acknowledged. So the message is ignored, and the
+        // leader probes again.
+        if self.conditions.has(Condition::Installing) || !spread::follows_leader(self) {
             return Ok(());
         }
         self.follower.leader = self.leader_id;
@@ -155,7 +155,7 @@ impl<M: Machine> ShardLog<M> {
 
     fn follow_commit(&mut self, commit: Index) -> Result<(), Fault> {
         self.heard.commit = self.heard.commit.max(commit);
-        if self.conditions.has(Condition::Dropped) {
+        if !spread::follows_leader(self) {
             return Ok(());
         }
         self.follower.follow_commit(&mut self.entries, commit)

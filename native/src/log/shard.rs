@@ -10,7 +10,7 @@ use super::receiving::Heard;
 use super::requests::{OwnRequests, Route};
 use super::{
     AT_ONCE, Call, Condition, Conditions, Entries, Fault, GroupClock, Index, Leader, Limits, Machine,
-    Mailbox, Mark, MemberId, Ms, NEVER, Term, Time, invariant,
+    Mailbox, Mark, MemberId, Ms, NEVER, OutcomeSource, Term, Time, invariant,
 };
 use crate::random::Rng;
 use crate::replica::Clocks;
@@ -39,8 +39,8 @@ pub struct Options {
     pub is_stored: bool,
     /// Whether a power failure can remove acknowledged entries (rule P1).
     pub is_unsynced: bool,
-    /// Whether this process begins as a guest (rule H3).
-    pub is_guest: bool,
+    /// Where the outcomes of this process's requests come from at the start.
+    pub outcome_source: OutcomeSource,
     /// The cluster versions of this release. The host sees each entry of another one before it is stored (rule V3).
     pub versions: RangeInclusive<u16>,
     /// The source of session ids and of the seeds in entries.
@@ -92,7 +92,12 @@ impl<M: Machine> ShardLog<M> {
             leader: None,
             follower: Follower::default(),
             heard: Heard::default(),
-            own: OwnRequests::new(options.shard, mailbox, random.next_u64(), options.is_guest),
+            own: OwnRequests::new(
+                options.shard,
+                mailbox,
+                random.next_u64(),
+                options.outcome_source.clone(),
+            ),
             proposing: Proposing::new(random),
             applying: Applying::default(),
             has_new_requests: false,
@@ -157,13 +162,6 @@ impl<M: Machine> ShardLog<M> {
         self.require_rest()?;
         self.clock.observe_entry(now, clocks);
         self.own.skipped(now, self.entries.applied(), &self.machine)
-    }
-
-    /// Changes the source of the outcomes when this process gains or loses the shard (rule H3).
-    pub fn set_guest(&mut self, now: Ms, is_guest: bool) -> Result<(), Fault> {
-        self.require_rest()?;
-        self.own
-            .set_guest(now, is_guest, self.entries.applied(), &self.machine)
     }
 
     pub(super) fn submit(&mut self, now: Ms, call: Call) {

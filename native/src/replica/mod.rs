@@ -8,12 +8,11 @@ mod comparison;
 mod control;
 mod entry_payload;
 mod growth;
-mod guests;
 mod marking;
 mod outcomes;
-mod reads;
 mod request;
 mod session;
+pub mod spread;
 #[cfg(test)]
 mod tests;
 mod watches;
@@ -26,7 +25,6 @@ pub use entry_payload::{
 };
 pub use marking::mark_entry;
 pub use outcomes::{Outcome, OutcomeKind, Outcomes};
-pub use reads::{Pace, execute_reads};
 pub use session::{IDLE_MS, SessionId, Sessions};
 
 use std::sync::Arc;
@@ -43,7 +41,6 @@ use crate::status::Status;
 use crate::version::{LOCAL, OLDEST};
 use comparison::Comparison;
 use growth::RecentGrowth;
-use guests::Guests;
 use request::Request;
 
 /// The reply to a part that executes nothing. The caller sees it only if earlier parts are missing.
@@ -135,8 +132,7 @@ pub struct Replica {
     comparison: Comparison,
     /// The room of the present entry before its requests, if it has a limit.
     granted_bytes: Option<usize>,
-    /// Set in a cluster with spread data.
-    guests: Option<Guests>,
+    spread: spread::Extension,
 }
 
 impl Replica {
@@ -152,7 +148,7 @@ impl Replica {
             growth: RecentGrowth::default(),
             comparison: Comparison::default(),
             granted_bytes: None,
-            guests: None,
+            spread: spread::Extension::default(),
         }
     }
 
@@ -278,6 +274,21 @@ impl Replica {
         None
     }
 
+    /// Applies a run of another process, and returns whether it is complete. That process applies the entry too, so by
+    /// default it needs no outcomes from this one.
+    fn apply_run_of_other(
+        &mut self,
+        run: &SessionRun<'_>,
+        payload: &EntryPayload<'_>,
+        at: &mut Position,
+        thread: Thread,
+    ) -> bool {
+        let mut outcomes = self.spread.before_run(run, at, &self.sessions);
+        let is_complete = self.apply_session_run(run, payload, at, (outcomes.as_mut(), false), thread);
+        self.spread.after_run(run.session, outcomes);
+        is_complete
+    }
+
     /// Adds the remembered outcomes of a session from `seq` on. Callers need them after a snapshot has
     /// replaced the entries with their requests. See [`Sessions::remembered`].
     pub fn remembered(&self, session: SessionId, seq: u64, seen_index: u64, outcomes: &mut Outcomes) {
@@ -324,21 +335,6 @@ impl Replica {
         self.registered.replica.set_applied(index);
         self.history().restart(index, clocks.group_ms);
         Ok(())
-    }
-
-    /// Frees the keys and the sessions, because this process no longer holds the shard (rule H7). No entry may be
-    /// applied until a snapshot is restored.
-    pub fn drop_data(&mut self) {
-        let Registered {
-            keyspace, replica, ..
-        } = &*self.registered;
-        replica.begin_drop();
-        let empty = Keyspace::with_log_clock(0);
-        empty.set_hasher(keyspace.hasher());
-        keyspace.replace_with(empty);
-        keyspace.restore_watches(&[]);
-        self.sessions = Sessions::default();
-        self.history().restart(self.applied, self.clocks.group_ms);
     }
 
     /// Publishes that the present entry is complete, for reads under a read lease and for the change feed.
@@ -439,12 +435,14 @@ impl Replica {
                 None => self.run_request(request, payload, seed, is_own),
             };
             if let (Some(outcomes), Some(reply)) = (outcomes.as_deref_mut(), &reply)
-                && (is_own || self.has_room_for_guest(outcomes))
+                && self.spread.has_room(outcomes, is_own)
             {
                 outcomes.reply(seq, reply);
             }
-            self.sessions
-                .remember(run.session, reply.filter(|_| writes || self.remembers_reads()));
+            self.sessions.remember(
+                run.session,
+                reply.filter(|_| writes || self.spread.remembers_reads()),
+            );
         }
         true
     }
@@ -470,8 +468,7 @@ impl Replica {
     }
 
     /// Returns whether a request writes, and its reply. Only the peer that sent a request without writes executes it,
-    /// because no other one needs its reply. With spread data all copies do, because the sender may lack the shard.
-    /// Any copy can become the leader that has to return the reply (rule H3).
+    /// because no other one needs its reply.
     fn run_request(
         &self,
         request: &Request<'_>,
@@ -482,7 +479,7 @@ impl Replica {
         let writes = request.writes(payload.version);
         let version = if writes { payload.version } else { LOCAL };
         Inbox::mute(request.origin().filter(|_| is_own));
-        let reply = (writes || is_own || self.remembers_reads())
+        let reply = (writes || is_own || self.spread.remembers_reads())
             .then(|| self.execute(request, version, seed, payload.full));
         Inbox::mute(None);
         (writes, reply)
@@ -521,7 +518,7 @@ impl Replica {
         match request {
             Control::Open { id, unused_index } => {
                 self.sessions.open(*id, *unused_index, self.session_ms());
-                self.report_refusal(*id);
+                self.spread.after_open(*id, &self.sessions);
             }
             Control::Touch(id) => self.sessions.touch(*id, self.session_ms()),
             Control::Room { bytes, measured_at } => {

@@ -31,8 +31,9 @@ const BUCKETS: u64 = 1024;
 /// What a decoder expects if a number is missing.
 const FIELD: &str = "a session's field";
 
+/// What all peers remember of one session. `ClientSession` in `log/requests/` is the sending side.
 #[derive(Debug, Default, PartialEq, Eq)]
-struct Session {
+struct SessionRecord {
     /// Number of the last executed request.
     last_seq: u64,
     /// Replies of the requests up to `last_seq`, the newest last. `None` if the reply was too long, or if the
@@ -52,7 +53,7 @@ fn long_bytes(reply: &Option<Box<[u8]>>) -> usize {
     if length > SHORT_BYTES { length } else { 0 }
 }
 
-impl Session {
+impl SessionRecord {
     fn oldest_remembered(&self) -> u64 {
         self.last_seq + 1 - self.replies.len() as u64
     }
@@ -75,7 +76,7 @@ impl Session {
 /// The sessions of a shard, in an order that is the same on all peers.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Sessions {
-    table: BTreeMap<SessionId, Session>,
+    table: BTreeMap<SessionId, SessionRecord>,
     swept_ms: i64,
     /// For each bucket of ids, the last log entry with a run of a session that has expired since.
     forgotten: BTreeMap<u64, u64>,
@@ -93,9 +94,9 @@ impl Sessions {
         if self.may_have_expired(id, unused_index) {
             return;
         }
-        self.table.entry(id).or_insert_with(|| Session {
+        self.table.entry(id).or_insert_with(|| SessionRecord {
             touched_ms: now_ms,
-            ..Session::default()
+            ..SessionRecord::default()
         });
     }
 
@@ -249,11 +250,11 @@ impl Sessions {
         }
         for _ in 0..cursor.u32(FIELD)? {
             let id = cursor.u64(FIELD)?;
-            let mut session = Session {
+            let mut session = SessionRecord {
                 last_seq: cursor.u64(FIELD)?,
                 touched_ms: cursor.i64(FIELD)?,
                 used_index: cursor.u64(FIELD)?,
-                ..Session::default()
+                ..SessionRecord::default()
             };
             for _ in 0..cursor.u32(FIELD)? {
                 session.push(decode_reply(&mut cursor)?);

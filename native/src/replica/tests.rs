@@ -1,7 +1,7 @@
 //! Rules for applying entries that must be the same on all peers.
 
 mod comparisons;
-mod guests;
+mod spread;
 mod threads;
 
 use super::request::PART;

@@ -4,7 +4,7 @@ import { ShardWorker } from '../../../src/cluster/worker/shard-worker.js';
 import { FrameKind } from '../../../src/net/codec/frame.js';
 import { type Defect, replace } from '../defect.js';
 
-/** The tags of `native/src/keyspace/changes/forwarding/item.rs`. */
+/** The tags of `native/src/keyspace/changes/spread/item.rs`. */
 const Tag = { subscribe: 4, end: 10, resume: 13 } as const;
 
 /** Sets the index in each item with this tag to 0. For a subscription, that means the present index of the outlet. */

@@ -37,17 +37,15 @@ pub(in crate::binding) fn read<const N: usize, R>(
     key: &[u8],
     op: impl FnOnce(&mut Db<'_>) -> Result<R, Status>,
 ) -> Result<Option<R>, Failure> {
-    if let Some(held) = &call.handle.held_slots {
-        held.check_key(key)?;
-    }
+    call.handle.key_filter.check_key(key)?;
     let shard = call.handle.shard(key)?;
-    let drops = shard.replica.drops();
+    let ticket = shard.replica.spread.begin_read();
     if !call.handle.mode.may_read(&shard, || Some([key])) {
         return Ok(None);
     }
     let mut db = shard.keyspace.db_for(key);
-    // The lock keeps a drop from removing the key after this check.
-    if shard.replica.drops() != drops {
+    // The lock keeps the key in place after this check.
+    if !shard.replica.spread.confirm_read(ticket) {
         return Ok(None);
     }
     check_not_faulted(&shard.keyspace)?;

@@ -1,6 +1,7 @@
 //! `call`, `transaction` and `release`: functions for any command.
 
 use crate::binding::calls::handle::{Call, Handle, add_function, keyspaces};
+use crate::binding::calls::spread;
 use crate::binding::runtime::argument::{Requests, each_element};
 use crate::binding::runtime::env::make;
 use crate::binding::runtime::failure::{FAULTED, Failure, Outcome};
@@ -34,17 +35,6 @@ fn check_shards<'a>(
     Ok(readable)
 }
 
-/// Runs `read`, which checks `shards` and reads them. Returns `None` if one of them was dropped meanwhile.
-fn unless_dropped(
-    shards: &[Arc<Registered>],
-    read: impl FnOnce() -> Result<Option<Reply>, Failure>,
-) -> Result<Option<Reply>, Failure> {
-    let drops = || shards.iter().map(|shard| shard.replica.drops()).sum::<u64>();
-    let before = drops();
-    let reply = read();
-    if drops() == before { reply } else { Ok(None) }
-}
-
 /// Runs a command; see [`Requests::read_arguments`]. Returns `None` if the handle must not read now.
 pub fn reply_of(env: napi_env, handle: &Handle, arguments: &[napi_value]) -> Result<Option<Reply>, Failure> {
     Requests::with(|requests| {
@@ -56,9 +46,7 @@ pub fn reply_of(env: napi_env, handle: &Handle, arguments: &[napi_value]) -> Res
 fn reply_to(handle: &Handle, request: Args<'_>) -> Result<Option<Reply>, Failure> {
     let (database, argv) = split_database(request);
     let spec = resolve(argv, LOCAL)?;
-    if let Some(held) = &handle.held_slots {
-        held.check_request(spec, argv)?;
-    }
+    handle.key_filter.check_request(spec, argv)?;
     if spec.write {
         handle.check_write()?;
     }
@@ -71,7 +59,7 @@ fn reply_to(handle: &Handle, request: Args<'_>) -> Result<Option<Reply>, Failure
         Route::Any => &[],
         Route::Every => &shards,
     };
-    unless_dropped(used, || {
+    spread::confirmed_read(used, || {
         let keys = || spec.all_keys(argv).filter(|_| matches!(route, Route::One(_)));
         if !check_shards(handle, used, keys)? {
             return Ok(None);
@@ -108,7 +96,7 @@ pub fn transaction_reply_of(
     }
     let shards = handle.shards()?;
     let shard = route_transaction(&requests, shards.len())?;
-    unless_dropped(&shards[shard..=shard], || {
+    spread::confirmed_read(&shards[shard..=shard], || {
         if !check_shards(handle, &shards[shard..=shard], || all_keys(&requests))? {
             return Ok(None);
         }

@@ -1,6 +1,6 @@
 //! Handles: functions bound to the keyspaces of a store.
 
-use super::held_slots::HeldSlots;
+use super::spread::KeyFilter;
 use crate::binding::runtime::env::{check, make, throw};
 use crate::binding::runtime::failure::{CLOSED, FAULTED, Failure, Outcome};
 use crate::binding::runtime::guard::{Unwound, caught, release};
@@ -77,23 +77,18 @@ pub struct Handle {
     pub mode: Mode,
     /// Whether strings in replies are Buffers.
     pub as_buffer: bool,
-    /// If set, the reads of `store.local` refuse the keys of all other slots.
-    pub held_slots: Option<HeldSlots>,
+    /// The keys that the functions may read: all, unless `spread.rs` restricts them.
+    pub key_filter: KeyFilter,
 }
 
 impl Handle {
     /// A handle on these shards.
-    pub fn new(
-        shards: Vec<Arc<Registered>>,
-        mode: Mode,
-        as_buffer: bool,
-        held_slots: Option<HeldSlots>,
-    ) -> Handle {
+    pub fn new(shards: Vec<Arc<Registered>>, mode: Mode, as_buffer: bool, key_filter: KeyFilter) -> Handle {
         Handle {
             shards: RefCell::new(shards),
             mode,
             as_buffer,
-            held_slots,
+            key_filter,
         }
     }
 

@@ -227,7 +227,7 @@ fn run_pipeline(call: &Call<'_, 3>) -> Outcome {
         && let Some(request) = reader.peek()
     {
         let shard = &shards[request.shard];
-        let drops = shard.replica.drops();
+        let ticket = shard.replica.spread.begin_read();
         if (request.spec.write && !handle.may_write())
             || shard.keyspace.is_faulted()
             || !(request.is_for_connection() || mode.may_read(shard, || request.spec.all_keys(&request.argv)))
@@ -236,7 +236,7 @@ fn run_pipeline(call: &Call<'_, 3>) -> Outcome {
         }
         let start = out.len();
         execute(shard, reader.database, &request, protocol, &mut out);
-        if shard.replica.drops() != drops {
+        if !shard.replica.spread.confirm_read(ticket) {
             out.truncate(start);
             break;
         }

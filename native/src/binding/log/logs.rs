@@ -8,7 +8,7 @@ use super::state::{Shared, State, View};
 use super::{copied, listen};
 use crate::clock::boottime_ns;
 use crate::lazy_free::drop_lazily;
-use crate::log::{self, Limits, Mailbox, Mark, Options, Time};
+use crate::log::{self, Limits, Mailbox, Mark, Options, OutcomeSource, Time};
 use crate::number::reset_float_mode;
 use napi::Env;
 use napi::bindgen_prelude::{BufferSlice, Either, Float64Array};
@@ -66,7 +66,7 @@ impl From<LogOptions> for Options {
             timeout_ms: options.timeout_ms,
             is_stored: options.is_stored,
             is_unsynced: options.is_unsynced,
-            is_guest: options.is_guest,
+            outcome_source: OutcomeSource::new(options.is_guest),
             versions: options.oldest_version as u16..=options.newest_version as u16,
             seed: options.seed as u64,
         }

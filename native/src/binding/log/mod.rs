@@ -6,6 +6,7 @@ mod logs;
 mod machine;
 mod raft;
 mod requests;
+mod spread;
 mod state;
 
 use super::replica::{FAULTED, IO};

@@ -6,7 +6,7 @@ use super::copied;
 use super::raft::{ShardLog, integers, malformed};
 use crate::log::frames::parse_proposal;
 use crate::log::{AbandonCode, Abandoned, GroupClock, Room, Time};
-use crate::replica::{Control, Outcome, PayloadHeader, PayloadWriter};
+use crate::replica::{Control, PayloadHeader, PayloadWriter};
 use napi::Env;
 use napi::bindgen_prelude::BufferSlice;
 use napi_derive::napi;
@@ -136,19 +136,6 @@ impl ShardLog {
     #[napi(catch_unwind)]
     pub fn take_abandoned(&self) -> Result<Vec<AbandonedRequests>, Refused> {
         self.run(|log| log.own.session.abandoned.drain(..).map(Into::into).collect())
-    }
-
-    #[napi(catch_unwind)]
-    pub fn set_guest(&self, now: f64, is_guest: bool) -> Result<(), Refused> {
-        self.attempt(|log| log.set_guest(now, is_guest))
-    }
-
-    #[napi(catch_unwind)]
-    pub fn guest_outcomes(&self, now: f64, session: f64, index: f64, outcomes: &[u8]) -> Result<(), Refused> {
-        let outcomes: Vec<_> = Outcome::all_in(outcomes)
-            .collect::<Result<_, _>>()
-            .map_err(malformed)?;
-        self.attempt(|log| log.own.received(now, session as u64, index as u64, &outcomes))
     }
 
     #[napi(catch_unwind)]

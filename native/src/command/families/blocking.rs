@@ -70,16 +70,16 @@ fn one_of<'w, 'a>(args: &'w [&'a [u8]], from_second: bool) -> Result<Pop<'w, 'a>
 
 /// Flattens the reply: the key and the popped element in one array.
 fn flat(reply: Reply) -> Reply {
-    fn spread(reply: Reply, out: &mut Vec<Reply>) {
+    fn flatten(reply: Reply, out: &mut Vec<Reply>) {
         match reply {
-            Reply::Array(items) => items.into_iter().for_each(|item| spread(item, out)),
+            Reply::Array(items) => items.into_iter().for_each(|item| flatten(item, out)),
             other => out.push(other),
         }
     }
     match reply {
         Reply::Array(_) => {
             let mut items = Vec::with_capacity(3);
-            spread(reply, &mut items);
+            flatten(reply, &mut items);
             Reply::Array(items)
         }
         other => other,

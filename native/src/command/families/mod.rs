@@ -15,6 +15,7 @@ pub(super) mod rdb;
 pub(super) mod server;
 pub(super) mod set;
 pub(super) mod sort;
+pub(super) mod spread;
 pub(super) mod stream;
 pub mod string;
 pub mod zset;

@@ -18,7 +18,7 @@ pub type Sections = BTreeMap<String, String>;
 
 /// Returns the sections that differ between peers. Without `statistics`, the fields that need them are omitted.
 pub fn process_sections(keyspace: &Keyspace, statistics: Option<&Statistics>) -> Sections {
-    // Scripts compare `used_memory` with `maxmemory`. Both describe all shards together, or with spread data this one.
+    // Scripts compare `used_memory` with `maxmemory`. So both describe the memory to which the limit applies.
     let used = keyspace.limited_bytes().or(statistics.map(Statistics::memory));
     let mut sections = memory_section(keyspace, used);
     if let Some(statistics) = statistics {

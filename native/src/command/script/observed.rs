@@ -8,6 +8,8 @@
 //! A request has limited room, so some facts are missing. A script that may write gets the same error for
 //! them without a log, because tests usually run without one.
 
+mod spread;
+
 use super::caller::WRAPPER_LENGTH;
 use super::info;
 use crate::command::args::is_option;
@@ -49,11 +51,6 @@ const TOO_MANY_CHANNELS: Status = Status::Text(
 const UNDECLARED_USAGE: Status = Status::Text(
     "ERR each peer has its own access times, so a script that may write only knows those of the keys in KEYS and \
      ARGV, in the database of its caller; pass the key, or use EVAL_RO or the flag no-writes",
-);
-
-const SPREAD_USAGE: Status = Status::Text(
-    "ERR with `copies`, a script that may write cannot read access times, because its caller may not have \
-     the shard; use EVAL_RO or the flag no-writes",
 );
 
 /// Facts as their kind, name and value in turn.
@@ -98,6 +95,12 @@ impl Facts {
         }
     }
 
+    fn add_sections(&mut self, sections: info::Sections) {
+        for (title, text) in sections {
+            self.add(SECTION, title.as_bytes(), text);
+        }
+    }
+
     fn encode(&self) -> Vec<u8> {
         let mut out = Vec::new();
         if !self.0.is_empty() {
@@ -113,16 +116,38 @@ impl Facts {
 /// This runs on the thread of the application, also for a script that only stores the word "info". So it omits the
 /// facts for which it would have to wait until a long script has ended.
 ///
-/// With spread data, `keyspace` is empty if this process lacks the shard. The code then comes from `first`, the
-/// keyspace of shard 0, and the facts about keys are omitted. They are also omitted if the process holds the shard,
-/// so that a script does not change its behaviour when the shard moves.
+/// `keyspace` is the shard of the script. Only `observed/spread.rs` needs `first`, which is shard 0.
 pub fn observe(keyspace: &Keyspace, first: &Keyspace, database: Database, argv: Args<'_>) -> Vec<u8> {
+    let facts =
+        spread::observe(keyspace, first, argv).unwrap_or_else(|| observe_shard(keyspace, database, argv));
+    facts.encode()
+}
+
+fn observe_shard(keyspace: &Keyspace, database: Database, argv: Args<'_>) -> Facts {
+    let mut facts = Facts::default();
+    let Some((mentions, arguments)) = mentions_of(keyspace, argv) else {
+        return facts;
+    };
+    facts.add_subscribers(&keyspace.listeners().broker, mentions, arguments);
+    if mentions.has(Mentions::USAGE) {
+        facts.add_usage(keyspace, database, arguments);
+    }
+    if mentions.has(Mentions::INFO) {
+        facts.add_sections(info::process_sections(
+            keyspace,
+            keyspace.statistics_unless_busy().as_ref(),
+        ));
+    }
+    facts
+}
+
+/// Returns what a request may ask for, with its `KEYS` and `ARGV`. The code of its script is looked up in `keyspace`.
+fn mentions_of<'a>(keyspace: &Keyspace, argv: Args<'a>) -> Option<(Mentions, Args<'a>)> {
     let is_wrapped = is_option(argv[0], "HOLDFAST.AS");
     let [name, script, _, arguments @ ..] = &argv[if is_wrapped { WRAPPER_LENGTH } else { 0 }..] else {
-        return Vec::new();
+        return None;
     };
-    let is_spread = keyspace.is_spread();
-    let catalog = if is_spread { first } else { keyspace }.scripts().catalog();
+    let catalog = keyspace.scripts().catalog();
     let of_code = match name {
         _ if is_option(name, "EVAL") => Some(Mentions::of_source(script)),
         _ if is_option(name, "EVALSHA") => catalog.script(script).map(|script| script.mentions),
@@ -133,21 +158,7 @@ pub fn observe(keyspace: &Keyspace, first: &Keyspace, database: Database, argv: 
     };
     // An earlier request of the same pipeline may load the script before this one runs.
     let mentions = of_code.unwrap_or(Mentions::ALL).with(arguments.iter().copied());
-    let mut facts = Facts::default();
-    facts.add_subscribers(&keyspace.listeners().broker, mentions, arguments);
-    if mentions.has(Mentions::USAGE) && !is_spread {
-        facts.add_usage(keyspace, database, arguments);
-    }
-    if mentions.has(Mentions::INFO) {
-        let sections = match is_spread {
-            true => info::memory_section(first, None),
-            false => info::process_sections(keyspace, keyspace.statistics_unless_busy().as_ref()),
-        };
-        for (title, text) in sections {
-            facts.add(SECTION, title.as_bytes(), text);
-        }
-    }
-    facts.encode()
+    Some((mentions, arguments))
 }
 
 /// The facts of a running script, from which its commands receive their replies.
@@ -299,9 +310,7 @@ impl<'a> Observed<'a> {
     /// # Errors
     /// As the command, and if the request has no access times.
     pub fn usage(&self, db: &Db<'_>, argv: Args<'_>) -> CommandResult {
-        if db.is_spread() {
-            return Err(SPREAD_USAGE);
-        }
+        spread::check_usage(db)?;
         let is_frequency = self.number(IS_FREQUENCY, b"").ok_or(UNDECLARED_USAGE)? != 0;
         let usage = match (self.number(USAGE, argv[2]), is_frequency) {
             (None, true) => Usage::NEW_FREQUENCY,

@@ -9,8 +9,8 @@ use crate::value::stream::StreamId;
 /// other forever.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Mark {
-    last_id: StreamId,
-    groups: usize,
+    pub(super) last_id: StreamId,
+    pub(super) groups: usize,
 }
 
 /// The content of a key, as far as it matters for waiters.
@@ -49,37 +49,6 @@ impl Found {
             // The group was deleted.
             (Kind::Group, _) => usize::MAX,
             _ => 0,
-        }
-    }
-
-    /// Returns the bytes for a guest: the type and three numbers, each as `u64` in little endian.
-    pub(in crate::keyspace) fn encode(self) -> Vec<u8> {
-        let numbers = match self {
-            Found::Nothing => [0; 4],
-            Found::List(length) => [1, length as u64, 0, 0],
-            Found::ZSet(length) => [2, length as u64, 0, 0],
-            Found::Stream(Mark { last_id, groups }) => [3, groups as u64, last_id.ms, last_id.seq],
-            Found::Other => [4, 0, 0, 0],
-        };
-        numbers.map(u64::to_le_bytes).concat()
-    }
-
-    /// The inverse of [`Found::encode`].
-    pub(in crate::keyspace) fn decode(bytes: &[u8]) -> Option<Found> {
-        let (&[kind, count, ms, seq], []) = bytes.as_chunks() else {
-            return None;
-        };
-        let [kind, count, ms, seq] = [kind, count, ms, seq].map(u64::from_le_bytes);
-        match kind {
-            0 => Some(Found::Nothing),
-            1 => Some(Found::List(count as usize)),
-            2 => Some(Found::ZSet(count as usize)),
-            3 => Some(Found::Stream(Mark {
-                last_id: StreamId { ms, seq },
-                groups: count as usize,
-            })),
-            4 => Some(Found::Other),
-            _ => None,
         }
     }
 }

@@ -19,8 +19,8 @@
 //! counter of the segment. It only searches the table if this counter is not 0.
 
 mod found;
-mod guest;
 mod ready_queue;
+mod spread;
 #[cfg(test)]
 mod tests;
 mod wakeup_socket;
@@ -28,8 +28,7 @@ mod wakeup_socket;
 pub use found::Found;
 pub use wakeup_socket::WakeupSocket;
 
-use super::changes::forwarding::Place;
-use super::{Database, DatabaseKey, KeyHasher, Keyspace, SEGMENTS, segment_of};
+use super::{Database, DatabaseKey, KeyHasher, Keyspace, Listeners, SEGMENTS, segment_of};
 use parking_lot::Mutex;
 use smallvec::SmallVec;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -151,8 +150,7 @@ impl Waiter {
 #[derive(Debug, Default)]
 struct Queue {
     waiters_by_kind: [BTreeSet<WaiterId>; KINDS.len()],
-    /// On a guest: the content of the key on the leader. `None` until it is requested.
-    forwarded: Option<Found>,
+    spread: spread::QueueExtension,
 }
 
 #[derive(Debug, Default)]
@@ -162,8 +160,7 @@ struct Waiters {
     waiters: HashMap<WaiterId, Waiter>,
     /// By hash, then by key.
     queues: HashMap<u64, BTreeMap<DatabaseKey, Queue>>,
-    /// On a guest: the keys for which the leader has to start or stop sending the content.
-    unsent: BTreeSet<DatabaseKey>,
+    spread: spread::Extension,
 }
 
 /// The waiters of one keyspace.
@@ -268,8 +265,7 @@ impl Waiters {
         self.waiters.insert(id, waiter);
     }
 
-    /// `place` is set on a guest that has a leader.
-    fn remove(&mut self, id: WaiterId, place: Option<&Place>) -> Option<Waiter> {
+    fn remove(&mut self, id: WaiterId, listeners: &Listeners) -> Option<Waiter> {
         let waiter = self.waiters.remove(&id)?;
         for key in &waiter.keys {
             let hash = self.hasher.hash(&key.1);
@@ -279,10 +275,7 @@ impl Waiters {
             if let Some(queue) = queues.get_mut(key) {
                 queue.waiters_by_kind[waiter.kind as usize].remove(&id);
                 if queue.waiters_by_kind.iter().all(BTreeSet::is_empty) {
-                    if let Some(place) = place.filter(|_| queue.forwarded.is_some()) {
-                        self.unsent.insert(key.clone());
-                        place.worker.wake();
-                    }
+                    self.spread.queue_removed(key, queue, listeners);
                     queues.remove(key);
                 }
             }
@@ -467,16 +460,14 @@ impl Keyspace {
         };
         let again = matches!(waiter.state, State::Trying { again: true, .. });
         waiter.state = if again { State::Woken } else { State::Idle };
-        if let Some(place) = self.connected_place() {
-            table.request_keys(id, place);
-        }
+        spread::attempt_ended(&mut table, id, &self.listeners);
         again
     }
 
     /// Removes a waiter. Wakes the next ones if there are elements left.
     pub fn remove_waiter(&self, id: WaiterId) {
         let blocked_clients = &self.blocked_clients;
-        let Some(waiter) = blocked_clients.table.lock().remove(id, self.connected_place()) else {
+        let Some(waiter) = blocked_clients.table.lock().remove(id, &self.listeners) else {
             return;
         };
         blocked_clients.count(self.hasher(), &waiter.keys, -1);
@@ -539,8 +530,8 @@ impl Keyspace {
     }
 
     fn find(&self, whole @ (database, key): &DatabaseKey) -> Found {
-        if self.listeners.journal().is_guest() {
-            return self.blocked_clients.table.lock().forwarded_state(whole);
+        if let Some(found) = spread::find(self, whole) {
+            return found;
         }
         let mut db = self.db_for(key);
         db.select(*database);

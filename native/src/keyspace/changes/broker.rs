@@ -1,13 +1,12 @@
 //! The subscribers of a store in this process: to channels, and to the keys in client-side caches.
 
-mod guest;
 mod inbox;
+mod spread;
 
 pub use inbox::Inbox;
 
 use crate::glob;
 use crate::keyspace::blocking::WaiterId;
-use guest::Guest;
 use inbox::encode;
 use parking_lot::Mutex;
 use std::collections::{HashMap, HashSet};
@@ -110,8 +109,7 @@ struct Table {
     reporter: Option<Arc<Inbox>>,
     unreported: HashSet<(Topic, Name)>,
     tracked_items: usize,
-    /// One for each shard that this process lacks.
-    guests: Vec<Guest>,
+    spread: spread::Extension,
 }
 
 impl Table {
@@ -130,9 +128,7 @@ impl Table {
         }
         let is_wanted = !subscribers.local.is_empty();
         if is_wanted != (before > 0) {
-            for guest in &mut self.guests {
-                guest.changed(topic, &name, is_wanted);
-            }
+            self.spread.name_changed(topic, &name, is_wanted);
         }
         if subscribers.count() == 0 {
             names.remove(&name);

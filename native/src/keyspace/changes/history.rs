@@ -3,11 +3,11 @@
 mod reader;
 mod terms;
 
-pub use reader::{Change, Page, ReadError, read, read_for_guest};
+pub use reader::{Change, Page, ReadError, read};
 pub use terms::{TermStart, Terms};
 
 use crate::keyspace::changes::broker::Inbox;
-use crate::keyspace::changes::forwarding::Journal;
+use crate::keyspace::changes::spread;
 use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::hash::{BuildHasher, RandomState};
@@ -137,8 +137,7 @@ pub struct History {
     applied: AtomicU64,
     is_recording: AtomicBool,
     has_readers: AtomicBool,
-    /// It has to follow the same entries and snapshots.
-    pub(in crate::keyspace) journal: Journal,
+    pub(in crate::keyspace) spread: spread::Extension,
 }
 
 impl Default for History {
@@ -149,7 +148,7 @@ impl Default for History {
             applied: AtomicU64::new(0),
             is_recording: AtomicBool::new(false),
             has_readers: AtomicBool::new(false),
-            journal: Journal::default(),
+            spread: spread::Extension::default(),
         }
     }
 }
@@ -199,7 +198,7 @@ impl History {
 
     /// Further changes belong to this log entry. Must be called before the entry advances the clock.
     pub fn begin_entry(&self, index: u64, time_ms: i64) {
-        self.journal.begin_entry(index);
+        self.spread.begin_entry(index);
         self.records.lock().entry = Stamp {
             index,
             ordinal: 0,
@@ -210,13 +209,7 @@ impl History {
     /// The log entry is applied.
     pub fn end_entry(&self, index: u64) {
         self.applied.store(index, Ordering::Release);
-        if self.journal.place().is_some() {
-            self.journal.end_entry(index);
-            // A new copy has no history before its snapshot. So readers also follow the entries without changes.
-            if self.has_readers() {
-                self.wake_all();
-            }
-        }
+        self.spread.end_entry(index, self);
     }
 
     /// The index of the last sweep.
@@ -261,7 +254,7 @@ impl History {
             ..Records::default()
         };
         drop(records);
-        self.journal.restart(index);
+        self.spread.restart(index);
         self.end_entry(index);
         self.is_recording.store(true, Ordering::Relaxed);
     }

@@ -3,9 +3,9 @@
 pub mod backlog;
 pub mod broker;
 pub(super) mod effects;
-pub mod forwarding;
 pub mod history;
 pub(super) mod notify;
+pub mod spread;
 pub(super) mod watch;
 
 #[cfg(test)]

@@ -6,9 +6,7 @@ use crate::activity::Activity;
 use crate::keyspace::changes::backlog::Backlog;
 use crate::keyspace::changes::broker::{Broker, Topic};
 use crate::keyspace::changes::effects::propagate_removal;
-use crate::keyspace::changes::forwarding::Journal;
-use crate::keyspace::changes::forwarding::item::Item;
-use crate::keyspace::changes::history::{self, Cause, History, Page, ReadError};
+use crate::keyspace::changes::history::{Cause, History};
 use crate::keyspace::{Database, Db, Expiry, Keyspace};
 use crate::value::{HashValue, Value};
 use std::fmt::{self, Write};
@@ -123,26 +121,10 @@ impl Listeners {
         self.classes.store(classes.0, Ordering::Relaxed);
     }
 
-    /// The recent events, for processes that lack the shard.
-    #[inline]
-    pub fn journal(&self) -> &Journal {
-        &self.history.journal
-    }
-
-    fn record_message(&self, topic: Topic, channel: &[u8], message: &[u8]) {
-        self.journal().record(Item::Message {
-            topic,
-            name: b"",
-            channel,
-            message,
-        });
-    }
-
     /// Publishes a message. Returns the number of receivers on all peers.
     fn publish(&self, topic: Topic, channel: &[u8], message: &[u8]) -> usize {
-        self.record_message(topic, channel, message);
-        self.broker
-            .publish(topic, channel, message, !self.journal().is_guest())
+        let delivers = self.history.spread.route_message(topic, channel, message);
+        self.broker.publish(topic, channel, message, delivers)
     }
 
     /// Whether a receiver waits for expired keys.
@@ -151,7 +133,7 @@ impl Listeners {
             || self.broker.is_tracking()
             || self.history.has_readers()
             || self.backlog.is_active()
-            || self.journal().is_watched()
+            || self.history.spread.awaits_expiry()
     }
 }
 
@@ -174,17 +156,16 @@ impl Notifier<'_> {
         if self.is_recorded() {
             self.listeners.history.record(cause, key);
         }
-        self.listeners.journal().record(Item::Changed(key));
-        if self.listeners.broker.is_tracking() && !self.listeners.journal().is_guest() {
+        let delivers = self.listeners.history.spread.route_change(key);
+        if delivers && self.listeners.broker.is_tracking() {
             self.listeners.broker.invalidate(key, by_command);
         }
     }
 
     #[inline]
     fn announce(self, class: Class, event: &str, key: &[u8]) {
-        // With spread data, a subscription of a guest may be on its way, and begin before this event.
         let is_wanted =
-            || self.listeners.broker.has_subscribers() || self.listeners.journal().place().is_some();
+            || self.listeners.broker.has_subscribers() || self.listeners.history.spread.wants_notifications();
         if self.listeners.classes().has(class) && is_wanted() {
             self.publish(event.as_bytes(), key);
         }
@@ -203,7 +184,10 @@ impl Notifier<'_> {
                 if self.listeners.broker.has_subscribers() {
                     self.listeners.publish(Topic::Channel, &channel, message);
                 } else {
-                    self.listeners.record_message(Topic::Channel, &channel, message);
+                    self.listeners
+                        .history
+                        .spread
+                        .route_message(Topic::Channel, &channel, message);
                 }
             }
         }
@@ -243,8 +227,7 @@ impl Notifier<'_> {
         if self.is_recorded() {
             self.listeners.history.record(Cause::Flush, b"");
         }
-        self.listeners.journal().record(Item::Flushed);
-        if !self.listeners.journal().is_guest() {
+        if self.listeners.history.spread.route_flush() {
             self.listeners.broker.invalidate_all();
         }
     }
@@ -283,14 +266,6 @@ impl<'k> Db<'k> {
         &self.keyspace.listeners.broker
     }
 
-    /// See [`history::read_for_guest`].
-    ///
-    /// # Errors
-    /// If the changes after the position are unknown.
-    pub fn changes_after(&self, pattern: &[u8], after: &[u8]) -> Result<Page, ReadError> {
-        history::read_for_guest(self.keyspace, pattern, after)
-    }
-
     /// Publishes a message. Returns the number of receivers on all peers.
     pub fn publish(&self, topic: Topic, channel: &[u8], message: &[u8]) -> usize {
         self.keyspace.listeners.publish(topic, channel, message)
@@ -309,10 +284,7 @@ impl<'k> Db<'k> {
     /// Only publishes a keyspace notification, such as the second event of a command.
     #[inline]
     pub fn announce(&self, class: Class, event: &str, key: &[u8]) {
-        // A deleted consumer group ends the wait of its readers, although it counts as no change of the key.
-        if class == Class::Stream {
-            self.keyspace.listeners.journal().record(Item::Touched(key));
-        }
+        self.keyspace.listeners.history.spread.announced(class, key);
         self.notifier().announce(class, event, key);
     }
 

@@ -4,6 +4,8 @@
 //! [`Budget::step`], so that threads do not compete for the counter. The total can be wrong by one step for
 //! each segment, which is at most 1/256 of the limit.
 
+mod spread;
+
 use crate::keyspace::SEGMENTS;
 use crate::keyspace::memory::access::Tracking;
 use crate::keyspace::table::stripe::Stripe;
@@ -117,8 +119,7 @@ pub struct Budget {
     /// The limit that applies to [`Budget::used`]. Commands read it and the next field without a lock.
     bytes: AtomicUsize,
     tracks_frequency: AtomicBool,
-    /// See [`Budget::divide`]. 0 while the keyspaces share the whole limit.
-    parts: AtomicUsize,
+    spread: spread::Extension,
     /// Memory use of all keyspaces that share the limit.
     total: Arc<Count>,
     own: Count,
@@ -139,7 +140,7 @@ impl Budget {
             limit: Mutex::new(limit),
             bytes: AtomicUsize::new(0),
             tracks_frequency: AtomicBool::new(false),
-            parts: AtomicUsize::new(0),
+            spread: spread::Extension::default(),
             total: Arc::default(),
             own: Count::default(),
             overdue: AtomicUsize::new(0),
@@ -164,29 +165,9 @@ impl Budget {
     pub(in crate::keyspace) fn set_limit(&self, limit: MemoryLimit) {
         let mut locked = self.limit.lock();
         *locked = limit;
-        self.store_bytes(&locked);
+        self.bytes.store(self.spread.part_of(&locked), Ordering::Relaxed);
         let is_lfu = matches!(limit.policy, Policy::AllKeysLfu | Policy::VolatileLfu);
         self.tracks_frequency.store(is_lfu, Ordering::Relaxed);
-    }
-
-    /// From now on, only the memory of this keyspace counts, and its limit is one of `parts` equal parts.
-    pub(in crate::keyspace) fn divide(&self, parts: usize) {
-        let locked = self.limit.lock();
-        self.parts.store(parts, Ordering::Relaxed);
-        self.store_bytes(&locked);
-    }
-
-    /// The caller holds the lock, because `CONFIG SET` and a change of the members run on different threads.
-    fn store_bytes(&self, limit: &MemoryLimit) {
-        let parts = self.parts.load(Ordering::Relaxed).max(1);
-        // Rounding down could result in 0, which means no limit.
-        self.bytes.store(limit.bytes.div_ceil(parts), Ordering::Relaxed);
-    }
-
-    /// Whether [`Budget::divide`] was called.
-    #[inline]
-    pub(in crate::keyspace) fn is_divided(&self) -> bool {
-        self.parts.load(Ordering::Relaxed) > 0
     }
 
     /// Returns the limit in bytes, or `None` if there is no limit.
@@ -210,13 +191,9 @@ impl Budget {
         (self.bytes.load(Ordering::Relaxed) / SEGMENTS / SEGMENTS).min(64 * 1024)
     }
 
-    /// Returns the memory use of all keyspaces that share the limit. With a divided limit, that is only this one.
+    /// Returns the memory use of all keyspaces that share the limit.
     pub fn used(&self) -> usize {
-        let count = if self.is_divided() {
-            &self.own
-        } else {
-            &*self.total
-        };
+        let count = self.spread.count(self).unwrap_or(&self.total);
         count.0.load(Ordering::Relaxed).max(0) as usize
     }
 
@@ -231,7 +208,7 @@ impl Budget {
     /// that is called for many keys would need the limit once for each shard.
     pub(in crate::keyspace) fn room(&self, shards: usize) -> Option<usize> {
         let limit = self.bytes()?;
-        let shards = if self.is_divided() { 1 } else { shards };
+        let shards = self.spread.sharing(shards);
         let margin = (limit / MARGIN_DIVISOR).max(MARGIN_BYTES_MIN);
         let left = limit.saturating_add(margin).saturating_sub(self.used());
         Some((left / shards).max(left.clamp(ROOM_BYTES_MIN, MARGIN_BYTES_MIN)))

@@ -19,11 +19,11 @@ pub enum State {
 /// What a follower may receive. The host decides that from its connections and heartbeats.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Supply {
-    /// The follower is not connected, is silent (rule E12), or does not want the log (rule H1).
+    /// The follower is not connected, is silent (rule E12), or does not want the log.
     Nothing,
     /// Entries, or a snapshot if they are compacted.
     Entries,
-    /// The follower has dropped its data, so only a snapshot can continue its log (rule H7).
+    /// Only a snapshot. Never set by default: see `log/spread.rs`.
     Snapshot,
 }
 

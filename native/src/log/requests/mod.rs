@@ -1,18 +1,17 @@
 //! The way of a request from its caller to the leader, and of its outcome back (section 2.14).
 //!
 //! ```text
-//! caller -> Mailbox -> Session -> (frame) -> Proposals -> entry -> outcome -> Session -> Mailbox -> caller
+//! caller -> Mailbox -> ClientSession -> (frame) -> Proposals -> entry -> outcome -> ClientSession -> Mailbox -> caller
 //! ```
 
 mod mailbox;
 mod own;
 mod proposals;
-mod role;
 mod session;
 mod waiting_reads;
 
 pub use mailbox::{CALLERS, Call, Mailbox, Queue, Submission};
-pub use own::{OwnRequests, Route};
+pub use own::{OutcomeSource, OwnRequests, Route};
 pub use proposals::Proposals;
 pub use session::{AbandonCode, Abandoned};
 pub use waiting_reads::{ReadWait, WaitingReads};

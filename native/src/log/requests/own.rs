@@ -1,8 +1,11 @@
 //! The writes of this process in one shard: when they are sent and repeated (rule X3), and where their replies go.
 
+mod spread;
+
+pub use spread::OutcomeSource;
+
 use super::mailbox::Replies;
-use super::role::Role;
-use super::session::Session;
+use super::session::ClientSession;
 use super::{Mailbox, Proposals, Submission, WaitingReads};
 use crate::log::frames::{write_frame, write_sized};
 use crate::log::outbox::Outbox;
@@ -36,15 +39,14 @@ impl Route<'_> {
 
 /// The session of this process, with its timers.
 pub struct OwnRequests {
-    pub session: Session,
+    pub session: ClientSession,
     pub reads: WaitingReads,
     /// Whether the leader has to learn that a read waits for the commit index.
     awaits_commit: bool,
-    role: Role,
+    /// The state machine of this process, unless `own/spread.rs` replaces it.
+    source: OutcomeSource,
     shard: u16,
     mailbox: Arc<Mailbox>,
-    /// The highest commit index in a heartbeat.
-    heard_commit: Index,
     /// Since when no request has had an outcome, and after how much of that time the next inquiry is due.
     waiting_since: Ms,
     inquiry_ms: Ms,
@@ -54,15 +56,14 @@ pub struct OwnRequests {
 }
 
 impl OwnRequests {
-    pub fn new(shard: u16, mailbox: Arc<Mailbox>, seed: u64, is_guest: bool) -> OwnRequests {
+    pub fn new(shard: u16, mailbox: Arc<Mailbox>, seed: u64, source: OutcomeSource) -> OwnRequests {
         OwnRequests {
-            session: Session::new(seed),
-            role: if is_guest { Role::guest(0) } else { Role::Copy },
+            session: ClientSession::new(seed),
+            source,
             reads: WaitingReads::default(),
             awaits_commit: false,
             shard,
             mailbox,
-            heard_commit: 0,
             waiting_since: 0.0,
             inquiry_ms: INQUIRY_MS,
             pause_ms: 0.0,
@@ -70,13 +71,13 @@ impl OwnRequests {
         }
     }
 
-    /// Returns the session for which the state machine has to return outcomes. A guest has none.
+    /// Returns the session for which the state machine has to return outcomes, if any.
     pub fn local_session(&self) -> Option<SessionId> {
-        self.role.local_session(&self.session)
+        self.source.local_session(&self.session)
     }
 
     pub fn heard_commit(&mut self, commit: Index) {
-        self.heard_commit = self.heard_commit.max(commit);
+        self.source.heard_commit(commit);
     }
 
     pub fn add(&mut self, now: Ms, submission: Submission, timeout_ms: Ms) {
@@ -96,8 +97,8 @@ impl OwnRequests {
 
     /// The leader or the connection to it has changed, so all requests are sent again at once.
     pub fn leader_changed(&mut self, now: Ms) {
-        self.role.leader_changed(now);
-        self.role.resend(&mut self.session);
+        self.source.leader_changed(now);
+        self.resend();
         (self.pause_ms, self.paused_until) = (0.0, LONG_AGO);
         self.restart_inquiries(now);
     }
@@ -112,13 +113,18 @@ impl OwnRequests {
             self.pause_ms = (2.0 * self.pause_ms).clamp(FIRST_PAUSE_MS, PAUSE_MS_MAX);
         }
         self.paused_until = now + self.pause_ms;
-        self.role.resend(&mut self.session);
+        self.resend();
+    }
+
+    fn resend(&mut self) {
+        self.source.before_resending(&mut self.session);
+        self.session.resend();
     }
 
     /// Sends the requests that the leader lacks, and the runs that are due to keep the session going.
     pub fn send(&mut self, now: Ms, mut route: Route<'_>) {
         self.session.renew(now);
-        self.role.before_sending(&mut self.session, self.heard_commit);
+        self.source.before_sending(&mut self.session);
         // A leader needs no inquiry, because its own requests cannot be lost.
         let may_be_lost = matches!(route, Route::Remote(..)) && self.session.is_awaited();
         if may_be_lost && now - self.waiting_since > self.inquiry_ms {
@@ -143,7 +149,7 @@ impl OwnRequests {
         match route {
             Route::Local(id, proposals) => runs.for_each(|run| proposals.add(*id, run)),
             Route::Remote(leader, outbox) => {
-                write_frame(outbox.to(*leader), self.role.frame_kind(), self.shard, |out| {
+                write_frame(outbox.to(*leader), self.source.frame_kind(), self.shard, |out| {
                     runs.for_each(|run| write_sized(&run, out));
                 });
             }
@@ -167,7 +173,7 @@ impl OwnRequests {
         self.settle(now, Outcome::all_in(outcomes).map_while(Result::ok))
     }
 
-    /// This process has not seen the entries up to `index`, because a snapshot has replaced them or it was a guest. So
+    /// This process has not seen the entries up to `index`, for example because a snapshot has replaced them. So
     /// the outcomes of their requests come from the replies that the state machine remembers (rule X2).
     pub fn skipped(&mut self, now: Ms, index: Index, machine: &impl Machine) -> Result<(), Fault> {
         let Some(id) = self.local_session() else {
@@ -179,39 +185,6 @@ impl OwnRequests {
             _ => machine.remembered(id, self.session.pending_seq(), self.session.seen_index)?,
         };
         self.applied(now, index, id, &remembered.into_bytes())
-    }
-
-    /// Changes the role when this process gains or loses the shard. No entry may be executing.
-    pub fn set_guest(
-        &mut self,
-        now: Ms,
-        is_guest: bool,
-        applied: Index,
-        machine: &impl Machine,
-    ) -> Result<(), Fault> {
-        let Some(role) = self.role.changed(is_guest, applied) else {
-            return Ok(());
-        };
-        self.role = role;
-        if is_guest {
-            self.leader_changed(now);
-        }
-        self.skipped(now, applied, machine)
-    }
-
-    /// Handles the outcomes of `session` in the entry at `index`, which a leader has sent to a guest.
-    pub fn received(
-        &mut self,
-        now: Ms,
-        session: SessionId,
-        index: Index,
-        outcomes: &[Outcome<'_>],
-    ) -> Result<(), Fault> {
-        if session != self.session.id() {
-            return Ok(());
-        }
-        let count = self.role.accept(now, &mut self.session, index, outcomes);
-        self.settle(now, outcomes[..count].iter().copied())
     }
 
     fn settle<'a>(&mut self, now: Ms, outcomes: impl Iterator<Item = Outcome<'a>>) -> Result<(), Fault> {

@@ -100,8 +100,8 @@ impl Chunk {
 
 /// The sending side of a session.
 #[derive(Debug)]
-pub struct Session {
-    /// The outcomes of all log entries up to this index were passed to [`Session::settle`]. If the session is still not
+pub struct ClientSession {
+    /// The outcomes of all log entries up to this index were passed to [`Self::settle`]. If the session is still not
     /// known to be open, these entries have executed none of its requests. The request that opens the session states
     /// this index, so that the peers can refuse a late copy of it (rule X4).
     pub seen_index: Index,
@@ -130,10 +130,10 @@ fn new_id(random: &mut Rng) -> SessionId {
     (random.next_u64() >> 16).max(1)
 }
 
-impl Session {
-    pub fn new(seed: u64) -> Session {
+impl ClientSession {
+    pub fn new(seed: u64) -> ClientSession {
         let mut random = Rng::new(seed);
-        Session {
+        ClientSession {
             seen_index: 0,
             abandoned: Vec::new(),
             id: new_id(&mut random),
@@ -274,8 +274,8 @@ impl Session {
         }
     }
 
-    /// Called when this process may have missed outcomes of its requests: a snapshot has replaced their entries, or the
-    /// leader that should have sent them is gone (rule H3). Each sent request may then have been executed unseen.
+    /// Called when this process may have missed outcomes of its requests, for example because a snapshot has replaced
+    /// their entries. Each sent request may then have been executed unseen.
     pub fn outcomes_missed(&mut self) {
         for chunk in self.chunks.iter_mut().filter(|chunk| chunk.times_sent > 0) {
             chunk.times_sent = chunk.times_sent.saturating_add(1);

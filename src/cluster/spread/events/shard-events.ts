@@ -1,7 +1,7 @@
 /**
  * The events of one shard in a cluster with spread data: messages, invalidations, and news for blocked clients and feeds.
  * A process that holds the shard takes them from its own log, and any other one from the leader.
- * `native/src/keyspace/changes/forwarding/mod.rs` explains why none is lost or repeated when that changes.
+ * `native/src/keyspace/changes/spread/mod.rs` explains why none is lost or repeated when that changes.
  */
 import { native } from '../../../native/addon.js';
 import type { NativeForwarding } from '../../../native/addon-forwarding.js';

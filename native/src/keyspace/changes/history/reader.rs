@@ -1,5 +1,7 @@
 //! Reads the histories of all shards. The position is the whole state of a reader.
 
+mod spread;
+
 use super::{Cause, Chunk, ENTRY, HEADER_BYTES, SWEEP, Stamp, Terms};
 use crate::glob;
 use crate::keyspace::Keyspace;
@@ -41,7 +43,7 @@ pub struct Page {
     pub changes: Vec<Change>,
     /// The position of the next page.
     pub position: String,
-    /// The shards with changes that only their leaders can return: see [`read_for_guest`].
+    /// The shards with changes that this process cannot return. Only `reader/spread.rs` adds any.
     pub remote: Vec<usize>,
 }
 
@@ -88,8 +90,8 @@ impl Cursor {
     fn end_of(shard: &Keyspace) -> Cursor {
         let history = &shard.listeners.history;
         let records = history.records.lock();
-        if let Some(place) = history.journal.place().filter(|_| history.journal.is_guest()) {
-            return Cursor::after_entry(shard, place.known.load(Ordering::Acquire));
+        if let Some(end) = spread::end_of(shard) {
+            return end;
         }
         history.is_recording.store(true, Ordering::Relaxed);
         Cursor {
@@ -118,27 +120,6 @@ impl Cursor {
     fn sweep_to(&mut self, index: u64, terms: &Terms) {
         self.note_term(index, terms);
         self.swept = self.swept.max(index);
-    }
-
-    /// Returns the position after the entry at `index`, for a process that has no history of the shard.
-    fn after_entry(shard: &Keyspace, index: u64) -> Cursor {
-        Cursor {
-            store: store_of(shard),
-            history: u64::MAX,
-            next: 0,
-            stamp: Stamp {
-                index,
-                ordinal: u32::MAX.into(),
-                time_ms: u64::MAX,
-            },
-            swept: index,
-            term: 0,
-        }
-    }
-
-    /// Whether the position was made by a guest that had no news of the shard yet.
-    fn is_unknown(&self) -> bool {
-        self.history == u64::MAX && self.stamp.index == 0
     }
 
     fn parse(text: &str) -> Option<Cursor> {
@@ -272,11 +253,7 @@ impl Cursor {
         reader: Option<&Arc<Inbox>>,
         mut visit: impl FnMut(&Cursor, Option<&[u8]>),
     ) -> Result<(), ReadError> {
-        let history = &shard.listeners.history;
-        // A copy that begins with a snapshot can only serve readers that have the expired keys up to its index. The
-        // next sweep may come too late for a move, and is needless if no key is due.
-        let applied = history.applied();
-        let is_swept = history.journal.place().is_some() && self.swept < applied && shard.is_swept();
+        let sweep = spread::Sweep::before_read(shard, self);
         let mut changes_left = PAGE_CHANGES_MAX.div_ceil(shards);
         let mut chunks_left = PAGE_CHUNKS_MAX.div_ceil(shards);
         let mut matcher = glob::Matcher::new(pattern);
@@ -300,25 +277,8 @@ impl Cursor {
                 return Ok(());
             }
         }
-        if is_swept {
-            self.sweep_to(applied, &history.terms());
-        }
+        sweep.at_end(shard, self);
         Ok(())
-    }
-
-    /// Whether the leader of a shard that this process lacks has more for this cursor. If not, `reader` is woken later.
-    fn is_before_leader(&self, shard: &Keyspace, reader: &Arc<Inbox>) -> Result<bool, ReadError> {
-        if self.store != store_of(shard) {
-            return Err(ReadError::Foreign);
-        }
-        let history = &shard.listeners.history;
-        history.wait(reader);
-        Ok(history.journal.place().is_some_and(|place| {
-            if !history.has_readers.swap(true, Ordering::Relaxed) {
-                place.worker.wake();
-            }
-            place.is_connected.load(Ordering::Acquire) && self.swept < place.known.load(Ordering::Acquire)
-        }))
     }
 
     /// Advances to `stamp`. Returns false if the reader was already there.
@@ -332,6 +292,26 @@ impl Cursor {
             self.stamp = stamp;
         }
         Ok(is_later)
+    }
+}
+
+/// A page while its shards are read.
+struct PageBuilder<'a> {
+    /// The position in each shard.
+    parts: Vec<String>,
+    changes: Vec<Change>,
+    remote: Vec<usize>,
+    reader: &'a Arc<Inbox>,
+}
+
+impl PageBuilder<'_> {
+    /// Adds a change of the shard with the number `at`. `cursor` is the position after it.
+    fn add(&mut self, at: usize, cursor: &Cursor, key: Option<&[u8]>) {
+        self.parts[at] = cursor.format();
+        self.changes.push(Change {
+            key: key.map(Vec::from),
+            position: self.parts.join("-"),
+        });
     }
 }
 
@@ -358,7 +338,6 @@ pub fn read(
     after: Option<&str>,
     reader: &Arc<Inbox>,
 ) -> Result<Page, ReadError> {
-    let (mut changes, mut remote) = (Vec::new(), Vec::new());
     let Some(after) = after else {
         return Ok(empty_page_at_end(shards));
     };
@@ -367,65 +346,25 @@ pub fn read(
     if cursors.len() != shards.len() {
         return Err(ReadError::Foreign);
     }
-    let mut parts: Vec<_> = cursors.iter().map(Cursor::format).collect();
+    let mut page = PageBuilder {
+        parts: cursors.iter().map(Cursor::format).collect(),
+        changes: Vec::new(),
+        remote: Vec::new(),
+        reader,
+    };
     for (at, (shard, mut cursor)) in shards.iter().zip(cursors).enumerate() {
-        let history = &shard.listeners.history;
-        if cursor.is_unknown() && cursor.store == store_of(shard) {
-            history.wait(reader);
-            cursor = Cursor::end_of(shard);
-            if cursor.is_unknown() {
-                continue;
-            }
-            // The writes since the position cannot be distinguished from older ones.
-            parts[at] = cursor.format();
-            changes.push(Change {
-                key: None,
-                position: parts.join("-"),
-            });
-        }
-        if history.journal.is_guest() {
-            remote.extend(cursor.is_before_leader(shard, reader)?.then_some(at));
+        if !spread::before_shard(&mut page, at, shard, &mut cursor)? {
             continue;
         }
         let result = cursor.read((shard, shards.len()), pattern, Some(reader), |cursor, key| {
-            parts[at] = cursor.format();
-            changes.push(Change {
-                key: key.map(Vec::from),
-                position: parts.join("-"),
-            });
+            page.add(at, cursor, key);
         });
-        // This process has gained the shard after the position, or has just dropped it.
-        if result == Err(ReadError::TooOld) && history.journal.place().is_some() {
-            history.wait(reader);
-            remote.push(at);
-        } else {
-            result?;
-        }
-        parts[at] = cursor.format();
+        spread::after_shard(&mut page, at, shard, result)?;
+        page.parts[at] = cursor.format();
     }
     Ok(Page {
-        changes,
-        position: parts.join("-"),
-        remote,
-    })
-}
-
-/// Returns the next changes of one shard for a process that lacks it. The positions are those of this shard alone.
-///
-/// # Errors
-/// If the changes after the position are unknown.
-pub fn read_for_guest(shard: &Keyspace, pattern: &[u8], after: &[u8]) -> Result<Page, ReadError> {
-    let cursor = str::from_utf8(after).ok().and_then(Cursor::parse);
-    let (mut cursor, mut changes) = (cursor.ok_or(ReadError::Malformed)?, Vec::new());
-    cursor.read((shard, 1), pattern, None, |cursor, key| {
-        changes.push(Change {
-            key: key.map(Vec::from),
-            position: cursor.format(),
-        });
-    })?;
-    Ok(Page {
-        changes,
-        position: cursor.format(),
-        remote: Vec::new(),
+        changes: page.changes,
+        position: page.parts.join("-"),
+        remote: page.remote,
     })
 }

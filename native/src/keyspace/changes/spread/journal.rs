@@ -48,7 +48,7 @@ pub(super) struct Records {
     /// Describes the missing records. The messages of the entries in a snapshot do not count, as on any follower.
     floor: Newest,
     /// The newest entry that has begun.
-    entry: u64,
+    pub entry: u64,
     /// The newest entry that has ended.
     pub applied: u64,
     /// Whether the worker was woken since an outlet last read the records.
@@ -171,15 +171,8 @@ impl Journal {
         self.records.lock()
     }
 
-    #[inline]
-    pub(in crate::keyspace) fn record(&self, item: Item<'_>) {
-        if let Some(place) = self.place() {
-            self.append(place, item);
-        }
-    }
-
     #[inline(never)]
-    fn append(&self, place: &Place, item: Item<'_>) {
+    pub(super) fn append(&self, place: &Place, item: Item<'_>) {
         let mut records = self.lock();
         records.append(item);
         // The worker reads the journal after each entry, but expired keys are removed between entries.
@@ -188,20 +181,8 @@ impl Journal {
         }
     }
 
-    pub(in crate::keyspace) fn begin_entry(&self, index: u64) {
-        if self.place().is_some() {
-            self.lock().entry = index;
-        }
-    }
-
-    pub(in crate::keyspace) fn end_entry(&self, index: u64) {
-        if self.place().is_some() {
-            self.lock().applied = index;
-        }
-    }
-
     /// Continues after a snapshot with the entries up to `index`.
-    pub(in crate::keyspace) fn restart(&self, index: u64) {
+    pub(super) fn restart(&self, index: u64) {
         let mut records = self.lock();
         *records = Records {
             // The offsets of all outlets are now before the start, which shows them that records are missing.
@@ -214,12 +195,6 @@ impl Journal {
             applied: index,
             ..Records::default()
         };
-    }
-
-    /// Whether a guest may wait for a key to expire.
-    pub(in crate::keyspace) fn is_watched(&self) -> bool {
-        self.place()
-            .is_some_and(|place| place.is_watched.load(Ordering::Relaxed))
     }
 
     /// Frees old records. `offset` is the lowest one that an outlet has yet to read, if any outlet needs records.

@@ -1,25 +1,54 @@
 //! What a replica needs in a cluster with spread data: it serves processes that lack the shard, and can drop it.
 
-use super::replica::{
-    Executor, INLINE_NS_MAX, IO, encoded, registered, replica_collect, shard, with_replica,
+use crate::binding::replica::{
+    Executor, INLINE_NS_MAX, IO, Shard, encoded, registered, replica_collect, shard, with_replica,
 };
-use super::runtime::guard::{Refused, Unwound, caught, panicked};
+use crate::binding::runtime::guard::{Refused, Unwound, caught, panicked};
 use crate::clock::boottime_ns;
 use crate::keyspace::Keyspace;
-use crate::replica::{Outcomes, Pace, execute_reads};
+use crate::replica::spread::{Pace, execute_reads};
+use crate::replica::{Outcomes, SessionId};
 use napi::Env;
 use napi::bindgen_prelude::{BufferSlice, Either, Uint8ArraySlice};
 use napi_derive::napi;
+use parking_lot::Mutex;
+use std::sync::OnceLock;
 use std::time::Duration;
 
 /// After this time, the thread for reads returns its outcomes, so that the reads of other processes get their turn.
 const READS_NS_MAX: u64 = 10_000_000;
 
+/// What a [`Shard`] keeps for the processes that lack it. It stays empty without the option `copies`.
+#[derive(Default)]
+pub(in crate::binding) struct Extension {
+    /// Executes the long reads of other processes. Only a leader starts it.
+    reader: OnceLock<Executor>,
+    /// The sessions of guests from the next entry on. They wait here, because a long entry keeps the replica locked.
+    next_guests: Mutex<Option<Vec<SessionId>>>,
+}
+
+impl Extension {
+    /// Returns the thread for reads if `is_read` is set. The functions that wait for the apply thread and take its
+    /// result then refer to this one instead.
+    pub fn executor(&self, is_read: Option<bool>) -> Option<&Executor> {
+        self.reader.get().filter(|_| is_read == Some(true))
+    }
+
+    /// Passes new sessions of guests to the replica of `shard`.
+    #[inline]
+    pub fn before_entry(&self, shard: &Shard) -> Result<(), Refused> {
+        match self.next_guests.lock().take() {
+            Some(guests) => shard.run(|replica| replica.set_guests(guests)),
+            None => Ok(()),
+        }
+    }
+}
+
 /// Sets the sessions for which the replica collects outcomes, from the next entry on.
 #[napi(catch_unwind)]
 pub fn replica_set_guests(id: u32, sessions: Vec<f64>) -> Result<(), Refused> {
     let sessions = sessions.into_iter().map(|session| session as u64).collect();
-    *shard(id)?.next_guests.lock() = Some(sessions);
+    *shard(id)?.spread.next_guests.lock() = Some(sessions);
     Ok(())
 }
 
@@ -54,11 +83,11 @@ pub fn replica_read<'env>(
         }
     }
     let shard = shard(id)?;
-    let reader = match shard.reader.get() {
+    let reader = match shard.spread.reader.get() {
         Some(reader) => reader,
         None => {
             let started = Executor::new().map_err(|error| Refused::new(IO, error.to_string()))?;
-            shard.reader.get_or_init(|| started)
+            shard.spread.reader.get_or_init(|| started)
         }
     };
     let chunk = chunk.to_vec();

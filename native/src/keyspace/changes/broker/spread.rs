@@ -1,9 +1,9 @@
-//! The subscriptions of this process to the shards that it lacks. See [`crate::keyspace::changes::forwarding`].
+//! The subscriptions of this process to the shards that it lacks. See [`crate::keyspace::changes::spread`].
 
 use super::{Broker, Name, Table, Topic};
 use crate::glob;
-use crate::keyspace::changes::forwarding::item::Item;
-use crate::keyspace::changes::forwarding::{Place, REQUEST_BYTES};
+use crate::keyspace::changes::spread::item::Item;
+use crate::keyspace::changes::spread::{Place, REQUEST_BYTES};
 use crate::keyspace::slot::shard_of;
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::Arc;
@@ -22,9 +22,25 @@ struct Unconfirmed {
 
 const UNSENT: u64 = u64::MAX;
 
+/// The subscriptions that the leaders of other shards have to know. Without the option `copies` there are none.
+#[derive(Debug, Default)]
+pub(super) struct Extension {
+    /// One for each shard that this process lacks.
+    guests: Vec<Guest>,
+}
+
+impl Extension {
+    /// A name has gained its first subscriber in this process, or has lost its last one.
+    pub fn name_changed(&mut self, topic: Topic, name: &Name, is_wanted: bool) {
+        for guest in &mut self.guests {
+            guest.changed(topic, name, is_wanted);
+        }
+    }
+}
+
 /// The state of the subscriptions to one lacked shard.
 #[derive(Debug)]
-pub(super) struct Guest {
+struct Guest {
     place: Arc<Place>,
     /// The confirmed subscriptions have received the events up to this index.
     received: u64,
@@ -46,8 +62,7 @@ impl Guest {
         }
     }
 
-    /// A name has gained its first subscriber in this process, or has lost its last one.
-    pub(super) fn changed(&mut self, topic: Topic, name: &Name, is_wanted: bool) {
+    fn changed(&mut self, topic: Topic, name: &Name, is_wanted: bool) {
         if !self.needs(topic, name) {
             return;
         }
@@ -86,14 +101,20 @@ impl Guest {
 
 impl Table {
     fn guest(&mut self, place: &Place) -> Option<&mut Guest> {
-        self.guests
+        self.spread
+            .guests
             .iter_mut()
             .find(|guest| guest.place.shard == place.shard)
     }
 
     /// Returns the subscriptions of this process that concern a shard.
     fn names_for(&self, place: &Place) -> Vec<(Topic, Name)> {
-        let Some(guest) = self.guests.iter().find(|guest| guest.place.shard == place.shard) else {
+        let Some(guest) = self
+            .spread
+            .guests
+            .iter()
+            .find(|guest| guest.place.shard == place.shard)
+        else {
             return Vec::new();
         };
         let of_topic = |topic| self.of(topic).iter().map(move |(name, all)| (topic, name, all));
@@ -124,7 +145,7 @@ impl Table {
 impl Broker {
     /// Starts to collect the subscriptions to a shard. The existing ones have its events up to `received`.
     pub(in crate::keyspace) fn begin_guest(&self, place: &Arc<Place>, received: u64) {
-        self.table.lock().guests.push(Guest {
+        self.table.lock().spread.guests.push(Guest {
             place: place.clone(),
             received,
             unconfirmed: HashMap::new(),
@@ -137,6 +158,7 @@ impl Broker {
     pub(in crate::keyspace) fn end_guest(&self, place: &Place) {
         self.table
             .lock()
+            .spread
             .guests
             .retain(|guest| guest.place.shard != place.shard);
     }

@@ -1,5 +1,10 @@
 //! Functions for a cluster with spread data. `src/native/addon-spread.ts` describes them.
 
+mod forwarding;
+mod replica;
+
+pub(super) use replica::Extension;
+
 use super::replica::registered;
 use super::runtime::guard::Refused;
 use crate::command::route::{join_cursor, split_cursor};

@@ -1,11 +1,11 @@
 //! Reads that the leader executes for other processes, outside of the log (rule H2).
 
-use super::Outcomes;
-use super::request::Request;
 use crate::clock::boottime_ns;
 use crate::command::route::{execute_over, execute_transaction_over};
 use crate::command::{self, CommandResult};
 use crate::keyspace::Keyspace;
+use crate::replica::Outcomes;
+use crate::replica::request::Request;
 use crate::reply::Reply;
 use crate::resp::{self, Protocol};
 use crate::status::Status;

@@ -11,6 +11,7 @@
 //! **Blocked clients** need states instead of events. The outlet sends the content of a key at the start and after
 //! each change. The guest uses it in place of its own keyspace.
 
+mod extension;
 mod guest;
 pub(in crate::keyspace) mod item;
 mod journal;
@@ -18,6 +19,7 @@ mod outlet;
 #[cfg(test)]
 mod tests;
 
+pub(in crate::keyspace) use extension::Extension;
 pub use item::Malformed;
 pub use journal::Journal;
 pub(in crate::keyspace) use journal::Place;

@@ -1,11 +1,11 @@
-//! The events of a shard between its leader and its guests. `src/native/addon-forwarding.ts` documents the methods.
+//! The events of a shard between its leader and its guests. `src/native/addon-spread.ts` documents the methods.
 
-use super::calls::blocked_clients::socket_by_id;
-use super::replica::registered;
-use super::runtime::guard::{Refused, finalize};
+use crate::binding::calls::blocked_clients::socket_by_id;
+use crate::binding::replica::registered;
+use crate::binding::runtime::guard::{Refused, finalize};
 use crate::keyspace::Keyspace;
 use crate::keyspace::changes::broker::Inbox;
-use crate::keyspace::changes::forwarding::Outlet;
+use crate::keyspace::changes::spread::Outlet;
 use crate::keyspace::registry::Registered;
 use napi::Env;
 use napi::bindgen_prelude::Buffer;

@@ -1,0 +1,26 @@
+//! The commands for the log of a shard that this process can lack, because of the option `copies` (rule H3).
+
+use super::super::runtime::guard::Refused;
+use super::raft::{ShardLog, malformed};
+use crate::replica::Outcome;
+use napi_derive::napi;
+
+#[napi]
+#[allow(
+    missing_docs,
+    reason = "`NativeShardLog` in `src/native/addon-log.ts` describes the methods"
+)]
+impl ShardLog {
+    #[napi(catch_unwind)]
+    pub fn set_guest(&self, now: f64, is_guest: bool) -> Result<(), Refused> {
+        self.attempt(|log| log.set_guest(now, is_guest))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn guest_outcomes(&self, now: f64, session: f64, index: f64, outcomes: &[u8]) -> Result<(), Refused> {
+        let outcomes: Vec<_> = Outcome::all_in(outcomes)
+            .collect::<Result<_, _>>()
+            .map_err(malformed)?;
+        self.attempt(|log| log.own.received(now, session as u64, index as u64, &outcomes))
+    }
+}

@@ -1,0 +1,131 @@
+//! A replica with the option `copies`. It can drop its data, and it collects the outcomes for guests: processes that send
+//! requests to a shard which they lack (rule H3).
+//!
+//! A guest applies no entries, so the leader collects the outcomes of its session and sends them. They can be lost
+//! with a connection or a leader. The guest then repeats its requests, and receives the remembered replies.
+//!
+//! ```text
+//! collected outcomes: (session u64, length u32, outcomes)*     (little endian)
+//! ```
+
+mod reads;
+
+pub use reads::{Pace, execute_reads};
+
+use super::{Outcomes, Position, Replica, SessionId, SessionRun, Sessions};
+use crate::keyspace::Keyspace;
+use crate::keyspace::registry::Registered;
+
+/// When the replies of an entry for guests have this size, the further ones are left out. Short requests can have long
+/// replies, and a total of 4 GiB would fit neither its length field nor a Buffer. That would fault the leader.
+const COLLECTED_BYTES_MAX: usize = if cfg!(test) { 1 << 20 } else { 1 << 30 };
+
+/// The sessions for which this process collects outcomes. They are no part of the replicated state.
+#[derive(Debug, Default)]
+struct Guests {
+    sessions: Vec<SessionId>,
+    collected: Vec<u8>,
+}
+
+/// What a replica does for guests. It does nothing unless [`Replica::set_guests`] was called.
+#[derive(Debug, Default)]
+pub(super) struct Extension {
+    guests: Option<Guests>,
+}
+
+impl Replica {
+    /// Collects the outcomes of these sessions from the next entry on. In a cluster with spread data, each peer
+    /// calls this before its first entry, because it also makes the sessions remember the replies of reads.
+    pub fn set_guests(&mut self, sessions: Vec<SessionId>) {
+        self.spread.guests.get_or_insert_default().sessions = sessions;
+    }
+
+    /// Returns the outcomes that were collected since the last call.
+    pub fn take_guest_outcomes(&mut self) -> Vec<u8> {
+        let collected = self.spread.guests.as_mut().map(|guests| &mut guests.collected);
+        collected.map(std::mem::take).unwrap_or_default()
+    }
+
+    /// Frees the keys and the sessions, because this process no longer holds the shard (rule H7). No entry may be
+    /// applied until a snapshot is restored.
+    pub fn drop_data(&mut self) {
+        let Registered {
+            keyspace, replica, ..
+        } = &*self.registered;
+        replica.begin_drop();
+        let empty = Keyspace::with_log_clock(0);
+        empty.set_hasher(keyspace.hasher());
+        keyspace.replace_with(empty);
+        keyspace.restore_watches(&[]);
+        self.sessions = Sessions::default();
+        self.history().restart(self.applied, self.clocks.group_ms);
+    }
+}
+
+impl Extension {
+    /// Returns the outcomes to which the replies of `run` have to be added if a guest has sent it.
+    ///
+    /// They begin with the remembered outcomes of the requests in `run` that were executed before. A run without
+    /// requests asks for all outcomes that its sender still lacks.
+    #[inline]
+    pub fn before_run(&self, run: &SessionRun<'_>, at: &Position, sessions: &Sessions) -> Option<Outcomes> {
+        let mut outcomes = self.is_guest(run.session).then(Outcomes::default)?;
+        if at.expected.is_none() {
+            let numbers = match run.requests.len() as u64 {
+                0 => run.lowest_unacked..run.first_seq,
+                count => run.first_seq..run.first_seq + count,
+            };
+            sessions.repeat(run.session, numbers, &mut outcomes);
+        }
+        Some(outcomes)
+    }
+
+    /// Keeps the result of [`Extension::before_run`] until the host takes it.
+    #[inline]
+    pub fn after_run(&mut self, session: SessionId, outcomes: Option<Outcomes>) {
+        if let Some(outcomes) = outcomes {
+            self.keep(session, outcomes);
+        }
+    }
+
+    /// Whether every peer executes the requests that only read, and remembers their replies. The sender may lack the
+    /// shard, and any copy can become the leader that has to return the reply.
+    #[inline]
+    pub fn remembers_reads(&self) -> bool {
+        self.guests.is_some()
+    }
+
+    /// Whether `outcomes` may take a further reply. Only those of a guest have a limit. It asks for the reply that was
+    /// left out, as for a lost one.
+    #[inline]
+    pub fn has_room(&self, outcomes: &Outcomes, is_own: bool) -> bool {
+        let collected = || self.guests.as_ref().map_or(0, |guests| guests.collected.len());
+        is_own || collected() + outcomes.size() < COLLECTED_BYTES_MAX
+    }
+
+    /// Informs a guest if its session was not opened, because it may have existed before (rule X4). A process that
+    /// applies the log finds out whether it has. A guest cannot, and would repeat the same request for ever.
+    pub fn after_open(&mut self, session: SessionId, sessions: &Sessions) {
+        if self.is_guest(session) && !sessions.contains(session) {
+            let mut outcomes = Outcomes::default();
+            outcomes.forgotten(0);
+            self.keep(session, outcomes);
+        }
+    }
+
+    fn is_guest(&self, session: SessionId) -> bool {
+        self.guests
+            .as_ref()
+            .is_some_and(|guests| guests.sessions.contains(&session))
+    }
+
+    fn keep(&mut self, session: SessionId, outcomes: Outcomes) {
+        let Some(Guests { collected, .. }) = self.guests.as_mut().filter(|_| !outcomes.is_empty()) else {
+            return;
+        };
+        let bytes = outcomes.into_bytes();
+        collected.extend(session.to_le_bytes());
+        collected.extend((bytes.len() as u32).to_le_bytes());
+        collected.extend(bytes);
+    }
+}
