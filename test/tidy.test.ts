@@ -37,7 +37,7 @@ import {
   vagueCodes,
 } from './tidy/text.js';
 import { readTree, type SourceFile } from './tidy/tree.js';
-import { CHOOSERS, spreadConditions, wallBreaches } from './tidy/wall.js';
+import { CHOOSERS, wallBreaches } from './tidy/wall.js';
 
 interface Rule {
   readonly name: string;
@@ -122,7 +122,7 @@ const RULES: readonly Rule[] = [
     broken: [
       file('src/cluster/app/executor.ts', 'if (deps.isSpread) return readAll();'),
       file('src/cluster/shard/shard-host.ts', 'if (this.role.isGuest) return;'),
-      file('src/cluster/snapshot/snapshots.ts', 'const { isDropped } = host.raft.holding;'),
+      file('src/cluster/snapshot/snapshots.ts', 'const { isDropped } = holdingOf(host.raft);'),
       file('src/cluster/members/founding.ts', 'if (founding.copies !== undefined) return first;'),
       file('src/cluster/members/life-cycle.ts', "return standing !== 'guest';"),
       file('src/cluster/worker/shard-worker.ts', 'spread?.peerUp(peer);'),
@@ -130,6 +130,11 @@ const RULES: readonly Rule[] = [
       file('src/cluster/app/client.ts', "post({ type: 'reads', shard, count, requests });"),
       file('src/cluster/app/worker-link.ts', "if (message.type === 'holds') return;"),
       file('src/cluster/shard/state-machine.ts', 'native.replicaSetGuests(this.id, sessions);'),
+      file('src/cluster/members/membership.ts', '/** H13: continues with all data. */'),
+      file('src/cluster/callers.ts', '// With spread data, the leader numbers the reads.'),
+      file('src/cluster/app/peer.ts', "import type { SaveJob } from '../spread-protocol.js';"),
+      file('src/cluster/protocol.ts', "import { OWN_ROWS } from './spread/vote-rules.js';"),
+      file('src/engine/engine.ts', 'if (cluster.copies !== undefined) return;'),
       file('src/engine/saves.ts', 'await shards.borrow(shard, work);'),
       file('src/resp/commands/wait.ts', 'if (server.executor.leaderReads) return;'),
       file('src/resp/topology/redirect.ts', 'const isMisplaced = !shard.isHeld;'),
@@ -152,6 +157,8 @@ const RULES: readonly Rule[] = [
       ),
       file('src/cluster/protocol.ts', 'readonly copies?: number;\n// If isGuest is set, see the role.'),
       file('src/cluster/members/membership.ts', 'if (hello.copies !== copies) refuse({ shards, copies });'),
+      file('src/cluster/protocol.ts', "import type { SpreadNotice } from './spread-protocol.js';"),
+      file('src/cluster/callers.ts', '/** With the option `copies`, `SpreadCallers` extends it. */'),
       file('src/redis-engine/waits.ts', 'const link = await server.borrow();'),
       file('src/raft/election.ts', 'if (!holding.hasState) return false;'),
       file('src/log/directory-lock.ts', 'if (this.isHeld) release();'),
@@ -456,7 +463,9 @@ describe.each(RULES)('$name', ({ check, broken, kept }) => {
 });
 
 test('each file that may choose the code for spread data does so', () => {
-  const choosing = tree.filter(({ path, text }) => path in CHOOSERS && spreadConditions(text).length > 0);
+  const choosing = tree.filter(
+    ({ path, text }) => path in CHOOSERS && wallBreaches({ path: 'src/other.ts', text }).length > 0,
+  );
   expect(choosing.map(({ path }) => path).sort()).toEqual(Object.keys(CHOOSERS).sort());
 });
 

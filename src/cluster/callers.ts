@@ -1,117 +1,40 @@
-/**
- * Lets several threads share the read barriers of a shard, and its reads at the leader (rule H2). Each caller numbers its own
- * reads, and the worker numbers all of them. This module translates the request ids.
- */
+/** Passes the messages of the shard worker to the threads that need them. */
 
 import type { ShardId } from '../engine/router.js';
-import type { RequestOutcome } from './entry-payload.js';
-import type { Abandoned, FromWorker, ToShard } from './protocol.js';
+import { CallerId, type FromWorker, type ToShard } from './protocol.js';
 
 /** Sends a message to the thread of a caller. */
 export type Caller = (message: FromWorker) => void;
 
-/** The messages that belong to requests or barriers of callers. */
-export type ShardReply = Extract<FromWorker, { type: 'outcomes' | 'abandoned' | 'barriers' }>;
-
-/** Whether the message belongs to requests or barriers. */
-export function isShardReply(message: FromWorker): message is ShardReply {
-  return message.type === 'outcomes' || message.type === 'abandoned' || message.type === 'barriers';
-}
-
-/** Consecutive requests of one caller, with the ids of the worker. */
-interface IdRange {
-  readonly caller: Caller;
-  readonly firstId: number;
-  lastId: number;
-  /** An id of the worker minus the id of the caller. */
-  readonly offset: number;
-}
-
-/** The callers of one shard. */
+/** The threads that send requests. With the option `copies`, `SpreadCallers` extends it. */
 export class Callers {
-  readonly #shard: ShardId;
-  readonly #requestCounts = new Map<Caller, number>();
-  /** Ascending. The last range remains when it is settled. */
-  readonly #ranges: IdRange[] = [];
-  /** The caller of each pending barrier. */
-  readonly #barriers: Caller[] = [];
+  protected readonly application: Caller;
+  protected readonly respWorker: Caller;
+  /** For each shard, the caller of each pending read barrier. */
+  readonly #barriers: Record<ShardId, Caller[]> = [];
 
-  constructor(shard: ShardId) {
-    this.#shard = shard;
+  constructor(application: Caller, respWorker: Caller) {
+    this.application = application;
+    this.respWorker = respWorker;
   }
 
-  /** Records a message of a caller, before the shard handles it. */
+  /** Records a message of a caller, before its shard handles it. */
   accept(caller: Caller, message: ToShard): void {
-    if (message.type === 'reads') this.#add(caller, message.count);
-    if (message.type === 'barrier') this.#barriers.push(caller);
+    if (message.type !== 'barrier') return;
+    const pending = this.#barriers[message.shard] ?? [];
+    pending.push(caller);
+    this.#barriers[message.shard] = pending;
   }
 
-  /** Sends each part of a message to its caller. `decoded`: the outcomes of the message, if it has any. */
-  deliver(message: ShardReply, decoded: readonly RequestOutcome[] = []): void {
-    if (message.type === 'outcomes') this.#outcomes(message.outcomes, decoded, message.base);
-    else if (message.type === 'abandoned') for (const one of message.abandoned) this.#abandoned(one);
-    else {
-      const ended = this.#barriers.splice(0, message.count);
-      for (const caller of new Set(ended)) {
+  post(message: FromWorker): void {
+    if (message.type === 'barriers') {
+      const ended = this.#barriers[message.shard]?.splice(0, message.count) ?? [];
+      for (const caller of new Set(ended))
         caller({ ...message, count: ended.filter((other) => other === caller).length });
-      }
-    }
-  }
-
-  #add(caller: Caller, count: number): void {
-    const before = this.#requestCounts.get(caller) ?? 0;
-    this.#requestCounts.set(caller, before + count);
-    const last = this.#ranges.at(-1);
-    const lastId = last?.lastId ?? 0;
-    if (last?.caller === caller) last.lastId += count;
-    else this.#ranges.push({ caller, firstId: lastId + 1, lastId: lastId + count, offset: lastId - before });
-  }
-
-  /**
-   * Requests are applied in order, so each outcome belongs to the first range or is a repetition. A repetition
-   * is translated to an id that the caller has already settled, and is ignored there.
-   */
-  #outcomes(outcomes: Uint8Array, decoded: readonly RequestOutcome[], base: number): void {
-    let start = 0;
-    let end = 0;
-    const sendUpTo = (position: number): void => {
-      const range = this.#ranges[0];
-      if (range === undefined || position === start) return;
-      // `postMessage` copies the whole memory of a view, so a part is first copied to memory of its own.
-      const isWhole = position - start === outcomes.length;
-      const part = isWhole ? outcomes : new Uint8Array(outcomes.subarray(start, position));
-      range.caller({
-        type: 'outcomes',
-        shard: this.#shard,
-        base: base - range.offset,
-        outcomes: part,
-      });
-      start = position;
-    };
-    for (const { kind, seq, replyEnd } of decoded) {
-      const next = this.#ranges[1];
-      if (next === undefined) break;
-      if ((kind === 'reply' || kind === 'gone') && seq + base >= next.firstId) {
-        sendUpTo(end);
-        this.#dropBefore(seq + base);
-      }
-      end = replyEnd;
-    }
-    sendUpTo(outcomes.length);
-  }
-
-  /** Passes abandoned requests to their caller. They belong to one request chunk, and so to one range. */
-  #abandoned(requests: Abandoned): void {
-    const { firstId } = requests;
-    // Reads fail in order, so the ranges before them are settled.
-    this.#dropBefore(firstId);
-    const range = this.#ranges.find(({ lastId }) => lastId >= firstId);
-    if (range === undefined) return;
-    const abandoned = [{ ...requests, firstId: firstId - range.offset }];
-    range.caller({ type: 'abandoned', shard: this.#shard, abandoned });
-  }
-
-  #dropBefore(id: number): void {
-    while ((this.#ranges[1]?.firstId ?? Number.POSITIVE_INFINITY) <= id) this.#ranges.shift();
+    } else if (message.type === 'abandoned' && message.caller === CallerId.respWorker)
+      this.respWorker(message);
+    else this.application(message);
+    const isLeaderEvent = message.type === 'event' && message.event.event === 'leader';
+    if (isLeaderEvent || message.type === 'peers' || message.type === 'fault') this.respWorker(message);
   }
 }

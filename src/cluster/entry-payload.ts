@@ -10,7 +10,7 @@ const OUTAGE_PENDING = 2;
 const PAYLOAD_HEADER_BYTES = 48;
 const FLAGS_OFFSET = 3;
 const RUN_HEADER_BYTES = 28;
-const LENGTH_BYTES = 4;
+export const LENGTH_BYTES = 4;
 
 /**
  * The id of a session: 48 random bits, which a JavaScript number represents exactly. 0 is used for requests
@@ -21,7 +21,7 @@ export type SessionId = number;
 /** The clocks in log entries, heartbeats and snapshots. */
 export type GroupTime = NativeGroupTime;
 
-const readU64 = (view: DataView, at: number): number =>
+export const readU64 = (view: DataView, at: number): number =>
   view.getUint32(at + 4, true) * 0x1_0000_0000 + view.getUint32(at, true);
 
 /** Returns a Buffer with the same memory. */
@@ -107,29 +107,6 @@ export class RequestWriter {
   }
 }
 
-/** Returns a request chunk without its first `count` requests. */
-export function skipRequests(requests: Uint8Array, count: number): Uint8Array {
-  const view = viewOf(requests);
-  let at = 0;
-  for (let left = count; left > 0 && at + LENGTH_BYTES <= requests.length; left--)
-    at += LENGTH_BYTES + view.getUint32(at, true);
-  return requests.subarray(at);
-}
-
-/** Splits the outcomes that a replica has collected by their sessions. `native/src/replica/spread/mod.rs` describes the layout. */
-export function splitGuestOutcomes(collected: Uint8Array): Map<SessionId, Buffer> {
-  const view = viewOf(collected);
-  const parts = new Map<SessionId, Uint8Array[]>();
-  for (let at = 0; at < collected.length; ) {
-    const session = readU64(view, at);
-    const start = at + 8 + LENGTH_BYTES;
-    at = start + view.getUint32(start - LENGTH_BYTES, true);
-    if (!parts.has(session)) parts.set(session, []);
-    parts.get(session)?.push(collected.subarray(start, at));
-  }
-  return new Map([...parts].map(([session, list]) => [session, Buffer.concat(list)]));
-}
-
 /** Returns the newest clocks in these entries, or undefined. Configurations contain none. */
 export function newestTime(entries: readonly Entry[]): GroupTime | undefined {
   const newest = entries.findLast(({ kind }) => kind !== 'configuration');
@@ -178,7 +155,7 @@ export interface RequestOutcome {
 const OUTCOME_KINDS = ['reply', 'gone', 'gap', 'expired', 'forgotten'] as const;
 const OUTCOME_HEADER_BYTES = 13;
 
-/** Decodes the outcome at `at`. Throws `PROTOCOL` if it is incomplete, because a guest receives outcomes from a leader. */
+/** Decodes the outcome at `at`. Throws `PROTOCOL` if it is incomplete. */
 export function decodeOutcome(bytes: Uint8Array, at: number): RequestOutcome {
   const replyAt = at + OUTCOME_HEADER_BYTES;
   if (replyAt > bytes.length) throw protocolError('an outcome has an incomplete header');
@@ -186,15 +163,4 @@ export function decodeOutcome(bytes: Uint8Array, at: number): RequestOutcome {
   if (replyEnd > bytes.length) throw protocolError('an outcome has an incomplete reply');
   const seq = wordAt(bytes, at + 5) * 0x1_0000_0000 + wordAt(bytes, at + 1);
   return { kind: OUTCOME_KINDS[bytes[at] ?? 0] ?? 'gone', seq, replyAt, replyEnd };
-}
-
-/** Decodes a sequence of outcomes. Throws like {@link decodeOutcome}. */
-export function decodeOutcomes(bytes: Uint8Array): RequestOutcome[] {
-  const outcomes: RequestOutcome[] = [];
-  for (let at = 0; at < bytes.length; ) {
-    const outcome = decodeOutcome(bytes, at);
-    outcomes.push(outcome);
-    at = outcome.replyEnd;
-  }
-  return outcomes;
 }

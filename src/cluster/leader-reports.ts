@@ -6,7 +6,7 @@ import type { ShardReport } from './protocol.js';
 /** A shard without a report for this time has no leader that this process can reach. Leaders report twice a second. */
 const SILENT_MS = 3_000;
 
-/** The newest report of the leader of each shard. A process that lacks a shard learns its voters only from them. */
+/** The newest report of the leader of each shard. */
 export class LeaderReports {
   readonly #clock: Pick<Clock, 'now'>;
   readonly #reports = new Map<ShardId, ShardReport & { readonly atMs: Milliseconds }>();

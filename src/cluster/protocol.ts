@@ -13,8 +13,13 @@ import type { Electorate } from '../raft/quorum.js';
 import type { MemberId, RaftStatus, SnapshotMark } from '../raft/types.js';
 import type { PeerInfo } from '../status/opening.js';
 import type { RespPort, ShardStatus, StoreStatus, VersionStatus } from '../status/status.js';
-import type { RequestOutcome } from './entry-payload.js';
-import type { SpreadNotice, SpreadRequest, SpreadStanding, SpreadState } from './spread-protocol.js';
+import type {
+  SpreadEvent,
+  SpreadNotice,
+  SpreadRequest,
+  SpreadStanding,
+  SpreadState,
+} from './spread-protocol.js';
 import type { ShardTimings } from './timings.js';
 import type { Unlisted } from './transport.js';
 
@@ -98,7 +103,7 @@ export interface Founded {
  */
 export type Standing = 'voter' | 'spare' | 'joining' | 'guest';
 
-/** What `open()`, `close()` and the borrowing of a shard wait for. */
+/** What `open()` and `close()` wait for. */
 export interface ShardStanding
   extends Pick<RaftStatus, 'id' | 'role' | 'leader' | 'commit'>,
     Electorate,
@@ -236,8 +241,7 @@ export type HostEvent =
       readonly term: number;
       readonly unavailableMs: number;
     }
-  /** With spread data: whether another process reaches more members than this one. */
-  | { readonly event: 'cutOff'; readonly isCutOff: boolean }
+  | SpreadEvent
   | { readonly event: 'repair'; readonly path: string }
   | { readonly event: 'rollCall'; readonly shard: ShardId; readonly leader: MemberId }
   /** What a process without a leader or a vote expects of the listed processes. Undefined when that wait is over. */
@@ -272,11 +276,8 @@ export type FromWorker =
   /** The worker no longer uses the directory or the keys, and is about to end. */
   | { readonly type: 'stopped' };
 
-/**
- * Sends a message of a shard to the threads of its callers. `decoded` accompanies the type `outcomes`, so that the
- * worker decodes them only once.
- */
-export type PostFromShard = (message: FromWorker, decoded?: readonly RequestOutcome[]) => void;
+/** Sends a message of a shard to the threads of its callers. */
+export type PostFromShard = (message: FromWorker) => void;
 
 /** An error that is sent to another thread. */
 export interface Failure {

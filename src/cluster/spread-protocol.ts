@@ -1,8 +1,8 @@
 /** What the option `copies` adds to the messages in `protocol.ts`. Without it, these messages and fields never occur. */
 
 import type { MessagePort } from 'node:worker_threads';
-import type { LogEnd } from '../engine/member-requests.js';
 import type { ShardId } from '../engine/router.js';
+import type { LogEnd } from '../engine/spread-requests.js';
 import type { ShardMemory } from '../native/addon-spread.js';
 import type { MemberId } from '../raft/types.js';
 import type { SaveFormat } from '../rdb/save.js';
@@ -28,6 +28,9 @@ export type SpreadNotice =
   /** This process has caught up with a shard, or ceases to follow it. */
   | { readonly type: 'holds'; readonly shard: ShardId; readonly isHeld: boolean };
 
+/** Whether another process reaches more members than this one. */
+export type SpreadEvent = { readonly event: 'cutOff'; readonly isCutOff: boolean };
+
 /** A save of all shards at the same moment (rule H12). */
 export interface SaveJob {
   /** For each shard, the existing file that receives its keys. */
@@ -39,6 +42,14 @@ export interface SaveJob {
 export interface SaveCalls {
   readonly worker: { save(job: SaveJob): Promise<void> };
   readonly application: { progress(done: number): void };
+}
+
+export interface SpreadReport {
+  /**
+   * How many members of shard 0 the process reaches, including itself if it is one. Unlike `reach`, it omits spares. Only
+   * members connect to a spare, so each replica would otherwise appear to be cut off.
+   */
+  readonly voters?: number | undefined;
 }
 
 export interface SpreadStanding {

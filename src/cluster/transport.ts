@@ -75,7 +75,7 @@ export interface Network {
    * change, so they must connect before it is complete.
    */
   expectMembers?(members: Configuration): void;
-  /** Sends the report of the shards that this process leads at once, because the next move waits for it (rule H5). */
+  /** Sends the report of the shards that this process leads at once, because another process waits for it. */
   reportVoters?(): void;
   isUp(peer: MemberId): boolean;
   /** Returns whether fewer than `bytesMax` bytes are queued. Default: the limit of {@link send}. */

@@ -1,8 +1,13 @@
 /** What `store.members` and the command line can ask of a cluster, and the replies. */
 import type { Departure } from '../raft/configuration.js';
-import type { ShardRecovery } from '../raft/generation.js';
-import type { MemberId, SnapshotMark } from '../raft/types.js';
-import type { PendingMoves } from '../status/spread.js';
+import type { MemberId } from '../raft/types.js';
+import type {
+  RecoverShardsRequest,
+  SpreadDone,
+  SpreadRecovery,
+  SpreadWaiting,
+  SurveyRequest,
+} from './spread-requests.js';
 
 /** A request to the leader of shard 0. */
 export type MemberRequest =
@@ -21,78 +26,15 @@ export interface LeaveRequest extends Departure {
   readonly connected: readonly MemberId[];
 }
 
-/**
- * Makes the peer that receives it the only voter of a new cluster (section 2.17). It needs no leader.
- *
- * With spread data, the request changes nothing if shard 0 has its majority. Its reply contains the `plan` for a
- * {@link RecoverShardsRequest}. Otherwise it recovers only shard 0 (rule H13). Its reply then has that recovery as the `plan`,
- * and the `survivors` for a second request, which returns the plan for the other shards.
- */
-export interface RecoverRequest {
+/** Makes the peer that receives it the only voter of a new cluster (section 2.17). It needs no leader. */
+export interface RecoverRequest extends SpreadRecovery {
   readonly action: 'recover';
-  /** The shards without a copy that may start again without keys. */
-  readonly emptyShards?: readonly number[] | undefined;
   /** Whether to continue although the archive has newer writes (rule B6). */
   readonly ignoreArchive?: boolean | undefined;
-  /** The processes that were connected before the recovery of shard 0. The request waits until they are connected again. */
-  readonly survivors?: readonly Connections[];
-}
-
-/** A process, and those to which it is connected. */
-export type Connections = Pick<Survey, 'id' | 'name' | 'connected'>;
-
-/** Asks a process what it has of each shard (rule H11). It needs no leader. */
-interface SurveyRequest {
-  readonly action: 'survey';
 }
 
 /** The requests that the receiving process handles by itself. */
 export type LeaderlessRequest = RecoverRequest | SurveyRequest;
-
-/** Records the recoveries of single shards in shard 0 (rule H11). It is done when these shards have leaders. */
-export interface RecoverShardsRequest {
-  readonly action: 'recoverShards';
-  readonly plan: readonly PlannedRecovery[];
-}
-
-/** The recovery of a shard, with the greatest possible age of the survivor's data in milliseconds if it is known. */
-export interface PlannedRecovery extends ShardRecovery {
-  readonly stalenessMs?: number | undefined;
-  /** Why the survivor may lack more than the last writes. */
-  readonly warning?: string;
-  /** The generation in the record of the shard that the planner has seen, or 0. The plan is void if that has changed. */
-  readonly replaces: number;
-}
-
-/** The end of the log of a shard in one process. */
-export interface LogEnd {
-  /** Whether the process has the data up to the end of its log, and keeps it. */
-  readonly hasCopy: boolean;
-  /** Whether it is a voter or has caught up. Any other process may have received only the first entries. */
-  readonly isComplete: boolean;
-  /** Whether it leads the shard, and has recent replies from a quorum. */
-  readonly isInContact: boolean;
-  readonly last: SnapshotMark;
-  /** The voters in the newest configuration of this log, and those before a change that is in progress. */
-  readonly voters: readonly MemberId[];
-  readonly outgoing: readonly MemberId[];
-}
-
-/** What a process has of one shard. */
-export interface ShardCopy extends LogEnd, Pick<PlannedRecovery, 'shard' | 'stalenessMs'> {
-  readonly term: number;
-}
-
-/** The reply to a {@link SurveyRequest}. */
-export interface Survey {
-  readonly id: MemberId;
-  readonly name: string;
-  /** False for a process with `replica: true`. */
-  readonly mayVote: boolean;
-  /** The connected processes of the cluster, except replicas. */
-  readonly connected: readonly MemberId[];
-  readonly shards: readonly ShardCopy[];
-}
 
 /** Transfers the leadership of shard 0 to the member `name`. It is done when the transfer has begun. */
 interface TransferRequest {
@@ -121,29 +63,21 @@ type MemberAction =
    */
   | { readonly action: 'stop'; readonly name: string; readonly isStopping?: boolean };
 
-/**
- * The state of a requested change. `reason`: why it has not been made yet. `version`: the result of an upgrade.
- * `revision`: the change is complete when all shards have this revision of the members. `stalenessMs`: the greatest
- * possible age of the data with which a recovery continues. `moves`: set while the change waits for moves of shards.
- * `hasBegun`: see {@link MemberChange}.
- */
+/** The reply to a request that is complete. */
+export interface Done extends SpreadDone {
+  readonly done: true;
+  /** The result of an upgrade. */
+  readonly version?: number;
+  /** The change is complete when all shards have this revision of the members. */
+  readonly revision?: number;
+  /** The greatest possible age of the data with which a recovery continues. */
+  readonly stalenessMs?: number;
+}
+
+/** The state of a requested change. `reason`: why it has not been made yet. `hasBegun`: see {@link MemberChange}. */
 export type MemberReply =
-  | {
-      readonly done: true;
-      readonly version?: number;
-      readonly revision?: number;
-      readonly stalenessMs?: number;
-      readonly plan?: readonly PlannedRecovery[];
-      readonly survivors?: readonly Connections[];
-      readonly recorded?: readonly ShardRecovery[];
-      readonly survey?: Survey;
-    }
-  | {
-      readonly done: false;
-      readonly reason: string;
-      readonly moves?: PendingMoves;
-      readonly hasBegun?: boolean;
-    };
+  | Done
+  | ({ readonly done: false; readonly reason: string; readonly hasBegun?: boolean } & SpreadWaiting);
 
 /** Ends the rollback window. `without`: names of members that need not be connected. */
 export interface UpgradeRequest {

@@ -8,8 +8,9 @@ import { parseAddress } from '../net/address.js';
 import { text, trueOrFalse } from '../option-checks.js';
 import { memberRows } from '../status/peers.js';
 import type { PeerStatus } from '../status/status.js';
-import type { MemberChange, MemberReply, MemberRequest } from './member-requests.js';
+import type { Done, MemberChange, MemberReply, MemberRequest } from './member-requests.js';
 import { MoveWatch } from './spread/move-watch.js';
+import { recoverShards } from './spread-requests.js';
 
 const ASK_EVERY_MS = 100;
 const BEGUN = { hasBegun: true };
@@ -23,7 +24,7 @@ export async function untilDone(
   request: MemberRequest,
   ask: (request: MemberRequest) => Promise<MemberReply>,
   timeoutMs: number,
-): Promise<Extract<MemberReply, { done: true }>> {
+): Promise<Done> {
   const watch = new MoveWatch();
   let [isExpired, hasMoves, hasBegun] = [false, false, false];
   const timer = setTimeout(() => {
@@ -115,27 +116,15 @@ export interface RecoveredShard {
  */
 export async function recoverOn(
   name: string,
-  complete: (request: MemberRequest) => ReturnType<typeof untilDone>,
+  complete: (request: MemberRequest) => Promise<Done>,
   { emptyShards, ignoreArchive }: RecoverOptions = {},
 ): Promise<Recovery> {
   const request = { action: 'recover', emptyShards, ignoreArchive } as const;
-  const { stalenessMs, plan: planned, survivors } = await complete(request);
-  if (planned === undefined) {
-    // The survivor is a voter already, so this request only waits until all shards have committed that.
-    await complete({ action: 'add', name });
-    return { stalenessMs: stalenessMs ?? Number.POSITIVE_INFINITY };
-  }
-  // H13: with `survivors`, only shard 0 was planned, and its recovery has begun.
-  const first = survivors === undefined ? [] : planned;
-  const { plan = planned } = survivors ? await complete({ ...request, survivors }) : {};
-  const { recorded = [] } = await complete({ action: 'recoverShards', plan });
-  const shards = [...first, ...recorded].map(({ shard, id, name: survivor, isEmpty }) => {
-    const { stalenessMs = Number.POSITIVE_INFINITY, warning } =
-      [...first, ...plan].find((one) => one.shard === shard && one.id === id) ?? {};
-    return { shard, survivor, isEmpty, stalenessMs, ...(warning && { warning }) };
-  });
-  shards.sort((a, b) => a.shard - b.shard);
-  return { stalenessMs: Math.max(...shards.map((shard) => shard.stalenessMs)), shards };
+  const reply = await complete(request);
+  if (reply.plan !== undefined) return recoverShards(request, reply, complete);
+  // The survivor is a voter already, so this request only waits until all shards have committed that.
+  await complete({ action: 'add', name });
+  return { stalenessMs: reply.stalenessMs ?? Number.POSITIVE_INFINITY };
 }
 
 /**

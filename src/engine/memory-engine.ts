@@ -6,7 +6,6 @@ import type { Bulk } from '../commands/variants.js';
 import { HoldfastError, storeClosed } from '../errors.js';
 import { type NativeHandle, native, type ReplyValue } from '../native/addon.js';
 import { attachPlain, KeyspaceClock } from '../native/keyspace-clock.js';
-import { heldSlotsOf } from '../options/held-slots.js';
 import type { CheckedOptions } from '../options/open.js';
 import type { ShardStatus } from '../status/status.js';
 import { type Engine, StoreReads } from './engine.js';
@@ -17,18 +16,15 @@ const VERSION = native.clusterVersions.newest;
 
 /** Creates a store that consists of a single keyspace of this process. */
 export function memoryEngine(checked: CheckedOptions): Engine {
-  const { self, memoryLimit, limits, notifyKeyspaceEvents } = checked;
+  const { self, memoryLimit, limits, notifyKeyspaceEvents, localSlots } = checked;
   const id = native.keyspaceCreate(memoryLimit, limits);
   native.setKeyspaceEvents(id, notifyKeyspaceEvents);
   const clock = checked.clock && KeyspaceClock.follow(id, checked.clock);
   const strings = attachPlain(id, false);
   const buffers = attachPlain(id, true);
   const clients = attachPlain(id, false);
+  const local = [attachPlain(id, false, localSlots), attachPlain(id, true, localSlots)] as const;
   const blockedClients = new BlockedClients(clock);
-  const reads = () => new StoreReads(strings, buffers, storeClosed, () => 0);
-  // All keys are here, but a test must meet the refusals of `store.local` in production.
-  const slots = heldSlotsOf(checked);
-  const held = slots && ([attachPlain(id, false, slots), attachPlain(id, true, slots)] as const);
   return {
     kind: 'memory',
     executor: (bytes) => new MemoryExecutor(bytes ? buffers : strings, blockedClients),
@@ -38,8 +34,8 @@ export function memoryEngine(checked: CheckedOptions): Engine {
         clock?.update();
         return [id];
       },
-      local: held === undefined ? reads() : new StoreReads(...held, storeClosed, () => 0),
-      leased: reads(),
+      local: new StoreReads(...local, storeClosed, () => 0),
+      leased: new StoreReads(strings, buffers, storeClosed, () => 0),
       encodedExecutor: () => memoryEncodedExecutor(clients, blockedClients),
       followSteps: [[0]],
       writeShard: async (_, argv) => answered(strings.call(argv)),
@@ -62,7 +58,7 @@ export function memoryEngine(checked: CheckedOptions): Engine {
     },
     close: async (others) => {
       blockedClients.refuse(storeClosed());
-      for (const handle of [strings, buffers, ...(held ?? [])]) handle.release();
+      for (const handle of [strings, buffers, ...local]) handle.release();
       await others;
       clock?.close();
       native.keyspaceClose(id);

@@ -299,7 +299,7 @@ export class LogFile {
   }
 
   /**
-   * Removes all entries from the files, unless one follows the mark (rule H7). {@link compact} keeps the newest segment
+   * Removes all entries from the files, unless one follows the mark. {@link compact} keeps the newest segment
    * until it is full, which never happens in a log that receives no further entries.
    */
   erase(): void {

@@ -4,7 +4,7 @@ import { addDuration, type Histogram, histogramOf, newDurations } from '../base/
 import { residentBytes } from '../base/shortage.js';
 import { countedCode, METER, type Meter } from '../commands/api/meter.js';
 import type { Engine, LocalData } from '../engine/engine.js';
-import { largestShardOf } from '../engine/shard-memory.js';
+import { largestShardOf } from '../engine/spread/shard-memory.js';
 import type { StoreEvents } from '../events.js';
 import { native } from '../native/addon.js';
 import type { SharedCounters } from '../resp/shared/shared-counters.js';

@@ -10,8 +10,6 @@ import type { NativeActivity } from './addon-activity.js';
 import type { NativeBacklog } from './addon-backlog.js';
 import type { NativeBrowse } from './addon-browse.js';
 import type { CommandFact, KeyFlag } from './addon-commands.js';
-import type { NativeForwardings } from './addon-forwarding.js';
-import type { NativeGuests } from './addon-guests.js';
 import type { NativeReplicatedLog } from './addon-log.js';
 import type {
   NativeRdbCheck,
@@ -340,8 +338,6 @@ export interface Native
   extends NativeActivity,
     NativeBacklog,
     NativeBrowse,
-    NativeForwardings,
-    NativeGuests,
     NativeReadLease,
     NativeReplicatedLog,
     NativeSpread,
@@ -427,6 +423,8 @@ export interface Native
   replicaSetShard(id: number, shard: number, shards: number): void;
   /** Closes a state machine and its keyspace. */
   replicaClose(id: number): void;
+  /** Frees the keys and the sessions of a state machine. */
+  replicaDrop(id: number): void;
   /**
    * Applies the entry at `index`, `null` for one without requests. Returns the outcomes of the session `own`,
    * `null` for none. Returns `false` if another thread still executes the entry after `waitMs`.

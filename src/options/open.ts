@@ -8,6 +8,7 @@ import type { Health } from '../health.js';
 import type { FsyncMode } from '../log/disk-protocol.js';
 import { makeUpName } from '../log/made-up-name.js';
 import type { NativeMemoryLimit } from '../native/addon.js';
+import { native } from '../native/addon.js';
 import type { CollectionLimits } from '../native/collection-limits.js';
 import { isLoopback, parseAddress } from '../net/address.js';
 import type { PeerRole } from '../net/handshake.js';
@@ -263,6 +264,8 @@ export interface CheckedOptions extends Omit<Values, 'name' | 'peers' | 'statefu
   /** The timers that the application has set. They must equal those of the cluster, while the defaults need not. */
   readonly givenTimers: Partial<Timers>;
   readonly memoryLimit: NativeMemoryLimit | undefined;
+  /** The hash slots that `store.local` may read, or undefined for all. With `copies`, these are the slots of `hold`. */
+  readonly localSlots: number[] | undefined;
   readonly resp: CheckedRespOptions | undefined;
 }
 
@@ -323,6 +326,8 @@ export function checkOpenOptions(given: OpenOptions): CheckedOptions {
     tls: checkSecurity(values, replicated ? listen : undefined),
     givenTimers: Object.fromEntries(Object.entries(options.timers ?? {}).filter(([, ms]) => isSet(ms))),
     memoryLimit: memoryLimitOf(options, values),
+    localSlots:
+      values.copies === undefined ? undefined : (values.hold ?? []).map((tag) => native.slotOf(tag)),
     resp: values.resp && checkResp(values.resp, options.resp ?? {}, surroundings),
   };
 }

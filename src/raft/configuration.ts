@@ -110,11 +110,6 @@ export function membersOfRow(placed: Placed, shard: number): Member[] {
   return placed.members.filter(({ name }) => row.includes(name));
 }
 
-/** Returns the members of each row. Without spread data, all shards share one. */
-export function rowsOf(placed: Placed): Member[][] {
-  return (placed.placement ?? [[]]).map((_, shard) => membersOfRow(placed, shard));
-}
-
 /** Returns the configuration with which the log of a shard begins, from the founding record of its cluster. */
 export function firstConfiguration(
   founding: Placed & { readonly version: number },

@@ -48,7 +48,7 @@ export class Core {
   readonly holding: Holding;
   #installing: SnapshotMark | undefined;
 
-  constructor(options: RaftOptions, rules: Rules) {
+  constructor(options: RaftOptions, rules: Rules, newHolding = (core: Core) => new Holding(core)) {
     this.id = options.id;
     this.timers = options.timers;
     this.limits = { ...LIMITS, ...options.limits };
@@ -63,7 +63,7 @@ export class Core {
     this.term = options.hardState.term;
     this.vote = options.hardState.vote;
     this.log.native.follow(this.term, 0);
-    this.holding = new Holding(this, options);
+    this.holding = newHolding(this);
     invariant(
       this.log.last.term <= this.term,
       'storage: no log entry has a higher term than the stored term',

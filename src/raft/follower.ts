@@ -55,11 +55,11 @@ export class Follower {
 
   onHeartbeat(message: Heartbeat): void {
     this.#leaderSentAt = Math.max(this.#leaderSentAt, message.sentAt);
-    const { output, id, term, now, holding, installing, log } = this.#core;
+    const { output, id, term, now, holding, log } = this.#core;
     // Without these two signs, the leader may not have committed its no-op entry yet.
     if (message.leased || message.echoAt > 0) this.#core.checkLeaderIndex(message.commit);
     log.native.heartbeat(now, message.commit, message.time);
-    if (holding.isOnRequest && holding.needsLog) holding.noteUse();
+    const { wantsLog, lacksData } = holding.request();
     if (message.echoAt > 0 && message.echoAt <= now) {
       this.#measureDelay(message);
       // An older pair is kept until its index is applied. If each heartbeat replaced it, a follower that
@@ -76,8 +76,8 @@ export class Follower {
       readRound: message.readRound,
       repliedAt: now,
       wantsLease: this.readLease.request(),
-      wantsLog: holding.needsLog,
-      lacksData: holding.isDropped && installing === undefined,
+      wantsLog,
+      lacksData,
       isReplaying: this.#isReplaying,
     });
   }
@@ -137,10 +137,9 @@ export class Follower {
   acceptSnapshot(mark: SnapshotMark): SnapshotVerdict {
     const core = this.#core;
     if (core.role === 'leader' || core.installing !== undefined) return 'refused';
-    // H7: a process without data also needs the snapshot at its own commit index. It does not reply to an older one,
-    // because the leader would continue with entries.
-    if (core.holding.isDropped && mark.index < core.commit) return 'refused';
-    if (!core.holding.isDropped && mark.index <= core.commit) {
+    const verdict = core.holding.judge(mark);
+    if (verdict === 'useless') return 'refused';
+    if (verdict === 'covered') {
       core.log.native.checkCommitted(mark.index, mark.term);
       // The snapshot is not newer than this peer's commit index, so loading it could take the state back. The
       // refusal still reports how far the log matches, so that the leader continues with entries. Only

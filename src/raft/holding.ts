@@ -1,115 +1,46 @@
 import type { Core } from './core.js';
-import { Condition } from './native-log.js';
-import type { LogIndex, Milliseconds, RaftOptions } from './types.js';
+import type { HeartbeatReply, Milliseconds, SnapshotMark } from './types.js';
 
 /**
- * A process drops its data only after it has neither requested nor received entries for this time. A leader that still
- * takes it for a follower may have given it a vote, in an entry that has not arrived yet.
- */
-const QUIET_MS = 1_000;
-
-/**
- * Whether this process follows the log and has the data (rules H1 and H7). Without spread data, both always hold.
- *
- * A drop removes only the data. The term, the vote, the promise and the end of the log stay, so the process replies
- * to each candidate as it would have before. It may still be a voter in the configuration of a candidate that lags.
+ * What a process has of its shard, and what it asks the leader for. This class is for a process that always follows the log and
+ * keeps the data. With the option `copies`, `PartialHolding` takes its place.
  */
 export class Holding {
-  readonly #core: Core;
-  /** Whether a process without a vote receives the log only if it asks for it. */
-  readonly isOnRequest: boolean;
-  #isWanted: boolean | undefined;
-  #isDropped = false;
-  /** The process follows the log until it knows whether the entries up to this index are committed. */
-  #openIndex: LogIndex;
-  #usedAt: Milliseconds;
+  protected readonly core: Core;
 
-  constructor(core: Core, { isSpread = false, isDropped = false, now }: RaftOptions) {
-    this.#core = core;
-    this.isOnRequest = isSpread;
-    this.#isWanted = isSpread ? undefined : true;
-    this.#setDropped(isDropped);
-    this.#openIndex = core.log.lastIndex;
-    this.#usedAt = now;
+  constructor(core: Core) {
+    this.core = core;
   }
 
-  /** Whether the host wants the log. Undefined while it does not know yet, so that nothing is copied or dropped. */
-  get isWanted(): boolean | undefined {
-    return this.#isWanted;
-  }
-
-  /** Whether the data was dropped. Entries cannot be applied then, and `commit` stays until a snapshot is loaded. */
-  get isDropped(): boolean {
-    return this.#isDropped;
-  }
-
-  /** Whether the state continues the log: it is neither missing nor being replaced by a snapshot. */
+  /** Whether the state continues the log, which it does not while a snapshot replaces it. */
   get hasState(): boolean {
-    return !this.#isDropped && this.#core.installing === undefined;
-  }
-
-  /** The host has freed the data. */
-  drop(): void {
-    this.#setDropped(true);
-  }
-
-  /** The host has loaded a snapshot. */
-  restore(): void {
-    this.#setDropped(false);
-    this.noteUse();
-  }
-
-  #setDropped(isDropped: boolean): void {
-    this.#isDropped = isDropped;
-    this.#core.log.set(Condition.dropped, isDropped);
-  }
-
-  /**
-   * Whether this process requests the log. A voter does so until it knows that its removal is committed. After a restart or
-   * {@link want}, a process also follows until its entries are applied, because a drop cannot remove entries that may be uncommitted.
-   */
-  get needsLog(): boolean {
-    const { commit, log } = this.#core;
-    if (this.#isWanted === true || this.mayVote) return true;
-    return !this.isDropped && commit < Math.min(this.#openIndex, log.lastIndex);
+    return this.core.installing === undefined;
   }
 
   /** Whether this process is a voter, or may still be one. */
   get mayVote(): boolean {
-    return this.#core.votes || this.#core.mayBeNeeded;
+    return this.core.votes || this.core.mayBeNeeded;
   }
 
-  /** Whether this process has the log or loads a snapshot, so that a leader can find it current and make it a voter (rule C3). */
-  get hasLog(): boolean {
-    const { installing, log } = this.#core;
-    return installing !== undefined || (!this.isDropped && log.lastIndex > 0);
+  /** Whether a leader sends the log to each follower, also to one that has no vote and does not ask for it. */
+  get sendsLogToAll(): boolean {
+    return true;
   }
 
-  /** Whether this process has data that it does not need, and is at rest. */
-  get mayDrop(): boolean {
-    const { role, installing, applied, log } = this.#core;
-    if (this.#isWanted !== false || this.isDropped || this.needsLog) return false;
-    const isAtRest = role === 'follower' && installing === undefined && applied === log.lastIndex;
-    return isAtRest && applied > 0 && this.#isQuiet;
+  /** Returns what the reply to a heartbeat asks of the leader. */
+  request(): Pick<HeartbeatReply, 'wantsLog' | 'lacksData'> {
+    return ALL_ENTRIES;
   }
 
-  get #isQuiet(): boolean {
-    return this.#core.now - this.#usedAt >= QUIET_MS;
+  /** Returns whether a snapshot is `needed`, is `covered` by the committed entries of this process, or is `useless`. */
+  judge(mark: SnapshotMark): 'needed' | 'covered' | 'useless' {
+    return mark.index > this.core.commit ? 'needed' : 'covered';
   }
 
-  /**
-   * Records whether the host wants the log. In any case, the process requests it again if its last entries prevent the drop.
-   * A process that has ceased to follow learns of their commit from the heartbeats of the leader that has sent them. If that
-   * leader fails first, only an `append` of the next one can confirm or replace these entries. Without it, their values would
-   * stay in the files for ever.
-   */
-  want(isWanted: boolean): void {
-    this.#isWanted = isWanted;
-    if (this.#isQuiet) this.#openIndex = this.#core.log.lastIndex;
-  }
-
-  /** This process has asked for the log, or has received entries or a part of a snapshot. */
-  noteUse(at = this.#core.now): void {
-    this.#usedAt = Math.max(this.#usedAt, at);
-  }
+  /** Entries or a part of a snapshot have arrived. */
+  noteUse(_at: Milliseconds): void {}
+  /** The host has loaded a snapshot. */
+  restore(): void {}
 }
+
+const ALL_ENTRIES = { wantsLog: true, lacksData: false } as const;

@@ -56,8 +56,8 @@ export class Leadership {
     this.#grants = new Grants(core, this.lease, this.replication, promises);
     this.#tickedAt = core.now;
     core.log.append(core.now, 'noop', core.time());
-    // H1: a process that receives no entries learns of this leader only from a heartbeat.
-    this.#heartbeatAt = core.holding.isOnRequest ? core.now : this.#nextHeartbeat();
+    // A process that receives no entries learns of this leader only from a heartbeat.
+    this.#heartbeatAt = core.holding.sendsLogToAll ? this.#nextHeartbeat() : core.now;
   }
 
   get #isTransferring(): boolean {

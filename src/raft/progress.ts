@@ -27,7 +27,7 @@ export class Progress {
   /** The oldest heartbeat reply that {@link echo} could not return yet, and when it arrived by the leader's clock. */
   #unconfirmed: { readonly repliedAt: Milliseconds; readonly arrivedAt: Milliseconds } | undefined;
   #echoAt: Milliseconds = 0;
-  /** H1, H7: what the follower has reported in its newest heartbeat reply. */
+  /** What the follower has reported in its newest heartbeat reply. */
   wantsLog = false;
   lacksData = false;
   /** G9: what the follower has reported in the same reply. */

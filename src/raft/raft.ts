@@ -69,9 +69,9 @@ export class Raft {
   #appends = 0;
 
   /** @param rules - The safety rules. Only tests replace them, to check that violations are found. */
-  constructor(options: RaftOptions, rules: Rules = new Rules()) {
+  constructor(options: RaftOptions, rules: Rules = new Rules(), newHolding?: (core: Core) => Holding) {
     checkTimers(options.timers);
-    this.#core = new Core(options, rules);
+    this.#core = new Core(options, rules, newHolding);
     this.#promises = new Promises(this.#core, options);
     this.#recovery = new Recovery(this.#core, options);
     this.#election = new Election(this.#core, this.#promises, this.#recovery);
@@ -170,15 +170,10 @@ export class Raft {
     return leader === 0 && installing === undefined ? { term, last: log.last } : undefined;
   }
 
-  /** L4, H11: takes part in no generation before that of `term` any more, and expects none of its missing commits. */
+  /** L4: takes part in no generation before that of `term` any more, and expects none of its missing commits. */
   endGenerations(now: Milliseconds, term: Term): void {
     this.#advance(now);
     if (term > this.#core.term) this.#becomeFollower(term, 0);
-  }
-
-  /** With `copies`, H11: commits the log of the last copy. Its last entries may have been acknowledged without its knowledge. */
-  commitOwnLog(): void {
-    if (this.#core.holding.hasState) this.#core.log.native.commitAll();
   }
 
   /** The newest configuration in the log, and whether it is committed. */
@@ -336,7 +331,7 @@ export class Raft {
     return this.#core.log.base;
   }
 
-  /** H1, H7: whether this process follows the log and has the data. The host sets `isWanted` and `isDropped`. */
+  /** What this process has of the shard. */
   get holding(): Holding {
     return this.#core.holding;
   }

@@ -56,9 +56,9 @@ export class Replication {
       progress.fields = fields.subarray(at * FOLLOWER_FIELDS);
   }
 
-  /** H1: whether a follower receives the log. The other ones only get heartbeats. */
+  /** Whether a follower receives the log. The other ones only get heartbeats. */
   #receivesLog({ id, wantsLog }: Progress): boolean {
-    return !this.#core.holding.isOnRequest || wantsLog || this.#voters.includes(id);
+    return this.#core.holding.sendsLogToAll || wantsLog || this.#voters.includes(id);
   }
 
   progress(id: MemberId): Progress | undefined {

@@ -23,7 +23,7 @@ export class Rules {
   }
 
   /**
-   * L4, H11: whether a process must not campaign, because its log is of an earlier generation than its term. The voters in
+   * L4: whether a process must not campaign, because its log is of an earlier generation than its term. The voters in
    * that log were given up. If a majority of them were alive after all, they could elect a second leader in the new terms.
    */
   isFenced(last: SnapshotMark, term: Term): boolean {

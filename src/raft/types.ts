@@ -263,10 +263,6 @@ export interface RaftOptions {
   /** Replaces single values of `LIMITS`. */
   readonly limits?: Partial<Limits>;
   readonly id: MemberId;
-  /** H1: whether a process without a vote receives the log only on request. Default: false. */
-  readonly isSpread?: boolean;
-  /** H7: whether the data was dropped. Default: false. */
-  readonly isDropped?: boolean;
   /** The durable log. The content of the snapshot before it is already applied. */
   readonly log: Log;
   readonly timers: Timers;

@@ -39,6 +39,12 @@ export interface SnapshotFile {
   readonly stalenessMs?: number | undefined;
 }
 
+export interface MemoryScope {
+  readonly info: Record<string, number | string>;
+  readonly stats: Record<string, string>;
+  readonly doctor: readonly string[];
+}
+
 /** The steps of commands that depend on whether this process has all shards. `server/server.ts` chooses the implementation. */
 export interface Distribution {
   /** Returns the digest of a value for `DEBUG DIGEST-VALUE`. */
@@ -51,11 +57,7 @@ export interface Distribution {
     isNamed: boolean,
   ): Field[] | Promise<Field[] | undefined>;
   /** Returns what `INFO`, `MEMORY STATS` and `MEMORY DOCTOR` add to say which keys their sizes include. */
-  memoryScope(status: StoreStatus): {
-    info: Record<string, number>;
-    stats: Record<string, string>;
-    doctor: string[];
-  };
+  memoryScope(server: ServerContext, status: StoreStatus): MemoryScope;
   /** Returns a reader for one page of changed keys. */
   changesReader(client: Client, server: ServerContext): Reader;
   /** Whether the keys of a command are tracked before it runs. */

@@ -262,30 +262,3 @@ export interface PendingMoves extends Pick<MoveProgress, 'sentBytes' | 'lag'> {
   /** Identifies the transfer of a snapshot that is under way. Each repetition has another id. */
   readonly transfer?: string | undefined;
 }
-
-/** Whether the peer `name` is meant to have a shard. Without spread data, each one is. */
-export function isCopyOf({ shards }: StoreStatus, shard: number, name: string): boolean {
-  return shards[shard]?.voters?.includes(name) ?? true;
-}
-
-/** Returns how many voters of a shard this peer reaches, and how many of them form a majority. */
-export function votesOf(
-  { peers, shards, spread }: StoreStatus,
-  shard: number,
-): { reached: number; quorum: number } {
-  const voters = peers.filter(({ hasVote }) => hasVote);
-  const copies = shards[shard]?.voters;
-  const reached = voters.filter(({ name, up }) => up && (copies?.includes(name) ?? true)).length;
-  const { length } = copies ?? voters;
-  // During a move, `copies` has the old and the new voters. A quorum can then be as small as a majority of either.
-  return { reached, quorum: majority(shard === 0 ? length : Math.min(length, spread?.copies ?? length)) };
-}
-
-/** Returns why a peer that lacks the majority of a shard cannot serve it. */
-export function missingVotesText(status: StoreStatus, shard: number): string {
-  const { reached, quorum } = votesOf(status, shard);
-  const copies = status.shards[shard]?.voters;
-  return copies === undefined
-    ? `this peer reaches ${reached} of the ${quorum} members that it needs; ask another peer`
-    : `shard ${shard} needs ${quorum} of its members ${copies.join(', ')}, and this peer reaches ${reached}`;
-}

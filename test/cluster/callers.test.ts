@@ -1,10 +1,11 @@
 /** How the requests of the calling threads reach the log, and how each thread gets its own replies. */
 import { expect, test } from 'vitest';
 import { decodeText } from '../../src/cluster/app/client.js';
-import { type Caller, Callers, isShardReply } from '../../src/cluster/callers.js';
-import { decodeOutcomes, RequestWriter, requestsOf } from '../../src/cluster/entry-payload.js';
+import type { Caller } from '../../src/cluster/callers.js';
+import { RequestWriter, requestsOf } from '../../src/cluster/entry-payload.js';
 import { CallerId, type ToShard } from '../../src/cluster/protocol.js';
 import { SpreadClient } from '../../src/cluster/spread/app/read-path.js';
+import { SpreadCallers } from '../../src/cluster/spread/worker/spread-callers.js';
 import { Attempt } from '../../src/commands/executor.js';
 import { decodeRun, encodeOutcome, encodePayload } from '../support/payloads.js';
 import { SeededRandom } from '../support/random.js';
@@ -55,9 +56,9 @@ test.each([1, 2, 3])('each request receives its own outcome: seed %i', async (se
 
 test('each read at the leader receives its own outcome (H2)', async () => {
   const random = new SeededRandom(1);
-  const callers = new Callers(0);
+  const callers = new SpreadCallers(expect.unreachable as () => void, expect.unreachable as () => void);
   const clients = Object.values(CallerId).map((id) => {
-    const caller: Caller = (message) => isShardReply(message) && client.receive(message);
+    const caller: Caller = (message) => client.receive(message);
     const post = (message: ToShard) => callers.accept(caller, message);
     const client: SpreadClient = new SpreadClient(0, {
       caller: id,
@@ -86,12 +87,12 @@ test('each read at the leader receives its own outcome (H2)', async () => {
       const outcomes = Buffer.concat(
         expected.slice(first - 1).map((_, at) => encodeOutcome('reply', first + at)),
       );
-      callers.deliver({ type: 'outcomes', shard: 0, base: 0, outcomes }, decodeOutcomes(outcomes));
+      callers.post({ type: 'outcomes', shard: 0, base: 0, outcomes });
       settled = id;
     } else if (step === 'expire') {
       expected[settled++] = 'TIMEOUT';
       const abandoned = [{ firstId: settled, count: 1, code: 'TIMEOUT', mayTakeEffect: false } as const];
-      callers.deliver({ type: 'abandoned', shard: 0, abandoned });
+      callers.post({ type: 'abandoned', shard: 0, abandoned });
     }
   }
   expect(await Promise.all(replies)).toEqual(expected);

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { decodeOutcomes, RequestWriter, timeOf } from '../../src/cluster/entry-payload.js';
+import { RequestWriter, timeOf } from '../../src/cluster/entry-payload.js';
+import { decodeOutcomes } from '../../src/cluster/spread/worker/guest-frames.js';
 import { encodePayload, encodeRun } from '../support/payloads.js';
 
 const resp = (argv: (string | Buffer)[]): string =>

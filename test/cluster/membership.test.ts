@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { foundingOf, recoveredFounding } from '../../src/cluster/members/founding.js';
-import { Membership } from '../../src/cluster/members/membership.js';
+import { Membership, type MembershipDeps } from '../../src/cluster/members/membership.js';
 import { continuedFounding } from '../../src/cluster/spread/founding.js';
+import { SpreadMembership } from '../../src/cluster/spread/spread-membership.js';
 import type { FoundingRecord } from '../../src/log/identity.js';
 import type { Hello, PeerRole } from '../../src/net/handshake.js';
 import { memberIdOf } from '../../src/raft/configuration.js';
@@ -41,7 +42,7 @@ const peer = (name: string, incarnation: string, options: PeerOptions = {}): Pee
   const sent: Peer['sent'] = [];
   const failures: string[] = [];
   const limits = { listMaxListpackSize: -2 };
-  const membership: Membership = new Membership({
+  const deps: MembershipDeps = {
     self: () => self,
     role,
     lostData,
@@ -61,9 +62,6 @@ const peer = (name: string, incarnation: string, options: PeerOptions = {}): Pee
     disconnect: (id) => membership.down(id),
     found: (members, version) => foundingOf(members, { shards: 1, timers: TIMERS, limits, version }),
     store: (record) => stored.push(record),
-    storeContinued: (record) => stored.push(record),
-    generations: options.generations ?? (() => [0, 0]),
-    now: options.now ?? (() => 0),
     send: (to, record) => {
       expect([...stored, founding]).toContain(record);
       sent.push([to, record]);
@@ -72,7 +70,12 @@ const peer = (name: string, incarnation: string, options: PeerOptions = {}): Pee
       expect(stored).toContain(record);
       founded.push(record);
     },
-  });
+  };
+  const { generations = () => [0, 0], now = () => 0 } = options;
+  const membership: Membership =
+    founding?.copies === undefined
+      ? new Membership(deps)
+      : new SpreadMembership({ ...deps, storeContinued: (record) => stored.push(record), generations, now });
   membership.start();
   return { membership, stored, founded, sent, failures };
 };
@@ -181,6 +184,7 @@ describe('joining a cluster', () => {
 
 describe('of two clusters that meet (C16)', () => {
   const older = { ...foundedRecord(), foundedAtMs: 1 };
+  const spread = { ...older, copies: 2 };
   const younger = { ...older, clusterId: hex('d'), foundedAtMs: 2 };
   const continued = (previous: FoundingRecord, id = 1, surveyed = [0, 0]) =>
     continuedFounding(previous, { id, generation: (previous.recovery?.generation ?? 0) + 30, surveyed });
@@ -247,8 +251,8 @@ describe('of two clusters that meet (C16)', () => {
   });
 
   it('the one whose shard 0 was recovered joins with its data (H13)', () => {
-    const founding = continued(older);
-    const [a, b] = [peer('a', hex('1'), { founding }), peer('b', hex('2'), { founding: older })];
+    const founding = continued(spread);
+    const [a, b] = [peer('a', hex('1'), { founding }), peer('b', hex('2'), { founding: spread })];
     const refusals = [a.membership.checkPeer(hello(b)), b.membership.checkPeer(hello(a))];
     expect(refusals).toMatchObject([{ code: 'IO' }, { code: 'IO' }]);
     expect([a.stored, b.stored, a.failures, b.failures]).toEqual([[], [founding], [], []]);
@@ -256,19 +260,19 @@ describe('of two clusters that meet (C16)', () => {
   });
 
   it('one of two recoveries of shard 0 with different survivors stops (H13)', () => {
-    const [first, second] = [1, 2].map((id) => continued(older, id));
+    const [first, second] = [1, 2].map((id) => continued(spread, id));
     expect(meet({ founding: first }, { founding: second }).flat()).toEqual(['LOST_STATE']);
   });
 
   it('a process with a generation that the survivors have not seen stops instead of joining (H13)', () => {
-    const ahead = { founding: older, generations: () => [0, 1] };
-    expect(meet({ founding: continued(older) }, ahead)).toEqual([[], ['LOST_STATE']]);
-    expect(meet({ founding: continued(older, 1, [0, 1]) }, ahead)).toEqual([[], []]);
+    const ahead = { founding: spread, generations: () => [0, 1] };
+    expect(meet({ founding: continued(spread) }, ahead)).toEqual([[], ['LOST_STATE']]);
+    expect(meet({ founding: continued(spread, 1, [0, 1]) }, ahead)).toEqual([[], []]);
   });
 
   it('a process neither joins nor stops before it has read its logs (H13)', () => {
-    const a = peer('a', hex('1'), { founding: continued(older) });
-    const b = peer('b', hex('2'), { founding: older, generations: () => undefined });
+    const a = peer('a', hex('1'), { founding: continued(spread) });
+    const b = peer('b', hex('2'), { founding: spread, generations: () => undefined });
     expect(b.membership.checkPeer(hello(a))).toMatchObject({ code: 'IO' });
     expect([b.stored, b.failures]).toEqual([[], []]);
   });
@@ -280,26 +284,27 @@ describe('of two clusters that meet (C16)', () => {
   });
 
   it('of two with a common ancestor, the one with fewer recoveries stops', () => {
-    const founding = { ...continued(continued(older)), clusterId: hex('f') };
-    expect(meet({ founding }, { founding: continued(older, 2) })).toEqual([[], ['LOST_STATE']]);
+    const founding = { ...continued(continued(spread)), clusterId: hex('f') };
+    expect(meet({ founding }, { founding: continued(spread, 2) })).toEqual([[], ['LOST_STATE']]);
   });
 
   it('an earlier ancestor joins only if all recoveries since then have kept the logs (H13)', () => {
-    const founding = continued(continued(older));
-    const b = peer('b', hex('2'), { founding: older });
+    const founding = continued(continued(spread));
+    const b = peer('b', hex('2'), { founding: spread });
     b.membership.checkPeer(hello(peer('a', hex('1'), { founding })));
     expect([b.stored, b.failures]).toEqual([[founding], []]);
-    const mixed = continued(recoveredFounding(older, older.members));
-    expect(meet({ founding: mixed }, { founding: older })).toEqual([[], ['LOST_STATE']]);
+    const mixed = continued(recoveredFounding(spread, older.members));
+    expect(meet({ founding: mixed }, { founding: spread })).toEqual([[], ['LOST_STATE']]);
   });
 
   it('a process plans no recovery just after it has lost a connection or joined one (H13)', () => {
     let nowMs = 0;
-    const { membership } = peer('b', hex('2'), { founding: older, now: () => nowMs });
-    membership.up(hello(peer('a', hex('1'), { founding: older })));
+    const membership = peer('b', hex('2'), { founding: spread, now: () => nowMs })
+      .membership as SpreadMembership;
+    membership.up(hello(peer('a', hex('1'), { founding: spread })));
     const changes = [
       () => membership.down(memberIdOf(hex('1'))),
-      () => membership.continueAs(continued(older)),
+      () => membership.continueAs(continued(spread)),
     ];
     for (const change of changes) {
       expect(membership.isSettled).toBe(true);
@@ -310,7 +315,7 @@ describe('of two clusters that meet (C16)', () => {
   });
 
   it('a later recovery of all shards admits no data (H13)', () => {
-    const founding = continued(older);
+    const founding = continued(spread);
     const recovered = recoveredFounding(founding, older.members);
     expect(meet({ founding: recovered }, { founding })).toEqual([[], ['LOST_STATE']]);
   });

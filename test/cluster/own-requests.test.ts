@@ -106,7 +106,7 @@ test('the reply to the replacement of a withdrawn request does not reach its cal
   peer.network.isConnected = false;
   peer.host.flush();
   // The news of the withdrawal uses the port, and the mailbox can overtake it.
-  using news = vi.spyOn(peer.client(), 'receive').mockReturnValue();
+  using news = vi.spyOn(peer.client(), 'receive').mockReturnValue(true);
   const result = await cancelledPop(peer);
   peer.network.isConnected = true;
   peer.tick(1);

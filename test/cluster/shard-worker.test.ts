@@ -1,10 +1,10 @@
 /** A worker's shards: their start, the frames that they send together, and those that they refuse. */
+
 import { describe, expect, test, vi } from 'vitest';
 import { decodeText } from '../../src/cluster/app/client.js';
 import { type Clock, processClock } from '../../src/cluster/clock.js';
-import { decodeOutcomes } from '../../src/cluster/entry-payload.js';
 import type { ShardHost } from '../../src/cluster/shard/shard-host.js';
-import { encodePiece } from '../../src/cluster/spread/worker/guest-frames.js';
+import { decodeOutcomes, encodePiece } from '../../src/cluster/spread/worker/guest-frames.js';
 import { encodeFrame, FrameKind, frameHeaderBytes } from '../../src/net/codec/frame.js';
 import { InvariantError } from '../../src/raft/invariant.js';
 import { TIMERS } from '../../src/raft/limits.js';

@@ -7,8 +7,8 @@ import { CallerId, type FromWorker, type WorkerSetup } from '../../src/cluster/p
 import { type Platform, processPlatform } from '../../src/cluster/shard/platform.js';
 import type { ReplicatedLog } from '../../src/cluster/shard/replicated-log.js';
 import type { ShardHost } from '../../src/cluster/shard/shard-host.js';
-import { StateMachine } from '../../src/cluster/shard/state-machine.js';
 import { withPlacement } from '../../src/cluster/spread/founding.js';
+import { SpreadMachine } from '../../src/cluster/spread/worker/spread-machine.js';
 import type { Network } from '../../src/cluster/transport.js';
 import { ShardWorker } from '../../src/cluster/worker/shard-worker.js';
 import { type Argument, native } from '../../src/native/addon.js';
@@ -41,8 +41,8 @@ export const timeAt = (ms = 1_600_000_000_000) => ({
 });
 
 /** Executes the entries of a stepped log. */
-class SteppedMachine extends StateMachine {
-  log!: ReplicatedLog;
+class SteppedMachine extends SpreadMachine {
+  declare log: ReplicatedLog;
   /** While set, an entry runs until the test calls {@link finish}. */
   slow = false;
   finish = (): void => expect.fail('no entry has begun');
@@ -163,7 +163,6 @@ export class TestPeer {
     this.worker = new ShardWorker(this.#setup, this.network, (message) => this.#post(message), undefined, {
       ...processPlatform,
       clock: this.clock,
-      wakeUps: undefined,
       logs: (replica) => native.logsOpen(replica, true),
       machine: (id) => (id === this.machine.id ? this.machine : new SteppedMachine(id)),
       ...options.platform,

@@ -1,8 +1,10 @@
 import { frameHeaderBytes, splitFrames } from '../../src/net/codec/frame.js';
 import type { Configuration } from '../../src/raft/configuration.js';
+import type { Core } from '../../src/raft/core.js';
 import { TIMERS } from '../../src/raft/limits.js';
 import { Condition, Field } from '../../src/raft/native-log.js';
 import { Raft } from '../../src/raft/raft.js';
+import { PartialHolding } from '../../src/raft/spread/partial-holding.js';
 import type {
   Entry,
   HardState,
@@ -136,7 +138,7 @@ export class Cluster {
       this.#configurationAt(id, baseIndex),
       disk.entries,
     );
-    const raft = new Raft({
+    const options = {
       id,
       log,
       timers,
@@ -146,10 +148,11 @@ export class Cluster {
       leaseReads,
       unsynced,
       incomplete,
-      isSpread: this.#options.isSpread ?? false,
       hardState: disk.hardState,
       restarted: disk.restarted,
-    });
+    };
+    const partial = (core: Core) => new PartialHolding(core, { isOnRequest: true, isDropped: false });
+    const raft = new Raft(options, undefined, this.#options.isSpread ? partial : undefined);
     return { raft, logs, log };
   }
 

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { holdingOf } from '../../src/raft/spread/partial-holding.js';
 import type { MemberId } from '../../src/raft/types.js';
 import { between, Cluster, configurationOf, from, ofType, to } from './cluster.js';
 
@@ -43,7 +44,7 @@ describe('a replica', () => {
 
   it('drops a shard only when a leader has settled its last entries (H7)', () => {
     const cluster = new Cluster({ peers: 3, replicas: 1, isSpread: true });
-    const { holding } = cluster.raft(4);
+    const holding = holdingOf(cluster.raft(4));
     holding.want(true);
     cluster.elect(1);
     cluster.run(200);

@@ -1,8 +1,9 @@
 import type { ShardClient } from '../../src/cluster/app/client.js';
-import { isShardReply } from '../../src/cluster/callers.js';
 import type { Clock } from '../../src/cluster/clock.js';
 import type { Founded, FromWorker, ToShard, WorkerSetup } from '../../src/cluster/protocol.js';
+import type { Platform } from '../../src/cluster/shard/platform.js';
 import type { KeptShard } from '../../src/cluster/sharing/take-over.js';
+import type { SpreadPlatform } from '../../src/cluster/spread/worker/spread-machine.js';
 import type { ConnectedPeer, Network } from '../../src/cluster/transport.js';
 import { ShardWorker } from '../../src/cluster/worker/shard-worker.js';
 import { type NativeHandle, native } from '../../src/native/addon.js';
@@ -116,7 +117,7 @@ export class Process {
         raft: { rules: world.rules, limits: world.swarm.limits },
         logs: (replica) => native.logsOpen(replica, true),
         machine: (id) => this.replicas.find((replica) => replica.id === id) as VirtualStateMachine,
-      },
+      } satisfies SpreadPlatform as Platform,
     );
   }
 
@@ -413,8 +414,10 @@ export class Process {
   /** What `src/cluster/app/peer.ts` does with the messages of a worker. */
   #receive(message: FromWorker): void {
     const world = this.#world;
-    if (isShardReply(message)) this.clients[message.shard]?.receive(message);
-    else if (message.type === 'fault') world.faulted(this.#peer, message.failure);
+    // No reader of the simulator asks whether its process holds a shard.
+    if ('shard' in message && message.type !== 'holds' && this.clients[message.shard]?.receive(message))
+      return;
+    if (message.type === 'fault') world.faulted(this.#peer, message.failure);
     else if (message.type === 'ready') this.events?.ready(message.shard);
     else if (message.type === 'event') world.event(this.#peer, message.event);
   }

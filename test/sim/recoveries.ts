@@ -1,7 +1,7 @@
 /** Schedules in which a shard loses its majority, and operators recover it (rule H11). */
 
 import { gapOf, planRecoveries } from '../../src/cluster/spread/recovery-plan.js';
-import type { PlannedRecovery, Survey } from '../../src/engine/member-requests.js';
+import type { PlannedRecovery, Survey } from '../../src/engine/spread-requests.js';
 import { HoldfastError } from '../../src/errors.js';
 import type { Configuration } from '../../src/raft/configuration.js';
 import { rowOf } from '../../src/raft/configuration.js';

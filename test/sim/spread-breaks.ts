@@ -13,6 +13,7 @@ import { SpreadShard } from '../../src/cluster/spread/worker/spread-shard.js';
 import { type Configuration, withoutVote } from '../../src/raft/configuration.js';
 import { Holding } from '../../src/raft/holding.js';
 import { Raft } from '../../src/raft/raft.js';
+import { holdingOf, PartialHolding } from '../../src/raft/spread/partial-holding.js';
 import { plannedMoves } from '../support/planned-moves.js';
 import { type Defect, receives, replace, replaceGetter, together } from './defect.js';
 import type { SpreadSwarm } from './spread.js';
@@ -60,15 +61,15 @@ function beforeChange(change: (next: Configuration, host: ShardHost) => Configur
 
 /** Moves the fence into the step that only the survivor makes. */
 function fenceOfSurvivor(): () => void {
-  const fences = new WeakMap<Raft, () => void>();
+  const fences = new WeakMap<Holding, () => void>();
   return together(
     replace(Raft.prototype, 'endGenerations', (original) => {
       return function (this: Raft, now, generation) {
-        fences.set(this, () => original.call(this, now, generation));
+        fences.set(this.holding, () => original.call(this, now, generation));
       };
     }),
-    replace(Raft.prototype, 'commitOwnLog', (original) => {
-      return function (this: Raft) {
+    replace(PartialHolding.prototype, 'commitOwnLog', (original) => {
+      return function (this: PartialHolding) {
         fences.get(this)?.();
         original.call(this);
       };
@@ -116,7 +117,7 @@ export const SPREAD_DEFECTS = {
   'log-for-all': {
     text: 'H1: each process follows each log',
     symptom: /liveness/,
-    install: () => replaceGetter(Holding.prototype, 'needsLog', () => true),
+    install: () => replaceGetter(PartialHolding.prototype, 'needsLog', () => true),
     flavour: 'calmMoves',
     swarm: { ...small({ copies: 1 }), shards: 2, faultsMs: 300, weights: only({}) },
   },
@@ -214,9 +215,9 @@ export const SPREAD_DEFECTS = {
   'drop-forgets-log': {
     text: 'H7: a process that has dropped a shard judges candidates as if its log were empty',
     symptom: /leader completeness/,
-    install: receives((message, { holding }) => {
+    install: receives((message, raft) => {
       const isRequest = message.type === 'vote' || message.type === 'preVote';
-      return isRequest && holding.isDropped
+      return isRequest && holdingOf(raft).isDropped
         ? { ...message, lastTerm: message.term, lastIndex: 1e9 }
         : message;
     }),
@@ -225,7 +226,8 @@ export const SPREAD_DEFECTS = {
   'entries-after-drop': {
     text: 'H7: a process continues its log after a drop, without a snapshot',
     symptom: /exactly once|equal states|fresh \w+ read/,
-    install: receives((message, { holding }) => {
+    install: receives((message, raft) => {
+      const holding = holdingOf(raft);
       if (holding.isWanted && holding.isDropped) holding.restore();
       return message;
     }),

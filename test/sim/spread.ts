@@ -14,6 +14,7 @@ import {
   votersOf,
 } from '../../src/raft/configuration.js';
 import { generationOf, startOf } from '../../src/raft/generation.js';
+import { holdingOf } from '../../src/raft/spread/partial-holding.js';
 import type { Entry, MemberId } from '../../src/raft/types.js';
 import { plannedMoves } from '../support/planned-moves.js';
 import { check } from './checkers/violation.js';
@@ -289,7 +290,7 @@ export class Spread {
         const host = peer.host(shard);
         if (host === undefined || this.holds(peer, shard) || rowOf(this.decided, shard).includes(peer.name))
           continue;
-        if (host.applied > 0 && !host.raft.holding.isDropped)
+        if (host.applied > 0 && !holdingOf(host.raft).isDropped)
           return `${peer.id} keeps the data of shard ${shard}`;
       }
     }

@@ -1,5 +1,6 @@
 import type { ReplicatedLog } from '../../src/cluster/shard/replicated-log.js';
-import { type MachineState, StateMachine } from '../../src/cluster/shard/state-machine.js';
+import type { MachineState } from '../../src/cluster/shard/state-machine.js';
+import { SpreadMachine } from '../../src/cluster/spread/worker/spread-machine.js';
 import { native } from '../../src/native/addon.js';
 import type { ShardMemory } from '../../src/native/addon-spread.js';
 import { Field } from '../../src/raft/native-log.js';
@@ -39,21 +40,17 @@ function withNativeVersion(payload: Uint8Array): Uint8Array {
 }
 
 /** The native state machine, in virtual time. */
-export class VirtualStateMachine extends StateMachine {
+export class VirtualStateMachine extends SpreadMachine {
+  protected override readonly readWaitMs = WAIT_MS;
   readonly #options: MachineOptions;
   /** Until when the lease serves reads, on the lease clock. */
   leaseUntil = 0;
   readLeaseUntil = 0;
-  log: ReplicatedLog | undefined;
+  declare log: ReplicatedLog | undefined;
 
   constructor(id: number, options: MachineOptions) {
     super(id, WAIT_MS);
     this.#options = options;
-  }
-
-  override follow(log: ReplicatedLog): void {
-    super.follow(log);
-    this.log = log;
   }
 
   override awaitEntry(onEnd: () => void): void {

@@ -1,7 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { decodeOutcomes, RequestWriter } from '../../src/cluster/entry-payload.js';
+import { RequestWriter } from '../../src/cluster/entry-payload.js';
 import {
+  decodeOutcomes,
   decodePiece,
   decodeReads,
   encodePiece,

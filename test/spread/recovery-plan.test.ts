@@ -9,7 +9,7 @@ import {
   surveyedGenerations,
   withRecoveries,
 } from '../../src/cluster/spread/recovery-plan.js';
-import type { ShardCopy, Survey } from '../../src/engine/member-requests.js';
+import type { ShardCopy, Survey } from '../../src/engine/spread-requests.js';
 import type { Configuration } from '../../src/raft/configuration.js';
 import { startOf } from '../../src/raft/generation.js';
 

@@ -1,9 +1,11 @@
 /** The steps of a save of all shards at one moment (rule H12). The test is the saver of a real leader, or the reverse. */
+
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { decodeText } from '../../src/cluster/app/client.js';
 import { processClock } from '../../src/cluster/clock.js';
+import type { ToShard } from '../../src/cluster/protocol.js';
 import { SnapshotStore } from '../../src/cluster/snapshot/snapshot-store.js';
 import { saveShards } from '../../src/cluster/spread/app/save-shards.js';
 import {
@@ -149,7 +151,7 @@ describe('the process that saves', () => {
     writeFileSync(path, '');
     const worker: Parameters<typeof saveShards>[0] = {
       ended: new AbortController().signal,
-      tell: (message) => peer.worker.application(message),
+      worker: { post: (message: ToShard) => peer.worker.application(message) },
     };
     await saveShards(worker, { paths: [path], format: FORMAT }, {});
   }

@@ -1,9 +1,11 @@
 /** Both sides of the reads of a guest (rule H2), on the real keyspace. The test supplies time, delays and the lease. */
+
 import { expect, it, onTestFinished } from 'vitest';
-import { decodeOutcomes, RequestWriter } from '../../src/cluster/entry-payload.js';
-import { type Outcomes, StateMachine } from '../../src/cluster/shard/state-machine.js';
+import { RequestWriter } from '../../src/cluster/entry-payload.js';
+import { decodeOutcomes } from '../../src/cluster/spread/worker/guest-frames.js';
 import { LeaderReads } from '../../src/cluster/spread/worker/leader-reads.js';
 import { OwnReads } from '../../src/cluster/spread/worker/own-reads.js';
+import { type Outcomes, SpreadMachine } from '../../src/cluster/spread/worker/spread-machine.js';
 import { native } from '../../src/native/addon.js';
 import { TestClock } from '../cluster/test-clock.js';
 
@@ -11,6 +13,10 @@ const GUEST = 2;
 const TIMEOUT_MS = 500;
 const STEP_MS = 10;
 const ONE_WAY_MS = 20;
+
+class PatientMachine extends SpreadMachine {
+  protected override readonly readWaitMs = 60_000;
+}
 
 /** A guest that starts a read in each step, and a leader whose thread for reads needs `threadMs` to report back. */
 class Scene {
@@ -76,8 +82,8 @@ class Scene {
     this.#events.push({ atMs: this.clock.now() + ms, run });
   }
 
-  #slowMachine(threadMs: number): StateMachine {
-    const machine = new StateMachine(native.replicaCreate(), 60_000);
+  #slowMachine(threadMs: number): SpreadMachine {
+    const machine = new PatientMachine(native.replicaCreate());
     onTestFinished(() => void native.replicaClose(machine.id));
     const read = machine.read.bind(machine);
     machine.read = (requests, firstId, onRead) => {

@@ -156,13 +156,14 @@ export class ShardClient {
     return asksLeader ? this.#barriers.addForLeader() : this.#barriers.add();
   }
 
-  /** Handles a message of the shard's worker. */
-  receive(message: FromWorker): void {
+  /** Handles a message of the shard's worker. Returns whether it was a reply, which concerns nobody else. */
+  receive(message: FromWorker): boolean {
     if (message.type === 'abandoned') this.abandoned(message.abandoned);
     else if (message.type === 'barriers') {
       const { count, failure } = message;
       this.#barriers.ended(count, failure && new HoldfastError(failure.code, failure.message));
-    }
+    } else return false;
+    return true;
   }
 
   /** Handles the outcomes between `start` and `end`, and returns their number. `base` is added to their request ids. */

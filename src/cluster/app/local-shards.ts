@@ -1,6 +1,5 @@
-import { type ShardId, shardOfSlot } from '../../engine/router.js';
+import type { ShardId } from '../../engine/router.js';
 import { native } from '../../native/addon.js';
-import { heldSlotsOf } from '../../options/held-slots.js';
 import type { CheckedOptions } from '../../options/open.js';
 import type { MemberId } from '../../raft/types.js';
 import { newTimings, type ShardTimings } from '../timings.js';
@@ -17,8 +16,6 @@ export class LocalShards {
   readonly leaders: MemberId[];
   /** The shards in which this process has caught up. */
   readonly ready = new Set<ShardId>();
-  /** The shards that this process holds for its whole life. */
-  readonly #lasting: readonly ShardId[];
 
   constructor(options: CheckedOptions) {
     const { shards: count, memoryLimit, limits } = options;
@@ -29,8 +26,6 @@ export class LocalShards {
     this.timings = shards.map(newTimings);
     this.freshness = new Float64Array(new SharedArrayBuffer(8 * count));
     this.leaders = shards.map(() => 0);
-    const held = heldSlotsOf(options)?.map((slot) => shardOfSlot(slot, count));
-    this.#lasting = held === undefined ? shards : [0, ...held];
   }
 
   /** Whether this process has caught up in all shards. */
@@ -38,11 +33,8 @@ export class LocalShards {
     return this.ready.size === this.keyspaces.length;
   }
 
-  /**
-   * Returns the greatest possible age of `shards` in milliseconds, or Infinity if it is unknown. By default, the shards
-   * count that `store.local` can read, and shard 0.
-   */
-  staleness(shards = this.#lasting): number {
+  /** Returns the greatest possible age of `shards` in milliseconds, or Infinity if it is unknown. */
+  staleness(shards: readonly ShardId[]): number {
     const freshMs = Math.min(...shards.map((shard) => this.freshness[shard] ?? 0));
     return freshMs === 0 ? Number.POSITIVE_INFINITY : Math.max(0, native.boottimeMs() - freshMs);
   }

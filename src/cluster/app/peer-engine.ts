@@ -10,7 +10,6 @@ import { storeClosed } from '../../errors.js';
 import type { StoreEvents } from '../../events.js';
 import { type HandleMode, type NativeHandle, native } from '../../native/addon.js';
 import type { PeerCredentials } from '../../net/tls.js';
-import { heldSlotsOf } from '../../options/held-slots.js';
 import type { CheckedOptions } from '../../options/open.js';
 import type { ClusterMetrics } from '../../status/metrics.js';
 import type { RespPort, StoreStatus } from '../../status/status.js';
@@ -41,7 +40,7 @@ export class PeerEngine implements Engine, Cluster {
   protected readonly reporter: Reporter;
   protected readonly peer: Peer;
   readonly #metrics: PeerMetrics;
-  readonly #quorum: QuorumWatch;
+  protected readonly quorum: QuorumWatch;
   readonly #blockedClients: BlockedClients;
   readonly #executors: ReplicatedExecutor[] = [];
   /**
@@ -63,14 +62,14 @@ export class PeerEngine implements Engine, Cluster {
     this.reporter = new Reporter(events, options.logger !== undefined);
     this.#attempt = attempt;
     this.kind = options.role;
-    this.#quorum = this.newQuorumWatch((lost) =>
+    this.quorum = this.newQuorumWatch((lost) =>
       this.reporter.deliver('quorum', { lost, missing: this.opening.missing }),
     );
     this.peer = new Peer({
       options,
       Client: this.readPath.Client,
       lostData: attempt.lost !== undefined,
-      onEvent: (event) => this.#emit(event),
+      onEvent: (event) => this.emit(event),
       onUnsafeClose: (reason) => this.#warnOfUnsafeClose(reason),
       onNotUploaded: (reason) => {
         const text = `peer ${options.self.name} closes without sending its last writes to ${options.backup?.to}: ${reason}`;
@@ -80,14 +79,14 @@ export class PeerEngine implements Engine, Cluster {
       },
       onAbandoned: () => this.opening.abandon(),
       onFault: (error) => {
-        this.#quorum.stop();
+        this.quorum.stop();
         this.#blockedClients.refuse(error);
         const startsAgain =
           this.opening.isOutdated || nextAttempt(options, attempt, error, this.hasLock) !== undefined;
         if (this.opening.isOpen || !startsAgain) this.reporter.deliver('fault', error);
       },
     });
-    this.opening = this.newOpening(options, attempt, this.peer, this.#quorum, this.reporter);
+    this.opening = this.newOpening(options, attempt, this.peer, this.quorum, this.reporter);
     this.#metrics = new PeerMetrics(this.peer);
     for (const id of this.peer.shards.keyspaces) native.setKeyspaceEvents(id, options.notifyKeyspaceEvents);
     const send = (shard: number, resp: Buffer) => this.peer.client(shard).encoded(resp);
@@ -107,14 +106,15 @@ export class PeerEngine implements Engine, Cluster {
     return new Opening(...parts);
   }
 
-  protected localData(): LocalData {
+  /** `shards`: those that count for the age of `store.local`. */
+  protected localData(shards = [...this.peer.shards.keyspaces.keys()]): LocalData {
     const peer = this.peer;
     return {
       keyspaces: peer.shards.keyspaces,
       local: this.#reads(
         'local',
         () => peer.notReady(),
-        () => peer.shards.staleness(),
+        () => peer.shards.staleness(shards),
       ),
       leased: this.#reads(
         'leased',
@@ -173,11 +173,11 @@ export class PeerEngine implements Engine, Cluster {
   }
 
   get hasQuorum(): boolean {
-    return this.#quorum.hasQuorum;
+    return this.quorum.hasQuorum;
   }
 
   get unavailableShards(): readonly number[] {
-    return this.#quorum.lostShards;
+    return this.quorum.lostShards;
   }
 
   async metrics(): Promise<ClusterMetrics> {
@@ -216,7 +216,7 @@ export class PeerEngine implements Engine, Cluster {
 
   async close(others: Promise<unknown>): Promise<void> {
     const closed = storeClosed();
-    this.#quorum.stop();
+    this.quorum.stop();
     for (const executor of this.#executors) executor.refuse(closed);
     for (const handle of this.#handles.application) handle.release();
     // Blocked clients with a pending attempt still receive its reply.
@@ -227,7 +227,7 @@ export class PeerEngine implements Engine, Cluster {
   }
 
   #reads(mode: HandleMode, why: Why, staleness: () => number): StoreReads {
-    const slots = mode === 'local' ? heldSlotsOf(this.options) : undefined;
+    const slots = mode === 'local' ? this.options.localSlots : undefined;
     const strings = this.#held('application', native.attach(this.peer.shards.keyspaces, mode, false, slots));
     const buffers = this.#held('application', native.attach(this.peer.shards.keyspaces, mode, true, slots));
     return new StoreReads(strings, buffers, why, staleness);
@@ -251,17 +251,14 @@ export class PeerEngine implements Engine, Cluster {
     else this.reporter.deliver('unsafeClose', { message });
   }
 
-  #emit(event: HostEvent): void {
+  protected emit(event: HostEvent): void {
     const { lost } = this.#attempt;
     this.#metrics.observe(event);
     this.opening.observe(event);
     switch (event.event) {
       case 'leader':
         this.reporter.deliver('leader', { ...withoutTag(event), leader: this.peer.nameOf(event.leader) });
-        this.#quorum.leaderChanged(event.shard, event.leader !== 0);
-        break;
-      case 'cutOff':
-        this.#quorum.cutOffChanged(event.isCutOff);
+        this.quorum.leaderChanged(event.shard, event.leader !== 0);
         break;
       case 'failover':
         this.reporter.deliver('failover', {
@@ -291,7 +288,7 @@ export class PeerEngine implements Engine, Cluster {
         break;
       default:
         // The compiler cannot see that the name and the details belong to the same member of the union.
-        this.reporter.deliver(event.event, withoutTag(event) as never);
+        this.reporter.deliver(event.event as keyof StoreEvents, withoutTag(event) as never);
     }
   }
 

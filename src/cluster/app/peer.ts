@@ -3,7 +3,6 @@
  * threads, takes the lock over from another process, and runs the steps of `close()`.
  */
 
-import type { Transferable } from 'node:worker_threads';
 import { messageOf } from '../../base/kinds.js';
 import { deferred, within } from '../../base/wait.js';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
@@ -28,7 +27,6 @@ import type {
   OpenedStatus,
   PeerInfo,
   ShardStanding,
-  ToShard,
   WorkerSetup,
 } from '../protocol.js';
 import { CallerId } from '../protocol.js';
@@ -216,11 +214,6 @@ export class Peer {
   /** Returns the place of this process in each open shard. */
   standings(): Promise<readonly ShardStanding[]> {
     return this.worker.call('standings');
-  }
-
-  /** Sends a message for the role of a shard to the worker, unless the threads are stopped. */
-  tell(message: Extract<ToShard, { type: 'borrow' | 'save' }>, transfer?: Transferable[]): void {
-    if (!this.#hasEnded) this.worker.post(message, transfer);
   }
 
   /** Transfers leadership, waits for pending requests, passes the vote on, and stops all threads. Never rejects. */

@@ -42,8 +42,6 @@ export class QuorumWatch {
     else this.startTimer(shard);
   }
 
-  /** Another process has begun or ceased to reach more members than this one. */
-  cutOffChanged(_isCutOff: boolean): void {}
   /** `open()` has resolved. */
   opened(): void {}
 

@@ -3,7 +3,6 @@ import type { MessagePort, Transferable, Worker } from 'node:worker_threads';
 import { HoldfastError } from '../../errors.js';
 import { limits } from '../../limits.js';
 import { type LinkMessage, ThreadLink } from '../../native/thread-link.js';
-import { isShardReply } from '../callers.js';
 import type { CallerId, FromWorker, PeerInfo, ToShard, WorkerCalls } from '../protocol.js';
 import type { ShardClient } from './client.js';
 import { Mailbox } from './mailbox.js';
@@ -29,9 +28,9 @@ export class WorkerLink extends ThreadLink<object, WorkerCalls> {
     port.on('message', (message: FromWorker | LinkMessage) => {
       this.mailbox.takeReplies();
       if (!('type' in message)) return this.receive(message);
-      if ('shard' in message) clients[message.shard]?.receive(message);
+      if ('shard' in message && clients[message.shard]?.receive(message)) return;
       if (message.type === 'peers') this.peers = message.peers;
-      if (!isShardReply(message)) onNotice(message);
+      onNotice(message);
     });
   }
 

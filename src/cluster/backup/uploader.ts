@@ -420,8 +420,8 @@ export class Uploader {
   }
 
   /**
-   * A log that only begins after the tip has a gap. One that has other entries there has lost some, and that must be said. The
-   * recovery of a shard (rule H11) skips indexes, so nobody can tell afterwards whether its survivor had the tip.
+   * A log that only begins after the tip has a gap. One that has other entries there has lost some, and that must be said. A
+   * new generation skips indexes, so nobody can tell afterwards whether its survivor had the tip.
    */
   #reportFork(state: Chain, snapshot: SnapshotMark): void {
     const { shard, host } = this.#shard;

@@ -53,7 +53,6 @@ export class Uploads {
 
   /** A shard is open. */
   add(shard: UploadedShard): void {
-    // H12: a save waits until no shard has a snapshot. It would wait in vain if the shards took turns to upload one.
     const hasRoomFor = (kind: Heavy) =>
       !(kind === 'snapshot' && shard.snapshots.isPostponed) &&
       this.#uploaders.filter((one) => one.runs(kind)).length < AT_ONCE[kind];

@@ -5,13 +5,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import type {
-  LeaveRequest,
-  MemberChange,
-  MemberReply,
-  MemberRequest,
-  RecoverShardsRequest,
-} from '../../engine/member-requests.js';
+import type { LeaveRequest, MemberChange, MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import type { ShardId } from '../../engine/router.js';
 import { HoldfastError } from '../../errors.js';
 import type { LinkPeer } from '../../net/link.js';
@@ -106,7 +100,7 @@ export class MemberChanges {
     return this.#logDepartures(current) || this.start(current, this.#nextMembers(current))?.done === false;
   }
 
-  /** Section 2.17: replaces the members without a majority. All shards get the same configuration, so it must have no placement table. */
+  /** Section 2.17: replaces the members without a majority. All shards get the same configuration. */
   recover(configuration: Configuration): void {
     this.#recovered = configuration;
     this.tick();
@@ -179,15 +173,16 @@ export class MemberChanges {
    *
    * @throws HoldfastError `NOT_ALLOWED` or `NOT_FOUND` if it can never be made; `ABORTED` if it was cancelled.
    */
-  request(request: MemberChange | LeaveRequest | RecoverShardsRequest): MemberReply {
+  request(request: Exclude<MemberRequest, { action: 'upgrade' | 'transfer' }>): MemberReply {
+    if (request.action !== 'leave' && !('name' in request))
+      throw refused('a recovery cannot be forwarded to another peer');
     const { host } = this.#deps;
     const { configuration, committed } = host.raft.members;
     if (request.action === 'leave') {
       const { id, runId, isDurable } = request;
       this.#departing.set(id, { id, runId, isDurable });
     }
-    if (!committed || configuration.outgoing.length > 0) return waiting('another change is in progress');
-    if (request.action === 'recoverShards') return this.recoverShards(configuration, request);
+    if (!committed || configuration.outgoing.length > 0) return IS_CHANGING;
     const reply =
       request.action === 'leave'
         ? this.#leave(configuration, request)
@@ -205,11 +200,6 @@ export class MemberChanges {
       );
     const reply = this.#validate(committed, request);
     return reply.done || !hasBegun ? reply : { ...reply, hasBegun };
-  }
-
-  /** Records a plan of `members.recover()`. Where all members have all shards, the survivor makes none. */
-  protected recoverShards(_configuration: Configuration, _request: RecoverShardsRequest): MemberReply {
-    throw refused('a recovery cannot be forwarded to another peer');
   }
 
   /**
@@ -243,7 +233,8 @@ export class MemberChanges {
     // no majority without it, no vote can be replaced after its end. So it waits for all new processes that
     // still copy the data. It always waits for its own successor, because a deployment stops the next voter
     // right afterwards, and that one may not know yet that a vote is vacant.
-    const isDispensable = isDurable && succession.keepsMajorities(id);
+    const isDispensable =
+      isDurable && this.groupsOf(configuration).every((group) => succession.keepsMajority(group, id));
     const [successor] = members
       .filter((member) => (isDispensable ? member.id === id : succession.isVacant(member)))
       .flatMap((member) => succession.successorsOf(member));
@@ -349,6 +340,11 @@ export class MemberChanges {
   #whyMissing(name: string): string {
     const unlisted = this.succession().whyUnlisted((process) => process.name === name);
     return unlisted?.reason ?? `${name} is not connected. Start it with the addresses of the members`;
+  }
+
+  /** Returns the groups of members that each need a majority. */
+  protected groupsOf({ members }: Configuration): readonly (readonly Member[])[] {
+    return [members];
   }
 
   protected succession(configuration = this.#deps.host.raft.members.configuration): Succession {
@@ -487,6 +483,7 @@ function isRecorded(change: MemberChange, members: readonly Member[]): boolean {
 }
 
 export const waiting = (reason: string): MemberReply => ({ done: false, reason });
+export const IS_CHANGING = waiting('another change is in progress');
 /** The reply to a recovery while the archive is read, which may have newer writes. */
 export const READING_ARCHIVE = waiting('the archive has not replied yet');
 export const refused = (message: string): HoldfastError => new HoldfastError('NOT_ALLOWED', message);

@@ -15,27 +15,15 @@ import { type ClusterFacts, type Hello, zeroId } from '../../net/handshake.js';
 import type { LinkPeer, Refusal } from '../../net/link.js';
 import { isNew, type Member, memberIdOf } from '../../raft/configuration.js';
 import { majority } from '../../raft/quorum.js';
-import type { MemberId, Milliseconds } from '../../raft/types.js';
+import type { MemberId } from '../../raft/types.js';
 import { filledUp } from './diversity.js';
-import {
-  continuationOf,
-  hasListed,
-  isAheadOf,
-  leftBehindError,
-  memberDigest,
-  reasonToYield,
-} from './rival-clusters.js';
+import { hasListed, leftBehindError, memberDigest, reasonToYield } from './rival-clusters.js';
 
 const SAME_OPTION = 'Start each process with the value that the cluster had at its first start';
 const SAME_STORAGE =
   'Either all processes that may vote have dir, or none. Only one with replica: true can differ';
 const LISTED_RIVAL =
   ', but has been in peers for longer than listLagMs. If each lists the other, the newer cluster refuses all calls';
-
-/** One of the two processes has sent the previous cluster id. With the code `IO`, they soon connect again. */
-const RECOVERED: Refusal = { code: 'IO', message: 'the cluster was recovered', isMutual: true };
-/** The time that the processes get to connect again after a recovery of shard 0. */
-const SETTLE_MS = 3_000;
 
 /** Dependencies of a {@link Membership}, with the facts that it repeats in each handshake. */
 export interface MembershipDeps
@@ -64,11 +52,6 @@ export interface MembershipDeps
   readonly found: (members: readonly Member[], version: number) => FoundingRecord;
   /** Makes the record durable. Throws if it cannot. */
   readonly store: (founding: FoundingRecord) => void;
-  /** H13: makes the record durable instead of the previous one, and ends the generation of shard 0. Throws if it cannot. */
-  readonly storeContinued: (founding: FoundingRecord) => void;
-  /** H13: returns the generation of this process's term in each shard, or undefined until all shards are open. */
-  readonly generations: () => readonly number[] | undefined;
-  readonly now: () => Milliseconds;
   readonly send: (to: MemberId, founding: FoundingRecord) => void;
   /** Closes the connections to a process, with this reason. */
   readonly disconnect: (id: MemberId, error: HoldfastError) => void;
@@ -78,7 +61,7 @@ export interface MembershipDeps
   readonly founded: (founding: FoundingRecord) => void;
 }
 
-/** The cluster of one process. */
+/** The cluster of one process. With the option `copies`, `SpreadMembership` extends it. */
 export class Membership {
   readonly #deps: MembershipDeps;
   /** The connected processes, each with the cluster id that it has stated last. */
@@ -92,7 +75,6 @@ export class Membership {
   #hasListened = false;
   #founding: FoundingRecord | undefined;
   #version = 0;
-  #unsettledAtMs: Milliseconds = Number.NEGATIVE_INFINITY;
 
   constructor(deps: MembershipDeps) {
     this.#deps = deps;
@@ -118,14 +100,6 @@ export class Membership {
   get mayFound(): boolean {
     if (this.hasRecord || !this.#hasListened || this.#deps.lostData) return false;
     return [...this.#connected.values()].every(({ cluster }) => !cluster?.isVoter);
-  }
-
-  /**
-   * H13: whether this process has neither changed its cluster nor lost a connection in it during the last seconds. A recovery
-   * of shard 0 closes all connections. A second one that was planned just then would take running survivors for lost.
-   */
-  get isSettled(): boolean {
-    return this.#deps.now() - this.#unsettledAtMs >= SETTLE_MS;
   }
 
   /** The id of the cluster, or {@link zeroId}. */
@@ -211,7 +185,7 @@ export class Membership {
   /** Returns why a process is refused, or undefined if it is accepted. */
   checkPeer(hello: Hello): Refusal | undefined {
     const { shards, copies, limits, peersDigest } = this.#deps;
-    if (this.#isForeign(hello)) return this.#meetRival(hello);
+    if (this.#isForeign(hello)) return this.meetRival(hello);
     if (hello.shards !== shards)
       return foreign(hello, `has shards: ${hello.shards}, not ${shards}. ${SAME_OPTION}`);
     if (hello.copies !== copies)
@@ -259,9 +233,8 @@ export class Membership {
   }
 
   /** C16: refuses a process of another cluster, and ends this process if that cluster has taken the place of its own. */
-  #meetRival(rival: Hello): Refusal {
+  protected meetRival(rival: Hello): Refusal {
     const own = this.hello();
-    if (continuationOf(rival, own) !== undefined || this.#tryToJoin(own, rival)) return RECOVERED;
     // This counts from the next handshake on, so that this process has reported the rival before either one yields.
     this.#rivals.set(memberIdOf(rival.incarnation), { hello: rival, isReported: hasListed(own, rival) });
     const reason = reasonToYield(own, rival) ?? this.#leftBehind(own, rival);
@@ -272,22 +245,6 @@ export class Membership {
     const code = reasonToYield(rival, own) === undefined ? 'FOREIGN' : 'IO';
     const isSecond = hasListed(own, rival) ? LISTED_RIVAL : '';
     return { ...foreign(rival, `belongs to another cluster${isSecond}`), code, isMutual: true };
-  }
-
-  /** H13: joins the cluster of `rival` with all data, if that is allowed. Returns false if rule C16 applies instead. */
-  #tryToJoin(own: Hello, rival: Hello): boolean {
-    const continuation = continuationOf(own, rival);
-    if (continuation === undefined || this.#founding === undefined) return false;
-    const generations = this.#deps.generations();
-    // A process connects before it has read its logs. A later handshake decides.
-    if (generations === undefined) return true;
-    if (isAheadOf(continuation, generations)) return false;
-    try {
-      this.continueAs({ ...this.#founding, ...continuation });
-    } catch (error) {
-      this.#deps.fail(error as HoldfastError);
-    }
-    return true;
   }
 
   /**
@@ -383,7 +340,6 @@ export class Membership {
 
   /** A process is no longer connected. */
   down(peer: MemberId): void {
-    if (this.sharesCluster(peer)) this.#unsettledAtMs = this.#deps.now();
     this.#connected.delete(peer);
     this.#admitted.delete(peer);
   }
@@ -406,16 +362,9 @@ export class Membership {
     else this.#deps.disconnect(from, new HoldfastError('FOREIGN', 'a voter of another cluster is connected'));
   }
 
-  /** H13: continues with all data in the cluster that a recovery of shard 0 has created. */
-  continueAs(founding: FoundingRecord): void {
-    this.#deps.storeContinued(founding);
-    this.refound(founding);
-  }
-
   /** Continues as a new cluster after a recovery, and ends all contact with the previous one. The record is stored. */
   refound(founding: FoundingRecord): void {
     this.#founding = founding;
-    this.#unsettledAtMs = this.#deps.now();
     // A process that was sent the previous record may not have stated it yet, so `#disconnectForeign` would
     // take it for an empty one.
     for (const id of [...this.#admitted])

@@ -6,35 +6,12 @@
 
 import { digestOf } from '../../base/digest.js';
 import { HoldfastError } from '../../errors.js';
-import type { FoundingRecord } from '../../log/identity.js';
 import type { ClusterFacts, Hello } from '../../net/handshake.js';
 import type { LinkPeer } from '../../net/link.js';
 
 /** Returns what a hello contains for each member of its cluster. */
 export function memberDigest({ name, address }: LinkPeer): string {
   return digestOf([name, address]).slice(0, 12);
-}
-
-/** The fields in which the founding record of a cluster differs from those of its ancestors, after recoveries by rule H13. */
-type Continuation = Required<Pick<FoundingRecord, 'clusterId' | 'ancestors' | 'recovery'>>;
-
-/** H13: returns the cluster of `rival` if it has continued the logs of the cluster of `process`, and otherwise undefined. */
-export function continuationOf(process: Hello, { clusterId, cluster }: Hello): Continuation | undefined {
-  const { ancestors = [], recovery } = cluster ?? {};
-  if (recovery === undefined) return undefined;
-  const isJoinable = ancestors.slice(0, recovery.joinable).includes(process.clusterId);
-  return isJoinable ? { clusterId, ancestors, recovery } : undefined;
-}
-
-/**
- * H13: whether a process has reached a generation of which the survivors knew nothing. Suppose that c, d and e recover a shard
- * of a, b and c, and are then lost. Now a and b return and recover shard 0. They are a majority of the other shard, so it
- * continues in its previous generation. If c joined weeks later, its higher term would replace all writes since then.
- *
- * @param generations - Those of the terms of the process, by shard.
- */
-export function isAheadOf({ recovery }: Continuation, generations: readonly number[]): boolean {
-  return generations.some((generation, shard) => shard > 0 && generation > (recovery.surveyed[shard] ?? 0));
 }
 
 /** Returns why `process` must stop after it has met `rival`, or undefined if it may continue. Both sides compute this alike. */

@@ -11,7 +11,6 @@ import {
   isNew,
   type Member,
   memberOf,
-  rowsOf,
   votersOf,
   withoutVote,
 } from '../../raft/configuration.js';
@@ -137,16 +136,11 @@ export class Succession {
     return votersOf({ members }).filter((id) => !this.#passesOn(id)).length < (this.#wantedVotes ?? 0);
   }
 
-  /**
-   * Whether each row with the process `id` has a majority without the vacant members. With spread data, shard 0 is
-   * no measure for the others: it can spare one of five members, although that one has the only copy of another shard.
-   */
-  keepsMajorities(id: MemberId): boolean {
-    return rowsOf(this.#configuration).every((row) => {
-      const voters = row.filter((member) => member.id !== 0);
-      const staying = voters.filter((member) => !this.isVacant(member));
-      return voters.every((member) => member.id !== id) || staying.length >= majority(voters.length);
-    });
+  /** Whether `group` has a majority without the vacant members, or does not have the process `id`. */
+  keepsMajority(group: readonly Member[], id: MemberId): boolean {
+    const voters = group.filter((member) => member.id !== 0);
+    const staying = voters.filter((member) => !this.isVacant(member));
+    return voters.every((member) => member.id !== id) || staying.length >= majority(voters.length);
   }
 
   /** Returns the processes that can take the vote of a member as soon as they have the data, those of its name first. */

@@ -9,8 +9,7 @@ import type { ShardId } from '../../engine/router.js';
 import { HoldfastError } from '../../errors.js';
 import { FrameKind } from '../../net/codec/frame.js';
 import { decodeJson, encodeJson } from '../../net/codec/json-body.js';
-import { membersOfRow, revisionOf, votersOf } from '../../raft/configuration.js';
-import { generationOf } from '../../raft/generation.js';
+import { type Configuration, revisionOf, votersOf } from '../../raft/configuration.js';
 import { hasQuorum, majority } from '../../raft/quorum.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
@@ -62,9 +61,8 @@ export class MemberService {
   /** Requests a change from the leader. Rejects with `NOT_ALLOWED` or `NOT_FOUND` if it can never be made. */
   async request(request: MemberRequest): Promise<MemberReply> {
     if (request.action === 'stop') return this.#mayStop(request.name, request.isStopping === true);
-    if (request.action === 'recover' || request.action === 'survey') return this.deps.recover(request);
-    const reply = await this.#ask(request);
-    if (reply.done && reply.recorded !== undefined) return this.#areRecovered(reply);
+    if (request.action === 'recover') return this.deps.recover(request);
+    const reply = await this.ask(request);
     // The reply only covers shard 0. The caller may stop a peer next, so it must wait until all shards have
     // the change.
     if (!reply.done || request.action === 'transfer' || request.action === 'leave') return reply;
@@ -73,7 +71,7 @@ export class MemberService {
     return ofAllShards.done ? ofAllShards : { ...ofAllShards, hasBegun: true };
   }
 
-  async #ask(request: MemberRequest): Promise<MemberReply> {
+  protected async ask(request: MemberRequest): Promise<MemberReply> {
     const to = this.deps.leader();
     return to === 'self' ? this.deps.change(request) : this.askProcess(to, request);
   }
@@ -99,12 +97,15 @@ export class MemberService {
     const { id, request } = decodeJson(body) as { id: number; request: MemberRequest };
     let reply: unknown;
     try {
-      if (request.action === 'survey') reply = this.deps.recover(request);
-      else reply = this.deps.leader() === 'self' ? this.deps.change(request) : noLeader;
+      reply = this.replyTo(request);
     } catch (error) {
       reply = failureOf(error);
     }
     this.deps.network.send(from, 'control', encodeJson(FrameKind.memberReply, { id, reply }));
+  }
+
+  protected replyTo(request: MemberRequest): unknown {
+    return this.deps.leader() === 'self' ? this.deps.change(request) : noLeader;
   }
 
   /** Handles the reply to {@link request}. */
@@ -140,6 +141,11 @@ export class MemberService {
     );
   }
 
+  /** Returns the voters that a shard has when it has followed `decided`, which is a configuration of shard 0. */
+  protected dueVoters(decided: Configuration, _shard: ShardId): readonly MemberId[] {
+    return votersOf(decided);
+  }
+
   /** Whether a request about these members depends on the leader of a shard. */
   protected concerns(_shard: ShardId, _names: readonly string[]): boolean {
     return true;
@@ -163,18 +169,10 @@ export class MemberService {
     if (members === undefined || revisionOf(members) < revision)
       return waiting('this peer has not caught up');
     const late = shards.find((report) => {
-      const voters = votersOf({ ...members, members: membersOfRow(members, report.shard) });
+      const voters = this.dueVoters(members, report.shard);
       return report.revision < revision || voters.some((id) => !report.voters.includes(id));
     });
     return late === undefined ? { done: true } : waiting(`shard ${late.shard} is still changing its members`);
-  }
-
-  /** Returns `reply` when each of its recorded shards has a leader in the new generation. */
-  #areRecovered(reply: Extract<MemberReply, { done: true }>): MemberReply {
-    const late = reply.recorded?.find(
-      ({ shard, generation }) => generationOf(this.reports.get(shard)?.term ?? 0) < generation,
-    );
-    return late === undefined ? reply : waiting(`${late.name} does not lead shard ${late.shard} yet`);
   }
 
   /** Whether all shards use this cluster version. */

@@ -100,7 +100,7 @@ export class Placement {
       .filter((peer) => leads(peer) <= leads(self) - 2)
       .sort((a, b) => leads(a) - leads(b));
     // The shard with the highest number moves. Shard 0 stays, because Sentinel clients reconnect when its
-    // leader changes. With spread data, a target can take only the shards in which it votes.
+    // leader changes. A target can take only the shards in which it votes.
     // A shard that the target still replays would stop until that has ended (rule G9).
     const descending = led.filter(({ shard }) => shard > 0).sort((a, b) => b.shard - a.shard);
     for (const to of targets) {

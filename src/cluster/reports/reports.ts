@@ -12,6 +12,7 @@ import { readListing } from '../members/listing.js';
 import type { Membership } from '../members/membership.js';
 import type { BackupReport, HostEvent, HostStatus, ShardReport } from '../protocol.js';
 import { REPORTED_FIELDS } from '../protocol.js';
+import type { SpreadReport } from '../spread-protocol.js';
 import type { ConnectedPeer, Listing, Network } from '../transport.js';
 import type { MemberService } from './member-service.js';
 import type { Placement } from './placement.js';
@@ -19,16 +20,11 @@ import { readRespPort } from './resp-ports.js';
 import type { Roster } from './roster.js';
 
 /** What a process reports about itself to all connected ones. */
-export interface Report {
+export interface Report extends SpreadReport {
   /** The cluster that it belongs to now. It may have joined or founded one after the handshake. */
   readonly clusterId: string;
   /** How many other members it reaches. */
   readonly reach: number;
-  /**
-   * With spread data: how many members of shard 0 it reaches, including itself if it is one. Unlike `reach`, it omits
-   * spares. Only members connect to a spare, so each replica would otherwise appear to be cut off.
-   */
-  readonly voters?: number | undefined;
   /** The shards that it leads. */
   readonly shards: readonly ShardReport[];
   /** Its port for Redis clients. */

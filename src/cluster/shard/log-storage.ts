@@ -38,7 +38,7 @@ export abstract class LogStorage {
   abstract setMark(mark: SnapshotMark): Promise<void>;
   /** Entries up to `index` are no longer needed. */
   abstract compact(index: LogIndex): void;
-  /** H7: removes all entries from the files, unless one follows the mark. {@link compact} leaves those in the newest file. */
+  /** Removes all entries from the files, unless one follows the mark. {@link compact} leaves those in the newest file. */
   abstract erase(): void;
   abstract close(): Promise<void>;
 }

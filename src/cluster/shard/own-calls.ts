@@ -59,7 +59,7 @@ export class OwnCalls {
   /** The leader or the connection to it has changed, so all calls are sent again (rule X3). */
   resend(): void {
     const { clock, raft, replicated } = this.#deps;
-    // A failover keeps the generation and the session. After a recovery (L4, H11), the remaining log may lack requests that
+    // A failover keeps the generation and the session. In a new generation (rule L4), the remaining log may lack requests that
     // already have their replies. The leader would wait for their numbers for ever, so a new session begins.
     if (generationOf(raft.term) > generationOf(this.#term)) replicated.native.restartSession();
     if (raft.term > this.#term) this.barriers.forgetIndexAfter(replicated.get(Field.commit));

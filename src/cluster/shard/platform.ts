@@ -7,7 +7,6 @@ import type { VersionRange } from '../../log/entry-version.js';
 import { removedPath } from '../../log/snapshot-files.js';
 import { native } from '../../native/addon.js';
 import type { NativeLogs } from '../../native/addon-log.js';
-import { type WakeUps, wakeUpSocket } from '../../native/wake-up-socket.js';
 import { fsyncDirectory, rename, unlinkOpenFile } from '../../platform/files.js';
 import { Rules } from '../../raft/rules.js';
 import type { Limits } from '../../raft/types.js';
@@ -63,8 +62,6 @@ export interface Platform {
   readonly raft: { readonly rules: Rules; readonly limits: Partial<Limits> };
   /** Enables rule F8 with `fsync: 'always'`, because the simulator syncs each entry. Default: false. */
   readonly readsWaitForSyncs?: boolean;
-  /** Reports that native code has events or subscriptions to send. Without it, shards exchange no events (rule H9). */
-  readonly wakeUps?: WakeUps | undefined;
   /** Returns the archive of the option `backup`. It makes no request before the first call. */
   readonly openArchive: typeof openArchive;
   /** The most that the logs of all shards keep for the archive (rule B2). Default: 256 MiB. */
@@ -98,7 +95,6 @@ export const processPlatform: Platform = {
   parallelism: availableParallelism(),
   versions: native.clusterVersions,
   raft: { rules: new Rules(), limits: {} },
-  wakeUps: wakeUpSocket,
   openArchive,
   logs: (keyspace) => native.logsOpen(keyspace, false),
   machine: (keyspace) => new StateMachine(keyspace),

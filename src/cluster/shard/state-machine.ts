@@ -1,24 +1,18 @@
 /** The state that results from committed entries. */
 import { type NativeMachineState, native } from '../../native/addon.js';
-import type { ShardMemory } from '../../native/addon-spread.js';
 import { wakeUpSocket } from '../../native/wake-up-socket.js';
 import { Field } from '../../raft/native-log.js';
 import type { LogIndex, Milliseconds, SnapshotMark, Term } from '../../raft/types.js';
 import { processClock } from '../clock.js';
 import type { ReplicatedLog } from './replicated-log.js';
 
-/** How long the caller waits for reads on another thread. Most of them take less. */
-const WAIT_MS = 1;
-/** The same for an entry of an archive. No heartbeat waits meanwhile, because the shards are not open yet. */
+/** How long the caller waits for an entry of an archive on another thread. No heartbeat waits meanwhile, because the shards are not open yet. */
 const REPLAY_WAIT_MS = 20;
 /** How often to check whether a longer entry has finished, if this thread has no wake-up socket. */
 const ASK_EVERY_MS = 1;
 
 /** The content of a snapshot besides the keys. */
 export type MachineState = NativeMachineState;
-
-/** Encoded outcomes of a session's requests in an entry, or undefined if there are none. */
-export type Outcomes = Buffer | undefined;
 
 /**
  * The state of one shard, to which the native log applies its entries. Its id is unique in the process, and also the id
@@ -31,17 +25,17 @@ export type Outcomes = Buffer | undefined;
 export class StateMachine {
   readonly id: number;
   readonly #waitMs: number;
-  #log: ReplicatedLog | undefined;
+  protected log: ReplicatedLog | undefined;
 
-  /** @param waitMs - How long {@link read} waits for another thread before it returns `pending`. */
-  constructor(id: number, waitMs = WAIT_MS) {
+  /** @param waitMs - How long {@link replay} waits for another thread before it returns a promise. */
+  constructor(id: number, waitMs = REPLAY_WAIT_MS) {
     this.id = id;
     this.#waitMs = waitMs;
   }
 
   /** Sets the log that applies entries to this machine. It is opened later, because it continues the restored snapshot. */
   follow(log: ReplicatedLog): void {
-    this.#log = log;
+    this.log = log;
   }
 
   /**
@@ -54,22 +48,22 @@ export class StateMachine {
 
   /** The index of the last applied entry. */
   get applied(): LogIndex {
-    return this.#log?.applied ?? 0;
+    return this.log?.applied ?? 0;
   }
 
   /** The term of that entry. */
   get appliedTerm(): Term {
-    return this.#log?.get(Field.appliedTerm) ?? 0;
+    return this.log?.get(Field.appliedTerm) ?? 0;
   }
 
   /** Calls `onEnd` when the other thread has executed its entry. {@link finishEntry} has to follow. */
   awaitEntry(onEnd: () => void): void {
-    this.#awaitEnd(false, onEnd);
+    this.awaitEnd(false, onEnd);
   }
 
   /** Passes the outcomes of that entry to the log, which counts it as applied. Throws if an invariant is broken. */
   finishEntry(now: Milliseconds): void {
-    this.#log?.native.finishEntry(now, native.replicaCollect(this.id) ?? undefined);
+    this.log?.native.finishEntry(now, native.replicaCollect(this.id) ?? undefined);
   }
 
   /**
@@ -78,36 +72,13 @@ export class StateMachine {
    */
   replay(index: LogIndex, payload: Uint8Array): Promise<unknown> | undefined {
     const entry = payload.length === 0 ? null : payload;
-    if (native.replicaApply(this.id, index, entry, 0, Math.max(this.#waitMs, REPLAY_WAIT_MS)) !== false)
-      return undefined;
-    return new Promise<void>((resolve) => this.#awaitEnd(false, resolve)).then(() =>
+    if (native.replicaApply(this.id, index, entry, 0, this.#waitMs) !== false) return undefined;
+    return new Promise<void>((resolve) => this.awaitEnd(false, resolve)).then(() =>
       native.replicaCollect(this.id),
     );
   }
 
-  /**
-   * H2: executes the first reads of a request chunk, and returns their outcomes with numbers from `firstSeq` on. If they take
-   * long, it returns `pending`, and calls `onRead` later. {@link collectRead} must then be called before the next read.
-   */
-  read(requests: Uint8Array, firstSeq: number, onRead: () => void): Outcomes | 'pending' {
-    // An entry on the other thread could lock a key for seconds, just after this thread has found it free.
-    const mayInline = (this.#log?.get(Field.executing) ?? -1) < 0;
-    const outcomes = native.replicaRead(this.id, requests, firstSeq, mayInline, this.#waitMs);
-    if (outcomes !== false) return outcomes ?? undefined;
-    this.#awaitEnd(true, onRead);
-    return 'pending';
-  }
-
-  collectRead(): Outcomes {
-    return native.replicaCollect(this.id, true) ?? undefined;
-  }
-
-  /** H10: returns the size and the limit of a shard with spread data, or null without a memory limit. */
-  memory(): ShardMemory | null {
-    return native.replicaMemory(this.id);
-  }
-
-  /** H7: frees the keys and the sessions. Only {@link restore} can follow. */
+  /** Frees the keys and the sessions. Only {@link restore} can follow. */
   drop(): void {
     native.replicaDrop(this.id);
   }
@@ -116,7 +87,7 @@ export class StateMachine {
    * Calls `onEnd` when another thread has finished the entry or the reads. That thread reports it through the wake-up
    * socket. A process that lacks a descriptor for the socket must still apply its log, so it polls.
    */
-  #awaitEnd(isRead: boolean, onEnd: () => void): void {
+  protected awaitEnd(isRead: boolean, onEnd: () => void): void {
     const after = (next: () => void) => (): void => {
       wakeUpSocket.remove(waiter.id);
       next();
@@ -157,7 +128,7 @@ export class StateMachine {
 
   /** Continues after a snapshot. The keyspace must already contain its keys. */
   restore(mark: SnapshotMark, state: MachineState): void {
-    // The snapshot that begins a generation has a term in which no entry was applied (rule H11).
+    // The snapshot that begins a generation has a term in which no entry was applied (see `raft/generation.ts`).
     const isListed = state.terms.at(-1)?.term === mark.term;
     const terms = isListed ? state.terms : [...state.terms, mark];
     native.replicaRestore(this.id, mark.index, { ...state, terms });

@@ -15,7 +15,6 @@ import {
 import { generationOf } from '../../raft/generation.js';
 import type { MemberId, SnapshotMark } from '../../raft/types.js';
 import { LOST_COMMIT } from '../comparison.js';
-import type { TransferAttempts } from '../spread-protocol.js';
 import { createDraft, type Draft } from './draft.js';
 import { ACK_TIMEOUT_MS } from './outgoing-transfer.js';
 import type { SnapshotsDeps } from './snapshot-deps.js';
@@ -74,7 +73,7 @@ export class SnapshotReceiver {
   }
 
   /** The number of snapshots that this peer has begun to receive or was refused, and why the last failed attempt has ended. */
-  get attempts(): TransferAttempts {
+  get attempts(): { readonly count: number; readonly refusal: string | undefined } {
     return { count: this.#offers, refusal: this.#refusal };
   }
 
@@ -293,8 +292,8 @@ export class SnapshotReceiver {
    *
    * Suppose that a replica has applied entries which a majority then loses, and that it returns after the next leader has
    * compacted its log. No `append` can show the conflict any more. The snapshot would silently undo writes that the
-   * application has read or made, and the session of the replica would be ahead of the one in the snapshot. Only the
-   * recovery of a shard may replace the state in this way, because it also begins new sessions (rule H11).
+   * application has read or made, and the session of the replica would be ahead of the one in the snapshot. Only a
+   * new generation may replace the state in this way, because it also begins new sessions (rule L4).
    */
   #hasAppliedLostEntry(mark: SnapshotMark, { terms }: SnapshotState): boolean {
     const { applied, appliedTerm } = this.#deps.machine;

@@ -43,8 +43,6 @@ const KEEP_ALIVE_MS = 5_000;
 /** The snapshots of one shard. With the option `copies`, `SpreadSnapshots` extends them. */
 export class Snapshots {
   readonly statistics: SnapshotStatistics;
-  /** H12: until this time, neither the size of the log nor an upload starts a snapshot, because a save of all shards is about to take one. */
-  postponedUntilMs = 0;
   readonly #deps: SnapshotsDeps;
   readonly #streams: StreamQueue;
   protected readonly receiver: SnapshotReceiver;
@@ -167,9 +165,9 @@ export class Snapshots {
     return this.#taking !== undefined || (this.#isRequested && machine.applied > log.mark.index);
   }
 
-  /** Whether {@link postponedUntilMs} is still ahead. An upload that has already begun continues. */
+  /** Whether neither the size of the log nor an upload may start a snapshot now. An upload that has begun continues. */
   get isPostponed(): boolean {
-    return this.#deps.clock.now() < this.postponedUntilMs;
+    return false;
   }
 
   /** Whether a snapshot is being received or loaded. */

@@ -1,8 +1,8 @@
 /** Decides which shards have lost their majority, and which process continues each of them (rules H11 and H13). */
 
 import { NO_ENTRY } from '../../archive/layout.js';
-import type { Connections, PlannedRecovery, ShardCopy, Survey } from '../../engine/member-requests.js';
 import type { ShardId } from '../../engine/router.js';
+import type { Connections, PlannedRecovery, ShardCopy, Survey } from '../../engine/spread-requests.js';
 import { HoldfastError } from '../../errors.js';
 import { type Configuration, revisionOf, rowOf } from '../../raft/configuration.js';
 import {

@@ -5,6 +5,7 @@ import { firstConfiguration } from '../../raft/configuration.js';
 import { LIMITS } from '../../raft/limits.js';
 import { Log } from '../../raft/log.js';
 import { Raft } from '../../raft/raft.js';
+import { PartialHolding } from '../../raft/spread/partial-holding.js';
 import type { RaftOptions } from '../../raft/types.js';
 import type { Backups } from '../backup/backups.js';
 import { newestTime } from '../entry-payload.js';
@@ -85,12 +86,7 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
   const replicated: ReplicatedLog = newLog(deps, loaded);
   machine.follow(replicated);
   const groupClock = new GroupClock(replicated.native, platform.clock);
-  const raft = newRaft(deps, {
-    log: replicated,
-    hardState: loaded.stored.hardState,
-    isDropped: loaded.state?.isDropped ?? false,
-    time: () => groupClock.payload(),
-  });
+  const raft = newRaft(deps, loaded, { log: replicated, time: () => groupClock.payload() });
   const transport = new ShardTransport(shard, deps.network);
   const parts = { raft, replicated, machine, log, transport, groupClock };
   const host = newHost(deps, { ...parts, sendSnapshot: (to) => opened.snapshots.send(to) });
@@ -223,15 +219,12 @@ function newLog(deps: ShardDeps, { stored, state, isRestored }: Loaded): Replica
   return replicated;
 }
 
-function newRaft(
-  deps: ShardDeps,
-  stored: Pick<RaftOptions, 'log' | 'hardState' | 'isDropped' | 'time'>,
-): Raft {
+function newRaft(deps: ShardDeps, { stored, state }: Loaded, parts: Pick<RaftOptions, 'log' | 'time'>): Raft {
   const { clock, raft } = deps.platform;
   const options = {
-    ...stored,
+    ...parts,
+    hardState: stored.hardState,
     id: deps.self,
-    isSpread: isSpread(deps),
     timers: deps.founding.timers,
     limits: raft.limits,
     random: () => clock.random32() / 2 ** 32,
@@ -241,7 +234,9 @@ function newRaft(
     unsynced: isUnsynced(deps),
     incomplete: deps.incomplete,
   };
-  return new Raft(options, raft.rules);
+  if (deps.founding.copies === undefined) return new Raft(options, raft.rules);
+  const held = { isOnRequest: isSpread(deps), isDropped: state?.isDropped ?? false };
+  return new Raft(options, raft.rules, (core) => new PartialHolding(core, held));
 }
 
 /** Creates the host from the parts of its shard, and from those that all shards of the worker share. */

@@ -62,7 +62,7 @@ export function storedOf(
   if (report?.durable !== undefined) stored.set(own.leader, report.durable);
   stored.set(own.id, Math.min(own.durable ?? 0, own.applied));
   // An entry that is not committed can still be replaced, so it proves nothing about the write with the same index.
-  // A process that lacks the shard applies nothing, so it takes the commit index from the leader.
+  // The leader can know of later commits than this process has applied.
   const committed = Math.max(own.applied, report?.commit ?? 0);
   return [...stored].map(([id, index]) => [id, Math.min(index, committed)]);
 }

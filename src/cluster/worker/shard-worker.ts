@@ -176,7 +176,7 @@ export class ShardWorker {
         setup: this.#setup,
         network: this.#network,
         platform: this.#platform,
-        post: (message, decoded) => this.#post(this.#located(message), decoded),
+        post: (message) => this.#post(this.#located(message)),
         alarm: this.alarm,
         driver: this.driver,
         budget: this.#budget,
@@ -294,8 +294,6 @@ export class ShardWorker {
       if (to !== undefined && first.host.transfer(to.id)) return { done: true };
       return { done: false, reason: `${request.name} cannot take over now` };
     }
-    if (request.action === 'recover' || request.action === 'survey')
-      throw new HoldfastError('NOT_ALLOWED', 'a recovery cannot be forwarded to another peer');
     return request.action === 'upgrade'
       ? first.versions.upgrade(request.without)
       : first.members.request(request);

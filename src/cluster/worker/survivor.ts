@@ -3,7 +3,7 @@
  * It does in memory what `recover.ts` does with the directory of a stopped peer.
  */
 
-import type { MemberReply, RecoverRequest } from '../../engine/member-requests.js';
+import type { LeaderlessRequest, MemberReply } from '../../engine/member-requests.js';
 import { HoldfastError } from '../../errors.js';
 import type { Identity } from '../../log/identity.js';
 import { native } from '../../native/addon.js';
@@ -65,11 +65,9 @@ export function refuseIfWorking(
  * @throws HoldfastError `NOT_READY` if this process has no complete copy; `HAS_QUORUM` if the cluster still has a majority; `IO` if the
  * directory cannot be written. Nothing has changed then.
  */
-export function recoverSurvivor(
-  survivor: Survivor,
-  { ignoreArchive, emptyShards }: RecoverRequest,
-): MemberReply {
-  if (emptyShards?.length) throw new HoldfastError('NOT_ALLOWED', 'emptyShards needs the option copies');
+export function recoverSurvivor(survivor: Survivor, request: LeaderlessRequest): MemberReply {
+  if (request.action !== 'recover' || request.emptyShards?.length)
+    throw new HoldfastError('NOT_ALLOWED', 'emptyShards needs the option copies');
   const { setup, self, identity, membership, network, worker } = survivor;
   const { founding } = membership;
   const previous = network.members;
@@ -91,7 +89,7 @@ export function recoverSurvivor(
   const ends = shards.map(({ shard, lastIndex: index }) => {
     return { shard, last: { index, term: worker.host(shard)?.raft.termAt(index) ?? 0 } };
   });
-  if (!ignoreArchive && !worker.backups.allowsRecovery(ends)) return READING_ARCHIVE;
+  if (!request.ignoreArchive && !worker.backups.allowsRecovery(ends)) return READING_ARCHIVE;
   const members = withOnlyVoter(previous.members, self);
   const recovered = recoveredFounding(founding, members);
   // The new cluster id is stored first. After a crash in the other order, this peer would restart as the only

@@ -8,7 +8,7 @@ import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
 import { digestOf } from '../../base/digest.js';
 import { queueMicrotask } from '../../base/timers.js';
 import { type Deferred, deferred } from '../../base/wait.js';
-import type { LeaderlessRequest, MemberReply, MemberRequest } from '../../engine/member-requests.js';
+import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import { HoldfastError, storeClosed } from '../../errors.js';
 import type { StoreEvents } from '../../events.js';
 import { type FoundingLimits, type FoundingRecord, Identity } from '../../log/identity.js';
@@ -17,29 +17,24 @@ import { type LinkMessage, ThreadLink } from '../../native/thread-link.js';
 import { listenForWakeUps } from '../../native/wake-up-socket.js';
 import { retryWhileInUse } from '../../net/address-in-use.js';
 import { type Configuration, type Member, memberIdOf, versionOf } from '../../raft/configuration.js';
-import { startOf } from '../../raft/generation.js';
-import { tooFewMembersText } from '../../status/spread.js';
-import { type Caller, Callers, isShardReply } from '../callers.js';
+import { type Caller, Callers } from '../callers.js';
 import { processClock } from '../clock.js';
-import type { RequestOutcome } from '../entry-payload.js';
 import { failureOf } from '../failure.js';
 import { checkTimers, foundingOf, newId } from '../members/founding.js';
-import { joined, type LifeCycleDeps, leave } from '../members/life-cycle.js';
-import { Membership } from '../members/membership.js';
-import {
-  CallerId,
-  type Failure,
-  type Founded,
-  type FromWorker,
-  type PeerInfo,
-  type ToShard,
-  type WorkerCalls,
-  type WorkerSetup,
+import { joined, type LifeCycleDeps, leave, type VoteRules } from '../members/life-cycle.js';
+import { Membership, type MembershipDeps } from '../members/membership.js';
+import type {
+  Failure,
+  Founded,
+  HostEvent,
+  PeerInfo,
+  ToShard,
+  WorkerCalls,
+  WorkerSetup,
 } from '../protocol.js';
+import type { Platform } from '../shard/platform.js';
 import { closePorts, type Prepared, prepareTakeOver } from '../sharing/preparation.js';
-import { withPlacement } from '../spread/founding.js';
-import { OWN_ROWS } from '../spread/vote-rules.js';
-import { generationsOf, recoverSpread } from '../spread/worker/recovery.js';
+import { spreadLayout } from '../spread/worker/spread-worker.js';
 import type { ConnectedPeer } from '../transport.js';
 import { syncsFirst } from './shard-status.js';
 import { ShardWorker, type Suspended } from './shard-worker.js';
@@ -52,6 +47,31 @@ import { recoverSurvivor, type Survivor } from './survivor.js';
  */
 const FOUND_AFTER_MS = { alone: 1_000, withPeers: 200 } as const;
 
+/** The parts that depend on whether each process has all shards. */
+interface Layout {
+  readonly Callers: typeof Callers;
+  readonly platform?: Platform;
+  readonly voteRules?: VoteRules;
+  /** Returns the membership, and what handles the requests of a recovery. `parts` can only be called later. */
+  newMembership(
+    deps: MembershipDeps,
+    parts: () => Survivor,
+  ): Pick<Survivor, 'membership'> & Pick<SocketsOwner, 'recover'>;
+  /** Adds fields to the record of a new cluster. */
+  completeFounding(founding: FoundingRecord): FoundingRecord;
+  /** Called with each committed configuration. Returns an event if the application has to know something about it. */
+  warningOf?(configuration: Configuration): HostEvent | undefined;
+}
+
+const FULL_COPIES: Layout = {
+  Callers,
+  newMembership: (deps, parts) => ({
+    membership: new Membership(deps),
+    recover: (request) => recoverSurvivor(parts(), request),
+  }),
+  completeFounding: (founding) => founding,
+};
+
 /** Replaced when this process gets the lock of its directory, as are `settings`, `worker` and `network`. */
 let setup: WorkerSetup = workerData;
 let { settings } = setup;
@@ -59,14 +79,14 @@ const port = parentPort;
 if (port === null) throw new Error('this file is the entry of a worker thread');
 const toApplication: Caller = (message) => port.postMessage(message);
 const toRespWorker: Caller = (message) => setup.respPort?.postMessage(message);
-const callers = new Map(setup.shards.map(({ shard }) => [shard, new Callers(shard)]));
+const layout: Layout = settings.copies === undefined ? FULL_COPIES : spreadLayout(settings, settings.copies);
+const callers = new layout.Callers(toApplication, toRespWorker);
+const post = callers.post.bind(callers);
 
 /** Undefined without a directory, after a fault, and before lost data is replaced. */
 let identity: Identity | undefined;
 /** The names of the committed voters and members, as the application knows them. */
 let reportedVoters: StoreEvents['voters'][0] | undefined;
-/** The number of members that are not being removed, in the last committed configuration. */
-let stayingCount: number | undefined;
 /** During a take-over: handles the messages that have arrived meanwhile. */
 let postponed: (() => void)[] | undefined;
 /** Set when the application has begun to close the store. */
@@ -110,7 +130,7 @@ const calls: WorkerCalls = {
 const lifeCycle: LifeCycleDeps = {
   clock: processClock,
   isDiscovered: settings.isDiscovered,
-  rules: settings.copies === undefined ? undefined : OWN_ROWS,
+  rules: layout.voteRules,
   status: async () => {
     if (postponed !== undefined) await new Promise<void>((resolve) => postponed?.push(resolve));
     // Otherwise the wait would keep this thread alive.
@@ -131,21 +151,11 @@ function serve(from: MessagePort, caller: Caller): void {
     if (postponed !== undefined && !isFault) postponed.push(() => receive(message));
     else if (!('type' in message)) link.receive(message);
     else {
-      callers.get(message.shard)?.accept(caller, message);
+      callers.accept(caller, message);
       worker.application(message);
     }
   };
   from.on('message', receive);
-}
-
-function post(message: FromWorker, decoded?: readonly RequestOutcome[]): void {
-  if (message.type === 'abandoned' && message.caller !== undefined)
-    (message.caller === CallerId.respWorker ? toRespWorker : toApplication)(message);
-  else if (isShardReply(message)) callers.get(message.shard)?.deliver(message, decoded);
-  else toApplication(message);
-  const isLeaderEvent = message.type === 'event' && message.event.event === 'leader';
-  if (isLeaderEvent || message.type === 'peers' || message.type === 'holds' || message.type === 'fault')
-    toRespWorker(message);
 }
 
 function changeMembers(request: MemberRequest): Promise<MemberReply> {
@@ -238,7 +248,7 @@ function start(previous?: Suspended): { worker: ShardWorker; network: Sockets; b
   const { isSameBoot = false, incomplete = false } = identity ?? {};
   const incarnation = identity?.incarnation ?? newId();
   const id = memberIdOf(incarnation);
-  const membership = new Membership({
+  const deps: MembershipDeps = {
     ...describeProcess(),
     self: () => ({ ...self, address: network.listing.address }),
     running: () => network.running,
@@ -254,24 +264,21 @@ function start(previous?: Suspended): { worker: ShardWorker; network: Sockets; b
       storeFounding(founding, incarnation);
       network.known.founded(founding.members);
     },
-    storeContinued,
-    generations: () => generationsOf(worker, settings.shards),
-    now: () => processClock.now(),
     disconnect: (peer, error) => network.disconnect(peer, error),
     send: (to, founding) => network.sendFounding(to, founding),
     isServing: () => network.service.isServing(),
     founded: (founding) => void started(founding),
-  });
+  };
+  const parts = (): Survivor => ({ setup, self: known.self, identity, membership, network, worker });
+  const { membership, recover } = layout.newMembership(deps, parts);
   membership.setVersion(identity?.version ?? 0);
   const known = {
     self: { ...self, id, ...(zone !== undefined && { zone }) },
     membership,
     members: (identity ?? setup.joined?.identity)?.members ?? [],
   };
-  const recover: SocketsOwner['recover'] = (request) =>
-    handleRecovery({ setup, self: known.self, identity, membership, network, worker }, request);
   const network: Sockets = new Sockets(setup, known, socketsOwner(recover));
-  const worker: ShardWorker = new ShardWorker(setup, network, post, onFault, previous?.platform);
+  const worker = new ShardWorker(setup, network, post, onFault, previous?.platform ?? layout.platform);
   const started = (founding: FoundingRecord): Promise<void> => {
     checkTimers(founding, settings.givenTimers);
     founded = { type: 'founded', founding, self: id, restarted, isSameBoot, incomplete };
@@ -291,11 +298,6 @@ function start(previous?: Suspended): { worker: ShardWorker; network: Sockets; b
   return { worker, network, begun };
 }
 
-function handleRecovery(survivor: Survivor, request: LeaderlessRequest): MemberReply | Promise<MemberReply> {
-  const isSpread = request.action === 'survey' || survivor.membership.founding?.copies !== undefined;
-  return isSpread ? recoverSpread(survivor, request) : recoverSurvivor(survivor, request);
-}
-
 /** The fault closes the connections. It is deferred, so that the other process still receives the reason for its refusal. */
 function faultSoon(faulted: ShardWorker, error: unknown): void {
   queueMicrotask(() => faulted.fault(failureOf(error)));
@@ -303,10 +305,9 @@ function faultSoon(faulted: ShardWorker, error: unknown): void {
 
 /** Returns the record of a cluster that this process founds. */
 function newFounding(members: readonly Member[], version: number): FoundingRecord {
-  const { shards, timers, copies, dir } = settings;
+  const { shards, timers, dir } = settings;
   const fixed = { shards, timers, limits: { ...settings.limits }, version, isDurable: dir !== undefined };
-  const founding = foundingOf(members, fixed);
-  return worker.backups.completeFounding(copies === undefined ? founding : withPlacement(founding, copies));
+  return worker.backups.completeFounding(layout.completeFounding(foundingOf(members, fixed)));
 }
 
 /** A faulted store closes its connections, so that the other peers notice it at once. */
@@ -379,18 +380,8 @@ function storeConfiguration(configuration: Configuration): void {
   reportedVoters = { voters, members };
   if (!isDeepStrictEqual(before, reportedVoters))
     post({ type: 'event', event: { event: 'voters', voters, members } });
-  warnOfFewMembers(configuration);
-}
-
-function warnOfFewMembers({ members: all, copies }: Configuration): void {
-  const members = all.filter(({ isLeaving }) => !isLeaving).map(({ name }) => name);
-  const isNews = members.length !== stayingCount;
-  stayingCount = members.length;
-  // A store without peers uses `copies` only to apply the rules of production in a test.
-  if (!isNews || copies === undefined || settings.self.address === '') return;
-  const message = tooFewMembersText(members.length, copies);
-  if (message !== undefined)
-    post({ type: 'event', event: { event: 'tooFewMembers', members, copies, message } });
+  const warning = layout.warningOf?.(configuration);
+  if (warning !== undefined) post({ type: 'event', event: warning });
 }
 
 /** A process is connected, or no longer. */
@@ -420,13 +411,6 @@ function openIdentity(limits: FoundingLimits): Identity | undefined {
 function reportRefusal(name: string | undefined, error: unknown): void {
   const { code, message } = failureOf(error);
   post({ type: 'event', event: { event: 'refused', name, code, message } });
-}
-
-/** H13: this process continues with its data in the cluster that a recovery of shard 0 has created. */
-function storeContinued(founding: FoundingRecord): void {
-  identity?.refound(founding, identity.members);
-  // A leader must resign at once, as at a vote in a roll call. A shard that is not open yet enters the term with its first tick.
-  worker.rollCallShard(0)?.vote(startOf(founding.recovery?.generation ?? 0).term);
 }
 
 /** This process belongs to a cluster now. If it has lost data, its old files are moved away. */

@@ -85,7 +85,7 @@ export function killScript(_: readonly Buffer[], __: Client, { keyspaces }: Serv
 
 /** Clients parse all of these fields. The address of the value stays secret. */
 const describeValue: Run = async ([, , key = Buffer.alloc(0)], { database }, { executor, keyspaces }) => {
-  // With spread data, the leader can run these reads, and `DUMP` then marks the key as used. So it comes last.
+  // If another process runs these reads, `DUMP` marks the key as used. So it comes last.
   const commands = [['OBJECT', 'IDLETIME'], ['OBJECT', 'ENCODING'], ['DUMP']];
   const requests = commands.map((words) => ({ ...requestOf([...words, key]), database }));
   const reply = await withoutTouch(() => executor.transaction(requests, 0, 'quickest'));

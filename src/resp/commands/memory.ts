@@ -1,7 +1,6 @@
 /** `MEMORY` and the section `Memory` of `INFO`. The store runs `MEMORY USAGE`. The others describe this process. */
 import { totalmem } from 'node:os';
 import { residentBytes } from '../../base/shortage.js';
-import { largestShardOf } from '../../engine/shard-memory.js';
 import { native } from '../../native/addon.js';
 import type { KeyspaceCounters } from '../../native/addon-activity.js';
 import * as encode from '../../resp-codec/encode.js';
@@ -13,7 +12,7 @@ import { withDefaults } from './info-defaults.js';
 
 const UNITS = 'BKMGT';
 /** `MEMORY DOCTOR` warns above this fraction of the limit. */
-const ALMOST_FULL = 0.9;
+export const ALMOST_FULL = 0.9;
 
 /** `used` is the size of the data with its tables. `resident` includes the application. */
 function measure(server: ServerContext) {
@@ -34,23 +33,24 @@ function measure(server: ServerContext) {
   };
 }
 
-function human(bytes: number): string {
+export function human(bytes: number): string {
   if (bytes < 1024) return `${bytes}B`;
   const power = Math.min(Math.floor(Math.log2(bytes) / 10), UNITS.length - 1);
   return `${(bytes / 1024 ** power).toFixed(2)}${UNITS[power]}`;
 }
 
+/** Returns the two fields of `INFO` for a size. */
+export const size = (name: string, bytes: number) => ({ [name]: bytes, [`${name}_human`]: human(bytes) });
+
 /** Returns the section `Memory`. */
 export function memoryFields(server: ServerContext, status: StoreStatus): Field[] {
   const { used, peak, scripts, counters, dataset, resident, maxMemory, maxMemoryPolicy } = measure(server);
-  const shard = largestShardOf(server.keyspaces);
   const [pending, freed] = native.lazyFreeCounts();
   const total = (name: keyof KeyspaceCounters) => sum(counters.map((shard) => shard[name]));
   const buffers = Array.from(
     server.clients.values(),
     ({ connection, transaction }) => connection.inputBytes + connection.outputBytes + transaction.bytes,
   );
-  const size = (name: string, bytes: number) => ({ [name]: bytes, [`${name}_human`]: human(bytes) });
   return Object.entries({
     ...size('used_memory', used),
     ...size('used_memory_rss', resident),
@@ -71,8 +71,6 @@ export function memoryFields(server: ServerContext, status: StoreStatus): Field[
     ...size('used_memory_scripts', total('scriptBytes') + total('libraryBytes')),
     ...size('maxmemory', maxMemory),
     maxmemory_policy: maxMemoryPolicy,
-    ...(shard && size('maxmemory_per_shard', shard.budgetBytes)),
-    ...(shard && size('used_memory_largest_shard', shard.usedBytes)),
     mem_fragmentation_ratio: (resident / used).toFixed(2),
     mem_fragmentation_bytes: resident - used,
     // As in a Redis without statistics of the allocator.
@@ -85,7 +83,7 @@ export function memoryFields(server: ServerContext, status: StoreStatus): Field[
     mem_allocator: 'mimalloc',
     lazyfree_pending_objects: pending,
     lazyfreed_objects: freed,
-    ...server.distribution.memoryScope(status).info,
+    ...server.distribution.memoryScope(server, status).info,
   });
 }
 
@@ -145,26 +143,21 @@ async function stats(_: readonly Buffer[], client: Client, server: ServerContext
     ...Object.fromEntries([...fromInfo, ...databaseStats(server, client)]),
     'keys.count': encode.integer(keys),
     'keys.bytes-per-key': encode.integer(keys === 0 ? 0 : Math.floor(used / keys)),
-    ...server.distribution.memoryScope(status).stats,
+    ...server.distribution.memoryScope(server, status).stats,
   };
   return encode.record(fields, client.protocol);
 }
 
 async function doctor(_: readonly Buffer[], { protocol }: Client, server: ServerContext): Promise<string> {
-  const { doctor } = server.distribution.memoryScope(await server.status());
+  const { doctor } = server.distribution.memoryScope(server, await server.status());
   const { keys, used, resident, maxMemory, maxMemoryPolicy } = measure(server);
   const lines = [
     `${keys} keys use ${human(used)}. The process uses ${human(resident)}, including the application.`,
     ...doctor,
   ];
-  const shard = largestShardOf(server.keyspaces);
   if (maxMemory === 0) lines.push('There is no limit. Set maxmemory to protect the application.');
-  else if (used > maxMemory * ALMOST_FULL) {
+  else if (used > maxMemory * ALMOST_FULL)
     lines.push(`The limit of ${human(maxMemory)} is near or reached. The policy is ${maxMemoryPolicy}.`);
-  } else if (shard !== undefined && shard.usedBytes > shard.budgetBytes * ALMOST_FULL) {
-    const part = `${human(shard.budgetBytes)}, its part of the limit`;
-    lines.push(`A shard is near or at ${part}. The policy is ${maxMemoryPolicy}.`);
-  }
   return encode.verbatim(`${lines.join('\n')}\n`, protocol);
 }
 

@@ -5,13 +5,17 @@ import { LeaderPages, SpreadReader } from '../../cluster/spread/app/leader-pages
 import { requestOf } from '../../commands/client-api.js';
 import type { LeaderReads } from '../../commands/executor.js';
 import { RUNS_SCRIPT } from '../../commands/script-caller.js';
+import { largestShardOf } from '../../engine/spread/shard-memory.js';
 import { checkCopyIsComplete } from '../../engine/upstream-status.js';
 import { temporaryRdbPath } from '../../files/temporary-files.js';
+import { native } from '../../native/addon.js';
 import { integer } from '../../resp-codec/encode.js';
 import { decodeOrThrow } from '../../resp-codec/reply.js';
+import type { StoreStatus } from '../../status/status.js';
 import type { Client, ServerContext } from '../client.js';
 import { fieldsOf, type ShardSizes } from '../commands/keyspace-info.js';
-import type { Distribution, SnapshotFile, SnapshotOptions } from '../distribution.js';
+import { ALMOST_FULL, human, size } from '../commands/memory.js';
+import type { Distribution, MemoryScope, SnapshotFile, SnapshotOptions } from '../distribution.js';
 import { PIECE_BYTES } from '../replication/snapshot-file.js';
 import { confirmedInTime, lacksMajority, readableShards, topologyOf } from '../topology/view.js';
 import { isTrackedRead } from '../tracking.js';
@@ -45,14 +49,7 @@ export function spreadDistribution(reads: LeaderReads): Distribution {
       const fields = Promise.all(shards.map(sizesOf)).then(fieldsOf);
       return isNamed ? fields : confirmedInTime(fields);
     },
-    memoryScope({ shards }) {
-      const [held, total] = [shards.filter(({ isHeld }) => isHeld).length, shards.length];
-      return {
-        info: { holdfast_held_shards: held, holdfast_total_shards: total },
-        stats: { 'shards.held': integer(held), 'shards.total': integer(total) },
-        doctor: [`These are the keys of the ${held} of ${total} shards that this process holds.`],
-      };
-    },
+    memoryScope,
     changesReader(client, { keyspaces }) {
       const pages = pagesOf.get(client) ?? new LeaderPages(reads.requestBytes);
       pagesOf.set(client, pages);
@@ -77,6 +74,27 @@ export function spreadDistribution(reads: LeaderReads): Distribution {
     slotRanges,
     isReplicaOf: (shard, { shards }) => shards[shard]?.isHeld !== false,
   };
+}
+
+function memoryScope({ keyspaces }: ServerContext, { shards }: StoreStatus): MemoryScope {
+  const [held, total] = [shards.filter(({ isHeld }) => isHeld).length, shards.length];
+  const info = { holdfast_held_shards: held, holdfast_total_shards: total };
+  const stats = { 'shards.held': integer(held), 'shards.total': integer(total) };
+  const doctor = [`These are the keys of the ${held} of ${total} shards that this process holds.`];
+  const largest = largestShardOf(keyspaces);
+  if (largest === undefined) return { info, stats, doctor };
+  const { usedBytes, budgetBytes } = largest;
+  if (usedBytes > budgetBytes * ALMOST_FULL) {
+    const { maxMemoryPolicy } = native.statistics(keyspaces[0] as number);
+    doctor.push(
+      `A shard is near or at ${human(budgetBytes)}, its part of the limit. The policy is ${maxMemoryPolicy}.`,
+    );
+  }
+  const sizes = {
+    ...size('maxmemory_per_shard', budgetBytes),
+    ...size('used_memory_largest_shard', usedBytes),
+  };
+  return { info: { ...info, ...sizes }, stats, doctor };
 }
 
 async function sizesAtLeader(reads: LeaderReads, shard: number): Promise<ShardSizes> {

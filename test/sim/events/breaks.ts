@@ -1,7 +1,9 @@
 /** Deliberate defects in rule H9. Native code cannot be replaced, so they change the indexes in the frames that it reads. */
+
 import { decodeStreamFrame } from '../../../src/cluster/spread/events/event-stream.js';
 import { ShardWorker } from '../../../src/cluster/worker/shard-worker.js';
 import { FrameKind } from '../../../src/net/codec/frame.js';
+import { holdingOf } from '../../../src/raft/spread/partial-holding.js';
 import { type Defect, replace } from '../defect.js';
 
 /** The tags of `native/src/keyspace/changes/spread/item.rs`. */
@@ -45,7 +47,10 @@ export const EVENT_DEFECTS = {
   'new-holder-repeats': {
     text: 'H9: a process that gains a shard delivers again what it has received while it copied the shard',
     symptom: /messages once and in order/,
-    install: withoutIndex(Tag.end, (worker, shard) => worker.host(shard)?.raft.holding.needsLog === true),
+    install: withoutIndex(Tag.end, (worker, shard) => {
+      const host = worker.host(shard);
+      return host !== undefined && holdingOf(host.raft).needsLog;
+    }),
     flavour: 'borrowedEvents',
   },
 } as const satisfies Readonly<Record<string, Defect>>;

@@ -158,11 +158,6 @@ export class ListedProcess {
         this.#identity?.found(founding);
         this.sockets.known.founded(founding.members);
       },
-      storeContinued: () => {
-        throw new Error('no schedule recovers shard 0');
-      },
-      generations: () => undefined,
-      now: () => this.#process.clock.now(),
       disconnect: (id, error) => this.sockets.disconnect(id, error),
       send: (to, founding) => this.sockets.sendFounding(to, founding),
       isServing: () => this.sockets.service.isServing(),

@@ -64,7 +64,7 @@ export class Borrower {
     const peer = this.#peer;
     return this.#inTurn(async () => {
       const client = spreadClientOf(peer.worker.mailbox.clients, shard);
-      peer.tell({ type: 'borrow', shard, change: 1 });
+      this.#count(shard, 1);
       try {
         const checkAttempts = await attemptLimit(peer, shard);
         // Copying can take minutes, so there is no time limit. Instead, the read fails if the shard has no leader or the store
@@ -79,7 +79,7 @@ export class Borrower {
         await untilAborted(client.barrier(), signal);
         return await work();
       } finally {
-        peer.tell({ type: 'borrow', shard, change: -1 });
+        this.#count(shard, -1);
       }
     }, signal);
   }
@@ -90,7 +90,7 @@ export class Borrower {
    */
   async ifHeld(shard: ShardId, work: () => Promise<unknown>): Promise<number | undefined> {
     const peer = this.#peer;
-    peer.tell({ type: 'borrow', shard, change: 1 });
+    this.#count(shard, 1);
     try {
       // The worker handles this query after the line above, so it cannot drop the shard after its reply.
       const isHeld = (await peer.standings())[shard]?.isHeld;
@@ -99,13 +99,18 @@ export class Borrower {
       await work();
       return stalenessMs;
     } finally {
-      peer.tell({ type: 'borrow', shard, change: -1 });
+      this.#count(shard, -1);
     }
   }
 
   /** Whether this process is connected to the leader of a shard, or to a majority of its voters. */
   async hasMajority(shard: ShardId): Promise<boolean> {
     return (await this.#peer.standings())[shard]?.hasMajority === true;
+  }
+
+  /** Changes the number of callers that need a shard, unless the worker has stopped. */
+  #count(shard: ShardId, change: 1 | -1): void {
+    if (!this.#peer.ended.aborted) this.#peer.worker.post({ type: 'borrow', shard, change });
   }
 
   #inTurn<T>(work: () => Promise<T>, signal: AbortSignal | undefined): Promise<T> {

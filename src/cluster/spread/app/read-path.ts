@@ -24,12 +24,12 @@ export class SpreadClient extends ShardClient {
   /** Its requests are linearizable, but can overtake the pending requests of this client. */
   readonly reads: ShardClient = new ReadClient(this.shard, this.channel);
 
-  override receive(message: FromWorker): void {
+  override receive(message: FromWorker): boolean {
     if (message.type === 'holds') this.isHeld = message.isHeld;
-    else if (message.type === 'outcomes')
-      this.reads.outcomes(asBuffer(message.outcomes), 0, message.outcomes.length, message.base);
-    else if (message.type === 'abandoned' && message.caller === undefined) this.reads.receive(message);
-    else super.receive(message);
+    if (message.type === 'abandoned' && message.caller === undefined) return this.reads.receive(message);
+    if (message.type !== 'outcomes') return super.receive(message);
+    this.reads.outcomes(asBuffer(message.outcomes), 0, message.outcomes.length, message.base);
+    return true;
   }
 
   override close(error: HoldfastError): void {

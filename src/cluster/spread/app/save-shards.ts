@@ -9,7 +9,7 @@ import type { SaveCalls, SaveJob } from '../../spread-protocol.js';
 
 /** See `Borrower.saveShards`. */
 export async function saveShards(
-  peer: Pick<Peer, 'ended' | 'tell'>,
+  peer: Pick<Peer, 'ended'> & { readonly worker: Pick<Peer['worker'], 'post'> },
   job: SaveJob,
   { signal, onProgress }: Watched,
 ): Promise<void> {
@@ -25,7 +25,8 @@ export async function saveShards(
   };
   const link = ThreadLink.over<SaveCalls['application'], SaveCalls['worker']>(here, { progress });
   try {
-    peer.tell({ type: 'save', shard: 0, port: there }, [there]);
+    peer.ended.throwIfAborted();
+    peer.worker.post({ type: 'save', shard: 0, port: there }, [there]);
     link.call('save', job).then(resolve, reject);
     // A faulted worker does not reply on the port.
     await untilAborted(untilAborted(promise, peer.ended), signal);

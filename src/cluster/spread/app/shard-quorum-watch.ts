@@ -43,10 +43,10 @@ export class ShardQuorumWatch extends QuorumWatch {
   }
 
   /**
-   * A member that returns connects to one process after the other. Without the delay, all but the first would be unready
-   * for that moment.
+   * Another process has begun or ceased to reach more members than this one. A member that returns connects to one process
+   * after the other. Without the delay, all but the first would be unready for that moment.
    */
-  override cutOffChanged(isCutOff: boolean): void {
+  cutOffChanged(isCutOff: boolean): void {
     if (this.isStopped) return;
     clearTimeout(this.#cutOffTimer);
     this.#isCutOff = false;

@@ -1,9 +1,11 @@
 /** The application's thread of a peer with the option `copies`. */
 import { clearInterval, setInterval } from '../../../base/timers.js';
 import type { LocalData } from '../../../engine/engine.js';
+import { shardOfSlot } from '../../../engine/router.js';
 import type { ReadPath } from '../../app/executor.js';
 import { Opening } from '../../app/opening.js';
 import { PeerEngine } from '../../app/peer-engine.js';
+import type { HostEvent } from '../../protocol.js';
 import { Borrower } from './borrow.js';
 import { LeaderPages, SpreadReader } from './leader-pages.js';
 import { LEADER_READS, leaderReadsOf } from './read-path.js';
@@ -14,6 +16,7 @@ import { SpreadSaves } from './spread-saves.js';
 const AWAITED_EVERY_MS = 500;
 
 export class SpreadEngine extends PeerEngine {
+  declare protected readonly quorum: ShardQuorumWatch;
   readonly copies = this.options.copies;
 
   newSaves(data: () => LocalData): SpreadSaves {
@@ -39,7 +42,9 @@ export class SpreadEngine extends PeerEngine {
   }
 
   protected override localData(): LocalData {
-    const data = super.localData();
+    const { localSlots = [], shards } = this.options;
+    // Only these shards stay in this process for its whole life.
+    const data = super.localData([0, ...localSlots.map((slot) => shardOfSlot(slot, shards))]);
     const { requestBytes } = leaderReadsOf(this.peer.worker.mailbox.clients);
     return {
       ...data,
@@ -47,6 +52,11 @@ export class SpreadEngine extends PeerEngine {
       // Every process holds shard 0, and reports its position as that of the store.
       followSteps: [[...data.keyspaces.keys()].slice(1), [0]],
     };
+  }
+
+  protected override emit(event: HostEvent): void {
+    if (event.event === 'cutOff') this.quorum.cutOffChanged(event.isCutOff);
+    else super.emit(event);
   }
 
   /** Only the worker knows the members of a shard. It replies in order, so the events keep theirs. */

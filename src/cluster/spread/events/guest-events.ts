@@ -1,5 +1,5 @@
 import { protocolError } from '../../../errors.js';
-import type { NativeForwarding } from '../../../native/addon-forwarding.js';
+import type { NativeForwarding } from '../../../native/addon-spread.js';
 import type { MemberId } from '../../../raft/types.js';
 import type { Clock } from '../../clock.js';
 import { type Channel, EventStream, NO_ITEMS, Side, type StreamFrame, sendEnd } from './event-stream.js';

@@ -4,7 +4,7 @@
  * `native/src/keyspace/changes/spread/mod.rs` explains why none is lost or repeated when that changes.
  */
 import { native } from '../../../native/addon.js';
-import type { NativeForwarding } from '../../../native/addon-forwarding.js';
+import type { NativeForwarding } from '../../../native/addon-spread.js';
 import type { WakeUps } from '../../../native/wake-up-socket.js';
 import { FrameKind } from '../../../net/codec/frame.js';
 import type { LogIndex, MemberId } from '../../../raft/types.js';

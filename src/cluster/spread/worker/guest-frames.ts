@@ -6,8 +6,15 @@
  */
 import type { ShardId } from '../../../engine/router.js';
 import { protocolError } from '../../../errors.js';
-import { ByteReader } from '../../../log/byte-cursor.js';
+import { ByteReader, viewOf } from '../../../log/byte-cursor.js';
 import { beginFrame, endFrame, FrameKind } from '../../../net/codec/frame.js';
+import {
+  decodeOutcome,
+  LENGTH_BYTES,
+  type RequestOutcome,
+  readU64,
+  type SessionId,
+} from '../../entry-payload.js';
 
 /** Outcomes are sent in pieces of this size, so that entries and other shards can use the connection in between (rule G3). */
 const PIECE_BYTES = 256 * 1024;
@@ -105,4 +112,38 @@ export class Pieces {
     [this.#first, this.#parts] = [undefined, []];
     return { isRead: piece.isRead, key: piece.key, index: piece.index, outcomes };
   }
+}
+
+/** Returns a request chunk without its first `count` requests. */
+export function skipRequests(requests: Uint8Array, count: number): Uint8Array {
+  const view = viewOf(requests);
+  let at = 0;
+  for (let left = count; left > 0 && at + LENGTH_BYTES <= requests.length; left--)
+    at += LENGTH_BYTES + view.getUint32(at, true);
+  return requests.subarray(at);
+}
+
+/** Splits the outcomes that a replica has collected by their sessions. `native/src/replica/spread/mod.rs` describes the layout. */
+export function splitGuestOutcomes(collected: Uint8Array): Map<SessionId, Buffer> {
+  const view = viewOf(collected);
+  const parts = new Map<SessionId, Uint8Array[]>();
+  for (let at = 0; at < collected.length; ) {
+    const session = readU64(view, at);
+    const start = at + 8 + LENGTH_BYTES;
+    at = start + view.getUint32(start - LENGTH_BYTES, true);
+    if (!parts.has(session)) parts.set(session, []);
+    parts.get(session)?.push(collected.subarray(start, at));
+  }
+  return new Map([...parts].map(([session, list]) => [session, Buffer.concat(list)]));
+}
+
+/** Decodes a sequence of outcomes. Throws `PROTOCOL` if a leader has sent an incomplete one. */
+export function decodeOutcomes(bytes: Uint8Array): RequestOutcome[] {
+  const outcomes: RequestOutcome[] = [];
+  for (let at = 0; at < bytes.length; ) {
+    const outcome = decodeOutcome(bytes, at);
+    outcomes.push(outcome);
+    at = outcome.replyEnd;
+  }
+  return outcomes;
 }

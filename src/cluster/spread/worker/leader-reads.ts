@@ -2,10 +2,9 @@ import { type Deferred, deferred } from '../../../base/wait.js';
 import type { Raft } from '../../../raft/raft.js';
 import type { MemberId, ReadState, Role } from '../../../raft/types.js';
 import type { Clock } from '../../clock.js';
-import { decodeOutcomes, skipRequests } from '../../entry-payload.js';
 import { Barriers } from '../../shard/barriers.js';
-import type { Outcomes, StateMachine } from '../../shard/state-machine.js';
-import type { Reads, SentOutcomes } from './guest-frames.js';
+import { decodeOutcomes, type Reads, type SentOutcomes, skipRequests } from './guest-frames.js';
+import type { Outcomes, SpreadMachine } from './spread-machine.js';
 
 /** How long one turn of the event loop executes reads (rule G4). */
 const TURN_MS = 5;
@@ -16,7 +15,7 @@ const NO_BYTES = Buffer.alloc(0);
 /** Dependencies of {@link LeaderReads}. */
 export interface LeaderReadsDeps {
   readonly raft: Pick<Raft, 'readIndex'> & { status(): { readonly role: Role } };
-  readonly machine: StateMachine;
+  readonly machine: SpreadMachine;
   readonly clock: Clock;
   /** Whether the connection to a process can take further outcomes. */
   readonly hasRoom: (to: MemberId) => boolean;

@@ -12,8 +12,8 @@ import type { ShardHost } from '../../shard/shard-host.js';
 import type { StateMachine } from '../../shard/state-machine.js';
 import { openFileSource, type SnapshotSource } from '../../snapshot/snapshot-source.js';
 import type { SnapshotStore } from '../../snapshot/snapshot-store.js';
-import type { Snapshots } from '../../snapshot/snapshots.js';
 import { POSTPONED_MS_MAX, pauseMsMax, replyOf, type SaveReply } from './save-frames.js';
+import type { SpreadSnapshots } from './spread-snapshots.js';
 
 /** The space that the file of a save must leave for the log, which is on the same disk and grows meanwhile. */
 const SPARE_BYTES = 16 * 1024 * 1024;
@@ -26,7 +26,7 @@ export interface LeaderSaveDeps {
   readonly host: Pick<ShardHost, 'raft' | 'leads' | 'applyingMs' | 'holdApply' | 'releaseApply' | 'flush'>;
   readonly machine: Pick<StateMachine, 'id' | 'applied' | 'appliedTerm'>;
   readonly store: Pick<SnapshotStore, 'io' | 'freeBytes' | 'draftPath' | 'remove'>;
-  readonly snapshots: Pick<Snapshots, 'isCompacting' | 'postponedUntilMs'>;
+  readonly snapshots: Pick<SpreadSnapshots, 'isCompacting' | 'postponedUntilMs'>;
   readonly clock: Clock;
   /** Runs a callback. An exception faults the store. */
   readonly guard: (work: () => void) => void;

@@ -3,24 +3,29 @@ import type { WorkerSettings } from '../../../options/open.js';
 import { memberOf, revisionOf } from '../../../raft/configuration.js';
 import type { MemberChangesDeps } from '../../members/member-changes.js';
 import type { HostStatus } from '../../protocol.js';
+import type { RoleDeps } from '../../shard/role.js';
 import type { SnapshotsDeps } from '../../snapshot/snapshot-deps.js';
 import type { Moves } from '../moves.js';
 import { MoveEvents } from './move-events.js';
+import { SpreadMachine } from './spread-machine.js';
 import { SpreadMembers } from './spread-members.js';
 import { SpreadShard, type SpreadShardDeps } from './spread-shard.js';
 import { SpreadSnapshots } from './spread-snapshots.js';
 import { SurvivorShard } from './survivor-shard.js';
 
 type Parts = SnapshotsDeps &
-  Omit<SpreadShardDeps, 'snapshots' | 'survivor'> & { readonly settings: WorkerSettings };
+  RoleDeps &
+  Omit<SpreadShardDeps, 'snapshots' | 'survivor' | 'machine'> & { readonly settings: WorkerSettings };
 
 /** Also replaces the role of the host. */
 export function openSpreadShard(parts: Parts, changing: MemberChangesDeps) {
   const { shard, self, settings, host, machine, reports } = parts;
+  if (!(machine instanceof SpreadMachine))
+    throw new TypeError('the platform does not support the option copies');
   const members = new SpreadMembers({ ...changing, machine, reports });
   const snapshots = new SpreadSnapshots(parts);
   const member = memberOf({ ...settings.self, id: self, zone: settings.zone });
-  const deps = { ...parts, snapshots, survivor: new SurvivorShard({ ...parts, member, snapshots }) };
+  const deps = { ...parts, machine, snapshots, survivor: new SurvivorShard({ ...parts, member, snapshots }) };
   host.role = shard === 0 ? new FirstShard(deps, members.moves) : new SpreadShard(deps);
   return { members, snapshots };
 }

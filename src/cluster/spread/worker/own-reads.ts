@@ -1,9 +1,8 @@
 import type { ShardId } from '../../../engine/router.js';
 import type { Milliseconds } from '../../../raft/types.js';
 import type { Clock } from '../../clock.js';
-import { decodeOutcomes, skipRequests } from '../../entry-payload.js';
 import type { PostFromShard } from '../../protocol.js';
-import type { Reads, SentOutcomes } from './guest-frames.js';
+import { decodeOutcomes, type Reads, type SentOutcomes, skipRequests } from './guest-frames.js';
 import { Inquiries } from './inquiries.js';
 
 /** Size of the reads that a leader receives before their outcomes are known. A single chunk may be larger. */
@@ -129,7 +128,7 @@ export class OwnReads {
     this.#execution = execution;
     this.#removeBefore(endId);
     this.#inquiries.restart(this.#deps.clock.now());
-    this.#deps.post({ type: 'outcomes', shard: this.#deps.shard, base: 0, outcomes }, decoded);
+    this.#deps.post({ type: 'outcomes', shard: this.#deps.shard, base: 0, outcomes });
     if (this.#retryAtMs === Number.POSITIVE_INFINITY) this.#send();
   }
 

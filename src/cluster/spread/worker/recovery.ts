@@ -3,18 +3,21 @@ import type {
   LeaderlessRequest,
   MemberReply,
   MemberRequest,
-  PlannedRecovery,
   RecoverRequest,
-  Survey,
 } from '../../../engine/member-requests.js';
+import type { PlannedRecovery, Survey } from '../../../engine/spread-requests.js';
+import { HoldfastError } from '../../../errors.js';
+import type { FoundingRecord, Identity } from '../../../log/identity.js';
 import { native } from '../../../native/addon.js';
 import { type Configuration, type Member, revisionOf } from '../../../raft/configuration.js';
 import { generationOf, startOf } from '../../../raft/generation.js';
 import type { MemberId } from '../../../raft/types.js';
 import type { Backups } from '../../backup/backups.js';
+import { processClock } from '../../clock.js';
 import { READING_ARCHIVE, waiting } from '../../members/member-changes.js';
-import type { Membership } from '../../members/membership.js';
+import type { MembershipDeps } from '../../members/membership.js';
 import type { HostStatus, WorkerSetup } from '../../protocol.js';
+import type { RollCallShard } from '../../roll-call/roll-call.js';
 import type { ShardHost } from '../../shard/shard-host.js';
 import type { Network } from '../../transport.js';
 import { continuedFounding } from '../founding.js';
@@ -26,31 +29,50 @@ import {
   planRecoveries,
   surveyedGenerations,
 } from '../recovery-plan.js';
+import { SpreadMembership } from '../spread-membership.js';
 
 /** The parts of the process that an operator has asked. */
 interface Survivor {
   readonly setup: WorkerSetup;
   readonly self: Member;
-  readonly membership: Membership;
+  readonly identity: Identity | undefined;
+  readonly membership: SpreadMembership;
   readonly network: Network & {
     readonly service: { askProcess(to: MemberId, request: MemberRequest): Promise<MemberReply> };
   };
   readonly worker: {
     readonly backups: Backups;
     host(shard: number): ShardHost | undefined;
-    rollCallShard(shard: number): object | undefined;
+    rollCallShard(shard: number): RollCallShard | undefined;
     status(): readonly HostStatus[];
   };
 }
 
-/** Handles the request of an operator, or the survey of the process that plans the recovery. */
-export function recoverSpread(
-  survivor: Survivor,
-  request: LeaderlessRequest,
-): MemberReply | Promise<MemberReply> {
-  return request.action === 'survey'
-    ? { done: true, survey: surveyOf(survivor) }
-    : recover(survivor, request);
+/** Returns the membership of a process, and the handler for an operator's request or for the survey of a process that has one. */
+export function recoverableMembership(deps: MembershipDeps, parts: () => Omit<Survivor, 'membership'>) {
+  const survivor = (): Survivor => ({ ...parts(), membership });
+  const membership = new SpreadMembership({
+    ...deps,
+    storeContinued: (founding) => storeContinued(survivor(), founding),
+    generations: () => generationsOf(survivor()),
+    now: () => processClock.now(),
+  });
+  const handle = (request: LeaderlessRequest): MemberReply | Promise<MemberReply> =>
+    request.action === 'survey' ? { done: true, survey: surveyOf(survivor()) } : recover(survivor(), request);
+  return { membership, recover: handle };
+}
+
+function storeContinued({ identity, worker }: Survivor, founding: FoundingRecord): void {
+  identity?.refound(founding, identity.members);
+  // A leader must resign at once, as at a vote in a roll call. A shard that is not open yet enters the term with its first tick.
+  worker.rollCallShard(0)?.vote(startOf(founding.recovery?.generation ?? 0).term);
+}
+
+function generationsOf({ setup, worker }: Survivor): number[] | undefined {
+  const opened = worker.status().toSorted((a, b) => a.shard - b.shard);
+  // Until a shard can vote, messages that have arrived early can still raise its term.
+  if (opened.length < setup.settings.shards || worker.rollCallShard(0) === undefined) return undefined;
+  return opened.map(({ term }) => generationOf(term));
 }
 
 /** Begins the recovery of shard 0 if it needs one. Otherwise plans those of the other shards, and changes nothing. */
@@ -58,12 +80,16 @@ async function recover(survivor: Survivor, request: RecoverRequest): Promise<Mem
   const { self, membership, network, worker } = survivor;
   const { emptyShards = [], survivors } = request;
   const { founding } = membership;
-  const begun = founding?.recovery;
+  if (founding === undefined)
+    throw new HoldfastError(
+      'NOT_READY',
+      `${self.name} has no data of a cluster. Ask a process that has some`,
+    );
+  const begun = founding.recovery;
   const decided = network.members;
   // A process that waits in `open()` knows no committed members.
   const newest = decided ?? worker.host(0)?.raft.members.configuration;
-  if (founding === undefined || newest === undefined)
-    return waiting(`${self.name} has not opened its shards yet`);
+  if (newest === undefined) return waiting(`${self.name} has not opened its shards yet`);
   const surveys = await surveyAll(survivor, newest);
   if (typeof surveys === 'string') return waiting(surveys);
   if (membership.founding !== founding) return waiting('another recovery has begun');
@@ -96,14 +122,6 @@ async function recover(survivor: Survivor, request: RecoverRequest): Promise<Mem
     plan: [first],
     survivors: voting.map(({ id, name, connected }) => ({ id, name, connected })),
   };
-}
-
-/** H13: returns the generation of this process's term in each shard, or undefined until all of them are open. */
-export function generationsOf(worker: Survivor['worker'], shards: number): number[] | undefined {
-  const opened = worker.status().toSorted((a, b) => a.shard - b.shard);
-  // Until a shard can vote, messages that have arrived early can still raise its term.
-  if (opened.length < shards || worker.rollCallShard(0) === undefined) return undefined;
-  return opened.map(({ term }) => generationOf(term));
 }
 
 /** Asks all connected processes what they have, because any of them may have the newest copy. Returns a reason if one is missing. */

@@ -1,25 +1,32 @@
-import type { MemberChange, MemberReply, RecoverShardsRequest } from '../../../engine/member-requests.js';
-import { type Configuration, type Member, revisionOf, rowOf } from '../../../raft/configuration.js';
+import type { MemberChange, MemberReply } from '../../../engine/member-requests.js';
+import {
+  type Configuration,
+  type Member,
+  membersOfRow,
+  revisionOf,
+  rowOf,
+} from '../../../raft/configuration.js';
 import type { MemberId } from '../../../raft/types.js';
 import { isCurrent } from '../../followers.js';
 import type { LeaderReports } from '../../leader-reports.js';
 import {
   hasReached,
+  IS_CHANGING,
   MemberChanges,
   type MemberChangesDeps,
   refused,
   waiting,
 } from '../../members/member-changes.js';
 import type { Standing } from '../../protocol.js';
-import type { StateMachine } from '../../shard/state-machine.js';
 import { memoryConflict } from '../budgets.js';
 import { Moves } from '../moves.js';
 import { withRecoveries } from '../recovery-plan.js';
 import { awaitsVoter, nextOfRow } from '../row-members.js';
+import type { SpreadMachine } from './spread-machine.js';
 
 interface Deps extends MemberChangesDeps {
   readonly reports: LeaderReports;
-  readonly machine: Pick<StateMachine, 'memory'>;
+  readonly machine: Pick<SpreadMachine, 'memory'>;
 }
 
 /** The members of a shard with spread data. Shard 0 also changes the placement table (rule H5), and the others follow their rows (H6). */
@@ -80,11 +87,17 @@ export class SpreadMembers extends MemberChanges {
     if (!hasReached(current, next)) this.begin(current, next);
   }
 
+  /** Shard 0 is no measure for the others: it can spare one of five members, although that one has the only copy of a shard. */
+  protected override groupsOf(configuration: Configuration): Member[][] {
+    return (configuration.placement ?? [[]]).map((_, shard) => membersOfRow(configuration, shard));
+  }
+
   /** H11: records the recoveries. The reply contains those that count, because another operator may have been faster. */
-  protected override recoverShards(
-    configuration: Configuration,
-    { plan }: RecoverShardsRequest,
-  ): MemberReply {
+  override request(request: Parameters<MemberChanges['request']>[0]): MemberReply {
+    if (request.action !== 'recoverShards') return super.request(request);
+    const { configuration, committed } = this.#deps.host.raft.members;
+    if (!committed || configuration.outgoing.length > 0) return IS_CHANGING;
+    const { plan } = request;
     const next = withRecoveries(configuration, plan);
     if (next === undefined) {
       const { recoveries = [] } = configuration;

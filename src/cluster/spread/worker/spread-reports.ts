@@ -1,12 +1,34 @@
 /** The reports between processes, and the requests about members that depend on them, where each shard has its own voters. */
+
+import type { MemberReply, MemberRequest } from '../../../engine/member-requests.js';
 import type { ShardId } from '../../../engine/router.js';
-import { rowOf } from '../../../raft/configuration.js';
+import { type Configuration, membersOfRow, rowOf, votersOf } from '../../../raft/configuration.js';
+import { generationOf } from '../../../raft/generation.js';
 import type { MemberId } from '../../../raft/types.js';
+import { waiting } from '../../members/member-changes.js';
 import type { ShardReport } from '../../protocol.js';
 import { MemberService } from '../../reports/member-service.js';
 import { type Report, Reports } from '../../reports/reports.js';
 
 export class SpreadMemberService extends MemberService {
+  /** A recovery of shards is complete when each recorded shard has a leader in its new generation. */
+  override async request(request: MemberRequest): Promise<MemberReply> {
+    if (request.action !== 'recoverShards') return super.request(request);
+    const reply = await this.ask(request);
+    const late = (reply.done ? reply.recorded : [])?.find(
+      ({ shard, generation }) => generationOf(this.reports.get(shard)?.term ?? 0) < generation,
+    );
+    return late === undefined ? reply : waiting(`${late.name} does not lead shard ${late.shard} yet`);
+  }
+
+  protected override replyTo(request: MemberRequest): unknown {
+    return request.action === 'survey' ? this.deps.recover(request) : super.replyTo(request);
+  }
+
+  protected override dueVoters(decided: Configuration, shard: ShardId): readonly MemberId[] {
+    return votersOf({ ...decided, members: membersOfRow(decided, shard) });
+  }
+
   /** Only shard 0 counts. Otherwise one shard without a majority would keep all new processes out of the cluster. */
   override isServing(): boolean {
     return super.isServing((shard) => shard === 0);

@@ -10,11 +10,11 @@ import {
   votersOf,
 } from '../../../raft/configuration.js';
 import { type Electorate, hasQuorum } from '../../../raft/quorum.js';
+import { holdingOf } from '../../../raft/spread/partial-holding.js';
 import type { Heartbeat, LogIndex, MemberId, Milliseconds, ReadState } from '../../../raft/types.js';
-import { type SessionId, splitGuestOutcomes } from '../../entry-payload.js';
+import type { SessionId } from '../../entry-payload.js';
 import type { LeaderReports } from '../../leader-reports.js';
 import type { HostStatus, ToShard } from '../../protocol.js';
-import type { Platform } from '../../shard/platform.js';
 import { parsing, type ReplicatedLog } from '../../shard/replicated-log.js';
 import { type RoleDeps, ShardRole } from '../../shard/role.js';
 import type { ShardHost } from '../../shard/shard-host.js';
@@ -31,12 +31,14 @@ import {
   Pieces,
   type Reads,
   type SentOutcomes,
+  splitGuestOutcomes,
 } from './guest-frames.js';
 import { LeaderReads } from './leader-reads.js';
 import { Outbox } from './outbox.js';
 import { OwnReads } from './own-reads.js';
 import { SaveRequests, type SaveRequestsDeps } from './save-requests.js';
 import { serveSave } from './saver.js';
+import type { SpreadMachine, SpreadPlatform } from './spread-machine.js';
 import type { SpreadSnapshots } from './spread-snapshots.js';
 import { logEndOf, type SurvivorShard } from './survivor-shard.js';
 
@@ -49,7 +51,7 @@ export interface SpreadShardDeps extends RoleDeps {
   readonly self: MemberId;
   /** Whether the process has started with the directory of an earlier run, and so has kept its id. */
   readonly restarted: boolean;
-  readonly settings: Pick<WorkerSettings, 'self' | 'hold' | 'shards' | 'timeoutMs' | 'failFast'>;
+  readonly settings: Pick<WorkerSettings, 'self' | 'localSlots' | 'shards' | 'timeoutMs' | 'failFast'>;
   readonly host: ShardHost;
   readonly replicated: ReplicatedLog;
   readonly snapshots: SpreadSnapshots;
@@ -59,7 +61,8 @@ export interface SpreadShardDeps extends RoleDeps {
   readonly survivor: Pick<SurvivorShard, 'maintain'>;
   readonly network: Network;
   readonly reports: LeaderReports;
-  readonly platform: Pick<Platform, 'wakeUps'>;
+  readonly machine: SpreadMachine;
+  readonly platform: SpreadPlatform;
   readonly guard: (work: () => void) => void;
 }
 
@@ -98,9 +101,7 @@ export class SpreadShard extends ShardRole {
     super(deps);
     const { shard, settings, host, machine, network, clock, post } = deps;
     this.#deps = deps;
-    this.#isPinned = (settings.hold ?? []).some(
-      (tag) => shardOfSlot(native.slotOf(tag), settings.shards) === shard,
-    );
+    this.#isPinned = (settings.localSlots ?? []).some((slot) => shardOfSlot(slot, settings.shards) === shard);
     this.#outbox = new Outbox(shard, network, (to) => this.events?.isLate(to) ?? false);
     this.#ownReads = new OwnReads({
       shard,
@@ -142,7 +143,7 @@ export class SpreadShard extends ShardRole {
     const isRecovering = this.#deps.survivor.maintain();
     if (shard === 0 || network.members === undefined) return;
     const isRequired = this.#isPinned || rowOf(network.members, shard).includes(settings.self.name);
-    host.raft.holding.want(isRequired || isRecovering || this.#borrowers > 0);
+    this.#holding.want(isRequired || isRecovering || this.#borrowers > 0);
     host.flush();
     this.#chooseOutcomes();
     this.events?.maintain();
@@ -151,12 +152,12 @@ export class SpreadShard extends ShardRole {
       post({ type: 'ready', shard });
       this.#isReadyReported = true;
     }
-    if (host.raft.holding.mayDrop && !this.#leaderReads.isBusy && !this.saves.isBusy) snapshots.drop();
+    if (this.#holding.mayDrop && !this.#leaderReads.isBusy && !this.saves.isBusy) snapshots.drop();
   }
 
   /** H1: a process ceases to be ready when it no longer follows the log. */
   override observeReadiness(): void {
-    const { holding } = this.#deps.raft;
+    const holding = this.#holding;
     if (holding.isOnRequest && (holding.isDropped || !holding.needsLog)) this.resetReadiness();
     else super.observeReadiness();
   }
@@ -168,16 +169,16 @@ export class SpreadShard extends ShardRole {
   }
 
   override get mayUpload(): boolean {
-    return !this.#deps.raft.holding.isDropped && super.mayUpload;
+    return !this.#holding.isDropped && super.mayUpload;
   }
 
   /** H7: after a drop, the keyspace also lacks the last applied entry. No snapshot before that one is accepted. */
   override lacksEntry(index: LogIndex): boolean {
-    return super.lacksEntry(this.#deps.raft.holding.isDropped ? index + 1 : index);
+    return super.lacksEntry(this.#holding.isDropped ? index + 1 : index);
   }
 
   override snapshotFields(): Pick<SnapshotState, 'isDropped'> {
-    return { isDropped: this.#deps.raft.holding.isDropped };
+    return { isDropped: this.#holding.isDropped };
   }
 
   override application(message: ToShard): void {
@@ -187,6 +188,10 @@ export class SpreadShard extends ShardRole {
       this.#borrowers += message.change;
       this.maintain();
     }
+  }
+
+  get #holding() {
+    return holdingOf(this.#deps.raft);
   }
 
   get #shards(): SpreadShard[] {
@@ -285,11 +290,11 @@ export class SpreadShard extends ShardRole {
 
   override status(): Partial<HostStatus> {
     const { host, network, snapshots } = this.#deps;
-    const { holding, leader } = host.raft;
+    const holding = this.#holding;
     return {
       ...this.#membersStatus(),
       awaitsMove: this.awaitsMove,
-      isEligible: holding.mayVote || (holding.hasLog && network.isUp(leader)),
+      isEligible: holding.mayVote || (holding.hasLog && network.isUp(host.raft.leader)),
       logEnd: logEndOf(host),
       attempts: snapshots.attempts,
       ...(host.leads && { copying: this.#copying() }),
@@ -308,7 +313,8 @@ export class SpreadShard extends ShardRole {
   /** The log of a guest has outdated members, so it takes them from the reports of the leader. */
   #membersStatus(): Partial<HostStatus> {
     const { shard, host, reports, network } = this.#deps;
-    const { holding, members } = host.raft;
+    const { members } = host.raft;
+    const holding = this.#holding;
     const isLacked = holding.isWanted === false && !holding.mayVote;
     if (holding.mayVote || host.ready) {
       const voters = electorateOf(members.configuration);
@@ -416,7 +422,7 @@ export class SpreadShard extends ShardRole {
   /** The log of a guest has outdated voters, so the Raft core cannot tell. */
   override get isIsolated(): boolean {
     const { shard, host, network, reports } = this.#deps;
-    if (host.ready || host.raft.holding.mayVote || network.members === undefined) return host.raft.isolated;
+    if (host.ready || host.raft.mayVote || network.members === undefined) return host.raft.isolated;
     if (network.isUp(host.raft.status().leader)) return false;
     // During a move, the row names the target, while the source still votes and can elect the next leader. The last report
     // names that source, but is outdated if the move has ended since. So a quorum by either of them counts.

@@ -1,5 +1,6 @@
 import { messageOf } from '../../../base/kinds.js';
 import { encodeSnapshotAck, type SnapshotAck } from '../../../net/codec/snapshot-codec.js';
+import { holdingOf } from '../../../raft/spread/partial-holding.js';
 import type { LogIndex, MemberId, SnapshotMark } from '../../../raft/types.js';
 import type { ShardHost } from '../../shard/shard-host.js';
 import type { StateMachine } from '../../shard/state-machine.js';
@@ -14,6 +15,11 @@ type Deps = SnapshotsDeps & { readonly host: ShardHost; readonly machine: StateM
 
 /** The snapshots of a shard that processes gain and drop (rules H1 and H7). */
 export class SpreadSnapshots extends Snapshots {
+  /**
+   * H12: until this time, no other snapshot starts, because a save of all shards is about to take one. That save waits until no
+   * shard has a snapshot, and would wait in vain if the shards took turns to upload one.
+   */
+  postponedUntilMs = 0;
   readonly #deps: Deps;
   /** Why the last snapshot has failed. */
   #failure = '';
@@ -34,7 +40,7 @@ export class SpreadSnapshots extends Snapshots {
   }
 
   get #holding() {
-    return this.#deps.host.raft.holding;
+    return holdingOf(this.#deps.host.raft);
   }
 
   /**
@@ -54,6 +60,10 @@ export class SpreadSnapshots extends Snapshots {
     if (outgoing === undefined) return { id, lag, failure };
     const { transfer, sentBytes, totalBytes } = outgoing;
     return { id, transfer, sentBytes, totalBytes, failure };
+  }
+
+  override get isPostponed(): boolean {
+    return this.#deps.clock.now() < this.postponedUntilMs;
   }
 
   get attempts(): TransferAttempts {

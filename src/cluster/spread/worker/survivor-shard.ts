@@ -1,7 +1,9 @@
 /** Carries out the recovery of one shard (rules H11 and H13). */
-import type { LogEnd } from '../../../engine/member-requests.js';
+
+import type { LogEnd } from '../../../engine/spread-requests.js';
 import { type Configuration, type Member, votersOf, withOnlyVoter } from '../../../raft/configuration.js';
 import { generationOf, type ShardRecovery, startOf } from '../../../raft/generation.js';
+import { holdingOf } from '../../../raft/spread/partial-holding.js';
 import type { SnapshotMark } from '../../../raft/types.js';
 import type { ShardHost } from '../../shard/shard-host.js';
 import type { SnapshotsDeps } from '../../snapshot/snapshot-deps.js';
@@ -47,10 +49,10 @@ export class SurvivorShard {
     if (recovery.id !== member.id || generationOf(term) > recovery.generation || lastIndex >= start.index)
       return false;
     // The process has dropped its copy since it was chosen. The next recovery finds that, and chooses another one.
-    if (raft.holding.isDropped && !recovery.isEmpty) return false;
-    raft.commitOwnLog();
+    if (holdingOf(raft).isDropped && !recovery.isEmpty) return false;
+    holdingOf(raft).commitOwnLog();
     host.flush();
-    const hasAppliedAll = raft.holding.isDropped || machine.applied === raft.status().lastIndex;
+    const hasAppliedAll = holdingOf(raft).isDropped || machine.applied === raft.status().lastIndex;
     if (hasAppliedAll) snapshots.runAlone((signal) => this.#begin(recovery, start, signal));
     return true;
   }
@@ -75,7 +77,7 @@ export class SurvivorShard {
     if (raft.installSnapshot(clock.now(), start) === 'refused') return;
     if (isEmpty) {
       // The process may have received the first entries of the log. They would look like all of the data.
-      raft.holding.drop();
+      holdingOf(raft).drop();
       machine.drop();
     }
     const state = { ...machine.save(), configuration: this.#configuration(start) };
@@ -115,7 +117,7 @@ export class SurvivorShard {
 export function logEndOf({ raft, ready }: ShardHost): LogEnd {
   const { lastIndex: index } = raft.status();
   const { configuration } = raft.members;
-  const { isDropped, isWanted, needsLog, mayVote } = raft.holding;
+  const { isDropped, isWanted, needsLog, mayVote } = holdingOf(raft);
   // Data that the process is about to drop would be gone before the decision arrives.
   const hasCopy = !isDropped && index > 0 && (needsLog || isWanted === undefined);
   const last = { index, term: raft.termAt(index) ?? 0 };

@@ -1,6 +1,6 @@
 /** The memory of shards with spread data, where each shard has its own part of `maxMemory`. */
-import { native } from '../native/addon.js';
-import type { ShardMemory } from '../native/addon-spread.js';
+import { native } from '../../native/addon.js';
+import type { ShardMemory } from '../../native/addon-spread.js';
 
 /** Returns the shard of this process that is closest to its limit, or `undefined` without spread data or a limit. */
 export function largestShardOf(

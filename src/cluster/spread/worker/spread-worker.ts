@@ -1,0 +1,31 @@
+/** The parts that the shard worker uses with the option `copies`. `Layout` in `cluster/worker/worker.ts` describes them. */
+import type { FoundingRecord } from '../../../log/identity.js';
+import type { WorkerSettings } from '../../../options/open.js';
+import type { Configuration } from '../../../raft/configuration.js';
+import { tooFewMembersText } from '../../../status/spread.js';
+import type { HostEvent } from '../../protocol.js';
+import { withPlacement } from '../founding.js';
+import { OWN_ROWS } from '../vote-rules.js';
+import { recoverableMembership } from './recovery.js';
+import { SpreadCallers } from './spread-callers.js';
+import { spreadPlatform } from './spread-machine.js';
+
+export function spreadLayout({ self }: WorkerSettings, copies: number) {
+  /** The number of members that are not being removed, in the last committed configuration. */
+  let stayingCount: number | undefined;
+  return {
+    Callers: SpreadCallers,
+    platform: spreadPlatform,
+    voteRules: OWN_ROWS,
+    newMembership: recoverableMembership,
+    completeFounding: (founding: FoundingRecord) => withPlacement(founding, copies),
+    warningOf(configuration: Configuration): HostEvent | undefined {
+      const members = configuration.members.filter(({ isLeaving }) => !isLeaving).map(({ name }) => name);
+      const isNews = members.length !== stayingCount;
+      stayingCount = members.length;
+      // A store without peers uses `copies` only to apply the rules of production in a test.
+      const message = isNews && self.address !== '' ? tooFewMembersText(members.length, copies) : undefined;
+      return message === undefined ? undefined : { event: 'tooFewMembers', members, copies, message };
+    },
+  };
+}
