@@ -1,5 +1,5 @@
 /** What the option `copies` adds to `member-requests.ts`. Without it, these requests and fields never occur. */
-import type { ShardRecovery } from '../raft/generation.js';
+import type { ShardRecovery } from '../raft/configuration.js';
 import type { MemberId, SnapshotMark } from '../raft/types.js';
 import type { PendingMoves } from '../status/spread.js';
 import type { Done, MemberRequest, RecoverRequest } from './member-requests.js';

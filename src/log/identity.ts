@@ -16,8 +16,12 @@ import { native } from '../native/addon.js';
 import { checkLimits } from '../native/collection-limits.js';
 import { renameSync, retryWhileBusySync } from '../platform/files.js';
 import { readBootId } from '../platform/system.js';
-import { type Member, memberIdOf, type PlacementTable } from '../raft/configuration.js';
-import type { FirstShardRecovery } from '../raft/generation.js';
+import {
+  type FirstShardRecovery,
+  type Member,
+  memberIdOf,
+  type PlacementTable,
+} from '../raft/configuration.js';
 import type { Timers } from '../raft/types.js';
 import type { ArchiveOrigin } from './archive-origin.js';
 import { corrupt, fileError, newerFormat, replaceFile, syncDirectory } from './durable-file.js';

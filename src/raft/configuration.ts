@@ -2,7 +2,7 @@
  * The configuration of a Raft group: its members and their votes (rules C1 and C2). It is part of the log. A
  * configuration takes effect when its entry is appended, committed or not.
  */
-import type { ShardRecovery } from './generation.js';
+
 import { invariant } from './invariant.js';
 import { quorumValue } from './quorum.js';
 import type { LogIndex, MemberId } from './types.js';
@@ -93,6 +93,26 @@ export interface Configuration {
   readonly recoveries?: readonly ShardRecovery[];
 }
 
+/** H13: the decision that a process continues shard 0. It is part of the founding record, because no log could commit it. */
+export interface FirstShardRecovery extends Pick<ShardRecovery, 'generation' | 'id'> {
+  /** For each shard, the highest generation that the survivors had reached. A process with a higher one must not join. */
+  readonly surveyed: readonly number[];
+  /** How many of the newest ancestors of the cluster may join with their data. A recovery by section 2.17 excludes all earlier ones. */
+  readonly joinable: number;
+}
+
+/** The decision of shard 0 that a process continues a shard as its only voter. */
+export interface ShardRecovery {
+  readonly shard: number;
+  /** The generation that the survivor begins. No other process ever receives the same one. */
+  readonly generation: number;
+  /** The survivor. */
+  readonly id: MemberId;
+  readonly name: string;
+  /** Whether the operator has given up the keys, so that the survivor needs no copy. */
+  readonly isEmpty: boolean;
+}
+
 /** A row of member names for each shard. That of shard 0 is empty, because all members hold it. */
 export type PlacementTable = readonly (readonly string[])[];
 
@@ -109,6 +129,12 @@ export function membersOfRow(placed: Placed, shard: number): Member[] {
   const row = rowOf(placed, shard);
   return placed.members.filter(({ name }) => row.includes(name));
 }
+
+/** Returns `voter` as the successor of `member`. A removal that has begun continues. */
+export const inPlaceOf = ({ isLeaving }: Member, voter: Member): Member => ({
+  ...voter,
+  ...(isLeaving && { isLeaving }),
+});
 
 /** Returns the configuration with which the log of a shard begins, from the founding record of its cluster. */
 export function firstConfiguration(

@@ -59,7 +59,6 @@ export class Follower {
     // Without these two signs, the leader may not have committed its no-op entry yet.
     if (message.leased || message.echoAt > 0) this.#core.checkLeaderIndex(message.commit);
     log.native.heartbeat(now, message.commit, message.time);
-    const { wantsLog, lacksData } = holding.request();
     if (message.echoAt > 0 && message.echoAt <= now) {
       this.#measureDelay(message);
       // An older pair is kept until its index is applied. If each heartbeat replaced it, a follower that
@@ -76,8 +75,7 @@ export class Follower {
       readRound: message.readRound,
       repliedAt: now,
       wantsLease: this.readLease.request(),
-      wantsLog,
-      lacksData,
+      ...holding.request(),
       isReplaying: this.#isReplaying,
     });
   }

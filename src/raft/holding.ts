@@ -1,9 +1,11 @@
 import type { Core } from './core.js';
-import type { HeartbeatReply, Milliseconds, SnapshotMark } from './types.js';
+import { Supply } from './native-log.js';
+import type { Progress } from './progress.js';
+import type { FollowerStatus, HeartbeatReply, Milliseconds, SnapshotMark } from './types.js';
 
 /**
- * What a process has of its shard, and what it asks the leader for. This class is for a process that always follows the log and
- * keeps the data. With the option `copies`, `PartialHolding` takes its place.
+ * What each process has of a shard, and so what a leader sends to it. With this class, all processes always follow the log and
+ * keep the data. With the option `copies`, `PartialHolding` takes its place.
  */
 export class Holding {
   protected readonly core: Core;
@@ -22,11 +24,6 @@ export class Holding {
     return this.core.votes || this.core.mayBeNeeded;
   }
 
-  /** Whether a leader sends the log to each follower, also to one that has no vote and does not ask for it. */
-  get sendsLogToAll(): boolean {
-    return true;
-  }
-
   /** Returns what the reply to a heartbeat asks of the leader. */
   request(): Pick<HeartbeatReply, 'wantsLog' | 'lacksData'> {
     return ALL_ENTRIES;
@@ -41,6 +38,26 @@ export class Holding {
   noteUse(_at: Milliseconds): void {}
   /** The host has loaded a snapshot. */
   restore(): void {}
+
+  /** Whether each follower learns of a new leader from its first entry. Otherwise a heartbeat has to leave at once. */
+  get sendsLogToAll(): boolean {
+    return true;
+  }
+
+  /** On the leader: returns what a follower may receive. */
+  supplyOf(_follower: Progress, _votes: boolean): number {
+    return Supply.entries;
+  }
+
+  /** On the leader: returns the status of a follower, or undefined if it does not count as one. */
+  statusOf(follower: Progress, votes: boolean): FollowerStatus | undefined {
+    return follower.status(votes);
+  }
+
+  /** On the leader: a follower has sent its newest {@link request}. */
+  requested(_follower: Progress, _votes: boolean, _reply: HeartbeatReply): void {}
+  /** On the leader: a follower has replied to a snapshot. */
+  loaded(_follower: Progress): void {}
 }
 
 const ALL_ENTRIES = { wantsLog: true, lacksData: false } as const;

@@ -56,7 +56,6 @@ export class Leadership {
     this.#grants = new Grants(core, this.lease, this.replication, promises);
     this.#tickedAt = core.now;
     core.log.append(core.now, 'noop', core.time());
-    // A process that receives no entries learns of this leader only from a heartbeat.
     this.#heartbeatAt = core.holding.sendsLogToAll ? this.#nextHeartbeat() : core.now;
   }
 

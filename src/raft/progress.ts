@@ -27,12 +27,9 @@ export class Progress {
   /** The oldest heartbeat reply that {@link echo} could not return yet, and when it arrived by the leader's clock. */
   #unconfirmed: { readonly repliedAt: Milliseconds; readonly arrivedAt: Milliseconds } | undefined;
   #echoAt: Milliseconds = 0;
-  /** What the follower has reported in its newest heartbeat reply. */
-  wantsLog = false;
-  lacksData = false;
-  /** G9: what the follower has reported in the same reply. */
+  /** G9: what the follower has reported in its newest heartbeat reply. */
   isReplaying = false;
-  /** Replies to heartbeats up to this time are outdated for these three fields. */
+  /** Replies to heartbeats up to this time are outdated for what the follower reports of itself. */
   reportedAt: Milliseconds = Number.NEGATIVE_INFINITY;
   /** The number of snapshot transfers that have failed in a row. */
   failedSnapshots = 0;
@@ -112,8 +109,7 @@ export class Progress {
   }
 
   status(votes: boolean): FollowerStatus {
-    const { id, match, lostState, lacksData, isReplaying } = this;
-    const state = lacksData && this.state === 'replicate' ? 'probe' : this.state;
-    return { id, votes, match, state, lostState, lacksData, isReplaying };
+    const { id, match, state, lostState, isReplaying } = this;
+    return { id, votes, match, state, lostState, isReplaying };
   }
 }

@@ -75,8 +75,8 @@ export class Reads {
    * Starts a round for the reads that arrived since the last one. E7: `allowed` is false until the commit
    * index covers every acknowledged write.
    */
-  startRound(allowed: boolean): boolean {
-    if (!allowed) return false;
+  startRound(allowed: boolean): void {
+    if (!allowed) return;
     let started = false;
     for (let at = this.#pending.length - 1; at >= 0; at--) {
       const read = this.#pending[at];
@@ -86,7 +86,6 @@ export class Reads {
       started = true;
     }
     if (started) this.#round++;
-    return started;
   }
 
   /**

@@ -56,9 +56,8 @@ export class Replication {
       progress.fields = fields.subarray(at * FOLLOWER_FIELDS);
   }
 
-  /** Whether a follower receives the log. The other ones only get heartbeats. */
-  #receivesLog({ id, wantsLog }: Progress): boolean {
-    return this.#core.holding.sendsLogToAll || wantsLog || this.#voters.includes(id);
+  #votes({ id }: Progress): boolean {
+    return this.#voters.includes(id);
   }
 
   progress(id: MemberId): Progress | undefined {
@@ -101,8 +100,7 @@ export class Replication {
   }
 
   status(): FollowerStatus[] {
-    const following = [...this.all].filter((progress) => this.#receivesLog(progress));
-    return following.map((progress) => progress.status(this.#voters.includes(progress.id)));
+    return [...this.all].flatMap((one) => this.#core.holding.statusOf(one, this.#votes(one)) ?? []);
   }
 
   takeSnapshots(): MemberId[] {
@@ -123,27 +121,26 @@ export class Replication {
 
   /** Tells the log what each follower may receive now. */
   supply(): void {
+    const { holding, log } = this.#core;
     for (const progress of this.all) {
-      const needed = progress.lacksData ? Supply.snapshot : Supply.entries;
-      const supply = this.maySendTo(progress.id) && this.#receivesLog(progress) ? needed : Supply.nothing;
-      if (supply !== progress.supply) this.#core.log.native.setSupply(progress.id, supply);
+      const supply = this.maySendTo(progress.id)
+        ? holding.supplyOf(progress, this.#votes(progress))
+        : Supply.nothing;
+      if (supply !== progress.supply) log.native.setSupply(progress.id, supply);
       progress.supply = supply;
     }
   }
 
   onHeartbeatReply(progress: Progress, message: HeartbeatReply): void {
-    const { log, now } = this.#core;
+    const { holding, now } = this.#core;
     progress.acknowledged(message.sentAt);
     progress.round = Math.max(progress.round, message.readRound);
     progress.roundTripMs = now - progress.ackedAt;
     progress.replied(message.repliedAt, now);
     if (message.sentAt <= progress.reportedAt) return;
     progress.reportedAt = message.sentAt;
-    progress.wantsLog = message.wantsLog;
-    progress.lacksData = message.lacksData;
     progress.isReplaying = message.isReplaying;
-    // A follower that asks again later must not count as current before it has replied to entries (rule C3).
-    if (!this.#receivesLog(progress)) log.native.probeEnd(now, progress.id);
+    holding.requested(progress, this.#votes(progress), message);
   }
 
   /** The follower loaded the snapshot, or refused it because its log is as long. In both cases it has `index`. */
@@ -151,11 +148,7 @@ export class Replication {
     const { log, now } = this.#core;
     progress.acknowledged(message.sentAt);
     progress.failedSnapshots = 0;
-    if (progress.lacksData) {
-      // Heartbeats use the other connection, so a reply from before the load can still arrive. It would cause another snapshot.
-      progress.lacksData = false;
-      progress.reportedAt = now;
-    }
+    this.#core.holding.loaded(progress);
     log.native.snapshotReplied(now, progress.id, message.index);
   }
 

@@ -371,7 +371,7 @@ export interface FollowerStatus {
   /** I4: the follower lost acknowledged data, and no longer counts for commits. */
   readonly lostState: boolean;
   /** H7: the follower has dropped its data, and needs a snapshot that is not older than its commit index. */
-  readonly lacksData: boolean;
+  readonly lacksData?: boolean;
   /** G9: the follower still has to apply many committed entries, and would do that before it serves as the leader. */
   readonly isReplaying: boolean;
 }

@@ -3,9 +3,9 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { dirname, join } from 'node:path';
 import { Keyspace } from 'holdfast';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { storedConfiguration } from '../../dist/cluster/offline/stored-configuration.js';
 import { systemIo } from '../../dist/cluster/shard/platform.js';
 import { SnapshotStore } from '../../dist/cluster/snapshot/snapshot-store.js';
+import { storedConfiguration } from '../../dist/cluster/spread/offline.js';
 import { Identity, shardDirectory } from '../../dist/log/identity.js';
 import { LogFile } from '../../dist/log/log-file.js';
 import type { LogRecord } from '../../src/log/log-records.js';

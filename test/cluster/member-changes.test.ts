@@ -1,13 +1,15 @@
 import { describe, expect, it, vi } from 'vitest';
 import type { Clock } from '../../src/cluster/clock.js';
-import { MemberChanges } from '../../src/cluster/members/member-changes.js';
+import { LeaderReports } from '../../src/cluster/leader-reports.js';
+import { MemberChanges, type MemberChangesDeps } from '../../src/cluster/members/member-changes.js';
+import { SpreadMembers } from '../../src/cluster/spread/worker/spread-members.js';
 import type { ConnectedPeer, Network } from '../../src/cluster/transport.js';
 import { revisionOf, votersOf } from '../../src/raft/configuration.js';
 import type { MemberId } from '../../src/raft/types.js';
 import { Cluster } from '../raft/cluster.js';
 
 /** Elects peer 1, which is connected to the processes in `up`. `run` passes two seconds. */
-function lead(cluster: Cluster, up: readonly MemberId[], shard = 0) {
+function lead(cluster: Cluster, up: readonly MemberId[], shard = 0, isSpread = false) {
   for (const id of cluster.ids) if (id !== 1 && !up.includes(id)) cluster.crash(id);
   cluster.elect(1);
   const memberOf = (id: MemberId) => ({ id, name: `p${id}`, address: '' });
@@ -22,7 +24,7 @@ function lead(cluster: Cluster, up: readonly MemberId[], shard = 0) {
   const connected = new Map(up.map((id) => [id, peerOf(id)]));
   const members = undefined as Network['members'];
   const network = { connected, members, isUp: (id: MemberId) => connected.has(id) };
-  const changes = new MemberChanges({
+  const deps: MemberChangesDeps = {
     shard,
     self: peerOf(1),
     peers: [],
@@ -37,7 +39,10 @@ function lead(cluster: Cluster, up: readonly MemberId[], shard = 0) {
       recover: (next) => cluster.do(1, (raft) => raft.recover(cluster.now, next)),
       transfer: (to = 0) => cluster.do(1, (raft) => raft.transfer(cluster.now, to)),
     },
-  });
+  };
+  const changes = isSpread
+    ? new SpreadMembers({ ...deps, reports: new LeaderReports(deps.clock), machine: { memory: () => null } })
+    : new MemberChanges(deps);
   const run = () => {
     for (let i = 0; i < 40; i++) {
       changes.tick();
@@ -135,7 +140,7 @@ describe('a departure (C12)', () => {
     'with spread data waits for the successors of others unless each row can spare it: %j',
     (row, isSpared) => {
       const cluster = new Cluster({ peers: 5 });
-      const { changes, run, connected } = lead(cluster, [2, 3, 4]);
+      const { changes, run, connected } = lead(cluster, [2, 3, 4], 0, true);
       connected.set(6, { ...(connected.get(2) ?? expect.fail('not connected')), id: 6, name: 'p5' });
       const { configuration } = cluster.raft(1).members;
       cluster.do(1, (raft) => raft.change(cluster.now, { ...configuration, placement: [[], row] }));

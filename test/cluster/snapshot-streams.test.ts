@@ -105,7 +105,11 @@ class Peer {
         return 0;
       },
       snapshotLoaded: () => note('loaded'),
-      role: { lacksEntry: (index) => index > this.applied, snapshotFields: () => ({}) },
+      role: {
+        lacksEntry: (index) => index > this.applied,
+        beginsAnew: () => false,
+        snapshotFields: () => ({}),
+      },
       raft: {
         base: this.base,
         followers: () => [],

@@ -97,7 +97,11 @@ const setUp = (overrides: Overrides = {}) => {
       compact: () => note('compact'),
       limitWrites: () => 0,
       snapshotLoaded: () => note('loaded'),
-      role: { lacksEntry: (index) => index > parts.machine.applied, snapshotFields: () => ({}) },
+      role: {
+        lacksEntry: (index) => index > parts.machine.applied,
+        beginsAnew: () => false,
+        snapshotFields: () => ({}),
+      },
       raft: {
         base: { index: 0, term: 0 },
         followers: () => [],

@@ -55,6 +55,7 @@ function next({
       isVolatile,
       hasData: (id) => id !== self.id && !copying.includes(id),
       isOverdue: ({ id }) => overdue.includes(id),
+      stays: () => true,
     },
   ).next();
 }

@@ -3,10 +3,10 @@
 import { gapOf, planRecoveries } from '../../src/cluster/spread/recovery-plan.js';
 import type { PlannedRecovery, Survey } from '../../src/engine/spread-requests.js';
 import { HoldfastError } from '../../src/errors.js';
-import type { Configuration } from '../../src/raft/configuration.js';
+import type { Configuration, ShardRecovery } from '../../src/raft/configuration.js';
 import { rowOf } from '../../src/raft/configuration.js';
-import { generationOf, type ShardRecovery } from '../../src/raft/generation.js';
 import { majority } from '../../src/raft/quorum.js';
+import { generationOf } from '../../src/raft/spread/generation.js';
 import { check } from './checkers/violation.js';
 import type { Peer } from './peer.js';
 import type { Process } from './process.js';

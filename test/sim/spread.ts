@@ -13,7 +13,7 @@ import {
   rowOf,
   votersOf,
 } from '../../src/raft/configuration.js';
-import { generationOf, startOf } from '../../src/raft/generation.js';
+import { generationOf, startOf } from '../../src/raft/spread/generation.js';
 import { holdingOf } from '../../src/raft/spread/partial-holding.js';
 import type { Entry, MemberId } from '../../src/raft/types.js';
 import { plannedMoves } from '../support/planned-moves.js';

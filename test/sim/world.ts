@@ -12,9 +12,9 @@ import { FrameKind, frameHeaderBytes, shardOfFrame } from '../../src/net/codec/f
 import { decodeMessage } from '../../src/net/codec/message-codec.js';
 import type { PeerConnection } from '../../src/net/peer-link.js';
 import { type Configuration, electorateOf, quorumOf, votersOf } from '../../src/raft/configuration.js';
-import { generationOf } from '../../src/raft/generation.js';
 import type { Raft } from '../../src/raft/raft.js';
 import { Rules } from '../../src/raft/rules.js';
+import { generationOf } from '../../src/raft/spread/generation.js';
 import type { Entry, MemberId, Message } from '../../src/raft/types.js';
 import { ENTRY_BYTES, unpackMessage } from '../support/log-messages.js';
 import { ArchiveWatch } from './archive/watch.js';

@@ -11,7 +11,7 @@ import {
 } from '../../src/cluster/spread/recovery-plan.js';
 import type { ShardCopy, Survey } from '../../src/engine/spread-requests.js';
 import type { Configuration } from '../../src/raft/configuration.js';
-import { startOf } from '../../src/raft/generation.js';
+import { startOf } from '../../src/raft/spread/generation.js';
 
 const nameOf = (id: number) => `p${id}`;
 const DECIDED: Configuration = {

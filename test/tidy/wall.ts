@@ -27,7 +27,7 @@ export const CHOOSERS: Readonly<Record<string, string>> = {
 const DESCRIBERS = [
   /^src\/options\//,
   // Formats of files and frames.
-  /^src\/(raft\/configuration|log\/identity|net\/handshake|cluster\/(snapshot\/snapshot-store|offline\/stored-configuration))\.ts$/,
+  /^src\/(raft\/configuration|log\/identity|net\/handshake|cluster\/snapshot\/snapshot-store)\.ts$/,
   // The status, and its displays.
   /^src\/(status|monitoring|cli|console\/page)\//,
   /^src\/(console\/cluster\/event-texts|cluster\/(store-status|worker\/shard-status|app\/(metrics|opening)))\.ts$/,
@@ -40,7 +40,7 @@ const DECLARERS = [
   // The public API, whose documentation has to say what the option changes.
   /^src\/(index|errors|events|health|limits|store|engine\/saves|rdb\/consistency|rdb-tools\/remote\/index)\.ts$/,
   // Messages between processes and threads, and the functions of the addon.
-  /^src\/(raft\/(types|generation|native-log)|net\/codec\/frame|cluster\/(protocol|reports\/reports))\.ts$/,
+  /^src\/(raft\/(types|native-log)|net\/codec\/frame|cluster\/(protocol|reports\/reports))\.ts$/,
   /^src\/(engine\/member-requests|native\/addon(-log|-subscriber)?)\.ts$/,
   // The interfaces from which the choosers learn of the option.
   /^src\/(engine\/engine|commands\/executor|resp\/nodes)\.ts$/,
@@ -53,7 +53,7 @@ const NAMES =
 const USES =
   /\.(?:setGuest|guestOutcomes|replica(?:SetGuests|TakeGuestOutcomes|Read|Memory|DivideLimit))\(|\b(?:type|action|event)(?::| ===) '(?:reads|holds|outcomes|borrow|cutOff)'/;
 /** Fields that other code may declare and pass on, but not test. A lock can be held, too. */
-const FIELD = String.raw`(?:copies|placement|spread|moves|leaderReads|localSlots|isDropped|isEligible|awaitsMove|awaitsVoter|(?<!(?:lock\??|this)\.)isHeld)`;
+const FIELD = String.raw`(?:copies|placement|spread|moves|leaderReads|localSlots|isDropped|isEligible|lacksData|wantsLog|awaitsMove|awaitsVoter|(?<!(?:lock\??|this)\.)isHeld)`;
 const TESTS = new RegExp(
   [
     String.raw`\b${FIELD}(?: [=!]== (?:undefined|true|false)| &&| \|\|| \?\?? |\?\.(?!copies\b))`,

@@ -3,7 +3,6 @@ import { crc32 } from 'node:zlib';
 import type { ArchiveCalls, Chain, Target } from '../../archive/archive.js';
 import { compareMarks, NO_ENTRY, names, OBJECT_BYTES, type SnapshotFacts } from '../../archive/layout.js';
 import type { CheckedBackupOptions } from '../../archive/options.js';
-import { generationOf } from '../../raft/generation.js';
 import type { LogIndex, MemberId, Milliseconds, SnapshotMark, Term } from '../../raft/types.js';
 import type { LeaderReports } from '../leader-reports.js';
 import type { Failure, ShardBackup, ShardReport } from '../protocol.js';
@@ -419,14 +418,11 @@ export class Uploader {
     if (chain === this.#chain) this.#note(tip, beganAtMs || undefined);
   }
 
-  /**
-   * A log that only begins after the tip has a gap. One that has other entries there has lost some, and that must be said. A
-   * new generation skips indexes, so nobody can tell afterwards whether its survivor had the tip.
-   */
+  /** A log that only begins after the tip has a gap. One that has other entries there has lost some, and that must be said. */
   #reportFork(state: Chain, snapshot: SnapshotMark): void {
     const { shard, host } = this.#shard;
     const { tip } = state;
-    const isGap = tip.index < host.raft.base.index && generationOf(tip.term) === generationOf(snapshot.term);
+    const isGap = tip.index < host.raft.base.index && !host.role.beginsAnew(tip.term, snapshot.term);
     if (tip.index === 0 || isGap || (this.contains(tip) && this.#hasSameTip(state))) return;
     const text = `shard ${shard} may continue without writes that ${this.#deps.options.to} has, up to entry ${tip.index} of term ${tip.term}`;
     this.#deps.onFork(`${text}. They stay there for backup.retentionMs; see \`holdfast backups list\``);

@@ -192,7 +192,7 @@ export class MemberChanges {
 
   /** Only committed members show that a change has begun, because a change of the leader can discard newer ones. */
   #advance(committed: Configuration, request: MemberChange): MemberReply {
-    const hasBegun = isRecorded(request, committed.members);
+    const hasBegun = isRecorded(request, committed.members.filter(this.stays));
     if (request.hasBegun && !hasBegun)
       throw new HoldfastError(
         'ABORTED',
@@ -342,6 +342,11 @@ export class MemberChanges {
     return unlisted?.reason ?? `${name} is not connected. Start it with the addresses of the members`;
   }
 
+  /** Whether no removal of a member has begun. Here a removal takes a single change, after which the member is gone. */
+  protected stays(this: void, _member: Member): boolean {
+    return true;
+  }
+
   /** Returns the groups of members that each need a majority. */
   protected groupsOf({ members }: Configuration): readonly (readonly Member[])[] {
     return [members];
@@ -352,6 +357,7 @@ export class MemberChanges {
     const now = clock.now();
     return new Succession(configuration, {
       self: this.#self,
+      stays: this.stays,
       connected: network.connected.values(),
       voters,
       isVolatile,
@@ -477,7 +483,7 @@ export function hasReached(current: Configuration, next: Configuration): boolean
 
 /** Whether `members` contain the change, although votes and shards may still have to follow. */
 function isRecorded(change: MemberChange, members: readonly Member[]): boolean {
-  const stays = (name: string) => members.some((member) => member.name === name && !member.isLeaving);
+  const stays = (name: string) => members.some((member) => member.name === name);
   if (change.action === 'replace') return !stays(change.name) && stays(change.by);
   return change.action === 'remove' ? !stays(change.name) : stays(change.name);
 }

@@ -8,6 +8,7 @@
 import {
   type Configuration,
   type Departure,
+  inPlaceOf,
   isNew,
   type Member,
   memberOf,
@@ -43,6 +44,8 @@ export interface Situation {
   readonly hasData: (id: MemberId) => boolean;
   /** Whether no process with the name of a member has been connected for so long that it is given up. */
   readonly isOverdue: (member: Member) => boolean;
+  /** Whether no removal of a member has begun. */
+  readonly stays: (member: Member) => boolean;
 }
 
 /** The members of a configuration and the running processes, as one process sees them at one moment. */
@@ -147,7 +150,9 @@ export class Succession {
   successorsOf(member: Member): Member[] {
     const namesakes = this.#candidates().filter(({ name, id }) => name === member.name && id !== member.id);
     const isGivenUp =
-      !isNew(member) && !member.isLeaving && (this.#passesOn(member.id) || this.#situation.isOverdue(member));
+      !isNew(member) &&
+      this.#situation.stays(member) &&
+      (this.#passesOn(member.id) || this.#situation.isOverdue(member));
     return isGivenUp ? [...namesakes, ...this.#spares()] : namesakes;
   }
 
@@ -192,8 +197,7 @@ export class Succession {
   /** C4: returns the members with the process that should vote at position `at`, under its present name and address. */
   #withVoterAt(members: readonly Member[], at: number): readonly Member[] {
     const member = members[at] as Member;
-    const withVoter = (voter: Member) =>
-      members.with(at, { ...voter, ...(member.isLeaving && { isLeaving: true }) });
+    const withVoter = (voter: Member) => members.with(at, inPlaceOf(member, voter));
     if (!this.isVacant(member))
       return withVoter(this.#candidates().find(({ id }) => id === member.id) ?? member);
     const ready = this.successorsOf(member).filter(({ id }) => this.#situation.hasData(id));

@@ -10,7 +10,6 @@ import { connectClient } from '../../net/status-client.js';
 import type { PeerCredentials } from '../../net/tls.js';
 import {
   type Configuration,
-  electorateOf,
   encodeConfiguration,
   type Member,
   memberIdOf,
@@ -20,9 +19,7 @@ import { majority } from '../../raft/quorum.js';
 import { newestTime } from '../entry-payload.js';
 import { recoveredFounding } from '../members/founding.js';
 import { type ListedEntry, listEntries } from '../members/log-listing.js';
-import { firstPlacement } from '../spread/placement-table.js';
-import { missingShardsError } from '../spread/recovery-plan.js';
-import { storedConfiguration } from './stored-configuration.js';
+import { awaitedMembers, tablesOf } from '../spread/offline.js';
 
 /** Options of {@link recoverCluster}. */
 export interface RecoverOptions extends PeerCredentials {
@@ -94,39 +91,6 @@ export async function recoverCluster(options: RecoverOptions): Promise<readonly 
   } finally {
     lock.release();
   }
-}
-
-/**
- * Returns the members of a cluster that is made of an RDB file, or undefined for a survivor.
- *
- * The placement table gives no shard to a new member until it votes (rule H4). Such a member would be open as soon as it has
- * shard 0, while all other shards have their only copy on the first member. So with `copies`, the members count as ones that
- * return. They are in the first table, and `open()` waits for their shards (rule C13).
- */
-function awaitedMembers({ members, copies }: RecoverOptions): readonly Member[] | undefined {
-  return copies === undefined ? members : members?.map((member) => ({ ...member, hasLeft: true }));
-}
-
-/**
- * Returns the placement table of a new cluster with spread data. Throws `NOT_ALLOWED` unless the survivor `id` votes in all shards.
- * Its files can also contain a shard that it has once followed without a vote, but that state can have any age.
- */
-async function tablesOf(
-  { dir, name, copies }: RecoverOptions,
-  founding: FoundingRecord,
-  members: readonly Member[],
-  id: number,
-): Promise<Pick<Configuration, 'copies' | 'placement'>> {
-  if (copies !== undefined) return { copies, placement: firstPlacement(members, founding.shards, copies) };
-  if (founding.copies === undefined) return {};
-  const missing: number[] = [];
-  for (let shard = 1; shard < founding.shards; shard++) {
-    const configuration = await storedConfiguration(dir, shard, founding);
-    if (configuration === undefined || !electorateOf(configuration).includes(id)) missing.push(shard);
-  }
-  const { placement = founding.placement ?? [] } = (await storedConfiguration(dir, 0, founding)) ?? {};
-  if (missing.length > 0) throw missingShardsError(name, { members, outgoing: [], placement }, missing);
-  return { copies: founding.copies, placement };
 }
 
 /**

@@ -1,4 +1,3 @@
-import { generationOf } from '../../raft/generation.js';
 import { Condition, Field } from '../../raft/native-log.js';
 import type { Milliseconds, ReadState, Term } from '../../raft/types.js';
 import { Barriers } from './barriers.js';
@@ -57,11 +56,9 @@ export class OwnCalls {
   }
 
   /** The leader or the connection to it has changed, so all calls are sent again (rule X3). */
-  resend(): void {
+  resend(role: Pick<ShardRole, 'beginsAnew'>): void {
     const { clock, raft, replicated } = this.#deps;
-    // A failover keeps the generation and the session. In a new generation (rule L4), the remaining log may lack requests that
-    // already have their replies. The leader would wait for their numbers for ever, so a new session begins.
-    if (generationOf(raft.term) > generationOf(this.#term)) replicated.native.restartSession();
+    if (role.beginsAnew(this.#term, raft.term)) replicated.native.restartSession();
     if (raft.term > this.#term) this.barriers.forgetIndexAfter(replicated.get(Field.commit));
     this.#term = raft.term;
     replicated.native.leaderChanged(clock.now());

@@ -1,5 +1,5 @@
 import type { FrameKind } from '../../net/codec/frame.js';
-import type { Heartbeat, LogIndex, MemberId, Milliseconds, ReadState } from '../../raft/types.js';
+import type { Heartbeat, LogIndex, MemberId, Milliseconds, ReadState, Term } from '../../raft/types.js';
 import type { HostStatus, ToShard } from '../protocol.js';
 import type { ShardHostDeps } from './shard-host.js';
 
@@ -49,6 +49,11 @@ export class ShardRole {
   /** Whether the keyspace lacks the effect of the entry at `index`. A role that drops its keys also lacks an applied one. */
   lacksEntry(index: LogIndex): boolean {
     return index > this.#deps.machine.applied;
+  }
+
+  /** Whether the log of the term `later` need not continue that of `earlier`. A failover always continues it. */
+  beginsAnew(_earlier: Term, _later: Term): boolean {
+    return false;
   }
 
   /** Called with each heartbeat of a current leader. */

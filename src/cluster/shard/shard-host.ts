@@ -180,7 +180,7 @@ export class ShardHost {
     this.raft.peerUp(this.#clock.now(), peer);
     // Requests that were under way on the previous connection may be lost, although the leader is the same
     // (rule X3).
-    if (peer === this.raft.leader) this.#own.resend();
+    if (peer === this.raft.leader) this.#own.resend(this.role);
     this.flush();
   }
 
@@ -469,7 +469,7 @@ export class ShardHost {
     if (!hasLeaderChanged) return;
     this.#digests.clear();
     this.role.leaderChanged();
-    this.#own.resend();
+    this.#own.resend(this.role);
   }
 
   /** Tells the observer the time, and when the log has last received entries. Returns the time. */

@@ -128,7 +128,7 @@ export class StateMachine {
 
   /** Continues after a snapshot. The keyspace must already contain its keys. */
   restore(mark: SnapshotMark, state: MachineState): void {
-    // The snapshot that begins a generation has a term in which no entry was applied (see `raft/generation.ts`).
+    // A snapshot that was made without the log can have a term in which no entry was applied.
     const isListed = state.terms.at(-1)?.term === mark.term;
     const terms = isListed ? state.terms : [...state.terms, mark];
     native.replicaRestore(this.id, mark.index, { ...state, terms });

@@ -12,7 +12,6 @@ import {
   type SnapshotChunk,
   type SnapshotOffer,
 } from '../../net/codec/snapshot-codec.js';
-import { generationOf } from '../../raft/generation.js';
 import type { MemberId, SnapshotMark } from '../../raft/types.js';
 import { LOST_COMMIT } from '../comparison.js';
 import { createDraft, type Draft } from './draft.js';
@@ -51,6 +50,8 @@ export interface ReceiverDeps extends SnapshotsDeps {
   readonly track: (work: Promise<void>) => void;
   /** Returns the snapshot that this peer is taking itself, if any. */
   readonly taking: () => Promise<unknown> | undefined;
+  readonly onBegun: () => void;
+  readonly onFailed: (reason: string) => void;
 }
 
 /** The receiving side of the transfers of one shard. It handles one transfer at a time. */
@@ -59,8 +60,6 @@ export class SnapshotReceiver {
   #incoming: IncomingTransfer | undefined;
   /** The newest reply to each peer that could not be sent because its connection was full. */
   readonly #unsentReplies = new Map<MemberId, Uint8Array>();
-  #offers = 0;
-  #refusal: string | undefined;
   #closed = false;
 
   constructor(deps: ReceiverDeps) {
@@ -70,17 +69,6 @@ export class SnapshotReceiver {
   /** Whether a snapshot is being received or loaded. */
   get isReceiving(): boolean {
     return this.#incoming !== undefined;
-  }
-
-  /** The number of snapshots that this peer has begun to receive or was refused, and why the last failed attempt has ended. */
-  get attempts(): { readonly count: number; readonly refusal: string | undefined } {
-    return { count: this.#offers, refusal: this.#refusal };
-  }
-
-  /** The leader cannot offer the snapshot that this peer needs. That counts as a failed attempt. */
-  onRefusal(reason: string): void {
-    this.#offers++;
-    this.#refusal = reason;
   }
 
   /** Ends a stale transfer, and sends the replies that have waited for their connection. */
@@ -117,14 +105,14 @@ export class SnapshotReceiver {
       return;
     }
     if (before !== undefined) this.#reject(before, 'a newer snapshot is offered');
-    this.#offers++;
+    this.#deps.onBegun();
     let draft: Draft;
     try {
       draft = createDraft(this.#deps, offer);
     } catch (error) {
       // Without a directory, the draft needs a thread, which the system may refuse. The leader offers again.
-      this.#refusal = messageOf(error);
-      this.#refuse(from, offer.transfer, this.#refusal);
+      this.#deps.onFailed(messageOf(error));
+      this.#refuse(from, offer.transfer, messageOf(error));
       return;
     }
     this.#incoming = {
@@ -292,20 +280,19 @@ export class SnapshotReceiver {
    *
    * Suppose that a replica has applied entries which a majority then loses, and that it returns after the next leader has
    * compacted its log. No `append` can show the conflict any more. The snapshot would silently undo writes that the
-   * application has read or made, and the session of the replica would be ahead of the one in the snapshot. Only a
-   * new generation may replace the state in this way, because it also begins new sessions (rule L4).
+   * application has read or made, and the session of the replica would be ahead of the one in the snapshot.
    */
   #hasAppliedLostEntry(mark: SnapshotMark, { terms }: SnapshotState): boolean {
     const { applied, appliedTerm } = this.#deps.machine;
-    if (this.#deps.host.role.lacksEntry(applied) || generationOf(mark.term) > generationOf(appliedTerm))
-      return false;
+    const { role } = this.#deps.host;
+    if (role.lacksEntry(applied) || role.beginsAnew(appliedTerm, mark.term)) return false;
     const start = terms.findLast(({ index }) => index <= applied);
     return start !== undefined && start.term !== appliedTerm;
   }
 
   /** Ends a transfer and informs the sender. */
   #reject(incoming: IncomingTransfer, reason: string): void {
-    if (!incoming.ended) this.#refusal = reason;
+    if (!incoming.ended) this.#deps.onFailed(reason);
     this.#abandon(incoming);
     this.#refuse(incoming.from, incoming.offer.transfer, reason);
   }

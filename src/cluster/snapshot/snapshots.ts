@@ -78,6 +78,8 @@ export class Snapshots {
       ...guarded,
       track: (work) => this.#track(work),
       taking: () => this.#taking,
+      onBegun: () => this.receiving(),
+      onFailed: (reason) => this.notReceived(reason),
     });
     this.#dueFraction = this.#randomDueFraction();
   }
@@ -423,6 +425,9 @@ export class Snapshots {
 
   /** Called when a snapshot has failed, and the pause before the next one begins. */
   protected failedWith(_error: unknown): void {}
+  /** Called when this peer begins to receive a snapshot, and when that has failed. */
+  protected receiving(): void {}
+  protected notReceived(_reason: string): void {}
 
   #guard(work: () => void): void {
     if (!this.#closed) this.#deps.guard(work);

@@ -1,7 +1,7 @@
 /** The founding records of a cluster with spread data. */
 import { digestOf } from '../../base/digest.js';
 import type { FoundingRecord } from '../../log/identity.js';
-import type { FirstShardRecovery } from '../../raft/generation.js';
+import type { FirstShardRecovery } from '../../raft/configuration.js';
 import { ancestorsAfter } from '../members/founding.js';
 import { firstPlacement } from './placement-table.js';
 

@@ -4,15 +4,14 @@ import { NO_ENTRY } from '../../archive/layout.js';
 import type { ShardId } from '../../engine/router.js';
 import type { Connections, PlannedRecovery, ShardCopy, Survey } from '../../engine/spread-requests.js';
 import { HoldfastError } from '../../errors.js';
-import { type Configuration, revisionOf, rowOf } from '../../raft/configuration.js';
+import { type Configuration, revisionOf, rowOf, type ShardRecovery } from '../../raft/configuration.js';
+import { hasQuorum } from '../../raft/quorum.js';
 import {
   GENERATIONS_PER_CLUSTER,
   generationOf,
   nextGeneration,
-  type ShardRecovery,
   startOf,
-} from '../../raft/generation.js';
-import { hasQuorum } from '../../raft/quorum.js';
+} from '../../raft/spread/generation.js';
 import type { MemberId, SnapshotMark } from '../../raft/types.js';
 import { refused } from '../members/member-changes.js';
 

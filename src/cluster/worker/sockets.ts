@@ -361,19 +361,11 @@ export class Sockets implements Network {
       onBytes: (from, bytes, start, end) =>
         this.#membership.sharesCluster(from) ? this.#owner.offer(from, bytes, start, end) : start,
       onFrame: (from, frame) => this.#receive(from, frame),
-      onUp: (id, { name, address, role, ...hello }) => {
-        const { runId, zone, versions, syncsFirst } = hello;
-        this.#connect({
-          id,
-          runId,
-          name,
-          address,
-          ...(zone !== undefined && { zone }),
-          role,
-          syncsFirst,
-          newest: versions.newest,
-        });
-        this.#guardFounding(() => this.#membership.up({ name, address, role, ...hello }));
+      onUp: (id, hello) => {
+        const { runId, name, address, zone, role, versions, syncsFirst } = hello;
+        const member = { id, name, address, ...(zone !== undefined && { zone }) };
+        this.#connect({ ...member, runId, role, syncsFirst, newest: versions.newest });
+        this.#guardFounding(() => this.#membership.up(hello));
         this.#roster.announce();
         this.listed.tick();
       },

@@ -29,13 +29,12 @@ export interface Survivor {
 }
 
 /**
- * Whether shard 0 and all others with known voters have a majority. A shard that has not caught up yet needs no
- * recovery either, so the present connections to its voters also count.
+ * Whether all shards have a majority. A shard that has not caught up yet needs no recovery either, so the present
+ * connections to its voters also count.
  */
 function hasMajorities(shards: readonly HostStatus[], isUp: (id: MemberId) => boolean): boolean {
-  const known = shards.filter(({ ready, voters }) => ready || voters.length > 0);
   const works = (shard: HostStatus) => (shard.ready && shard.hasMajority) || hasQuorum(shard, isUp);
-  return known.some(({ shard }) => shard === 0) && known.every(works);
+  return shards.length > 0 && shards.every(works);
 }
 
 /**

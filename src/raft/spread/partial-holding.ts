@@ -1,7 +1,8 @@
 import type { Core } from '../core.js';
 import { Holding } from '../holding.js';
-import { Condition } from '../native-log.js';
-import type { LogIndex, Milliseconds, SnapshotMark } from '../types.js';
+import { Condition, Supply } from '../native-log.js';
+import type { Progress } from '../progress.js';
+import type { FollowerStatus, HeartbeatReply, LogIndex, Milliseconds, SnapshotMark } from '../types.js';
 
 /**
  * A process drops its data only after it has neither requested nor received entries for this time. A leader that still
@@ -23,6 +24,8 @@ export class PartialHolding extends Holding {
   /** The process follows the log until it knows whether the entries up to this index are committed. */
   #openIndex: LogIndex;
   #usedAt: Milliseconds;
+  /** On the leader: what each follower has asked for in its newest heartbeat reply. */
+  readonly #requests = new WeakMap<Progress, Pick<HeartbeatReply, 'wantsLog' | 'lacksData'>>();
 
   constructor(core: Core, { isOnRequest, isDropped }: Pick<PartialHolding, 'isOnRequest' | 'isDropped'>) {
     super(core);
@@ -49,6 +52,35 @@ export class PartialHolding extends Holding {
 
   override get sendsLogToAll(): boolean {
     return !this.isOnRequest;
+  }
+
+  /** H1: a follower without a vote only gets heartbeats, unless it asks for the log. */
+  override supplyOf(follower: Progress, votes: boolean): number {
+    const request = this.#requests.get(follower);
+    if (this.isOnRequest && !votes && !request?.wantsLog) return Supply.nothing;
+    return request?.lacksData ? Supply.snapshot : Supply.entries;
+  }
+
+  override statusOf(follower: Progress, votes: boolean): FollowerStatus | undefined {
+    const supply = this.supplyOf(follower, votes);
+    const status = supply === Supply.nothing ? undefined : follower.status(votes);
+    if (status === undefined || supply === Supply.entries) return status;
+    return { ...status, lacksData: true, state: status.state === 'replicate' ? 'probe' : status.state };
+  }
+
+  override requested(follower: Progress, votes: boolean, reply: HeartbeatReply): void {
+    const { log, now } = this.core;
+    this.#requests.set(follower, reply);
+    // A follower that asks again later must not count as current before it has replied to entries (rule C3).
+    if (this.supplyOf(follower, votes) === Supply.nothing) log.native.probeEnd(now, follower.id);
+  }
+
+  /** Heartbeats use the other connection, so a reply from before the load can still arrive. It would cause another snapshot. */
+  override loaded(follower: Progress): void {
+    const request = this.#requests.get(follower);
+    if (!request?.lacksData) return;
+    this.#requests.set(follower, { ...request, lacksData: false });
+    follower.reportedAt = this.core.now;
   }
 
   override request() {

@@ -1,4 +1,4 @@
-import { generationOf } from '../../../src/raft/generation.js';
+import { generationOf } from '../../../src/raft/spread/generation.js';
 import type { LogIndex, MemberId, SnapshotMark, Term } from '../../../src/raft/types.js';
 import { check } from './violation.js';
 

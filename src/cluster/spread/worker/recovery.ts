@@ -10,7 +10,7 @@ import { HoldfastError } from '../../../errors.js';
 import type { FoundingRecord, Identity } from '../../../log/identity.js';
 import { native } from '../../../native/addon.js';
 import { type Configuration, type Member, revisionOf } from '../../../raft/configuration.js';
-import { generationOf, startOf } from '../../../raft/generation.js';
+import { generationOf, startOf } from '../../../raft/spread/generation.js';
 import type { MemberId } from '../../../raft/types.js';
 import type { Backups } from '../../backup/backups.js';
 import { processClock } from '../../clock.js';

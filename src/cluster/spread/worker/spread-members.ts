@@ -87,6 +87,10 @@ export class SpreadMembers extends MemberChanges {
     if (!hasReached(current, next)) this.begin(current, next);
   }
 
+  protected override stays(this: void, member: Member): boolean {
+    return !member.isLeaving;
+  }
+
   /** Shard 0 is no measure for the others: it can spare one of five members, although that one has the only copy of a shard. */
   protected override groupsOf(configuration: Configuration): Member[][] {
     return (configuration.placement ?? [[]]).map((_, shard) => membersOfRow(configuration, shard));

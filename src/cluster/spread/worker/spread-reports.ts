@@ -3,7 +3,7 @@
 import type { MemberReply, MemberRequest } from '../../../engine/member-requests.js';
 import type { ShardId } from '../../../engine/router.js';
 import { type Configuration, membersOfRow, rowOf, votersOf } from '../../../raft/configuration.js';
-import { generationOf } from '../../../raft/generation.js';
+import { generationOf } from '../../../raft/spread/generation.js';
 import type { MemberId } from '../../../raft/types.js';
 import { waiting } from '../../members/member-changes.js';
 import type { ShardReport } from '../../protocol.js';

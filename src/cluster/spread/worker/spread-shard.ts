@@ -10,8 +10,9 @@ import {
   votersOf,
 } from '../../../raft/configuration.js';
 import { type Electorate, hasQuorum } from '../../../raft/quorum.js';
+import { generationOf } from '../../../raft/spread/generation.js';
 import { holdingOf } from '../../../raft/spread/partial-holding.js';
-import type { Heartbeat, LogIndex, MemberId, Milliseconds, ReadState } from '../../../raft/types.js';
+import type { Heartbeat, LogIndex, MemberId, Milliseconds, ReadState, Term } from '../../../raft/types.js';
 import type { SessionId } from '../../entry-payload.js';
 import type { LeaderReports } from '../../leader-reports.js';
 import type { HostStatus, ToShard } from '../../protocol.js';
@@ -175,6 +176,15 @@ export class SpreadShard extends ShardRole {
   /** H7: after a drop, the keyspace also lacks the last applied entry. No snapshot before that one is accepted. */
   override lacksEntry(index: LogIndex): boolean {
     return super.lacksEntry(this.#holding.isDropped ? index + 1 : index);
+  }
+
+  /**
+   * H11: the log of a new generation may lack requests that already have their replies. The leader would wait for their numbers
+   * for ever, so each process begins a new session. Therefore a snapshot of that generation may also replace applied entries.
+   * The generation skips indexes, so nobody can tell afterwards whether its survivor had the last entry of the archive.
+   */
+  override beginsAnew(earlier: Term, later: Term): boolean {
+    return generationOf(later) > generationOf(earlier);
   }
 
   override snapshotFields(): Pick<SnapshotState, 'isDropped'> {

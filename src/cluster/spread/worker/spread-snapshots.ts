@@ -20,6 +20,7 @@ export class SpreadSnapshots extends Snapshots {
    * shard has a snapshot, and would wait in vain if the shards took turns to upload one.
    */
   postponedUntilMs = 0;
+  attempts: TransferAttempts = { count: 0, refusal: undefined };
   readonly #deps: Deps;
   /** Why the last snapshot has failed. */
   #failure = '';
@@ -66,8 +67,12 @@ export class SpreadSnapshots extends Snapshots {
     return this.#deps.clock.now() < this.postponedUntilMs;
   }
 
-  get attempts(): TransferAttempts {
-    return this.receiver.attempts;
+  protected override receiving(): void {
+    this.attempts = { ...this.attempts, count: this.attempts.count + 1 };
+  }
+
+  protected override notReceived(refusal: string): void {
+    this.attempts = { ...this.attempts, refusal };
   }
 
   override peerDown(peer: MemberId): void {
@@ -135,7 +140,7 @@ export class SpreadSnapshots extends Snapshots {
     // Only the first refusal has the reason. The later ones reply to chunks that were already under way.
     const isFirst = outgoing?.transfer === ack.transfer && !outgoing.hasEnded;
     if (ack.state === 'refused' && isFirst && this.#holding.isOnRequest) this.#refusals.set(from, ack.reason);
-    if (ack.transfer === NO_TRANSFER) this.receiver.onRefusal(ack.reason);
+    if (ack.transfer === NO_TRANSFER) this.attempts = { count: this.attempts.count + 1, refusal: ack.reason };
     else super.onAck(from, ack);
   }
 }

@@ -1,8 +1,14 @@
 /** Carries out the recovery of one shard (rules H11 and H13). */
 
 import type { LogEnd } from '../../../engine/spread-requests.js';
-import { type Configuration, type Member, votersOf, withOnlyVoter } from '../../../raft/configuration.js';
-import { generationOf, type ShardRecovery, startOf } from '../../../raft/generation.js';
+import {
+  type Configuration,
+  type Member,
+  type ShardRecovery,
+  votersOf,
+  withOnlyVoter,
+} from '../../../raft/configuration.js';
+import { generationOf, startOf } from '../../../raft/spread/generation.js';
 import { holdingOf } from '../../../raft/spread/partial-holding.js';
 import type { SnapshotMark } from '../../../raft/types.js';
 import type { ShardHost } from '../../shard/shard-host.js';
