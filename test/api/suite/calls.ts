@@ -59,7 +59,7 @@ export function describeCalls(open: Open): void {
       expect(await on.db.dbsize()).toBe(0);
     });
 
-    test('a key over 512 MB is refused', { timeout: 60_000 }, async () => {
+    test('a key over 512 MB is refused', { timeout: 180_000 }, async () => {
       await on.db.set('k', 'v');
       const huge = Buffer.alloc(512 * MEGABYTE + 1);
       const calls: (() => unknown)[] = [

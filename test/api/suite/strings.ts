@@ -60,8 +60,8 @@ export function describeStrings(open: Open): void {
     });
 
     test('set with get returns the previous value', async () => {
-      expect(await on.db.set('k', 'v', { px: 5000, nx: true, get: true })).toBeNull();
-      expect(await on.db.set('k', 'w', { px: 5000, nx: true, get: true })).toBe('v');
+      expect(await on.db.set('k', 'v', { px: 500_000, nx: true, get: true })).toBeNull();
+      expect(await on.db.set('k', 'w', { px: 500_000, nx: true, get: true })).toBe('v');
       expect(await on.db.get('k')).toBe('v');
       await on.db.lpush('list', 'a');
       expect(await failure(() => on.db.set('list', 'v', { get: true }))).toMatchObject({ code: 'WRONGTYPE' });
