@@ -91,14 +91,11 @@ export async function loadKeys(
   const watched = signal === undefined ? {} : { signal };
   await readableTwice(path);
   const { keys: totalKeys, lastDatabase, unsupported } = await checkRdb(path, watched);
-  if (lastDatabase >= limits.databases) {
-    const text = `${path} has keys in database ${lastDatabase}, but a store has only 0 to 15; select one with the option db of restoreRdb()`;
-    throw new HoldfastError('NOT_SUPPORTED', text);
-  }
   const reading = { ...watched, nowMs: native.wallMs(), skipUnsupported, withLibraries: true };
-  // `requests` refuses such keys at the end of the file, when the other keys would already have been sent. So it reads
-  // the file once without sending. The count alone cannot decide, because it includes keys that have expired.
-  if (unsupported.count > 0 && !skipUnsupported) for await (const _ of requests(path, reading));
+  // `requests` refuses unsupported keys and databases at the end of the file, when the other keys would already have been
+  // sent. So it reads the file once without sending. The count alone cannot decide, because it includes expired keys.
+  const mayBeRefused = lastDatabase >= limits.databases || (unsupported.count > 0 && !skipUnsupported);
+  if (mayBeRefused) for await (const _ of requests(path, reading));
   const { size: bytes } = await stat(path);
   const consistency = await consistencyOfFile(path);
   const pending = new PendingRequests();

@@ -252,7 +252,7 @@ describe('an RDB file with a database above 15', () => {
     await store.set('held', 'before');
     await expect(store.load(file)).rejects.toMatchObject({
       code: 'NOT_SUPPORTED',
-      message: expect.stringContaining('keys in database 16'),
+      message: expect.stringContaining('database 16 has keys'),
     });
     expect(await store.get('held')).toBe('before');
   });
