@@ -43,6 +43,8 @@ export interface MemoryScope {
   readonly info: Record<string, number | string>;
   readonly stats: Record<string, string>;
   readonly doctor: readonly string[];
+  /** A narrower limit that is near or reached. `MEMORY DOCTOR` names it unless that is also true of `maxmemory`. */
+  readonly nearLimit?: string | undefined;
 }
 
 /** The steps of commands that depend on whether this process has all shards. `server/server.ts` chooses the implementation. */

@@ -47,6 +47,9 @@ test('a shard evicts at its part of the limit, which grows with the members', as
   const kept = await keysOf(a, 3);
   expect(kept).toBeGreaterThan(24);
   expect(kept).toBeLessThan(34);
+  const advice = await clientOf(a).call('MEMORY', 'DOCTOR');
+  expect(advice).toContain('The limit of 6.00M is near or reached');
+  expect(advice).not.toContain('A shard is near');
 
   await startSpare(cluster, 'c');
   await a.members.add('c');
@@ -78,6 +81,7 @@ test('a full shard refuses writes with the reason, and keeps a member from being
   expect(info).toContain(`maxmemory:${6 * MIB}\r`);
   expect(info).toContain(`maxmemory_per_shard:${3 * MIB}\r`);
   expect(Number(/used_memory_largest_shard:(\d+)/.exec(info)?.[1])).toBeGreaterThan(2.9 * MIB);
+  expect(await clientOf(owner).call('MEMORY', 'DOCTOR')).toContain('A shard is near or at 3.00M');
   expect(formatPrometheus(await owner.metrics())).toMatch(/holdfast_shard_limit_bytes\{.*\} 3145728/);
 
   for (const store of cluster.stores)

@@ -149,7 +149,7 @@ async function stats(_: readonly Buffer[], client: Client, server: ServerContext
 }
 
 async function doctor(_: readonly Buffer[], { protocol }: Client, server: ServerContext): Promise<string> {
-  const { doctor } = server.distribution.memoryScope(server, await server.status());
+  const { doctor, nearLimit } = server.distribution.memoryScope(server, await server.status());
   const { keys, used, resident, maxMemory, maxMemoryPolicy } = measure(server);
   const lines = [
     `${keys} keys use ${human(used)}. The process uses ${human(resident)}, including the application.`,
@@ -158,6 +158,7 @@ async function doctor(_: readonly Buffer[], { protocol }: Client, server: Server
   if (maxMemory === 0) lines.push('There is no limit. Set maxmemory to protect the application.');
   else if (used > maxMemory * ALMOST_FULL)
     lines.push(`The limit of ${human(maxMemory)} is near or reached. The policy is ${maxMemoryPolicy}.`);
+  else if (nearLimit !== undefined) lines.push(`${nearLimit}. The policy is ${maxMemoryPolicy}.`);
   return encode.verbatim(`${lines.join('\n')}\n`, protocol);
 }
 

@@ -8,7 +8,6 @@ import { RUNS_SCRIPT } from '../../commands/script-caller.js';
 import { largestShardOf } from '../../engine/spread/shard-memory.js';
 import { checkCopyIsComplete } from '../../engine/upstream-status.js';
 import { temporaryRdbPath } from '../../files/temporary-files.js';
-import { native } from '../../native/addon.js';
 import { integer } from '../../resp-codec/encode.js';
 import { decodeOrThrow } from '../../resp-codec/reply.js';
 import type { StoreStatus } from '../../status/status.js';
@@ -84,17 +83,13 @@ function memoryScope({ keyspaces }: ServerContext, { shards }: StoreStatus): Mem
   const largest = largestShardOf(keyspaces);
   if (largest === undefined) return { info, stats, doctor };
   const { usedBytes, budgetBytes } = largest;
-  if (usedBytes > budgetBytes * ALMOST_FULL) {
-    const { maxMemoryPolicy } = native.statistics(keyspaces[0] as number);
-    doctor.push(
-      `A shard is near or at ${human(budgetBytes)}, its part of the limit. The policy is ${maxMemoryPolicy}.`,
-    );
-  }
+  const isNear = usedBytes > budgetBytes * ALMOST_FULL;
+  const nearLimit = isNear ? `A shard is near or at ${human(budgetBytes)}, its part of the limit` : undefined;
   const sizes = {
     ...size('maxmemory_per_shard', budgetBytes),
     ...size('used_memory_largest_shard', usedBytes),
   };
-  return { info: { ...info, ...sizes }, stats, doctor };
+  return { info: { ...info, ...sizes }, stats, doctor, nearLimit };
 }
 
 async function sizesAtLeader(reads: LeaderReads, shard: number): Promise<ShardSizes> {
