@@ -48,21 +48,21 @@ const DECLARERS = [
 
 /** Names that only a special case needs. A connection to Redis can be borrowed, too. */
 const NAMES =
-  /\b(?:isSpread|holdingOf|isOnRequest|reserveGuess|hasGuessed)\b|\.isGuest\b|(?<!server)\.borrow\(|[=!]== 'guest'/;
+  /\b(?:isSpread|holdingOf|isOnRequest|reserveGuess|hasGuessed|membersOfRow)\b|\.isGuest\b|(?<!server)\.borrow\(|(?:[=!]==|case) 'guest'|FrameKind\.guest/;
 /** Calls and messages that only spread data uses. */
 const USES =
-  /\.(?:setGuest|guestOutcomes|replica(?:SetGuests|TakeGuestOutcomes|Read|Memory|DivideLimit))\(|\b(?:type|action|event)(?::| ===) '(?:reads|holds|outcomes|borrow|cutOff)'/;
+  /\.(?:setGuest|guestOutcomes|replica(?:SetGuests|TakeGuestOutcomes|Read|Memory|DivideLimit))\(|\b(?:(?:type|action|event)(?::| [=!]==)|case) '(?:reads|holds|outcomes|borrow|save|cutOff|survey|recoverShards)'/;
 /** Fields that other code may declare and pass on, but not test. A lock can be held, too. */
 const FIELD = String.raw`(?:copies|placement|spread|moves|leaderReads|localSlots|isDropped|isEligible|lacksData|wantsLog|awaitsMove|awaitsVoter|(?<!(?:lock\??|this)\.)isHeld)`;
 const TESTS = new RegExp(
   [
-    String.raw`\b${FIELD}(?: [=!]== (?:undefined|true|false)| &&| \|\|| \?\?? |\?\.(?!copies\b))`,
+    String.raw`\b${FIELD}(?: [=!]==? (?:undefined|null|true|false|'|\d)| [<>]=? | &&| \|\|| \?\?? |\?\.(?!copies\b))`,
     String.raw`(?:\bif \(|[^!]!|&& |\|\| )[\w.#?]*\b${FIELD}(?:[);,]|$)`,
   ].join('|'),
 );
 /** The words of spread data, and its rules H1 to H13. */
 const WORDS =
-  /\bH\d+\b|spread data|data is spread|`copies`|\bguests?\b|lacks? (?:the|a) shard|placement table/i;
+  /\bH\d+\b|spread data|data is spread|`copies`|option copies|\bguests?\b|lacks? (?:the|a) shard|placement table/i;
 /** A class may name the one that replaces it behind the wall. */
 const SIGNPOST = /With the option `copies`, `\w+` (?:extends|takes)/;
 const IMPORT = /(?:\b((?:im|ex)port type\b[^;']*)from|\bfrom|\bimport)\s*\(?\s*'(\.[^']+)'/g;
@@ -81,8 +81,9 @@ export function wallBreaches({ path, text }: SourceFile): string[] {
     .filter((from) => !(isDescriber && DESCRIPTIONS.test(from)));
   const lines = text.split('\n').filter((line) => {
     if (isDescriber) return false;
-    if (COMMENT.test(line)) return !isDeclarer && WORDS.test(line) && !SIGNPOST.test(line);
-    return [NAMES, USES, TESTS].some((pattern) => pattern.test(line));
+    const [code = '', comment = ''] = COMMENT.test(line) ? ['', line] : line.split(' // ');
+    if (!isDeclarer && WORDS.test(comment) && !SIGNPOST.test(comment)) return true;
+    return [NAMES, USES, TESTS].some((pattern) => pattern.test(code));
   });
   return [...imports, ...lines].map(
     (found) => `${path}: ${found.trim()}: add a method, and override it in a folder named spread`,
