@@ -15,7 +15,7 @@ import { memberRows } from '../status/peers.js';
 import { tooFewMembersText } from '../status/spread.js';
 import type { PeerStatus, StoreStatus } from '../status/status.js';
 import { type CredentialFlags, readCredentials } from './common/credentials.js';
-import { whyNoPeer } from './common/failure.js';
+import { UsageError, whyNoPeer } from './common/failure.js';
 import { Interrupted, onInterrupt } from './common/interrupt.js';
 import { printLine, warn } from './common/output.js';
 import { printable } from './common/printable.js';
@@ -228,6 +228,8 @@ export async function membersCommand(
   request: MemberRequest | undefined,
   options: MembersOptions,
 ): Promise<number> {
+  // An unset variable of a script becomes an empty argument, which the cluster would record as a member.
+  if (request?.action === 'add' && !request.name) throw new UsageError('the name of the member is empty');
   const client = new AnyPeer(options, await readCredentials(options));
   try {
     // This request is not repeated, so a wrong address fails at once.

@@ -201,10 +201,8 @@ function whyNoShards(addresses: readonly string[], replies: readonly Reply[]): u
   if (status === undefined) return whyNoPeer(addresses, failures);
   const reason = status.waitsFor ?? 'it has not joined a cluster yet';
   const others = failures[0] ? `. Asking another peer failed: ${failures[0].message}` : '';
-  return new HoldfastError(
-    'IO',
-    printable(`peer ${status.name} at ${address} is still opening: ${reason}${others}`),
-  );
+  const text = `peer ${status.name} at ${address} is still opening: ${reason}${others}`;
+  return new HoldfastError('IO', printable(text));
 }
 
 /** Prints the state of the cluster. Resolves to the exit code, which is 1 if a shard has no leader. */

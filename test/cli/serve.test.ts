@@ -98,7 +98,7 @@ describe('serve and status', () => {
     expect(stderr).toMatch(/^holdfast: FOREIGN: .*\n$/);
   });
 
-  it.each(['status', 'members list', 'upgrade', 'recover'])(
+  it.each(['status', 'members list', 'members add d', 'members remove d', 'upgrade', 'recover'])(
     'report that no process listens: %s',
     { timeout: WITHIN_MS },
     async (command) => {
