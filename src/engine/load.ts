@@ -70,9 +70,8 @@ export async function mergeFile(path: string, keyspaceId: number, options: LoadO
   const start = () => translated(() => native.mergeJob(keyspaceId, path, skipUnsupported));
   const report = (keys: number, totalKeys: number) => keys > 0 && onProgress?.({ keys, totalKeys });
   const watched = { onProgress: report, ...(signal && { signal }) };
-  const { expired, empty, aux, ...loaded } = await whenFree(signal, async () =>
-    resultOf(start(), path, watched),
-  );
+  const merge = async () => resultOf(start(), path, watched);
+  const { expired, empty, aux, ...loaded } = await whenFree(signal, merge);
   onProgress?.({ keys: loaded.keys, totalKeys: loaded.keys + expired + empty + loaded.unsupported.count });
   return { ...loaded, ...consistencyOf(aux), durationMs: performance.now() - startedMs };
 }

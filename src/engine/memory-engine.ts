@@ -7,6 +7,7 @@ import { HoldfastError, storeClosed } from '../errors.js';
 import { type NativeHandle, native, type ReplyValue } from '../native/addon.js';
 import { attachPlain, KeyspaceClock } from '../native/keyspace-clock.js';
 import type { CheckedOptions } from '../options/open.js';
+import { Jobs } from '../rdb/native-jobs.js';
 import type { ShardStatus } from '../status/status.js';
 import { type Engine, StoreReads } from './engine.js';
 import { mergeFile } from './load.js';
@@ -25,6 +26,7 @@ export function memoryEngine(checked: CheckedOptions): Engine {
   const clients = attachPlain(id, false);
   const local = [attachPlain(id, false, localSlots), attachPlain(id, true, localSlots)] as const;
   const blockedClients = new BlockedClients(clock);
+  const loads = new Jobs();
   return {
     kind: 'memory',
     executor: (bytes) => new MemoryExecutor(bytes ? buffers : strings, blockedClients),
@@ -43,7 +45,7 @@ export function memoryEngine(checked: CheckedOptions): Engine {
     start: async () => {},
     load: (path, options) => {
       clock?.update();
-      return mergeFile(path, id, options);
+      return loads.run(options, (watched) => mergeFile(path, id, watched));
     },
     status: async () => {
       clock?.update();
@@ -59,7 +61,7 @@ export function memoryEngine(checked: CheckedOptions): Engine {
     close: async (others) => {
       blockedClients.refuse(storeClosed());
       for (const handle of [strings, buffers, ...local]) handle.release();
-      await others;
+      await Promise.all([others, loads.close(storeClosed())]);
       clock?.close();
       native.keyspaceClose(id);
       clients.release();

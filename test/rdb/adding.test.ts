@@ -47,6 +47,13 @@ test('the keys appear at once in an empty keyspace, which keeps its libraries', 
   expect(await keyspace.load(path)).toEqual({ ...filled, durationMs: expect.any(Number) });
 });
 
+test('close() of a store ends its load', SLOW, async () => {
+  // Evictions make this job slow enough to report its progress long before the end.
+  const cache = await open({ maxMemory: '1mb', maxMemoryPolicy: 'allkeys-lru' });
+  const loading = cache.load(path, { onProgress: () => void cache.close() });
+  await expect(loading).rejects.toMatchObject({ code: 'CLOSED' });
+});
+
 test('a write during the load of an empty keyspace is kept', SLOW, async () => {
   // The write must come while the job reads the file, so several delays are tried.
   for (const delayMs of [2, 5, 10]) {

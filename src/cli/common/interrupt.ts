@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { constants } from 'node:os';
 import { END_SIGNALS } from '../../platform/processes.js';
 
@@ -24,11 +25,9 @@ export class Interrupted extends Error {
 }
 
 /** Resolves to the reason of `signal` when it has aborted. */
-export function reasonOf(signal: AbortSignal): Promise<unknown> {
-  return new Promise((resolve) => {
-    if (signal.aborted) resolve(signal.reason);
-    else signal.addEventListener('abort', () => resolve(signal.reason), { once: true });
-  });
+export async function reasonOf(signal: AbortSignal): Promise<unknown> {
+  if (!signal.aborted) await once(signal, 'abort');
+  return signal.reason;
 }
 
 /**
