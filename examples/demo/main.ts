@@ -64,8 +64,12 @@ async function checkReadable(path: string): Promise<void> {
 async function runDemo(options: Flags): Promise<number> {
   const { rdb, shards, seconds, inFlight, keep = false, json = false } = options;
   if (rdb !== undefined) await checkReadable(rdb);
-  // A reader such as `head` may stop reading. With `--json`, the exit code still reports the result.
-  process.stdout.on('error', () => json || process.exit(0));
+  process.stdout.on('error', (error: NodeJS.ErrnoException) => {
+    if (error.code !== 'EPIPE') fail(new HoldfastError('IO', `stdout: ${error.message}`));
+    // A reader such as `head` may stop reading. With `--json`, the exit code still reports the result.
+    else if (json) return;
+    process.exit();
+  });
   // The data is also removed if a second Ctrl-C ends the process at once.
   const signal = interruption();
   if (options.console !== undefined) {

@@ -287,14 +287,15 @@ export class Demo {
 
   /** Rejects as soon as the demo is aborted. */
   async #interruptible<T>(promise: Promise<T>): Promise<T> {
-    this.#signal.throwIfAborted();
     let interrupt: () => void = () => {};
     const interrupted = new Promise<never>((_, reject) => {
       interrupt = () => reject(this.#signal.reason);
-      this.#signal.addEventListener('abort', interrupt);
+      if (this.#signal.aborted) interrupt();
+      else this.#signal.addEventListener('abort', interrupt);
     });
     try {
-      return await Promise.race([promise, interrupted]);
+      // The race also handles a later rejection of `promise`, which would otherwise end the process.
+      return await Promise.race([interrupted, promise]);
     } finally {
       this.#signal.removeEventListener('abort', interrupt);
     }

@@ -100,6 +100,13 @@ describe('demo', () => {
     },
   );
 
+  it('reports a Ctrl-C that comes while it writes its RDB file', { timeout: DEMO_WITHIN_MS }, async () => {
+    const demo = startDemo([], { TMPDIR: tmp });
+    demo.child.stdout?.on('data', (text) => / leads\n/.test(text) && demo.child.kill('SIGINT'));
+    const { exitCode, stderr } = await demo.ended;
+    expect([exitCode, stderr]).toEqual([130, 'holdfast: INTERRUPTED: interrupted by SIGINT\n']);
+  });
+
   it('leaves no processes and files when it is killed itself', { timeout: DEMO_WITHIN_MS }, async () => {
     const { demo, peers } = await startedDemo();
     demo.child.kill('SIGKILL');

@@ -11,7 +11,8 @@ const REDIRECT_WITHIN_MS = 60_000;
 /** Returns the program and the first arguments that open a URL, or nothing if no person sits at this machine. */
 function browserCommand(): string[] {
   const { BROWSER, CI, SSH_CONNECTION, DISPLAY, WAYLAND_DISPLAY, SystemRoot = 'C:\\Windows' } = process.env;
-  if (!process.stdout.isTTY || CI || SSH_CONNECTION || BROWSER === 'none') return [];
+  const isCi = !/^(no|false|off|0|)$/i.test(CI ?? '');
+  if (!process.stdout.isTTY || isCi || SSH_CONNECTION || BROWSER === 'none') return [];
   if (BROWSER) return [BROWSER];
   if (process.platform === 'win32')
     return [`${SystemRoot}\\System32\\rundll32.exe`, 'url.dll,FileProtocolHandler'];
