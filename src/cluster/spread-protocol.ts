@@ -5,7 +5,7 @@ import type { ShardId } from '../engine/router.js';
 import type { LogEnd } from '../engine/spread-requests.js';
 import type { ShardMemory } from '../native/addon-spread.js';
 import type { MemberId } from '../raft/types.js';
-import type { SaveFormat } from '../rdb/save.js';
+import type { SaveFormat } from '../rdb/spread-files.js';
 import type { MoveProgress, MoveStatus, SpreadStatus } from '../status/spread.js';
 
 export type SpreadRequest =

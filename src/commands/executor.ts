@@ -16,6 +16,7 @@ import type {
   ReplyEncoding,
   ReplyValue,
 } from '../native/addon.js';
+import type { LeaderReads } from './spread-reads.js';
 import type { Bulk } from './variants.js';
 
 /** Lets the caller cancel a request that has not yet left this process. */
@@ -138,20 +139,6 @@ export interface RequestBatch {
   failure(error: unknown): Encoded;
 }
 
-/** Runs a read on the leader of a shard, whatever its keys. Strings in the reply are Buffers. */
-export type ReadOnLeader = (shard: number, argv: readonly Argument[]) => Promise<ReplyValue>;
-
-/** Linearizable reads that the leader of a shard runs. Those of one shard run in the order of their calls. */
-export interface LeaderReads {
-  /** Runs a read on the keyspace of this shard alone. Bulk strings in the reply are strings. */
-  request(shard: number, argv: readonly Argument[]): Promise<ReplyValue>;
-  readonly requestBytes: ReadOnLeader;
-  /** Whether this process lacks the shard, so that it cannot know the size of a reply in advance. */
-  lacks(shard: number): boolean;
-  /** Like {@link EncodedExecutor.batch}, for requests that only read. */
-  batch(shard: number, batch: RequestBatch, encoding: ReplyEncoding): Promise<Encoded[]> | undefined;
-}
-
 /** Runs requests for Redis clients. Replies are encoded in RESP, and so are the errors of commands. */
 export interface EncodedExecutor {
   /** A handle of all keyspaces of the store. Its reads are linearizable. */
@@ -169,7 +156,7 @@ export interface EncodedExecutor {
   execute(request: Request, encoding: ReplyEncoding, strategy: ReadStrategy): Encoded | Promise<Encoded>;
   /** With a log: sends requests, and resolves to their replies. Returns `undefined` if the shard refuses requests. */
   batch?(shard: number, batch: RequestBatch, encoding: ReplyEncoding): Promise<Encoded[]> | undefined;
-  /** With a log and without {@link leaderReads}: calls `read` after a read barrier, with a handle that needs no lease. */
+  /** With a log: calls `read` after a read barrier, with a handle that needs no lease. */
   afterBarrier?<R>(shard: number, read: (handle: NativeHandle) => R): Promise<R>;
   /** Runs the commands atomically. The reply is an array with their replies. */
   transaction(

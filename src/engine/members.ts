@@ -26,7 +26,7 @@ export async function untilDone(
   timeoutMs: number,
 ): Promise<Done> {
   const watch = new MoveWatch();
-  let [isExpired, hasMoves, hasBegun] = [false, false, false];
+  let [isExpired, hasBegun] = [false, false];
   const timer = setTimeout(() => {
     isExpired = true;
   }, timeoutMs).unref();
@@ -35,7 +35,6 @@ export async function untilDone(
       const reply = await ask(hasBegun && 'name' in request ? { ...request, ...BEGUN } : request);
       if (reply.done) return reply;
       hasBegun ||= reply.hasBegun === true;
-      hasMoves ||= reply.moves?.left !== undefined;
       if (reply.moves !== undefined && watch.advances(reply.moves, stopwatchMs())) {
         isExpired = false;
         timer.refresh();
@@ -43,9 +42,8 @@ export async function untilDone(
       if (!isExpired) continue;
       const recorded = hasBegun ? recordedText(request) : undefined;
       const failure = recorded === undefined ? failureText(request) : 'the change is not complete';
-      const text = hasMoves
-        ? `moving the shards has made no progress for ${timeoutMs} ms: ${reply.reason}. It continues when the cause is corrected`
-        : `${failure} after ${timeoutMs} ms: ${reply.reason}`;
+      const text =
+        watch.stalledText(timeoutMs, reply.reason) ?? `${failure} after ${timeoutMs} ms: ${reply.reason}`;
       throw new HoldfastError('TIMEOUT', recorded === undefined ? text : `${text}. ${recorded}`);
     }
   } finally {

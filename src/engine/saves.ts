@@ -20,12 +20,8 @@ export interface StoreSaveResult extends SaveResult, Consistency {
   readonly stalenessMs?: number;
 }
 
-/** What Redis clients need to save all shards. */
+/** What the commands of Redis clients need of {@link Saves}. */
 export interface SaveServices {
-  /** Writes the file for `PSYNC`. Without `version`, it uses the oldest usual one that can store all values. */
-  saveForClient(path: string, options: Pick<StoreSaveOptions, 'version' | 'stale'>): Promise<StoreSaveResult>;
-  /** Aborts the {@link saveForClient} with this path, because its client has left. */
-  abortSave(path: string): Promise<void>;
   /** Returns the digest of each shard. */
   shardDigests(): Promise<string[]>;
 }
@@ -34,8 +30,6 @@ export interface SaveServices {
 export class Saves {
   protected readonly data: () => LocalData;
   protected readonly jobs = new Jobs();
-  /** The saves for Redis clients by their paths. A signal cannot be sent from the thread of the port. */
-  readonly #forClients = new Map<string, AbortController>();
 
   /** `data` throws if the store is faulted, or has no copy of the data. */
   constructor(data: () => LocalData) {
@@ -76,17 +70,7 @@ export class Saves {
   }
 
   services(): SaveServices {
-    return {
-      saveForClient: (path, options) => {
-        const ending = new AbortController();
-        this.#forClients.set(path, ending);
-        return this.saveInAnyVersion(path, { ...options, signal: ending.signal }).finally(() =>
-          this.#forClients.delete(path),
-        );
-      },
-      abortSave: async (path) => this.#forClients.get(path)?.abort(),
-      shardDigests: async () => this.shardDigests(),
-    };
+    return { shardDigests: async () => this.shardDigests() };
   }
 
   /** Aborts all jobs with this reason. Resolves when they have ended, and their files are removed. */

@@ -51,7 +51,6 @@ export type DiskRequest =
   | { readonly type: 'append'; readonly seq: number; readonly records: Uint8Array; readonly sync: boolean }
   | { readonly type: 'mark'; readonly seq: number; readonly mark: SnapshotMark }
   | { readonly type: 'compact'; readonly index: LogIndex }
-  | { readonly type: 'erase' }
   | { readonly type: 'close' };
 
 /** The content of a log when it was opened. */

@@ -192,10 +192,6 @@ class ShardHandler {
       this.#log?.compact(request.index);
       return;
     }
-    if (request.type === 'erase') {
-      this.#log?.erase();
-      return;
-    }
     this.#log?.setMark(request.mark);
     // The mark is synced even with `everysec`, because the caller removes the previous snapshot next. After a
     // power failure, a log with the previous mark would refer to a file that no longer exists (rule S2).

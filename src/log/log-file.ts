@@ -291,19 +291,19 @@ export class LogFile {
 
   /**
    * Removes the segments that contain only entries up to `index` and up to the mark. Term and vote remain,
-   * because each header contains them.
+   * because each header contains them. The newest segment stays, unless `index` is Infinity: see `#erase`.
    */
   compact(index: LogIndex): void {
     this.#checkOpen();
-    this.#removeSegments(Math.min(index, this.#state.mark.index));
+    if (index === Number.POSITIVE_INFINITY) this.#erase();
+    else this.#removeSegments(Math.min(index, this.#state.mark.index));
   }
 
   /**
-   * Removes all entries from the files, unless one follows the mark. {@link compact} keeps the newest segment
+   * Removes all entries from the files, unless one follows the mark. Otherwise the newest segment stays
    * until it is full, which never happens in a log that receives no further entries.
    */
-  erase(): void {
-    this.#checkOpen();
+  #erase(): void {
     if (this.#state.lastIndex > this.#state.mark.index) return;
     // A segment can also contain truncated entries after the mark. The older ones go first, in case the disk is full.
     this.#removeSegments(Number.POSITIVE_INFINITY);

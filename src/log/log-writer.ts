@@ -93,17 +93,9 @@ export class LogWriter {
     this.#send({ type: 'mark', seq, mark });
   }
 
-  /**
-   * Removes segments that contain only entries up to `index` and up to the mark, after all queued records are
-   * durable.
-   */
+  /** Calls `LogFile.compact` after all queued records are durable. */
   compact(index: LogIndex): void {
     if (this.#failure === undefined && !this.#isClosing) this.#send({ type: 'compact', index });
-  }
-
-  /** Calls `LogFile.erase` after all queued records are durable. */
-  erase(): void {
-    if (this.#failure === undefined && !this.#isClosing) this.#send({ type: 'erase' });
   }
 
   /**

@@ -4,13 +4,8 @@ import { readAuxFields } from './aux-fields.js';
 /** The AUX field of such a file, with its value. */
 export const PER_SHARD_FIELD = ['holdfast-consistency', 'per-shard'] as const;
 
-/** The name of the AUX field that lists the shards which a file lacks. */
+/** The name of the AUX field that lists the shards which a file lacks. Without it, the file could be taken for a complete one. */
 export const MISSING_SHARDS = 'holdfast-missing-shards';
-
-/** Returns the AUX field of a file that lacks these shards. Without it, the file could be taken for a complete one. */
-export function missingShardsField(shards: readonly number[]): readonly [string, string] {
-  return [MISSING_SHARDS, shards.join()];
-}
 
 /** The part of a result that describes at which points in time the shards of a file were saved. */
 export interface Consistency {

@@ -1,9 +1,7 @@
 /** Creates an RDB file atomically. */
-import { type FileHandle, rm, stat } from 'node:fs/promises';
-import { codeOf } from '../base/kinds.js';
-import { HoldfastError, ioError } from '../errors.js';
+import { type FileHandle, rm } from 'node:fs/promises';
+import { ioError } from '../errors.js';
 import { openPrivate } from '../files/private-files.js';
-import type { Consistency } from './consistency.js';
 import { NewFile } from './new-file.js';
 
 /** A temporary file next to its final path. */
@@ -38,19 +36,8 @@ export class Output {
     return part;
   }
 
-  /**
-   * Syncs the file, and renames it to its final path.
-   *
-   * @throws HoldfastError `NOT_EMPTY` if the file lacks shards and would replace another one, which may be their only copy.
-   */
-  async commit({ missingShards }: Consistency = {}): Promise<void> {
-    if (missingShards !== undefined && (await hasContent(this.#path))) {
-      const text = `${this.#path} was not replaced, because the new file would lack the shards ${missingShards.join(', ')}`;
-      throw new HoldfastError(
-        'NOT_EMPTY',
-        `${text}, which have no majority. Name a new file to save the others`,
-      );
-    }
+  /** Syncs the file, and renames it to its final path. */
+  async commit(): Promise<void> {
     try {
       await this.#new.commit();
     } catch (cause) {
@@ -62,13 +49,6 @@ export class Output {
   async discard(): Promise<void> {
     await Promise.all([this.#new.remove(), ...this.#parts.map((path) => rm(path, { force: true }))]);
   }
-}
-
-function hasContent(path: string): Promise<boolean> {
-  return stat(path).then(
-    ({ size }) => size > 0,
-    (error) => codeOf(error) !== 'ENOENT',
-  );
 }
 
 /** Opens a file for writing. Only its owner can read it, because it may contain private data. */

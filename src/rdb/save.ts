@@ -132,9 +132,3 @@ async function save(take: () => SnapshotToSave | undefined, watched: Watched): P
     snapshot.drop();
   }
 }
-
-/** How the RDB file is written. */
-export interface SaveFormat {
-  readonly version: number;
-  readonly compress: boolean;
-}

@@ -35,7 +35,7 @@ export interface SnapshotFile {
   readonly offset: number;
   readonly bytes: number;
   readonly content: ReadStream;
-  /** The greatest possible age of the data, if it is only known after the save. */
+  /** The greatest possible age of the data of a stale save, which receives it as a further word of `FULLRESYNC`. */
   readonly stalenessMs?: number | undefined;
 }
 
@@ -83,8 +83,8 @@ export interface Distribution {
 
   /** The error for Redis replicas, if there can be none. */
   readonly replicaRefusal?: string;
-  /** Resolves when the data may be sent to a replica or for a save. Returns the age of the data of a stale save, if it is known. */
-  prepareSnapshot(server: ServerContext, options: SnapshotOptions): Promise<number | undefined>;
+  /** Resolves when the data may be sent to a replica or for a save. */
+  prepareSnapshot(server: ServerContext, options: SnapshotOptions): Promise<void>;
   saveSnapshot(server: ServerContext, options: SnapshotOptions, signal: AbortSignal): Promise<SnapshotFile>;
 
   /** The number of slots that need a master for `cluster_state:ok`. */

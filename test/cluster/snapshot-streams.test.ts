@@ -137,7 +137,6 @@ class Peer {
       mark: { index: 0, term: 0 },
       drained: async () => {},
       compact: () => {},
-      erase: () => {},
     };
     const machine = {
       id: this.keyspace.id,

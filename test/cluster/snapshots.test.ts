@@ -143,7 +143,6 @@ const setUp = (overrides: Overrides = {}) => {
         state.mark = mark;
       },
       compact: () => {},
-      erase: () => {},
     },
     store: {
       io: systemIo,

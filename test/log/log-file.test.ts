@@ -254,7 +254,7 @@ class Model {
 
   play(doStep: Exclude<Step, { type: 'reopen' }>, log: LogFile): void {
     if (doStep.type === 'compact') log.compact(this.#mark.index);
-    if (doStep.type === 'erase') log.erase();
+    if (doStep.type === 'erase') log.compact(Number.POSITIVE_INFINITY);
     if (doStep.type === 'vote') {
       this.#hardState = { term: this.#hardState.term + 1, vote: doStep.candidate };
       log.append([{ type: 'hardState', hardState: this.#hardState }]);

@@ -74,7 +74,6 @@ class Port extends EventEmitter {
     this.#flush();
     if (request.type === 'open') this.#open(request);
     else if (request.type === 'compact') this.log?.compact(request.index);
-    else if (request.type === 'erase') this.log?.erase();
     else if (request.type === 'mark') {
       this.log?.sync();
       this.log?.setMark(request.mark);

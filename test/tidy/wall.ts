@@ -18,6 +18,8 @@ export const CHOOSERS: Readonly<Record<string, string>> = {
   'src/cluster/sharing/directory-socket.ts': 'whether a directory has a socket for that process',
   'src/engine/members.ts':
     'how long a change may take, and how a recovery continues, which only the replies tell',
+  'src/rdb-tools/remote/index.ts':
+    'whether a file may replace another one, which only the received file tells',
   'src/resp/server/server.ts': 'the dispatcher and the steps of Redis commands',
   'src/resp/server/worker.ts': 'the path of reads and the watcher of the topology',
   'src/console/api/key-access.ts': 'the source of keys in the console',
@@ -38,7 +40,7 @@ const DESCRIPTIONS = /\/spread\.js$|\/spread\/shard-memory\.js$/;
 /** Files that may declare and explain a field for spread data, and import its type, but not test it. */
 const DECLARERS = [
   // The public API, whose documentation has to say what the option changes.
-  /^src\/(index|errors|events|health|limits|store|engine\/saves|rdb\/consistency|rdb-tools\/remote\/index)\.ts$/,
+  /^src\/(index|errors|events|health|limits|store|engine\/saves|rdb\/consistency)\.ts$/,
   // Messages between processes and threads, and the functions of the addon.
   /^src\/(raft\/(types|native-log)|net\/codec\/frame|cluster\/(protocol|reports\/reports))\.ts$/,
   /^src\/(engine\/member-requests|native\/addon(-log|-subscriber)?)\.ts$/,

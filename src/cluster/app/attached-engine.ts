@@ -50,7 +50,7 @@ class AttachedPeer implements AttachedEngine {
       clients: this.#link.mailbox.clients,
       afterBarrier: native.attach(keyspaces, 'afterBarrier', false),
       linearizable: native.attach(keyspaces, 'linearizable', false),
-      blockedClients: new BlockedClients(undefined, readPath.firstAttemptMs),
+      blockedClients: new BlockedClients(),
       readPath,
     });
     // Without replies the port is useless, so this thread ends with the error, which reaches the application.

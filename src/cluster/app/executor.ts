@@ -10,7 +10,6 @@ import {
   copyArgv,
   type EncodedExecutor,
   type Executor,
-  type LeaderReads,
   type ReadStrategy,
   type Request,
   type RequestBatch,
@@ -59,9 +58,7 @@ export interface ReadPath {
   /** The class of the clients that `read` needs. */
   readonly Client?: typeof ShardClient;
   /** See `EncodedExecutor.leaderReads`. */
-  leaderReadsOf?(clients: readonly ShardClient[]): LeaderReads;
-  /** See the constructor of {@link BlockedClients}. */
-  readonly firstAttemptMs: number;
+  leaderReadsOf?(clients: readonly ShardClient[]): EncodedExecutor['leaderReads'];
 }
 
 /** A request or a transaction. `R` is the type of its reply. */
@@ -83,7 +80,6 @@ export const LOCAL_READS: ReadPath = {
     const reply = strategy === 'quickest' ? operation.read(deps.linearizable, operation.requests) : undefined;
     return reply === undefined ? readAfterBarrier(deps, operation, strategy === 'leader') : reply;
   },
-  firstAttemptMs: 0,
 };
 
 /** Runs an operation in the log or in memory. Not async, so that a write creates only one promise. */
@@ -260,7 +256,7 @@ export function checkArgumentBytes(argv: readonly Argument[]): void {
 
 /** Runs the commands of Redis clients. Replies stay encoded. */
 export class ReplicatedEncodedExecutor implements EncodedExecutor {
-  readonly leaderReads: LeaderReads | undefined;
+  readonly leaderReads: EncodedExecutor['leaderReads'];
   readonly #deps: ExecutorDeps;
 
   constructor(deps: ExecutorDeps) {

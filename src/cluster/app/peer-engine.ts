@@ -56,7 +56,7 @@ export class PeerEngine implements Engine, Cluster {
   protected readonly opening: Opening;
 
   constructor(options: CheckedOptions, events: EventEmitter<StoreEvents>, attempt: Attempt) {
-    this.#blockedClients = new BlockedClients(undefined, this.readPath.firstAttemptMs);
+    this.#blockedClients = new BlockedClients();
     this.options = options;
     this.dir = options.dir;
     this.reporter = new Reporter(events, options.logger !== undefined);

@@ -36,10 +36,8 @@ export abstract class LogStorage {
    * snapshot, its entries are removed in the same step (rule S3).
    */
   abstract setMark(mark: SnapshotMark): Promise<void>;
-  /** Entries up to `index` are no longer needed. */
+  /** Entries up to `index` are no longer needed. Those in the newest file stay, unless `index` is Infinity. */
   abstract compact(index: LogIndex): void;
-  /** Removes all entries from the files, unless one follows the mark. {@link compact} leaves those in the newest file. */
-  abstract erase(): void;
   abstract close(): Promise<void>;
 }
 
@@ -63,8 +61,6 @@ export class MemoryLog extends LogStorage {
   }
 
   compact(): void {}
-
-  erase(): void {}
 
   async close(): Promise<void> {}
 }
@@ -137,10 +133,6 @@ export class DiskLog extends LogStorage {
 
   compact(index: LogIndex): void {
     this.#writer.compact(index);
-  }
-
-  erase(): void {
-    this.#writer.erase();
   }
 
   close(): Promise<void> {

@@ -44,7 +44,7 @@ export interface SnapshotsDeps {
     StateMachine,
     'id' | 'applied' | 'appliedTerm' | 'receivedBytes' | 'save' | 'restore' | 'drop'
   >;
-  readonly log: Pick<LogStorage, 'bytes' | 'mark' | 'drained' | 'setMark' | 'compact' | 'erase'>;
+  readonly log: Pick<LogStorage, 'bytes' | 'mark' | 'drained' | 'setMark' | 'compact'>;
   readonly store: Omit<SnapshotStore, 'loadAt'>;
   readonly transport: Omit<ShardTransport, 'report'>;
   readonly clock: Clock;

@@ -6,7 +6,7 @@
  * An attempt can remove an element. Once it was sent, it cannot be cancelled, and its reply must reach a client. So a
  * client that has to stop during an attempt waits for the reply, and stops only if there is none. An attempt that was not
  * sent yet, because there is no leader, is withdrawn. Attempts of commands that only read are ignored, except that
- * a timeout waits up to `firstAttemptMs` for the first one.
+ * a timeout waits up to {@link FIRST_ATTEMPT_MS} for the first one.
  *
  * Clients with the same command and keys make their attempts at the same time. The client that came first gets the first
  * element, whichever attempt finds it: the two clients exchange their attempts.
@@ -29,6 +29,9 @@ import { Attempt, type AttemptRunner, type Request, type WaitEnd } from '../exec
 import { type BlockingRequest, parseBlocking, type RunArgv } from './blocking-request.js';
 import { LongTimer } from './long-timer.js';
 import { type Push, pushOf } from './pushes.js';
+
+/** How long a timeout waits for the first attempt of a read. Without a leader, the wait still has to end. */
+const FIRST_ATTEMPT_MS = 1_000;
 
 /** Returns a runner for replies that are JavaScript values. */
 export function valueRunner(
@@ -120,26 +123,25 @@ class BlockedClient<T> implements Waiter, AnyBlockedClient {
   }
 
   /** Begins the wait. Throws if the client cannot wait, for example `BUSY`. */
-  start(timeoutMs: number | undefined, clock: KeyspaceClock | undefined, firstAttemptMs: number): void {
+  start(timeoutMs: number | undefined, clock: KeyspaceClock | undefined): void {
     const { kind, keys, signature } = this.#request;
     const { handle, format, database = 0 } = this.#runner;
     if (handle === undefined) throw new TypeError('a client can only wait for the keys of this process');
     this.#id = wakeUpSocket.add(handle, kind, database, keys, `${format} ${signature}`, this);
     if (this.#signal !== undefined) watchAbort(this.#signal, this.#aborted);
     this.#clock = clock;
-    if (timeoutMs !== undefined)
-      this.#timer = this.#startTimer(timeoutMs, () => this.#timedOut(firstAttemptMs));
+    if (timeoutMs !== undefined) this.#timer = this.#startTimer(timeoutMs, () => this.#timedOut());
     this.#try('first');
-    if (firstAttemptMs > 0) this.#firstAttempt = this.#attempt;
+    this.#firstAttempt = this.#attempt;
   }
 
   /** A read that waits for a leader can outlast a short timeout, although the key has entries or the wrong type. */
-  #timedOut(firstAttemptMs: number): void {
+  #timedOut(): void {
     const end = () => this.#resolve(this.#runner.nothing);
     if (this.#writes || this.#attempt === undefined || this.#attempt !== this.#firstAttempt) this.#stop(end);
     else {
       this.#end = end;
-      this.#timer = this.#startTimer(firstAttemptMs, () => this.#stop(end));
+      this.#timer = this.#startTimer(FIRST_ATTEMPT_MS, () => this.#stop(end));
     }
   }
 
@@ -300,15 +302,10 @@ export class BlockedClients {
   #pushes: Push[] = [];
   #refusal: HoldfastError | undefined;
   readonly #clock: KeyspaceClock | undefined;
-  readonly #firstAttemptMs: number;
 
-  /**
-   * Timeouts run by `clock` if the keyspace follows the clock of a test, and otherwise in real time. A timeout waits up to
-   * `firstAttemptMs` for the first attempt of a read. Without a leader, the wait still has to end.
-   */
-  constructor(clock?: KeyspaceClock, firstAttemptMs = 0) {
+  /** Timeouts run by `clock` if the keyspace follows the clock of a test, and otherwise in real time. */
+  constructor(clock?: KeyspaceClock) {
     this.#clock = clock;
-    this.#firstAttemptMs = firstAttemptMs;
   }
 
   /** Whether {@link follow} has to see the pushes. */
@@ -342,7 +339,7 @@ export class BlockedClients {
     const client = new BlockedClient(blocking, runner, write, signal, onEnd, onAttempt);
     this.#add(client, keys);
     try {
-      client.start(timeoutMs, this.#clock, this.#firstAttemptMs);
+      client.start(timeoutMs, this.#clock);
     } catch (error) {
       this.#remove(client, keys);
       throw error;

@@ -202,14 +202,16 @@ export class Terminals {
   ): Promise<string | undefined> {
     const { data, cluster } = this.#access.opened().engine;
     if (data === undefined) return remoteReadRefusal(argv, db, () => this.#access.connect(signal));
-    // For a request that the ACL denies, the estimate would reveal the size of a foreign key.
-    if ((await this.#access.permissions())?.denialOf(argv)) return undefined;
-    const connect = () => this.#access.connectTrusted(signal);
-    for (const one of (this.#idle.get(name)?.databasesFor(db) ?? [db]).filter(isDatabase)) {
-      const refusal = await keyAccessOf(data, cluster).estimateElsewhere(argv, one, connect);
-      if (refusal !== undefined) return refusal;
-    }
-    return undefined;
+    return keyAccessOf(data, cluster).estimateElsewhere(
+      argv,
+      this.#databasesOf(name, db),
+      this.#access,
+      signal,
+    );
+  }
+
+  #databasesOf(name: string, db: number): number[] {
+    return (this.#idle.get(name)?.databasesFor(db) ?? [db]).filter(isDatabase);
   }
 
   /** Returns the request, or the error reply with which the console refuses it. */
@@ -227,12 +229,10 @@ export class Terminals {
       return errorOfLine('ERR Command not allowed inside a transaction');
     // For a request that the ACL denies, the estimate would reveal the size of a foreign key.
     const isEstimated = data !== undefined && permissions?.denialOf(argv) === undefined;
-    const databases = (terminal?.databasesFor(db) ?? [db]).filter(isDatabase);
+    const databases = this.#databasesOf(name, db);
     const refusal =
       refusalOf(argv, this.#isWritable) ??
-      (isEstimated
-        ? databases.map((one) => keyAccessOf(data, cluster).estimateHere(argv, one)).find(Boolean)
-        : undefined);
+      (isEstimated ? keyAccessOf(data, cluster).estimateHere(argv, databases) : undefined);
     return refusal === undefined ? argv : errorOfLine(refusal);
   }
 

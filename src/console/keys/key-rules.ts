@@ -11,12 +11,12 @@ import { type Key, READS } from './source.js';
 export class KeyRules {
   readonly #permissions: Permissions;
   /** The selectors that allow `SCAN`. Only their keys are listed and counted. */
-  readonly #listing: readonly Grant[];
+  readonly listing: readonly Grant[];
   readonly #username: string;
 
   constructor(permissions: Permissions, username: string) {
     this.#permissions = permissions;
-    this.#listing = permissions.grantsOf([Buffer.from('SCAN'), Buffer.from('0')]);
+    this.listing = permissions.grantsOf([Buffer.from('SCAN'), Buffer.from('0')]);
     this.#username = username;
   }
 
@@ -26,11 +26,7 @@ export class KeyRules {
 
   /** The glob patterns of the keys that a scan may show, with one character for each byte. */
   get listedPatterns(): string[] {
-    return this.#listing.flatMap((grant) => grant.readablePatterns);
-  }
-
-  isListed(name: Buffer): boolean {
-    return this.#listing.some((grant) => grant.readsKey(name));
+    return this.listing.flatMap((grant) => grant.readablePatterns);
   }
 
   /** Returns the databases that the user may select. `sizes` has the number of keys in each database. */

@@ -2,6 +2,7 @@
 import { HoldfastError } from '../../errors.js';
 import type { Argument } from '../../native/addon.js';
 import { keysOf } from '../../resp/reference/requests.js';
+import type { Access } from '../access.js';
 import type { Connection } from '../connection.js';
 import {
   readCommandOf,
@@ -48,17 +49,25 @@ async function valueSizesOf(connection: Connection, names: readonly Buffer[]): P
  * sizes. A heavy read of a shard that it lacks would stall the leader of that shard.
  */
 export async function spreadReadRefusal(
-  argv: readonly Buffer[],
-  db: number,
   keyspaces: readonly number[],
-  connect: () => Promise<Connection>,
+  argv: readonly Buffer[],
+  databases: readonly number[],
+  access: Access,
+  signal: AbortSignal,
 ): Promise<string | undefined> {
   const command = readCommandOf(argv);
-  if (command === undefined) return undefined;
-  const refused = refusalOfWords(command, argv, keyspaces) ?? (await remoteReadRefusal(argv, db, connect));
+  // For a request that the ACL denies, the estimate would reveal the size of a foreign key.
+  if (command === undefined || (await access.permissions())?.denialOf(argv)) return undefined;
   const names = keysOf(argv, command);
-  if (refused !== undefined || names.length === 0) return refused;
-  const connection = await connect();
-  await connection.select(db);
-  return refusalOfValues(command, argv, await valueSizesOf(connection, names));
+  const connect = () => access.connectTrusted(signal);
+  for (const db of databases) {
+    let refusal = refusalOfWords(command, argv, keyspaces) ?? (await remoteReadRefusal(argv, db, connect));
+    if (refusal === undefined && names.length > 0) {
+      const connection = await connect();
+      await connection.select(db);
+      refusal = refusalOfValues(command, argv, await valueSizesOf(connection, names));
+    }
+    if (refusal !== undefined) return refusal;
+  }
+  return undefined;
 }

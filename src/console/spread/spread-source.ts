@@ -39,8 +39,9 @@ export class SpreadSource extends RemoteSource {
   }
 
   protected override async readableFilter(): Promise<NameFilter> {
-    const { readsAllKeys } = this.#rules;
-    return async (names) => (readsAllKeys ? names : names.filter((name) => this.#rules.isListed(name)));
+    const { readsAllKeys, listing } = this.#rules;
+    const isListed = (name: Buffer) => listing.some((grant) => grant.readsKey(name));
+    return async (names) => (readsAllKeys ? names : names.filter(isListed));
   }
 
   override async details(key: Key): ReturnType<KeySource['details']> {

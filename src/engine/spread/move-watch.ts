@@ -31,6 +31,12 @@ export class MoveWatch {
     return true;
   }
 
+  /** Returns the text of the timeout, or `undefined` if no reply has reported moves. */
+  stalledText(timeoutMs: number, reason: string): string | undefined {
+    if (this.#left === Number.POSITIVE_INFINITY) return undefined;
+    return `moving the shards has made no progress for ${timeoutMs} ms: ${reason}. It continues when the cause is corrected`;
+  }
+
   /** Records the number of moves. A rise is no progress, but each later fall is. */
   #hasFallen(left: number): boolean {
     const before = this.#left;

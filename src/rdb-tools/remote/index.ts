@@ -7,6 +7,7 @@ import type { ClientTlsOptions } from '../../options/tls.js';
 import { consistencyOf } from '../../rdb/consistency.js';
 import type { KeyFilter } from '../../rdb/index.js';
 import { Output } from '../../rdb/output.js';
+import { checkMayReplace } from '../../rdb/spread-files.js';
 import type { SkipUnsupported } from '../../rdb/unsupported.js';
 import { addressesOf } from './first-contact.js';
 import { checkRestoreOptions, checkSaveOptions } from './options.js';
@@ -150,7 +151,8 @@ export async function saveRdb(
       onProgress: (done, total) => onProgress?.({ stage: 'transfer', done, total }),
     });
     const { keys, bytes, checksum, aux } = report;
-    await output.commit(consistencyOf(aux));
+    await checkMayReplace(path, consistencyOf(aux));
+    await output.commit();
     const durationMs = performance.now() - startedMs;
     return {
       keys,

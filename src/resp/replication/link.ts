@@ -47,26 +47,12 @@ export async function catchUp(server: ServerContext): Promise<void> {
   checkCopyIsComplete(server.keyspaces);
 }
 
-/**
- * Returns the greatest possible age of this peer's data in milliseconds. Refuses a peer that has never caught up,
- * because it has only a part of the keys, and its file would look complete.
- */
-async function knownStaleness(server: ServerContext): Promise<number> {
-  const stalenessMs = await server.store.staleness();
-  if (!Number.isFinite(stalenessMs))
-    throw new HoldfastError('NOT_READY', 'this peer has not caught up since its start; use another peer');
-  checkCopyIsComplete(server.keyspaces);
-  return Math.ceil(stalenessMs);
-}
-
 /** A peer that lags must not replace the newer data of a replica, so only a stale save skips {@link catchUp}. */
 export async function prepareSnapshot(
   server: ServerContext,
   { isRdbOnly, freshness }: SnapshotOptions,
-): Promise<number | undefined> {
-  if (isRdbOnly && freshness === 'stale') return knownStaleness(server);
-  await catchUp(server);
-  return undefined;
+): Promise<void> {
+  if (!isRdbOnly || freshness !== 'stale') await catchUp(server);
 }
 
 /** Returns the error for `holdfast rdb save`. It has the real code, so that the user need not wait for retries. */
@@ -89,8 +75,6 @@ export class RedisReplicaLink {
   #phase: 'preparing' | 'snapshot' | 'stream' = 'preparing';
   /** The offset of the next byte to send. */
   #offset = 0;
-  /** Only for a stale save, which receives it as a further word of `FULLRESYNC`. */
-  #stalenessMs: number | undefined;
   #progressAtMs: number;
   #idleTicks = 0;
   readonly #change = new Waiters();
@@ -118,7 +102,7 @@ export class RedisReplicaLink {
 
   async #serve(): Promise<void> {
     const { isRdbOnly } = this.#options;
-    this.#stalenessMs = await this.#server.distribution.prepareSnapshot(this.#server, this.#options);
+    await this.#server.distribution.prepareSnapshot(this.#server, this.#options);
     this.#closed.signal.throwIfAborted();
     const newId = randomBytes(20).toString('hex');
     if (isRdbOnly) {
@@ -165,11 +149,15 @@ export class RedisReplicaLink {
     const { only } = this.#options;
     const { connection } = this.#client;
     const { signal } = this.#closed;
-    const { offset, bytes, content } = only === undefined ? await this.#save() : this.#withoutKeys();
-    this.#server.counters.add('fullSyncs', 1);
+    const server = this.#server;
+    const { offset, bytes, content, stalenessMs } =
+      only === undefined
+        ? await server.distribution.saveSnapshot(server, this.#options, signal)
+        : this.#withoutKeys();
+    server.counters.add('fullSyncs', 1);
     this.#phase = 'snapshot';
     this.#offset = offset;
-    const age = this.#stalenessMs === undefined ? '' : ` ${this.#stalenessMs}`;
+    const age = stalenessMs === undefined ? '' : ` ${stalenessMs}`;
     if (this.#wanted !== undefined) connection.push(encode.status(`FULLRESYNC ${id} ${offset}${age}`));
     connection.push(`$${bytes}\r\n`);
     for await (const piece of content) {
@@ -179,14 +167,7 @@ export class RedisReplicaLink {
     }
   }
 
-  async #save(): Promise<SnapshotFile> {
-    const server = this.#server;
-    const file = await server.distribution.saveSnapshot(server, this.#options, this.#closed.signal);
-    this.#stalenessMs ??= file.stalenessMs;
-    return file;
-  }
-
-  #withoutKeys(): { offset: number; bytes: number; content: Buffer[] } {
+  #withoutKeys(): Omit<SnapshotFile, 'content'> & { content: Buffer[] } {
     const id = activityId(this.#server);
     const offset = native.backlogMark(id);
     const file = native.rdbWithoutKeys(id, this.#options.only === 'functions');

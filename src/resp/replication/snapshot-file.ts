@@ -1,6 +1,8 @@
 /** Snapshots for replicas. They pass through a temporary file, so that a slow replica does not delay writers. */
 import { closeSync, createReadStream, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
+import { checkCopyIsComplete } from '../../engine/upstream-status.js';
+import { HoldfastError } from '../../errors.js';
 import { openPrivateSync } from '../../files/private-files.js';
 import { temporaryRdbPath } from '../../files/temporary-files.js';
 import { type NativeSnapshot, native } from '../../native/addon.js';
@@ -20,12 +22,27 @@ function takeForSave(keyspaces: readonly number[], version: number | undefined):
   }
 }
 
+/**
+ * Returns the greatest possible age of this peer's data in milliseconds. Refuses a peer that has never caught up,
+ * because it has only a part of the keys, and its file would look complete.
+ */
+async function knownStaleness(server: ServerContext): Promise<number> {
+  const stalenessMs = await server.store.staleness();
+  if (!Number.isFinite(stalenessMs))
+    throw new HoldfastError('NOT_READY', 'this peer has not caught up since its start; use another peer');
+  checkCopyIsComplete(server.keyspaces);
+  return Math.ceil(stalenessMs);
+}
+
 /** Saves all shards at a single point in time, for the attached replicas or for a client that wants only the file. */
 export async function saveSnapshotFile(
-  { keyspaces, settings }: ServerContext,
-  { isRdbOnly, rdbVersion }: SnapshotOptions,
+  server: ServerContext,
+  { isRdbOnly, freshness, rdbVersion }: SnapshotOptions,
   signal: AbortSignal,
 ): Promise<SnapshotFile> {
+  const { keyspaces, settings } = server;
+  const stalenessMs = isRdbOnly && freshness === 'stale' ? await knownStaleness(server) : undefined;
+  signal.throwIfAborted();
   const path = temporaryRdbPath(settings.get('dir') || tmpdir());
   let offset = 0;
   const take = () => {
@@ -46,7 +63,12 @@ export async function saveSnapshotFile(
   signal.addEventListener('abort', unlink);
   try {
     const { bytes } = await saveSnapshot(keyspaces, take, { signal });
-    return { offset, bytes, content: createReadStream(path, { fd, highWaterMark: PIECE_BYTES }) };
+    return {
+      offset,
+      bytes,
+      stalenessMs,
+      content: createReadStream(path, { fd, highWaterMark: PIECE_BYTES }),
+    };
   } catch (error) {
     closeSync(fd);
     throw error;

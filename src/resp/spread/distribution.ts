@@ -2,16 +2,17 @@
 import { createReadStream, openSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { LeaderPages, SpreadReader } from '../../cluster/spread/app/leader-pages.js';
+import type { SpreadSaveServices } from '../../cluster/spread/app/spread-saves.js';
 import { requestOf } from '../../commands/client-api.js';
-import type { LeaderReads } from '../../commands/executor.js';
 import { RUNS_SCRIPT } from '../../commands/script-caller.js';
+import type { LeaderReads } from '../../commands/spread-reads.js';
 import { largestShardOf } from '../../engine/spread/shard-memory.js';
 import { checkCopyIsComplete } from '../../engine/upstream-status.js';
 import { temporaryRdbPath } from '../../files/temporary-files.js';
 import { integer } from '../../resp-codec/encode.js';
 import { decodeOrThrow } from '../../resp-codec/reply.js';
 import type { StoreStatus } from '../../status/status.js';
-import type { Client, ServerContext } from '../client.js';
+import type { Client, ServerContext, StoreServices } from '../client.js';
 import { fieldsOf, type ShardSizes } from '../commands/keyspace-info.js';
 import { ALMOST_FULL, human, size } from '../commands/memory.js';
 import type { Distribution, MemoryScope, SnapshotFile, SnapshotOptions } from '../distribution.js';
@@ -64,7 +65,7 @@ export function spreadDistribution(reads: LeaderReads): Distribution {
     disksWith,
     replicaRefusal: NO_REPLICAS,
     // The save itself waits for each shard, and its error names the one that has no majority.
-    prepareSnapshot: async ({ keyspaces }) => void checkCopyIsComplete(keyspaces.slice(0, 1)),
+    prepareSnapshot: async ({ keyspaces }) => checkCopyIsComplete(keyspaces.slice(0, 1)),
     saveSnapshot: saveSpreadFile,
     // A shard fails alone, as in Redis with `cluster-require-full-coverage no`. ioredis does not connect while the state is `fail`.
     slotsMin: 1,
@@ -121,14 +122,15 @@ async function saveSpreadFile(
   signal: AbortSignal,
 ): Promise<SnapshotFile> {
   const path = temporaryRdbPath(settings.get('dir') || tmpdir());
-  const abort = (): void => void store.abortSave(path).catch(() => {});
+  const saves = store as StoreServices & SpreadSaveServices;
+  const abort = (): void => void saves.abortSave(path).catch(() => {});
   signal.addEventListener('abort', abort);
   try {
     const options = {
       stale: freshness === 'stale',
       ...(rdbVersion !== undefined && { version: rdbVersion }),
     };
-    const { bytes, stalenessMs } = await store.saveForClient(path, options);
+    const { bytes, stalenessMs } = await saves.saveForClient(path, options);
     const content = createReadStream(path, { fd: openSync(path, 'r'), highWaterMark: PIECE_BYTES });
     return { offset: 0, bytes, content, stalenessMs };
   } finally {

@@ -1,5 +1,5 @@
 /** The topology of a cluster in which shards fail separately, and move. */
-import type { LeaderReads } from '../../commands/executor.js';
+import type { LeaderReads } from '../../commands/spread-reads.js';
 import { bulk } from '../../resp-codec/encode.js';
 import type { StoreStatus } from '../../status/status.js';
 import type { ServerContext } from '../client.js';

@@ -1,6 +1,6 @@
 /** `WAIT` and `WAITAOF`, where each shard has its own copies. */
 import { within } from '../../base/wait.js';
-import type { LeaderReads } from '../../commands/executor.js';
+import type { LeaderReads } from '../../commands/spread-reads.js';
 import { limits } from '../../limits.js';
 import type { ShardStatus, StoreStatus } from '../../status/status.js';
 import type { Client, ServerContext } from '../client.js';

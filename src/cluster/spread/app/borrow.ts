@@ -5,7 +5,7 @@ import { untilAborted } from '../../../base/wait.js';
 import type { ShardId } from '../../../engine/router.js';
 import { TRANSFERS_PER_MOVE_MAX } from '../../../engine/spread/move-watch.js';
 import { HoldfastError } from '../../../errors.js';
-import type { SaveFormat } from '../../../rdb/save.js';
+import type { SaveFormat } from '../../../rdb/spread-files.js';
 import type { Watched } from '../../../rdb/watched.js';
 import { decodeText } from '../../app/client.js';
 import type { Peer } from '../../app/peer.js';

@@ -2,7 +2,7 @@
 
 import { clearTimeout, setTimeout } from '../../../base/timers.js';
 import { type Deferred, deferred, within } from '../../../base/wait.js';
-import type { ReadOnLeader } from '../../../commands/executor.js';
+import type { ReadOnLeader } from '../../../commands/spread-reads.js';
 import { HoldfastError } from '../../../errors.js';
 import { Reader } from '../../../feeds/local-sources.js';
 import * as encode from '../../../resp-codec/encode.js';

@@ -1,5 +1,6 @@
 /** The reads of a process that may lack shards. The leader executes those that no lease allows here (rule H2). */
-import type { LeaderReads, ReadStrategy, Request } from '../../../commands/executor.js';
+import type { ReadStrategy, Request } from '../../../commands/executor.js';
+import type { LeaderReads } from '../../../commands/spread-reads.js';
 import type { HoldfastError } from '../../../errors.js';
 import { decodeBytes, decodeText, ShardClient } from '../../app/client.js';
 import {
@@ -80,7 +81,6 @@ export const LEADER_READS: ReadPath = {
   },
   Client: SpreadClient,
   leaderReadsOf,
-  firstAttemptMs: 1_000,
 };
 
 /** Runs a read of all keys. The memory of this process suffices only if it has a lease for each shard. */

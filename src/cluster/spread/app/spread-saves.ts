@@ -2,20 +2,36 @@
 import { resolve } from 'node:path';
 import { codeOf } from '../../../base/kinds.js';
 import type { LocalData } from '../../../engine/engine.js';
-import { Saves, type StoreSaveOptions, type StoreSaveResult } from '../../../engine/saves.js';
+import {
+  type SaveServices,
+  Saves,
+  type StoreSaveOptions,
+  type StoreSaveResult,
+} from '../../../engine/saves.js';
 import { checkCopyIsComplete } from '../../../engine/upstream-status.js';
 import { ioError } from '../../../errors.js';
 import { native } from '../../../native/addon.js';
-import { consistencyOf, missingShardsField, PER_SHARD_FIELD } from '../../../rdb/consistency.js';
+import { consistencyOf, MISSING_SHARDS, PER_SHARD_FIELD } from '../../../rdb/consistency.js';
 import { digest, type SaveOptions } from '../../../rdb/index.js';
 import { joinFiles } from '../../../rdb/join.js';
 import { Output } from '../../../rdb/output.js';
 import { checkVersion, DEFAULT_RDB_VERSION, saveSnapshot, takeSnapshot } from '../../../rdb/save.js';
+import { checkMayReplace } from '../../../rdb/spread-files.js';
 import type { Borrower } from './borrow.js';
+
+/** Lets the thread of the port write the file for `PSYNC`. */
+export interface SpreadSaveServices extends SaveServices {
+  /** Without `version`, it uses the oldest usual one that can store all values. */
+  saveForClient(path: string, options: Pick<StoreSaveOptions, 'version' | 'stale'>): Promise<StoreSaveResult>;
+  /** Aborts the {@link saveForClient} with this path, because its client has left. */
+  abortSave(path: string): Promise<void>;
+}
 
 /** The saves and digests of a process with spread data. They need all shards, which it does not hold. */
 export class SpreadSaves extends Saves {
   readonly #borrower: Borrower;
+  /** The saves for Redis clients by their paths. A signal cannot be sent from the thread of the port. */
+  readonly #forClients = new Map<string, AbortController>();
 
   constructor(data: () => LocalData, borrower: Borrower) {
     super(data);
@@ -29,6 +45,19 @@ export class SpreadSaves extends Saves {
     const { keyspaces } = this.data();
     checkVersion(options.version);
     return this.jobs.run(options, (watched) => saveSpread(this.#borrower, keyspaces, path, watched));
+  }
+
+  override services(): SpreadSaveServices {
+    return {
+      ...super.services(),
+      saveForClient: (path, options) => {
+        const ending = new AbortController();
+        this.#forClients.set(path, ending);
+        const saved = this.saveInAnyVersion(path, { ...options, signal: ending.signal });
+        return saved.finally(() => this.#forClients.delete(path));
+      },
+      abortSave: async (path) => this.#forClients.get(path)?.abort(),
+    };
   }
 
   protected override shardDigests(): Promise<string[]> {
@@ -80,7 +109,8 @@ async function saveSpread(
     });
     onProgress?.(1, 1);
     signal?.throwIfAborted();
-    await output.commit(consistencyOf(aux));
+    await checkMayReplace(resolve(path), consistencyOf(aux));
+    await output.commit();
     const durationMs = native.boottimeMs() - startMs;
     return { bytes, keys, durationMs, ...consistencyOf(aux), ...staleness };
   } finally {
@@ -107,7 +137,7 @@ async function saveInTurn(
     if (ageMs === undefined) missing.push(shard);
     else stalenessMs = Math.max(stalenessMs, ageMs);
   }
-  const aux = [PER_SHARD_FIELD, ...(missing.length > 0 ? [missingShardsField(missing)] : [])];
+  const aux = [PER_SHARD_FIELD, ...(missing.length > 0 ? [[MISSING_SHARDS, missing.join()] as const] : [])];
   return { paths: paths.filter((_, shard) => !missing.includes(shard)), aux, stalenessMs };
 }
 

@@ -11,7 +11,7 @@ import type { ByteReader } from '../../../log/byte-cursor.js';
 import { beginFrame, endFrame, FrameKind } from '../../../net/codec/frame.js';
 import type { Raft } from '../../../raft/raft.js';
 import type { Milliseconds } from '../../../raft/types.js';
-import type { SaveFormat } from '../../../rdb/save.js';
+import type { SaveFormat } from '../../../rdb/spread-files.js';
 import { decoded } from './guest-frames.js';
 
 const REQUEST_BYTES = 19;

@@ -11,7 +11,7 @@ import { HoldfastError, ioError } from '../../../errors.js';
 import { ThreadLink } from '../../../native/thread-link.js';
 import type { MemberId, Milliseconds } from '../../../raft/types.js';
 import { writeAll } from '../../../rdb/new-file.js';
-import type { SaveFormat } from '../../../rdb/save.js';
+import type { SaveFormat } from '../../../rdb/spread-files.js';
 import { processClock } from '../../clock.js';
 import type { SaveCalls, SaveJob } from '../../spread-protocol.js';
 import { POSTPONED_MS_MAX, type SaveReply, type SaveRequest } from './save-frames.js';

@@ -36,7 +36,7 @@ export class SpreadSnapshots extends Snapshots {
     this.#deps = deps;
     if (!this.#holding.isDropped) return;
     // H7: the last run may have ended after it had stored the snapshot without keys, and before it removed the older files.
-    deps.log.erase();
+    deps.log.compact(Number.POSITIVE_INFINITY);
     this.runReporting(deps.store.keepOnly(deps.log.mark));
   }
 
@@ -91,7 +91,7 @@ export class SpreadSnapshots extends Snapshots {
   }
 
   protected override shortenFiles(mark: SnapshotMark): void {
-    if (this.#holding.isDropped) this.#deps.log.erase();
+    if (this.#holding.isDropped) this.#deps.log.compact(Number.POSITIVE_INFINITY);
     else super.shortenFiles(mark);
     this.#isDropUnsaved = false;
   }
