@@ -3,8 +3,8 @@ import type { Reader } from '../feeds/local-sources.js';
 import type { Encoded } from '../native/addon.js';
 import type { StoreStatus } from '../status/status.js';
 import type { Client, ServerContext } from './client.js';
-import type { ClientRequest } from './command.js';
-import type { ListedRange, Topology } from './nodes.js';
+import type { ClientRequest, Run } from './command.js';
+import type { Node, Topology, Votes } from './nodes.js';
 import type { Field } from './statistics.js';
 
 /** What a client of `WAIT` or `WAITAOF` waits for. `T` is the progress, which the command returns. */
@@ -29,6 +29,12 @@ export interface SnapshotOptions {
   rdbVersion?: number;
 }
 
+/** The arguments of `PSYNC`. `offset` is the number of bytes that the replica has. */
+export interface WantedPosition {
+  readonly id: string;
+  readonly offset: number;
+}
+
 /** An RDB file without a name. It exists until `content` is destroyed. */
 export interface SnapshotFile {
   /** The offset of the first command after the snapshot. */
@@ -51,12 +57,12 @@ export interface MemoryScope {
 export interface Distribution {
   /** Returns the digest of a value for `DEBUG DIGEST-VALUE`. */
   valueDigest(key: Buffer, database: number, server: ServerContext): string | Promise<string>;
-  /** Returns the section `Keyspace` of `INFO`, or `undefined` to omit it. `isNamed`: whether the client has named it. */
+  /** Returns the section `Keyspace` of `INFO`, or `undefined` to omit it. `wanted`: the arguments of `INFO` in lower case. */
   keyspaceFields(
     server: ServerContext,
     status: StoreStatus,
     client: Client,
-    isNamed: boolean,
+    wanted: readonly string[],
   ): Field[] | Promise<Field[] | undefined>;
   /** Returns what `INFO`, `MEMORY STATS` and `MEMORY DOCTOR` add to say which keys their sizes include. */
   memoryScope(server: ServerContext, status: StoreStatus): MemoryScope;
@@ -81,8 +87,9 @@ export interface Distribution {
   /** Returns whether this peer has synced the log of each shard up to its index, as 0 or 1, and how many others have. */
   disksWith(indexes: readonly number[], status: StoreStatus): [local: number, others: number];
 
-  /** The error for Redis replicas, if there can be none. */
-  readonly replicaRefusal?: string;
+  /** Runs `SYNC`, or `PSYNC` with its position. */
+  startLink(client: Client, server: ServerContext, wanted?: WantedPosition): string;
+  readonly waitForReplicas: Run;
   /** Resolves when the data may be sent to a replica or for a save. */
   prepareSnapshot(server: ServerContext, options: SnapshotOptions): Promise<void>;
   saveSnapshot(server: ServerContext, options: SnapshotOptions, signal: AbortSignal): Promise<SnapshotFile>;
@@ -92,9 +99,14 @@ export interface Distribution {
   /** Whether the leaders of all shards are confirmed, so that this peer may name masters. Waits for elections. */
   confirmsLeaders(before: Topology, server: ServerContext): boolean | Promise<boolean>;
   /** Returns the topology that clients receive. */
-  forClients(topology: Topology): Topology;
-  /** Returns the ranges of `CLUSTER SLOTS`. */
-  slotRanges(topology: Topology, server: ServerContext): ListedRange[];
+  forClients(topology: Topology, server: ServerContext): Topology;
+  /** Returns the reply to `CLUSTER SLOTS`. */
+  slotsReply(topology: Topology, client: Client, server: ServerContext): string;
+  votesOf(status: StoreStatus, shard: number): Votes;
+  /** Returns which of `members` takes the requests for a shard whose leader has no port. */
+  forwarderOf(members: readonly Node[], shard: number, status: StoreStatus): Node | undefined;
+  /** Returns the masters of which a node can be a replica. */
+  mastersFor(node: Node, masters: readonly Node[], status: StoreStatus): readonly Node[];
   /** Whether this peer is a proper place for the reads of a shard after `READONLY`. */
   isReplicaOf(shard: number, status: StoreStatus): boolean;
 }

@@ -16,12 +16,20 @@ export interface Node extends Address {
   readonly offset: number;
   /** The shards of which it is the master. */
   readonly shards: number[];
-  /** Set if it is a replica, and there is a master. With spread data, it needs a copy of each shard of that master. */
+  /** Set if it is a replica, and there is a master. */
   master?: Node | undefined;
 }
 
-/** The view of one peer. */
-export interface Topology {
+/** The numbers of the voters that this peer reaches, and of those that form a majority. */
+export interface Votes {
+  readonly reached: number;
+  readonly quorum: number;
+  /** Why this peer cannot serve requests, if it reaches too few. */
+  readonly lackText: string;
+}
+
+/** The view of one peer. Its votes are those of shard 0. */
+export interface Topology extends Votes {
   readonly self: Node;
   /** All peers, ordered by name. */
   readonly peers: readonly Node[];
@@ -29,14 +37,8 @@ export interface Topology {
   readonly nodes: readonly Node[];
   /** The master of each shard, or `undefined` if it has none. */
   readonly masters: readonly (Node | undefined)[];
-  /** The numbers of the connected members, and of the members that form a majority. */
-  readonly reached: number;
-  readonly quorum: number;
   readonly status: StoreStatus;
-  /** Whether a node has a copy of a shard. Without the option `cluster`, each node serves all shards and counts as one. */
-  hasCopy(node: Node, shard: number): boolean;
-  /** Set while the watcher reads the status again, if redirections have to wait for that. */
-  readonly isOutdated?: boolean;
+  votesOf(shard: number): Votes;
 }
 
 /** Consecutive slots with the same master. */
@@ -44,13 +46,4 @@ export interface SlotRange {
   readonly first: number;
   last: number;
   readonly master: Node;
-  /** The shard of the first slot. */
-  readonly shard: number;
-}
-
-/** A range as `CLUSTER SLOTS` lists it. */
-export interface ListedRange extends SlotRange {
-  readonly replicas: readonly Node[];
-  /** Further metadata of its nodes, with encoded values. */
-  readonly fields?: Readonly<Record<string, string>>;
 }

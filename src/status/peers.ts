@@ -1,6 +1,5 @@
 /** Questions about the list of peers in a status. */
-import { majority } from '../raft/quorum.js';
-import type { PeerStatus, StoreStatus } from './status.js';
+import type { PeerStatus } from './status.js';
 
 /** Whether the process that has reported `peers` reaches too few voters for a majority. False before a cluster has voters. */
 export function lacksMajority(peers: readonly Pick<PeerStatus, 'hasVote' | 'up'>[]): boolean {
@@ -66,31 +65,4 @@ export function namesOf(peers: readonly { readonly name: string }[]): string {
 /** Returns a text as the start of a sentence. */
 export function capitalized(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
-}
-
-/** Whether the peer `name` is meant to have a shard. Without spread data, each one is. */
-export function isCopyOf({ shards }: StoreStatus, shard: number, name: string): boolean {
-  return shards[shard]?.voters?.includes(name) ?? true;
-}
-
-/** Returns how many voters of a shard this peer reaches, and how many of them form a majority. */
-export function votesOf(
-  { peers, shards, spread }: StoreStatus,
-  shard: number,
-): { reached: number; quorum: number } {
-  const voters = peers.filter(({ hasVote }) => hasVote);
-  const copies = shards[shard]?.voters;
-  const reached = voters.filter(({ name, up }) => up && (copies?.includes(name) ?? true)).length;
-  const { length } = copies ?? voters;
-  // During a move, `copies` has the old and the new voters. A quorum can then be as small as a majority of either.
-  return { reached, quorum: majority(shard === 0 ? length : Math.min(length, spread?.copies ?? length)) };
-}
-
-/** Returns why a peer that lacks the majority of a shard cannot serve it. */
-export function missingVotesText(status: StoreStatus, shard: number): string {
-  const { reached, quorum } = votesOf(status, shard);
-  const copies = status.shards[shard]?.voters;
-  return copies === undefined
-    ? `this peer reaches ${reached} of the ${quorum} members that it needs; ask another peer`
-    : `shard ${shard} needs ${quorum} of its members ${copies.join(', ')}, and this peer reaches ${reached}`;
 }

@@ -29,12 +29,12 @@ export const REDIS_VERSION = '8.8.0';
 /** The runs of the cron thread in a second. */
 const CRON_HZ = 10;
 
-/** Returns the fields, or `undefined` to omit the section. `isNamed`: whether the client has asked for it by its name. */
+/** Returns the fields, or `undefined` to omit the section. `wanted`: the arguments of `INFO` in lower case. */
 type Section = (
   server: ServerContext,
   status: StoreStatus,
   client: Client,
-  isNamed: boolean,
+  wanted: readonly string[],
 ) => readonly Field[] | Promise<readonly Field[] | undefined>;
 
 /**
@@ -53,13 +53,11 @@ export interface RedisRole {
 
 /** Returns the role of the peer with this status. */
 export function roleOf(server: ServerContext, status: StoreStatus): RedisRole {
-  const { self, peers, hasCopy } = topologyOf(server, status);
+  const { self, peers } = topologyOf(server, status);
   const [shard] = status.shards;
   const leader = self.master ?? peers.find(({ name }) => name === shard?.leader);
-  const isReplica = (node: Node): boolean =>
-    node.shards.length === 0 &&
-    (node.master ?? self) === self &&
-    self.shards.every((own) => hasCopy(node, own));
+  const isReplica = ({ shards, master }: Node): boolean =>
+    shards.length === 0 && master === (self.shards.length > 0 ? self : undefined);
   return {
     master: shard?.role === 'leader' || self.shards.length > 0,
     leaderHost: leader?.host ?? '',
@@ -252,7 +250,7 @@ export async function infoText(
       : ['all', 'everything', title.toLowerCase()].includes(name);
   const chosen = [...SECTIONS].filter(([title]) => names.some(selects(title)));
   const texts = chosen.map(async ([title, section]) => {
-    const fields = await section(server, status, client, names.includes(title.toLowerCase()));
+    const fields = await section(server, status, client, names);
     if (fields === undefined) return [];
     const lines = withDefaults(title, fields).map(([name, value]) => `${name}:${value}\r\n`);
     return `# ${title}\r\n${lines.join('')}`;

@@ -3,7 +3,7 @@ import { native } from '../../native/addon.js';
 import type { ServerContext } from '../client.js';
 import { type Field, sum } from '../statistics.js';
 
-/** The sizes of each database of one shard. This is also the reply to `HOLDFAST.SIZES`. */
+/** The sizes of each database of one shard. */
 export type ShardSizes = readonly (readonly [keys: number, expires: number, averageTtlMs: number])[];
 
 function localSizes(id: number): ShardSizes {

@@ -33,34 +33,43 @@ export function disksWith(indexes: readonly number[], status: StoreStatus): [loc
 }
 
 /** Resolves to the progress as soon as the wait has ended. Without `signal`, as in a transaction, it does not wait. */
-async function awaitGoal<T>(
-  goal: Goal<T>,
-  client: Client,
-  server: ServerContext,
+export async function poll<T>(
+  measure: (isFirst: boolean) => T | Promise<T>,
+  { timeoutMs, isEnough }: Omit<Goal<T>, 'progressOf'>,
+  startMs: number,
+  { nowMs }: ServerContext,
   signal?: AbortSignal,
 ): Promise<T> {
-  const deadlineMs = server.nowMs() + (goal.timeoutMs || Number.POSITIVE_INFINITY);
-  const { distribution } = server;
-  let status = await distribution.awaitedStatus(client, server);
-  const indexes = await distribution.awaitedIndexes(goal, status, signal);
   for (let pollMs = 1; ; pollMs = Math.min(2 * pollMs, POLL_MS_MAX)) {
-    const progress = goal.progressOf(indexes, status);
-    const remainingMs = deadlineMs - server.nowMs();
-    if (goal.isEnough(progress) || remainingMs <= 0 || signal === undefined || signal.aborted)
-      return progress;
+    const progress = await measure(pollMs === 1);
+    const remainingMs = startMs + (timeoutMs || Number.POSITIVE_INFINITY) - nowMs();
+    if (isEnough(progress) || remainingMs <= 0 || signal?.aborted !== false) return progress;
     await sleep(Math.min(pollMs, remainingMs), undefined, { signal }).catch(() => {});
-    status = await distribution.awaitedStatus(client, server);
   }
+}
+
+async function awaitGoal<T>(goal: Goal<T>, client: Client, server: ServerContext, signal?: AbortSignal) {
+  const startMs = server.nowMs();
+  const status = () => server.distribution.awaitedStatus(client, server);
+  const first = await status();
+  const indexes = await server.distribution.awaitedIndexes(goal, first, signal);
+  const measure = async (isFirst: boolean) => goal.progressOf(indexes, isFirst ? first : await status());
+  return poll(measure, goal, startMs, server, signal);
+}
+
+/** Parses the arguments `numreplicas timeout`. Returns an error reply if they are invalid. */
+export function countGoalOf(argv: readonly Buffer[]): Omit<Goal<number>, 'progressOf'> | string {
+  const [wanted, timeoutMs] = [integerOf(argv[1]), timeoutOf(argv[2])];
+  if (wanted === undefined) return encode.error(NOT_INTEGER);
+  return typeof timeoutMs === 'string' ? timeoutMs : { timeoutMs, isEnough: (count) => count >= wanted };
 }
 
 /** Runs `WAIT`. The earlier writes of the client must have their replies. */
 export const wait: Run = async (argv, client, server, signal) => {
-  const [wanted, timeoutMs] = [integerOf(argv[1]), timeoutOf(argv[2])];
-  if (wanted === undefined) return encode.error(NOT_INTEGER);
-  if (typeof timeoutMs === 'string') return timeoutMs;
-  const isEnough = (count: number) => count >= wanted;
-  const goal = { timeoutMs, progressOf: server.distribution.followersWith, isEnough };
-  return encode.integer(await awaitGoal(goal, client, server, signal));
+  const goal = countGoalOf(argv);
+  if (typeof goal === 'string') return goal;
+  const progressOf = server.distribution.followersWith;
+  return encode.integer(await awaitGoal({ ...goal, progressOf }, client, server, signal));
 };
 
 /** Runs `WAITAOF`. As in Redis, the first number is about the disk of this peer, and the second counts the other peers. */

@@ -15,7 +15,7 @@ import type { Client, ServerContext } from '../client.js';
 import { type ClientRequest, type Dispatched, fitsArity, nameOf, wrongArity } from '../command.js';
 import { connectionCommand, databaseOf, type OwnRequest } from '../commands/connection-commands.js';
 import { subscriberReply } from '../commands/subscriptions.js';
-import { DEFERRED, type Gate, type Refusal } from '../gate.js';
+import type { Gate } from '../gate.js';
 import { serverCommandOf } from '../reference/catalog.js';
 import { descriptionOf, storeCommandOf } from '../reference/requests.js';
 import { executeOnOwnShards } from '../topology/per-node.js';
@@ -179,14 +179,13 @@ export class Dispatcher {
 
   #dispatchChecked(argv: readonly Buffer[]): Dispatched {
     const refusal = this.#refusalOf(argv);
-    if (refusal === DEFERRED) return undefined;
     if (refusal !== undefined) return this.reject(argv, refusal);
     const { tracking } = this.#client;
     return tracking ? tracking.run(argv, () => this.#supervisor.run(argv)) : this.#supervisor.run(argv);
   }
 
   /** Returns the error reply of the first gate that refuses a request. */
-  #refusalOf(argv: readonly Buffer[]): Refusal {
+  #refusalOf(argv: readonly Buffer[]): string | undefined {
     for (const gate of GATES) {
       if (gate.isOpen(this.#client, this.#server)) continue;
       const name = nameOf(argv[0]);

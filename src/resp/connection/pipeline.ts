@@ -19,7 +19,7 @@ export interface Pipeline {
   readonly bytes: number;
   /** All replies together, or a promise of each reply. It never rejects. */
   readonly replies: Encoded | Promise<Encoded[]>;
-  /** Whether the promise waits for a read barrier or for reads of the leader, instead of the log. */
+  /** Whether the promise waits for a read barrier, instead of the log. */
   readonly awaitsBarrier: boolean;
   /** The shard for which the promise waits. */
   readonly shard: number;
@@ -34,19 +34,7 @@ export interface PendingCounts {
 /** Returns whether requests for a shard may start now. Otherwise the dispatcher delays, redirects or refuses them. */
 export type MayStart = (shard: number, onlyReads: boolean) => boolean;
 
-/** Takes encoded requests for a shard: the log, or the leader if they only read. */
-type Target = Pick<EncodedExecutor, 'batch'>;
-
 const COMMANDS = native.commandTable();
-
-function stateFor(isAllowed: (command: CommandFact) => boolean): Int32Array {
-  const state = new Int32Array(PipelineState.allowed + COMMANDS.length);
-  state.set(
-    COMMANDS.map((command) => Number(isAllowed(command))),
-    PipelineState.allowed,
-  );
-  return state;
-}
 
 /** The dispatcher counts subcommands, and sends the source of `EVAL` to all shards. Internal commands have no description. */
 function isPlain(command: CommandFact): boolean {
@@ -54,14 +42,19 @@ function isPlain(command: CommandFact): boolean {
   return description?.subcommands.length === 0 && !mayBlock(command) && !/^eval(_ro)?$/.test(command.name);
 }
 
-const WITH_PUSHES = stateFor(isPlain);
+/** Returns the state of native pipelines that take these commands. */
+export function stateFor(isAllowed: (command: CommandFact) => boolean): Int32Array {
+  const state = new Int32Array(PipelineState.allowed + COMMANDS.length);
+  state.set(
+    COMMANDS.map((command) => Number(isPlain(command) && isAllowed(command))),
+    PipelineState.allowed,
+  );
+  return state;
+}
+
+const WITH_PUSHES = stateFor(() => true);
 /** Blocked clients of this thread are served between a push and the next request. */
-const WITHOUT_PUSHES = stateFor((command) => isPlain(command) && command.push === null);
-/** See {@link Pipelines.takesOnlyWrites}. */
-const ONLY_WRITES = {
-  withPushes: stateFor((command) => isPlain(command) && command.write),
-  withoutPushes: stateFor((command) => isPlain(command) && command.write && command.push === null),
-};
+const WITHOUT_PUSHES = stateFor((command) => command.push === null);
 
 const isError = (reply: Encoded): boolean => reply[0] === '-' || reply[0] === 0x2d;
 
@@ -100,10 +93,10 @@ function runReads(handle: NativeHandle, { requests, count, database, protocol, l
 export class Pipelines {
   protected readonly executor: EncodedExecutor;
   protected readonly client: Client;
-  readonly #mayStart: MayStart;
+  protected readonly mayStart: MayStart;
 
   constructor(executor: EncodedExecutor, client: Client, mayStart: MayStart) {
-    this.#mayStart = mayStart;
+    this.mayStart = mayStart;
     this.executor = executor;
     this.client = client;
   }
@@ -114,61 +107,49 @@ export class Pipelines {
    * No request overtakes a pending one. After requests in the log, reads go through the log, too. After reads that wait
    * for a barrier, further reads wait for one, and writes are left to the dispatcher.
    */
-  start(input: Buffer, start: number, { inLog, atBarrier }: PendingCounts): Pipeline | undefined {
+  start(input: Buffer, start: number, pending: PendingCounts): Pipeline | undefined {
     const { handle, blockedClients } = this.executor;
     const client = this.client;
-    let state = blockedClients.awaitPushes ? WITHOUT_PUSHES : WITH_PUSHES;
+    const state = blockedClients.awaitPushes ? WITHOUT_PUSHES : WITH_PUSHES;
     state[PipelineState.start] = start;
     state[PipelineState.database] = client.database;
     state[PipelineState.protocol] = client.protocol;
     state[PipelineState.needsLeader] = Number(client.cluster.isEnabled && !client.cluster.readsAnyShard);
-    const label = client.info.label;
-    const ready = inLog + atBarrier === 0 ? handle.runPipeline(input, state, label) : '';
-    let replies: Pipeline['replies'] | undefined = ready === '' ? undefined : ready;
-    const onlyWrites = replies === undefined && this.takesOnlyWrites(input, state);
-    if (onlyWrites) {
-      const forWrites = blockedClients.awaitPushes ? ONLY_WRITES.withoutPushes : ONLY_WRITES.withPushes;
-      forWrites.set(state.subarray(0, PipelineState.allowed));
-      state = forWrites;
-    }
-    if (atBarrier === 0) replies ??= this.send(this.executor, input, state, label, inLog);
-    const awaitsBarrier = replies === undefined && inLog === 0 && !onlyWrites;
-    if (awaitsBarrier) replies = this.#readAfterBarrier(input, state, label);
-    if (replies === undefined) return undefined;
-    client.info.lastCommand = COMMANDS[state[PipelineState.lastRow] ?? 0]?.name ?? '';
+    const isIdle = pending.inLog + pending.atBarrier === 0;
+    const ready = isIdle ? handle.runPipeline(input, state, client.info.label) : '';
+    return ready === '' ? this.startWaiting(input, state, pending) : this.#started(state, ready, false);
+  }
+
+  /** Starts requests whose replies are not available at once, if there is a log. */
+  protected startWaiting(input: Buffer, state: Int32Array, pending: PendingCounts): Pipeline | undefined {
+    const logged = this.sendToLog(input, state, pending);
+    if (logged !== undefined || pending.inLog > 0 || this.executor.afterBarrier === undefined) return logged;
+    this.executor.handle.measureReads(input, state);
+    if (state[PipelineState.count] === 0 || !this.mayStart(state[PipelineState.shard] ?? 0, true))
+      return undefined;
+    const replies = this.read(input, state);
+    return replies && this.#started(state, replies, true);
+  }
+
+  #started(state: Int32Array, replies: Pipeline['replies'], awaitsBarrier: boolean): Pipeline {
+    this.client.info.lastCommand = COMMANDS[state[PipelineState.lastRow] ?? 0]?.name ?? '';
     return {
       count: state[PipelineState.count] ?? 0,
-      bytes: (state[PipelineState.end] ?? 0) - start,
+      bytes: (state[PipelineState.end] ?? 0) - (state[PipelineState.start] ?? 0),
       replies,
       awaitsBarrier,
       shard: state[PipelineState.shard] ?? 0,
     };
   }
 
-  /** Whether the dispatcher has to take each read at the start of the input, because the sizes of the replies are unknown. */
-  protected takesOnlyWrites(_input: Buffer, _state: Int32Array): boolean {
-    return false;
-  }
-
-  /** Lets the reads at the start of the input wait for one barrier, if there is a log. */
-  #readAfterBarrier(input: Buffer, state: Int32Array, label: string): Promise<Encoded[]> | undefined {
-    const executor = this.executor;
-    if (executor.afterBarrier === undefined) return undefined;
-    executor.handle.measureReads(input, state);
-    const count = state[PipelineState.count] ?? 0;
-    const shard = state[PipelineState.shard] ?? 0;
-    if (count === 0 || !this.#mayStart(shard, true)) return undefined;
-    return this.read(input, state, label);
-  }
-
-  /** Starts the reads that `state` describes. */
-  protected read(input: Buffer, state: Int32Array, label: string): Promise<Encoded[]> | undefined {
+  /** Lets the reads that `state` describes wait for one barrier. */
+  protected read(input: Buffer, state: Int32Array): Promise<Encoded[]> | undefined {
     const count = state[PipelineState.count] ?? 0;
     const shard = state[PipelineState.shard] ?? 0;
     // Later input needs a barrier of its own, because a write can be acknowledged between this barrier and its arrival.
     const requests = input.subarray(state[PipelineState.start], state[PipelineState.end]);
-    const { database, protocol } = this.client;
-    const reads = { requests, count, database, protocol, label };
+    const { database, protocol, info } = this.client;
+    const reads = { requests, count, database, protocol, label: info.label };
     return this.executor
       .afterBarrier?.(shard, (handle) => runReads(handle, reads))
       .catch((error) => failures(count, error));
@@ -177,31 +158,39 @@ export class Pipelines {
   /** Called before a batch goes to the log of a shard. */
   protected noteWrite(_shard: number): void {}
 
-  /** Sends the requests as one batch, if there is a log. If `pending` is 0, the first one must be a write. */
-  protected send(
-    target: Target,
-    input: Buffer,
-    state: Int32Array,
-    label: string,
-    pending: number,
-  ): Promise<Encoded[]> | undefined {
+  /** Sends the requests as one batch. Unless others are pending in the log, the first one must be a write. */
+  protected sendToLog(input: Buffer, state: Int32Array, pending: PendingCounts): Pipeline | undefined {
     const executor = this.executor;
-    if (target.batch === undefined) return undefined;
-    const requests = executor.handle.encodePipeline(input, state, pending);
+    if (executor.batch === undefined || pending.atBarrier > 0) return undefined;
+    const requests = executor.handle.encodePipeline(input, state, pending.inLog);
     const count = state[PipelineState.count] ?? 0;
     const shard = state[PipelineState.shard] ?? 0;
-    if (count === 0 || !this.#mayStart(shard, target !== executor)) return undefined;
-    if (target === executor) this.noteWrite(shard);
+    if (count === 0 || !this.mayStart(shard, false)) return undefined;
+    this.noteWrite(shard);
+    const replies = executor.batch(shard, { requests, count, failure: encode.failure }, this.client.protocol);
+    return replies && this.#started(state, this.recorded(input, state, replies), false);
+  }
+
+  /** Adds the requests that `state` describes to the statistics when their replies arrive. */
+  protected recorded(input: Buffer, state: Int32Array, sent: Promise<Encoded[]>): Promise<Encoded[]> {
+    const count = state[PipelineState.count] ?? 0;
     const start = state[PipelineState.start] ?? 0;
+    const { label } = this.client.info;
     const startedAtMs = native.boottimeMs();
-    const batch = { requests, count, failure: encode.failure };
-    return target.batch(shard, batch, this.client.protocol)?.then((replies) => {
+    return sent.then((replies) => {
       const errors = replies.some(isError)
         ? replies.map((reply) => (isError(reply) ? String(reply) : ''))
         : [];
       state[PipelineState.start] = start;
       try {
-        executor.handle.recordPipeline(input, state, label, count, native.boottimeMs() - startedAtMs, errors);
+        this.executor.handle.recordPipeline(
+          input,
+          state,
+          label,
+          count,
+          native.boottimeMs() - startedAtMs,
+          errors,
+        );
       } catch {
         // The store is closed, so it has no statistics any more.
       }

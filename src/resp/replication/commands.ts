@@ -1,4 +1,3 @@
-import { sleep } from '../../base/timers.js';
 import { limits } from '../../limits.js';
 import { native } from '../../native/addon.js';
 import { RDB_VERSIONS } from '../../rdb/save.js';
@@ -12,16 +11,17 @@ import {
   nameOf,
   type Run,
   SYNTAX_ERROR,
-  timeoutOf,
 } from '../command.js';
+import { countGoalOf, poll } from '../commands/wait.js';
+import type { WantedPosition } from '../distribution.js';
 import { activityId } from '../statistics.js';
-import { catchUp, RedisReplicaLink, type RedisReplicaOptions, type WantedPosition } from './link.js';
+import { catchUp, RedisReplicaLink, type RedisReplicaOptions } from './link.js';
 
-const POLL_MS_MAX = 100;
 /** The first major version of Valkey with expiring hash fields. Redis does not send its version. */
 const FIELD_EXPIRY_VERSION = 9;
 
-const DECLARED = new WeakMap<Client, RedisReplicaOptions>();
+/** The options of `REPLCONF` by client. */
+export const DECLARED = new WeakMap<Client, RedisReplicaOptions>();
 
 /** Parses an option of `REPLCONF`. Returns the text of an error if it is invalid. */
 function parseOption(name: Buffer | undefined, value: Buffer | undefined): RedisReplicaOptions | string {
@@ -68,10 +68,8 @@ function replconf(argv: readonly Buffer[], client: Client): string {
   return encode.OK;
 }
 
-function startLink(client: Client, server: ServerContext, wanted?: WantedPosition): string {
+export function startLink(client: Client, server: ServerContext, wanted?: WantedPosition): string {
   if (client.replica !== undefined) return '';
-  const { replicaRefusal } = server.distribution;
-  if (replicaRefusal && !DECLARED.get(client)?.isRdbOnly) return encode.error(replicaRefusal);
   if ([...server.clients.values()].filter(({ replica }) => replica).length >= limits.respReplicasMax) {
     return encode.error(
       `NOMASTERLINK this peer already has ${limits.respReplicasMax} replicas; use another peer`,
@@ -89,25 +87,19 @@ function psync(argv: readonly Buffer[], client: Client, server: ServerContext): 
   if (argv.length > 3) return encode.error('ERR PSYNC FAILOVER is not supported; use REPLICAOF NO ONE');
   const next = integerOf(argv[2]);
   if (next === undefined) return encode.error(NOT_INTEGER);
-  return startLink(client, server, { id: excerpt(argv[1]), offset: Number(next) - 1 });
+  return server.distribution.startLink(client, server, { id: excerpt(argv[1]), offset: Number(next) - 1 });
 }
 
 /** Counts the Redis replicas of this peer that have all writes that any peer has acknowledged before the call. */
-const waitForReplicas: Run = async (argv, _, server, signal) => {
-  if (server.distribution.replicaRefusal) return encode.error(server.distribution.replicaRefusal);
-  const [wanted, timeoutMs] = [integerOf(argv[1]), timeoutOf(argv[2])];
-  if (wanted === undefined) return encode.error(NOT_INTEGER);
-  if (typeof timeoutMs === 'string') return timeoutMs;
-  const deadlineMs = server.nowMs() + (timeoutMs || Number.POSITIVE_INFINITY);
+export const waitForReplicas: Run = async (argv, _, server, signal) => {
+  const goal = countGoalOf(argv);
+  if (typeof goal === 'string') return goal;
+  const startMs = server.nowMs();
   await catchUp(server);
   const id = activityId(server);
   const end = native.backlogSend(id, ['REPLCONF', 'GETACK', '*']);
-  for (let pollMs = 1; ; pollMs = Math.min(2 * pollMs, POLL_MS_MAX)) {
-    const count = native.backlogState(id).replicas.filter(({ offset = -1 }) => offset >= end).length;
-    const remainingMs = deadlineMs - server.nowMs();
-    if (count >= wanted || remainingMs <= 0 || signal?.aborted !== false) return countReply(count, server);
-    await sleep(Math.min(pollMs, remainingMs), undefined, { signal }).catch(() => {});
-  }
+  const count = () => native.backlogState(id).replicas.filter(({ offset = -1 }) => offset >= end).length;
+  return countReply(await poll(count, goal, startMs, server, signal), server);
 };
 
 function countReply(count: number, { keyspaces }: ServerContext): string {
@@ -123,6 +115,7 @@ function countReply(count: number, { keyspaces }: ServerContext): string {
 export const REPLICATION: CommandTable = {
   REPLCONF: replconf,
   PSYNC: psync,
-  SYNC: (_, client, server) => startLink(client, server),
-  'HOLDFAST.WAITREPLICAS': waitForReplicas,
+  SYNC: (_, client, server) => server.distribution.startLink(client, server),
+  'HOLDFAST.WAITREPLICAS': (argv, client, server, signal) =>
+    server.distribution.waitForReplicas(argv, client, server, signal),
 };

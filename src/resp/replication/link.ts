@@ -15,7 +15,7 @@ import { formatAddress, splitAddress } from '../../net/address.js';
 import * as encode from '../../resp-codec/encode.js';
 import { errorOfLine } from '../../resp-codec/reply.js';
 import type { Client, ServerContext } from '../client.js';
-import type { SnapshotFile, SnapshotOptions } from '../distribution.js';
+import type { SnapshotFile, SnapshotOptions, WantedPosition } from '../distribution.js';
 import { activityId } from '../statistics.js';
 
 const TICK_MS = 1_000;
@@ -32,12 +32,6 @@ export interface RedisReplicaOptions extends SnapshotOptions {
   hasFieldExpiries?: boolean;
   /** The client wants no keys in the snapshot. */
   only?: 'functions' | 'nothing';
-}
-
-/** The arguments of `PSYNC`. `offset` is the number of bytes that the replica has. */
-export interface WantedPosition {
-  readonly id: string;
-  readonly offset: number;
 }
 
 /** Resolves when this process has applied all acknowledged writes of all shards, and has all data. */

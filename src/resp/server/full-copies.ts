@@ -4,11 +4,12 @@ import { valueDigest } from '../commands/debug.js';
 import { keyspaceFields } from '../commands/keyspace-info.js';
 import { disksWith, followersWith } from '../commands/wait.js';
 import type { Distribution } from '../distribution.js';
+import { startLink, waitForReplicas } from '../replication/commands.js';
 import { prepareSnapshot } from '../replication/link.js';
 import { saveSnapshotFile } from '../replication/snapshot-file.js';
-import { slotRanges } from '../topology/cluster.js';
+import { slotsReply } from '../topology/cluster.js';
 import { readLocalShards } from '../topology/per-node.js';
-import { confirms } from '../topology/view.js';
+import { confirms, votesOfMembers } from '../topology/view.js';
 import { isTrackedRead } from '../tracking.js';
 
 /** The steps of a process that has all shards. */
@@ -23,11 +24,16 @@ export const FULL_COPIES: Distribution = {
   awaitedIndexes: (_, { shards }) => shards.map(({ applied }) => applied),
   followersWith,
   disksWith,
+  startLink,
+  waitForReplicas,
   prepareSnapshot,
   saveSnapshot: saveSnapshotFile,
   slotsMin: SLOTS,
   confirmsLeaders: (before, server) => confirms(before, server, 'DBSIZE'),
   forClients: (topology) => topology,
-  slotRanges,
+  slotsReply,
+  votesOf: votesOfMembers,
+  forwarderOf: ([first]) => first,
+  mastersFor: (_, masters) => masters,
   isReplicaOf: () => true,
 };

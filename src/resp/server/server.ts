@@ -54,16 +54,16 @@ const plainDispatcher = (client: Client, server: ServerContext): Dispatcher =>
 /** The server for the Redis clients of one thread. It supports RESP2 and RESP3. */
 export class RespServer {
   readonly #dependencies: RespDependencies & Pick<ServerContext, 'distribution'>;
-  readonly #clients = new Map<number, Client>();
+  readonly #clients = new Map<number, Client & { connection: Connection }>();
   readonly #replicaOf = new ReplicaOfSettings();
-  readonly #connections = new Map<number, Connection>();
   readonly #counters: SharedCounters;
   readonly #users: Users;
   readonly #limits: ClientLimits;
 
   constructor(dependencies: RespDependencies) {
     const { leaderReads } = dependencies.executor;
-    const distribution = leaderReads === undefined ? FULL_COPIES : spreadDistribution(leaderReads);
+    const isCluster = dependencies.discovery?.isCluster === true;
+    const distribution = leaderReads === undefined ? FULL_COPIES : spreadDistribution(leaderReads, isCluster);
     this.#dependencies = { ...dependencies, distribution };
     this.#counters = dependencies.counters;
     this.#users = new Users(dependencies.acl);
@@ -78,10 +78,9 @@ export class RespServer {
   /** Accepts no further requests. Closes the connections after their last reply, but after `respCloseMs` at the latest. */
   async close(): Promise<void> {
     const closed = storeClosed();
-    const connections = [...this.#connections.values()];
-    const finishing = connections.map((connection) => connection.finish(closed));
+    const finishing = [...this.#clients.values()].map(({ connection }) => connection.finish(closed));
     await within(Promise.all(finishing), limits.respCloseMs);
-    for (const connection of this.#connections.values()) connection.destroy();
+    for (const { connection } of this.#clients.values()) connection.destroy();
   }
 
   /**
@@ -104,7 +103,7 @@ export class RespServer {
 
   /** Runs the requests that all clients have sent at once, as far as they can run. */
   runReceived(): void {
-    for (const connection of this.#connections.values()) connection.runReceived();
+    for (const { connection } of this.#clients.values()) connection.runReceived();
   }
 
   /**
@@ -112,8 +111,7 @@ export class RespServer {
    * a test has not closed would otherwise reconnect forever. The garbage collector frees the connection with its client.
    */
   abandonClients(): void {
-    for (const connection of this.#connections.values()) connection.abandon();
-    this.#connections.clear();
+    for (const { connection } of this.#clients.values()) connection.abandon();
     this.#clients.clear();
     this.#limits.clientsChanged();
   }
@@ -158,16 +156,12 @@ export class RespServer {
       checkInput: () => this.#limits.checkInput(client),
       checkPush: () => this.#limits.checkPush(client),
       onClosed: () => {
-        this.#connections.delete(id);
         this.#clients.delete(id);
         counters.add('connectedClients', -1);
         this.#limits.clientsChanged();
       },
     };
-    this.#clients.set(id, client);
-    const connection = new Connection(socket, dispatcher, events);
-    client.connection = connection;
-    this.#connections.set(id, connection);
+    this.#clients.set(id, Object.assign(client, { connection: new Connection(socket, dispatcher, events) }));
     this.#limits.clientsChanged();
   }
 

@@ -4,10 +4,20 @@ import { routeOf } from '../../engine/router.js';
 import { limits } from '../../limits.js';
 import type { Encoded } from '../../native/addon.js';
 import { PipelineState } from '../../native/pipeline.js';
+import { failure } from '../../resp-codec/encode.js';
 import type { Client, ServerContext } from '../client.js';
+import { type Dispatched, nameOf } from '../command.js';
 import { Dispatcher } from '../connection/dispatcher.js';
-import { type MayStart, Pipelines } from '../connection/pipeline.js';
+import {
+  type MayStart,
+  type PendingCounts,
+  type Pipeline,
+  Pipelines,
+  stateFor,
+} from '../connection/pipeline.js';
 import { ReplyBudget } from '../connection/reply-budget.js';
+import { redirectionOfRequest } from '../topology/redirect.js';
+import { isOutdated } from './topology.js';
 import { noteWrite } from './wait.js';
 
 /** A new connection starts with about eight pending reads of lacked shards. */
@@ -28,6 +38,16 @@ export class SpreadDispatcher extends Dispatcher {
     this.#budget = budget;
     this.#client = client;
     this.#server = server;
+  }
+
+  /**
+   * A redirection waits until the topology is up to date, and `SpreadWatcher` resumes the connection. If the request were
+   * forwarded instead, it would overtake an earlier one that the client repeats after `MOVED`.
+   */
+  override dispatch(argv: readonly Buffer[]): Dispatched {
+    const mayWait = this.#client.cluster.isEnabled && isOutdated(this.#server.recentTopology?.());
+    if (mayWait && redirectionOfRequest(argv, nameOf(argv[0]), this.#client, this.#server)) return undefined;
+    return super.dispatch(argv);
   }
 
   protected override admitsRead(request: Request): boolean {
@@ -114,6 +134,9 @@ class GuessingBudget extends ReplyBudget {
   }
 }
 
+const WRITES = stateFor(({ write }) => write);
+const WRITES_WITHOUT_PUSHES = stateFor(({ write, push }) => write && push === null);
+
 class SpreadPipelines extends Pipelines {
   readonly #budget: GuessingBudget;
 
@@ -122,8 +145,19 @@ class SpreadPipelines extends Pipelines {
     this.#budget = budget;
   }
 
-  /** The replies of a lacked shard can have any size. */
-  protected override takesOnlyWrites(input: Buffer, state: Int32Array): boolean {
+  /** The replies of a lacked shard can have any size, so the dispatcher has to take each of its reads. */
+  protected override startWaiting(
+    input: Buffer,
+    state: Int32Array,
+    pending: PendingCounts,
+  ): Pipeline | undefined {
+    if (!this.#takesOnlyWrites(input, state)) return super.startWaiting(input, state, pending);
+    const forWrites = this.executor.blockedClients.awaitPushes ? WRITES_WITHOUT_PUSHES : WRITES;
+    forWrites.set(state.subarray(0, PipelineState.allowed));
+    return this.sendToLog(input, forWrites, pending);
+  }
+
+  #takesOnlyWrites(input: Buffer, state: Int32Array): boolean {
     if (this.#budget.hasGuessed) return true;
     const { handle, leaderReads } = this.executor;
     // Only this function finds the shard of both reads and writes.
@@ -132,9 +166,14 @@ class SpreadPipelines extends Pipelines {
   }
 
   /** Sends the reads to the leader. The input ends after them, because `encodePipeline` would also take the writes that follow. */
-  protected override read(input: Buffer, state: Int32Array, label: string): Promise<Encoded[]> | undefined {
+  protected override read(input: Buffer, state: Int32Array): Promise<Encoded[]> | undefined {
+    const { handle, leaderReads } = this.executor;
     const reads = input.subarray(0, state[PipelineState.end]);
-    return this.send(this.executor.leaderReads ?? {}, reads, state, label, state[PipelineState.count] ?? 0);
+    const requests = handle.encodePipeline(reads, state, state[PipelineState.count] ?? 0);
+    const [count, shard] = [state[PipelineState.count] ?? 0, state[PipelineState.shard] ?? 0];
+    if (count === 0 || !this.mayStart(shard, true)) return undefined;
+    const replies = leaderReads?.batch(shard, { requests, count, failure }, this.client.protocol);
+    return replies && this.recorded(reads, state, replies);
   }
 
   protected override noteWrite(shard: number): void {

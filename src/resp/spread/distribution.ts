@@ -9,17 +9,19 @@ import type { LeaderReads } from '../../commands/spread-reads.js';
 import { largestShardOf } from '../../engine/spread/shard-memory.js';
 import { checkCopyIsComplete } from '../../engine/upstream-status.js';
 import { temporaryRdbPath } from '../../files/temporary-files.js';
-import { integer } from '../../resp-codec/encode.js';
+import { error, integer } from '../../resp-codec/encode.js';
 import { decodeOrThrow } from '../../resp-codec/reply.js';
 import type { StoreStatus } from '../../status/status.js';
 import type { Client, ServerContext, StoreServices } from '../client.js';
 import { fieldsOf, type ShardSizes } from '../commands/keyspace-info.js';
 import { ALMOST_FULL, human, size } from '../commands/memory.js';
 import type { Distribution, MemoryScope, SnapshotFile, SnapshotOptions } from '../distribution.js';
+import { DECLARED, startLink } from '../replication/commands.js';
 import { PIECE_BYTES } from '../replication/snapshot-file.js';
+import { FULL_COPIES } from '../server/full-copies.js';
 import { confirmedInTime, lacksMajority, readableShards, topologyOf } from '../topology/view.js';
 import { isTrackedRead } from '../tracking.js';
-import { confirmsLeaders, slotRanges, withSubstitutes } from './topology.js';
+import { CLUSTER_STEPS, confirmsLeaders, votesOf, withSubstitutes } from './topology.js';
 import { awaitedIndexes, awaitedStatus, disksWith, followersWith } from './wait.js';
 
 /** The stream consists of the writes that one process applies. With spread data, these are only those of some shards. */
@@ -27,10 +29,11 @@ const NO_REPLICAS =
   'ERR a cluster with the option copies cannot have Redis replicas, because no process applies all writes; ' +
   'use holdfast rdb save and holdfast rdb restore';
 
-export function spreadDistribution(reads: LeaderReads): Distribution {
+export function spreadDistribution(reads: LeaderReads, isCluster: boolean): Distribution {
   /** A leader may reply only after the page that has asked it, so the next request of the client takes that reply. */
   const pagesOf = new WeakMap<Client, LeaderPages>();
   const recentSizes = sizesCache(reads);
+  const { slotsReply, forwarderOf, mastersFor } = isCluster ? CLUSTER_STEPS : FULL_COPIES;
   return {
     async valueDigest(key, database, { executor }) {
       const request = { ...requestOf(['HOLDFAST.DIGESTVALUE', key]), database };
@@ -39,11 +42,12 @@ export function spreadDistribution(reads: LeaderReads): Distribution {
     // It counts the same keys as `DBSIZE` for this client. Clients send `INFO` when they connect, and a failed shard must not keep
     // them from the other shards. So the section is omitted if a leader does not reply in time. If the client has asked for it by
     // name, the command waits as a read does, and fails with the error of that shard.
-    async keyspaceFields(server, status, client, isNamed) {
+    async keyspaceFields(server, status, client, wanted) {
+      const [topology, isNamed] = [topologyOf(server, status), wanted.includes('keyspace')];
       const shards = client.cluster.isEnabled
-        ? readableShards(topologyOf(server, status), client)
+        ? readableShards(topology, client)
         : status.shards.map(({ shard }) => shard);
-      if (!isNamed && shards.some((shard) => lacksMajority(status, shard))) return undefined;
+      if (!isNamed && shards.some((shard) => lacksMajority(topology, shard))) return undefined;
       const sizesOf = (shard: number) =>
         isNamed ? sizesAtLeader(reads, shard) : recentSizes(shard, server.nowMs());
       const fields = Promise.all(shards.map(sizesOf)).then(fieldsOf);
@@ -63,15 +67,20 @@ export function spreadDistribution(reads: LeaderReads): Distribution {
     awaitedIndexes: (goal, status, signal) => awaitedIndexes(reads, goal, status, signal),
     followersWith,
     disksWith,
-    replicaRefusal: NO_REPLICAS,
+    startLink: (client, ...rest) =>
+      DECLARED.get(client)?.isRdbOnly ? startLink(client, ...rest) : error(NO_REPLICAS),
+    waitForReplicas: () => error(NO_REPLICAS),
     // The save itself waits for each shard, and its error names the one that has no majority.
     prepareSnapshot: async ({ keyspaces }) => checkCopyIsComplete(keyspaces.slice(0, 1)),
     saveSnapshot: saveSpreadFile,
     // A shard fails alone, as in Redis with `cluster-require-full-coverage no`. ioredis does not connect while the state is `fail`.
     slotsMin: 1,
-    confirmsLeaders: ({ status }) => confirmsLeaders(reads, status),
+    confirmsLeaders: (before) => confirmsLeaders(reads, before),
+    votesOf,
     forClients: withSubstitutes,
-    slotRanges,
+    slotsReply,
+    forwarderOf,
+    mastersFor,
     isReplicaOf: (shard, { shards }) => shards[shard]?.isHeld !== false,
   };
 }

@@ -13,25 +13,20 @@ import {
   NOT_INTEGER,
   type Run,
 } from '../command.js';
-import type { ListedRange, Node, SlotRange, Topology } from '../nodes.js';
+import type { Node, SlotRange, Topology } from '../nodes.js';
 import { sum } from '../statistics.js';
 import { keysInSlot } from './per-node.js';
 import { confirmedTopology, presentTopology, whyNoMaster } from './view.js';
 
 type Describe = (topology: Topology, client: Client, server: ServerContext) => string;
 
-/** `continues`: whether a shard may be in one range with the previous one, if both have the same master. */
-export function rangesOf(
-  { masters }: Topology,
-  only?: Node,
-  continues = (_shard: number) => true,
-): SlotRange[] {
+export function rangesOf({ masters }: Pick<Topology, 'masters'>, only?: Node): SlotRange[] {
   const ranges: SlotRange[] = [];
   for (const [shard, master] of masters.entries()) {
     if (master === undefined || master !== (only ?? master)) continue;
     const [previous, last] = [ranges.at(-1), firstSlotOf(shard + 1, masters.length) - 1];
-    if (previous !== undefined && masters[shard - 1] === master && continues(shard)) previous.last = last;
-    else ranges.push({ first: firstSlotOf(shard, masters.length), last, master, shard });
+    if (previous !== undefined && masters[shard - 1] === master) previous.last = last;
+    else ranges.push({ first: firstSlotOf(shard, masters.length), last, master });
   }
   return ranges;
 }
@@ -43,26 +38,24 @@ const mastersOf = ({ nodes }: Topology): Node[] => nodes.filter(({ shards }) => 
 /** Returns a number that grows with each election. */
 const epochOf = ({ status }: Topology): number => sum(status.shards.map(({ term }) => term));
 
-/** Returns each range with the replicas of its master. */
-export function slotRanges(topology: Topology): ListedRange[] {
-  return rangesOf(topology).map((range) => ({ ...range, replicas: replicasOf(topology, range.master) }));
+/** Returns an item of `CLUSTER SLOTS`. `metadata` is encoded. */
+export function rangeReply(
+  { first, last, master }: SlotRange,
+  replicas: readonly Node[],
+  metadata: string,
+): string {
+  const nodes = [master, ...replicas.filter(({ up }) => up)];
+  const places = nodes.map(({ host, port, id }) => array([bulk(host), integer(port), bulk(id), metadata]));
+  return array([integer(first), integer(last), ...places]);
 }
 
 /** The metadata `holdfast` lets `redis-client/redis-slots.ts` recognize that each node serves all keys. */
-const slots: Describe = (topology, { protocol }, server) => {
-  const mode = bulk(server.discovery?.isCluster ? 'redirecting' : 'forwarding');
-  const replies = server.distribution
-    .slotRanges(topology, server)
-    .map(({ first, last, master, replicas, fields }) => {
-      const metadata = record({ holdfast: mode, ...fields }, protocol);
-      const nodes = [master, ...replicas.filter(({ up }) => up)];
-      const places = nodes.map(({ host, port, id }) =>
-        array([bulk(host), integer(port), bulk(id), metadata]),
-      );
-      return array([integer(first), integer(last), ...places]);
-    });
-  return array(replies);
-};
+export function slotsReply(topology: Topology, { protocol }: Client, { discovery }: ServerContext): string {
+  const metadata = record({ holdfast: bulk(discovery?.isCluster ? 'redirecting' : 'forwarding') }, protocol);
+  return array(
+    rangesOf(topology).map((range) => rangeReply(range, replicasOf(topology, range.master), metadata)),
+  );
+}
 
 const shards: Describe = (topology, { protocol }, { discovery }) => {
   const nodeReply = ({ id, host, port, master, offset, up }: Node): string => {
@@ -137,7 +130,7 @@ function confirmed(describe: Describe): Run {
   return async (_, client, server) => {
     const isCluster = server.discovery?.isCluster === true;
     const known = await confirmedTopology(client, server, isCluster ? 'all shards' : 'first shard');
-    const topology = server.distribution.forClients(known);
+    const topology = server.distribution.forClients(known, server);
     if (!topology.masters.includes(undefined)) return describe(topology, client, server);
     // After `ERR`, tools treat the port as a single server.
     return error(`${isCluster ? 'CLUSTERDOWN' : 'ERR'} ${whyNoMaster(topology)}`);
@@ -193,7 +186,7 @@ const CLUSTER: Family = {
     REPLICAS: replicas,
     SHARDS: confirmed(shards),
     SLAVES: replicas,
-    SLOTS: confirmed(slots),
+    SLOTS: confirmed((topology, client, server) => server.distribution.slotsReply(topology, client, server)),
   }),
   unsupported: Object.fromEntries([
     ...because(

@@ -97,8 +97,8 @@ function overwritesLibraries([, subcommand, first, second]: readonly Buffer[]): 
 
 /** No master would include the keys of a shard without a leader. */
 function noMasterError(topology: Topology): string {
-  const { masters, status } = topology;
-  const lost = masters.findIndex((master, shard) => master === undefined && lacksMajority(status, shard));
+  const { masters } = topology;
+  const lost = masters.findIndex((master, shard) => master === undefined && lacksMajority(topology, shard));
   const reason = whyNoMaster(topology, lost < 0 ? masters.indexOf(undefined) : lost);
   return encode.error(`${lost < 0 ? 'TRYAGAIN' : 'CLUSTERDOWN'} ${reason}`);
 }

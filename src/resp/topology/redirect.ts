@@ -8,7 +8,7 @@ import { native } from '../../native/addon.js';
 import { formatNodeAddress } from '../../net/address.js';
 import * as encode from '../../resp-codec/encode.js';
 import type { Client, ServerContext } from '../client.js';
-import { DEFERRED, type Gate } from '../gate.js';
+import type { Gate } from '../gate.js';
 import type { Node } from '../nodes.js';
 import type { Description } from '../reference/catalog.js';
 import { descriptionOf, keysOf } from '../reference/requests.js';
@@ -35,7 +35,7 @@ export function redirectionOf(
   if (topology === undefined) return undefined;
   const { masters, status, self } = topology;
   const master = masters[shard];
-  if (master === undefined) return lacksMajority(status, shard) ? 'down' : undefined;
+  if (master === undefined) return lacksMajority(topology, shard) ? 'down' : undefined;
   if (master === self) return undefined;
   const { readsAnyShard, hasUsedReplica, readMovedAtMs } = client.cluster;
   if (!onlyReads || !hasUsedReplica) return master;
@@ -45,24 +45,34 @@ export function redirectionOf(
 
 const onlyReads = ({ name, flags }: Description): boolean => flags.includes('readonly') || name === 'watch';
 
+/** Returns the error reply for a request that this peer does not serve. `isMovedRead`: whether it sends a read elsewhere. */
+export function redirectionOfRequest(
+  argv: readonly Buffer[],
+  name: string,
+  client: Client,
+  server: ServerContext,
+) {
+  const [command, topology] = [descriptionOf(argv, name), server.recentTopology?.()];
+  if (command === undefined || topology === undefined || SERVED_EVERYWHERE.includes(command.name))
+    return undefined;
+  const slots = keysOf(argv, command).map((key) => native.slotOf(key));
+  const [shard, ...others] = new Set(slots.map((slot) => shardOfSlot(slot, topology.masters.length)));
+  // For keys of several shards, the executor returns `CROSSSLOT`.
+  if (shard === undefined || others.length > 0) return undefined;
+  const isRead = onlyReads(command);
+  const node = redirectionOf(shard, isRead, client, server);
+  if (node === undefined) return undefined;
+  if (node === 'down') return { reply: encode.error(`CLUSTERDOWN ${whyNoMaster(topology, shard)}`) };
+  return { reply: encode.error(`MOVED ${slots[0]} ${formatNodeAddress(node)}`), isMovedRead: isRead };
+}
+
 export const REDIRECT_GATE: Gate = {
   isInPipelines: true,
   isOpen: (client) => !client.cluster.isEnabled,
   refusalOf({ name, argv }, client, server) {
-    const [command, topology] = [descriptionOf(argv, name), server.recentTopology?.()];
-    if (command === undefined || topology === undefined || SERVED_EVERYWHERE.includes(command.name))
-      return undefined;
-    const slots = keysOf(argv, command).map((key) => native.slotOf(key));
-    const [shard, ...others] = new Set(slots.map((slot) => shardOfSlot(slot, topology.masters.length)));
-    // For keys of several shards, the executor returns `CROSSSLOT`.
-    if (shard === undefined || others.length > 0) return undefined;
-    const isRead = onlyReads(command);
-    const node = redirectionOf(shard, isRead, client, server);
-    if (node === undefined) return undefined;
-    // If this request were forwarded, it would overtake an earlier one that the client repeats after `MOVED`.
-    if (topology.isOutdated) return DEFERRED;
-    if (node === 'down') return encode.error(`CLUSTERDOWN ${whyNoMaster(topology, shard)}`);
-    if (isRead && client.cluster.hasUsedReplica) client.cluster.readMovedAtMs = server.nowMs();
-    return encode.error(`MOVED ${slots[0]} ${formatNodeAddress(node)}`);
+    const redirection = redirectionOfRequest(argv, name, client, server);
+    if (redirection?.isMovedRead && client.cluster.hasUsedReplica)
+      client.cluster.readMovedAtMs = server.nowMs();
+    return redirection?.reply;
   },
 };

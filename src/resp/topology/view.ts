@@ -6,10 +6,11 @@ import { within } from '../../base/wait.js';
 import { requestOf } from '../../commands/client-api.js';
 import type { ReadStrategy } from '../../commands/executor.js';
 import { type Address, isAnyAddress, parseAddress, splitAddress } from '../../net/address.js';
-import { isCopyOf, missingVotesText, onePerName, votesOf } from '../../status/peers.js';
+import { majority } from '../../raft/quorum.js';
+import { onePerName } from '../../status/peers.js';
 import type { PeerStatus, StoreStatus } from '../../status/status.js';
 import type { Client, ServerContext } from '../client.js';
-import type { Node, Topology } from '../nodes.js';
+import type { Node, Topology, Votes } from '../nodes.js';
 
 /** How long a reply waits for the leaders. Clients ask another peer if this one names no master. */
 export const CONFIRM_MS = 1_000;
@@ -17,7 +18,6 @@ export const CONFIRM_MS = 1_000;
 /**
  * Returns the topology for a status. The master of a shard is its leader. Without the option `cluster`, the leader of
  * shard 0 is the master of all shards. If a leader has no port, the first member with a port forwards for it.
- * A member with a copy of the shard comes first.
  */
 export function topologyOf(server: ServerContext, status: StoreStatus, client?: Client): Topology {
   const known = onePerName(status.peers);
@@ -28,27 +28,29 @@ export function topologyOf(server: ServerContext, status: StoreStatus, client?: 
   const peers = [self, ...others.map((peer) => nodeOf(peer, server, status))];
   peers.sort((a, b) => (a.name < b.name ? -1 : 1));
   const nodes = peers.filter(({ port }) => port !== 0);
-  const hasCopy = ({ name }: Node, shard: number): boolean =>
-    !server.discovery?.isCluster || isCopyOf(status, shard, name);
+  const members = nodes.filter(({ isMember, up }) => isMember && up);
+  const { distribution } = server;
   const masters = status.shards.map((own) => {
     const { leader } = (server.discovery?.isCluster ? own : status.shards[0]) ?? own;
     if (![ownPeer, ...others].some(({ name, up }) => name === leader && up)) return undefined;
     return (
-      nodes.find(({ name, up }) => name === leader && up) ?? substituteOf({ nodes, self, hasCopy }, own.shard)
+      nodes.find(({ name, up }) => name === leader && up) ??
+      distribution.forwarderOf(members, own.shard, status) ??
+      nodes.find((node) => node === self)
     );
   });
   for (const [shard, master] of masters.entries()) master?.shards.push(shard);
-  assignReplicas(peers, hasCopy);
-  return { self, peers, nodes, masters, ...votesOf(status, 0), status, hasCopy };
+  assignReplicas(peers, server, status);
+  const votesOf = (shard: number) => distribution.votesOf(status, shard);
+  return { self, peers, nodes, masters, ...votesOf(0), status, votesOf };
 }
 
-/** Returns the node that takes the requests for a shard in the place of its leader. */
-function substituteOf(
-  { nodes, self, hasCopy }: Pick<Topology, 'nodes' | 'self' | 'hasCopy'>,
-  shard: number,
-): Node | undefined {
-  const members = nodes.filter(({ isMember, up }) => isMember && up);
-  return members.find((node) => hasCopy(node, shard)) ?? members[0] ?? nodes.find((node) => node === self);
+/** Counts the members with a vote. */
+export function votesOfMembers({ peers }: StoreStatus): Votes {
+  const voters = peers.filter(({ hasVote }) => hasVote);
+  const [reached, quorum] = [voters.filter(({ up }) => up).length, majority(voters.length)];
+  const lackText = `this peer reaches ${reached} of the ${quorum} members that it needs; ask another peer`;
+  return { reached, quorum, lackText };
 }
 
 /** Returns the shards that reads of all keys use for a cluster client. After `READONLY`, a replica uses those of its master. */
@@ -57,19 +59,19 @@ export function readableShards({ self }: Topology, client: Client): readonly num
 }
 
 /** Whether this peer reaches too few voters of a shard, so that waiting for an election is useless. */
-export function lacksMajority(status: StoreStatus, shard: number): boolean {
-  const { reached, quorum } = votesOf(status, shard);
+export function lacksMajority(topology: Topology, shard: number): boolean {
+  const { reached, quorum } = topology.votesOf(shard);
   return reached < quorum;
 }
 
 /** In Redis, a replica has one master. Members come first, because replicas do not know each other. */
-function assignReplicas(peers: readonly Node[], hasCopy: Topology['hasCopy']): void {
+function assignReplicas(peers: readonly Node[], { distribution }: ServerContext, status: StoreStatus): void {
   const masters = peers.filter(({ shards }) => shards.length > 0);
   const replicas = peers.filter(({ shards }) => shards.length === 0);
   let members = 0;
   for (const replica of replicas) {
-    const copied = masters.filter(({ shards }) => shards.every((shard) => hasCopy(replica, shard)));
-    replica.master = copied[replica.isMember ? members++ % copied.length : 0];
+    const choice = distribution.mastersFor(replica, masters, status);
+    replica.master = choice[replica.isMember ? members++ % choice.length : 0];
   }
 }
 
@@ -161,8 +163,8 @@ export function passesBarrier(
 }
 
 /** Returns why this peer names no master, for the text of an error. `shard`: a shard without a master. */
-export function whyNoMaster({ nodes, status }: Topology, shard = 0): string {
-  if (nodes.length === 0) return 'no peer has a port for Redis clients; set resp.port';
-  if (lacksMajority(status, shard)) return missingVotesText(status, shard);
+export function whyNoMaster(topology: Topology, shard = 0): string {
+  if (topology.nodes.length === 0) return 'no peer has a port for Redis clients; set resp.port';
+  if (lacksMajority(topology, shard)) return topology.votesOf(shard).lackText;
   return 'a shard has no leader at the moment; try again';
 }
