@@ -106,7 +106,7 @@ export class Store extends ServerCommands implements AsyncDisposable {
       name,
       (member) => engine.cluster?.hasMember(member) === true,
     );
-    this.upstream = new Upstream(name, engine.cluster?.dir, events, () => {
+    this.upstream = new Upstream(name, engine.cluster, events, () => {
       this.#checkNotFaulted();
       return this.#parts.data('upstream');
     });

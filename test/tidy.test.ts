@@ -127,6 +127,8 @@ const RULES: readonly Rule[] = [
       file('src/cluster/members/life-cycle.ts', "return standing !== 'guest';"),
       file('src/cluster/worker/shard-worker.ts', 'spread?.peerUp(peer);'),
       file('src/raft/election.ts', 'if (holding.isDropped) return false;'),
+      file('src/rdb/new-file.ts', 'if (missingShards !== undefined) throw refusal;'),
+      file('src/resp/topology/view.ts', 'members.find((node) => hasCopy(node, shard));'),
       file('src/cluster/app/client.ts', "post({ type: 'reads', shard, count, requests });"),
       file('src/cluster/app/worker-link.ts', "if (message.type === 'holds') return;"),
       file('src/cluster/shard/state-machine.ts', 'native.replicaSetGuests(this.id, sessions);'),

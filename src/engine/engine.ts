@@ -111,8 +111,6 @@ export interface LocalData {
   encodedExecutor(): EncodedExecutor;
   /** Returns a reader for a feed of changed keys. Default: one that reads `keyspaces`. */
   changesReader?(): Reader;
-  /** The steps in which the shards advance while the store follows a Redis server. The shards of the last one stand for all. */
-  readonly followSteps: readonly (readonly number[])[];
   /** Runs a write on one shard, whatever its keys. */
   writeShard(shard: number, argv: readonly Argument[]): Promise<ReplyValue>;
 }

@@ -39,7 +39,6 @@ export function memoryEngine(checked: CheckedOptions): Engine {
       local: new StoreReads(...local, storeClosed, () => 0),
       leased: new StoreReads(strings, buffers, storeClosed, () => 0),
       encodedExecutor: () => memoryEncodedExecutor(clients, blockedClients),
-      followSteps: [[0]],
       writeShard: async (_, argv) => answered(strings.call(argv)),
     },
     start: async () => {},
@@ -97,25 +96,21 @@ function answered<T>(reply: T | undefined): T {
 /** Runs commands synchronously, and returns promises. */
 class MemoryExecutor implements Executor {
   readonly blockedClients: BlockedClients;
-  readonly #handle: NativeHandle<Bulk>;
+  readonly reads: NativeHandle<Bulk>;
 
   constructor(handle: NativeHandle<Bulk>, blockedClients: BlockedClients) {
-    this.#handle = handle;
+    this.reads = handle;
     this.blockedClients = blockedClients;
   }
 
-  get reads(): NativeHandle<Bulk> {
-    return this.#handle;
-  }
-
   async execute(request: Request): Promise<ReplyValue> {
-    const reply = this.#handle.call(request.argv) ?? null;
+    const reply = this.reads.call(request.argv) ?? null;
     if (request.command.write) this.blockedClients.follow([request]);
     return reply;
   }
 
   async transaction(requests: readonly Request[]): Promise<ReplyValue[]> {
-    const replies = this.#handle.transaction(requests.map(({ argv }) => argv)) ?? [];
+    const replies = this.reads.transaction(requests.map(({ argv }) => argv)) ?? [];
     this.blockedClients.follow(requests);
     return replies;
   }

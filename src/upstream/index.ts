@@ -3,15 +3,18 @@ import { tmpdir } from 'node:os';
 import { messageOf } from '../base/kinds.js';
 import { queueMicrotask, timeoutSignal } from '../base/timers.js';
 import { checkNames, checkSignal } from '../commands/options.js';
+import type { Cluster } from '../engine/engine.js';
 import { storedStatus, type UpstreamStatus } from '../engine/upstream-status.js';
 import { HoldfastError } from '../errors.js';
 import type { StoreEvents } from '../events.js';
+import { limits } from '../limits.js';
 import { trueOrFalse, whole } from '../option-checks.js';
 import { type ClientTlsOptions, checkClientTls } from '../options/tls.js';
 import { parseRedisAddress, type RedisAddress, redisAt, redisLabel } from '../redis-client/redis-address.js';
 import type { UpstreamServices } from '../resp/client.js';
 import { type LinkStatus, UpstreamLink } from './link.js';
-import { release, type ShardAccess } from './shards.js';
+import { ALL_AT_ONCE, type ShardAccess } from './shards.js';
+import { SHARD_0_LAST } from './spread-shards.js';
 
 const FOLLOW_TYPES = {
   replace: 'boolean',
@@ -21,7 +24,6 @@ const FOLLOW_TYPES = {
   signal: 'object',
 };
 const TAKE_OVER_MS = 30_000;
-const TAKE_OVER_MS_MAX = 2 ** 31 - 1;
 
 /** Options of {@link Upstream.follow}. */
 export interface FollowOptions {
@@ -61,6 +63,7 @@ interface Following {
 export class Upstream {
   readonly #peer: string;
   readonly #dir: string | undefined;
+  readonly #order: typeof ALL_AT_ONCE;
   readonly #events: EventEmitter<StoreEvents>;
   /** Throws if the store is faulted, or has no copy of the data. */
   readonly #data: () => ShardAccess;
@@ -70,12 +73,13 @@ export class Upstream {
   /** @internal */
   constructor(
     peer: string,
-    dir: string | undefined,
+    cluster: Cluster | undefined,
     events: EventEmitter<StoreEvents>,
     data: () => ShardAccess,
   ) {
     this.#peer = peer;
-    this.#dir = dir;
+    this.#dir = cluster?.dir;
+    this.#order = cluster?.copies === undefined ? ALL_AT_ONCE : SHARD_0_LAST;
     this.#events = events;
     this.#data = data;
   }
@@ -113,8 +117,7 @@ export class Upstream {
    * console.log(`${store.upstream.status()?.lagBytes} bytes are not copied yet`);
    */
   status(): UpstreamStatus | undefined {
-    const { keyspaces, followSteps } = this.#access();
-    const stored = storedStatus(keyspaces.filter((_, shard) => followSteps.at(-1)?.includes(shard)));
+    const stored = storedStatus(this.#order.reported(this.#access().keyspaces));
     if (this.#following === undefined) return stored;
     const { address, ending, link, error } = this.#following;
     const server = { host: address.host, port: address.port };
@@ -144,7 +147,7 @@ export class Upstream {
   takeOver(options: TakeOverOptions = {}): Promise<boolean> {
     checkTypes('takeOver', options, { force: 'boolean', timeoutMs: 'number' });
     const { force = false, timeoutMs = TAKE_OVER_MS } = options;
-    whole(timeoutMs, 'timeoutMs', 1, TAKE_OVER_MS_MAX);
+    whole(timeoutMs, 'timeoutMs', 1, limits.timerMsMax);
     return this.#takeOver(force, timeoutMs);
   }
 
@@ -181,14 +184,12 @@ export class Upstream {
     };
     const started = this.#stop(new HoldfastError('ABORTED', 'follow was called again')).then(async () => {
       const address = await redisAt(url, options.tls);
-      following.link = new UpstreamLink(access, {
-        address,
-        peer: this.#peer,
-        replace,
-        tmpDir,
+      const writer = new this.#order.Writer(
+        access,
+        { host: address.host, port: address.port, peer: this.#peer },
         signal,
-        onProgress,
-      });
+      );
+      following.link = new UpstreamLink(writer, { address, replace, tmpDir, signal, onProgress });
       return following.link;
     });
     const onEnd = (error: HoldfastError): void => {
@@ -230,7 +231,7 @@ export class Upstream {
     }
     await this.#stop(new HoldfastError('ABORTED', 'the store has taken over'));
     if (this.#following === following) this.#following = undefined;
-    const wasReadOnly = await release(access, force);
+    const wasReadOnly = await this.#order.release(access, force);
     if (wasReadOnly) queueMicrotask(() => this.#events.emit('follow', { state: 'takenOver', force }));
     return wasReadOnly;
   }

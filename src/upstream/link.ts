@@ -11,7 +11,7 @@ import { RedisConnection } from '../redis-client/redis-connection.js';
 import { introduce, receiveFile } from '../redis-client/replica.js';
 import { isTemporaryForReplica } from '../redis-client/temporary-errors.js';
 import { type CopyOptions, loadCopy } from './full-copy.js';
-import { BATCH_BYTES, type RoutedRequest, type ShardAccess, ShardWriter } from './shards.js';
+import { BATCH_BYTES, type RoutedRequest, type ShardWriter } from './shards.js';
 import { StreamDecoder } from './stream.js';
 
 const CONNECT_MS = 5_000;
@@ -37,7 +37,6 @@ export type LinkStatus = Pick<UpstreamStatus, 'state' | 'lagBytes' | 'progress' 
 /** Options of an {@link UpstreamLink}. */
 export interface LinkOptions {
   readonly address: RedisAddress;
-  readonly peer: string;
   readonly replace: boolean;
   readonly tmpDir: string;
   readonly signal: AbortSignal;
@@ -57,10 +56,9 @@ export class UpstreamLink {
   #serverOffset: number | undefined;
   #moduleData = 0;
 
-  constructor(access: ShardAccess, options: LinkOptions) {
-    const { address, peer, signal } = options;
+  constructor(writer: ShardWriter, options: LinkOptions) {
     this.#options = options;
-    this.#writer = new ShardWriter(access, { host: address.host, port: address.port, peer }, signal);
+    this.#writer = writer;
   }
 
   get status(): LinkStatus {

@@ -25,7 +25,7 @@ const RETRY_MS = 100;
 const TEMPORARY: ReadonlySet<string> = new Set(['NO_QUORUM', 'TIMEOUT', 'BUSY', 'SESSION_EXPIRED']);
 
 /** The parts of a store that following needs. */
-export type ShardAccess = Pick<LocalData, 'keyspaces' | 'writeShard' | 'followSteps'>;
+export type ShardAccess = Pick<LocalData, 'keyspaces' | 'writeShard'>;
 
 /** An encoded request, and the shard that runs it. */
 export interface RoutedRequest {
@@ -35,8 +35,14 @@ export interface RoutedRequest {
   readonly offset?: number;
 }
 
+/** Changes one shard. */
+export type ShardWork = (shard: number) => Promise<unknown>;
+
+const atOnce = (shards: readonly number[], work: ShardWork): Promise<unknown> =>
+  Promise.all(shards.map(work));
+
 /** Makes the store writable. Without `force`, only if its copy is complete. Returns false if it was writable. */
-export async function release(access: ShardAccess, force: boolean): Promise<boolean> {
+export async function release(access: ShardAccess, force: boolean, onAll = atOnce): Promise<boolean> {
   const { keyspaces, writeShard } = access;
   const replies = await Promise.all(keyspaces.map((_, shard) => writeShard(shard, ['HOLDFAST.FOLLOW'])));
   const texts = replies.map(String);
@@ -46,7 +52,7 @@ export async function release(access: ShardAccess, force: boolean): Promise<bool
   const releaseShard = (shard: number) =>
     writeShard(shard, ['HOLDFAST.FOLLOW', force ? '*' : (texts[shard] ?? ''), '']);
   try {
-    for (const shards of access.followSteps) await Promise.all(shards.map(releaseShard));
+    await onAll([...keyspaces.keys()], releaseShard);
   } catch (cause) {
     // `follow` would refuse the keys of a released shard, and suggest to replace them.
     const text = `${messageOf(cause)}; following has ended, and some shards may be writable: take over with force`;
@@ -55,11 +61,11 @@ export async function release(access: ShardAccess, force: boolean): Promise<bool
   return true;
 }
 
-/** Writes to all shards in step. A call must end before the next one begins. */
+/** Writes to all shards in step. A call must end before the next one begins. With the option `copies`, `SpreadWriter` extends it. */
 export class ShardWriter {
-  readonly #access: ShardAccess;
+  protected readonly access: ShardAccess;
   readonly #origin: Pick<ShardPosition, 'host' | 'port' | 'peer'>;
-  readonly #signal: AbortSignal;
+  protected readonly signal: AbortSignal;
   /** The encoded position of each shard. */
   readonly #texts: string[];
 
@@ -68,9 +74,9 @@ export class ShardWriter {
     origin: Pick<ShardPosition, 'host' | 'port' | 'peer'>,
     signal: AbortSignal,
   ) {
-    this.#access = access;
+    this.access = access;
     this.#origin = origin;
-    this.#signal = signal;
+    this.signal = signal;
     this.#texts = access.keyspaces.map(() => '');
   }
 
@@ -91,26 +97,25 @@ export class ShardWriter {
 
   /** Reads the positions. Without `replace`, rejects with `NOT_EMPTY` if a shard has data of its own. */
   open(replace: boolean): Promise<void> {
-    return this.#onEach(async (shard) => {
-      this.#texts[shard] = String(await this.#access.writeShard(shard, ['HOLDFAST.FOLLOW']));
-      if (!replace && this.#texts[shard] === '') await this.#move(shard, '');
+    return this.onEach(async (shard) => {
+      this.#texts[shard] = String(await this.access.writeShard(shard, ['HOLDFAST.FOLLOW']));
+      if (!replace && this.#texts[shard] === '') await this.move(shard, '');
     });
   }
 
   /** Empties the shards for a full copy. Without `replace`, it removes only an earlier copy. */
   async begin(position: StreamPosition, replace: boolean): Promise<void> {
-    const next = this.#encode(position, false);
+    const next = this.encode(position, false);
     const wasWritable = this.#texts.map((text) => text === '');
     try {
-      // Shard 0 is the first one here, so that no process reports a complete copy while a shard is already empty.
-      const empty = (shard: number) =>
-        this.#move(shard, next, replace || !wasWritable[shard] ? ['REPLACE'] : []);
-      for (const shards of this.#access.followSteps.toReversed()) await this.#onEach(empty, shards);
+      await this.emptyAll((shard) =>
+        this.move(shard, next, replace || !wasWritable[shard] ? ['REPLACE'] : []),
+      );
     } catch (error) {
       // A shard was written since `open`. The others must not remain read-only.
       if (codeOf(error) === 'NOT_EMPTY')
-        await this.#onEach(
-          async (shard) => wasWritable[shard] && this.#texts[shard] === next && this.#move(shard, ''),
+        await this.onEach(
+          async (shard) => wasWritable[shard] && this.#texts[shard] === next && this.move(shard, ''),
         );
       throw error;
     }
@@ -130,32 +135,23 @@ export class ShardWriter {
           (each) => (each.shard === shard || each.shard === 'all') && (each.offset ?? Infinity) > own.offset,
         )
         .map(({ resp }) => resp);
-      const next = this.#encode(own.offset > position.offset ? own : position, isComplete);
-      return this.#move(shard, next, missing.length === 0 ? [] : ['RUN', Buffer.concat(missing)]);
+      const next = this.encode(own.offset > position.offset ? own : position, isComplete);
+      return this.move(shard, next, missing.length === 0 ? [] : ['RUN', Buffer.concat(missing)]);
     };
-    try {
-      for (const shards of this.#access.followSteps) await this.#onEach(run, shards);
-    } catch (error) {
-      // The first error has the reason, so one of this further step is dropped.
-      if (this.#access.followSteps.length > 1 && !this.#signal.aborted)
-        await this.#shareFailure().catch(() => {});
-      throw error;
-    }
+    await this.advanceAll(run);
     // A store without a log runs batches on this thread.
     await immediate();
   }
 
-  /** A failed command marks only its own shard as incomplete. Shard 0 stands for the earlier steps, so it must show that, too. */
-  async #shareFailure(): Promise<void> {
-    const read = (shard: number) => this.#access.writeShard(shard, ['HOLDFAST.FOLLOW']);
-    const texts = await Promise.all(this.#texts.map((_, shard) => read(shard)));
-    const positions = texts.map((text) => decodePosition(String(text)));
-    const [first] = positions;
-    if (first?.isComplete && positions.some((each) => each?.isComplete === false))
-      await this.#move(0, this.#encode(first, false));
+  protected emptyAll(work: ShardWork): Promise<void> {
+    return this.onEach(work);
   }
 
-  #encode({ replicationId, offset, database }: StreamPosition, isComplete: boolean): string {
+  protected advanceAll(work: ShardWork): Promise<void> {
+    return this.onEach(work);
+  }
+
+  protected encode({ replicationId, offset, database }: StreamPosition, isComplete: boolean): string {
     const batch = { isComplete, appliedAtMs: Math.floor(native.wallMs()), batchId: randomUUID() };
     return JSON.stringify({
       ...this.#origin,
@@ -167,28 +163,28 @@ export class ShardWriter {
   }
 
   /** Repeats a request until its outcome is known. */
-  async #move(shard: number, next: string, action: readonly Argument[] = []): Promise<void> {
+  protected async move(shard: number, next: string, action: readonly Argument[] = []): Promise<void> {
     for (;;) {
       try {
-        await this.#access.writeShard(shard, ['HOLDFAST.FOLLOW', this.#texts[shard] ?? '', next, ...action]);
+        await this.access.writeShard(shard, ['HOLDFAST.FOLLOW', this.#texts[shard] ?? '', next, ...action]);
         this.#texts[shard] = next;
         return;
       } catch (error) {
         if (!(error instanceof HoldfastError && TEMPORARY.has(error.code))) throw error;
       }
-      await sleep(RETRY_MS, undefined, { signal: this.#signal });
+      await sleep(RETRY_MS, undefined, { signal: this.signal });
     }
   }
 
   /** Waits for `shards`, or for the signal. Rejects with the first error. */
-  async #onEach(
-    work: (shard: number) => Promise<unknown>,
-    shards: readonly number[] = [...this.#texts.keys()],
-  ): Promise<void> {
-    this.#signal.throwIfAborted();
+  protected async onEach(work: ShardWork, shards = [...this.#texts.keys()]): Promise<void> {
+    this.signal.throwIfAborted();
     const results = shards.map((shard) => work(shard));
-    await untilAborted(Promise.allSettled(results), this.#signal);
-    this.#signal.throwIfAborted();
+    await untilAborted(Promise.allSettled(results), this.signal);
+    this.signal.throwIfAborted();
     await Promise.all(results);
   }
 }
+
+/** How the changes of a server reach the shards. `reported` selects the keyspaces whose position counts as that of the store. */
+export const ALL_AT_ONCE = { Writer: ShardWriter, release, reported: (all: readonly number[]) => all };

@@ -22,6 +22,7 @@ export const CHOOSERS: Readonly<Record<string, string>> = {
     'whether a file may replace another one, which only the received file tells',
   'src/resp/server/server.ts': 'the dispatcher and the steps of Redis commands',
   'src/resp/server/worker.ts': 'the path of reads and the watcher of the topology',
+  'src/upstream/index.ts': 'the order in which the changes of a followed server reach the shards',
   'src/console/api/key-access.ts': 'the source of keys in the console',
 };
 
@@ -55,7 +56,7 @@ const NAMES =
 const USES =
   /\.(?:setGuest|guestOutcomes|replica(?:SetGuests|TakeGuestOutcomes|Read|Memory|DivideLimit))\(|\b(?:(?:type|action|event)(?::| [=!]==)|case) '(?:reads|holds|outcomes|borrow|save|cutOff|survey|recoverShards)'/;
 /** Fields that other code may declare and pass on, but not test. A lock can be held, too. */
-const FIELD = String.raw`(?:copies|placement|spread|moves|leaderReads|localSlots|isDropped|isEligible|lacksData|wantsLog|awaitsMove|awaitsVoter|(?<!(?:lock\??|this)\.)isHeld)`;
+const FIELD = String.raw`(?:copies|placement|spread|moves|leaderReads|localSlots|isDropped|isEligible|lacksData|wantsLog|awaitsMove|awaitsVoter|missingShards|(?<!(?:lock\??|this)\.)isHeld)`;
 const TESTS = new RegExp(
   [
     String.raw`\b${FIELD}(?: [=!]==? (?:undefined|null|true|false|'|\d)| [<>]=? | &&| \|\|| \?\?? |\?\.(?!copies\b))`,

@@ -135,7 +135,6 @@ test('a batch that has reached only some shards takes effect once, and its write
   let unreachable: number | undefined;
   const access: ShardAccess = {
     keyspaces: shards.map(({ id }) => id),
-    followSteps: [[...shards.keys()]],
     writeShard: async (shard, [name, ...args]) => {
       if (shard === unreachable) throw new HoldfastError('CLOSED', 'the store is closed');
       return shards[shard]?.call(String(name), ...args) ?? null;
@@ -162,7 +161,6 @@ test('a take-over that has reached only some shards asks for force, which comple
   let isCut = true;
   const access: ShardAccess = {
     keyspaces: [first.id, second.id],
-    followSteps: [[0, 1]],
     writeShard: async (shard, [name, ...args]) => {
       if (isCut && shard === 1 && args[1] === '') throw new HoldfastError('NO_QUORUM', 'no majority');
       return (shard === 0 ? first : second).call(String(name), ...args);

@@ -122,7 +122,6 @@ export class PeerEngine implements Engine, Cluster {
         () => 0,
       ),
       encodedExecutor: () => new ReplicatedEncodedExecutor(this.#executorDeps('lasting', false)),
-      followSteps: [[...peer.shards.keyspaces.keys()]],
       writeShard: (shard, argv) => peer.client(shard).request(argv, decodeText),
     };
   }

@@ -53,6 +53,7 @@ export class SpreadReader extends Reader {
     this.#pages = pages;
   }
 
+  /** Waits for the leaders of the other shards. */
   override async wholePage(pattern: Buffer, after: string | undefined): Promise<Buffer> {
     const local = this.page(pattern, after);
     this.#page = deferred();

@@ -49,8 +49,6 @@ export class SpreadEngine extends PeerEngine {
     return {
       ...data,
       changesReader: () => new SpreadReader(data.keyspaces, new LeaderPages(requestBytes)),
-      // Every process holds shard 0, and reports its position as that of the store.
-      followSteps: [[...data.keyspaces.keys()].slice(1), [0]],
     };
   }
 
