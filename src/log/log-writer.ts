@@ -21,7 +21,6 @@ export interface LogWriterOptions extends LogLocation {
 /** Sends the records of one shard to the disk thread. */
 export class LogWriter {
   readonly #options: LogWriterOptions;
-  readonly #queueBytesMax: number;
   /** Requests that are not durable yet. */
   #queue: { seq: number; bytes: number }[] = [];
   #queuedBytes = 0;
@@ -35,7 +34,6 @@ export class LogWriter {
 
   private constructor(options: LogWriterOptions) {
     this.#options = options;
-    this.#queueBytesMax = options.queueBytesMax ?? limits.logQueueBytesMax;
     options.port.on('message', (reply: DiskReply) => this.#receive(reply));
     options.port.on('close', () => {
       this.#fail(new HoldfastError('FAULTED', 'the disk thread has ended'));
@@ -63,7 +61,7 @@ export class LogWriter {
 
   /** Whether at least `queueBytesMax` bytes are queued. Checked before the shard accepts more work. */
   get full(): boolean {
-    return this.#queuedBytes >= this.#queueBytesMax;
+    return this.#queuedBytes >= (this.#options.queueBytesMax ?? limits.logQueueBytesMax);
   }
 
   /**

@@ -60,10 +60,6 @@ export function connectTyped(
   return connectClient(address, credentials, timeoutMs, { explain: withPortHint });
 }
 
-interface PendingRequest extends Deferred<unknown> {
-  readonly timer: NodeJS.Timeout;
-}
-
 /** A connection for status requests. */
 export class StatusClient {
   /** The identity of the peer. */
@@ -72,7 +68,7 @@ export class StatusClient {
   readonly #label: string;
   readonly #timeoutMs: number;
   readonly #pinger: NodeJS.Timeout;
-  #pending: PendingRequest | undefined;
+  #pending: Deferred<unknown> | undefined;
 
   constructor(connection: Connection, hello: Hello, label: string, timeoutMs: number) {
     this.hello = hello;
@@ -98,7 +94,9 @@ export class StatusClient {
     }
     const timeout = new HoldfastError('TIMEOUT', `${this.#label}: no status within ${this.#timeoutMs} ms`);
     const timer = setTimeout(() => this.#connection.destroy(timeout), this.#timeoutMs);
-    this.#pending = { ...deferred<unknown>(), timer };
+    const stop = () => clearTimeout(timer);
+    this.#pending = deferred();
+    this.#pending.promise.then(stop, stop);
     this.#connection.send(encodeJson(FrameKind.statusRequest, request));
     return this.#pending.promise;
   }
@@ -121,25 +119,20 @@ export class StatusClient {
       return;
     }
     if (frame.kind !== FrameKind.statusReply || this.#pending === undefined) return;
-    const { resolve, reject, timer } = this.#pending;
-    clearTimeout(timer);
+    const { resolve, reject } = this.#pending;
     this.#pending = undefined;
-    const reply = decodeJson(frame.body) as {
-      ok?: unknown;
-      value?: unknown;
-      code?: unknown;
-      message?: unknown;
-    } | null;
+    const reply = decodeJson(frame.body) as Partial<
+      Record<'ok' | 'value' | 'code' | 'message', unknown>
+    > | null;
     if (reply?.ok === true) resolve(reply.value);
     else reject(new HoldfastError(String(reply?.code), `${this.#label}: ${String(reply?.message)}`));
   }
 
   #onClosed(error: HoldfastError | undefined): void {
     clearInterval(this.#pinger);
-    const pending = this.#pending;
+    this.#pending?.reject(
+      error ?? new HoldfastError('IO', `${this.#label}: the connection ended before the reply`),
+    );
     this.#pending = undefined;
-    if (pending === undefined) return;
-    clearTimeout(pending.timer);
-    pending.reject(error ?? new HoldfastError('IO', `${this.#label}: the connection ended before the reply`));
   }
 }

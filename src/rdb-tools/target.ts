@@ -1,9 +1,9 @@
 /** Opens the targets of RDB files. */
-import { type FileHandle, open } from 'node:fs/promises';
+import { open } from 'node:fs/promises';
 import type { Writable } from 'node:stream';
 import { HoldfastError } from '../errors.js';
 import { asFailure } from '../rdb/corrupt.js';
-import { NewFile, writeAll } from '../rdb/new-file.js';
+import { NewFile, ofFile, writeAll } from '../rdb/new-file.js';
 import { pathOf } from '../rdb/source.js';
 
 /**
@@ -35,52 +35,21 @@ export async function openTarget(target: RdbTarget, signal?: AbortSignal): Promi
 
 /** Creates a file that appears under its path when it is complete. */
 export async function openNewFile(path: string): Promise<OpenTarget> {
-  try {
-    const created = await NewFile.create(path);
-    const file = await open(created.temporary, 'r+').catch(async (error) => {
+  const created = await NewFile.create(path);
+  const file = await ofFile(path, () => open(created.temporary, 'r+')).catch(async (error) => {
+    await created.remove();
+    throw error;
+  });
+  return {
+    keeps: false,
+    write: (chunk) => ofFile(path, () => writeAll(file, chunk)),
+    commit: () => ofFile(path, () => file.close()).then(() => created.commit()),
+    async discard() {
+      // The caller receives the original error, not one of these calls.
+      await file.close().catch(() => {});
       await created.remove();
-      throw error;
-    });
-    return new FileTarget(path, created, file);
-  } catch (error) {
-    throw asFailure(error, path);
-  }
-}
-
-class FileTarget implements OpenTarget {
-  readonly keeps = false;
-  readonly #path: string;
-  readonly #new: NewFile;
-  readonly #file: FileHandle;
-
-  constructor(path: string, created: NewFile, file: FileHandle) {
-    this.#path = path;
-    this.#new = created;
-    this.#file = file;
-  }
-
-  async write(chunk: Uint8Array): Promise<void> {
-    try {
-      await writeAll(this.#file, chunk);
-    } catch (error) {
-      throw asFailure(error, this.#path);
-    }
-  }
-
-  async commit(): Promise<void> {
-    try {
-      await this.#file.close();
-      await this.#new.commit();
-    } catch (error) {
-      throw asFailure(error, this.#path);
-    }
-  }
-
-  async discard(): Promise<void> {
-    // The caller receives the original error, not one of these calls.
-    await this.#file.close().catch(() => {});
-    await this.#new.remove();
-  }
+    },
+  };
 }
 
 class StreamTarget implements OpenTarget {

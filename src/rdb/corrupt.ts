@@ -41,14 +41,12 @@ export function asFailure(error: unknown, name: string, tool?: Faulty): unknown 
   if (error instanceof HoldfastError || !isError(error) || !('code' in error)) return error;
   const place = name === '' ? '' : `${name}: `;
   if (error.code === 'ERR_OUT_OF_RANGE') return new RangeError(error.message);
-  const code = ownCode(error);
-  if (code !== undefined) return new HoldfastError(code, `${place}${error.message}`, { cause: error });
-  if (!('syscall' in error)) return error;
-  return new HoldfastError('IO', `${place}${error.message}`, { cause: error });
+  const code = ownCode(error) ?? ('syscall' in error ? 'IO' : undefined);
+  return code === undefined ? error : new HoldfastError(code, `${place}${error.message}`, { cause: error });
 }
 
 /** Runs a step of a tool, and converts its errors. */
-export function step<T>(name: string, tool: Faulty, run: () => T): T {
+export function step<T>(name: string, tool: Faulty | undefined, run: () => T): T {
   try {
     return run();
   } catch (error) {

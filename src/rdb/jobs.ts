@@ -4,6 +4,7 @@ import { fileURLToPath } from 'node:url';
 import type { MessagePort } from 'node:worker_threads';
 import type { Shortage } from '../base/shortage.js';
 import type { Native, NativeRdbRequestOptions } from '../native/addon.js';
+import type { CorruptRdbError } from './corrupt.js';
 
 /**
  * Values of a job's `state`. Both threads change it with `Atomics.compareExchange`, so a job is either started or
@@ -41,11 +42,7 @@ export function rdbWork(order: RdbOrder): Work<RdbOrder> {
 }
 
 /** A defect of a file. */
-export interface Fault {
-  path: string;
-  reason: string;
-  offset: number;
-}
+type Fault = Pick<CorruptRdbError, 'path' | 'reason' | 'offset'>;
 
 /** The result of a job. Errors lose their class between threads, so they are sent as data. */
 export type Outcome =

@@ -2,7 +2,7 @@
 
 import { systemError } from '../base/system-error.js';
 import { sleep } from '../base/timers.js';
-import type { NativeJob, NativeSystemError } from '../native/addon.js';
+import type { NativeJob } from '../native/addon.js';
 import { asFailure, step } from './corrupt.js';
 import { threadsMax } from './pool.js';
 import type { Watched } from './watched.js';
@@ -15,11 +15,7 @@ let running = 0;
 
 /** Converts native errors to those of this library. `path`: the file concerned. */
 export function translated<T>(call: () => T, path = ''): T {
-  try {
-    return call();
-  } catch (error) {
-    throw asFailure(error, path);
-  }
+  return step(path, undefined, call);
 }
 
 /** Waits for the next look at native threads. */
@@ -60,12 +56,9 @@ export async function resultOf<T extends object | string>(
   if (thrown !== undefined) throw thrown.error;
   const result = step(path, job, () => job.result());
   if (result === null) throw signal?.reason;
-  if (isSystemError(result)) throw asFailure(systemError(result.errno, result.syscall), path);
+  if (typeof result === 'object' && 'errno' in result)
+    throw asFailure(systemError(result.errno, result.syscall), path);
   return result;
-}
-
-function isSystemError(result: object | string): result is NativeSystemError {
-  return typeof result === 'object' && 'errno' in result;
 }
 
 /** The saves and loads of a keyspace or store. They are aborted when it is closed. */

@@ -3,14 +3,16 @@
  * the work.
  */
 
+import { rm } from 'node:fs/promises';
 import { systemError } from '../base/system-error.js';
-import { HoldfastError } from '../errors.js';
+import { HoldfastError, ioError } from '../errors.js';
 import { type NativeAnswer, type NativeNewFile, native } from '../native/addon.js';
 
 /** A new file under a temporary name. The caller opens it by that name to write it. */
 export class NewFile {
   readonly #path: string;
   readonly #file: NativeNewFile;
+  readonly #parts: string[] = [];
 
   private constructor(path: string, file: NativeNewFile) {
     this.#path = path;
@@ -25,7 +27,7 @@ export class NewFile {
    * @throws HoldfastError `IO` if `path` is not a regular file, or for an error of the system.
    */
   static async create(path: string): Promise<NewFile> {
-    return new NewFile(path, answered(await native.newFile(path), path, 'open'));
+    return new NewFile(path, await answerOf(() => native.newFile(path), path, 'open'));
   }
 
   /** The temporary path. */
@@ -33,21 +35,38 @@ export class NewFile {
     return this.#file.temporary;
   }
 
-  /** Syncs the file, and renames it to its final path. */
-  async commit(): Promise<void> {
-    answered(await this.#file.takePlace(), this.#path, 'rename');
+  /** Returns the path of another temporary file, which {@link remove} also removes. */
+  part(): string {
+    const part = `${this.temporary}.${this.#parts.length}`;
+    this.#parts.push(part);
+    return part;
   }
 
-  /** Removes the file, unless it was already renamed. */
-  remove(): Promise<void> {
-    return this.#file.remove();
+  /** Syncs the file, and renames it to its final path. */
+  async commit(): Promise<void> {
+    await answerOf(() => this.#file.takePlace(), this.#path, 'rename');
+  }
+
+  /** Removes the parts, and the file unless it was already renamed. */
+  async remove(): Promise<void> {
+    await Promise.all([this.#file.remove(), ...this.#parts.map((path) => rm(path, { force: true }))]);
   }
 }
 
-function answered<T>(answer: NativeAnswer<T>, path: string, syscall: string): T {
-  if (typeof answer === 'number') throw systemError(answer, syscall, path);
+async function answerOf<T>(call: () => Promise<NativeAnswer<T>>, path: string, syscall: string): Promise<T> {
+  const answer = await ofFile(path, call);
+  if (typeof answer === 'number') throw ioError(systemError(answer, syscall, path), path);
   if (typeof answer === 'string') throw new HoldfastError('IO', `${path}: ${answer}`);
   return answer;
+}
+
+/** Runs an operation on the file at `path`, and converts its errors to `IO`. */
+export async function ofFile<T>(path: string, operation: () => Promise<T>): Promise<T> {
+  try {
+    return await operation();
+  } catch (cause) {
+    throw ioError(cause, path);
+  }
 }
 
 /** The part of a `FileHandle` that {@link writeAll} needs. */

@@ -34,11 +34,6 @@ export const threadsMax = Math.min(availableParallelism(), THREADS_MAX);
 
 let pool: Piscina<Job, void> | undefined;
 
-function started(Pool: typeof Piscina): Piscina<Job, void> {
-  pool ??= create(Pool);
-  return pool;
-}
-
 function create(Pool: typeof Piscina): Piscina<Job, void> {
   const created = new Pool<Job, void>({
     minThreads: 0,
@@ -127,10 +122,11 @@ async function run(module: string, job: Job): Promise<void> {
   const { Piscina: Pool } = loadPiscina();
   if (pool === undefined) {
     await nextTurn();
-    started(Pool);
+    pool ??= create(Pool);
     await nextTurn();
   }
-  const runner = started(Pool);
+  pool ??= create(Pool);
+  const runner = pool;
   try {
     await runner.run(job, { transferList: [job.port], filename: module });
   } catch (error) {

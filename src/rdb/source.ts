@@ -122,18 +122,14 @@ async function* pipeChunks(
   signal: AbortSignal | undefined,
 ): AsyncGenerator<Uint8Array, void, undefined> {
   let socket: Socket | undefined;
-  const aborted = () => socket?.destroy(signal?.reason);
   try {
     signal?.throwIfAborted();
     const fd = await promisify(openDescriptor)(path, READ_WITHOUT_WAITING);
     socket = new Socket({ fd, readable: true, writable: false });
-    signal?.addEventListener('abort', aborted, { once: true });
-    if (signal?.aborted) aborted();
-    yield* socket;
+    yield* impatient(socket, signal);
   } catch (error) {
     throw asFailure(error, path);
   } finally {
-    signal?.removeEventListener('abort', aborted);
     socket?.destroy();
   }
 }

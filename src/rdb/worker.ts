@@ -21,10 +21,6 @@ async function requests(
   return reader.finish();
 }
 
-async function check({ path, folder }: RdbOrder & { kind: 'check' }, client: Client): Promise<unknown> {
-  return checkFrom(await openFile(path, { signal: client.signal }), folder, client);
-}
-
 /** Writes the joined file in place and without a sync, so `path` must be temporary. */
 async function join(
   { paths, path, options, emptiesParts }: RdbOrder & { kind: 'join' },
@@ -49,9 +45,10 @@ async function join(
   }
 }
 
-function run(order: RdbOrder, client: Client): Promise<unknown> {
+async function run(order: RdbOrder, client: Client): Promise<unknown> {
   if (order.kind === 'join') return join(order, client);
-  return order.kind === 'check' ? check(order, client) : requests(order, client);
+  if (order.kind === 'requests') return requests(order, client);
+  return checkFrom(await openFile(order.path, { signal: client.signal }), order.folder, client);
 }
 
 export default (job: Job<RdbOrder>): Promise<void> => serve(job, run);

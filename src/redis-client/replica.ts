@@ -6,8 +6,8 @@
 import { backoffMs, type PauseRange } from '../base/backoff.js';
 import { sleep } from '../base/timers.js';
 import { HoldfastError, protocolError } from '../errors.js';
-import { writeAll } from '../rdb/new-file.js';
-import { openForWriting } from '../rdb/output.js';
+import { openPrivate } from '../files/private-files.js';
+import { ofFile, writeAll } from '../rdb/new-file.js';
 import type { RedisAddress } from './redis-address.js';
 import { type ReachOptions, RedisConnection } from './redis-connection.js';
 import { isTemporaryForReplica } from './temporary-errors.js';
@@ -54,7 +54,8 @@ export async function receiveFile(
   onProgress: DumpOptions['onProgress'],
 ): Promise<number> {
   const length = await lengthOf(source);
-  const file = await openForWriting(path);
+  // Only its owner can read the file, because it may contain private data.
+  const file = await ofFile(path, () => openPrivate(path, 'w'));
   try {
     return await receive(source, length, (piece) => writeAll(file, piece), onProgress);
   } finally {

@@ -1,10 +1,12 @@
 /** What the commands of the connection and the server have in common. */
 
+import { sleep } from '../base/timers.js';
 import type { Request } from '../commands/executor.js';
 import type { Encoded } from '../native/addon.js';
 import { excerpt, nameOf } from '../resp-codec/arguments.js';
 import * as encode from '../resp-codec/encode.js';
 import type { Client, ServerContext } from './client.js';
+import type { Goal } from './distribution.js';
 import { CATALOG } from './reference/catalog.js';
 
 export { excerpt, nameOf };
@@ -65,6 +67,31 @@ export function timeoutOf(argument: Buffer | undefined): number | string {
   if (ms === undefined) return encode.error('ERR timeout is not an integer or out of range');
   if (ms > Number.MAX_SAFE_INTEGER) return encode.error('ERR timeout is out of range');
   return ms < 0 ? encode.error('ERR timeout is negative') : Number(ms);
+}
+
+/** Parses the arguments `numreplicas timeout`. Returns an error reply if they are invalid. */
+export function countGoalOf(argv: readonly Buffer[]): Omit<Goal<number>, 'progressOf'> | string {
+  const [wanted, timeoutMs] = [integerOf(argv[1]), timeoutOf(argv[2])];
+  if (wanted === undefined) return encode.error(NOT_INTEGER);
+  return typeof timeoutMs === 'string' ? timeoutMs : { timeoutMs, isEnough: (count) => count >= wanted };
+}
+
+const POLL_MS_MAX = 100;
+
+/** Resolves to the progress as soon as the wait has ended. Without `signal`, as in a transaction, it does not wait. */
+export async function poll<T>(
+  measure: (isFirst: boolean) => T | Promise<T>,
+  { timeoutMs, isEnough }: Omit<Goal<T>, 'progressOf'>,
+  startMs: number,
+  { nowMs }: ServerContext,
+  signal?: AbortSignal,
+): Promise<T> {
+  for (let pollMs = 1; ; pollMs = Math.min(2 * pollMs, POLL_MS_MAX)) {
+    const progress = await measure(pollMs === 1);
+    const remainingMs = startMs + (timeoutMs || Number.POSITIVE_INFINITY) - nowMs();
+    if (isEnough(progress) || remainingMs <= 0 || signal?.aborted !== false) return progress;
+    await sleep(Math.min(pollMs, remainingMs), undefined, { signal }).catch(() => {});
+  }
 }
 
 /** Returns the error reply for a subcommand with too many arguments. */

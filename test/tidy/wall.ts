@@ -30,7 +30,7 @@ export const CHOOSERS: Readonly<Record<string, string>> = {
 const DESCRIBERS = [
   /^src\/options\//,
   // Formats of files and frames.
-  /^src\/(raft\/configuration|log\/identity|net\/handshake|cluster\/snapshot\/snapshot-store)\.ts$/,
+  /^src\/(raft\/configuration|log\/identity|rdb\/consistency|net\/handshake|cluster\/snapshot\/snapshot-store)\.ts$/,
   // The status, and its displays.
   /^src\/(status|monitoring|cli|console\/page)\//,
   /^src\/(console\/cluster\/event-texts|cluster\/(store-status|worker\/shard-status|app\/(metrics|opening)))\.ts$/,
@@ -41,7 +41,7 @@ const DESCRIPTIONS = /\/spread\.js$|\/spread\/shard-memory\.js$/;
 /** Files that may declare and explain a field for spread data, and import its type, but not test it. */
 const DECLARERS = [
   // The public API, whose documentation has to say what the option changes.
-  /^src\/(index|errors|events|health|limits|store|engine\/saves|rdb\/consistency)\.ts$/,
+  /^src\/(index|errors|events|health|limits|store|engine\/saves)\.ts$/,
   // Messages between processes and threads, and the functions of the addon.
   /^src\/(raft\/(types|native-log)|net\/codec\/frame|cluster\/(protocol|reports\/reports))\.ts$/,
   /^src\/(engine\/member-requests|native\/addon(-log|-subscriber)?)\.ts$/,
@@ -51,7 +51,7 @@ const DECLARERS = [
 
 /** Names that only a special case needs. A connection to Redis can be borrowed, too. */
 const NAMES =
-  /\b(?:isSpread|holdingOf|isOnRequest|reserveGuess|hasGuessed|membersOfRow)\b|\.isGuest\b|(?<!server)\.borrow\(|(?:[=!]==|case) 'guest'|FrameKind\.guest/;
+  /\b(?:isSpread|holdingOf|isOnRequest|reserveGuess|hasGuessed|membersOfRow|saveForClient|abortSave|hasMoves|takesOnlyWrites)\b|\bhasCopy\(|\.isGuest\b|(?<!server)\.borrow\(|(?:[=!]==|case) 'guest'|FrameKind\.guest/;
 /** Calls and messages that only spread data uses. */
 const USES =
   /\.(?:setGuest|guestOutcomes|replica(?:SetGuests|TakeGuestOutcomes|Read|Memory|DivideLimit))\(|\b(?:(?:type|action|event)(?::| [=!]==)|case) '(?:reads|holds|outcomes|borrow|save|cutOff|survey|recoverShards)'/;

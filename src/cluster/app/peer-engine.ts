@@ -41,7 +41,7 @@ export class PeerEngine implements Engine, Cluster {
   protected readonly peer: Peer;
   readonly #metrics: PeerMetrics;
   protected readonly quorum: QuorumWatch;
-  readonly #blockedClients: BlockedClients;
+  readonly #blockedClients = new BlockedClients();
   readonly #executors: ReplicatedExecutor[] = [];
   /**
    * `application`: released when the store starts to close. `lasting`: released last, because pending calls
@@ -56,7 +56,6 @@ export class PeerEngine implements Engine, Cluster {
   protected readonly opening: Opening;
 
   constructor(options: CheckedOptions, events: EventEmitter<StoreEvents>, attempt: Attempt) {
-    this.#blockedClients = new BlockedClients();
     this.options = options;
     this.dir = options.dir;
     this.reporter = new Reporter(events, options.logger !== undefined);

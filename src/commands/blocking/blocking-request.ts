@@ -61,8 +61,10 @@ function secondsOf(argument: Argument | undefined): Timeout {
   return { ms: ms === 0 ? undefined : ms };
 }
 
+type Parser = (request: Request) => BlockingRequest | undefined;
+
 /** `NAME key [key ...] timeout`. */
-function keysThenTimeout(kind: WaiterKind): (request: Request) => BlockingRequest | undefined {
+function keysThenTimeout(kind: WaiterKind): Parser {
   return (request) => {
     const { argv, command } = request;
     const [name = '', ...keys] = argv;
@@ -77,10 +79,7 @@ function keysThenTimeout(kind: WaiterKind): (request: Request) => BlockingReques
 }
 
 /** `NAME timeout numkeys key [key ...] end [COUNT count]`. */
-function countedKeys(
-  kind: WaiterKind,
-  ends: readonly string[],
-): (request: Request) => BlockingRequest | undefined {
+function countedKeys(kind: WaiterKind, ends: readonly string[]): Parser {
   return (request) => {
     const { argv, command } = request;
     const [name = '', seconds = '', count = '', ...rest] = argv;
@@ -136,7 +135,7 @@ function claimPauseMs(minIdleMs: number): number {
 }
 
 /** `NAME [options] BLOCK milliseconds [options] STREAMS key [key ...] id [id ...]`. */
-function streams(kind: WaiterKind): (request: Request) => BlockingRequest | undefined {
+function streams(kind: WaiterKind): Parser {
   return (request) => {
     const { argv } = request;
     let timeout: Timeout;
@@ -185,7 +184,7 @@ async function lastIdOf(key: Argument, run: RunArgv): Promise<Argument> {
 const SIDES = ['LEFT', 'RIGHT'];
 const SCORE_ENDS = ['MIN', 'MAX'];
 
-const PARSERS: ReadonlyMap<string, (request: Request) => BlockingRequest | undefined> = new Map([
+const PARSERS: ReadonlyMap<string, Parser> = new Map([
   ['blpop', keysThenTimeout('list')],
   ['brpop', keysThenTimeout('list')],
   ['bzpopmin', keysThenTimeout('zset')],

@@ -1,7 +1,5 @@
 import { clearTimeout, performance, setTimeout } from '../../base/timers.js';
-
-/** The longest delay of a Node.js timer. */
-const DELAY_MS_MAX = 2 ** 31 - 1;
+import { limits } from '../../limits.js';
 
 /**
  * A timer without a limit for its delay, which never fires early. Its deadline is on the clock by which the
@@ -25,6 +23,6 @@ export class LongTimer {
   #start(): void {
     const leftMs = Math.ceil(this.#deadlineMs - performance.now());
     const onDelay = () => (performance.now() < this.#deadlineMs ? this.#start() : this.#callback());
-    this.#timer = setTimeout(onDelay, Math.min(Math.max(leftMs, 0), DELAY_MS_MAX));
+    this.#timer = setTimeout(onDelay, Math.min(Math.max(leftMs, 0), limits.timerMsMax));
   }
 }

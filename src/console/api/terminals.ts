@@ -182,32 +182,20 @@ export class Terminals {
     db: number,
     signal: AbortSignal,
   ): Promise<Buffer[] | HoldfastError> {
+    const access = this.#access;
     const queued = nameOf(argv[0]) === 'EXEC' ? this.#idle.get(name)?.queuedListings : undefined;
     try {
-      for (const request of queued?.values() ?? [argv]) await this.#access.requireAll(request, signal);
-      const refusal = await this.#estimateElsewhere(argv, name, db, signal);
+      for (const request of queued?.values() ?? [argv]) await access.requireAll(request, signal);
+      // `#check` estimates a read of the keys that this process has.
+      const { data, cluster } = access.opened().engine;
+      const refusal = await (data === undefined
+        ? remoteReadRefusal(argv, db, () => access.connect(signal))
+        : keyAccessOf(data, cluster).estimateElsewhere(argv, this.#databasesOf(name, db), access, signal));
       return refusal === undefined ? argv : errorOfLine(refusal);
     } catch (error) {
       if (isDenial(error)) return error as HoldfastError;
       throw error;
     }
-  }
-
-  /** Estimates a read of keys that other processes have. `#check` does it if this process has all keys. */
-  async #estimateElsewhere(
-    argv: Buffer[],
-    name: string,
-    db: number,
-    signal: AbortSignal,
-  ): Promise<string | undefined> {
-    const { data, cluster } = this.#access.opened().engine;
-    if (data === undefined) return remoteReadRefusal(argv, db, () => this.#access.connect(signal));
-    return keyAccessOf(data, cluster).estimateElsewhere(
-      argv,
-      this.#databasesOf(name, db),
-      this.#access,
-      signal,
-    );
   }
 
   #databasesOf(name: string, db: number): number[] {

@@ -51,16 +51,16 @@ export class RemoteSource implements KeySource {
   protected readonly sizeAdvice: string = 'use the console of a peer, which can show long elements in parts';
   /** Whether the user may learn the number of all keys, which the progress of a scan reveals. */
   protected mayCountKeys = true;
-  readonly #connection: Connection;
+  protected readonly connection: Connection;
 
   constructor(connection: Connection) {
-    this.#connection = connection;
+    this.connection = connection;
     connection.limitReplies(PAGE_BYTES_MAX);
   }
 
   async databases(): Promise<Database[]> {
-    const isCounted = await readsAllKeys(this.#connection);
-    const [info] = await this.#connection.pipeline([['INFO', 'keyspace']]);
+    const isCounted = await readsAllKeys(this.connection);
+    const [info] = await this.connection.pipeline([['INFO', 'keyspace']]);
     if (!Buffer.isBuffer(info)) return [{ db: 0 }];
     const sizes = new Map([[0, 0]]);
     for (const [, db, keys] of info.toString().matchAll(/^db(\d+):keys=(\d+)/gm))
@@ -70,7 +70,7 @@ export class RemoteSource implements KeySource {
 
   /** While Redis resizes its table, `SCAN` can return a key twice, which then counts twice. */
   async *scan({ db, prefix, pattern, type }: Selection, visit: Visit): AsyncIterable<number> {
-    const connection = this.#connection;
+    const connection = this.connection;
     await connection.select(db);
     const readable = await this.readableFilter();
     const [size] = this.mayCountKeys ? await this.#facts([['DBSIZE']]) : [];
@@ -99,9 +99,9 @@ export class RemoteSource implements KeySource {
 
   /** `SCAN` also returns the names of keys that the user may not read. */
   protected async readableFilter(): Promise<NameFilter> {
-    if (await readsAllKeys(this.#connection)) return async (names) => names;
+    if (await readsAllKeys(this.connection)) return async (names) => names;
     return async (names) => {
-      const replies = await this.#connection.pipeline(names.map((name) => ['GETRANGE', name, 0, 0]));
+      const replies = await this.connection.pipeline(names.map((name) => ['GETRANGE', name, 0, 0]));
       return names.filter((_, at) => !isDenial(replies[at]));
     };
   }
@@ -115,8 +115,8 @@ export class RemoteSource implements KeySource {
   }
 
   async details({ db, name }: Key): ReturnType<KeySource['details']> {
-    await this.#connection.select(db);
-    const type = String(await this.#connection.call('TYPE', name));
+    await this.connection.select(db);
+    const type = String(await this.connection.call('TYPE', name));
     if (type === 'none') throw missingKey();
     const known = KEY_TYPES.find((one) => one === type);
     const [ttlMs, bytes, encoding, length] = await this.#facts([
@@ -136,7 +136,7 @@ export class RemoteSource implements KeySource {
 
   async rows({ db, name }: Key, type: KeyType, window: RowWindow): Promise<Rows> {
     const { row, offset, bytes } = window;
-    const connection = this.#connection;
+    const connection = this.connection;
     await connection.select(db);
     if (type === 'string') {
       const length = numberOf(await connection.call('STRLEN', name));
@@ -161,7 +161,7 @@ export class RemoteSource implements KeySource {
    * its keys would otherwise appear to be empty or deleted.
    */
   async #facts(requests: Parameters<Connection['pipeline']>[0]): Promise<ReplyValue[]> {
-    const replies = await this.#connection.pipeline(requests);
+    const replies = await this.connection.pipeline(requests);
     const outage = replies.find((reply) => reply instanceof HoldfastError && OUTAGES.has(reply.code));
     if (outage !== undefined) throw outage;
     return replies;
@@ -173,7 +173,7 @@ export class RemoteSource implements KeySource {
     type: Exclude<KeyType, 'string'>,
     { cursor, isReversed }: RowWindow,
   ): Promise<Page> {
-    const connection = this.#connection;
+    const connection = this.connection;
     const [command] = READS[type].content;
     if (type === 'hash' || type === 'set') {
       const [next, items] = itemsOf(await connection.call(command, name, cursor ?? 0, 'COUNT', PAGE_ROWS));

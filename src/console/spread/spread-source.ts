@@ -13,12 +13,10 @@ import { type Database, type KeyType, PAGE_ROWS } from '../protocol.js';
  */
 export class SpreadSource extends RemoteSource {
   protected override readonly sizeAdvice = 'read single elements with a Redis client';
-  readonly #connection: Connection;
   readonly #rules: KeyRules;
 
   constructor(connection: Connection, rules: KeyRules) {
     super(connection);
-    this.#connection = connection;
     this.#rules = rules;
     this.mayCountKeys = rules.readsAllKeys;
   }
@@ -27,8 +25,8 @@ export class SpreadSource extends RemoteSource {
   override async databases(): Promise<Database[]> {
     const sizes: number[] = [];
     for (let db = 0; db < limits.databases; db++) {
-      await this.#connection.select(db);
-      sizes.push(Number(await this.#connection.call('DBSIZE')));
+      await this.connection.select(db);
+      sizes.push(Number(await this.connection.call('DBSIZE')));
     }
     return this.#rules.databasesOf(sizes);
   }

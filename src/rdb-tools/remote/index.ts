@@ -6,7 +6,7 @@ import { HoldfastError, ioError } from '../../errors.js';
 import type { ClientTlsOptions } from '../../options/tls.js';
 import { consistencyOf } from '../../rdb/consistency.js';
 import type { KeyFilter } from '../../rdb/index.js';
-import { Output } from '../../rdb/output.js';
+import { NewFile } from '../../rdb/new-file.js';
 import { checkMayReplace } from '../../rdb/spread-files.js';
 import type { SkipUnsupported } from '../../rdb/unsupported.js';
 import { addressesOf } from './first-contact.js';
@@ -139,7 +139,7 @@ export async function saveRdb(
   const startedMs = performance.now();
   const timeLimits = checkSaveOptions(options);
   const { version, stale = false, signal, onProgress } = options;
-  const output = await Output.for(path);
+  const output = await NewFile.create(path);
   try {
     const { report, sources, stalenessMs } = await dumpRedis(await addressesOf(from, options), output, {
       ...timeLimits,
@@ -167,7 +167,7 @@ export async function saveRdb(
     signal?.throwIfAborted();
     throw isOfSystem(error) ? ioError(error, path) : error;
   } finally {
-    await output.discard();
+    await output.remove();
   }
 }
 

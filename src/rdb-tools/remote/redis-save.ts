@@ -2,7 +2,7 @@
 import { HoldfastError } from '../../errors.js';
 import { MISSING_SHARDS, PER_SHARD_FIELD } from '../../rdb/consistency.js';
 import { joinFiles } from '../../rdb/join.js';
-import type { Output } from '../../rdb/output.js';
+import type { NewFile } from '../../rdb/new-file.js';
 import { type RedisAddress, redisLabel, serverAt } from '../../redis-client/redis-address.js';
 import { type ReachOptions, RedisConnection } from '../../redis-client/redis-connection.js';
 import { mastersOf, type SlotRange, slotRanges } from '../../redis-client/redis-slots.js';
@@ -31,7 +31,7 @@ const SURVIVOR_ADVICE =
   '. Without that port, call store.save() in the process of the peer, or continue with holdfast recover --peer';
 
 /** Writes the data of the first server that replies to `output`. */
-export async function dumpRedis(addresses: Addresses, output: Output, options: PsyncOptions): Promise<Dump> {
+export async function dumpRedis(addresses: Addresses, output: NewFile, options: PsyncOptions): Promise<Dump> {
   const { timeoutMs, retryMs, signal = new AbortController().signal, version, stale } = options;
   // A server that runs a slow command must not make the save fail, unless there is another one to ask.
   const replyMs = addresses.length > 1 ? timeoutMs : Math.max(timeoutMs, retryMs);
@@ -55,7 +55,7 @@ export async function dumpRedis(addresses: Addresses, output: Output, options: P
 async function dumpMasters(
   address: RedisAddress,
   before: readonly SlotRange[],
-  output: Output,
+  output: NewFile,
   options: DumpOptions,
 ): Promise<Dump> {
   const { signal } = options;

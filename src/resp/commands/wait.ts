@@ -1,13 +1,10 @@
 /** `WAIT` and `WAITAOF`. A majority already has each acknowledged write, so `WAIT` only adds safety for larger numbers. */
 
-import { sleep } from '../../base/timers.js';
 import * as encode from '../../resp-codec/encode.js';
 import type { StoreStatus } from '../../status/status.js';
 import type { Client, ServerContext } from '../client.js';
-import { integerOf, NOT_INTEGER, type Run, timeoutOf } from '../command.js';
+import { countGoalOf, integerOf, NOT_INTEGER, poll, type Run, timeoutOf } from '../command.js';
 import type { Goal } from '../distribution.js';
-
-const POLL_MS_MAX = 100;
 
 /** During a deployment, two processes can have the same name. */
 export function connectedNames({ peers }: StoreStatus): string[] {
@@ -32,22 +29,6 @@ export function disksWith(indexes: readonly number[], status: StoreStatus): [loc
   return [local, names.length - local];
 }
 
-/** Resolves to the progress as soon as the wait has ended. Without `signal`, as in a transaction, it does not wait. */
-export async function poll<T>(
-  measure: (isFirst: boolean) => T | Promise<T>,
-  { timeoutMs, isEnough }: Omit<Goal<T>, 'progressOf'>,
-  startMs: number,
-  { nowMs }: ServerContext,
-  signal?: AbortSignal,
-): Promise<T> {
-  for (let pollMs = 1; ; pollMs = Math.min(2 * pollMs, POLL_MS_MAX)) {
-    const progress = await measure(pollMs === 1);
-    const remainingMs = startMs + (timeoutMs || Number.POSITIVE_INFINITY) - nowMs();
-    if (isEnough(progress) || remainingMs <= 0 || signal?.aborted !== false) return progress;
-    await sleep(Math.min(pollMs, remainingMs), undefined, { signal }).catch(() => {});
-  }
-}
-
 async function awaitGoal<T>(goal: Goal<T>, client: Client, server: ServerContext, signal?: AbortSignal) {
   const startMs = server.nowMs();
   const status = () => server.distribution.awaitedStatus(client, server);
@@ -55,13 +36,6 @@ async function awaitGoal<T>(goal: Goal<T>, client: Client, server: ServerContext
   const indexes = await server.distribution.awaitedIndexes(goal, first, signal);
   const measure = async (isFirst: boolean) => goal.progressOf(indexes, isFirst ? first : await status());
   return poll(measure, goal, startMs, server, signal);
-}
-
-/** Parses the arguments `numreplicas timeout`. Returns an error reply if they are invalid. */
-export function countGoalOf(argv: readonly Buffer[]): Omit<Goal<number>, 'progressOf'> | string {
-  const [wanted, timeoutMs] = [integerOf(argv[1]), timeoutOf(argv[2])];
-  if (wanted === undefined) return encode.error(NOT_INTEGER);
-  return typeof timeoutMs === 'string' ? timeoutMs : { timeoutMs, isEnough: (count) => count >= wanted };
 }
 
 /** Runs `WAIT`. The earlier writes of the client must have their replies. */

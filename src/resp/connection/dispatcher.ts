@@ -21,7 +21,7 @@ import { descriptionOf, storeCommandOf } from '../reference/requests.js';
 import { executeOnOwnShards } from '../topology/per-node.js';
 import { REDIRECT_GATE, redirectionOf } from '../topology/redirect.js';
 import { TRUSTED } from '../users/users.js';
-import { type Blocked, BlockedRequest, blockedCommand } from './blocked.js';
+import { type Blocked, blockedCommand, blockedRequest } from './blocked.js';
 import { DEBUGGER_GATE, noteDebugRequest } from './debugger-gate.js';
 import { MessageBarrier } from './message-barrier.js';
 import { type MayStart, type Pipeline, Pipelines } from './pipeline.js';
@@ -68,11 +68,11 @@ export class Dispatcher {
   readonly #supervisor: Supervisor;
   readonly #pipelines: Pipelines;
   readonly #executor: EncodedExecutor;
-  readonly #client: Client;
-  readonly #server: ServerContext;
+  protected readonly client: Client;
+  protected readonly server: ServerContext;
   readonly #watched: WatchedKeys;
   readonly #messageBarrier: MessageBarrier;
-  readonly #budget: ReplyBudget;
+  protected readonly budget: ReplyBudget;
   readonly #order: ShardOrder;
   #queue: TransactionQueue | undefined;
   /**
@@ -91,9 +91,9 @@ export class Dispatcher {
     this.#executor = executor;
     this.#watched = new WatchedKeys(executor);
     this.#messageBarrier = new MessageBarrier(client, server);
-    this.#client = client;
-    this.#server = server;
-    this.#budget = parts?.budget ?? new ReplyBudget(executor);
+    this.client = client;
+    this.server = server;
+    this.budget = parts?.budget ?? new ReplyBudget(executor);
     this.#order = new ShardOrder(client, server.keyspaces.length);
     const mayStart: MayStart = (shard, onlyReads) =>
       this.#order.admits(shard) && redirectionOf(shard, onlyReads, client, server) === undefined;
@@ -108,12 +108,12 @@ export class Dispatcher {
 
   /** Whether the client has yet to authenticate. */
   get isAnonymous(): boolean {
-    return this.#client.user === undefined && this.#server.users.permissionsOf(this.#client) === undefined;
+    return this.client.user === undefined && this.server.users.permissionsOf(this.client) === undefined;
   }
 
   /** The last message to the client. */
   get farewell(): string {
-    return this.#client.protocol === 0 ? GOODBYE : '';
+    return this.client.protocol === 0 ? GOODBYE : '';
   }
 
   /** Whether the client waits for a blocking command. No other request runs meanwhile. */
@@ -123,12 +123,12 @@ export class Dispatcher {
 
   /** Whether the next request waits for other clients: for a push to a key, or for the end of `CLIENT PAUSE`. */
   get awaitsClients(): boolean {
-    return this.#blocked !== undefined || this.#client.blocking.isPaused;
+    return this.#blocked !== undefined || this.client.blocking.isPaused;
   }
 
   /** Ends the waits and watches of a client that has disconnected. */
   leave(): void {
-    this.#client.stopListening();
+    this.client.stopListening();
     this.#watched.clear();
     this.#queue?.release();
     this.#blocked?.cancel();
@@ -145,8 +145,7 @@ export class Dispatcher {
   readonly startPipeline = (input: Buffer, start: number): Pipeline | undefined => {
     const isWaiting = this.#blocked !== undefined || this.#exclusive || this.awaitsReadLease;
     if (isWaiting || this.#queue !== undefined || !this.#supervisor.isPlain) return undefined;
-    if (!GATES.every((gate) => gate.isInPipelines || gate.isOpen(this.#client, this.#server)))
-      return undefined;
+    if (!GATES.every((gate) => gate.isInPipelines || gate.isOpen(this.client, this.server))) return undefined;
     const pipeline = this.#pipelines.start(input, start, {
       inLog: this.logRequests,
       atBarrier: this.barrierReads,
@@ -163,12 +162,12 @@ export class Dispatcher {
   /** Runs a request. Never throws, and the promise never rejects: errors are encoded as replies. */
   dispatch(argv: readonly Buffer[]): Dispatched {
     if (this.#blocked !== undefined || this.#exclusive) return undefined;
-    if (this.#client.replica !== undefined && !descriptionOf(argv)?.dispatch.includes('fromReplicas')) {
-      this.#client.connection.destroy();
+    if (this.client.replica !== undefined && !descriptionOf(argv)?.dispatch.includes('fromReplicas')) {
+      this.client.connection.destroy();
       return '';
     }
     const reply = this.#dispatchChecked(argv);
-    if (this.#client.info.lastCommand === 'script|debug') noteDebugRequest(argv, this.#client);
+    if (this.client.info.lastCommand === 'script|debug') noteDebugRequest(argv, this.client);
     return reply;
   }
 
@@ -180,26 +179,25 @@ export class Dispatcher {
   #dispatchChecked(argv: readonly Buffer[]): Dispatched {
     const refusal = this.#refusalOf(argv);
     if (refusal !== undefined) return this.reject(argv, refusal);
-    const { tracking } = this.#client;
+    const { tracking } = this.client;
     return tracking ? tracking.run(argv, () => this.#supervisor.run(argv)) : this.#supervisor.run(argv);
   }
 
   /** Returns the error reply of the first gate that refuses a request. */
   #refusalOf(argv: readonly Buffer[]): string | undefined {
     for (const gate of GATES) {
-      if (gate.isOpen(this.#client, this.#server)) continue;
+      if (gate.isOpen(this.client, this.server)) continue;
       const name = nameOf(argv[0]);
       if (HTTP_WORDS.includes(name)) return undefined;
       const request = { name, argv, queued: this.#queue?.argvs ?? [] };
-      const refusal =
-        malformed(name, argv, this.#server) ?? gate.refusalOf(request, this.#client, this.#server);
+      const refusal = malformed(name, argv, this.server) ?? gate.refusalOf(request, this.client, this.server);
       if (refusal !== undefined) return refusal;
     }
     return undefined;
   }
 
   #dispatch(name: string, argv: readonly Buffer[]): Dispatched {
-    const { subscriptions, tracking, protocol } = this.#client;
+    const { subscriptions, tracking, protocol } = this.client;
     if (this.#queue === undefined && this.#messageBarrier.defers(name)) return undefined;
     // `tracking` has flushed the inboxes before it tracked the keys of this request. Another flush could send the
     // invalidation of such a key before the reply, and the client would cache a value that is no longer tracked.
@@ -222,7 +220,7 @@ export class Dispatcher {
     if (name === 'UNWATCH' && this.#queue === undefined) this.#watched.clear();
     if (own !== undefined) return this.#runOwn(argv, own);
     const fact = storeCommandOf(name);
-    if (fact === undefined) return this.#refuse(unknownCommand(argv, this.#server));
+    if (fact === undefined) return this.#refuse(unknownCommand(argv, this.server));
     if (!fitsArity(fact.arity, argv.length)) return this.#refuse(wrongArity(name));
     return this.#queue === undefined ? this.#execute(argv, fact) : this.#enqueue(this.#queue, argv, fact);
   }
@@ -235,12 +233,12 @@ export class Dispatcher {
         return this.#refuse(encode.error('ERR Command not allowed inside a transaction'));
       return this.#enqueue(this.#queue, argv, run);
     }
-    if (!dispatch.includes('ordered')) return run(this.#client, this.#server);
+    if (!dispatch.includes('ordered')) return run(this.client, this.server);
     if (this.logRequests > 0 || this.barrierReads > 0) return undefined;
     if (dispatch.includes('waits')) {
-      return this.#waitFor(blockedCommand((signal) => run(this.#client, this.#server, signal)));
+      return this.#waitFor(blockedCommand((signal) => run(this.client, this.server, signal)));
     }
-    const reply = run(this.#client, this.#server);
+    const reply = run(this.client, this.server);
     if (!(reply instanceof Promise)) return reply;
     this.#exclusive = true;
     return reply.finally(() => {
@@ -252,7 +250,7 @@ export class Dispatcher {
     switch (name) {
       case 'MULTI':
         if (this.#queue !== undefined) return encode.error('ERR MULTI calls can not be nested');
-        this.#setQueue(new TransactionQueue(this.#client, this.#server));
+        this.#setQueue(new TransactionQueue(this.client, this.server));
         return encode.OK;
       case 'EXEC':
         return this.#exec();
@@ -263,7 +261,7 @@ export class Dispatcher {
       case 'WATCH':
         if (this.#queue !== undefined) return encode.error('ERR WATCH inside MULTI is not allowed');
         return this.#run([watchRequest('0', argv.slice(1))], true, () =>
-          this.#watched.add(argv.slice(1), this.#client.database),
+          this.#watched.add(argv.slice(1), this.client.database),
         );
       case 'HOLDFAST.BLOCK':
         return this.#startWait(argv);
@@ -278,9 +276,9 @@ export class Dispatcher {
         return encode.OK;
       default:
         this.#setQueue(undefined);
-        this.#client.reset();
+        this.client.reset();
         this.waits.cancel();
-        if (this.#client.user !== TRUSTED) this.#client.user = undefined;
+        if (this.client.user !== TRUSTED) this.client.user = undefined;
         return encode.status('RESET');
     }
   }
@@ -289,7 +287,7 @@ export class Dispatcher {
     if (queue === undefined) this.#watched.clear();
     this.#queue?.release();
     this.#queue = queue;
-    this.#client.transaction.queued = queue === undefined ? -1 : 0;
+    this.client.transaction.queued = queue === undefined ? -1 : 0;
   }
 
   /** Returns the error reply. Inside MULTI, it also causes EXEC to fail. */
@@ -312,7 +310,7 @@ export class Dispatcher {
   ): string {
     const refusal = queue.add(argv, step);
     if (refusal !== undefined) return this.#refuse(encode.error(refusal));
-    this.#client.transaction.queued = queue.length;
+    this.client.transaction.queued = queue.length;
     return encode.status('QUEUED');
   }
 
@@ -328,7 +326,7 @@ export class Dispatcher {
     if (writes) this.noteWrites(requests);
     if (requests.length < queue.length) return this.#execMixed(queue, requests);
     if (!writes && !this.admitsReads(requests)) return undefined;
-    const { protocol } = this.#client;
+    const { protocol } = this.client;
     return this.#run(this.#watched.guard(requests), writes, (strategy) => {
       try {
         return this.#watched.exec(requests, protocol, strategy);
@@ -345,7 +343,7 @@ export class Dispatcher {
     const finish = async (): Promise<Encoded> => {
       try {
         const stored = this.#watched.exec(requests, 0, 'quickest');
-        return await queue.finish(await stored, this.#client, this.#server);
+        return await queue.finish(await stored, this.client, this.server);
       } catch (thrown) {
         return encode.failure(thrown);
       } finally {
@@ -356,19 +354,19 @@ export class Dispatcher {
     return finish();
   }
 
-  #execute(argv: readonly Buffer[], command: CommandFact, database = this.#client.database): Dispatched {
-    const { protocol } = this.#client;
+  #execute(argv: readonly Buffer[], command: CommandFact, database = this.client.database): Dispatched {
+    const { protocol } = this.client;
     if (command.write) this.noteWrites([{ argv, command }]);
     const wait = parseBlocking({ argv, command });
     if (wait !== undefined) return this.#block({ argv, command }, wait.timeoutMs);
     // The log of a shard cannot contain a read of all keys, so it waits for the earlier writes.
     if (this.logRequests > 0 && !command.write && command.keys === 'all') return undefined;
-    const origin = this.#client.tracking?.origin;
+    const origin = this.client.tracking?.origin;
     const request = this.#withCaller({ argv, command, database, origin }, command.write);
     if (!command.write && !this.admitsRead(request)) return undefined;
-    if (this.#client.cluster.isEnabled && command.isPerNode)
+    if (this.client.cluster.isEnabled && command.isPerNode)
       return this.#run([request], command.write, (strategy) =>
-        executeOnOwnShards({ ...request, argv }, strategy, this.#client, this.#server),
+        executeOnOwnShards({ ...request, argv }, strategy, this.client, this.server),
       );
     return this.#run([request], command.write, (strategy) =>
       this.#executor.execute(request, protocol, strategy),
@@ -377,7 +375,7 @@ export class Dispatcher {
 
   /** Returns whether a read may start now, and reserves the memory for its reply. */
   protected admitsRead(request: Request): boolean {
-    return (this.logRequests === 0 && this.barrierReads === 0) || this.#budget.reserve(request);
+    return (this.logRequests === 0 && this.barrierReads === 0) || this.budget.reserve(request);
   }
 
   /** Returns whether a transaction that only reads may start now. */
@@ -392,7 +390,7 @@ export class Dispatcher {
 
   /** Returns the ids of the inbox and the trace that receive the reads and the commands of a script. */
   protected scriptListeners(_writes: boolean): string {
-    const { tracking, monitor } = this.#client;
+    const { tracking, monitor } = this.client;
     return `${tracking?.scriptInbox ?? 0} ${monitor.trace}`;
   }
 
@@ -400,32 +398,32 @@ export class Dispatcher {
   #withCaller(request: Request, writes: boolean): Request {
     if (!RUNS_SCRIPT.test(request.command.name)) return request;
     const client = this.scriptListeners(writes);
-    return withCaller(this.#server.users.restrict(request, this.#client), { client });
+    return withCaller(this.server.users.restrict(request, this.client), { client });
   }
 
   /** Runs `RESTORE` in another database, for a light client that loads a file. */
   #restoreIn([, index, ...argv]: readonly Buffer[]): Dispatched {
     const [database, command] = [databaseOf(index), storeCommandOf(nameOf(argv[0]))];
     if (command?.name !== 'restore' || this.#queue !== undefined)
-      return this.#refuse(unknownCommand(argv, this.#server));
+      return this.#refuse(unknownCommand(argv, this.server));
     return typeof database === 'string' ? database : this.#execute(argv, command, database);
   }
 
   /** Runs a blocking command. All earlier requests must have ended. */
   #block(request: ClientRequest, timeoutMs: number | undefined): Dispatched {
     if (this.logRequests > 0 || this.barrierReads > 0) return undefined;
-    const blocked = new BlockedRequest(this.#executor, request, timeoutMs, this.#client);
-    this.#client.blocking.hasTimeout = timeoutMs !== undefined;
+    const blocked = blockedRequest(this.#executor, request, timeoutMs, this.client);
+    this.client.blocking.hasTimeout = timeoutMs !== undefined;
     return this.#waitFor(blocked);
   }
 
   #waitFor(blocked: Blocked): Promise<Encoded> {
     this.#blocked = blocked;
-    this.#client.blocking.unblock = (kind) => blocked.unblock(kind);
+    this.client.blocking.unblock = (kind) => blocked.unblock(kind);
     return blocked.reply.finally(() => {
       this.#blocked = undefined;
-      this.#client.blocking.unblock = undefined;
-      this.#client.blocking.hasTimeout = false;
+      this.client.blocking.unblock = undefined;
+      this.client.blocking.hasTimeout = false;
     });
   }
 
@@ -433,13 +431,10 @@ export class Dispatcher {
   #startWait([, id, ...argv]: readonly Buffer[]): Dispatched {
     if (this.logRequests > 0 || this.barrierReads > 0) return undefined;
     const command = storeCommandOf(nameOf(argv[0]));
-    if (command === undefined || !mayBlock(command)) return unknownCommand(argv, this.#server);
+    if (command === undefined || !mayBlock(command)) return unknownCommand(argv, this.server);
     if (this.waits.has(String(id))) return encode.error('ERR another wait has this id');
     this.noteWrites([{ argv, command }]);
-    this.waits.add(
-      String(id),
-      new BlockedRequest(this.#executor, { argv, command }, undefined, this.#client),
-    );
+    this.waits.add(String(id), blockedRequest(this.#executor, { argv, command }, undefined, this.client));
     return encode.OK;
   }
 
@@ -466,7 +461,7 @@ export class Dispatcher {
     this.#count(logged, 1);
     try {
       const encoded = await reply;
-      this.#budget.received(encoded);
+      this.budget.received(encoded);
       return encoded;
     } catch (thrown) {
       return encode.failure(thrown);
@@ -479,7 +474,7 @@ export class Dispatcher {
     if (isLogged) this.logRequests += change;
     else this.barrierReads += change;
     if (this.logRequests === 0 && this.barrierReads === 0) {
-      this.#budget.release();
+      this.budget.release();
       this.#order.release();
     }
     if (isLogged || change < 0 || this.#hasNewBarrier) return;

@@ -5,7 +5,7 @@
  * of its own, and then the reply to the command. `HOLDFAST.UNBLOCK id` ends a wait like a timeout.
  */
 import type { Encoded } from '../../native/addon.js';
-import type { BlockedRequest } from './blocked.js';
+import type { Blocked } from './blocked.js';
 
 /**
  * The last message to a light client before the server closes the connection. All later requests were ignored, so the client can
@@ -15,7 +15,7 @@ export const GOODBYE = '(-1\r\n';
 
 /** The waits of a connection. */
 export class Waits {
-  readonly #requests = new Map<string, BlockedRequest>();
+  readonly #requests = new Map<string, Blocked>();
   /** Called when a wait has ended. Both arguments are empty if the client has disconnected. */
   onReply: (head: string, reply: Encoded) => void = () => {};
 
@@ -29,7 +29,7 @@ export class Waits {
   }
 
   /** Adds a request that was started. */
-  add(id: string, request: BlockedRequest): void {
+  add(id: string, request: Blocked): void {
     this.#requests.set(id, request);
     request.reply.then((reply) => {
       this.#requests.delete(id);

@@ -5,14 +5,15 @@ import * as encode from '../../resp-codec/encode.js';
 import type { Client, ServerContext } from '../client.js';
 import {
   type CommandTable,
+  countGoalOf,
   excerpt,
   integerOf,
   NOT_INTEGER,
   nameOf,
+  poll,
   type Run,
   SYNTAX_ERROR,
 } from '../command.js';
-import { countGoalOf, poll } from '../commands/wait.js';
 import type { WantedPosition } from '../distribution.js';
 import { activityId } from '../statistics.js';
 import { catchUp, RedisReplicaLink, type RedisReplicaOptions } from './link.js';

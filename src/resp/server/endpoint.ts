@@ -164,11 +164,6 @@ export class Endpoint {
     return this.#server.context().users;
   }
 
-  /** Records the event `disk` for `INFO`. */
-  setDiskFull(isFull: boolean): void {
-    this.counters.set('isDiskFull', Number(isFull));
-  }
-
   /** Makes the Redis clients of the port look for another peer, because this one has lost the majority. */
   endPortClients(): void {
     this.#link?.call('endPortClients').catch(() => {});

@@ -27,7 +27,7 @@ export class RedisClients {
 
   constructor(deps: RedisClientsDeps) {
     this.#deps = deps;
-    deps.events.on('disk', ({ full }) => this.endpoint?.setDiskFull(full));
+    deps.events.on('disk', ({ full }) => this.endpoint?.counters.set('isDiskFull', Number(full)));
     deps.events.on('quorum', ({ lost }) => lost && this.endpoint?.endPortClients());
   }
 

@@ -17,6 +17,7 @@ import { ReplicaOfSettings } from '../replicaof-settings.js';
 import type { SharedCounters } from '../shared/shared-counters.js';
 import { SpreadDispatcher } from '../spread/dispatcher.js';
 import { spreadDistribution } from '../spread/distribution.js';
+import { CLUSTER_STEPS } from '../spread/topology.js';
 import { activityId } from '../statistics.js';
 import { runTask } from '../threads.js';
 import type { AclSetup } from '../users/setup.js';
@@ -56,16 +57,14 @@ export class RespServer {
   readonly #dependencies: RespDependencies & Pick<ServerContext, 'distribution'>;
   readonly #clients = new Map<number, Client & { connection: Connection }>();
   readonly #replicaOf = new ReplicaOfSettings();
-  readonly #counters: SharedCounters;
   readonly #users: Users;
   readonly #limits: ClientLimits;
 
   constructor(dependencies: RespDependencies) {
     const { leaderReads } = dependencies.executor;
-    const isCluster = dependencies.discovery?.isCluster === true;
-    const distribution = leaderReads === undefined ? FULL_COPIES : spreadDistribution(leaderReads, isCluster);
+    const nodeSteps = dependencies.discovery?.isCluster ? CLUSTER_STEPS : FULL_COPIES;
+    const distribution = leaderReads === undefined ? FULL_COPIES : spreadDistribution(leaderReads, nodeSteps);
     this.#dependencies = { ...dependencies, distribution };
-    this.#counters = dependencies.counters;
     this.#users = new Users(dependencies.acl);
     this.#limits = new ClientLimits({ ...dependencies, clients: this.#clients });
   }
@@ -95,7 +94,7 @@ export class RespServer {
       TOO_MANY_CLIENTS,
     );
     socket.destroy();
-    this.#counters.add('connectionsRejected', 1);
+    this.#dependencies.counters.add('connectionsRejected', 1);
     const reason = `most of the ${native.descriptorLimit()} file descriptors of the process are in use`;
     this.#limits.report(remote, 'BUSY', `${reason}; close unused connections, or raise ulimit -n`);
     return true;
@@ -127,7 +126,7 @@ export class RespServer {
     origin: Origin,
     dispatcherOf = plainDispatcher,
   ): void {
-    const counters = this.#counters;
+    const { counters } = this.#dependencies;
     const refusal = this.#refusalOf(remote, origin);
     if (refusal !== undefined) {
       counters.add('connectionsRejected', 1);
@@ -169,7 +168,8 @@ export class RespServer {
   #refusalOf(remote: string, origin: Origin): string | undefined {
     if (origin === 'network' && this.#users.isProtected) return PROTECTED;
     const { maxClients } = this.#dependencies.clientSettings.get();
-    if (origin === 'in-process' || this.#counters.get('connectedClients') < maxClients) return undefined;
+    if (origin === 'in-process' || this.#dependencies.counters.get('connectedClients') < maxClients)
+      return undefined;
     const advice = 'close unused connections, or raise resp.maxClients (maxclients)';
     this.#limits.report(remote, 'BUSY', `the limit of ${maxClients} clients is reached; ${advice}`);
     return TOO_MANY_CLIENTS;
@@ -184,7 +184,7 @@ export class RespServer {
       clientLimits: this.#limits,
       users: this.#users,
       replicaOf: this.#replicaOf,
-      port: this.#counters.get('port'),
+      port: this.#dependencies.counters.get('port'),
     };
   }
 }

@@ -26,18 +26,13 @@ const FIRST_GUESS_BYTES = limits.respPendingBytesMax / 8;
 const GUESS_BYTES_MIN = limits.respPendingBytesMax / 32;
 
 export class SpreadDispatcher extends Dispatcher {
-  readonly #budget: GuessingBudget;
-  readonly #client: Client;
-  readonly #server: ServerContext;
+  declare protected readonly budget: GuessingBudget;
 
   constructor(client: Client, server: ServerContext) {
     const budget = new GuessingBudget(server.executor);
     const newPipelines = (mayStart: MayStart) =>
       new SpreadPipelines(server.executor, client, mayStart, budget);
     super(server.executor, client, server, { budget, newPipelines });
-    this.#budget = budget;
-    this.#client = client;
-    this.#server = server;
   }
 
   /**
@@ -45,8 +40,8 @@ export class SpreadDispatcher extends Dispatcher {
    * forwarded instead, it would overtake an earlier one that the client repeats after `MOVED`.
    */
   override dispatch(argv: readonly Buffer[]): Dispatched {
-    const mayWait = this.#client.cluster.isEnabled && isOutdated(this.#server.recentTopology?.());
-    if (mayWait && redirectionOfRequest(argv, nameOf(argv[0]), this.#client, this.#server)) return undefined;
+    const mayWait = this.client.cluster.isEnabled && isOutdated(this.server.recentTopology?.());
+    if (mayWait && redirectionOfRequest(argv, nameOf(argv[0]), this.client, this.server)) return undefined;
     return super.dispatch(argv);
   }
 
@@ -61,26 +56,26 @@ export class SpreadDispatcher extends Dispatcher {
 
   /** Reads of a lacked shard wait for the earlier writes. In the log, each copy would build replies of an unknown size. */
   #admitsLackedReads(count: number): boolean {
-    return this.logRequests === 0 && (this.barrierReads === 0 || this.#budget.reserveGuess(count));
+    return this.logRequests === 0 && (this.barrierReads === 0 || this.budget.reserveGuess(count));
   }
 
   /** A lacked shard has no lease to wait for. */
   protected override get awaitsReadLease(): boolean {
-    return !this.#budget.hasGuessed && super.awaitsReadLease;
+    return !this.budget.hasGuessed && super.awaitsReadLease;
   }
 
   #lacks(requests: readonly Request[]): boolean {
-    return this.#shardsOf(requests).some((shard) => this.#server.executor.leaderReads?.lacks(shard));
+    return this.#shardsOf(requests).some((shard) => this.server.executor.leaderReads?.lacks(shard));
   }
 
   protected override noteWrites(requests: readonly Request[]): void {
-    for (const shard of this.#shardsOf(requests)) noteWrite(this.#client, shard);
+    for (const shard of this.#shardsOf(requests)) noteWrite(this.client, shard);
   }
 
   /** Commands such as `DEBUG POPULATE` choose their shards by themselves. */
   protected override noteOwnCommand(flags: readonly string[]): void {
     if (flags.includes('admin'))
-      for (const shard of this.#server.keyspaces.keys()) noteWrite(this.#client, shard);
+      for (const shard of this.server.keyspaces.keys()) noteWrite(this.client, shard);
   }
 
   /** Another process can run a read. There the ids could name the inbox or trace of an unrelated client. */
@@ -89,7 +84,7 @@ export class SpreadDispatcher extends Dispatcher {
   }
 
   #shardsOf(requests: readonly Request[]): number[] {
-    const { keyspaces } = this.#server;
+    const { keyspaces } = this.server;
     try {
       const routes = requests.map(({ argv, command }) => routeOf(argv, command, keyspaces.length));
       return routes.flatMap((route) =>

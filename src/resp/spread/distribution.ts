@@ -18,10 +18,9 @@ import { ALMOST_FULL, human, size } from '../commands/memory.js';
 import type { Distribution, MemoryScope, SnapshotFile, SnapshotOptions } from '../distribution.js';
 import { DECLARED, startLink } from '../replication/commands.js';
 import { PIECE_BYTES } from '../replication/snapshot-file.js';
-import { FULL_COPIES } from '../server/full-copies.js';
 import { confirmedInTime, lacksMajority, readableShards, topologyOf } from '../topology/view.js';
 import { isTrackedRead } from '../tracking.js';
-import { CLUSTER_STEPS, confirmsLeaders, votesOf, withSubstitutes } from './topology.js';
+import { type CLUSTER_STEPS, confirmsLeaders, votesOf, withSubstitutes } from './topology.js';
 import { awaitedIndexes, awaitedStatus, disksWith, followersWith } from './wait.js';
 
 /** The stream consists of the writes that one process applies. With spread data, these are only those of some shards. */
@@ -29,12 +28,12 @@ const NO_REPLICAS =
   'ERR a cluster with the option copies cannot have Redis replicas, because no process applies all writes; ' +
   'use holdfast rdb save and holdfast rdb restore';
 
-export function spreadDistribution(reads: LeaderReads, isCluster: boolean): Distribution {
+export function spreadDistribution(reads: LeaderReads, nodeSteps: typeof CLUSTER_STEPS): Distribution {
   /** A leader may reply only after the page that has asked it, so the next request of the client takes that reply. */
   const pagesOf = new WeakMap<Client, LeaderPages>();
   const recentSizes = sizesCache(reads);
-  const { slotsReply, forwarderOf, mastersFor } = isCluster ? CLUSTER_STEPS : FULL_COPIES;
   return {
+    ...nodeSteps,
     async valueDigest(key, database, { executor }) {
       const request = { ...requestOf(['HOLDFAST.DIGESTVALUE', key]), database };
       return String(decodeOrThrow(await executor.execute(request, 2, 'quickest')));
@@ -78,9 +77,6 @@ export function spreadDistribution(reads: LeaderReads, isCluster: boolean): Dist
     confirmsLeaders: (before) => confirmsLeaders(reads, before),
     votesOf,
     forClients: withSubstitutes,
-    slotsReply,
-    forwarderOf,
-    mastersFor,
     isReplicaOf: (shard, { shards }) => shards[shard]?.isHeld !== false,
   };
 }

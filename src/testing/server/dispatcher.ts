@@ -26,8 +26,6 @@ export interface Supervision {
 
 /** The dispatcher of a redirected connection. Clients of other stores do not pay for it, because it is a subclass. */
 export class TestDispatcher extends Dispatcher {
-  readonly #client: Client;
-  readonly #server: ServerContext;
   readonly #supervision: Supervision;
   /** In a cluster: the slots of the keys since `MULTI`. */
   readonly #slots = new Set<number>();
@@ -42,8 +40,6 @@ export class TestDispatcher extends Dispatcher {
 
   constructor(client: Client, server: ServerContext, supervision: Supervision) {
     super(server.executor, client, server);
-    this.#client = client;
-    this.#server = server;
     this.#supervision = supervision;
   }
 
@@ -83,7 +79,7 @@ export class TestDispatcher extends Dispatcher {
     if (this.#delay === undefined) return;
     this.#delay.clear();
     this.#delay = undefined;
-    this.#client.connection.resume();
+    this.client.connection.resume();
   }
 
   #sendWithheld(): void {
@@ -102,8 +98,8 @@ export class TestDispatcher extends Dispatcher {
    */
   #topologyError(name: string, argv: readonly Buffer[]): string | undefined {
     if (this.#supervision.isReplica() && descriptionOf(argv, name)?.flags.includes('write')) return READ_ONLY;
-    if (!this.#client.cluster.isEnabled) return undefined;
-    if (this.#client.transaction.queued < 0) this.#slots.clear();
+    if (!this.client.cluster.isEnabled) return undefined;
+    if (this.client.transaction.queued < 0) this.#slots.clear();
     const own = new Set(keysOf(argv).map((key) => native.slotOf(key)));
     for (const slot of own) this.#slots.add(slot);
     return (name === 'EXEC' ? this.#slots : own).size > 1 ? CROSS_SLOT : undefined;
@@ -118,7 +114,7 @@ export class TestDispatcher extends Dispatcher {
     this.#isMute = true;
     const drop = (): string => {
       // `destroy` would also lose the replies to the earlier requests of a pipeline.
-      this.#client.connection.end();
+      this.client.connection.end();
       return '';
     };
     return reply instanceof Promise ? reply.then(drop) : drop();
@@ -126,7 +122,7 @@ export class TestDispatcher extends Dispatcher {
 
   /** A test may close its clients after the store, so `QUIT` still works. */
   #replyAfterClose(name: string, closedReply: string): string {
-    if (name === 'QUIT') this.#client.connection.end();
+    if (name === 'QUIT') this.client.connection.end();
     if (this.#isMute) return '';
     return name === 'QUIT' ? encode.OK : closedReply;
   }
@@ -137,7 +133,7 @@ export class TestDispatcher extends Dispatcher {
    */
   #withAcceptedCredentials(name: string, argv: readonly Buffer[]): readonly Buffer[] {
     if (name !== 'AUTH' && name !== 'HELLO') return argv;
-    const { users } = this.#server;
+    const { users } = this.server;
     if (this.#supervision.checksCredentials || !users.isOpen) return argv;
     if (name === 'AUTH' && argv.length === 2) return argv.toSpliced(1, 0, DEFAULT_USER);
     const at = argv.findIndex((word) => nameOf(word) === 'AUTH') + 1;

@@ -2,7 +2,7 @@
 import { resolve } from 'node:path';
 import { ioError } from '../../../errors.js';
 import { joinFiles } from '../../../rdb/join.js';
-import { Output } from '../../../rdb/output.js';
+import { NewFile } from '../../../rdb/new-file.js';
 import { DEFAULT_RDB_VERSION, needsNewerVersion, saveSnapshot, takeSnapshot } from '../../../rdb/save.js';
 import type { Watched } from '../../../rdb/watched.js';
 import { bytesOf } from '../replay.js';
@@ -40,13 +40,13 @@ export async function exportFile(
     doneBytes += bytes;
     onProgress(doneBytes, totalBytes);
   };
-  const output = await Output.for(resolve(path));
+  const output = await NewFile.create(resolve(path));
   // These files are never committed. As temporary files of `path`, the next export removes them if this process is killed.
-  const parts: Output[] = [];
+  const parts: NewFile[] = [];
   try {
     let version = DEFAULT_RDB_VERSION;
     for (const position of positions) {
-      const part = await Output.for(resolve(path));
+      const part = await NewFile.create(resolve(path));
       parts.push(part);
       const deps = { io, get, onProgress: count };
       version = Math.max(version, await saveShard(position, part.temporary, deps, signal));
@@ -61,7 +61,7 @@ export async function exportFile(
     await output.commit();
     return { keys, bytes, version };
   } finally {
-    await Promise.all([output, ...parts].map((file) => file.discard()));
+    await Promise.all([output, ...parts].map((file) => file.remove()));
   }
 }
 

@@ -14,7 +14,7 @@ import { native } from '../../../native/addon.js';
 import { consistencyOf, MISSING_SHARDS, PER_SHARD_FIELD } from '../../../rdb/consistency.js';
 import { digest, type SaveOptions } from '../../../rdb/index.js';
 import { joinFiles } from '../../../rdb/join.js';
-import { Output } from '../../../rdb/output.js';
+import { NewFile } from '../../../rdb/new-file.js';
 import { checkVersion, DEFAULT_RDB_VERSION, saveSnapshot, takeSnapshot } from '../../../rdb/save.js';
 import { checkMayReplace } from '../../../rdb/spread-files.js';
 import type { Borrower } from './borrow.js';
@@ -86,11 +86,11 @@ async function saveSpread(
 ): Promise<StoreSaveResult> {
   const { signal, onProgress, stale, version = DEFAULT_RDB_VERSION, compress = true } = options;
   const startMs = native.boottimeMs();
-  const output = await Output.for(resolve(path));
+  const output = await NewFile.create(resolve(path));
   // These files are never committed. As temporary files of `path`, the next save removes them if this process is killed.
-  const parts: Output[] = [];
+  const parts: NewFile[] = [];
   try {
-    for (const _ of keyspaces) parts.push(await Output.for(resolve(path)));
+    for (const _ of keyspaces) parts.push(await NewFile.create(resolve(path)));
     const all = parts.map(({ temporary }) => temporary);
     // The join counts as much as one shard.
     const share = keyspaces.length / (keyspaces.length + 1);
@@ -114,7 +114,7 @@ async function saveSpread(
     const durationMs = native.boottimeMs() - startMs;
     return { bytes, keys, durationMs, ...consistencyOf(aux), ...staleness };
   } finally {
-    await Promise.all([output, ...parts].map((file) => file.discard()));
+    await Promise.all([output, ...parts].map((file) => file.remove()));
   }
 }
 
