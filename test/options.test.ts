@@ -176,7 +176,7 @@ describe('null', () => {
 
 describe('the flags of serve', () => {
   function optionsFor(line: string) {
-    const serve = program(() => {}).commands.find((command) => command.name() === 'serve') ?? expect.fail();
+    const serve = program().commands.find((command) => command.name() === 'serve') ?? expect.fail();
     serve.parseOptions(line.split(' '));
     return optionsOf(flagValuesOf(serve));
   }

@@ -127,7 +127,7 @@ function wrongWith(line: string): string | undefined {
   const words = line.replace(/^npx holdfast\b/, 'holdfast').split(/\s+/);
   const [tool, verb = '', name = ''] = words;
   if (tool === 'holdfast') {
-    const root = program(() => {});
+    const root = program();
     return wrongWithCommand(root, words.slice(1));
   }
   if (tool === 'npm') {

@@ -112,7 +112,7 @@ describe('the documentation lists', () => {
   });
 
   test('all flags of holdfast serve', () => {
-    const serve = program(() => {}).commands.find((command) => command.name() === 'serve');
+    const serve = program().commands.find((command) => command.name() === 'serve');
     const flags = serve?.options.map(({ long }) => long ?? '').filter((flag) => flag !== '--json') ?? [];
     expect(flags.length).toBeGreaterThan(10);
     expect(flags.filter((flag) => !textOf('docs/reference/command-line.md').includes(`\`${flag}\``))).toEqual(

@@ -16,7 +16,7 @@ import { tooFewMembersText } from '../status/spread.js';
 import type { PeerStatus, StoreStatus } from '../status/status.js';
 import { type CredentialFlags, readCredentials } from './common/credentials.js';
 import { UsageError, whyNoPeer } from './common/failure.js';
-import { Interrupted, onInterrupt } from './common/interrupt.js';
+import { exitCodeAfter, onInterrupt } from './common/interrupt.js';
 import { printLine, warn } from './common/output.js';
 import { printable } from './common/printable.js';
 import { tableOf } from './common/table.js';
@@ -75,14 +75,14 @@ class AnyPeer {
       return (await this.status({ members })) as MemberReply;
     } catch (error) {
       if (!PEER_IS_AWAY.has(codeOf(error))) throw error;
-      await this.close();
+      await this[Symbol.asyncDispose]();
       const { peer } = this.#options;
       this.#options = { ...this.#options, peer: [...peer.slice(1), ...peer.slice(0, 1)] };
       return { done: false, reason: messageOf(error) };
     }
   }
 
-  async close(): Promise<void> {
+  async [Symbol.asyncDispose](): Promise<void> {
     await this.#client?.close();
     this.#client = undefined;
   }
@@ -109,24 +109,20 @@ function membersTable(peers: readonly PeerStatus[]): string {
   return tableOf(rows, { head: ['name', 'address', 'kind', 'state', ...(hasZones ? ['zone'] : [])] });
 }
 
-/** `holdfast recover --peer`: makes a running peer the only voter of a new cluster. Resolves to the exit code. */
-export async function recoverPeerCommand(options: MembersOptions & RecoverOptions): Promise<number> {
+/** `holdfast recover --peer`: makes a running peer the only voter of a new cluster. */
+export async function recoverPeerCommand(options: MembersOptions & RecoverOptions): Promise<void> {
   for (const address of options.peer) await requireOneProcess(address, 'recover');
   await using client = await connectAny(options, await readCredentials(options));
   const { name } = (await client.status()) as StoreStatus;
   const ask = (request: MemberRequest) => complete(client, request, { ...options, timeoutMs: RECOVER_MS });
   const { stalenessMs, shards } = await recoverOn(name, ask, options);
-  if (shards !== undefined) {
-    printRecovered(shards);
-    return 0;
-  }
+  if (shards !== undefined) return printRecovered(shards);
   const since = Number.isFinite(stalenessMs)
     ? ` This affects at most the last ${Math.ceil(stalenessMs / 1_000)} s.`
     : '';
   printLine(`${name} is the only voter of a new cluster, and accepts writes.`);
   printLine(`Writes that ${name} did not receive are lost.${since}`);
   printLine('Start the other members now. They will copy the data and vote again.');
-  return 0;
 }
 
 function printRecovered(shards: readonly RecoveredShard[]): void {
@@ -142,13 +138,12 @@ function printRecovered(shards: readonly RecoveredShard[]): void {
   );
 }
 
-/** `holdfast upgrade`: raises the cluster version. Resolves to the exit code. */
-export async function upgradeCommand(options: MembersOptions & { without?: string[] }): Promise<number> {
+/** `holdfast upgrade`: raises the cluster version. */
+export async function upgradeCommand(options: MembersOptions & { without?: string[] }): Promise<void> {
   await using client = await connectAny(options, await readCredentials(options));
   const request = { action: 'upgrade', without: options.without ?? [] } as const;
   const { version } = await complete(client, request, options);
   printLine(`cluster version ${version}`);
-  return 0;
 }
 
 function complete(client: StatusClient, request: MemberRequest, { timeoutMs }: MembersOptions) {
@@ -190,7 +185,7 @@ async function change(client: AnyPeer, request: MemberRequest, { timeoutMs }: Me
   let begun: Waiting | undefined;
   const listening = onInterrupt((signal) => {
     warn(interruptionText(request, begun));
-    process.exit(new Interrupted(signal).exitCode);
+    process.exit(exitCodeAfter(signal));
   });
   const ask = async (members: MemberRequest): Promise<MemberReply> => {
     const reply = await client.ask(members);
@@ -223,23 +218,18 @@ function warnUnlessMember(peers: readonly PeerStatus[], name: string): void {
   );
 }
 
-/** Makes a change, or lists the members without one. Resolves to the exit code. */
+/** Makes a change, or lists the members without one. */
 export async function membersCommand(
   request: MemberRequest | undefined,
   options: MembersOptions,
-): Promise<number> {
+): Promise<void> {
   // An unset variable of a script becomes an empty argument, which the cluster would record as a member.
   if (request?.action === 'add' && !request.name) throw new UsageError('the name of the member is empty');
-  const client = new AnyPeer(options, await readCredentials(options));
-  try {
-    // This request is not repeated, so a wrong address fails at once.
-    const before = (await client.status()) as StoreStatus;
-    if (request?.action === 'remove') warnUnlessMember(before.peers, request.name);
-    if (request !== undefined) await change(client, request, options);
-    printMembers(request === undefined ? before : ((await client.status()) as StoreStatus));
-    if (request === undefined && !before.isDiscovered) explainSpares(before.peers);
-    return 0;
-  } finally {
-    await client.close();
-  }
+  await using client = new AnyPeer(options, await readCredentials(options));
+  // This request is not repeated, so a wrong address fails at once.
+  const before = (await client.status()) as StoreStatus;
+  if (request?.action === 'remove') warnUnlessMember(before.peers, request.name);
+  if (request !== undefined) await change(client, request, options);
+  printMembers(request === undefined ? before : ((await client.status()) as StoreStatus));
+  if (request === undefined && !before.isDiscovered) explainSpares(before.peers);
 }

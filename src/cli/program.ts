@@ -8,7 +8,7 @@ import { backups, SURVIVOR_ARCHIVE_FLAGS } from './backups/program.js';
 import { address, addresses, entryList, parserOf, port, seconds, wholeNumber } from './common/arguments.js';
 import { withCredentials } from './common/credentials.js';
 import { flagsWithoutVariables, flagValuesOf, timeoutFlag, withFlags } from './common/flags.js';
-import { examples, type Finish } from './common/help.js';
+import { examples } from './common/help.js';
 import { dev } from './dev/program.js';
 import type { MembersOptions } from './members.js';
 import { rdb } from './rdb/program.js';
@@ -26,7 +26,7 @@ const { version } = createRequire(import.meta.url)('../../package.json') as { ve
 /** The options that make sense for a store in memory that lasts as long as one command. */
 const EXEC_OPTIONS = ['maxMemory', 'maxMemoryPolicy', 'notifyKeyspaceEvents', 'limits'];
 
-function exec(finish: Finish): Command {
+function exec(): Command {
   // Without the separator, an unknown flag belongs to the command, and the action names the real mistake.
   const hasSeparator = process.argv.includes('--');
   return withFlags(new Command('exec'), flagsWithoutVariables(EXEC_OPTIONS))
@@ -43,11 +43,11 @@ function exec(finish: Finish): Command {
       if (process.argv.at(-words.length - 1) !== '--' || words[0] === '')
         command.error('error: put -- before the command, as in: holdfast exec -- npm test');
       const { execCommand } = await import('./exec.js');
-      finish(await execCommand(words, flagValuesOf(command)));
+      process.exitCode = await execCommand(words, flagValuesOf(command));
     });
 }
 
-function status(finish: Finish): Command {
+function status(): Command {
   return withCredentials(new Command('status'))
     .description(
       'show the peers, leaders and logs of a running cluster; exit with 1 if a shard has no leader',
@@ -75,7 +75,7 @@ function status(finish: Finish): Command {
     .addHelpText('after', examples('holdfast status --peer 10.0.0.1:7600 --secret-file /etc/holdfast/secret'))
     .action(async (options: StatusOptions) => {
       const { statusCommand } = await import('./status.js');
-      finish(await statusCommand(options));
+      process.exitCode = await statusCommand(options);
     });
 }
 
@@ -85,10 +85,10 @@ function onAnyPeer(command: Command): Command {
   return withCredentials(command).requiredOption('--peer <host:port,...>', help, addresses);
 }
 
-function members(finish: Finish): Command {
+function members(): Command {
   const run = async (request: MemberRequest | undefined, options: MembersOptions) => {
     const { membersCommand } = await import('./members.js');
-    finish(await membersCommand(request, options));
+    await membersCommand(request, options);
   };
   const command = new Command('members').description('list and change the members of a running cluster');
   const sub = (usage: string, text: string) =>
@@ -113,7 +113,7 @@ function members(finish: Finish): Command {
   return command.addHelpText('after', examples('holdfast members add d 10.0.0.4:7600 --peer 10.0.0.1:7600'));
 }
 
-function upgrade(finish: Finish): Command {
+function upgrade(): Command {
   return onAnyPeer(new Command('upgrade'))
     .description(
       'enable the features of the new release now; afterwards, no peer can return to the previous release',
@@ -127,11 +127,11 @@ function upgrade(finish: Finish): Command {
     .addHelpText('after', examples('holdfast upgrade --peer 10.0.0.1:7600'))
     .action(async (options) => {
       const { upgradeCommand } = await import('./members.js');
-      finish(await upgradeCommand(options));
+      await upgradeCommand(options);
     });
 }
 
-function recover(finish: Finish): Command {
+function recover(): Command {
   const command = withCredentials(new Command('recover'))
     .description(
       'create a new cluster from one surviving peer or from an RDB file, after a majority of the members is lost; with --peer and the option copies, recover each shard from its newest copy',
@@ -175,7 +175,7 @@ function recover(finish: Finish): Command {
         'holdfast recover data-a --name a --rdb dump.rdb --peers a=10.0.0.1:7600,b=10.0.0.2:7600,c=10.0.0.3:7600',
       ),
     )
-    .action(async (dir, options) => finish(await runRecover(dir, options, command)));
+    .action(runRecover);
 }
 
 /** Adds the options with which `holdfast recover` makes a new cluster of an RDB file. */
@@ -205,12 +205,12 @@ function withRdbOptions(command: Command): Command {
     );
 }
 
-/** Checks which options of `holdfast recover` belong together, and runs it. Resolves to the exit code. */
+/** Checks which options of `holdfast recover` belong together, and runs it. */
 async function runRecover(
   dir: string | undefined,
   options: RecoverCommandOptions & { peer?: string; emptyShards?: number[] },
   command: Command,
-): Promise<number> {
+): Promise<void> {
   const { rdb: file, peer, peers, shards, copies, limits, name } = options;
   if (peer !== undefined && dir === undefined) {
     const { recoverPeerCommand } = await import('./members.js');
@@ -230,8 +230,11 @@ async function runRecover(
   return recoverCommand(dir, options);
 }
 
-/** Defines all commands. Their code is imported when they run, so that `--help` does not load the addon. */
-export function program(finish: Finish): Command {
+/**
+ * Defines all commands. Their code is imported when they run, so that `--help` does not load the addon. A command that
+ * can end with another exit code than 0 without an error sets `process.exitCode`.
+ */
+export function program(): Command {
   const root = new Command('holdfast')
     .description('an embeddable, highly available store with the Redis data model')
     .version(version)
@@ -241,7 +244,7 @@ export function program(finish: Finish): Command {
       `${examples('holdfast dev')}\n\nExit codes: 0 fine, 1 failed, 2 wrong usage, 128 + n ended by signal n.`,
     );
   for (const command of [dev, serve, exec, status, members, upgrade, recover, backups, rdb])
-    root.addCommand(command(finish));
+    root.addCommand(command());
   const all = [root, ...root.commands, ...root.commands.flatMap((command) => command.commands)];
   for (const command of all) {
     command.exitOverride().configureOutput({ outputError: (text, write) => write(usageLine(text, command)) });

@@ -32,13 +32,10 @@ export interface RecoverCommandOptions extends CredentialFlags, SurvivorArchiveF
   limits?: Partial<CollectionLimits>;
 }
 
-/** Recovers the directory, and prints what may be lost. Resolves to the exit code. */
-export async function recoverCommand(dir: string, options: RecoverCommandOptions): Promise<number> {
+/** Recovers the directory, and prints what may be lost. */
+export async function recoverCommand(dir: string, options: RecoverCommandOptions): Promise<void> {
   const { timeoutMs, rdb, before, list } = options;
-  if (list !== undefined) {
-    printLine(entryTable(lastEntries(dir, list)));
-    return 0;
-  }
+  if (list !== undefined) return printLine(entryTable(lastEntries(dir, list)));
   const name = options.name ?? readName(dir);
   if (name === undefined) throw noStore(dir);
   const peer = { dir, name, timeoutMs, before, ...(await readCredentials(options)) };
@@ -51,7 +48,6 @@ export async function recoverCommand(dir: string, options: RecoverCommandOptions
   );
   printLine(`Start ${name} now: it is the only voter.`);
   printLine('Then start the other members with empty directories. They will copy the data and vote again.');
-  return 0;
 }
 
 function noStore(dir: string): HoldfastError {

@@ -29,7 +29,4 @@ function fail(error: unknown): void {
 ignoreClosedStdout();
 ignoreServiceLinks();
 process.stderr.on('error', () => {});
-const commands = program((exitCode) => {
-  process.exitCode = exitCode;
-});
-commands.parseAsync().catch(fail);
+program().parseAsync().catch(fail);

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createLogUpdate } from 'log-update';
-import { Interrupted, onInterrupt } from './common/interrupt.js';
+import { exitCodeAfter, onInterrupt } from './common/interrupt.js';
 import { exitWhenStdoutCloses } from './common/output.js';
 import { type Reply, render, reportOf } from './status.js';
 
@@ -17,7 +17,7 @@ export async function watchStatus(ask: Ask, everyMs: number, isJson = false): Pr
   // The terminal of a container can have no size, and would show no line.
   const redraw =
     stdout.isTTY && stdout.rows > 0 && !isJson ? createLogUpdate(stdout, { showCursor: true }) : undefined;
-  onInterrupt((signal) => process.exit(new Interrupted(signal).exitCode));
+  onInterrupt((signal) => process.exit(exitCodeAfter(signal)));
   exitWhenStdoutCloses();
   let earlier: Reply[] = [];
   // The user can give `localhost:7600` for a peer that announces `10.0.0.1:7600`. When that peer is down, the command tries

@@ -20,7 +20,7 @@ const GUIDES = ['docs/operations/deployment.md', 'docs/operations/recovery.md'];
 const ALERTS = 'docs/operations/monitoring.md';
 
 const read = (path: string): string => readFileSync(ROOT + path, 'utf8');
-const commands = program(() => {}).commands;
+const commands = program().commands;
 const optionsOf = (name: string): Command['options'] =>
   commands.find((command) => command.name() === name)?.options ?? [];
 

@@ -1,4 +1,4 @@
-/** `holdfast backups export`, `verify`, `rewind` and `take-over`. Each resolves to its exit code. */
+/** `holdfast backups export`, `verify`, `rewind` and `take-over`. */
 import { PUT_BACK_OR_REWIND } from '../../archive/objects.js';
 import { archiveArguments } from '../../archive/options.js';
 import type { Timelines } from '../../archive/timelines.js';
@@ -53,7 +53,7 @@ export async function exportCommand(
   archive: string | undefined,
   file: string,
   flags: MomentFlags,
-): Promise<number> {
+): Promise<void> {
   const lines = await withArchive('exporting', archive, flags, async (timelines, watched) => {
     const positions = await positionsAt(
       ArchivedShard.allOf(timelines, flags.timeline),
@@ -68,10 +68,9 @@ export async function exportCommand(
     ];
   });
   printLine(lines.join('\n'));
-  return EXIT.fine;
 }
 
-/** Prints each problem of the archive on a line of its own. */
+/** Prints each problem of the archive on a line of its own. Resolves to the exit code. */
 export async function verifyCommand(archive: string | undefined, flags: ArchiveFlags): Promise<number> {
   const { objects, snapshots, problems } = await withArchive(
     'verifying',
@@ -94,7 +93,7 @@ function damageOf({ damage }: Timelines): string[] {
 }
 
 /** Begins a timeline at a moment, and prints what is given up. */
-export async function rewindCommand(archive: string | undefined, flags: MomentFlags): Promise<number> {
+export async function rewindCommand(archive: string | undefined, flags: MomentFlags): Promise<void> {
   const lines = await withArchive(
     'rewinding',
     archive,
@@ -120,14 +119,13 @@ export async function rewindCommand(archive: string | undefined, flags: MomentFl
     },
   );
   printLine(lines.join('\n'));
-  return EXIT.fine;
 }
 
 /** Allows a cluster to begin the next timeline. */
 export async function takeOverCommand(
   archive: string | undefined,
   flags: ArchiveFlags & { cluster: string },
-): Promise<number> {
+): Promise<void> {
   const lines = await withArchive('reading', archive, { ...flags, acceptsLoss: true }, async (timelines) => {
     if (timelines.present.timeline.owner?.clusterId === flags.cluster)
       return [`Cluster ${flags.cluster} already owns the archive.`];
@@ -142,5 +140,4 @@ export async function takeOverCommand(
     ];
   });
   printLine(lines.join('\n'));
-  return EXIT.fine;
 }

@@ -3,7 +3,6 @@ import type { StoredTimeline, Timelines } from '../../archive/timelines.js';
 import { ArchivedShard, type EntrySearch } from '../../cluster/backup/tools/archived-shard.js';
 import { timeText } from '../../cluster/backup/tools/moments.js';
 import type { ListedEntry } from '../../cluster/members/log-listing.js';
-import { EXIT } from '../common/failure.js';
 import { printLine } from '../common/output.js';
 import { printable } from '../common/printable.js';
 import { entryTable, tableOf } from '../common/table.js';
@@ -22,8 +21,8 @@ export interface ListOptions extends ArchiveFlags {
 /** The entries that one call makes in several shards are at most this far apart. */
 const SAME_CALL_MS = 10_000;
 
-/** `holdfast backups list`: shows what an archive can restore, or searches its log. Resolves to the exit code. */
-export async function listCommand(archive: string | undefined, options: ListOptions): Promise<number> {
+/** `holdfast backups list`: shows what an archive can restore, or searches its log. */
+export async function listCommand(archive: string | undefined, options: ListOptions): Promise<void> {
   const { command, around: aroundMs, timeline } = options;
   const isSearch = (command ?? aroundMs ?? options.count) !== undefined;
   const { count = command === undefined ? COUNT.otherwise : COUNT.withCommand } = options;
@@ -32,7 +31,6 @@ export async function listCommand(archive: string | undefined, options: ListOpti
     return isSearch ? searchText(shards, { command, aroundMs, count }) : overviewText(timelines, shards);
   });
   printLine(text);
-  return EXIT.fine;
 }
 
 async function searchText(shards: readonly ArchivedShard[], search: EntrySearch): Promise<string> {

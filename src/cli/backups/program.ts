@@ -3,7 +3,7 @@ import { Command, InvalidArgumentError, Option } from 'commander';
 import { FLAGS, type Flag, variableOf } from '../../options/flags.js';
 import { entryList, time, wholeNumber } from '../common/arguments.js';
 import { withFlags } from '../common/flags.js';
-import { examples, type Finish } from '../common/help.js';
+import { examples } from '../common/help.js';
 
 const TIMELINE_MAX = 99_999_999;
 const LISTED_MAX = 10_000;
@@ -66,7 +66,7 @@ function withMoment(command: Command): Command {
 }
 
 // Commands are imported when they run, so that `--help` does not load the addon.
-function list(finish: Finish): Command {
+function list(): Command {
   return onTimeline('list', 'show the timelines and the times that can be restored, or find log entries')
     .option(
       '--command <name>',
@@ -85,12 +85,10 @@ function list(finish: Finish): Command {
         'holdfast backups list --command FLUSHALL',
       ),
     )
-    .action(async (archive, options) =>
-      finish(await (await import('./list.js')).listCommand(archive, options)),
-    );
+    .action(async (archive, options) => (await import('./list.js')).listCommand(archive, options));
 }
 
-function exportFile(finish: Finish): Command {
+function exportFile(): Command {
   const description = 'write the newest state or an earlier one as an RDB file, for Redis or store.load';
   return withMoment(onTimeline('export', description))
     .argument('[file]', 'path of the new RDB file')
@@ -102,21 +100,21 @@ function exportFile(finish: Finish): Command {
     .action(async (first: string | undefined, second: string | undefined, options, command: Command) => {
       const [archive, file] = second === undefined ? [undefined, first] : [first, second];
       if (file === undefined) return command.error("error: missing required argument 'file'");
-      finish(await (await import('./commands.js')).exportCommand(archive, file, options));
+      await (await import('./commands.js')).exportCommand(archive, file, options);
     });
 }
 
-function verify(finish: Finish): Command {
+function verify(): Command {
   const description =
     'check all checksums, and compare each snapshot with the replay of the log before it; exit with 1 if anything is damaged or missing';
   return onTimeline('verify', description)
     .addHelpText('after', examples('holdfast backups verify s3://orders-backups/production'))
-    .action(async (archive, options) =>
-      finish(await (await import('./commands.js')).verifyCommand(archive, options)),
-    );
+    .action(async (archive, options) => {
+      process.exitCode = await (await import('./commands.js')).verifyCommand(archive, options);
+    });
 }
 
-function rewind(finish: Finish): Command {
+function rewind(): Command {
   const description = 'choose an earlier state for the next empty cluster to restore; deletes nothing';
   return withMoment(onTimeline('rewind', description))
     .addOption(
@@ -135,17 +133,15 @@ function rewind(finish: Finish): Command {
     .action(async (archive, options, command: Command) => {
       if ((options.at ?? options.before ?? options.latest) === undefined)
         command.error('error: name the state with --at, --before or --latest');
-      finish(await (await import('./commands.js')).rewindCommand(archive, options));
+      await (await import('./commands.js')).rewindCommand(archive, options);
     });
 }
 
-function takeOver(finish: Finish): Command {
+function takeOver(): Command {
   return onArchive('take-over', 'let a cluster that has data upload to the archive of another cluster')
     .requiredOption('--cluster <id>', 'id of that cluster, as its error message shows it', clusterId)
     .addHelpText('after', examples('holdfast backups take-over --cluster 5f0c1d6e8a7b49c2b3d4e5f60718293a'))
-    .action(async (archive, options) =>
-      finish(await (await import('./commands.js')).takeOverCommand(archive, options)),
-    );
+    .action(async (archive, options) => (await import('./commands.js')).takeOverCommand(archive, options));
 }
 
 function clusterId(text: string): string {
@@ -154,10 +150,10 @@ function clusterId(text: string): string {
 }
 
 /** Defines `holdfast backups`. */
-export function backups(finish: Finish): Command {
+export function backups(): Command {
   const command = new Command('backups').description(
     'list, export, verify and rewind the archive to which a cluster sends its backups',
   );
-  for (const sub of [list, exportFile, verify, rewind, takeOver]) command.addCommand(sub(finish));
+  for (const sub of [list, exportFile, verify, rewind, takeOver]) command.addCommand(sub());
   return command.addHelpText('after', examples('holdfast backups list s3://orders-backups/production'));
 }

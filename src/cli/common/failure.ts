@@ -56,7 +56,7 @@ function codeOf(error: unknown): string {
   if (error instanceof UsageError) return 'USAGE';
   if (error instanceof Interrupted) return 'INTERRUPTED';
   if (error instanceof Error && 'syscall' in error) return 'IO';
-  return 'FAILED';
+  return 'INTERNAL';
 }
 
 export function exitCodeOf(error: unknown): number {

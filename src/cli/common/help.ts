@@ -1,6 +1,3 @@
-/** Receives the exit code of a command. */
-export type Finish = (exitCode: number) => void;
-
 /** Examples for the end of a command's help. */
 export function examples(...lines: string[]): string {
   return `\nExample:\n${lines.map((line) => `  ${line}`).join('\n')}`;

@@ -1,4 +1,3 @@
-import { once } from 'node:events';
 import { constants } from 'node:os';
 import { END_SIGNALS } from '../../platform/processes.js';
 
@@ -22,12 +21,6 @@ export class Interrupted extends Error {
     super(`interrupted by ${signal}`);
     this.exitCode = exitCodeAfter(signal);
   }
-}
-
-/** Resolves to the reason of `signal` when it has aborted. */
-export async function reasonOf(signal: AbortSignal): Promise<unknown> {
-  if (!signal.aborted) await once(signal, 'abort');
-  return signal.reason;
 }
 
 /**
@@ -54,7 +47,7 @@ export function onInterrupt(listener: (signal: EndSignal, times: number) => void
 /** Aborts `ending` at the first signal. The second one ends the process at once. */
 export function abortOnInterrupt(ending: AbortController): { stop(): void } {
   return onInterrupt((signal, times) => {
-    if (times > 1) process.exit(new Interrupted(signal).exitCode);
+    if (times > 1) process.exit(exitCodeAfter(signal));
     ending.abort(new Interrupted(signal));
   });
 }

@@ -27,14 +27,13 @@ export interface DevOptions extends ConsoleAddressFlags {
 }
 
 /** Runs the store until a signal or `SHUTDOWN` ends it. `values` are the flags that set options of `open()`. */
-export async function devCommand(values: ReadonlyMap<Flag, unknown>, flags: DevOptions): Promise<number> {
+export async function devCommand(values: ReadonlyMap<Flag, unknown>, flags: DevOptions): Promise<void> {
   const given = await asFileUse(() => optionsWithSecrets(values, {}));
   const dir = flags.dir ? resolve(flags.dir) : projectDataDir(process.cwd());
   refuseSecondProcess(dir);
   await refuseTakenPorts(flags, given.resp?.host);
   // With `everysec`, only a power failure can lose writes, and no write waits for the slow sync of a laptop.
   await runStore(devStore({ ...given, fsync: 'everysec' }, dir, flags));
-  return 0;
 }
 
 /** Names both ports in one error, because the `holdfast dev` of another project has both of them. */

@@ -2,7 +2,7 @@
 import { Command, Option } from 'commander';
 import { port } from '../common/arguments.js';
 import { flagsWithoutVariables, flagValuesOf, withFlags } from '../common/flags.js';
-import { examples, type Finish } from '../common/help.js';
+import { examples } from '../common/help.js';
 import { consoleAddressFlags } from '../serve/program.js';
 import type { DevOptions } from './command.js';
 
@@ -22,7 +22,7 @@ const DEV_OPTIONS = [
 ];
 
 /** Defines `holdfast dev`. */
-export function dev(finish: Finish): Command {
+export function dev(): Command {
   const command = new Command('dev')
     .description('run a store for development, with a port for Redis clients and a console in the browser')
     .option('--resp-port <port>', 'port for Redis clients, or 0 for a free one', port, REDIS_PORT)
@@ -36,6 +36,6 @@ export function dev(finish: Finish): Command {
     .addHelpText('after', examples('holdfast dev', 'holdfast dev --resp-port 6380 --console 7380'))
     .action(async (options: DevOptions) => {
       const { devCommand } = await import('./command.js');
-      finish(await devCommand(flagValuesOf(command), options));
+      await devCommand(flagValuesOf(command), options);
     });
 }

@@ -1,7 +1,7 @@
 import type { RdbType } from '../../rdb/filter.js';
 import type { SkipUnsupported } from '../../rdb/unsupported.js';
 import { convertRdb } from '../../rdb-tools/convert.js';
-import { EXIT, UsageError } from '../common/failure.js';
+import { UsageError } from '../common/failure.js';
 import { isClosedPipe, printLine } from '../common/output.js';
 import { counted, runTool, sourceOf } from './run.js';
 import { unsupportedLines } from './unsupported.js';
@@ -22,12 +22,12 @@ export interface ConvertCommandOptions extends SelectionFlags {
   json?: true;
 }
 
-/** `holdfast rdb convert`: converts a file. Resolves to the exit code. */
+/** `holdfast rdb convert`: converts a file. */
 export async function convertCommand(
   from: string,
   to: string,
   { rdbVersion: version, type: types = [], json, ...chosen }: ConvertCommandOptions,
-): Promise<number> {
+): Promise<void> {
   const isPrinted = to === '-';
   if (isPrinted && process.stdout.isTTY)
     throw new UsageError('cannot write an RDB file to the terminal; name a file, or use a pipe');
@@ -38,7 +38,7 @@ export async function convertCommand(
     if (isPrinted && isClosedPipe(error)) return undefined;
     throw error;
   });
-  if (converted === undefined) return EXIT.fine;
+  if (converted === undefined) return;
   const { keys, keysLeftOut, unsupported, bytes } = converted;
   const summary = `${counted(keys, 'key')} written, ${keysLeftOut} left out, ${counted(bytes, 'byte')} of version ${version}`;
   const told = json
@@ -46,5 +46,4 @@ export async function convertCommand(
     : [summary, ...unsupportedLines(unsupported)].join('\n');
   if (isPrinted) process.stderr.write(`${told}\n`);
   else printLine(told);
-  return EXIT.fine;
 }

@@ -17,7 +17,7 @@ export async function diffCommand(
   const about = { verb: 'comparing', path: after, isPrinting: true };
   try {
     await runTool(about, (options) => {
-      const differences = counted(diffRdb(sourceOf(before), sourceOf(after), options), counts);
+      const differences = diffRdb(sourceOf(before), sourceOf(after), options);
       const text = json ? jsonLines(differences, counts) : textLines(differences, counts);
       return printAll(text, options.signal);
     });
@@ -33,17 +33,13 @@ type Counts = Record<Difference['kind'], number>;
 
 const isEqual = ({ added, removed, changed }: Counts): boolean => added + removed + changed === 0;
 
-async function* counted(differences: AsyncIterable<Difference>, counts: Counts): AsyncGenerator<Difference> {
-  for await (const difference of differences) {
-    counts[difference.kind]++;
-    yield difference;
-  }
-}
-
 const SIGNS = { added: '+', removed: '-', changed: '~' } as const;
 
 async function* textLines(differences: AsyncIterable<Difference>, counts: Counts): AsyncGenerator<string> {
-  for await (const difference of differences) yield `${textOf(difference)}\n`;
+  for await (const difference of differences) {
+    counts[difference.kind]++;
+    yield `${textOf(difference)}\n`;
+  }
   const { added, removed, changed } = counts;
   yield isEqual(counts) ? 'no differences\n' : `${added} added, ${removed} removed, ${changed} changed\n`;
 }
@@ -71,6 +67,7 @@ function textOf(difference: Difference): string {
 async function* jsonLines(differences: AsyncIterable<Difference>, counts: Counts): AsyncGenerator<string> {
   let before = '{\n  "differences": [';
   for await (const difference of differences) {
+    counts[difference.kind]++;
     yield `${before}\n    ${JSON.stringify(namedFirst(difference))}`;
     before = ',';
   }

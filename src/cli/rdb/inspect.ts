@@ -15,14 +15,13 @@ export interface InspectCommandOptions {
   json?: boolean;
 }
 
-/** `holdfast rdb inspect`: prints statistics of a file. Resolves to the exit code. */
-export async function inspectCommand(path: string, options: InspectCommandOptions): Promise<number> {
+/** `holdfast rdb inspect`: prints statistics of a file. */
+export async function inspectCommand(path: string, options: InspectCommandOptions): Promise<void> {
   const { biggest, slots = false, json = false } = options;
   const report = await runTool({ verb: 'reading', path }, (watched) =>
     inspectRdb(sourceOf(path), { biggest, slots, ...watched }),
   );
   printLine(json ? JSON.stringify(report, null, 2) : render(report));
-  return 0;
 }
 
 function render(report: Report): string {

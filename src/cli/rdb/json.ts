@@ -2,13 +2,12 @@ import { rdbJson } from '../../rdb-tools/json.js';
 import { printAll } from '../common/output.js';
 import { runTool, sourceOf } from './run.js';
 
-/** `holdfast rdb json`: prints the keys and values of a file. Resolves to the exit code. */
+/** `holdfast rdb json`: prints the keys and values of a file. */
 export async function jsonCommand(
   path: string,
   { canonical = false }: { canonical?: boolean },
-): Promise<number> {
+): Promise<void> {
   await runTool({ verb: 'reading', path, isPrinting: true }, (options) =>
     printAll(rdbJson(sourceOf(path), { canonical, ...options }), options.signal),
   );
-  return 0;
 }

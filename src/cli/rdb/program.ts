@@ -2,7 +2,7 @@ import { Command, InvalidArgumentError, Option } from 'commander';
 import { RDB_TYPES } from '../../rdb/filter.js';
 import { serverAddresses, wholeNumber } from '../common/arguments.js';
 import { timeoutFlag } from '../common/flags.js';
-import { examples, type Finish } from '../common/help.js';
+import { examples } from '../common/help.js';
 import type { ConvertCommandOptions } from './convert.js';
 import type { RestoreOptions, SaveCommandOptions } from './remote.js';
 import { skipUnsupportedFlag } from './unsupported.js';
@@ -13,10 +13,10 @@ const RETRY_MS_MAX = 600_000;
 const DATABASE_MAX = 2 ** 31 - 1;
 const PREFIX_MEANS =
   "text to put before the name of every key; to select keys by their prefix, use --match 'text*'";
-const VERSIONS = [9, 10, 11, 12];
+const rdbVersion = wholeNumber(9, 12);
 
 // Commands are imported when they run, so that `--help` does not load the addon.
-function inspect(finish: Finish): Command {
+function inspect(): Command {
   return new Command('inspect')
     .description('count the keys of an RDB file by type and encoding, and verify its structure and checksum')
     .argument('<file>', FILE)
@@ -26,11 +26,11 @@ function inspect(finish: Finish): Command {
     .addHelpText('after', examples('holdfast rdb inspect dump.rdb --biggest 50 --slots'))
     .action(async (file: string, options: { biggest: number; slots?: true; json?: true }) => {
       const { inspectCommand } = await import('./inspect.js');
-      finish(await inspectCommand(file, options));
+      await inspectCommand(file, options);
     });
 }
 
-function check(finish: Finish): Command {
+function check(): Command {
   return new Command('check')
     .description('verify all values of an RDB file; if it is damaged, print the offset and exit with 1')
     .argument('<file>', FILE)
@@ -41,11 +41,11 @@ function check(finish: Finish): Command {
     )
     .action(async (file: string, options: { json?: true }) => {
       const { checkCommand } = await import('./check.js');
-      finish(await checkCommand(file, options));
+      process.exitCode = await checkCommand(file, options);
     });
 }
 
-function json(finish: Finish): Command {
+function json(): Command {
   return new Command('json')
     .description('print the keys and values of an RDB file as JSON')
     .argument('<file>', FILE)
@@ -59,11 +59,11 @@ function json(finish: Finish): Command {
     )
     .action(async (file: string, options: { canonical?: true }) => {
       const { jsonCommand } = await import('./json.js');
-      finish(await jsonCommand(file, options));
+      await jsonCommand(file, options);
     });
 }
 
-function diff(finish: Finish): Command {
+function diff(): Command {
   return new Command('diff')
     .description(
       'print the keys and function libraries that differ between two RDB files; exit with 1 if there are any',
@@ -74,11 +74,11 @@ function diff(finish: Finish): Command {
     .addHelpText('after', examples('holdfast rdb diff monday.rdb tuesday.rdb'))
     .action(async (before: string, after: string, options: { json?: true }) => {
       const { diffCommand } = await import('./diff.js');
-      finish(await diffCommand(before, after, options));
+      process.exitCode = await diffCommand(before, after, options);
     });
 }
 
-function convert(finish: Finish): Command {
+function convert(): Command {
   const command = new Command('convert')
     .description('copy an RDB file, and change its version, select keys or rename them')
     .argument('<in>', FILE)
@@ -86,13 +86,11 @@ function convert(finish: Finish): Command {
       '<out>',
       'file to write, or - for stdout; an existing file is replaced when the new one is complete',
     )
-    .addOption(
-      new Option(
-        '--rdb-version <n>',
-        'RDB version to write: 9 for Redis 5, 10 for 7.0, 11 for 7.2, 12 for 7.4',
-      )
-        .argParser(oneOf(VERSIONS))
-        .default(10),
+    .option(
+      '--rdb-version <n>',
+      'RDB version to write: 9 for Redis 5, 10 for 7.0, 11 for 7.2, 12 for 7.4',
+      rdbVersion,
+      10,
     );
   return withSelection(command)
     .option('--strip-ttl', 'remove the expiry times of keys and of hash fields')
@@ -107,7 +105,7 @@ function convert(finish: Finish): Command {
     )
     .action(async (from: string, to: string, options: ConvertCommandOptions) => {
       const { convertCommand } = await import('./convert.js');
-      finish(await convertCommand(from, to, options));
+      await convertCommand(from, to, options);
     });
 }
 
@@ -115,7 +113,7 @@ const ELSEWHERE =
   'the RESP port of a peer (or several) or of Redis, also as redis[s]://[user:password@]host[:port][/db]; ' +
   'HOLDFAST_REDIS_PASSWORD can contain the password';
 
-function restore(finish: Finish): Command {
+function restore(): Command {
   const command = remote(new Command('restore'))
     .description('restore the keys of an RDB file into a running store, or into Redis')
     .argument('<file>', 'RDB file')
@@ -135,20 +133,19 @@ function restore(finish: Finish): Command {
     )
     .action(async (file: string, options: RestoreOptions) => {
       const { rdbRestoreCommand } = await import('./remote.js');
-      finish(await rdbRestoreCommand(file, options));
+      process.exitCode = await rdbRestoreCommand(file, options);
     });
 }
 
-function save(finish: Finish): Command {
+function save(): Command {
   return remote(new Command('save'))
     .description('save the data of a running store, or of Redis, as an RDB file')
     .argument('<out>', 'file to write; an existing file is replaced when the new one is complete')
     .requiredOption('--from <host:port,...>', ELSEWHERE, serverAddresses)
-    .addOption(
-      new Option(
-        '--rdb-version <n>',
-        'RDB version to write, for a store (default: 10, that of Redis 7.0, or 12 if fields of hashes expire)',
-      ).argParser(oneOf(VERSIONS)),
+    .option(
+      '--rdb-version <n>',
+      'RDB version to write, for a store (default: 10, that of Redis 7.0, or 12 if fields of hashes expire)',
+      rdbVersion,
     )
     .option(
       '--stale',
@@ -163,7 +160,7 @@ function save(finish: Finish): Command {
     )
     .action(async (out: string, options: SaveCommandOptions) => {
       const { rdbSaveCommand } = await import('./remote.js');
-      finish(await rdbSaveCommand(out, options));
+      process.exitCode = await rdbSaveCommand(out, options);
     });
 }
 
@@ -200,27 +197,19 @@ function remote(command: Command): Command {
     .option('--json', 'print the result as JSON');
 }
 
-function oneOf(numbers: readonly number[]): (text: string) => number {
-  return (text) => {
-    const value = Number(text);
-    if (numbers.includes(value)) return value;
-    throw new InvalidArgumentError(`It must be one of ${numbers.join(', ')}.`);
-  };
-}
-
 function addType(text: string, types: readonly string[] = []): readonly string[] {
   if (RDB_TYPES.some((type) => type === text)) return [...types, text];
   throw new InvalidArgumentError(`It must be one of ${RDB_TYPES.join(', ')}.`);
 }
 
 /** Defines `holdfast rdb` and its subcommands. */
-export function rdb(finish: Finish): Command {
+export function rdb(): Command {
   const command = new Command('rdb')
     .description('inspect, compare, convert, save and restore RDB files')
     .addHelpText(
       'after',
       `${examples('holdfast rdb inspect dump.rdb')}\n\nExit code 2 can also mean that a file cannot be used.`,
     );
-  for (const make of [inspect, check, json, diff, convert, save, restore]) command.addCommand(make(finish));
+  for (const make of [inspect, check, json, diff, convert, save, restore]) command.addCommand(make());
   return command;
 }

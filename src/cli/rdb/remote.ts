@@ -5,7 +5,6 @@ import { basename } from 'node:path';
 import { shortageOf } from '../../base/shortage.js';
 import { HoldfastError, ioError } from '../../errors.js';
 import { checkClientTls } from '../../options/tls.js';
-import { closePool } from '../../rdb/index.js';
 import { readableTwice } from '../../rdb/twice.js';
 import {
   type Conflict,
@@ -18,13 +17,14 @@ import {
 import { SECRET_VARIABLES } from '../common/arguments.js';
 import { readTls } from '../common/credentials.js';
 import { asUsage, FileError, UsageError } from '../common/failure.js';
-import { abortOnInterrupt, Interrupted } from '../common/interrupt.js';
+import { Interrupted } from '../common/interrupt.js';
 import { printLine } from '../common/output.js';
 import { printable } from '../common/printable.js';
 import { tableOf } from '../common/table.js';
 import { consistencyRows } from './consistency.js';
 import type { SelectionFlags } from './convert.js';
 import { ProgressLine } from './progress.js';
+import { interruptibly } from './run.js';
 import { unsupportedLines } from './unsupported.js';
 
 interface RemoteOptions extends TlsFiles {
@@ -64,7 +64,7 @@ export async function rdbRestoreCommand(path: string, options: RestoreOptions): 
   const tell = (report: RestoreReport, error?: unknown): void =>
     printLine(json ? JSON.stringify(jsonOf(report, error), null, 2) : renderRestore(report));
   try {
-    const report = await interruptibly(bar, (signal) =>
+    const report = await transfer(bar, (signal) =>
       restoreRdb(path, to, {
         ...chosen,
         types,
@@ -93,7 +93,7 @@ export async function rdbSaveCommand(path: string, options: SaveCommandOptions):
   const tls = await tlsFor(from, options);
   const bar = new ProgressLine(`saving to ${basename(path)}`);
   try {
-    const report = await interruptibly(bar, (signal) =>
+    const report = await transfer(bar, (signal) =>
       saveRdb(from, path, {
         password: readPassword(),
         tls,
@@ -159,17 +159,9 @@ async function tlsFor(addresses: readonly string[], { cacert, cert, key }: TlsFi
   return tls;
 }
 
-/** Runs the work until a signal aborts it, and then removes `bar`. Its misuse is a usage error. */
-async function interruptibly<T>(bar: ProgressLine, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
-  const ending = new AbortController();
-  const listening = abortOnInterrupt(ending);
-  try {
-    return await asUsage(() => work(ending.signal));
-  } finally {
-    listening.stop();
-    bar.end();
-    await closePool();
-  }
+/** Like {@link interruptibly}. The misuse of `work` is a usage error. */
+function transfer<T>(bar: ProgressLine, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  return asUsage(() => interruptibly(bar, work));
 }
 
 function interruptionOf(error: unknown): unknown {

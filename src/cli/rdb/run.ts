@@ -31,26 +31,36 @@ export function sourceOf(path: string): RdbSource {
   return process.stdin;
 }
 
-/** Runs a command. A signal aborts it, and it removes incomplete files. */
-export async function runTool<T>(
-  { verb, path, isPrinting = false }: About,
-  work: (options: WorkOptions) => Promise<T>,
+/** Runs `work` until a signal aborts it. Then it removes `progress`, and frees what would keep the process alive. */
+export async function interruptibly<T>(
+  progress: ProgressLine,
+  work: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
-  const abort = new AbortController();
-  const progress = new ProgressLine(`${verb} ${path === '-' ? 'stdin' : basename(path)}`, isPrinting);
-  const interrupts = abortOnInterrupt(abort);
+  const ending = new AbortController();
+  const listening = abortOnInterrupt(ending);
   try {
-    return await work({ signal: abort.signal, onProgress: (done, total) => progress.show(done, total) });
-  } catch (error) {
-    abort.signal.throwIfAborted();
-    throw asTrouble(error);
+    return await work(ending.signal);
   } finally {
     progress.end();
-    interrupts.stop();
+    listening.stop();
     // An aborted read from stdin would keep the process alive.
     if (isStdinTaken) process.stdin.destroy();
     await closePool();
   }
+}
+
+/** Runs a command. A signal aborts it, and it removes incomplete files. */
+export function runTool<T>(
+  { verb, path, isPrinting = false }: About,
+  work: (options: WorkOptions) => Promise<T>,
+): Promise<T> {
+  const progress = new ProgressLine(`${verb} ${path === '-' ? 'stdin' : basename(path)}`, isPrinting);
+  return interruptibly(progress, (signal) =>
+    work({ signal, onProgress: (done, total) => progress.show(done, total) }).catch((error) => {
+      signal.throwIfAborted();
+      throw asTrouble(error);
+    }),
+  );
 }
 
 function asTrouble(error: unknown): unknown {

@@ -11,14 +11,11 @@ import { warn } from '../common/output.js';
 import { runStore } from './life-cycle.js';
 import { Monitoring, type MonitoringOptions } from './monitoring.js';
 
-/**
- * Runs a peer until a signal or `SHUTDOWN` ends it. `values` are the flags that set options of `open()`. Resolves to the
- * exit code.
- */
+/** Runs a peer until a signal or `SHUTDOWN` ends it. `values` are the flags that set options of `open()`. */
 export async function serveCommand(
   values: ReadonlyMap<Flag, unknown>,
   monitoringOptions: MonitoringOptions,
-): Promise<number> {
+): Promise<void> {
   await asUsage(() => checkSpelling(process.env));
   const given = await asFileUse(() => optionsWithSecrets(values, process.env));
   // The log and the notifications contain the name, which can come from the host name.
@@ -45,7 +42,6 @@ export async function serveCommand(
     closed: () => log('closed', { name }),
     cleanUp: () => monitoring.close(),
   });
-  return 0;
 }
 
 /** Returns a listener for the event `directory`. Without it, `ready` would be followed by refused connections. */

@@ -1,9 +1,10 @@
 /** The start and the end of a process that only runs a store, for `holdfast serve` and `holdfast dev`. */
+import { once } from 'node:events';
 import type { HoldfastError } from '../../errors.js';
 import type { OpenOptions } from '../../options/open.js';
 import type { Store } from '../../store.js';
 import { asUsage } from '../common/failure.js';
-import { abortOnInterrupt, Interrupted, reasonOf } from '../common/interrupt.js';
+import { abortOnInterrupt, Interrupted } from '../common/interrupt.js';
 
 /** A Redis client has ended the process. */
 class Shutdown extends Error {}
@@ -46,7 +47,8 @@ async function runPhases(phases: LifeCycle, ending: AbortController): Promise<ne
   } catch (error) {
     ending.abort(error);
   }
-  const reason = await reasonOf(ending.signal);
+  if (!ending.signal.aborted) await once(ending.signal, 'abort');
+  const { reason } = ending.signal;
   phases.closing?.(reason instanceof Error ? reason.message : undefined);
   await store.close();
   phases.closed?.();

@@ -1,12 +1,21 @@
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { messageOf } from '../../base/kinds.js';
 import { HoldfastError } from '../../errors.js';
+import { Health } from '../../health.js';
+import { formatAddress } from '../../net/address.js';
 import { open } from '../../open/open.js';
 import type { OpenOptions } from '../../options/open.js';
 import type { Store } from '../../store.js';
 import { UsageError } from '../common/failure.js';
 import { type ConsoleFlags, checkConsoleFlags, LoggedConsole } from './console.js';
 import { type Log, loggerOf, printingLog } from './event-log.js';
-import { HttpServer } from './http-server.js';
 import { Notifier } from './notifier.js';
+
+const HTTP_CONNECTIONS_MAX = 256;
+/** A connection to the HTTP port is closed after this time without traffic. */
+const HTTP_IDLE_MS = 10_000;
 
 /** The flags of `holdfast serve` for monitoring. */
 export interface MonitoringOptions extends ConsoleFlags {
@@ -21,7 +30,8 @@ export class Monitoring {
   /** Prints an event, and passes it to `--notify`. */
   readonly log: Log;
   readonly #options: MonitoringOptions;
-  readonly #http = new HttpServer();
+  readonly #health = new Health({ metrics: true });
+  readonly #http = createServer(this.#health.handler);
   readonly #console = new LoggedConsole();
   readonly #notifier: Notifier | undefined;
 
@@ -39,23 +49,32 @@ export class Monitoring {
     };
   }
 
-  /** Opens the HTTP port, if there is one, and resolves to its address. */
+  /** Opens `--http-port` for Prometheus and for probes, if it is set. Resolves to its address, or rejects with `IO`. */
   async listen(): Promise<string | undefined> {
-    const { httpPort, httpHost } = this.#options;
+    const { httpPort: port, httpHost } = this.#options;
+    if (port === undefined) return undefined;
     // Node would listen on all addresses for an empty host.
-    return httpPort === undefined ? undefined : this.#http.listen(httpPort, httpHost || '127.0.0.1');
+    const host = httpHost || '127.0.0.1';
+    this.#http.maxConnections = HTTP_CONNECTIONS_MAX;
+    // A connection that cannot be accepted must not end the peer.
+    this.#http.setTimeout(HTTP_IDLE_MS).on('error', () => {});
+    await once(this.#http.listen(port, host), 'listening').catch((cause) => {
+      const text = `cannot listen for HTTP on ${formatAddress({ host, port })}: ${messageOf(cause)}`;
+      throw new HoldfastError('IO', `${text}; change --http-port or --http-host`, { cause });
+    });
+    return formatAddress({ host, port: (this.#http.address() as AddressInfo).port });
   }
 
   /** Opens the console, if there is one. It shows the cluster while `open` waits. `dir` is the data directory. */
   async openConsole(dir: string | undefined): Promise<void> {
     if (this.#options.console === undefined) return;
-    this.log('console', await this.#console.open(this.#http.health, this.#options, dir));
+    this.log('console', await this.#console.open(this.#health, this.#options, dir));
   }
 
   /** Opens the store. A start that fails is reported as a fault. */
   async open(options: OpenOptions): Promise<Store> {
     try {
-      const store = await open({ ...options, logger: loggerOf(this.log), health: this.#http.health });
+      const store = await open({ ...options, logger: loggerOf(this.log), health: this.#health });
       await this.#console.checkUser(store.health);
       return store;
     } catch (error) {
@@ -68,6 +87,6 @@ export class Monitoring {
   async close(): Promise<void> {
     await this.#notifier?.close();
     await this.#console.close();
-    this.#http.close();
+    this.#http.close().closeAllConnections();
   }
 }

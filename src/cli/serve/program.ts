@@ -4,7 +4,7 @@ import { FLAGS } from '../../options/flags.js';
 import { yesOrNo } from '../../options/syntax.js';
 import { parserOf, port, SECRET_VARIABLES, wordList } from '../common/arguments.js';
 import { flagValuesOf, withFlags, withVariable } from '../common/flags.js';
-import { examples, type Finish } from '../common/help.js';
+import { examples } from '../common/help.js';
 import type { MonitoringOptions } from './monitoring.js';
 
 /** Returns the flags with which a console becomes reachable from another machine, or through a proxy. */
@@ -70,7 +70,7 @@ function monitoringFlags(): Option[] {
 }
 
 /** Defines `holdfast serve`. */
-export function serve(finish: Finish): Command {
+export function serve(): Command {
   const serving = withFlags(new Command('serve'), FLAGS);
   for (const option of [...monitoringFlags(), ...consoleFlags()]) serving.addOption(option);
   return serving
@@ -88,6 +88,6 @@ export function serve(finish: Finish): Command {
     )
     .action(async (options: MonitoringOptions, command: Command) => {
       const { serveCommand } = await import('./command.js');
-      finish(await serveCommand(flagValuesOf(command), options));
+      await serveCommand(flagValuesOf(command), options);
     });
 }
