@@ -1,9 +1,9 @@
 /** The slow log, the live commands, the channels and their messages. */
-import { type ComponentChildren, Fragment } from 'preact';
+import { Fragment } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Bytes, LiveCommand, LiveMessage } from '../../protocol.js';
 import { literalPattern, octetsOf } from '../parts/bytes.js';
-import { Badge, Button, Card, Dot, Scroll, State } from '../parts/controls.js';
+import { Badge, Button, Card, Dot, List, State } from '../parts/controls.js';
 import { clock, counted, latency, whole } from '../parts/format.js';
 import { FailureNotice, Loaded, useLoad } from '../parts/load.js';
 import { Text } from '../parts/text.js';
@@ -23,14 +23,6 @@ function Command({ argv, omitted }: LiveCommand) {
       ))}
       {omitted && <span class="muted">and {whole(omitted)} more</span>}
     </code>
-  );
-}
-
-function List({ label, children }: { label: string; children: ComponentChildren }) {
-  return (
-    <Scroll label={label} look="limited">
-      <ol class="feed">{children}</ol>
-    </Scroll>
   );
 }
 

@@ -2,7 +2,7 @@
 import { type ClusterShard, isConnected } from '../../../status/cluster.js';
 import { type MoveStatus, progressText } from '../../../status/spread.js';
 import type { ClusterEvent, ClusterView, PeerView } from '../../protocol.js';
-import { Badge, Card, Dot, Meter, Scroll, State, Table } from '../parts/controls.js';
+import { Badge, Card, Dot, List, Meter, State, Table } from '../parts/controls.js';
 import { clock, whole } from '../parts/format.js';
 import { Icon } from '../parts/icon.js';
 import { Text } from '../parts/text.js';
@@ -231,22 +231,20 @@ export function Events({ events }: { events: readonly ClusterEvent[] }) {
           Elections, failovers and lost peers appear here.
         </State>
       ) : (
-        <Scroll label="List of events" look="limited">
-          <ol class="feed">
-            {events.toReversed().map(({ atMs, level, event, text }, i) => (
-              <li key={events.length - i}>
-                <time>{clock(atMs)}</time>
-                <span class="row event">
-                  <Dot tone={LEVELS[level]} />
-                  <span class="unseen">{level}</span> {event}
-                </span>
-                <span class="grow">
-                  <Text value={text} isBlock />
-                </span>
-              </li>
-            ))}
-          </ol>
-        </Scroll>
+        <List label="List of events">
+          {events.toReversed().map(({ atMs, level, event, text }, i) => (
+            <li key={events.length - i}>
+              <time>{clock(atMs)}</time>
+              <span class="row event">
+                <Dot tone={LEVELS[level]} />
+                <span class="unseen">{level}</span> {event}
+              </span>
+              <span class="grow">
+                <Text value={text} isBlock />
+              </span>
+            </li>
+          ))}
+        </List>
       )}
     </Card>
   );

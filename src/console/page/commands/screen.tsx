@@ -102,7 +102,7 @@ export function CommandScreen({ session }: { session: Session }) {
     else void run(line);
   };
   return (
-    <div class="terminal">
+    <div class="terminal stack">
       {entries.length === 0 ? <Welcome session={session} /> : <Log entries={entries} />}
       <Prompt commands={help.value?.commands ?? []} isWritable={session.isWritable} onRun={onRun} />
       {doubtful !== undefined && (

@@ -14,7 +14,7 @@ import {
   type ValueRequest,
 } from '../../protocol.js';
 import { startsWith } from '../parts/bytes.js';
-import { Button, Choice, Scroll, State } from '../parts/controls.js';
+import { Button, Choice, State, Table } from '../parts/controls.js';
 import { Dialog } from '../parts/dialog.js';
 import { counted, whole } from '../parts/format.js';
 import { FailureNotice, Loaded, useLoad } from '../parts/load.js';
@@ -122,37 +122,29 @@ interface TableProps extends Pick<RowProps, 'collection' | 'onView' | 'onEdit'> 
   expiries: readonly ComponentChild[] | undefined;
 }
 
-function Table({ target, rows, expiries, ...shared }: TableProps) {
+function ElementTable({ target, rows, expiries, ...shared }: TableProps) {
+  const { columns } = shared.collection;
+  const titles = [
+    rows[0]?.rank && 'Rank',
+    ...columns.map(({ title }) => title),
+    expiries && 'Expires',
+    shared.onEdit && <span class="unseen">Actions</span>,
+  ];
+  const numbers = [
+    'Rank',
+    'Expires',
+    ...columns.filter(({ isNumber }) => isNumber).map(({ title }) => title),
+  ];
   return (
-    <Scroll label="Value" look="grow">
-      <table class="table elements">
-        <thead>
-          <tr>
-            {rows[0]?.rank && <th class="number">Rank</th>}
-            {shared.collection.columns.map(({ title, isNumber }) => (
-              <th key={title} class={`${isNumber ? 'number' : ''} ${title.toLowerCase()}`}>
-                {title}
-              </th>
-            ))}
-            {expiries && <th class="number">Expires</th>}
-            {shared.onEdit && (
-              <th>
-                <span class="unseen">Actions</span>
-              </th>
-            )}
-          </tr>
-        </thead>
-        <tbody>
-          {rows.map((row, at) => {
-            const placed = row.cells.map((excerpt, cell) => ({
-              excerpt,
-              place: { ...target, row: at, ...row.place, cell },
-            }));
-            return <ElementRow key={at} cells={placed} row={row} expiry={expiries?.[at]} {...shared} />;
-          })}
-        </tbody>
-      </table>
-    </Scroll>
+    <Table label="Value" look="grow" kind="elements" titles={titles.filter(Boolean)} numbers={numbers}>
+      {rows.map((row, at) => {
+        const placed = row.cells.map((excerpt, cell) => ({
+          excerpt,
+          place: { ...target, row: at, ...row.place, cell },
+        }));
+        return <ElementRow key={at} cells={placed} row={row} expiry={expiries?.[at]} {...shared} />;
+      })}
+    </Table>
   );
 }
 
@@ -210,7 +202,7 @@ function Toolbar({
   const last =
     hasPositions && query.search === '' ? Math.max(number, Math.ceil(details.length / PAGE_ROWS)) : undefined;
   return (
-    <div class="toolbar">
+    <div class="toolbar row wrap">
       <SearchBox
         label="Search this value"
         placeholder="Search the value"
@@ -282,7 +274,7 @@ export function Elements(props: ElementsProps) {
           rows.length === 0 ? (
             <NoElements request={request} next={next} isStream={type === 'stream'} />
           ) : (
-            <Table
+            <ElementTable
               key={JSON.stringify(request)}
               collection={COLLECTIONS[type]}
               target={target}

@@ -32,7 +32,7 @@ function Facts({ details, loadedAtMs }: LoadedKey) {
     <dl class="facts">
       {facts.map(([label, value]) => (
         <div key={label}>
-          <dt>{label}</dt>
+          <dt class="muted">{label}</dt>
           <dd>{value}</dd>
         </div>
       ))}
@@ -94,7 +94,7 @@ export function KeyPane({ target, isWritable, onMoved, onEdited, onBack }: KeyPa
   };
   return (
     <>
-      <header>
+      <header class="row">
         <span class="row narrow-only">
           <Button icon="left" label="Back to the keys" onClick={onBack} />
         </span>

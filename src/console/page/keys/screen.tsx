@@ -151,7 +151,7 @@ export function KeysScreen({ session: { isWritable } }: { session: Session }) {
   };
   return (
     <div class={key === undefined ? 'keys' : 'keys has-key'}>
-      <section class="browser" aria-label="List of keys">
+      <section class="browser stack" aria-label="List of keys">
         <Tools model={model} onAdd={add} />
         {rows.some(({ kind }) => kind !== 'rest') ? (
           <Tree model={model} rows={rows} selected={key} onSelect={(next) => open(db, next)} />
@@ -160,7 +160,7 @@ export function KeysScreen({ session: { isWritable } }: { session: Session }) {
         )}
         <Totals model={model} />
       </section>
-      <section class="pane" aria-label="Open key">
+      <section class="pane stack" aria-label="Open key">
         {key === undefined ? (
           <Overview model={model} />
         ) : (

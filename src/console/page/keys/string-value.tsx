@@ -87,7 +87,7 @@ function ChunkView({
   const text = `Bytes ${whole(offset)} to ${whole(end)} of ${size(length)}`;
   return (
     <>
-      <div class="toolbar">
+      <div class="toolbar row wrap">
         <Choice label="Notation" options={notations} value={notation} onChange={setChosen} />
         <span class="grow" />
         <Pager

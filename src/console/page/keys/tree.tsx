@@ -142,7 +142,7 @@ function Item({ model, row, at, isActive, isSelected, onClick }: ItemProps) {
     // biome-ignore lint/a11y/useKeyWithClickEvents lint/a11y/useFocusableInteractive: the tree has the focus and handles the keys.
     <div
       id={`row-${at}`}
-      class={isActive ? 'item active' : 'item'}
+      class={isActive ? 'item row active' : 'item row'}
       role="treeitem"
       aria-level={row.depth + 1}
       aria-expanded={row.kind === 'folder' ? row.isOpen : undefined}

@@ -74,7 +74,7 @@ export function Card({ title, aside, children }: Parent & { title: string; aside
   const id = useId();
   return (
     <section class="card" aria-labelledby={id}>
-      <header>
+      <header class="row wrap">
         <h2 id={id} class="spread">
           {title}
         </h2>
@@ -95,6 +95,15 @@ export function Scroll({ label, look = '', children }: Parent & { label: string;
   );
 }
 
+/** A list of limited height that scrolls. Its children are the items. */
+export function List({ label, children }: Parent & { label: string }) {
+  return (
+    <Scroll label={label} look="limited">
+      <ol class="feed">{children}</ol>
+    </Scroll>
+  );
+}
+
 interface TableProps extends Parent {
   label: string;
   look?: string;
@@ -105,7 +114,9 @@ interface TableProps extends Parent {
   numbers?: readonly ComponentChild[];
 }
 
-/** A table that scrolls. Its children are the rows. */
+const nameOf = (title: ComponentChild) => (typeof title === 'string' ? title : undefined);
+
+/** A table that scrolls. Its children are the rows. Styles find the head of a column by its `data-title`. */
 export function Table({ label, look = '', kind = '', titles, numbers = [], children }: TableProps) {
   return (
     <Scroll label={label} look={look}>
@@ -113,7 +124,7 @@ export function Table({ label, look = '', kind = '', titles, numbers = [], child
         <thead>
           <tr>
             {titles.map((title, at) => (
-              <th key={at} class={numbers.includes(title) ? 'number' : undefined}>
+              <th key={at} class={numbers.includes(title) ? 'number' : undefined} data-title={nameOf(title)}>
                 {title}
               </th>
             ))}

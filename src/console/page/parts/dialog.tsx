@@ -66,7 +66,7 @@ export function Dialog({ title, action, onClose, children }: DialogProps) {
             <Reason failure={failure} /> {failure.code === OFFLINE.code && 'The change may have been made.'}
           </Notice>
         )}
-        <footer>
+        <footer class="row">
           {isBusy && (
             <span class="waiting muted grow">Waiting for the store. Closing does not cancel the change.</span>
           )}

@@ -71,7 +71,7 @@ function TopBar({ screens, current, session, failure }: TopBarProps) {
   const jumps = screens.map(({ name }, i) => [i + 1, () => navigate(hrefOf(name))]);
   useShortcuts({ ...Object.fromEntries(jumps), '?': () => setHelpOpen(true) });
   return (
-    <header class="top">
+    <header class="top row">
       <span class="brand row">
         <img src="icon.svg" alt="" width="20" height="20" />
         holdfast
@@ -161,9 +161,9 @@ export function App(props: { screens: readonly Screen[] }) {
     if (session !== undefined && current === undefined) navigate(hrefOf(firstScreen()), 'replace');
   });
   return (
-    <div class={failure === undefined ? 'shell' : 'shell lost'}>
+    <div class={failure === undefined ? 'shell stack' : 'shell stack lost'}>
       <TopBar screens={screens} current={current} session={session} failure={failure} />
-      <main>
+      <main class="stack">
         <h1 class="unseen">{current?.title ?? 'holdfast console'}</h1>
         {current && failure && <LostBanner />}
         {current && session ? (
