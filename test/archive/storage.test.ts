@@ -8,7 +8,7 @@ import type { AddressInfo } from 'node:net';
 import { dirname, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { inspect, promisify } from 'node:util';
-import type { HoldfastError } from 'holdfast';
+import { open } from 'holdfast';
 import { afterEach, beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { openStorage } from '../../dist/archive/storage/index.js';
 import { parseLocation } from '../../dist/archive/storage/location.js';
@@ -415,10 +415,8 @@ describe('a server of S3', () => {
   test.each(['https://ann:hidden@host', 'ann:hidden@host', 'https://host?key=hidden', 'host:9000'])(
     'cannot have the endpoint %s',
     async (endpoint) => {
-      const error = await openStorage({ to: 's3://backups', endpoint }).catch(
-        (error: HoldfastError) => error,
-      );
-      expect(error).toMatchObject(failure('ARCHIVE', /must be a URL/));
+      const error = await open({ backup: { to: 's3://backups', endpoint } }).catch((error) => error);
+      expect(String(error)).toMatch(/^TypeError: backup.endpoint must be an address such as/);
       expect(inspect(error)).not.toContain('hidden');
     },
   );

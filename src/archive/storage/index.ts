@@ -10,8 +10,7 @@ const TIMEOUT_MS = 20_000;
  * Returns the storage at `options.to`, which is a result of `parseLocation`. It makes no request, so only the first
  * call shows whether the storage can be used.
  *
- * @throws HoldfastError `ARCHIVE` with the command that installs the SDK, if a bucket needs it, or for a
- *   malformed `endpoint`.
+ * @throws HoldfastError `ARCHIVE` with the command that installs the SDK, if a bucket needs it.
  */
 export async function openStorage(options: StorageOptions, timeoutMs = TIMEOUT_MS): Promise<ObjectStorage> {
   const location = bucketOf(options.to);

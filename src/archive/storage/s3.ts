@@ -22,18 +22,13 @@ const VERSION_WARNING_OFF = 'AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED';
 /**
  * Loads the SDK, which is an optional package. It makes no request.
  *
- * @throws HoldfastError `ARCHIVE` if the SDK is missing, or `endpoint` is no plain URL.
+ * @throws HoldfastError `ARCHIVE` if the SDK is missing.
  */
 export async function openBucket(
   location: BucketLocation,
   options: StorageOptions,
   timeoutMs: number,
 ): Promise<ObjectStorage> {
-  if (options.endpoint !== undefined && !isPlainUrl(options.endpoint)) {
-    // The endpoint is not quoted, because a password can be anywhere in a malformed URL.
-    const form = 'a URL such as https://host:port, without user, password or query';
-    throw new HoldfastError('ARCHIVE', `the endpoint of the archive ${options.to} must be ${form}`);
-  }
   checkSdk(options.to);
   const sdk = await import('@aws-sdk/client-s3').catch((cause: unknown) => {
     const text = `the archive ${options.to} cannot load the package @aws-sdk/client-s3 (${messageOf(cause)})`;
@@ -41,10 +36,6 @@ export async function openBucket(
     throw new HoldfastError('ARCHIVE', `${text}: npm install @aws-sdk/client-s3`, { cause });
   });
   return new S3Storage(sdk, location, options, timeoutMs);
-}
-
-function isPlainUrl(text: string): boolean {
-  return /^https?:\/\/[^@?#]+$/i.test(text) && URL.canParse(text);
 }
 
 class S3Storage implements ObjectStorage {
