@@ -56,11 +56,7 @@ export interface StoreSocketOptions {
  */
 export function socketOptions(store: Store): StoreSocketOptions {
   checkStore(store);
-  return Object.assign(optionsFor(store), { url: MISPLACED });
-}
-
-function optionsFor(store: Store): StoreSocketOptions {
-  return {
+  const options: StoreSocketOptions = {
     port: 0,
     tls: false,
     lookup: () => {},
@@ -72,6 +68,7 @@ function optionsFor(store: Store): StoreSocketOptions {
       return isFinalFailure(store, cause) ? false : retryDelayMs(retries + 1);
     },
   };
+  return Object.assign(options, { url: MISPLACED });
 }
 
 /** Replaces the network of `socket` by a connection to `store`. The socket emits `connect` or `error`, as usual. */

@@ -37,12 +37,8 @@ const wait: (delayMs: number, options: object) => Promise<void> = realMethod(sch
 /** Resolves after the I/O of this turn of the event loop, as `setImmediate` of `node:timers/promises`. */
 export const nextTurn: () => Promise<void> = realMethod(scheduler, 'yield');
 
-/** Resolves after `delayMs`, as `setTimeout` of `node:timers/promises`. */
-export function sleep(
-  delayMs: number,
-  _value?: undefined,
-  options: { signal?: AbortSignal | undefined; ref?: boolean } = {},
-): Promise<void> {
+/** Resolves after `delayMs`. Rejects if `signal` is aborted before. */
+export function sleep(delayMs: number, options: { signal?: AbortSignal | undefined } = {}): Promise<void> {
   return wait(delayMs, options);
 }
 

@@ -9,8 +9,8 @@ import type { Argument, ReplyValue } from '../native/addon.js';
 import { encodeCommand } from '../resp-codec/request-encoder.js';
 import type { LightClient } from './client.js';
 
-/** Returns the result of a wait that has ended without an element, or throws. */
-type Ending = () => null;
+/** Why this process has ended a wait: an error to throw, or `null` for its timeout. */
+type Ending = { readonly error: unknown } | null;
 
 export class Waits implements BlockingExecutor {
   readonly #client: LightClient;
@@ -36,11 +36,7 @@ export class Waits implements BlockingExecutor {
 
   /** Ends all waits with a copy of `error`. A wait that has already removed an element still returns it. */
   refuse(error: HoldfastError): void {
-    for (const stop of this.#stops) {
-      stop(() => {
-        throw copyError(error);
-      });
-    }
+    for (const stop of this.#stops) stop({ error: copyError(error) });
   }
 
   async #wait(
@@ -55,17 +51,15 @@ export class Waits implements BlockingExecutor {
     const stop = (ending: Ending): void => {
       if (endings.push(ending) === 1) this.#client.unblock(call, encodeCommand(['HOLDFAST.UNBLOCK', waitId]));
     };
-    const onAbort = (): void =>
-      stop(() => {
-        throw signal?.reason;
-      });
-    const timer = timeoutMs === undefined ? undefined : new LongTimer(timeoutMs, () => stop(() => null));
+    const onAbort = (): void => stop({ error: signal?.reason });
+    const timer = timeoutMs === undefined ? undefined : new LongTimer(timeoutMs, () => stop(null));
     if (signal !== undefined) watchAbort(signal, onAbort);
     this.#stops.add(stop);
     try {
       const result = await call.promise;
       const [ending] = endings;
-      return result === null && ending !== undefined ? ending() : result;
+      if (result === null && ending) throw ending.error;
+      return result;
     } finally {
       timer?.clear();
       if (signal !== undefined) unwatchAbort(signal, onAbort);

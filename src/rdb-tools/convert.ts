@@ -1,30 +1,21 @@
 import type { NativeRdbConvertOptions } from '../native/addon.js';
-import type { RdbType } from '../rdb/filter.js';
 import { checkOptions, listenerOf } from '../rdb/options.js';
 import { checkVersion, DEFAULT_RDB_VERSION } from '../rdb/save.js';
 import { openSource, pathOf, type RdbSource } from '../rdb/source.js';
 import type { SkipUnsupported, UnsupportedKeys } from '../rdb/unsupported.js';
 import { runWatched, type Watched } from '../rdb/watched.js';
-import { checkSelection } from './selection.js';
+import { checkSelection, type KeySelection } from './selection.js';
 import { openTarget, type RdbTarget } from './target.js';
 import { toolWork } from './tasks.js';
 import { convertFrom } from './tools.js';
 
 /** Options of {@link convertRdb}. */
-export interface ConvertOptions extends Watched, SkipUnsupported {
+export interface ConvertOptions extends KeySelection, Watched, SkipUnsupported {
   /**
    * RDB version of the new file. 9: Redis 5 and later, 10: Redis 7.0, 11: Redis 7.2 and Valkey, 12: Redis
    * 7.4. Default: 10.
    */
   version?: number;
-  /** Copy only keys that match this glob pattern, as in `KEYS`. Default: all. */
-  match?: string | Uint8Array;
-  /** Copy only keys of these types. Default: all. */
-  types?: readonly RdbType[];
-  /** Copy only keys of this database. Its number is kept. Default: all. */
-  db?: number;
-  /** Prepended to each key. Default: nothing. */
-  prefix?: string | Uint8Array;
   /** Remove the expiry of keys and hash fields. Default: false. */
   stripTtl?: boolean;
   /** Remove function libraries. Default: false. */
@@ -64,8 +55,8 @@ const OPTIONS = [
 
 /**
  * Converts an RDB file to another version, or copies a selection of its keys, with other names if desired.
- * Values are copied unchanged if the new version supports their encoding. A target path is replaced when the
- * new file is complete and synced. A Writable is not ended.
+ * Each key stays in its database. Values are copied unchanged if the new version supports their encoding. A target path
+ * is replaced when the new file is complete and synced. A Writable is not ended.
  *
  * O(bytes). Holds at most one value in memory.
  *

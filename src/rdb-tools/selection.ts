@@ -7,7 +7,7 @@ import { type KeyFilter, RDB_TYPES, type RdbType } from '../rdb/filter.js';
 /** The highest database number. */
 const DATABASE_MAX = 2 ** 31 - 1;
 
-/** The options of the caller. */
+/** Selects and renames keys. By default, all keys are selected. */
 export interface KeySelection extends KeyFilter {
   /** Prepended to each key. Default: nothing. */
   prefix?: string | Uint8Array;

@@ -1,13 +1,7 @@
-/**
- * The time limit and the errors of a connection to Redis, and the connection of a store with the option `redis`. Only
- * that store needs the package `ioredis`, which is loaded on demand.
- */
-
-import type { Redis, RedisOptions } from 'ioredis';
+/** The time limit and the errors that all connections to Redis share. */
 import { isError, messageOf } from '../base/kinds.js';
 import { within } from '../base/wait.js';
 import { HoldfastError, withoutArguments } from '../errors.js';
-import { serverNameOf } from '../net/tls.js';
 import { passwordWanted, type RedisAddress, redisLabel } from './redis-address.js';
 
 /** Limits for connecting and for single requests. They do not apply to pipelines. */
@@ -16,68 +10,6 @@ export interface ConnectLimits {
   /** A longer limit for the replies of a server that has accepted the connection. Default: `timeoutMs`. */
   readonly replyMs?: number;
   readonly signal: AbortSignal;
-}
-
-/**
- * Connects, authenticates and selects the database.
- *
- * @throws HoldfastError `NEEDS_PACKAGE` with the command that installs it; `IO`; the code of a server error.
- */
-export async function openRedis(
-  address: RedisAddress,
-  limits: ConnectLimits,
-  options: Pick<RedisOptions, 'protocol' | 'stringNumbers' | 'keepAlive'> = {},
-): Promise<Redis> {
-  const Redis = await loadClient();
-  const { host, port, user, password, db = 0, tls } = address;
-  let trouble: Error | undefined;
-  const redis = new Redis({
-    ...options,
-    host,
-    port,
-    lazyConnect: true,
-    connectTimeout: limits.timeoutMs,
-    enableReadyCheck: false,
-    ...(user !== undefined && { username: user }),
-    ...(password !== undefined && { password }),
-    ...(tls && { tls: { ...serverNameOf(host), ...tls } }),
-    // The caller decides whether to repeat a request, because it may have taken effect.
-    autoResendUnfulfilledCommands: false,
-    maxRetriesPerRequest: 0,
-    enableOfflineQueue: false,
-    retryStrategy: () => null,
-    // A stopped server never closes its side of the connection.
-    disconnectTimeout: 0,
-  });
-  redis.on('error', (error: Error) => {
-    trouble ??= error;
-  });
-  try {
-    await inTime(limits, greet(redis, db));
-  } catch (error) {
-    redis.disconnect();
-    throw failureOf(trouble ?? error, address);
-  }
-  return redis;
-}
-
-/** `ioredis` is an optional package. */
-async function loadClient(): Promise<typeof Redis> {
-  const { Redis } = await import('ioredis').catch((cause: unknown) => {
-    const isMissing = isError(cause) && 'code' in cause && cause.code === 'ERR_MODULE_NOT_FOUND';
-    const reason = isMissing ? 'is not installed' : `cannot be loaded (${messageOf(cause)})`;
-    const text = `connecting to Redis needs the package ioredis, which ${reason}: npm install ioredis`;
-    throw new HoldfastError('NEEDS_PACKAGE', text, { cause });
-  });
-  return Redis;
-}
-
-async function greet(redis: Redis, db: number): Promise<void> {
-  await redis.connect();
-  // ioredis reports a failed `AUTH` only as an event. `PING` fails if authentication is required.
-  await redis.ping();
-  // Not with the option `db`: ioredis would continue with database 0 if the server has no such database.
-  if (db !== 0) await redis.select(db);
 }
 
 /** Rejects after the timeout. A stopped server still accepts connections, but never replies. */

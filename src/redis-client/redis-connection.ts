@@ -1,4 +1,5 @@
 /** A connection to the address of a Redis server, for restores, saves and replication. It needs no package. */
+import { once } from 'node:events';
 import { connect as connectPlain, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { isError } from '../base/kinds.js';
@@ -152,18 +153,13 @@ async function openSocket(address: RedisAddress, options: ReachOptions): Promise
   const late = new Error(`no connection within ${timeoutMs} ms`);
   const timer = setTimeout(() => socket.destroy(late), timeoutMs);
   try {
-    await new Promise<void>((resolve, reject) => {
-      socket.once(tls ? 'secureConnect' : 'connect', () => resolve());
-      socket.once('error', reject);
-      socket.once('close', () => reject(new Error('the connection was closed')));
-    });
+    await once(socket, tls ? 'secureConnect' : 'connect');
   } catch (cause) {
     signal?.throwIfAborted();
     throw ioError(cause, redisLabel(address));
   } finally {
     clearTimeout(timer);
   }
-  socket.removeAllListeners('error');
   const silent = new Error(`no data for ${silenceMs} ms`);
   socket.setTimeout(silenceMs, () => socket.destroy(silent));
   return socket;

@@ -27,47 +27,13 @@ export interface DumpOptions extends ReachOptions {
 const RETRY_PAUSES: PauseRange = { minMs: 50, maxMs: 250 };
 /** Maximum number of bytes that are read at once. */
 const PIECE_BYTES = 1024 * 1024;
-const MARK_BYTES = 40;
-
-/** The end of the file: its length, or a marker that follows it. */
-type Length = { readonly bytes: number } | { readonly mark: Buffer };
 
 /**
  * Writes the server's data to a file, and returns the words of its reply to `PSYNC`.
  *
  * @throws HoldfastError `IO`; `PROTOCOL`; the code of a server error.
  */
-export async function takeDump(address: RedisAddress, path: string, options: DumpOptions): Promise<string[]> {
-  const { source, reply } = await synchronizing(address, options);
-  try {
-    await receiveFile(source, path, options.onProgress);
-    return reply.split(' ');
-  } finally {
-    source.close();
-  }
-}
-
-/** Writes the RDB file that follows `FULLRESYNC` to `path`, and returns its size. */
-export async function receiveFile(
-  source: RedisConnection,
-  path: string,
-  onProgress: DumpOptions['onProgress'],
-): Promise<number> {
-  const length = await lengthOf(source);
-  // Only its owner can read the file, because it may contain private data.
-  const file = await ofFile(path, () => openPrivate(path, 'w'));
-  try {
-    return await receive(source, length, (piece) => writeAll(file, piece), onProgress);
-  } finally {
-    await file.close();
-  }
-}
-
-/** Returns a connection that sends the dump next, and the server's reply to `PSYNC`. */
-function synchronizing(
-  address: RedisAddress,
-  options: DumpOptions,
-): Promise<{ source: RedisConnection; reply: string }> {
+export function takeDump(address: RedisAddress, path: string, options: DumpOptions): Promise<string[]> {
   return patiently(options, async () => {
     const source = await RedisConnection.connect(address, options);
     try {
@@ -75,13 +41,35 @@ function synchronizing(
       // With diskless replication, the server replies when the transfer starts, which can take long.
       options.onSnapshot();
       const reply = await source.status('PSYNC', '?', '-1');
-      if (reply.startsWith('FULLRESYNC')) return { source, reply };
-      throw protocolError(`unexpected reply to PSYNC: ${JSON.stringify(reply)}`, source.label);
-    } catch (error) {
+      if (!reply.startsWith('FULLRESYNC'))
+        throw protocolError(`unexpected reply to PSYNC: ${JSON.stringify(reply)}`, source.label);
+      await receiveFile(source, path, options.onProgress);
+      return reply.split(' ');
+    } finally {
       source.close();
-      throw error;
     }
   });
+}
+
+/** Writes the RDB file that follows `FULLRESYNC` to `path`. */
+export async function receiveFile(
+  source: RedisConnection,
+  path: string,
+  onProgress: DumpOptions['onProgress'],
+): Promise<void> {
+  const { total, pieces } = await announcedFile(source);
+  // Only its owner can read the file, because it may contain private data.
+  const file = await ofFile(path, () => openPrivate(path, 'w'));
+  let done = 0;
+  try {
+    for await (const piece of pieces) {
+      await writeAll(file, piece);
+      done += piece.length;
+      onProgress(done, total);
+    }
+  } finally {
+    await file.close();
+  }
 }
 
 /** Retries while the server is not ready. */
@@ -97,7 +85,7 @@ export async function patiently<T>(
       if (!again) throw error;
     }
     const pauseMs = backoffMs(pauses, RETRY_PAUSES);
-    await sleep(pauseMs, undefined, { signal });
+    await sleep(pauseMs, { signal });
     waitedMs += pauseMs;
   }
 }
@@ -121,50 +109,31 @@ export async function introduce(source: RedisConnection, ...more: string[][]): P
   }
 }
 
-async function lengthOf(source: RedisConnection): Promise<Length> {
+/** Reads the line before the file. It contains the length of the file, or a marker that follows the file. */
+async function announcedFile(
+  source: RedisConnection,
+): Promise<{ total?: number; pieces: AsyncIterable<Buffer> }> {
   const line = await source.replyLine();
   const mark = /^\$EOF:(.{40})$/.exec(line)?.[1];
-  if (mark !== undefined) return { mark: Buffer.from(mark, 'latin1') };
+  if (mark !== undefined) return { pieces: piecesUpTo(source, Buffer.from(mark, 'latin1')) };
   const bytes = /^\$(\d{1,15})$/.exec(line)?.[1];
-  if (bytes !== undefined) return { bytes: Number(bytes) };
+  if (bytes !== undefined) return { total: Number(bytes), pieces: piecesOf(source, Number(bytes)) };
   throw protocolError(`expected an RDB file, received ${JSON.stringify(line.slice(0, 80))}`, source.label);
 }
 
-async function receive(
-  source: RedisConnection,
-  length: Length,
-  write: (piece: Buffer) => Promise<void>,
-  onProgress: DumpOptions['onProgress'],
-): Promise<number> {
-  if ('mark' in length) return receiveUpTo(source, length.mark, write, onProgress);
-  let done = 0;
-  while (done < length.bytes) {
-    const piece = await source.some(Math.min(PIECE_BYTES, length.bytes - done));
-    await write(piece);
-    done += piece.length;
-    onProgress(done, length.bytes);
+async function* piecesOf(source: RedisConnection, bytes: number): AsyncGenerator<Buffer> {
+  for (let left = bytes; left > 0; ) {
+    const piece = await source.some(Math.min(PIECE_BYTES, left));
+    left -= piece.length;
+    yield piece;
   }
-  return done;
 }
 
-/** Receives data up to the marker. The last bytes are held back, because they could be the marker. */
-async function receiveUpTo(
-  source: RedisConnection,
-  mark: Buffer,
-  write: (piece: Buffer) => Promise<void>,
-  onProgress: DumpOptions['onProgress'],
-): Promise<number> {
-  let done = 0;
-  let held: Buffer = Buffer.alloc(0);
-  for (;;) {
-    held = Buffer.concat([held, await source.some(PIECE_BYTES)]);
-    const last = held.subarray(-MARK_BYTES);
-    const complete = last.equals(mark);
-    const piece = held.subarray(0, Math.max(0, held.length - MARK_BYTES));
-    await write(piece);
-    done += piece.length;
-    onProgress(done, undefined);
-    if (complete) return done;
-    held = Buffer.from(held.subarray(piece.length));
+/** Yields the data up to the marker. The last bytes are held back, because they could be the marker. */
+async function* piecesUpTo(source: RedisConnection, mark: Buffer): AsyncGenerator<Buffer> {
+  for (let held = Buffer.alloc(0); !held.equals(mark); ) {
+    const received = Buffer.concat([held, await source.some(PIECE_BYTES)]);
+    held = Buffer.from(received.subarray(-mark.length));
+    yield received.subarray(0, received.length - held.length);
   }
 }

@@ -3,12 +3,13 @@
  * because it carries each call of the application, and has to notice messages and a closed socket while no call is pending.
  */
 import type { Redis } from 'ioredis';
-import { isError, messageOf } from '../base/kinds.js';
+import { codeOf, isError, messageOf } from '../base/kinds.js';
 import { clearTimeout, nextTick, setTimeout } from '../base/timers.js';
 import { HoldfastError } from '../errors.js';
 import type { Argument, ReplyValue } from '../native/addon.js';
+import { serverNameOf } from '../net/tls.js';
 import { type RedisAddress, redisLabel } from '../redis-client/redis-address.js';
-import { type ConnectLimits, openRedis } from '../redis-client/redis-client.js';
+import { type ConnectLimits, failureOf, inTime } from '../redis-client/redis-client.js';
 import { errorOfLine, integer, tooLong } from '../resp-codec/reply.js';
 
 /** Idle time before TCP probes, by which blocked calls and subscriptions notice a dead server. */
@@ -40,14 +41,46 @@ export class RedisLink {
     this.#timeoutMs = timeoutMs;
   }
 
+  /**
+   * Connects, authenticates and selects the database.
+   *
+   * @throws HoldfastError `NEEDS_PACKAGE` with the command that installs it; `IO`; the code of a server error.
+   */
   static async open(address: RedisAddress, limits: ConnectLimits): Promise<RedisLink> {
-    // Versions 5 and 6 of ioredis have only RESP2 in common. Integers as text keep all 64 bits.
-    const client = await openRedis(address, limits, {
+    const Redis = await loadClient();
+    const { host, port, user, password, db = 0, tls } = address;
+    let trouble: Error | undefined;
+    const redis = new Redis({
+      // Versions 5 and 6 of ioredis have only RESP2 in common. Integers as text keep all 64 bits.
       protocol: 2,
       stringNumbers: true,
       keepAlive: KEEP_ALIVE_MS,
+      host,
+      port,
+      lazyConnect: true,
+      connectTimeout: limits.timeoutMs,
+      enableReadyCheck: false,
+      ...(user !== undefined && { username: user }),
+      ...(password !== undefined && { password }),
+      ...(tls && { tls: { ...serverNameOf(host), ...tls } }),
+      // The caller decides whether to repeat a request, because it may have taken effect.
+      autoResendUnfulfilledCommands: false,
+      maxRetriesPerRequest: 0,
+      enableOfflineQueue: false,
+      retryStrategy: () => null,
+      // A stopped server never closes its side of the connection.
+      disconnectTimeout: 0,
     });
-    return new RedisLink(client, redisLabel(address), limits.timeoutMs);
+    redis.on('error', (error: Error) => {
+      trouble ??= error;
+    });
+    try {
+      await inTime(limits, greet(redis, db));
+    } catch (error) {
+      redis.disconnect();
+      throw failureOf(trouble ?? error, address);
+    }
+    return new RedisLink(redis, redisLabel(address), limits.timeoutMs);
   }
 
   get isOpen(): boolean {
@@ -95,6 +128,25 @@ export class RedisLink {
     const encoded = args.map((argument) => (Buffer.isBuffer(argument) ? argument : String(argument)));
     return this.client.callBuffer(String(name), encoded);
   }
+}
+
+/** `ioredis` is an optional package, which only a store with the option `redis` needs. */
+async function loadClient(): Promise<typeof Redis> {
+  const { Redis } = await import('ioredis').catch((cause: unknown) => {
+    const isMissing = codeOf(cause) === 'ERR_MODULE_NOT_FOUND';
+    const reason = isMissing ? 'is not installed' : `cannot be loaded (${messageOf(cause)})`;
+    const text = `connecting to Redis needs the package ioredis, which ${reason}: npm install ioredis`;
+    throw new HoldfastError('NEEDS_PACKAGE', text, { cause });
+  });
+  return Redis;
+}
+
+async function greet(redis: Redis, db: number): Promise<void> {
+  await redis.connect();
+  // ioredis reports a failed `AUTH` only as an event. `PING` fails if authentication is required.
+  await redis.ping();
+  // Not with the option `db`: ioredis would continue with database 0 if the server has no such database.
+  if (db !== 0) await redis.select(db);
 }
 
 /** Converts a reply of ioredis. Its strings are Buffers, and its integers are strings. */

@@ -90,7 +90,7 @@ export async function poll<T>(
     const progress = await measure(pollMs === 1);
     const remainingMs = startMs + (timeoutMs || Number.POSITIVE_INFINITY) - nowMs();
     if (isEnough(progress) || remainingMs <= 0 || signal?.aborted !== false) return progress;
-    await sleep(Math.min(pollMs, remainingMs), undefined, { signal }).catch(() => {});
+    await sleep(Math.min(pollMs, remainingMs), { signal }).catch(() => {});
   }
 }
 

@@ -80,7 +80,7 @@ export class UpstreamLink {
         if (this.#acceptedId === undefined) throw error;
         if (this.#status.state === 'streaming') pauses = 0;
         this.#report({ state: 'connecting', error: { code: error.code, message: error.message } });
-        await sleep(backoffMs(pauses, RECONNECT_PAUSES), undefined, { signal });
+        await sleep(backoffMs(pauses, RECONNECT_PAUSES), { signal });
       }
     } catch (thrown) {
       signal.throwIfAborted();
@@ -95,7 +95,7 @@ export class UpstreamLink {
   async catchUp(signal: AbortSignal): Promise<void> {
     const source = await this.#connect(signal);
     try {
-      for (let [from, to] = [-1, -1]; ; await sleep(CATCH_UP_POLL_MS, undefined, { signal })) {
+      for (let [from, to] = [-1, -1]; ; await sleep(CATCH_UP_POLL_MS, { signal })) {
         const server = await positionOf(source);
         const own = this.#status.state === 'streaming' ? this.#writer.committed : undefined;
         if (own?.replicationId !== server.replicationId || own.offset < to) continue;
@@ -142,7 +142,7 @@ export class UpstreamLink {
   async #measureLag(signal: AbortSignal): Promise<void> {
     for (let source: RedisConnection | undefined; !signal.aborted; ) {
       try {
-        await sleep(HEARTBEAT_MS, undefined, { signal });
+        await sleep(HEARTBEAT_MS, { signal });
         source ??= await this.#connect(signal);
         this.#serverOffset = (await positionOf(source)).offset;
       } catch {

@@ -172,7 +172,7 @@ export class ShardWriter {
       } catch (error) {
         if (!(error instanceof HoldfastError && TEMPORARY.has(error.code))) throw error;
       }
-      await sleep(RETRY_MS, undefined, { signal: this.signal });
+      await sleep(RETRY_MS, { signal: this.signal });
     }
   }
 

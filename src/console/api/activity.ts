@@ -139,7 +139,7 @@ class Collector<Item> {
   async *lines(signal: AbortSignal, check?: () => Promise<void>): AsyncIterable<Batch<Item>> {
     yield { type: 'batch', items: [], dropped: 0 };
     for (let quiet = 1; this.#failure === undefined; quiet++) {
-      await sleep(BATCH.everyMs, undefined, { signal });
+      await sleep(BATCH.everyMs, { signal });
       if (this.#items.length + this.#dropped === 0 && quiet < QUIET_BATCHES_MAX) continue;
       const batch = { type: 'batch', items: this.#items, dropped: this.#dropped } as const;
       this.#items = [];

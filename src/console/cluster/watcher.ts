@@ -55,7 +55,7 @@ export class Watcher {
         lastEvent = recent.at(-1);
         yield { type: 'state', cluster, samples, events };
         if (cluster.state === 'closing') return;
-        await sleep(Math.max(0, atMs + STATE_EVERY_MS - stopwatchMs()), undefined, { signal });
+        await sleep(Math.max(0, atMs + STATE_EVERY_MS - stopwatchMs()), { signal });
       }
     } finally {
       if (--this.#pages === 0) await this.#rest();

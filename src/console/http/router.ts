@@ -154,7 +154,7 @@ export class Router {
     const { signal } = exchange;
     const ask = async (): Promise<never> => {
       for (;;) {
-        await sleep(this.#times.authorizeEveryMs, undefined, { signal });
+        await sleep(this.#times.authorizeEveryMs, { signal });
         await this.#authorize(request);
       }
     };

@@ -104,6 +104,6 @@ export async function awaitContact(
     } catch (error) {
       if (codeOf(error) !== 'IO' || performance.now() >= deadlineMs) throw error;
     }
-    await sleep(backoffMs(pauses, RETRY_PAUSES), undefined, { signal });
+    await sleep(backoffMs(pauses, RETRY_PAUSES), { signal });
   }
 }

@@ -93,7 +93,7 @@ async function closeWhenSilent(
   let probe: RedisConnection | undefined;
   try {
     for (;;) {
-      await sleep(PROBE_EVERY_MS, undefined, { signal });
+      await sleep(PROBE_EVERY_MS, { signal });
       probe ??= await RedisConnection.open(address, { ...limits, replyMs, signal });
       await probe.call('PING');
     }

@@ -5,10 +5,10 @@ import { performance } from '../../base/timers.js';
 import { HoldfastError, ioError } from '../../errors.js';
 import type { ClientTlsOptions } from '../../options/tls.js';
 import { consistencyOf } from '../../rdb/consistency.js';
-import type { KeyFilter } from '../../rdb/index.js';
 import { NewFile } from '../../rdb/new-file.js';
 import { checkMayReplace } from '../../rdb/spread-files.js';
 import type { SkipUnsupported } from '../../rdb/unsupported.js';
+import type { KeySelection } from '../selection.js';
 import { addressesOf } from './first-contact.js';
 import { checkRestoreOptions, checkSaveOptions } from './options.js';
 import { dumpRedis } from './redis-save.js';
@@ -41,9 +41,7 @@ export interface RemoteOptions {
 }
 
 /** Options of {@link restoreRdb}. */
-export interface RestoreRdbOptions extends RemoteOptions, KeyFilter, SkipUnsupported {
-  /** Prepended to each key. Default: nothing. */
-  prefix?: string | Uint8Array;
+export interface RestoreRdbOptions extends RemoteOptions, KeySelection, SkipUnsupported {
   /**
    * What to do with a key that exists: keep and count it (`'skip'`), replace it (`'replace'`), or end the
    * restore (`'fail'`, with the code `BUSYKEY`). Keys that were already sent may still be restored. Default:

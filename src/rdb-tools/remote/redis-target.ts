@@ -64,11 +64,8 @@ export class RedisTarget {
   async open(retryMs: number): Promise<void> {
     const contact = await awaitContact(this.#addresses, this.#limits, retryMs);
     this.#seed = contact.address;
-    try {
-      await (contact.isHoldfast ? this.#openHoldfast(contact) : this.#openRedis(contact));
-    } finally {
-      contact.connection.close();
-    }
+    const opening = contact.isHoldfast ? this.#openHoldfast(contact) : this.#openRedis(contact);
+    await opening.finally(() => contact.connection.close());
   }
 
   async #openHoldfast(contact: Contact): Promise<void> {

@@ -148,20 +148,18 @@ export class RestoreRun {
   }
 
   async #sendAll(): Promise<void> {
+    const isDelivered = () => this.#deliveries === 0;
     try {
       await this.#read();
-      await this.#until(() => this.#deliveries === 0);
+      await this.#until(isDelivered);
     } catch (error) {
       if (this.#failure === undefined) this.#failWith(error);
     }
     if (this.#failure === undefined) return;
-    await within(
-      this.#until(() => this.#deliveries === 0, false),
-      SETTLE_MS,
-    );
+    await within(this.#change.until(isDelivered), SETTLE_MS);
     await this.#target.close();
     // Closing the target completes the remaining requests without a reply.
-    await this.#until(() => this.#deliveries === 0, false);
+    await this.#change.until(isDelivered);
   }
 
   async #read(): Promise<void> {
@@ -244,7 +242,7 @@ export class RestoreRun {
       if (rest.length === 0 || this.#failure !== undefined) return;
       if (cuts >= (isAlone && rest.length > 1 ? 1 : CUTS_MAX)) return this.#deliverApart(rest, isAlone);
       left = rest;
-      await sleep(backoffMs(pauses, RETRY_PAUSES), undefined, { ref: true });
+      await sleep(backoffMs(pauses, RETRY_PAUSES));
     }
   }
 
@@ -328,12 +326,10 @@ export class RestoreRun {
     this.#change.wake();
   }
 
-  /**
-   * Waits for a condition that depends on replies. A failure ends the wait, unless `unlessFailed` is false.
-   */
-  async #until(condition: () => boolean, unlessFailed = true): Promise<void> {
+  /** Waits for a condition that depends on replies. A failure ends the wait. */
+  async #until(condition: () => boolean): Promise<void> {
     while (!condition()) {
-      if (unlessFailed) this.#options.ending.signal.throwIfAborted();
+      this.#options.ending.signal.throwIfAborted();
       await this.#change.wait();
     }
   }
