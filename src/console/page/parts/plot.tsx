@@ -144,7 +144,7 @@ export function Plot(props: PlotProps) {
       {lines.map(({ label, tone, values }) => {
         const value = values[at] ?? null;
         return (
-          <li key={label}>
+          <li key={label} class="row">
             <Dot tone={tone} />
             {label} <b>{value === null ? '–' : format(value)}</b>
           </li>
