@@ -17,8 +17,6 @@ import type { StoreListeners } from './open.js';
 import { type Checked, checkGroup, type Kind, type Rows, type StoreKind } from './rows.js';
 import * as syntax from './syntax.js';
 
-/** The longest delay of Node's timers. A longer one fires at once. */
-export const TIMER_MS_MAX = limits.timerMsMax;
 const MS_PER_HOUR = 3_600_000;
 const PORT_MAX = 65_535;
 /** The letters of `notify-keyspace-events`. */
@@ -62,7 +60,7 @@ function withUnit(min: number, max: number, parse: (text: string) => number | un
 }
 
 /** A duration in milliseconds, or with a unit, as in `30s`. By default, it is short enough for a timer. */
-export function milliseconds(min: number, max = TIMER_MS_MAX): Kind<number> {
+export function milliseconds(min: number, max: number = limits.timerMsMax): Kind<number> {
   const inHours = (ms: number): string =>
     ms > 0 && ms % MS_PER_HOUR === 0 ? ` = ${ms / MS_PER_HOUR} h` : '';
   return {
