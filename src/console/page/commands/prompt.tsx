@@ -27,7 +27,7 @@ function commandIn(text: string, commands: readonly CommandHelp[]): CommandHelp 
 function Syntax({ command, isWritable }: { command: CommandHelp | undefined; isWritable: boolean }) {
   if (command === undefined) {
     return (
-      <p id="syntax" class="syntax muted">
+      <p id="syntax" class="syntax row wrap muted">
         <span class="wide-only">
           <kbd>Tab</kbd> completes · <kbd>↑</kbd> earlier commands · <kbd>Ctrl L</kbd> clears
         </span>
@@ -35,7 +35,7 @@ function Syntax({ command, isWritable }: { command: CommandHelp | undefined; isW
     );
   }
   return (
-    <p id="syntax" class="syntax">
+    <p id="syntax" class="syntax row wrap">
       <code>
         <b>{command.name}</b> {command.syntax}
       </code>

@@ -168,7 +168,7 @@ export function Meter({ share, label }: { share: number; label?: string }) {
 /** A message in the flow of a screen. Screen readers announce it at once if its tone is `bad`. */
 export function Notice({ tone, children }: Parent & { tone: Tone }) {
   return (
-    <div class="notice" data-tone={tone} role={tone === 'bad' ? 'alert' : 'status'}>
+    <div class="notice row" data-tone={tone} role={tone === 'bad' ? 'alert' : 'status'}>
       <Icon name={tone === 'bad' || tone === 'warn' ? 'alert' : 'info'} />
       <div class="grow">{children}</div>
     </div>
