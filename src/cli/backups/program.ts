@@ -1,8 +1,8 @@
 /** Defines the commands of `holdfast backups`. */
 import { Command, InvalidArgumentError, Option } from 'commander';
-import { FLAGS, type Flag, variableOf } from '../../options/flags.js';
+import { type Flag, variableOf } from '../../options/flags.js';
 import { entryList, time, wholeNumber } from '../common/arguments.js';
-import { withFlags } from '../common/flags.js';
+import { flagsOf, withFlags } from '../common/flags.js';
 import { examples } from '../common/help.js';
 
 const TIMELINE_MAX = 99_999_999;
@@ -10,11 +10,11 @@ const LISTED_MAX = 10_000;
 
 const ARCHIVE = `s3://bucket/prefix, or a directory (default: ${variableOf('--backup-to')})`;
 /** The flags of `serve` that select the server of an archive. */
-const SERVER_FLAGS = FLAGS.filter(({ option }) => ['backup.endpoint', 'backup.region'].includes(option));
+const SERVER_FLAGS = flagsOf('backup.endpoint', 'backup.region');
 
 /** The flags with which `holdfast recover` compares a survivor with its archive. */
 export const SURVIVOR_ARCHIVE_FLAGS: readonly Flag[] = [
-  ...FLAGS.filter(({ option }) => option === 'backup.to').map((flag) => ({
+  ...flagsOf('backup.to').map((flag) => ({
     ...flag,
     help: () => 'the archive of the cluster; refuse a <dir> that is several intervals behind it',
   })),

@@ -4,11 +4,10 @@ import type { Command } from 'commander';
 import type { PeerCredentials } from '../../net/tls.js';
 import type { TlsSource } from '../../net/tls-files.js';
 import { readSecret } from '../../options/environment.js';
-import { FLAGS } from '../../options/flags.js';
 import { SECRET_VARIABLES } from '../../options/table.js';
 import { checkPeerTls, type PeerTlsOptions } from '../../options/tls.js';
 import { asFileUse, asUsage, UsageError } from './failure.js';
-import { withFlags } from './flags.js';
+import { flagsOf, withFlags } from './flags.js';
 
 /** The flags of each command that uses the port of the peers. */
 export interface CredentialFlags {
@@ -19,15 +18,9 @@ export interface CredentialFlags {
   tlsPeerName?: string;
 }
 
-/** The options of `open()` that a command also needs to connect to a peer. */
-const CREDENTIAL_OPTIONS = ['secret', 'tls.certFile', 'tls.keyFile', 'tls.caFile', 'tls.peerName'];
-
-/** Adds the {@link CredentialFlags}. */
+/** Adds the {@link CredentialFlags}: those of the options of `open()` that a command also needs to connect to a peer. */
 export function withCredentials(command: Command): Command {
-  return withFlags(
-    command,
-    FLAGS.filter(({ option }) => CREDENTIAL_OPTIONS.includes(option)),
-  );
+  return withFlags(command, flagsOf('secret', 'tls.certFile', 'tls.keyFile', 'tls.caFile', 'tls.peerName'));
 }
 
 /** Returns the option `tls`. */

@@ -25,15 +25,17 @@ function commanderOptionOf({ name, syntax, help, variable }: Flag): Option {
   return variable === undefined ? option : option.env(variable);
 }
 
+/** Returns the flags of these options, in the order of the table. */
+export function flagsOf(...options: string[]): Flag[] {
+  return FLAGS.filter(({ option }) => options.includes(option));
+}
+
 /**
  * Returns the flags of these options, for a command that ignores their variables. It runs beside an application, and
  * variables such as `HOLDFAST_RESP_PORT` are meant for the store of that application.
  */
 export function flagsWithoutVariables(options: readonly string[]): Flag[] {
-  return FLAGS.filter(({ option }) => options.includes(option)).map((flag) => ({
-    ...flag,
-    variable: undefined,
-  }));
+  return flagsOf(...options).map((flag) => ({ ...flag, variable: undefined }));
 }
 
 /** Adds flags of the table to a command. */

@@ -27,17 +27,14 @@ import { ProgressLine } from './progress.js';
 import { interruptibly } from './run.js';
 import { unsupportedLines } from './unsupported.js';
 
-interface RemoteOptions extends TlsFiles {
+interface RemoteOptions {
   timeoutMs: number;
   retryMs: number;
   json?: boolean;
-}
-
-/** Files for `rediss://` addresses. */
-interface TlsFiles {
-  cacert?: string | undefined;
-  cert?: string | undefined;
-  key?: string | undefined;
+  /** The three files for `rediss://` addresses. */
+  cacert?: string;
+  cert?: string;
+  key?: string;
 }
 
 /** Options of `holdfast rdb restore`. */
@@ -59,7 +56,7 @@ const REFUSALS_SHOWN = 10;
 export async function rdbRestoreCommand(path: string, options: RestoreOptions): Promise<number> {
   const { to, type: types = [], json = false, cacert, cert, key, ...chosen } = options;
   await usable(path);
-  const tls = await tlsFor(to, { cacert, cert, key });
+  const tls = await tlsFor(to, options);
   const bar = new ProgressLine(`checking ${basename(path)}`);
   const tell = (report: RestoreReport, error?: unknown): void =>
     printLine(json ? JSON.stringify(jsonOf(report, error), null, 2) : renderRestore(report));
@@ -148,7 +145,7 @@ function isFull(cause: Error): boolean {
 }
 
 /** Returns the option `tls`, after a check of its files. */
-async function tlsFor(addresses: readonly string[], { cacert, cert, key }: TlsFiles) {
+async function tlsFor(addresses: readonly string[], { cacert, cert, key }: RemoteOptions) {
   const isGiven = [cacert, cert, key].some((path) => path !== undefined);
   if (isGiven && !addresses.every((address) => /^rediss:/i.test(address)))
     throw new UsageError('--cacert, --cert and --key need a rediss:// address');
