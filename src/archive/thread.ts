@@ -37,17 +37,14 @@ export function openArchive(options: CheckedBackupOptions): OpenArchive {
     });
     return { worker, link };
   };
-  const call = async (name: keyof ArchiveCalls, args: unknown[]) => {
-    if (closed !== undefined) throw closed;
-    running ??= start();
-    return running.link.call('call', name, args);
-  };
-  const calls = new Proxy({} as ArchiveCalls, {
-    get:
-      (_, name: keyof ArchiveCalls) =>
-      (...args: unknown[]) =>
-        call(name, args),
-  });
+  const methodOf =
+    (name: keyof ArchiveCalls) =>
+    async (...args: unknown[]) => {
+      if (closed !== undefined) throw closed;
+      running ??= start();
+      return running.link.call('call', name, args);
+    };
+  const calls = new Proxy({} as ArchiveCalls, { get: (_, name: keyof ArchiveCalls) => methodOf(name) });
   const close = async (): Promise<void> => {
     closed ??= storeClosed();
     running?.link.refuse(closed);

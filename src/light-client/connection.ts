@@ -97,7 +97,7 @@ export class Connection {
       linkHandshakeMs,
     );
     this.#socket.on('data', (piece: Buffer) => this.#receive(piece));
-    this.#socket.on('error', (error) => this.#fail(socketError(this.#socket, error)));
+    this.#socket.on('error', (error) => this.destroy(socketError(this.#socket, error)));
     this.#socket.on('close', () => this.#closed());
     // The encoding 0 keeps all types of replies. A Redis server refuses it.
     this.#socket.write(encodeCommand(['HELLO', 0, ...auth, 'SETNAME', name]));
@@ -144,12 +144,8 @@ export class Connection {
 
   /** Closes the connection at once. */
   destroy(reason: HoldfastError): void {
-    this.#fail(reason);
-    this.#socket.destroy();
-  }
-
-  #fail(reason: HoldfastError): void {
     this.#reason ??= reason;
+    this.#socket.destroy();
   }
 
   #receive(piece: Buffer): void {

@@ -67,12 +67,6 @@ export function serverAt(seed: RedisAddress, server: string): RedisAddress {
   return { ...seed, ...splitAddress(server) };
 }
 
-/** Returns the server of a redirection. Without a host, it is another port of the server that replied. */
-export function serverOf(to: string, server: string): string {
-  const { host, port } = splitAddress(to);
-  return redisLabel({ host: host || splitAddress(server).host, port });
-}
-
 /** The error for a server that requires a password. */
 export function passwordWanted(label: string): HoldfastError {
   const text = `${label}: the server requires a password, as in redis://:PASSWORD@host`;

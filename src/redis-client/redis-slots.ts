@@ -1,6 +1,7 @@
 /** The distribution of hash slots in a Redis Cluster. */
 
-import { type RedisAddress, redisLabel, serverOf } from './redis-address.js';
+import { splitAddress } from '../net/address.js';
+import { type RedisAddress, redisLabel } from './redis-address.js';
 import { codeOf } from './redis-client.js';
 
 /** A range of slots and its master. */
@@ -116,8 +117,11 @@ export class SlotMap {
   follow(reply: string, from: string): Redirection | undefined {
     const [, kind, slot, to] = REDIRECTION.exec(reply) ?? [];
     if (to === undefined) return undefined;
-    const redirection = { slot: Number(slot), server: serverOf(to, from), isImporting: kind === 'ASK' };
-    if (kind === 'MOVED' && this.isCluster) this.#moved.set(redirection.slot, redirection.server);
+    // Without a host, the server is another port of the one that has replied.
+    const { host, port } = splitAddress(to);
+    const server = redisLabel({ host: host || splitAddress(from).host, port });
+    const redirection = { slot: Number(slot), server, isImporting: kind === 'ASK' };
+    if (kind === 'MOVED' && this.isCluster) this.#moved.set(redirection.slot, server);
     return redirection;
   }
 }

@@ -1,4 +1,7 @@
 /** The set-up file for Vitest: `setupFiles: ['holdfast/testing/vitest']`. Vitest runs it before each test file. */
-import { setUpVitest } from './set-up/runners.js';
+import { testGlobal } from '../base/test-global.js';
+import { beginTestFile, wrongRunner } from './set-up/current.js';
 
-setUpVitest();
+if (process.env.VITEST === undefined || testGlobal() !== globalThis) throw wrongRunner('vitest');
+// Vitest ends its workers by itself, so nothing has to notice the end of the file.
+beginTestFile();

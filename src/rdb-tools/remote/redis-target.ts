@@ -115,24 +115,20 @@ export class RedisTarget {
       const each = this.#slots.masters.map((master) => this.#restoreAt(master, keys, route, false));
       return [worstOf((await Promise.all(each)).flat())];
     }
-    const byServer = new Map<string, number[]>();
-    keys.forEach(({ slot }, i) => {
-      const server = this.#serverOf(slot);
-      const places = byServer.get(server) ?? [];
-      places.push(i);
-      byServer.set(server, places);
+    const byServer = new Map<string, RestoreKey[]>();
+    for (const key of keys) {
+      const server = this.#serverOf(key.slot);
+      const asked = byServer.get(server) ?? [];
+      asked.push(key);
+      byServer.set(server, asked);
+    }
+    const verdicts = new Map<RestoreKey, Verdict | undefined>();
+    const restoring = Array.from(byServer, async ([server, asked]) => {
+      const found = await this.#restoreAt(server, asked, route, false);
+      for (const [i, key] of asked.entries()) verdicts.set(key, found[i]);
     });
-    const verdicts: Verdict[] = keys.map(() => ({ outcome: 'notRestored' }));
-    await Promise.all(
-      Array.from(byServer, async ([server, places]) => {
-        const asked = places.flatMap((i) => keys[i] ?? []);
-        const found = await this.#restoreAt(server, asked, route, false);
-        places.forEach((place, i) => {
-          verdicts[place] = found[i] ?? { outcome: 'unknown' };
-        });
-      }),
-    );
-    return verdicts;
+    await Promise.all(restoring);
+    return keys.map((key) => verdicts.get(key) ?? { outcome: 'unknown' });
   }
 
   /** Closes all connections. Can be called several times. */

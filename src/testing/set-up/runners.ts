@@ -150,9 +150,3 @@ export function setUpProcess(): void {
   if (mocha === undefined) followNodeTest();
   else followMocha(mocha);
 }
-
-/** Prepares a test file of Vitest, which ends its workers by itself. */
-export function setUpVitest(): void {
-  if (process.env.VITEST === undefined || testGlobal() !== globalThis) throw wrongRunner('vitest');
-  beginTestFile();
-}
