@@ -25,11 +25,11 @@ export function messageOf(thrown: unknown): string {
   return thrown instanceof Error ? thrown.message : String(thrown);
 }
 
-/** Returns the code of an error of holdfast or of the demo, and `FAILED` for all others. */
+/** Returns the code of an error of holdfast or of the demo, and `INTERNAL` for all others. */
 export function codeOf(thrown: unknown): string {
   const hasCode =
     thrown instanceof HoldfastError || thrown instanceof UsageError || thrown instanceof Interrupted;
-  return hasCode ? thrown.code : 'FAILED';
+  return hasCode ? thrown.code : 'INTERNAL';
 }
 
 /** Returns the exit code after an error. */

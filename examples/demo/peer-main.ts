@@ -108,7 +108,7 @@ async function obey({ id, call, params }: ToPeer): Promise<void> {
   try {
     await send({ type: 'answer', id, answer: await answer(call, params) });
   } catch (error) {
-    const code = error instanceof HoldfastError ? error.code : 'FAILED';
+    const code = error instanceof HoldfastError ? error.code : 'INTERNAL';
     const message = messageOf(error);
     await send({ type: 'failed', id, code, message });
   }

@@ -118,8 +118,8 @@ export class LivePeer {
       const checked = await rounds
         .check(({ number }) => peer.call('trace', { round: number }))
         .catch((error) => {
-          // A read fails without a majority. `FAILED` and other exceptions are defects, which must not pass for a clean check.
-          if (!(error instanceof HoldfastError) || error.code === 'FAILED') throw error;
+          // A read fails without a majority. `INTERNAL` and other exceptions are defects, which must not pass for a clean check.
+          if (!(error instanceof HoldfastError) || error.code === 'INTERNAL') throw error;
           return 0;
         });
       await peer.idle(CHECK_PAUSE_MS + checked / CHECKED_PER_PAUSE_MS);
