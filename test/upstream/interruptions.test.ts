@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { readdirSync } from 'node:fs';
-import { type AddressInfo, connect, createServer } from 'node:net';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { open, type Store } from 'holdfast';
 import { test as anyTest, describe, expect, onTestFinished } from 'vitest';
@@ -27,14 +27,29 @@ function breakCopy({ client }: Primary): Promise<unknown> {
   return client.multi().config('SET', 'rdb-key-save-delay', 0).client('KILL', 'TYPE', 'REPLICA').exec();
 }
 
-/** Returns the address of a proxy that sends `command` before each `INFO`, and omits its integer reply. */
+/**
+ * Returns the address of a proxy that sends `command` before each `INFO`, and omits its integer reply. The replication stream
+ * waits for that reply. A server that is interrupted between its two sockets would otherwise let the store commit `command`
+ * first, and the store would rightly find that it has caught up.
+ */
 async function neverIdle({ port }: Primary, command: string): Promise<string> {
+  const [streams, asking] = [new Set<Socket>(), new Set<Socket>()];
   const proxy = createServer((near) => {
     const far = connect(port, '127.0.0.1');
     for (const socket of [near, far])
       socket.on('error', () => {}).on('close', () => [near.destroy(), far.destroy()]);
-    near.on('data', (piece) => far.write(piece.includes('INFO') ? `${command}\r\n${piece}` : piece));
+    near.on('data', (piece) => {
+      if (piece.includes('PSYNC')) streams.add(far);
+      if (!piece.includes('INFO')) return void far.write(piece);
+      asking.add(far);
+      for (const stream of streams) stream.pause();
+      far.write(`${command}\r\n${piece}`);
+    });
     far.on('data', (piece) => near.write(piece.toString('latin1').replace(/^:\d+\r\n/, ''), 'latin1'));
+    const replied = (): void => {
+      if (asking.delete(far) && asking.size === 0) for (const stream of streams) stream.resume();
+    };
+    far.on('data', replied).on('close', replied);
   });
   await once(proxy.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => void proxy.close());
