@@ -1,7 +1,7 @@
 /** The order of blocked clients if attempts take time, as with a log. Here the test controls their duration. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from 'holdfast';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { BlockedClients, valueRunner } from '../../dist/commands/blocking/blocked-clients.js';
 import { requestOf } from '../../dist/commands/client-api.js';
 import type { Attempt, AttemptRunner, Request } from '../../dist/commands/executor.js';
@@ -33,8 +33,8 @@ class SlowLog {
     },
   };
 
-  wait(argv: readonly Argument[], signal?: AbortSignal): Promise<ReplyValue> {
-    return this.blockedClients.wait(requestOf(argv), this.#runner, { signal });
+  wait(argv: readonly Argument[], signal?: AbortSignal, timeoutMs?: number): Promise<ReplyValue> {
+    return this.blockedClients.wait(requestOf(argv), this.#runner, { signal, timeoutMs });
   }
 
   call(...argv: Argument[]): void {
@@ -222,4 +222,15 @@ test('clients with other requests try after the earlier ones have left', async (
     ['q', ['g', 'h']],
   ]);
   log.close();
+});
+
+test('a read returns the existing entries, even if its first attempt outlasts the timeout', async () => {
+  const log = new SlowLog();
+  onTestFinished(() => log.close());
+  log.call('XADD', 's', '1-1', 'f', 'v');
+  const read = log.wait(['XREAD', 'BLOCK', 1, 'STREAMS', 's', 0], undefined, 1);
+  const [first] = await log.next();
+  first?.execute();
+  first?.arrive();
+  expect(await read).toEqual([['s', [['1-1', ['f', 'v']]]]]);
 });
