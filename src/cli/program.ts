@@ -231,8 +231,8 @@ async function runRecover(
 }
 
 /**
- * Defines all commands. Their code is imported when they run, so that `--help` does not load the addon. A command that
- * can end with another exit code than 0 without an error sets `process.exitCode`.
+ * Defines all commands. Their code is imported when they run, so that `--help` does not load the addon. A command sets
+ * `process.exitCode` only if the code is its result, as in `rdb diff`. For an error, `run.ts` sets it.
  */
 export function program(): Command {
   const root = new Command('holdfast')

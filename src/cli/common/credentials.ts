@@ -18,7 +18,7 @@ export interface CredentialFlags {
   tlsPeerName?: string;
 }
 
-/** Adds the {@link CredentialFlags}: those of the options of `open()` that a command also needs to connect to a peer. */
+/** Adds the {@link CredentialFlags}. A command connects to a peer with the same options as `open()`. */
 export function withCredentials(command: Command): Command {
   return withFlags(command, flagsOf('secret', 'tls.certFile', 'tls.keyFile', 'tls.caFile', 'tls.peerName'));
 }
