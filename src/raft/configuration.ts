@@ -237,6 +237,10 @@ export class ConfigurationHistory {
     return this.#at(this.#points.length - 1);
   }
 
+  get all(): Configuration[] {
+    return this.#points.map(({ configuration }) => configuration);
+  }
+
   /** The configuration that applies at `index`, which must not be before the start of the log. */
   at(index: LogIndex): Configuration {
     return this.#at(this.#points.findLastIndex((point) => point.index <= index)).configuration;

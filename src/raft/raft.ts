@@ -187,6 +187,11 @@ export class Raft {
     return versionOf(this.#core.log.configurations.newest.configuration);
   }
 
+  /** The configurations in the log, oldest first. */
+  get configurations(): readonly Configuration[] {
+    return this.#core.log.configurations.all;
+  }
+
   /** Returns the configuration that applies at `index`, which must not be compacted. */
   configurationAt(index: LogIndex): Configuration {
     return this.#core.log.configurations.at(index);

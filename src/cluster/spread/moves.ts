@@ -35,11 +35,12 @@ interface Plan {
 /** The moves of a cluster with spread data. */
 export class Moves {
   readonly #reports: LeaderReports;
-  readonly #rowRevisions = new RowRevisions();
+  readonly #rowRevisions: RowRevisions;
   #plan: Plan | undefined;
 
-  constructor(reports: LeaderReports) {
+  constructor(reports: LeaderReports, logged: () => readonly Configuration[] = () => []) {
     this.#reports = reports;
+    this.#rowRevisions = new RowRevisions(logged);
   }
 
   /**
@@ -207,7 +208,7 @@ export class Moves {
 
   /**
    * Returns a shard in which a member has a row or a vote, or could still get one, because its leader follows an older row.
-   * A shard without a leader thus delays only the removal of members that it can concern.
+   * A shard without a leader thus delays only the removal of members that it can concern, if this process has a report of it.
    */
   shardOf(configuration: Configuration, { name }: Member): ShardId | undefined {
     return shardsOf(configuration).find((shard) => {

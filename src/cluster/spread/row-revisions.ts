@@ -6,18 +6,29 @@ import { type Configuration, revisionOf } from '../../raft/configuration.js';
 export class RowRevisions {
   #last: Configuration | undefined;
   #revisions: readonly number[] = [];
+  readonly #logged: () => readonly Configuration[];
 
-  /** Takes a committed configuration of shard 0. After a revision that this process has missed, any row may have changed. */
-  observe(next: Configuration): void {
-    const last = this.#last;
-    if (last === next) return;
-    const revision = revisionOf(next);
-    const isSuccessor = last !== undefined && [0, 1].includes(revision - revisionOf(last));
-    this.#revisions = (next.placement ?? []).map((row, shard) => {
-      const isSame = isSuccessor && isDeepStrictEqual(row, last.placement?.[shard]);
-      return isSame ? (this.#revisions[shard] ?? revision) : revision;
-    });
-    this.#last = next;
+  constructor(logged: () => readonly Configuration[]) {
+    this.#logged = logged;
+  }
+
+  /**
+   * Takes a committed configuration of shard 0. A follower can commit several at once, so the log supplies those in between.
+   * After a revision that the log lacks, any row may have changed.
+   */
+  observe(committed: Configuration): void {
+    if (this.#last === committed) return;
+    const [seen, newest] = [this.#last === undefined ? -1 : revisionOf(this.#last), revisionOf(committed)];
+    const missed = this.#logged().filter((one) => revisionOf(one) > seen && revisionOf(one) < newest);
+    for (const next of [...missed, committed]) {
+      const [last, revision] = [this.#last, revisionOf(next)];
+      const isSuccessor = last !== undefined && [0, 1].includes(revision - revisionOf(last));
+      this.#revisions = (next.placement ?? []).map((row, shard) => {
+        const isSame = isSuccessor && isDeepStrictEqual(row, last.placement?.[shard]);
+        return isSame ? (this.#revisions[shard] ?? revision) : revision;
+      });
+      this.#last = next;
+    }
   }
 
   /** Returns the oldest revision from which a shard has certainly had its row in `configuration`. */

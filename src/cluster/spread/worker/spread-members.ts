@@ -40,7 +40,7 @@ export class SpreadMembers extends MemberChanges {
   constructor(deps: Deps) {
     super(deps);
     this.#deps = deps;
-    this.moves = new Moves(deps.reports);
+    this.moves = new Moves(deps.reports, () => deps.host.raft.configurations);
   }
 
   /** The error of a call names the members of its shard instead. */
