@@ -119,13 +119,12 @@ export class StatusClient {
       return;
     }
     if (frame.kind !== FrameKind.statusReply || this.#pending === undefined) return;
-    const { resolve, reject } = this.#pending;
-    this.#pending = undefined;
     const reply = decodeJson(frame.body) as Partial<
       Record<'ok' | 'value' | 'code' | 'message', unknown>
     > | null;
-    if (reply?.ok === true) resolve(reply.value);
-    else reject(new HoldfastError(String(reply?.code), `${this.#label}: ${String(reply?.message)}`));
+    if (reply?.ok === true) this.#pending.resolve(reply.value);
+    else this.#pending.reject(new HoldfastError(String(reply?.code), `${this.#label}: ${reply?.message}`));
+    this.#pending = undefined;
   }
 
   #onClosed(error: HoldfastError | undefined): void {

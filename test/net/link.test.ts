@@ -1,9 +1,10 @@
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { protocolError } from '../../src/errors.js';
 import { encodeFrame, FrameKind, noShard } from '../../src/net/codec/frame.js';
 import { decodeHeartbeatReplies, decodeHeartbeats } from '../../src/net/codec/message-codec.js';
+import { Connection } from '../../src/net/connection.js';
 import type { Link, LinkPeer } from '../../src/net/link.js';
 import { connectClient } from '../../src/net/status-client.js';
 import type { Heartbeat } from '../../src/raft/types.js';
@@ -416,6 +417,20 @@ describe('status client', () => {
     const lost = expect(answer).rejects.toMatchObject({ code: 'IO' });
     await a.link.close();
     await lost;
+  });
+
+  it('rejects a reply that is not JSON', async () => {
+    const peers = await members(1);
+    await makePeer(peers, 1, { status: () => 'intact' }).link.start();
+    await using client = await connectClient(peers[0]?.address ?? '');
+    const { send } = Connection.prototype;
+    const damaging = vi.spyOn(Connection.prototype, 'send');
+    onTestFinished(() => damaging.mockRestore());
+    damaging.mockImplementation(function (this: Connection, frame) {
+      const isReply = Buffer.from(frame).includes('intact');
+      return send.call(this, isReply ? encodeFrame(FrameKind.statusReply, noShard, Buffer.from('{')) : frame);
+    });
+    await expect(client.status()).rejects.toMatchObject({ code: 'PROTOCOL' });
   });
 });
 
