@@ -135,9 +135,9 @@ export class Follower {
   acceptSnapshot(mark: SnapshotMark): SnapshotVerdict {
     const core = this.#core;
     if (core.role === 'leader' || core.installing !== undefined) return 'refused';
-    const verdict = core.holding.judge(mark);
-    if (verdict === 'useless') return 'refused';
-    if (verdict === 'covered') {
+    if (!core.holding.needs(mark)) {
+      // The reply would make the leader continue with entries, which needs the state before them.
+      if (!core.holding.hasState) return 'refused';
       core.log.native.checkCommitted(mark.index, mark.term);
       // The snapshot is not newer than this peer's commit index, so loading it could take the state back. The
       // refusal still reports how far the log matches, so that the leader continues with entries. Only

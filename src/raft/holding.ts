@@ -29,9 +29,9 @@ export class Holding {
     return ALL_ENTRIES;
   }
 
-  /** Returns whether a snapshot is `needed`, is `covered` by the committed entries of this process, or is `useless`. */
-  judge(mark: SnapshotMark): 'needed' | 'covered' | 'useless' {
-    return mark.index > this.core.commit ? 'needed' : 'covered';
+  /** Whether a snapshot would bring this process forward. */
+  needs(mark: SnapshotMark): boolean {
+    return mark.index > this.core.commit;
   }
 
   /** Entries or a part of a snapshot have arrived. */
@@ -39,9 +39,9 @@ export class Holding {
   /** The host has loaded a snapshot. */
   restore(): void {}
 
-  /** Whether each follower learns of a new leader from its first entry. Otherwise a heartbeat has to leave at once. */
-  get sendsLogToAll(): boolean {
-    return true;
+  /** On a new leader: returns when its first heartbeat leaves. `regularAt` suffices, because its first entry announces it. */
+  firstHeartbeatAt(regularAt: () => Milliseconds): Milliseconds {
+    return regularAt();
   }
 
   /** On the leader: returns what a follower may receive. */

@@ -56,7 +56,7 @@ export class Leadership {
     this.#grants = new Grants(core, this.lease, this.replication, promises);
     this.#tickedAt = core.now;
     core.log.append(core.now, 'noop', core.time());
-    this.#heartbeatAt = core.holding.sendsLogToAll ? this.#nextHeartbeat() : core.now;
+    this.#heartbeatAt = core.holding.firstHeartbeatAt(() => this.#nextHeartbeat());
   }
 
   get #isTransferring(): boolean {

@@ -107,6 +107,7 @@ class Peer {
       snapshotLoaded: () => note('loaded'),
       role: {
         lacksEntry: (index) => index > this.applied,
+        hasKeys: true,
         beginsAnew: () => false,
         snapshotFields: () => ({}),
       },

@@ -99,6 +99,7 @@ const setUp = (overrides: Overrides = {}) => {
       snapshotLoaded: () => note('loaded'),
       role: {
         lacksEntry: (index) => index > parts.machine.applied,
+        hasKeys: true,
         beginsAnew: () => false,
         snapshotFields: () => ({}),
       },

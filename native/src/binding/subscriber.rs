@@ -104,7 +104,7 @@ impl Subscriber {
     }
 
     /// Returns a page of [`history::read`] as RESP: an array with the position and the key of each change, and
-    /// with the position of the next page. The shards that have to be read from their leaders follow that position.
+    /// with the position of the next page.
     #[napi(catch_unwind)]
     pub fn read_changes(&self, pattern: &[u8], after: Option<String>) -> Result<Buffer, Refused> {
         let page =
@@ -116,12 +116,8 @@ impl Subscriber {
                 None => encode_request(&[change.position.as_bytes()], &mut resp),
             }
         }
-        let remote: Vec<_> = page.remote.iter().map(usize::to_string).collect();
-        let last: Vec<_> = [&page.position]
-            .into_iter()
-            .chain(&remote)
-            .map(String::as_bytes)
-            .collect();
+        let end = page.end();
+        let last: Vec<_> = end.iter().map(String::as_bytes).collect();
         encode_request(&last, &mut resp);
         Ok(resp.into())
     }

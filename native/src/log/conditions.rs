@@ -23,7 +23,7 @@ pub enum Condition {
     ReportsReplies,
     /// The host wants to be called when entries were applied.
     ReportsApplied,
-    /// The host wants to be called between any two entries, and to see all `propose` frames.
+    /// The host wants to be called between any two entries, and to see all `propose` frames. Never set by default: see `spread.rs`.
     ReportsEntries,
     /// The host wants to be called before new requests of this process leave.
     ReportsRequests,

@@ -467,8 +467,8 @@ impl Replica {
         Some(expected)
     }
 
-    /// Returns whether a request writes, and its reply. Only the peer that sent a request without writes executes it,
-    /// because no other one needs its reply.
+    /// Returns whether a request writes, and its reply. By default, only the peer that sent a request without writes
+    /// executes it, because no other one needs its reply. See `spread/mod.rs` for the exception.
     fn run_request(
         &self,
         request: &Request<'_>,
@@ -486,7 +486,7 @@ impl Replica {
     }
 
     /// Executes a request and returns the encoded reply. `version` is [`LOCAL`] for requests that the entry's
-    /// version does not treat as writes. Only the caller's peer executes them, so they must not write.
+    /// version does not treat as writes. Not every peer executes them, so they must not write.
     fn execute(&self, request: &Request<'_>, version: u16, seed: u64, full: bool) -> Vec<u8> {
         let (keyspace, now_ms) = (&self.registered.keyspace, self.clocks.group_ms);
         let result = match request {

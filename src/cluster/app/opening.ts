@@ -167,8 +167,12 @@ export class Opening {
   #notJoined(): HoldfastError {
     const text = `${this.reasonOfWaiting()} (open() has waited for ${this.#options.openTimeoutMs} ms)`;
     if ((this.peer.reasonOfWaiting ?? this.#archiveWait) !== undefined) return new HoldfastError('IO', text);
-    const hasLeaders = this.#quorum.hasQuorum && this.awaited.every(({ hasLeader }) => hasLeader);
-    return new HoldfastError(hasLeaders ? 'TIMEOUT' : 'NO_QUORUM', text);
+    return new HoldfastError(this.hasLeaders ? 'TIMEOUT' : 'NO_QUORUM', text);
+  }
+
+  /** Whether each shard for which `open()` waits has a leader. */
+  protected get hasLeaders(): boolean {
+    return this.#quorum.hasQuorum;
   }
 
   /** C8: a process that cannot get a vote opens like any other, but the deployment that follows would leave no voter. */

@@ -131,7 +131,7 @@ export class SnapshotUpload {
 
   #start(): void {
     const { store, machine, host } = this.#deps;
-    if (!this.#deps.mayTake() || host.role.lacksEntry(machine.applied)) return;
+    if (!this.#deps.mayTake() || !host.role.hasKeys) return;
     const { mark, state } = describeApplied(this.#deps);
     const taken = store.stream(machine.id, mark, state);
     this.#taken = taken && { ...taken, wallMs: state.time.wallMs, endCrc: this.#deps.crcAt(mark.index) };

@@ -46,7 +46,12 @@ export class ShardRole {
     return this.#deps.raft.mayVote || this.#deps.raft.leads;
   }
 
-  /** Whether the keyspace lacks the effect of the entry at `index`. A role that drops its keys also lacks an applied one. */
+  /** Whether the keyspace has the effects of the applied entries. */
+  get hasKeys(): boolean {
+    return true;
+  }
+
+  /** Whether the keyspace lacks the effect of the entry at `index`. */
   lacksEntry(index: LogIndex): boolean {
     return index > this.#deps.machine.applied;
   }

@@ -18,7 +18,7 @@ export interface SnapshotsHost
     ShardHost,
     'applying' | 'holdApply' | 'releaseApply' | 'compact' | 'limitWrites' | 'snapshotLoaded'
   > {
-  readonly role: Pick<ShardRole, 'lacksEntry' | 'beginsAnew' | 'snapshotFields'>;
+  readonly role: Pick<ShardRole, 'hasKeys' | 'lacksEntry' | 'beginsAnew' | 'snapshotFields'>;
   readonly raft: Pick<
     Raft,
     | 'status'

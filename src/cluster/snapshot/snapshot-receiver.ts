@@ -285,7 +285,7 @@ export class SnapshotReceiver {
   #hasAppliedLostEntry(mark: SnapshotMark, { terms }: SnapshotState): boolean {
     const { applied, appliedTerm } = this.#deps.machine;
     const { role } = this.#deps.host;
-    if (role.lacksEntry(applied) || role.beginsAnew(appliedTerm, mark.term)) return false;
+    if (!role.hasKeys || role.beginsAnew(appliedTerm, mark.term)) return false;
     const start = terms.findLast(({ index }) => index <= applied);
     return start !== undefined && start.term !== appliedTerm;
   }

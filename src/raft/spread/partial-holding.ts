@@ -50,8 +50,9 @@ export class PartialHolding extends Holding {
     return !this.#isDropped && super.hasState;
   }
 
-  override get sendsLogToAll(): boolean {
-    return !this.isOnRequest;
+  /** H1: a process that receives no entries learns of a leader only from a heartbeat. */
+  override firstHeartbeatAt(regularAt: () => Milliseconds): Milliseconds {
+    return this.isOnRequest ? this.core.now : regularAt();
   }
 
   /** H1: a follower without a vote only gets heartbeats, unless it asks for the log. */
@@ -89,13 +90,9 @@ export class PartialHolding extends Holding {
     return { wantsLog: needsLog, lacksData: this.#isDropped && this.core.installing === undefined };
   }
 
-  /**
-   * H7: a process without data also needs the snapshot at its own commit index. It does not reply to an older one,
-   * because the leader would continue with entries.
-   */
-  override judge(mark: SnapshotMark) {
-    if (!this.#isDropped) return super.judge(mark);
-    return mark.index < this.core.commit ? 'useless' : 'needed';
+  /** H7: a process without data also needs the snapshot at its own commit index. */
+  override needs(mark: SnapshotMark): boolean {
+    return this.#isDropped ? mark.index >= this.core.commit : super.needs(mark);
   }
 
   /** H11: commits the log of the last copy. Its last entries may have been acknowledged without its knowledge. */

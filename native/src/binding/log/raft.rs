@@ -119,7 +119,11 @@ impl ShardLog {
     }
 
     /// Does nothing if the process is no follower, such as a replica that has disconnected.
-    fn for_follower(&self, id: f64, command: impl FnOnce(&mut Progress, &Entries)) -> Result<(), Refused> {
+    pub(super) fn for_follower(
+        &self,
+        id: f64,
+        command: impl FnOnce(&mut Progress, &Entries),
+    ) -> Result<(), Refused> {
         self.as_leader(|leader, entries| {
             if let Some(progress) = leader.follower_mut(id as MemberId) {
                 command(progress, entries);
@@ -249,11 +253,6 @@ impl ShardLog {
     }
 
     #[napi(catch_unwind)]
-    pub fn commit_all(&self) -> Result<(), Refused> {
-        self.attempt(|log| log.entries.commit_to(log.entries.last_index()))
-    }
-
-    #[napi(catch_unwind)]
     pub fn check_committed(&self, index: f64, term: f64) -> Result<(), Refused> {
         Ok(self.read(|log| log.entries.check_committed(mark(index, term)))??)
     }
@@ -355,13 +354,6 @@ impl ShardLog {
     #[napi(catch_unwind)]
     pub fn awaits(&self, id: f64, index: f64) -> Result<(), Refused> {
         self.for_follower(id, |progress, _| progress.awaits(index as u64))
-    }
-
-    #[napi(catch_unwind)]
-    pub fn probe_end(&self, now: f64, id: f64) -> Result<(), Refused> {
-        self.for_follower(id, |progress, entries| {
-            progress.probe(entries.last_index() + 1, now)
-        })
     }
 
     #[napi(catch_unwind)]

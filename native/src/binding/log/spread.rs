@@ -23,4 +23,16 @@ impl ShardLog {
             .map_err(malformed)?;
         self.attempt(|log| log.own.received(now, session as u64, index as u64, &outcomes))
     }
+
+    #[napi(catch_unwind)]
+    pub fn commit_all(&self) -> Result<(), Refused> {
+        self.attempt(|log| log.entries.commit_to(log.entries.last_index()))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn probe_end(&self, now: f64, id: f64) -> Result<(), Refused> {
+        self.for_follower(id, |progress, entries| {
+            progress.probe(entries.last_index() + 1, now)
+        })
+    }
 }

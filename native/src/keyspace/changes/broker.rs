@@ -264,13 +264,11 @@ impl Broker {
         }
     }
 
-    /// Returns the number of receivers of a message on all peers. With `delivers`, those in this process receive it.
-    pub fn publish(&self, topic: Topic, channel: &[u8], message: &[u8], delivers: bool) -> usize {
+    /// Sends a message to the subscribers in this process. Returns the number of its receivers on all peers.
+    pub fn publish(&self, topic: Topic, channel: &[u8], message: &[u8]) -> usize {
         let table = self.table.lock();
         let send = |subscribers: &Subscribers, parts: &[&[u8]]| {
-            if delivers {
-                subscribers.send(parts);
-            }
+            subscribers.send(parts);
             subscribers.count()
         };
         let named = table.of(topic).get(channel);
@@ -281,8 +279,8 @@ impl Broker {
         for (pattern, subscribers) in table.of(Topic::Pattern) {
             match glob::try_matches(pattern, channel) {
                 Some(true) => count += send(subscribers, &[b"pmessage", pattern, channel, message]),
-                None if delivers => subscribers.overflow(),
-                _ => {}
+                Some(false) => {}
+                None => subscribers.overflow(),
             }
         }
         count

@@ -123,8 +123,11 @@ impl Listeners {
 
     /// Publishes a message. Returns the number of receivers on all peers.
     fn publish(&self, topic: Topic, channel: &[u8], message: &[u8]) -> usize {
-        let delivers = self.history.spread.route_message(topic, channel, message);
-        self.broker.publish(topic, channel, message, delivers)
+        let diverted = self
+            .history
+            .spread
+            .divert_message(&self.broker, topic, channel, message);
+        diverted.unwrap_or_else(|| self.broker.publish(topic, channel, message))
     }
 
     /// Whether a receiver waits for expired keys.
@@ -180,14 +183,9 @@ impl Notifier<'_> {
         for (class, prefix, suffix, message) in forms {
             if self.listeners.classes().has(class) {
                 let channel = [format!("__{prefix}@{}__:", self.database).as_bytes(), suffix].concat();
-                // All shards share the lock of the broker.
-                if self.listeners.broker.has_subscribers() {
+                let Listeners { history, broker, .. } = self.listeners;
+                if !history.spread.divert_notification(broker, &channel, message) {
                     self.listeners.publish(Topic::Channel, &channel, message);
-                } else {
-                    self.listeners
-                        .history
-                        .spread
-                        .route_message(Topic::Channel, &channel, message);
                 }
             }
         }

@@ -1,5 +1,7 @@
 //! One term as the leader: sends entries to the followers, and commits them (rules R3 to R6, R10, E7 and F2).
 
+mod spread;
+
 use super::progress::State;
 use super::{Entries, Mark, Progress, Supply, Voters};
 use crate::log::breaks::Break;
@@ -164,8 +166,8 @@ impl Leader {
         {
             match (progress.supply, progress.state) {
                 (Supply::Nothing, _) | (_, State::Snapshot) => {}
-                (Supply::Snapshot, _) if now < progress.probe_at => {}
-                (Supply::Snapshot, _) => sender.request_snapshot(progress),
+                // Never by default: see `leader/spread.rs`.
+                (Supply::Snapshot, _) => sender.supply_snapshot(progress),
                 (Supply::Entries, State::Probe) => sender.probe(progress),
                 (Supply::Entries, State::Replicate) => {
                     sender.replicate(progress);
@@ -197,7 +199,7 @@ struct Sender<'a> {
 
 impl Sender<'_> {
     /// The host can learn that the follower has loaded a snapshot before the `snapshotReply` arrives. The follower seems
-    /// to lack its data until then, so the leader waits for that reply instead of sending another snapshot.
+    /// to need one until then, so the leader waits for that reply instead of sending another snapshot.
     fn request_snapshot(&mut self, progress: &mut Progress) {
         if self.now >= progress.replying_until && progress.state != State::Snapshot {
             progress.enter(State::Snapshot);

@@ -71,7 +71,7 @@ impl OwnRequests {
         }
     }
 
-    /// Returns the session for which the state machine has to return outcomes, if any.
+    /// Returns the session for which the state machine has to return outcomes. By default there is always one: see `own/spread.rs`.
     pub fn local_session(&self) -> Option<SessionId> {
         self.source.local_session(&self.session)
     }

@@ -75,6 +75,10 @@ class SpreadOpening extends Opening {
     return super.start().finally(() => clearInterval(surveyor));
   }
 
+  protected override get hasLeaders(): boolean {
+    return super.hasLeaders && this.awaited.every(({ hasLeader }) => hasLeader);
+  }
+
   /** The reason of waiting must be known at once, even if the worker hangs. So the worker is asked in advance. */
   async #noteAwaited(): Promise<void> {
     const shards = await this.peer.standings().catch(() => []);

@@ -169,8 +169,12 @@ export class SpreadShard extends ShardRole {
     super.postReadiness();
   }
 
+  override get hasKeys(): boolean {
+    return !this.#holding.isDropped;
+  }
+
   override get mayUpload(): boolean {
-    return !this.#holding.isDropped && super.mayUpload;
+    return this.hasKeys && super.mayUpload;
   }
 
   /** H7: after a drop, the keyspace also lacks the last applied entry. No snapshot before that one is accepted. */

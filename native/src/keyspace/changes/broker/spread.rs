@@ -1,6 +1,6 @@
 //! The subscriptions of this process to the shards that it lacks. See [`crate::keyspace::changes::spread`].
 
-use super::{Broker, Name, Table, Topic};
+use super::{Broker, Name, Subscribers, Table, Topic};
 use crate::glob;
 use crate::keyspace::changes::spread::item::Item;
 use crate::keyspace::changes::spread::{Place, REQUEST_BYTES};
@@ -143,6 +143,18 @@ impl Table {
 }
 
 impl Broker {
+    /// Returns the result of [`Broker::publish`], but sends nothing, because the message will come from the leader.
+    pub(in crate::keyspace) fn receivers(&self, topic: Topic, channel: &[u8]) -> usize {
+        let table = self.table.lock();
+        let named = table.of(topic).get(channel).map_or(0, Subscribers::count);
+        if topic == Topic::ShardChannel {
+            return named;
+        }
+        let patterns = table.of(Topic::Pattern).iter();
+        let matching = patterns.filter(|(pattern, _)| glob::try_matches(pattern, channel) == Some(true));
+        named + matching.map(|(_, all)| all.count()).sum::<usize>()
+    }
+
     /// Starts to collect the subscriptions to a shard. The existing ones have its events up to `received`.
     pub(in crate::keyspace) fn begin_guest(&self, place: &Arc<Place>, received: u64) {
         self.table.lock().spread.guests.push(Guest {

@@ -13,15 +13,15 @@ fn a_message_reaches_channels_and_patterns_but_not_shard_channels() {
     ] {
         assert!(broker.subscribe(&reader.inbox, topic, name.as_bytes()));
     }
-    assert_eq!(broker.publish(Channel, b"news", b"1", true), 2);
-    assert_eq!(broker.publish(ShardChannel, b"news", b"2", true), 1);
+    assert_eq!(broker.publish(Channel, b"news", b"1"), 2);
+    assert_eq!(broker.publish(ShardChannel, b"news", b"2"), 1);
     assert!(reader.was_woken());
     assert_eq!(
         reader.take().unwrap(),
         "message news 1 pmessage n* news 1 smessage news 2"
     );
     broker.leave(&reader.inbox);
-    assert_eq!(broker.publish(Channel, b"news", b"3", true), 0);
+    assert_eq!(broker.publish(Channel, b"news", b"3"), 0);
     assert!(!broker.has_subscribers());
 }
 
@@ -37,7 +37,7 @@ fn subscribers_on_other_peers_are_counted_but_not_reported_back() {
         broker.take_unreported(&reporter.inbox),
         [(Channel, b"news"[..].into(), 1)]
     );
-    assert_eq!(broker.publish(Channel, b"news", b"1", true), 3);
+    assert_eq!(broker.publish(Channel, b"news", b"1"), 3);
     broker.set_remote(Channel, b"news", 0);
     broker.unsubscribe(&reader.inbox, Channel, b"news");
     assert_eq!(broker.name_count(Channel), 0);
@@ -49,9 +49,9 @@ fn a_slow_subscriber_overflows_alone() {
     slow.inbox.set_limit(1);
     broker.subscribe(&slow.inbox, Channel, b"c");
     broker.subscribe(&fast.inbox, Channel, b"c");
-    broker.publish(Channel, b"c", b"1", true);
+    broker.publish(Channel, b"c", b"1");
     assert!(slow.was_woken());
-    broker.publish(Channel, b"c", b"2", true);
+    broker.publish(Channel, b"c", b"2");
     assert!(slow.was_woken());
     assert_eq!((slow.take(), slow.inbox.bytes()), (None, 0));
     assert_eq!(fast.take().unwrap(), "message c 1 message c 2");

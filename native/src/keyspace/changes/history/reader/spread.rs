@@ -7,6 +7,14 @@ use crate::keyspace::{Db, Keyspace};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+impl Page {
+    /// Returns the last element of an encoded page: its position, and then the numbers of the shards in [`Page::remote`].
+    pub fn end(&self) -> Vec<String> {
+        let remote = self.remote.iter().map(usize::to_string);
+        [self.position.clone()].into_iter().chain(remote).collect()
+    }
+}
+
 impl Cursor {
     /// Returns the position after the entry at `index`, for a process that has no history of the shard.
     fn after_entry(shard: &Keyspace, index: u64) -> Cursor {
