@@ -223,8 +223,8 @@ export async function membersCommand(
   request: MemberRequest | undefined,
   options: MembersOptions,
 ): Promise<void> {
-  // An unset variable of a script becomes an empty argument, which the cluster would record as a member.
-  if (request?.action === 'add' && !request.name) throw new UsageError('the name of the member is empty');
+  // An unset variable of a script becomes an empty argument, which the cluster would take for a name.
+  if (Object.values(request ?? {}).includes('')) throw new UsageError('the name of a member is empty');
   await using client = new AnyPeer(options, await readCredentials(options));
   // This request is not repeated, so a wrong address fails at once.
   const before = (await client.status()) as StoreStatus;

@@ -140,12 +140,15 @@ describe('wrong usage', () => {
     expect(stderr).toContain(text);
   });
 
-  it('includes a new member without a name', async () => {
-    expect(await run(['members', 'add', '', '--peer', '127.0.0.1:1'])).toMatchObject({
-      exitCode: 2,
-      stderr: 'holdfast: USAGE: the name of the member is empty\n',
-    });
-  });
+  it.each([[['add', '']], [['remove', '']], [['replace', 'a', '']]])(
+    'includes a member without a name: %j',
+    async (words) => {
+      expect(await run(['members', ...words, '--peer', '127.0.0.1:1'])).toMatchObject({
+        exitCode: 2,
+        stderr: 'holdfast: USAGE: the name of a member is empty\n',
+      });
+    },
+  );
 
   it('takes the environment for flags, and checks it as strictly', async () => {
     const { exitCode, stderr } = await run(['serve'], { HOLDFAST_NAME: 'a', HOLDFAST_PEERS: 'a=h' });

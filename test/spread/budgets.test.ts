@@ -48,7 +48,7 @@ const noReports = () => new LeaderReports({ now: () => 0 });
 /** Makes all changes that are possible. `parts` has the divisor before the first one and after each. */
 function settle(first: Configuration, policy?: MaxMemoryPolicy, absent = '') {
   const reports = noReports();
-  const moves = new Moves(reports);
+  const moves = new Moves(reports, () => []);
   const parts: number[] = [];
   let last = first;
   for (let next: Configuration | undefined = first; next !== undefined; ) {

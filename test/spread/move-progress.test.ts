@@ -122,7 +122,7 @@ describe('the reports of a leader', () => {
 
   it('show the progress in the status and in the reason', () => {
     const reports = reportsOf();
-    const moves = new Moves(reports);
+    const moves = new Moves(reports, () => []);
     const progress = { sentBytes: 120e6, totalBytes: 480e6 };
     reports.add(
       report({
@@ -144,7 +144,7 @@ describe('the reports of a leader', () => {
 
   it('show a member that copies its shards again, while its previous process has the vote', () => {
     const reports = reportsOf();
-    const moves = new Moves(reports);
+    const moves = new Moves(reports, () => []);
     const copying = [{ id: 1, transfer: 2, sentBytes: 1e6, totalBytes: 9e6 }];
     reports.add(report({ voters: [99], copying }));
     expect(moves.status(placed('a'))).toEqual([]);
@@ -161,10 +161,10 @@ describe('the reports of a leader', () => {
     const [reports, seen] = [reportsOf(), [] as string[]];
     const events = new MoveEvents(reports, ({ from, to, state }) => seen.push(`${from}${to} ${state}`));
     reports.add(report({}));
-    for (const name of 'aabbc') events.observe(placed(name), new Moves(reports));
+    for (const name of 'aabbc') events.observe(placed(name), new Moves(reports, () => []));
     expect(seen.splice(0)).toEqual(['ab started', 'ab cancelled', 'bc started']);
     reports.add(report({ copies: ['c'] }));
-    for (const name of 'cc') events.observe(placed(name), new Moves(reports));
+    for (const name of 'cc') events.observe(placed(name), new Moves(reports, () => []));
     expect(seen).toEqual(['bc finished']);
   });
 });

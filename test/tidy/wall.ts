@@ -54,7 +54,7 @@ const NAMES =
   /\b(?:isSpread|holdingOf|isOnRequest|reserveGuess|hasGuessed|membersOfRow|saveForClient|abortSave|hasMoves|takesOnlyWrites)\b|\bhasCopy\(|\.isGuest\b|(?<!server)\.borrow\(|(?:[=!]==|case) 'guest'|FrameKind\.guest/;
 /** Calls and messages that only spread data uses. */
 const USES =
-  /\.(?:setGuest|guestOutcomes|replica(?:SetGuests|TakeGuestOutcomes|Read|Memory|DivideLimit))\(|\b(?:(?:type|action|event)(?::| [=!]==)|case) '(?:reads|holds|outcomes|borrow|save|cutOff|survey|recoverShards)'/;
+  /\.(?:setGuest|guestOutcomes|commitAll|probeEnd|replica(?:SetGuests|TakeGuestOutcomes|Read|Memory|DivideLimit))\(|\b(?:(?:type|action|event)(?::| [=!]==)|case) '(?:reads|holds|outcomes|borrow|save|cutOff|survey|recoverShards)'/;
 /** Fields that other code may declare and pass on, but not test. A lock can be held, too. */
 const FIELD = String.raw`(?:copies|placement|spread|moves|leaderReads|localSlots|isDropped|isEligible|lacksData|wantsLog|awaitsMove|awaitsVoter|missingShards|(?<!(?:lock\??|this)\.)isHeld)`;
 const TESTS = new RegExp(
@@ -84,7 +84,8 @@ export function wallBreaches({ path, text }: SourceFile): string[] {
     .filter((from) => !(isDescriber && DESCRIPTIONS.test(from)));
   const lines = text.split('\n').filter((line) => {
     if (isDescriber) return false;
-    const [code = '', comment = ''] = COMMENT.test(line) ? ['', line] : line.split(' // ');
+    // Two slashes can also be part of a string, so the whole line counts as code.
+    const [code, comment] = COMMENT.test(line) ? ['', line] : [line, / \/\/ .*/.exec(line)?.[0] ?? ''];
     if (!isDeclarer && WORDS.test(comment) && !SIGNPOST.test(comment)) return true;
     return [NAMES, USES, TESTS].some((pattern) => pattern.test(code));
   });

@@ -38,7 +38,7 @@ export class Moves {
   readonly #rowRevisions: RowRevisions;
   #plan: Plan | undefined;
 
-  constructor(reports: LeaderReports, logged: () => readonly Configuration[] = () => []) {
+  constructor(reports: LeaderReports, logged: () => readonly Configuration[]) {
     this.#reports = reports;
     this.#rowRevisions = new RowRevisions(logged);
   }

@@ -35,8 +35,8 @@ impl Extension {
         self.route(Item::Flushed)
     }
 
-    /// Records a published message. Returns the number of its receivers if `broker` must not deliver it, which by default
-    /// it always does. A guest receives the message from the leader instead.
+    /// Records a published message. By default it returns `None`, and `broker` delivers the message. A guest receives it
+    /// from the leader instead, so there the result is the number of its receivers.
     pub fn divert_message(
         &self,
         broker: &Broker,
@@ -53,8 +53,8 @@ impl Extension {
         (!self.route(item)).then(|| broker.receivers(topic, channel))
     }
 
-    /// Records a keyspace notification that has no subscriber in this process, and returns whether it has done so. That
-    /// avoids the lock of the broker, which all shards share.
+    /// Records a keyspace notification in the journal if this process has no subscriptions at all, and returns whether it
+    /// has done so. That avoids the lock of the broker, which all shards share.
     pub fn divert_notification(&self, broker: &Broker, channel: &[u8], message: &[u8]) -> bool {
         let is_diverted = self.wants_notifications() && !broker.has_subscribers();
         if is_diverted {
