@@ -232,7 +232,7 @@ async function runRecover(
 
 /**
  * Defines all commands. Their code is imported when they run, so that `--help` does not load the addon. A command sets
- * `process.exitCode` only if the code is its result, as in `rdb diff`. For an error, `run.ts` sets it.
+ * `process.exitCode` if it has one of its own, as `rdb diff` and `exec` do. For a thrown error, `run.ts` sets it.
  */
 export function program(): Command {
   const root = new Command('holdfast')

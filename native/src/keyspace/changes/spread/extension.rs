@@ -53,7 +53,7 @@ impl Extension {
         (!self.route(item)).then(|| broker.receivers(topic, channel))
     }
 
-    /// Records a keyspace notification in the journal if this process has no subscriptions at all, and returns whether it
+    /// Records a keyspace notification if the journal is active and this process has no subscriptions. Returns whether it
     /// has done so. That avoids the lock of the broker, which all shards share.
     pub fn divert_notification(&self, broker: &Broker, channel: &[u8], message: &[u8]) -> bool {
         let is_diverted = self.wants_notifications() && !broker.has_subscribers();
