@@ -54,12 +54,11 @@ for (const program of SERVERS) {
     }
 
     test('a difference is noticed, and told in a few requests', { timeout: 60_000 }, async () => {
+      // Two draws from a small set are often equal. The difference would then not recur while its requests are reduced.
+      const members = Array.from({ length: 100 }, (_, at) => `m${at}`);
       const drawn: Family = {
         name: 'drawn',
-        rows: [
-          (w) => ['SADD', w.key(), ...w.words(5, 10)],
-          { fixed: true, make: (w) => ['SPOP', w.key(), '1'] },
-        ],
+        rows: [(w) => ['SADD', w.key(), ...members], { fixed: true, make: (w) => ['SPOP', w.key(), '20'] }],
       };
       const { difference = '' } = await compareWithRedis(redis, 1, 4000, [drawn]);
       expect(difference).toMatch(/redis: .*\nholdfast: /);
