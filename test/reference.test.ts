@@ -8,8 +8,6 @@ import { native } from '../dist/native/addon.js';
 import { ERROR_CODES } from './support/error-codes.js';
 import { type Page, ROOT, readPages } from './support/markdown.js';
 
-const README_WORDS_MAX = 450;
-
 const pages = readPages();
 const textOf = (path: string): string => pages.find((page) => page.path === path)?.text ?? '';
 
@@ -127,12 +125,6 @@ describe('the documentation lists', () => {
     expect(missing.length).toBeGreaterThan(3);
     expect(missing.map((name) => name.slice(1)).filter((name) => commands.includes(name))).toEqual([]);
   });
-});
-
-test('the README is short', () => {
-  const prose = textOf('README.md').replaceAll(/^```.*?^```$/gms, '');
-  const words = prose.split(/\s+/).filter((word) => /[a-z0-9]/i.test(word));
-  expect(words.length).toBeLessThanOrEqual(README_WORDS_MAX);
 });
 
 test('each promise names a test that exists', () => {

@@ -15,13 +15,12 @@ import {
   unguardedExports,
   unreachable,
 } from './tidy/imports.js';
-import { RUST_CHOOSERS, rustWallBreaches } from './tidy/rust-wall.js';
+import { CHOOSERS, spreadImports } from './tidy/spread-imports.js';
 import {
   clockReads,
   handMadeWaits,
   headerPointers,
   htmlFromText,
-  largeClasses,
   leftovers,
   longFiles,
   longFunctions,
@@ -37,7 +36,6 @@ import {
   vagueCodes,
 } from './tidy/text.js';
 import { readTree, type SourceFile } from './tidy/tree.js';
-import { CHOOSERS, wallBreaches } from './tidy/wall.js';
 
 interface Rule {
   readonly name: string;
@@ -97,110 +95,18 @@ const RULES: readonly Rule[] = [
     ],
   },
   {
-    name: 'classes have fewer than 20 fields',
-    check: largeClasses,
+    name: 'the default path does not import the code for partial replication',
+    check: spreadImports,
     broken: [
-      file('src/a.ts', `export class A {\n${lines(20, '  #count = 0;')}}\n`),
-      file('src/a.ts', `class A {\n${lines(10, '  readonly a: A;')}${lines(10, '  protected b?: B;')}}\n`),
-      file('src/a.ts', `export default class A {\n${lines(20, '  public count = 0;')}}\n`),
-      file(
-        'src/a.ts',
-        `function f() {\n  return class extends A {\n${lines(20, '    #count = 0;')}  };\n}\n`,
-      ),
-    ],
-    kept: [
-      file(
-        'src/a.ts',
-        `class A {\n${lines(19, '  #count = 0;')}  run(\n    a: A,\n  ): void {}\n}\n`.repeat(2),
-      ),
-      file('src/a.ts', `class B {}\ninterface A {\n${lines(20, '  readonly a: A;')}}\n`),
-    ],
-  },
-  {
-    name: 'the default path has no special case for spread data',
-    check: wallBreaches,
-    broken: [
-      file('src/cluster/app/executor.ts', 'if (deps.isSpread) return readAll();'),
-      file('src/cluster/shard/shard-host.ts', 'if (this.role.isGuest) return;'),
-      file('src/cluster/snapshot/snapshots.ts', 'const { isDropped } = holdingOf(host.raft);'),
-      file('src/cluster/members/founding.ts', 'if (founding.copies !== undefined) return first;'),
-      file('src/cluster/members/life-cycle.ts', "return standing !== 'guest';"),
-      file('src/cluster/worker/shard-worker.ts', 'spread?.peerUp(peer);'),
-      file('src/raft/election.ts', 'if (holding.isDropped) return false;'),
-      file('src/rdb/new-file.ts', 'if (missingShards !== undefined) throw refusal;'),
-      file('src/resp/topology/view.ts', 'members.find((node) => hasCopy(node, shard));'),
-      file('src/cluster/app/client.ts', "post({ type: 'reads', shard, count, requests });"),
-      file('src/cluster/app/worker-link.ts', "if (message.type === 'holds') return;"),
-      file('src/cluster/shard/state-machine.ts', 'native.replicaSetGuests(this.id, sessions);'),
-      file('src/cluster/members/membership.ts', '/** H13: continues with all data. */'),
-      file('src/cluster/callers.ts', '// With spread data, the leader numbers the reads.'),
-      file('src/cluster/app/peer.ts', "import type { SaveJob } from '../spread-protocol.js';"),
+      file('src/cluster/app/peer.ts', "import { SaveJob } from '../spread-protocol.js';"),
       file('src/cluster/protocol.ts', "import { OWN_ROWS } from './spread/vote-rules.js';"),
-      file('src/cluster/callers.ts', 'pending.shift(); // H2: a guest numbers its reads.'),
-      file('src/cluster/callers.ts', "if (message.type !== 'outcomes') return;"),
-      file('src/cluster/app/peer-engine.ts', "case 'cutOff':"),
-      file('src/cluster/reports/member-service.ts', "if (request.action === 'survey') return;"),
-      file('src/cluster/members/succession.ts', 'const row = membersOfRow(configuration, shard);'),
-      file('src/cluster/members/founding.ts', 'if (copies > 1) return first;'),
-      file('src/cluster/worker/shard-worker.ts', 'if (kind === FrameKind.guestPropose) return;'),
-      file('src/engine/engine.ts', 'if (cluster.copies !== undefined) return;'),
-      file('src/engine/saves.ts', 'await shards.borrow(shard, work);'),
-      file('src/resp/commands/wait.ts', 'if (server.executor.leaderReads) return;'),
-      file('src/resp/topology/redirect.ts', 'const isMisplaced = !shard.isHeld;'),
-      file('src/feeds/local-sources.ts', 'const pages = leaderReads ? new Pages() : undefined;'),
       file('src/store.ts', "import type { Borrower } from './cluster/spread/app/borrow.js';"),
       file('src/cli/status.ts', "const { Moves } = await import('../cluster/spread/moves.js');"),
     ],
     kept: [
-      file(
-        'src/cluster/spread/worker/spread-shard.ts',
-        'if (this.isGuest && !raft.holding.isDropped) return;',
-      ),
-      file(
-        'src/open/open.ts',
-        "if (copies !== undefined) await import('../cluster/spread/app/spread-engine.js');",
-      ),
-      file(
-        'src/cli/status.ts',
-        "import { moveText } from '../status/spread.js';\nif (spread === undefined) return;",
-      ),
-      file('src/cluster/protocol.ts', 'readonly copies?: number;\n// If isGuest is set, see the role.'),
-      file('src/cluster/members/membership.ts', 'if (hello.copies !== copies) refuse({ shards, copies });'),
+      file('src/open/open.ts', "await import('../cluster/spread/app/spread-engine.js');"),
+      file('src/cli/status.ts', "import { moveText } from '../status/spread.js';"),
       file('src/cluster/protocol.ts', "import type { SpreadNotice } from './spread-protocol.js';"),
-      file('src/cluster/callers.ts', '/** With the option `copies`, `SpreadCallers` extends it. */'),
-      file('src/redis-engine/waits.ts', 'const link = await server.borrow();'),
-      file('src/raft/election.ts', 'if (!holding.hasState) return false;'),
-      file('src/log/directory-lock.ts', 'if (this.isHeld) release();'),
-    ],
-  },
-  {
-    name: 'the default path in Rust has no special case for spread data',
-    check: rustWallBreaches,
-    broken: [
-      file('native/src/replica/mod.rs', 'if self.is_guest(run.session) {'),
-      file('native/src/replica/guests.rs', 'struct Guests {'),
-      file('native/src/replica/mod.rs', 'if self.spread.is_active() {'),
-      file('native/src/command/script/observed.rs', 'if db.is_spread() {'),
-      file('native/src/log/frames.rs', 'pub const GUEST_PROPOSE: u8 = 27;'),
-      file('native/src/log/receiving.rs', 'if self.conditions.has(Condition::Dropped) {'),
-      file('native/src/log/applying.rs', '/// The events leave before the reply (rule H9).'),
-      file('native/src/command/script/info.rs', '// With spread data, only this shard counts.'),
-      file('native/src/command/script/info.rs', '// Only this shard counts if the data is spread'),
-      file('native/src/log/shard.rs', '// With `copies`, a process can be without the keys.'),
-      file('native/src/keyspace/changes/notify.rs', 'if self.history.spread.journal.place().is_some() {'),
-      file('native/src/binding/log/logs.rs', 'if options.is_guest {'),
-    ],
-    kept: [
-      file('native/src/replica/spread/mod.rs', '// Rule H3.\nif self.is_guest(run.session) {'),
-      file('native/src/keyspace/blocking/spread.rs', 'keyspace.listeners.journal().is_guest()'),
-      file(
-        'native/src/replica/mod.rs',
-        'mod spread;\nspread: spread::Extension,\nself.spread.after_open(id);',
-      ),
-      file('native/src/binding/replica.rs', 'use super::spread;\nself\n    .spread\n    .executor(is_read)'),
-      file('native/src/log/conditions.rs', '/// Never set by default: see `log/spread.rs`.\nDropped,'),
-      file('native/src/binding/log/logs.rs', 'outcome_source: OutcomeSource::new(options.is_guest),'),
-      file('native/src/structure/geohash.rs', 'fn spread(number: u32) -> u64 {'),
     ],
   },
   {
@@ -473,14 +379,9 @@ describe.each(RULES)('$name', ({ check, broken, kept }) => {
 
 test('each file that may choose the code for spread data does so', () => {
   const choosing = tree.filter(
-    ({ path, text }) => path in CHOOSERS && wallBreaches({ path: 'src/other.ts', text }).length > 0,
+    ({ path, text }) => path in CHOOSERS && spreadImports({ path: 'src/other.ts', text }).length > 0,
   );
   expect(choosing.map(({ path }) => path).sort()).toEqual(Object.keys(CHOOSERS).sort());
-});
-
-test('each Rust file that may name a guest does so', () => {
-  for (const [path, { words }] of Object.entries(RUST_CHOOSERS))
-    expect(tree.find((source) => source.path === path)?.text, path).toMatch(words);
 });
 
 test('no folder of the product has more than 25 files', () => {

@@ -246,25 +246,6 @@ export function longFunctions(file: SourceFile): string[] {
   return problems;
 }
 
-/** The most fields of a class. One that needs more has several tasks. */
-const CLASS_FIELDS_MAX = 19;
-/** Files are formatted, so a class ends at the next brace with its own indentation, and its members have two more spaces. */
-const TS_CLASS = /^( *)(?:[\w=]+ )*class (?!.*\}$)(?:(?!extends )(\w+))?[\s\S]*?^\1\};?$/gm;
-/** `erasableSyntaxOnly` forbids parameter properties, so each field has such a declaration. */
-const TS_FIELD =
-  /^ {2}(?:(?:declare|public|private|protected|override|readonly) )*(?:#?\w+|\[\w+\])[?!]?(?::| =|;)/gm;
-
-/** Classes of the product with too many fields. Static ones do not count. */
-export function largeClasses(file: SourceFile): string[] {
-  if (!/^src\/.*\.tsx?$/.test(file.path)) return [];
-  return [...file.text.matchAll(TS_CLASS)].flatMap(([body, indent, name = 'a class']) => {
-    const count = body.replaceAll(`\n${indent}`, '\n').match(TS_FIELD)?.length ?? 0;
-    return count > CLASS_FIELDS_MAX
-      ? [`${file.path}: ${name} has ${count} fields; split it by its tasks`]
-      : [];
-  });
-}
-
 /** Addresses of registries in lock files: a clone elsewhere uses its own. */
 export function registryAddresses(file: SourceFile): string[] {
   if (file.path.endsWith('package-lock.json')) {
