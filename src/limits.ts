@@ -64,8 +64,6 @@ export const limits = {
   linkSilenceMs: 4_000,
   /** How long `close()` waits for queued frames to be sent. */
   linkCloseMs: 500,
-  /** Earlier runs of a peer that are remembered, so that their connections are refused. */
-  linkSupersededRunsMax: 16,
   /** Number of shards. Their heartbeats share a frame. */
   shardsMax: 64,
   /** Members that keep each shard, with the option `copies`. */

@@ -113,6 +113,8 @@ export interface ShardStanding
   readonly standing: Standing;
   /** For a spare: why the list of peers keeps it from getting a vote, if it does (rule C8). */
   readonly unlisted?: Unlisted;
+  /** On a leader: the names of the members that a spare may replace, if there are any (rule C8). */
+  readonly givenUp?: readonly string[];
   /** The revision of the committed members (rule C7), or 0 while they change. A follower also learns it from reports. */
   readonly revision: number;
   /** Whether this peer is connected to the leader, or to a quorum of the voters. A slow peer still counts. */

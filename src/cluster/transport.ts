@@ -44,6 +44,15 @@ export interface ConnectedPeer {
   readonly zone?: string;
   /** What it has reported about its list of peers. Missing until its first report. */
   readonly listing?: Listing | undefined;
+  /** The newest members that it has reported. */
+  readonly members?: Configuration | undefined;
+  /**
+   * Whether its option `peers` or its members contain this process. Missing until its first report, and meaningful only
+   * while this process belongs to no cluster.
+   */
+  readonly listsUs?: boolean | undefined;
+  /** If it leads shard 0: the names of the members that have been away for so long that a spare may replace them. */
+  readonly givenUp?: readonly string[] | undefined;
   /** Whether it may have a vote. */
   readonly role: PeerRole;
   /** Whether it syncs each entry before it acknowledges the entry. */
@@ -66,6 +75,8 @@ export interface Network {
   readonly listProblem?: string | undefined;
   /** Whether this process still waits to appear in its list, and so cannot get a vote yet (rule C13). */
   readonly awaitsListing?: boolean;
+  /** Whether this process has just started, and may be about to meet a copy of its directory (rule I6). */
+  readonly isCheckingForClones?: boolean;
   /** The committed members of shard 0, which the other shards follow (rule C7). Undefined if unknown. */
   readonly members: Configuration | undefined;
   /** Publishes the members that shard 0 has committed, for the connections and for the other shards. */

@@ -46,7 +46,7 @@ export class Dialer {
   #retry: NodeJS.Timeout | undefined;
   #failures = 0;
 
-  /** @param name - The name of the peer. A process with another name is refused. */
+  /** @param name - The name of the peer. A process with another name is refused, unless it runs on a copy of our directory. */
   constructor(name: string, host: PeerLinkHost, owner: DialerOwner) {
     this.#name = name;
     this.#host = host;
@@ -100,26 +100,28 @@ export class Dialer {
         : connect({ path, onread: options.onread });
     const label = `peer ${this.#name} at ${path ?? formatAddress(address)}`;
     const reached = () => ({ ...address, host: socket.remoteAddress ?? address.host });
+    const hello = this.#host.hello();
     const attempt: Connection = performHandshake(socket, {
       secret,
       isSecretOptional: tls?.optional,
-      hello: this.#host.hello(),
+      hello,
       dial: role,
       label,
       timeoutMs: limits.linkHandshakeMs,
       leaveMs: limits.linkCloseMs,
       onHello: (claimed) => {
-        if (claimed.name !== this.#name)
+        // A copy of our own directory must complete the handshake under any name, so that one of us stops (rule I6).
+        if (claimed.name !== this.#name && claimed.incarnation !== hello.incarnation)
           return new HoldfastError(this.#host.isDiscovered ? REPLACED : 'FOREIGN', `expected ${label}`);
         // After the proof, the other side would replace its working connections by this one.
         if (this.#owner.isTaken(claimed)) return new HoldfastError('IO', 'it is connected already');
         this.#provedTo = claimed.incarnation;
         return undefined;
       },
-      accept: (_role, hello) => this.#owner.refusalFor(role, hello),
-      onReady: (connection, _role, hello) => {
+      accept: (_role, other) => this.#owner.refusalFor(role, other),
+      onReady: (connection, _role, other) => {
         this.#attempt = undefined;
-        this.#owner.onReady(role, connection, hello);
+        this.#owner.onReady(role, connection, other);
         if (role === 'control') this.#connect('bulk', reached(), triesTls);
       },
       onLeaving: this.#host.onLeaving,

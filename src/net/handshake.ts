@@ -46,12 +46,25 @@ export interface Hello {
   readonly syncsFirst?: boolean | undefined;
   /** Whether this process may have lost the data of a cluster. It never founds a new one. */
   readonly lostData: boolean;
-  /** A digest of the list of peers. */
+  /** A digest of the option `peers`: the names and addresses, or the DNS name. All functions have the same digest. */
   readonly peersDigest: string;
+  /** With discovery, the option `voters`. */
+  readonly voters?: number | undefined;
+  /** How long the process has been listening on its address, in milliseconds (rule I5). Default: 0. */
+  readonly listeningMs?: number | undefined;
+  /** Missing without `dir`. */
+  readonly served?: Served | undefined;
   /** Limits for the encodings of collections, by name. */
   readonly limits: Readonly<Record<string, number>>;
   /** Missing if the process belongs to no cluster. */
   readonly cluster?: ClusterFacts | undefined;
+}
+
+/** How long a data directory has been in use, over all runs. It decides between copies of the directory (rule I6). */
+export interface Served {
+  readonly forMs: number;
+  /** The Unix time in milliseconds at the start of this run, minus the duration of all earlier runs. */
+  readonly sinceMs: number;
 }
 
 /** What a process knows of its cluster. Two clusters that meet use it to decide which one continues (rule C16). */
@@ -270,9 +283,16 @@ function readHello(value: unknown): Hello {
     ...(fields.syncsFirst === true && { syncsFirst: true }),
     lostData: fields.lostData === true,
     peersDigest: text(fields, 'peersDigest', DIGEST_LENGTH_MAX),
+    ...(fields.voters !== undefined && { voters: integer(fields, 'voters') }),
+    ...(fields.listeningMs !== undefined && { listeningMs: integer(fields, 'listeningMs') }),
+    ...(fields.served !== undefined && { served: readServed(fieldsOf(fields.served)) }),
     limits: numbers(fields, 'limits'),
     ...(fields.cluster !== undefined && { cluster: readClusterFacts(fieldsOf(fields.cluster)) }),
   };
+}
+
+function readServed(fields: Record<string, unknown>): Served {
+  return { forMs: integer(fields, 'forMs'), sinceMs: integer(fields, 'sinceMs') };
 }
 
 function readClusterFacts(fields: Record<string, unknown>): ClusterFacts {

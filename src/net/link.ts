@@ -25,7 +25,6 @@ import { TLSSocket } from 'node:tls';
 import { clearInterval, performance, setInterval } from '../base/timers.js';
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
-import { memberIdOf } from '../raft/configuration.js';
 import type { Heartbeat, HeartbeatReply, MemberId } from '../raft/types.js';
 import { Acceptor } from './acceptor.js';
 import { type Address, formatAddress, parseAddress, parseAddressOrPath } from './address.js';
@@ -117,6 +116,8 @@ export class Link {
   readonly #acceptor: Acceptor;
   #tls: TlsMaterial | undefined;
   #accepted = 0;
+  /** Set once this process has dialed itself. Its own address then leads to no copy, and is not dialed again (rule I6). */
+  #hasReachedItself = false;
   /** Incoming connections that were refused since the last tick. */
   #refusals = 0;
   /** Resolve when connections that received a `bye` are closed. */
@@ -219,7 +220,9 @@ export class Link {
   }
 
   #updatePeers(): void {
-    const targets = this.#options.route?.(this.#targets) ?? this.#targets;
+    const own = this.#hasReachedItself ? this.#options.hello() : undefined;
+    const others = this.#targets.filter(({ name, address }) => name !== own?.name || address !== own.address);
+    const targets = this.#options.route?.(others) ?? others;
     const assigned = assignTargets(targets, this.#peers, (name) => this.#addPeer(name));
     for (const peer of [...this.#peers.keys()]) {
       const target = assigned.get(peer);
@@ -417,17 +420,18 @@ export class Link {
   /** Returns why a process is refused, whether it has connected or was dialed. */
   #refusalFor(hello: Hello): HoldfastError | undefined {
     const own = this.#options.hello();
-    if (hello.runId === own.runId) return new HoldfastError('IO', 'the address leads to this process itself');
-    const id = memberIdOf(hello.incarnation);
-    const isOwn = id === memberIdOf(own.incarnation);
-    const owner = isOwn ? own.name : (this.#connected.get(id)?.name ?? hello.name);
-    if (isOwn || owner !== hello.name) {
-      const text = `its directory is a copy of the one of ${owner}; each process needs its own directory`;
-      return new HoldfastError('FOREIGN', text);
+    if (hello.runId === own.runId) {
+      this.#hasReachedItself = true;
+      return new HoldfastError('IO', 'the address leads to this process itself');
     }
     const refusal = this.#options.checkPeer(hello);
-    if (refusal === undefined) return undefined;
-    return new (refusal.isMutual ? MutualRefusal : HoldfastError)(refusal.code, refusal.message);
+    if (refusal !== undefined)
+      return new (refusal.isMutual ? MutualRefusal : HoldfastError)(refusal.code, refusal.message);
+    // `checkPeer` knows only the processes that are up. Two links with one id would overwrite each other in `#connected`.
+    const twin = [...this.#peers.keys()].find(({ name, process }) => {
+      return name !== hello.name && process?.incarnation === hello.incarnation;
+    });
+    return twin && new HoldfastError('IO', `${twin.name} is connected with the same id`);
   }
 
   #tick(): void {

@@ -1,6 +1,5 @@
 import { clearTimeout, setTimeout } from '../base/timers.js';
 import { HoldfastError, protocolError } from '../errors.js';
-import { limits } from '../limits.js';
 import { memberIdOf } from '../raft/configuration.js';
 import type { Heartbeat, HeartbeatReply, MemberId } from '../raft/types.js';
 import type { Address } from './address.js';
@@ -67,7 +66,6 @@ export class PeerLink {
   /** Expires when heartbeats and their replies have stopped. */
   #stallTimer: NodeJS.Timeout | undefined;
   #up = false;
-  readonly #supersededRuns: string[] = [];
   /** Frames received on `control` before `bulk` was established. */
   #earlyFrames: Frame[] = [];
 
@@ -194,19 +192,13 @@ export class PeerLink {
       return fits ? undefined : new HoldfastError('IO', 'the control connection has ended');
     }
     const isDecided = current === undefined && this.holds(hello) && decides(this.#host.hello(), hello);
-    if (isOlder || isDecided) return new HoldfastError('IO', 'another connection was faster');
-    return this.#refusalForRun(hello);
+    return isOlder || isDecided ? new HoldfastError('IO', 'another connection was faster') : undefined;
   }
 
   #refusalForDialed(role: PeerConnection, hello: Hello): HoldfastError | undefined {
     if (role === 'bulk' && hello.runId !== this.#hello?.runId)
       return new HoldfastError('IO', 'the control connection leads to another process');
-    return this.#host.refusalFor(hello) ?? this.#refusalForRun(hello);
-  }
-
-  #refusalForRun({ runId }: Hello): HoldfastError | undefined {
-    if (!this.#supersededRuns.includes(runId)) return undefined;
-    return new HoldfastError('FOREIGN', `a newer process of peer ${this.name} has connected`);
+    return this.#host.refusalFor(hello);
   }
 
   /** Adds a connection after its handshake. A control connection replaces the current connections. */
@@ -215,7 +207,8 @@ export class PeerLink {
     if (role === 'control') {
       this.#drop(undefined, connection);
       this.#accepted = this.#host.accepted();
-      this.#setProcess(hello);
+      this.#hello = hello;
+      this.#id = memberIdOf(hello.incarnation);
     } else {
       this.#bulk = connection;
       this.#setUp(hello);
@@ -231,16 +224,6 @@ export class PeerLink {
         if (connection === this.#control || connection === this.#bulk) this.#fail(error);
       },
     };
-  }
-
-  #setProcess(hello: Hello): void {
-    const last = this.#hello;
-    if (last?.incarnation === hello.incarnation && last.runId !== hello.runId) {
-      this.#supersededRuns.push(last.runId);
-      if (this.#supersededRuns.length > limits.linkSupersededRunsMax) this.#supersededRuns.shift();
-    }
-    this.#hello = hello;
-    this.#id = memberIdOf(hello.incarnation);
   }
 
   #setUp(hello: Hello): void {

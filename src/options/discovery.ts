@@ -62,6 +62,10 @@ export function checkDiscovery(source: PeerSource, values: Values) {
     throw new TypeError(
       'copies needs peers with names, or statefulSet, because shards are placed on the names of members',
     );
+  if (values.replaceAfterMs !== undefined)
+    throw new TypeError(
+      'replaceAfterMs needs peers with names; without names, a spare replaces a dead voter within seconds',
+    );
   const isConstant = source.kind === 'addresses';
   if (isConstant && role === 'member' && source.addresses.length < voters) {
     const reason = `a new or restored cluster waits for ${voters} voters, but peers lists only ${source.addresses.length}`;
@@ -70,7 +74,6 @@ export function checkDiscovery(source: PeerSource, values: Values) {
   return {
     voters,
     listLagMs: values.listLagMs ?? (isConstant ? 0 : DISCOVERY_DEFAULTS.listLagMs),
-    replaceAfterMs: values.replaceAfterMs ?? DISCOVERY_DEFAULTS.replaceAfterMs,
     listen: listenOf(source, values),
   };
 }

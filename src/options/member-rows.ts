@@ -10,7 +10,6 @@ const DATA = ['data'] as const;
 export const DISCOVERY_DEFAULTS = {
   voters: 3,
   listLagMs: 60_000,
-  replaceAfterMs: 30_000,
   port: 7600,
 } as const;
 

@@ -130,8 +130,7 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
   insecure?: boolean | undefined;
   /**
    * Time in milliseconds after which a spare takes the vote of a member that is away. A spare is a running process
-   * that is neither a member nor a replica. The same on every peer. Default: never, or 30,000 if `peers` has
-   * no names.
+   * that is neither a member nor a replica. The same on every peer. Needs `peers` with names. Default: never.
    */
   replaceAfterMs?: Duration | undefined;
   /**

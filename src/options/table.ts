@@ -8,7 +8,7 @@
 import { limits } from '../limits.js';
 import { checkLimits } from '../native/collection-limits.js';
 import { BACKUP_OPTIONS } from './backup-rows.js';
-import { DISCOVERY_DEFAULTS, DISCOVERY_OPTIONS, STATEFUL_SET_OPTIONS } from './member-rows.js';
+import { DISCOVERY_OPTIONS, STATEFUL_SET_OPTIONS } from './member-rows.js';
 import type { OpenOptions } from './open.js';
 import type { RespOptions } from './resp.js';
 import type { RowsOf, StoreKind } from './rows.js';
@@ -410,10 +410,10 @@ export const OPTIONS = {
   },
   replaceAfterMs: {
     kind: kind.milliseconds(1_000, HUGE),
-    defaultText: `never, or ${DISCOVERY_DEFAULTS.replaceAfterMs / 1000} s if \`peers\` has no names`,
+    defaultText: 'never',
     stores: DATA,
     flag: '--replace-after-ms',
-    help: 'milliseconds that a member may be away before a spare process takes its vote',
+    help: 'milliseconds that a named member may be away before a spare process takes its vote',
     details: 'See [Change the members](../operations/members.md#change-the-members)',
   },
   rollbackWindowMs: {

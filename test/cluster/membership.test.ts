@@ -27,6 +27,7 @@ interface PeerOptions {
   readonly founding?: FoundingRecord | undefined;
   readonly role?: PeerRole;
   readonly lostData?: boolean;
+  readonly servedMs?: number;
   readonly isServing?: () => boolean;
   /** Whether its list has had each other process for longer than the lag. */
   readonly listsOthers?: boolean;
@@ -35,7 +36,7 @@ interface PeerOptions {
 }
 
 const peer = (name: string, incarnation: string, options: PeerOptions = {}): Peer => {
-  const { founding, role = 'member', lostData = false, isServing = () => true } = options;
+  const { founding, role = 'member', lostData = false, servedMs = 0, isServing = () => true } = options;
   const self = PEERS.find((other) => other.name === name) ?? { name, address: '' };
   const stored: FoundingRecord[] = [];
   const founded: FoundingRecord[] = [];
@@ -49,6 +50,8 @@ const peer = (name: string, incarnation: string, options: PeerOptions = {}): Pee
     isServing,
     isDurable: false,
     running: () => MEMBERS,
+    served: () => ({ forMs: servedMs, sinceMs: 1e9 - servedMs }),
+    relationTo: () => 'own',
     isLongListed: () => options.listsOthers ?? false,
     incarnation,
     runId: hex('9'),
@@ -144,7 +147,9 @@ describe('joining a cluster', () => {
     for (const joining of [peer('c', hex('f')), peer('x', hex('e'), { role: 'replica' })]) {
       expect(b.membership.checkPeer(hello(joining))).toBeUndefined();
       b.membership.up(hello(joining));
+      joining.membership.up(hello(b));
       joining.membership.received(memberIdOf(hex('2')), founding);
+      joining.membership.join();
       expect(joining.founded).toEqual([founding]);
     }
   });
@@ -169,6 +174,7 @@ describe('joining a cluster', () => {
     other.membership.up(hello(b));
     expect(other.membership.sharesCluster(id)).toBe(false);
     other.membership.received(id, founding);
+    other.membership.join();
     expect(other.membership.helloOf(id)).toBeUndefined();
     expect(other.stored).toEqual([]);
   });
@@ -177,8 +183,52 @@ describe('joining a cluster', () => {
     const founding = foundedRecord();
     const b = peer('b', hex('e'));
     b.membership.up(hello(peer('a', hex('1'), { founding })));
+    b.membership.up(hello(peer('c', hex('f'))));
     b.membership.received(memberIdOf(hex('f')), { ...founding, clusterId: hex('d') });
+    b.membership.join();
     expect(b.stored).toEqual([]);
+  });
+});
+
+describe('of two processes with copies of one directory (I6)', () => {
+  const founding = foundedRecord();
+  const copy = (served: number, isServing: boolean, record = founding) => {
+    const process = peer('a', hex('1'), { founding: record, isServing: () => isServing });
+    return hello(process, { runId: hex('8'), served: { forMs: served, sinceMs: 1e9 - served } });
+  };
+  const original = (isServing: boolean, record = founding) =>
+    peer('a', hex('1'), { founding: record, isServing: () => isServing, servedMs: 60_000 });
+
+  it.each([
+    [true, 30_000, true, []],
+    [true, 90_000, true, ['FOREIGN']],
+    [true, 90_000, false, []],
+    [false, 30_000, true, ['FOREIGN']],
+  ])(
+    'one with a majority (%s) meets one that has served %d ms (majority: %s)',
+    (own, ms, other, failures) => {
+      const process = original(own);
+      expect(process.membership.checkPeer(copy(ms, other))).toMatchObject({
+        code: 'FOREIGN',
+        isMutual: true,
+      });
+      expect(process.failures).toEqual(failures);
+    },
+  );
+
+  it('the recovered one continues, although the other one has served longer', () => {
+    const recovered = original(true, recoveredFounding(founding, MEMBERS.slice(0, 1)));
+    recovered.membership.checkPeer(copy(90_000, true));
+    expect(recovered.failures).toEqual([]);
+  });
+
+  it('a third process refuses the second one, and one with another name (TR18)', () => {
+    const b = peer('b', hex('2'), { founding });
+    expect(b.membership.checkPeer({ ...copy(0, true), name: 'd' })?.message).toContain('is a copy');
+    b.membership.up(hello(original(true)));
+    expect(b.membership.checkPeer(copy(0, true))?.message).toContain('is still connected');
+    b.membership.down(memberIdOf(hex('1')));
+    expect(b.membership.checkPeer(copy(0, true))).toBeUndefined();
   });
 });
 

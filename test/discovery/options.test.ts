@@ -31,8 +31,12 @@ describe('peers without names', () => {
   ])('can be %s', (given, peerSource, port, listLagMs) => {
     const settings = structuredClone(workerSettingsOf(check({ peers: given })));
     expect(settings).toMatchObject({ peerSource, listLagMs, listen: onAll(port), isDiscovered: true });
-    expect(settings).toMatchObject({ voters: 3, replaceAfterMs: 30_000, readLeases: true });
+    expect(settings).toMatchObject({ voters: 3, readLeases: true });
     expect(settings.peers).toEqual([{ name: settings.self.name, address: '' }]);
+  });
+
+  test('contradict replaceAfterMs', () => {
+    expect(() => check({ peers, replaceAfterMs: 5_000 })).toThrow('replaceAfterMs needs peers with names');
   });
 
   test('can be set by variables', () => {

@@ -235,40 +235,17 @@ describe('link refuses', () => {
     await until(() => a.link.isUp(3));
   });
 
-  it('a process with a copy of the directory of another process', async () => {
+  it('a second name with the id of a connected process', async () => {
     const peers = await members(3);
     const a = makePeer(peers, 1, { peers: [] });
-    const b = makePeer(peers, 2, { peers: [] });
-    await pairOf(a, b);
-    const dialed = peers.slice(0, 1);
-    const options = { peers: dialed, listen: undefined };
-    const twin = makePeer(peers, 4, { ...options, hello: () => helloOf(1) });
-    const copyOfA = makePeer(peers, 3, { ...options, hello: () => helloOf(1, { name: 'c' }) });
-    await pairOf(twin, copyOfA);
-    await until(() => twin.refused.length > 0 && copyOfA.refused.length > 0);
-    expect(twin.refused[0]?.error.message).toMatch(/its directory is a copy of the one of a/);
-    expect(copyOfA.refused[0]?.error.message).toMatch(/its directory is a copy of the one of a/);
-    a.link.setPeers(peers.slice(1, 2));
+    await pairOf(a, makePeer(peers, 2, { peers: peers.slice(0, 1) }));
     await until(() => a.link.isUp(2));
-    const copyOfB = makePeer(peers, 3, { ...options, hello: () => helloOf(2, { name: 'd' }) });
-    await copyOfB.link.start();
-    await until(() => copyOfB.refused.length > 0);
-    expect(copyOfB.refused[0]?.error.message).toMatch(/its directory is a copy of the one of b/);
+    const hello = () => helloOf(2, { name: 'd' });
+    const twin = makePeer(peers, 3, { peers: peers.slice(0, 1), listen: undefined, hello });
+    await twin.link.start();
+    await until(() => twin.link.lastErrors().get('a') !== undefined);
+    expect(twin.link.lastErrors().get('a')).toMatch(/b is connected with the same id/);
     expect(a.events).toEqual(['up 2']);
-  });
-
-  it('an older run of a process when a newer one has been seen', async () => {
-    const peers = await members(2);
-    const b = makePeer(peers, 2);
-    const old = makePeer(peers, 1);
-    await pairOf(old, b);
-    await until(() => b.link.isUp(1));
-    const newer = makePeer(peers, 1, { listen: undefined });
-    await newer.link.start();
-    await until(() => newer.link.isUp(2));
-    await until(() => old.refused.length > 0);
-    expect(old.refused[0]?.error.message).toMatch(/a newer process of peer a/);
-    expect(newer.link.isUp(2)).toBe(true);
   });
 
   it('to listen on a port that is in use, and names the port', async () => {

@@ -113,6 +113,11 @@ export class DiscoveredList implements PeerList {
     return this.#reader.constant;
   }
 
+  get isProbed(): boolean {
+    const all = [...this.#listed.values()];
+    return this.answer !== undefined && all.every(({ probedAtMs }) => Number.isFinite(probedAtMs));
+  }
+
   /** Begins to read the list. The `Link` should listen already, so that the first probe finds this process. */
   start(): void {
     if (this.#isClosed || this.#stopTicks !== undefined) return;
@@ -244,17 +249,18 @@ export class DiscoveredList implements PeerList {
     return client.hello;
   }
 
-  #found(listed: Listed, { name, incarnation, runId }: Hello): void {
+  #found(listed: Listed, { name, incarnation, runId, listeningMs = 0 }: Hello): void {
     const id = memberIdOf(incarnation);
     listed.error = undefined;
     if (listed.process?.runId === runId) return;
     // A process with `dir` keeps its id when it restarts at another address. Its old address would look connected, and
-    // the next process there would never be found.
-    for (const other of this.#listed.values()) {
+    // the next process there would never be found. But another process with our own id is a copy (rule I6), and must stay.
+    for (const other of runId === this.#deps.runId ? [] : this.#listed.values()) {
       if (other.process?.id === id && ![runId, this.#deps.runId].includes(other.process.runId))
         other.process = undefined;
     }
-    listed.process = { id, name, runId, sinceMs: this.#clock.now() };
+    const nowMs = this.#clock.now();
+    listed.process = { id, name, runId, sinceMs: nowMs, startedAtMs: nowMs - listeningMs };
   }
 
   /**

@@ -27,6 +27,8 @@ export interface PeerList {
   readonly problem: string | undefined;
   /** The address of this process. Empty until the process has found itself in the list. It never changes afterwards. */
   readonly ownAddress: string;
+  /** Whether there is an answer, and each of its addresses has been probed at least once. Names need no probe. */
+  readonly isProbed: boolean;
   /** The other processes of the list, to which this one connects. */
   targets(): readonly LinkTarget[];
   /** Returns the process that has proved the secret at a discovered address, which can be this one. */
@@ -42,6 +44,8 @@ export interface FoundProcess {
   readonly id: MemberId;
   /** Since when each answer has had this address, with this process behind it. By the lease clock. */
   readonly sinceMs: Milliseconds;
+  /** When the process began to listen, at the latest. By the lease clock. */
+  readonly startedAtMs: Milliseconds;
 }
 
 /** The list of the option `peers` with names and addresses. Each process knows its own address, and states it to the others. */
@@ -49,6 +53,7 @@ export class FixedList implements PeerList {
   readonly fixed: readonly LinkPeer[];
   readonly constant: readonly string[];
   readonly problem = undefined;
+  readonly isProbed = true;
   readonly ownAddress: string;
   readonly #clock: Pick<Clock, 'now'>;
 

@@ -16,6 +16,8 @@ export type KnownProcess = Member & Pick<PeerInfo, 'isEmpty' | 'isReplica'>;
 /** The sources of the members, from the options to the log. */
 export class KnownMembers {
   readonly #self: Member;
+  readonly #listen: string | undefined;
+  readonly #isRestarted: boolean;
   readonly #list: Pick<PeerList, 'fixed' | 'targets'>;
   /** From the directory or the founding record. */
   #stored: readonly Member[] | undefined;
@@ -25,8 +27,18 @@ export class KnownMembers {
   /** The newest members in that log. They differ from `committed` during a change. */
   expected: Configuration | undefined;
 
-  /** @param stored - The members at the end of the last run. Empty if there was none. */
-  constructor(self: Member, list: Pick<PeerList, 'fixed' | 'targets'>, stored: readonly Member[]) {
+  /**
+   * @param stored - The members at the end of the last run. Empty if there was none.
+   * @param listen - The address to which this process is bound, if any.
+   */
+  constructor(
+    self: Member,
+    list: Pick<PeerList, 'fixed' | 'targets'>,
+    stored: readonly Member[],
+    listen?: string,
+  ) {
+    this.#listen = listen;
+    this.#isRestarted = stored.length > 0;
     this.#self = self;
     this.#list = list;
     this.#stored = stored.length > 0 ? stored : undefined;
@@ -66,8 +78,7 @@ export class KnownMembers {
 
   /**
    * Called when a connection has closed. A process without a cluster forgets the members that `id` has
-   * reported. That cluster may have ended, and this process would otherwise keep dialing its members and
-   * waiting for them.
+   * reported. That cluster may have ended, and this process would otherwise keep waiting for its members.
    */
   down(id: MemberId): void {
     if (this.#stored === undefined && this.#heard?.from === id) this.#heard = undefined;
@@ -80,22 +91,33 @@ export class KnownMembers {
    * @param needsList - Whether it also counts afterwards, because any listed process can get a vote or hold a roll call.
    */
   targets(needsList: boolean): LinkTarget[] {
-    const listed = this.committed && !needsList ? [] : this.#list.targets();
-    const members = [this.newest, this.expected].flatMap((configuration) => configuration?.members ?? []);
+    // I6: a single member keeps dialing its list, where copies of its directory may run.
+    const isInCluster = this.committed !== undefined && this.committed.members.length > 1;
+    const listed = isInCluster && !needsList ? [] : this.#list.targets();
+    // I5: members that an empty process has only heard of may belong to another application.
+    const known = this.#stored === undefined ? [] : [this.newest, this.expected];
+    const members = known.flatMap((configuration) => configuration?.members ?? []);
     // A discovered member is where the list has found it, and not where it was when it got its vote.
-    const all = [...listed, ...members.filter((member) => listed.every(({ id }) => id !== member.id))];
-    const byAddress = new Map(all.map((target) => [`${target.name} ${target.address}`, target]));
-    return [...byAddress.values()].filter((target) => !this.#isSelf(target));
+    const elsewhere = members.filter((member) => listed.every(({ id }) => id !== member.id));
+    const all = [
+      ...listed.filter((target) => target.id !== undefined || target.name !== this.#self.name),
+      ...elsewhere.filter((member) => !this.#isSelf(member)),
+    ];
+    return [...new Map(all.map((target) => [`${target.name} ${target.address}`, target])).values()];
   }
 
   /**
-   * Whether this process must not connect to the target, because that would reach itself. A target with the
-   * same name is another process if it has a vote and a different address. A successor has to connect to it,
-   * because it may be the leader (rule C14).
+   * Whether dialing a member would only reach this process.
+   *
+   * A member with our name is another process if it has a vote and a different address. Its successor has to connect to
+   * it, because it may be the leader (rule C14). A member with our id can be the process whose directory ours was copied
+   * from (rule I6). So a restarted named peer dials its own address too, unless it is bound to exactly that address.
    */
-  #isSelf({ name, address, id = 0 }: LinkTarget): boolean {
+  #isSelf({ name, address, id }: Member): boolean {
     const self = this.#self;
-    return id === self.id || (name === self.name && (id === 0 || address === self.address));
+    if (id === self.id)
+      return !this.#isRestarted || this.#list.fixed === undefined || address === this.#listen;
+    return name === self.name && (id === 0 || address === self.address);
   }
 
   /**

@@ -47,9 +47,13 @@ export function listingOf(
  * stops the old processes as soon as the new ones are open. If those could not get a vote yet, the last old one would end
  * with the only vote.
  */
-export function listedByMs(listing: Listing, { listLagMs }: ListOptions, startedAtMs: Milliseconds) {
-  const waits = listing.isTrusted && listing.address === '';
-  return waits ? startedAtMs + listLagMs + OWN_ADDRESS_MS : undefined;
+export function listedByMs(listing: Listing, options: ListOptions, startedAtMs: Milliseconds) {
+  return listing.isTrusted && listing.address === '' ? caughtUpByMs(options, startedAtMs) : undefined;
+}
+
+/** Returns the time by which the list shows what was true at `sinceMs`, and its addresses have been probed. */
+export function caughtUpByMs({ listLagMs }: ListOptions, sinceMs: Milliseconds): Milliseconds {
+  return sinceMs + listLagMs + OWN_ADDRESS_MS;
 }
 
 /** Checks the listing of another process. Throws `PROTOCOL` if it is malformed. */

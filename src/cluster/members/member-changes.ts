@@ -31,7 +31,7 @@ import { remedyOf } from './remedy.js';
 import { type RunningProcess, Succession } from './succession.js';
 
 const DONE: MemberReply = { done: true };
-/** C8: after this number of election timeouts without a connection, a voter without a directory is taken for dead. */
+/** C8: after this number of election timeouts without a connection, a voter is given up, unless its vote is kept for its name. */
 const DEAD_AFTER_TIMEOUTS = 4;
 
 /** Dependencies of {@link MemberChanges}. */
@@ -138,16 +138,21 @@ export class MemberChanges {
   }
 
   /** Returns what `open()` and `close()` wait for. */
-  status(): Pick<HostStatus, 'standing' | 'unlisted' | 'revision' | 'hasMajority' | 'awaitsVoter'> {
+  status(): Pick<
+    HostStatus,
+    'standing' | 'unlisted' | 'givenUp' | 'revision' | 'hasMajority' | 'awaitsVoter'
+  > {
     const { host, self, network } = this.#deps;
     const { commit, leader } = host.raft.status();
     const committed = host.raft.configurationAt(commit);
     const isConnected = (id: MemberId) => Number(id === self.id || network.isUp(id));
     const standing = this.standingIn(committed);
+    const givenUp = host.leads ? this.#givenUp : [];
     const unlisted =
       standing === 'spare' && this.succession(committed).whyUnlisted(({ id }) => id === self.id);
     return {
       ...(unlisted && { unlisted }),
+      ...(givenUp.length > 0 && { givenUp }),
       standing,
       revision: committed.outgoing.length === 0 ? revisionOf(committed) : 0,
       hasMajority: network.isUp(leader) || quorumOf(host.raft.members.configuration, isConnected) === 1,
@@ -159,6 +164,9 @@ export class MemberChanges {
     if (!host.ready) return 'joining';
     const { outgoing, members } = committed;
     const member = members.find(({ name }) => name === self.name);
+    // I6: the only voter needs nobody else to serve, so each copy of its directory would open too.
+    const isOnlyVoter = isDeepStrictEqual(votersOf(committed), [self.id]);
+    if (isOnlyVoter && !this.#deps.isVolatile && network.isCheckingForClones) return 'joining';
     // A new voter counts only after the second entry of its change, so `open()` does not resolve on a joint
     // one (rule C13).
     if (member?.id === self.id)
@@ -353,24 +361,34 @@ export class MemberChanges {
   }
 
   protected succession(configuration = this.#deps.host.raft.members.configuration): Succession {
-    const { network, host, clock, voters, isVolatile = false } = this.#deps;
-    const now = clock.now();
+    const { network, host, voters, isVolatile = false } = this.#deps;
     return new Succession(configuration, {
       self: this.#self,
       stays: this.stays,
       connected: network.connected.values(),
       voters,
       isVolatile,
-      passesToSpares: voters !== undefined || this.#givesUpTheDead,
+      passesToSpares: this.#givesUpTheDead,
       hasData: (id) => isCurrent(host.raft, id),
-      isOverdue: ({ name }) => now - (this.#awaySinceMs.get(name) ?? now) >= this.#patienceMs,
+      isOverdue: ({ name }) => this.#givenUp.includes(name),
     });
   }
 
-  /** C8: whether the vote of a process that has ended goes to any spare at once. `recovery: 'manual'` keeps it for its name. */
+  /** C8: the names of the members that have been away for too long. A follower hears them from its leader. */
+  get #givenUp(): readonly string[] {
+    const { host, network, clock } = this.#deps;
+    if (!host.leads) return network.connected.get(host.raft.leader)?.givenUp ?? [];
+    const overdue = [...this.#awaySinceMs].filter(([, sinceMs]) => clock.now() - sinceMs >= this.#patienceMs);
+    return overdue.map(([name]) => name);
+  }
+
+  /**
+   * C8: whether the vote of a process that has exited goes to any spare. Named peers keep it for the name instead if they have
+   * `dir` or `recovery: 'manual'`. A discovered directory may die with its pod, so it is not waited for.
+   */
   get #givesUpTheDead(): boolean {
     const { isVolatile = false, voters, network } = this.#deps;
-    return isVolatile && (voters !== undefined || network.listing?.isTrusted === true);
+    return voters !== undefined || (isVolatile && network.listing?.isTrusted === true);
   }
 
   /** C8: how long a member may be away before it is given up. */

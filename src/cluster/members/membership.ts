@@ -1,9 +1,10 @@
 /**
- * Decides which processes belong to the cluster, founds it, and admits new processes (rules I1 to I3, C4).
+ * Decides which processes belong to the cluster, founds it, and admits new processes (rules I1 to I6, C4).
  *
  * A cluster is founded once, by the winner of a roll call among processes that belong to no cluster. It creates the
- * founding record, with a cluster id and the first voters. A process without a record that meets a working cluster receives
- * the record of this cluster. It follows the logs without a vote, until it receives one from the leaders (`member-changes.ts`).
+ * founding record, with a cluster id and the first voters. A process without a record that meets a working cluster is offered
+ * the record of this cluster, and accepts it if that is the cluster in its option `peers`.
+ * It follows the logs without a vote, until it receives one from the leaders (`member-changes.ts`).
  *
  * A process that may have lost its data founds no cluster, and keeps its files until it receives the record (rule C10).
  */
@@ -11,12 +12,14 @@
 import { HoldfastError } from '../../errors.js';
 import { versionError } from '../../log/entry-version.js';
 import { copiesText, differingLimit, type FoundingLimits, type FoundingRecord } from '../../log/identity.js';
-import { type ClusterFacts, type Hello, zeroId } from '../../net/handshake.js';
+import { type ClusterFacts, type Hello, type Served, zeroId } from '../../net/handshake.js';
 import type { LinkPeer, Refusal } from '../../net/link.js';
 import { isNew, type Member, memberIdOf } from '../../raft/configuration.js';
 import { majority } from '../../raft/quorum.js';
 import type { MemberId } from '../../raft/types.js';
+import { clonedDirectoryError, cloneRefusal, joinedCloneError, prevails } from './cloned-directory.js';
 import { filledUp } from './diversity.js';
+import type { Relation } from './own-cluster.js';
 import { hasListed, leftBehindError, memberDigest, reasonToYield } from './rival-clusters.js';
 
 const SAME_OPTION = 'Start each process with the value that the cluster had at its first start';
@@ -27,11 +30,13 @@ const LISTED_RIVAL =
 
 /** Dependencies of a {@link Membership}, with the facts that it repeats in each handshake. */
 export interface MembershipDeps
-  extends Omit<Hello, 'clusterId' | 'name' | 'address' | 'clusterVersion' | 'cluster'> {
+  extends Omit<Hello, 'clusterId' | 'name' | 'address' | 'clusterVersion' | 'cluster' | 'served'> {
   /** Returns this process. With discovery, it learns its address only after its start. */
   readonly self: () => LinkPeer;
-  /** With discovery, the option `voters`. Otherwise all founders vote. */
-  readonly voters?: number | undefined;
+  /** Returns how long the directory of this process has been in use, or undefined without one. */
+  readonly served: () => Served | undefined;
+  /** I5: judges the cluster of these connected processes by the option `peers`. */
+  readonly relationTo: (processes: readonly MemberId[], hasSamePeers: boolean) => Relation;
   /** Whether this process has a directory. */
   readonly isDurable: boolean;
   /** Limits for the encodings of collections, by name. */
@@ -68,10 +73,16 @@ export class Membership {
   readonly #connected = new Map<MemberId, Hello>();
   /** The connected processes that were sent the founding record. */
   readonly #admitted = new Set<MemberId>();
+  /** The founding records that connected processes have offered, while this process has none. */
+  readonly #offers = new Map<MemberId, FoundingRecord>();
   /** The names of members that belonged to another cluster when they were last reached. */
   readonly #foreignMembers = new Set<string>();
   /** C16: each process that was refused for its cluster, and is still listed. */
   readonly #rivals = new Map<MemberId, { readonly hello: Hello; isReported: boolean }>();
+  /** I6: whether this process was the only voter when it first admitted another one. */
+  #hasAdmittedAlone: boolean | undefined;
+  /** I6: whether this process has lost against a copy of its directory. */
+  #hasYielded = false;
   #hasListened = false;
   #founding: FoundingRecord | undefined;
   #version = 0;
@@ -95,11 +106,37 @@ export class Membership {
    * Whether this process takes part in a founding now.
    *
    * A listed process with a record prevents a founding, because it takes no part in the roll call. A connected voter does
-   * so even if it is not listed, because a new cluster would hide its data. An unlisted replica or spare must not (rule C15).
+   * so even if it is not listed, because a new cluster would hide its data. An unlisted replica or spare must not (rule C15),
+   * and neither must a voter of another application that has dialed a reused address (rule I5).
    */
   get mayFound(): boolean {
     if (this.hasRecord || !this.#hasListened || this.#deps.lostData) return false;
-    return [...this.#connected.values()].every(({ cluster }) => !cluster?.isVoter);
+    return this.#clustersWithVoters().every((clusterId) => this.#relationTo(clusterId) === 'foreign');
+  }
+
+  /** Returns the ids of the clusters of which a voter is connected. */
+  #clustersWithVoters(): string[] {
+    const voters = [...this.#connected.values()].filter(({ cluster }) => cluster?.isVoter);
+    return [...new Set(voters.map(({ clusterId }) => clusterId))];
+  }
+
+  /** I5: whether the option `peers` describes this cluster, as far as its connected processes show. */
+  isOwnCluster(clusterId: string): boolean {
+    return this.#relationTo(clusterId) === 'own';
+  }
+
+  #relationTo(clusterId: string): Relation {
+    const processes = [...this.#connected].filter(([, hello]) => hello.clusterId === clusterId);
+    const hasSamePeers = processes.some(([, { peersDigest }]) => peersDigest === this.#deps.peersDigest);
+    return this.#deps.relationTo(
+      processes.map(([id]) => id),
+      hasSamePeers,
+    );
+  }
+
+  /** The connected processes whose founding record this process has not accepted. */
+  get offeredBy(): MemberId[] {
+    return [...this.#offers.keys()];
   }
 
   /** The id of the cluster, or {@link zeroId}. */
@@ -115,7 +152,7 @@ export class Membership {
   /** Returns the identity of this process for a handshake. */
   hello(): Hello {
     const { self, role, lostData, incarnation, runId, shards, peersDigest, limits } = this.#deps;
-    const { copies, zone, syncsFirst, isDurable } = this.#deps;
+    const { copies, zone, syncsFirst, isDurable, voters } = this.#deps;
     const { clusterId } = this;
     const process = { ...self(), role, lostData, incarnation, runId };
     const clusterVersion = Math.max(this.#version, this.#founding?.version ?? 0);
@@ -130,6 +167,8 @@ export class Membership {
       ...(isDurable && { isDurable }),
       ...(syncsFirst && { syncsFirst }),
       peersDigest,
+      voters,
+      served: this.#deps.served(),
       limits,
       cluster: this.#founding && this.#facts(this.#founding),
     };
@@ -184,8 +223,11 @@ export class Membership {
 
   /** Returns why a process is refused, or undefined if it is accepted. */
   checkPeer(hello: Hello): Refusal | undefined {
-    const { shards, copies, limits, peersDigest } = this.#deps;
+    const { shards, copies, limits, peersDigest, voters } = this.#deps;
+    // A recovery keeps the incarnation, so C16 must decide between a recovered directory and its old self.
     if (this.#isForeign(hello)) return this.meetRival(hello);
+    const cloned = this.#checkDirectory(hello);
+    if (cloned !== undefined) return cloned;
     if (hello.shards !== shards)
       return foreign(hello, `has shards: ${hello.shards}, not ${shards}. ${SAME_OPTION}`);
     if (hello.copies !== copies)
@@ -211,9 +253,38 @@ export class Membership {
     const bothFound = isFounding && canFound(hello) && canFound(this.#deps);
     if (bothFound && this.#hasEmptyNamesake(hello))
       return foreign(hello, 'runs twice; at the first start, each process needs its own name');
-    return bothFound && hello.peersDigest !== peersDigest
-      ? foreign(hello, 'has a different list of peers, so the two cannot form a cluster')
-      : this.#checkVersions(hello);
+    if (bothFound && hello.peersDigest !== peersDigest)
+      return foreign(hello, 'has a different list of peers, so the two cannot form a cluster');
+    if (bothFound && hello.voters !== voters)
+      return foreign(hello, `has voters: ${hello.voters}, not ${voters}, so the two cannot form a cluster`);
+    return this.#checkVersions(hello);
+  }
+
+  /** I6: refuses a process that was started from a copy of a directory. Stops this process if it is that copy. */
+  #checkDirectory(hello: Hello): Refusal | undefined {
+    if (hello.incarnation === this.#deps.incarnation) {
+      const own = this.hello();
+      if (prevails(own, hello)) return { ...cloneRefusal(hello, own), isMutual: true };
+      this.#deps.fail(clonedDirectoryError(own, hello));
+      // As the only voter, this process has written a history of its own. The processes that it has admitted have that
+      // history under the same cluster id, and would mix it into the cluster of the winner.
+      const followers = this.#hasAdmittedAlone ? [...this.#admitted] : [];
+      this.#admitted.clear();
+      this.#hasYielded = true;
+      for (const id of followers) this.#deps.disconnect(id, joinedCloneError(hello));
+      return { ...cloneRefusal(own, hello), isMutual: true };
+    }
+    const id = memberIdOf(hello.incarnation);
+    // The original may be down, while its copy is started under another name. Only a single store may change its name.
+    const members = this.hasRecord ? this.#deps.members() : [];
+    const member = members.length > 1 ? members.find((one) => one.id === id) : undefined;
+    if (member !== undefined && member.name !== hello.name) return cloneRefusal(hello, member);
+    // The connected run keeps its connection until the two have settled which one continues. A restart looks the same until
+    // the connection of the previous run has closed, so the code `IO` makes the process retry soon.
+    const connected = this.#connected.get(id);
+    if (connected === undefined || connected.runId === hello.runId) return undefined;
+    const reason = `another process with the directory of ${hello.name}, or with a copy of it, is still connected`;
+    return { code: 'IO', message: reason };
   }
 
   #isForeign({ clusterId }: Hello): boolean {
@@ -333,15 +404,21 @@ export class Membership {
     if (founding === undefined) return;
     for (const [id, hello] of this.#connected) {
       if (hello.clusterId !== zeroId || this.#admitted.has(id) || !isAdmitted(id)) continue;
+      const voters = this.#deps.members().filter((member) => member.id !== 0);
+      this.#hasAdmittedAlone ??= voters.every((voter) => voter.id === memberIdOf(this.#deps.incarnation));
       this.#admitted.add(id);
       this.#deps.send(id, founding);
     }
   }
 
-  /** A process is no longer connected. */
-  down(peer: MemberId): void {
+  /** A process is no longer connected. `reason` is the error with which either side has closed the connection. */
+  down(peer: MemberId, reason?: HoldfastError): void {
+    // I6: the process that has admitted this one has turned out to run on a copy of a directory.
+    if (reason?.code === 'LOST_STATE' && !this.#hasYielded && this.sharesCluster(peer))
+      this.#deps.fail(reason);
     this.#connected.delete(peer);
     this.#admitted.delete(peer);
+    this.#offers.delete(peer);
   }
 
   /** An existing cluster has had the time to reach this process, so it takes part in a founding from now on. */
@@ -349,17 +426,31 @@ export class Membership {
     this.#hasListened = true;
   }
 
-  /** Handles a founding record from another process. */
+  /** Notes the founding record that another process has offered. {@link join} decides about it. */
   received(from: MemberId, founding: FoundingRecord): void {
-    // The sender may have just founded a cluster because it has not reached an existing one. If this process
-    // is connected to a voter of that one, it refuses the record, and waits to be admitted there.
-    const knowsOther = [...this.#connected.values()].some(({ clusterId, cluster }) => {
-      return cluster?.isVoter && clusterId !== founding.clusterId && !founding.ancestors?.includes(clusterId);
-    });
     this.stated(from, founding.clusterId);
-    if (this.#founding !== undefined) return;
-    if (!knowsOther) this.#setFounding(founding);
-    else this.#deps.disconnect(from, new HoldfastError('FOREIGN', 'a voter of another cluster is connected'));
+    if (!this.hasRecord && this.#connected.has(from)) this.#offers.set(from, founding);
+  }
+
+  /**
+   * I5: joins an offered cluster if it is the one in the option `peers`, and returns the process that has offered it.
+   * Called again whenever the list or a report changes, because an offer can arrive before the evidence for it.
+   */
+  join(): MemberId | undefined {
+    const accepted = [...this.#offers].find(([, founding]) => this.#mayJoin(founding));
+    if (accepted !== undefined) this.#setFounding(accepted[1]);
+    return accepted?.[0];
+  }
+
+  #mayJoin({ clusterId, members, ancestors }: FoundingRecord): boolean {
+    // The sender may have just bootstrapped a cluster because it could not reach the existing one. While this process is
+    // connected to a voter of the existing cluster, it waits to be admitted there.
+    const others = this.#clustersWithVoters().filter((id) => id !== clusterId && !ancestors?.includes(id));
+    const relations = others.map((id) => this.#relationTo(id));
+    // A record names this process only if this process has voted for the bootstrap.
+    const isFounder = members.some(({ id }) => id === memberIdOf(this.#deps.incarnation));
+    if (isFounder) return relations.every((relation) => relation === 'foreign');
+    return this.isOwnCluster(clusterId) && !relations.includes('own');
   }
 
   /** Continues as a new cluster after a recovery, and ends all contact with the previous one. The record is stored. */
@@ -404,6 +495,7 @@ export class Membership {
     if (founding.version > versions.newest) throw versionError(founding.version, versions, 'the cluster');
     this.#deps.store(founding);
     this.#founding = founding;
+    this.#offers.clear();
     this.#disconnectForeign();
     this.admit();
     this.#deps.founded(founding);

@@ -24,10 +24,10 @@ export function remedyOf(
     network.listProblem === undefined
       ? voters
       : `${voters}. Repair the list of peers first, because no process can take their place without it (${network.listProblem})`;
+  const recover = 'run `holdfast recover --peer` with the address of a process that has the data';
   const { isTrusted, addresses } = network.listing ?? {};
   if (!hasDirectories && isTrusted && absent.every(({ address }) => addresses?.includes(address) ?? true))
-    return `${state}. If they have died, the cluster continues once each address in the option peers answers`;
-  const recover = 'run `holdfast recover --peer` with the address of a process that has the data';
+    return `${state}. If they have died, the cluster continues once they are replaced and each address in the option peers answers. To continue without replacements, ${recover}`;
   return hasDirectories
     ? `${state}. Start them with their previous directories, or if those are lost, ${recover}`
     : `${state}. If they have died, ${recover}`;

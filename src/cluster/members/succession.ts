@@ -129,14 +129,23 @@ export class Succession {
     return this.#processes.filter(({ id }) => ids.includes(id));
   }
 
-  /** C13: whether this process will get a vote as soon as the leader finds it current. */
+  /**
+   * I9: whether this process will get a vote as soon as the leader finds it current.
+   *
+   * A voter that is not connected counts, although the leader gives up on it only a moment later. If its successor reported
+   * ready meanwhile, a rollout would stop the next voter, and the cluster would lose its majority.
+   */
   get isVoteDue(): boolean {
-    const { self } = this.#situation;
+    const { self, passesToSpares, isOverdue, stays } = this.#situation;
     const { members } = this.#configuration;
     if (self.role === 'replica' || this.#whyUnlisted(self) !== undefined) return false;
     const own = members.find(({ name }) => name === self.name);
     if (own !== undefined) return this.isVacant(own);
-    return votersOf({ members }).filter((id) => !this.#passesOn(id)).length < (this.#wantedVotes ?? 0);
+    const vacant = members.filter((member) => this.isVacant(member));
+    const wanted = this.#wantedVotes;
+    if (wanted !== undefined) return members.length - vacant.length < wanted;
+    const isForSpares = (member: Member) => !isNew(member) && stays(member) && !this.processOf(member.name);
+    return vacant.some((member) => isForSpares(member) && (passesToSpares || isOverdue(member)));
   }
 
   /** Whether `group` has a majority without the vacant members, or does not have the process `id`. */

@@ -10,6 +10,7 @@ import { readMembers } from '../members/founding.js';
 import type { KnownMembers } from '../members/known-members.js';
 import { readListing } from '../members/listing.js';
 import type { Membership } from '../members/membership.js';
+import { refersTo } from '../members/own-cluster.js';
 import type { BackupReport, HostEvent, HostStatus, ShardReport } from '../protocol.js';
 import { REPORTED_FIELDS } from '../protocol.js';
 import type { SpreadReport } from '../spread-protocol.js';
@@ -35,6 +36,10 @@ export interface Report extends SpreadReport {
   readonly members?: Configuration | undefined;
   /** Its address and its list of peers. It is sent together with `members`. */
   readonly listing?: Listing | undefined;
+  /** The connected processes without a cluster that its option `peers` or its members contain (rule I5). */
+  readonly listedEmpty?: readonly MemberId[] | undefined;
+  /** On the leader of shard 0: the names of the members that it has given up (rule C8). */
+  readonly givenUp?: readonly string[] | undefined;
   /** Missing if it lacks the option `backup`. */
   readonly backup?: BackupReport | undefined;
 }
@@ -93,6 +98,8 @@ export class Reports {
       ...this.ownFields(),
       isStopping: service.isStopping,
       backup: owner.backups().report,
+      listedEmpty: this.#listedEmpty(),
+      givenUp: statuses[0]?.givenUp,
     };
     const state = JSON.stringify(own);
     if (shards.length === 0 && state === this.#sentState) return;
@@ -107,6 +114,14 @@ export class Reports {
     for (const peer of connected.keys())
       if (!network.send(peer, 'control', frame)) this.#sentState = undefined;
     this.sent(shards);
+  }
+
+  #listedEmpty(): MemberId[] | undefined {
+    const { connected, membership, known } = this.deps;
+    const empty = [...connected.values()].filter(({ id }) => !membership.sharesCluster(id));
+    if (empty.length === 0) return undefined;
+    const targets = known.targets(true);
+    return empty.filter((peer) => targets.some((target) => refersTo(target, peer))).map(({ id }) => id);
   }
 
   /** Returns further fields for the report of this process. */
@@ -128,7 +143,13 @@ export class Reports {
     membership.stated(from, clusterId);
     const sender = connected.get(from);
     if (sender === undefined) return;
-    if (listing !== undefined) connected.set(from, { ...sender, address: listing.address, listing });
+    connected.set(from, {
+      ...sender,
+      ...(listing && { address: listing.address, listing }),
+      members: members ?? sender.members,
+      givenUp: report.givenUp,
+      listsUs: report.listedEmpty?.includes(this.deps.self) === true,
+    });
     owner.backups().heard(from, backup);
     const hasNewPort = roster.respPorts.set(sender, resp);
     placement.reported(from, reach);
@@ -137,9 +158,11 @@ export class Reports {
     // A process without a cluster uses the members of a voter or of a working cluster. If only a replica is
     // left of a cluster that has ended, its members are outdated, and are ignored.
     const { isVoter, isServing } = membership.helloOf(from)?.cluster ?? {};
-    const isRelevant = membership.sharesCluster(from) || (!membership.founding && (isVoter || isServing));
-    if (members !== undefined && isRelevant) {
-      known.heard(from, members);
+    const isOwn = !membership.founding && (isVoter || isServing) && membership.isOwnCluster(clusterId);
+    // The evidence for a cluster can come later than its members, so an empty process also uses those of earlier reports.
+    const heard = isOwn ? (members ?? sender.members) : members;
+    if (heard !== undefined && (isOwn || membership.sharesCluster(from))) {
+      known.heard(from, heard);
       this.deps.dialMembers();
     }
     if (hasNewPort || listing !== undefined || before !== clusterId) roster.announce();
@@ -174,5 +197,7 @@ export function decodeReport(body: Buffer): Report {
     members,
     listing: report.listing && readListing(report.listing),
     resp: readRespPort(report.resp),
+    givenUp: Array.isArray(report.givenUp) ? report.givenUp : undefined,
+    listedEmpty: Array.isArray(report.listedEmpty) ? report.listedEmpty : undefined,
   };
 }

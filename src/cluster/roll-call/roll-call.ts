@@ -90,7 +90,7 @@ export interface RollCallDeps {
 export type RollCallWait = { readonly isFounding: boolean } & (
   | { readonly for: 'list' | 'ownAddress' }
   | { readonly for: 'answers'; readonly addresses: readonly string[] }
-  | { readonly for: 'founders'; readonly count: number }
+  | { readonly for: 'processes'; readonly count: number; readonly needed: number }
   /** All have answered, and only the time is missing. `untilMs` is a time of the lease clock. */
   | { readonly for: 'lag'; readonly untilMs: Milliseconds }
 );
@@ -292,8 +292,9 @@ export class RollCall {
     const { voters, shardCount } = this.#deps;
     const isFounding = [...roll.values()].every(({ hasRecord }) => !hasRecord);
     const count = [...roll.values()].filter(({ mayLead }) => mayLead).length;
-    const isEnough = !isFounding || count >= (voters ?? roll.size);
-    this.#wait = isEnough ? undefined : { isFounding, for: 'founders', count };
+    const needed = isFounding ? (voters ?? roll.size) : this.#rules.quorumOf(voters);
+    const isEnough = count >= needed;
+    this.#wait = isEnough ? undefined : { isFounding, for: 'processes', count, needed };
     const subjects: Subject[] = isFounding ? ['founding'] : [...Array(shardCount).keys()];
     for (const subject of subjects) {
       const positions = isEnough ? positionsIn(roll, subject) : undefined;

@@ -1,4 +1,5 @@
 import { nextRollCallTerm } from '../../raft/generation.js';
+import { majority } from '../../raft/quorum.js';
 import type { MemberId, Milliseconds, Position, Term } from '../../raft/types.js';
 import { isSamePosition, type Positions } from './round.js';
 
@@ -7,6 +8,17 @@ import { isSamePosition, type Positions } from './round.js';
  * version, and its checkers must find the violation.
  */
 export class RollCallRules {
+  /**
+   * I9: returns how many processes that may vote have to take part. Some platforms violate M5: a process that is partitioned
+   * from the others sees a list with only itself, and would overrule the majority that keeps working.
+   * A fixed list never shrinks.
+   *
+   * @param voters - The option `voters`, or undefined for named peers.
+   */
+  quorumOf(voters: number | undefined): number {
+    return voters === undefined ? 1 : Math.max(2, majority(voters));
+  }
+
   /**
    * L2: whether a list that was asked at `askedAtMs` has all processes of a moment after `steadySinceMs`. An older list
    * can lack a process that has started since, has received a vote, and still serves behind a cut.

@@ -44,7 +44,12 @@ export function describeWait(
         }
       );
     }
-    case 'founders':
+    case 'processes':
+      if (!wait.isFounding)
+        return {
+          reason: `the cluster has no leader, and needs ${wait.needed} processes that may vote to continue, but the option peers has ${wait.count}`,
+          step: 'repair the network or start more processes. If the others are dead for good, run `holdfast recover --peer` with the address of a process that has the data',
+        };
       return {
         reason: `a new or restored cluster needs ${voters ?? 'all listed'} processes that may vote, but the option peers has ${wait.count}`,
         step:

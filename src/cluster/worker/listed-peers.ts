@@ -1,8 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
+import { HoldfastError } from '../../errors.js';
 import { limits } from '../../limits.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
 import type { peerListOf } from '../discovery/index.js';
-import { listedByMs, listingOf } from '../members/listing.js';
+import { caughtUpByMs, listedByMs, listingOf } from '../members/listing.js';
+import type { Membership } from '../members/membership.js';
+import { Evidence, type Relation } from '../members/own-cluster.js';
 import type { HostEvent, ListWait, WorkerSetup } from '../protocol.js';
 import {
   RollCall,
@@ -11,7 +14,7 @@ import {
   type RollCallWait,
 } from '../roll-call/roll-call.js';
 import { describeWait } from '../roll-call/wait-text.js';
-import type { Listing } from '../transport.js';
+import type { ConnectedPeer, Listing } from '../transport.js';
 
 /** How long the list must fail before the application is warned. A single lost query is no reason for that. */
 const LIST_FAILED_MS = 10_000;
@@ -23,7 +26,9 @@ export interface ListedPeersDeps
   extends Pick<RollCallDeps, 'self' | 'clock' | 'network' | 'shard' | 'archive' | 'keepOnly' | 'guard'> {
   readonly list: ReturnType<typeof peerListOf>;
   readonly settings: WorkerSetup['settings'];
-  readonly founding: RollCallFounding & { start(): void };
+  readonly founding: RollCallFounding & Pick<Membership, 'start' | 'offeredBy' | 'sharesCluster'>;
+  /** Closes the connections to a process, and reports the reason on both sides. */
+  readonly refuse: (peer: ConnectedPeer, error: HoldfastError) => void;
   readonly emit: (event: HostEvent) => void;
 }
 
@@ -39,6 +44,8 @@ export class ListedPeers {
   #outage: { readonly sinceMs: Milliseconds; isReported: boolean } | undefined;
   /** The last refused connection with each listed process, by its name. */
   readonly #refusals = new Map<string, { readonly message: string; readonly atMs: Milliseconds }>();
+  /** The processes with an open offer of a founding record, at the last call of {@link declineOffers}. */
+  #openOffers: readonly MemberId[] = [];
 
   constructor(deps: ListedPeersDeps) {
     const { role, recovery, dir, shards, voters, listLagMs } = deps.settings;
@@ -93,9 +100,57 @@ export class ListedPeers {
 
   /** Whether this process waits for news of the list, which should therefore be read more often. */
   get isUrgent(): boolean {
-    return (
-      !this.#deps.founding.hasRecord || this.rollCall.wait !== undefined || this.listedByMs !== undefined
-    );
+    const isWaiting = this.rollCall.wait !== undefined || this.listedByMs !== undefined;
+    return !this.#deps.founding.hasRecord || isWaiting || this.hasEmptyPeer;
+  }
+
+  /** Whether a connected process has not joined the cluster. It may be waiting to appear in our list (rule I5). */
+  get hasEmptyPeer(): boolean {
+    const { network, founding } = this.#deps;
+    return [...network.connected.keys()].some((id) => !founding.sharesCluster(id));
+  }
+
+  /** I5: judges the cluster of these connected processes by the list. */
+  relationTo(ids: readonly MemberId[], hasSamePeers: boolean): Relation {
+    const { network, settings } = this.#deps;
+    const { listLagMs, role, listen } = settings;
+    const applicant = {
+      list: this.list,
+      listLagMs,
+      isReplica: role === 'replica',
+      listens: listen !== undefined,
+    };
+    const processes = ids.flatMap((id) => network.connected.get(id) ?? []);
+    return new Evidence(applicant, { processes, hasSamePeers }).relation;
+  }
+
+  /**
+   * While this process holds an offer that it cannot accept yet: the time by which a late list must have caught up.
+   * Undefined without an offer, after that time, and if the list is fixed or failing.
+   */
+  get #offerDeadlineMs(): Milliseconds | undefined {
+    const { founding, settings, clock } = this.#deps;
+    const untilMs = caughtUpByMs(settings, this.#startedAtMs);
+    const mayCatchUp = this.list.constant === undefined && this.list.problem === undefined;
+    return mayCatchUp && clock.now() < untilMs && founding.offeredBy.length > 0 ? untilMs : undefined;
+  }
+
+  /**
+   * I5: disconnects the processes whose offers were already open at the previous call, and tells both applications why.
+   * Otherwise their cluster would take this process for a successor that is about to join, and wait for it.
+   */
+  declineOffers(): void {
+    const { founding, network, refuse } = this.#deps;
+    const isSettled = this.#offerDeadlineMs === undefined && this.list.isProbed && !this.list.problem;
+    const overdue = this.#openOffers.filter((id) => isSettled && founding.offeredBy.includes(id));
+    for (const peer of overdue.flatMap((id) => network.connected.get(id) ?? [])) {
+      const members = peer.members?.members.map(({ name, address }) => address || name).join(', ');
+      const reason = `the option peers of ${this.#deps.settings.self.name} does not describe the cluster of ${peer.name}, whose members are ${members}`;
+      const step =
+        'To join that cluster, list its members in peers. If it belongs to another application, give each its own secret';
+      refuse(peer, new HoldfastError('FOREIGN', `${reason}. ${step}`));
+    }
+    this.#openOffers = founding.offeredBy;
   }
 
   /** C16: whether the list has had a process for longer than `listLagMs`, so that its address is no leftover. */
@@ -147,6 +202,14 @@ export class ListedPeers {
   /** What this process expects of the list or of the listed processes, in words for users. */
   get wait(): ListWait | undefined {
     const { settings, founding } = this.#deps;
+    const offerDeadlineMs = this.#offerDeadlineMs;
+    if (offerDeadlineMs !== undefined)
+      return {
+        reason:
+          'a cluster is connected, but the option peers does not show yet that it belongs to this application',
+        step: 'this wait ends by itself. Check that peers lists each process even before it is ready',
+        untilMs: offerDeadlineMs,
+      };
     // A process with `dir` begins its first roll call only after a delay, but it needs the list from its start.
     const lacksList = !founding.hasRecord && this.list.answer === undefined;
     const wait: RollCallWait | undefined = lacksList ? { for: 'list', isFounding: true } : this.rollCall.wait;

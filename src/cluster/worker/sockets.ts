@@ -53,6 +53,8 @@ export interface SocketsOwner
 
 /** How often members exchange the number of members that they reach, and shards are transferred. */
 const MAINTENANCE_EVERY_MS = 500;
+/** I6: how long `open()` waits for a listed address that neither accepts nor refuses a connection. */
+const CLONE_CHECK_MS = 1_000;
 
 /** The connections of the shard worker to the other peers. Passes each frame and each change to the part that needs it. */
 export class Sockets implements Network {
@@ -73,6 +75,9 @@ export class Sockets implements Network {
   #link: PeerLinks | undefined;
   #self: Member;
   #tls: TlsMaterial | undefined;
+  #listensSinceMs = Number.POSITIVE_INFINITY;
+  /** With discovery, when the list was first read. */
+  #listKnownAtMs: number | undefined;
   #cancelMaintenance: (() => void) | undefined;
 
   constructor(
@@ -92,7 +97,7 @@ export class Sockets implements Network {
       onChange: () => this.#listChanged(),
       onRefused: (error) => owner.refused(undefined, error),
     });
-    this.known = new KnownMembers(this.#self, list, members);
+    this.known = new KnownMembers(this.#self, list, members, setup.settings.listen);
     this.listed = new ListedPeers({
       self: self.id,
       settings: setup.settings,
@@ -106,6 +111,10 @@ export class Sockets implements Network {
         this.#link?.keepOnly(ids, new HoldfastError('IO', 'an election has reset the connections')),
       guard: (work) => this.#guardFounding(work),
       emit: (event) => owner.emit(event),
+      refuse: ({ id, name }, error) => {
+        this.disconnect(id, error);
+        owner.refused(name, error);
+      },
     });
     this.#membership = membership;
     const isSpread = setup.settings.copies !== undefined;
@@ -153,6 +162,7 @@ export class Sockets implements Network {
   /** Listens and connects to the peers. Rejects with `IO` if the process cannot listen on its address. */
   async start(): Promise<void> {
     await this.#link?.start();
+    this.#listensSinceMs = this.#platform.clock.now();
     this.listed.list.start();
     this.#maintainDirectory();
     this.#roster.announce();
@@ -175,6 +185,8 @@ export class Sockets implements Network {
         this.#owner.transfer(move);
     }
     this.#membership.admit();
+    this.#join();
+    this.listed.declineOffers();
     this.#subscribers.send();
     this.listed.report();
   }
@@ -206,6 +218,25 @@ export class Sockets implements Network {
     return this.listed.listedByMs !== undefined;
   }
 
+  /**
+   * I6: true until the list has been read and each address in it has been tried. Addresses that do not reply are given up
+   * after a second. A copy that was found is not, because its handshake is about to decide.
+   */
+  get isCheckingForClones(): boolean {
+    const { list } = this.listed;
+    if (list.answer === undefined) return list.problem === undefined;
+    const hasFoundClone = list.targets().some(({ id }) => id === this.#self.id);
+    const waitedMs = this.#platform.clock.now() - (this.#listKnownAtMs ?? this.#listensSinceMs);
+    if (waitedMs >= CLONE_CHECK_MS && !hasFoundClone) return false;
+    const names = new Set([...this.connected.values()].map(({ name }) => name));
+    const attempts = [...(this.#link?.lastErrors() ?? [])];
+    return !list.isProbed || attempts.some(([name, error]) => error === undefined && !names.has(name));
+  }
+
+  get #listeningMs(): number {
+    return Math.max(0, Math.floor(this.#platform.clock.now() - this.#listensSinceMs));
+  }
+
   /** This process and the connected ones, as they would appear in a configuration. */
   get running(): Member[] {
     return [this.#self, ...this.connected.values()].map(memberOf);
@@ -221,14 +252,30 @@ export class Sockets implements Network {
 
   /** The list has other addresses, or other processes were found at them. One of them can be this process. */
   #listChanged(): void {
-    const { ownAddress: address } = this.listed.list;
+    const { ownAddress: address, answer } = this.listed.list;
+    if (answer !== undefined) this.#listKnownAtMs ??= this.#platform.clock.now();
     if (address === this.#self.address) this.#dialMembers();
     else {
       this.#self = { ...this.#self, address };
       this.membersChanged();
     }
+    // An empty process may be waiting to hear that our list contains it.
+    if (this.listed.hasEmptyPeer) this.#reports.send();
+    this.#join();
     this.listed.tick();
     this.listed.report();
+  }
+
+  /** I5: accepts an offered founding record, if the evidence for its cluster is sufficient by now. */
+  #join(): void {
+    this.#guardFounding(() => {
+      const from = this.#membership.join();
+      // The record has only the first members. The leader may be at an address that only the current ones know.
+      const members = from && this.connected.get(from)?.members;
+      if (!members) return;
+      this.known.heard(from, members);
+      this.#dialMembers();
+    });
   }
 
   /** Closes all connections. */
@@ -356,7 +403,7 @@ export class Sockets implements Network {
         linkStallMs: Math.max(limits.linkStallMs, 3 * setup.settings.timers.heartbeatMs),
       },
       random: Math.random,
-      hello: () => this.#membership.hello(),
+      hello: () => ({ ...this.#membership.hello(), listeningMs: this.#listeningMs }),
       checkPeer: (hello) => this.#membership.checkPeer(hello),
       onBytes: (from, bytes, start, end) =>
         this.#membership.sharesCluster(from) ? this.#owner.offer(from, bytes, start, end) : start,
@@ -369,7 +416,7 @@ export class Sockets implements Network {
         this.#roster.announce();
         this.listed.tick();
       },
-      onDown: (peer) => this.#disconnect(peer),
+      onDown: (peer, reason) => this.#disconnect(peer, reason),
       onRefused: (name, error) => {
         this.listed.refused(name, error.message);
         this.#owner.refused(name, error);
@@ -388,7 +435,7 @@ export class Sockets implements Network {
     this.#reports.sendComplete();
   }
 
-  #disconnect(id: MemberId): void {
+  #disconnect(id: MemberId, reason: HoldfastError | undefined): void {
     const peer = this.connected.get(id);
     if (peer === undefined) return;
     this.connected.delete(id);
@@ -399,7 +446,7 @@ export class Sockets implements Network {
     this.known.down(id);
     this.service.down(id);
     this.#owner.down(peer);
-    this.#membership.down(id);
+    this.#membership.down(id, reason);
     this.#roster.announce();
   }
 
@@ -414,12 +461,15 @@ export class Sockets implements Network {
   }
 
   #receive(from: MemberId, frame: Frame): void {
-    if (frame.kind === FrameKind.report) this.#reports.received(from, frame.body);
-    else if (frame.kind === FrameKind.subscribers) this.#subscribers.received(from, frame.body);
+    if (frame.kind === FrameKind.report) {
+      this.#reports.received(from, frame.body);
+      this.#join();
+    } else if (frame.kind === FrameKind.subscribers) this.#subscribers.received(from, frame.body);
     else if (frame.kind === FrameKind.founding) {
       // A malformed frame must throw outside of the guard, so that it only closes its connection.
       const founding = readFounding(decodeJson(frame.body));
-      this.#guardFounding(() => this.#membership.received(from, founding));
+      this.#membership.received(from, founding);
+      this.#join();
     } else if (frame.kind === FrameKind.rollCall) {
       const message = decodeRollCall(frame.body);
       this.#guardFounding(() => this.listed.rollCall.receive(from, message));

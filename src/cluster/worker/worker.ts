@@ -23,6 +23,7 @@ import { failureOf } from '../failure.js';
 import { checkTimers, foundingOf, newId } from '../members/founding.js';
 import { joined, type LifeCycleDeps, leave, type VoteRules } from '../members/life-cycle.js';
 import { Membership, type MembershipDeps } from '../members/membership.js';
+import { ServedTime } from '../members/served-time.js';
 import type {
   Failure,
   Founded,
@@ -85,6 +86,7 @@ const post = callers.post.bind(callers);
 
 /** Undefined without a directory, after a fault, and before lost data is replaced. */
 let identity: Identity | undefined;
+let servedTime: ServedTime | undefined;
 /** The names of the committed voters and members, as the application knows them. */
 let reportedVoters: StoreEvents['voters'][0] | undefined;
 /** During a take-over: handles the messages that have arrived meanwhile. */
@@ -228,6 +230,7 @@ async function stop(): Promise<void> {
   hasEnded = true;
   const isClean = await worker.stop();
   await network.close();
+  await servedTime?.close();
   identity?.close(isClean);
   closePorts(setup);
   setup.respPort?.close();
@@ -244,6 +247,7 @@ function start(previous?: Suspended): { worker: ShardWorker; network: Sockets; b
   const { self, dir, zone } = settings;
   const limits: FoundingLimits = { ...settings.limits };
   if (!setup.lostData) identity ??= openIdentity(limits);
+  if (dir !== undefined && identity !== undefined) servedTime = new ServedTime(dir, identity.incarnation);
   const restarted = identity?.founding !== undefined;
   const { isSameBoot = false, incomplete = false } = identity ?? {};
   const incarnation = identity?.incarnation ?? newId();
@@ -252,6 +256,8 @@ function start(previous?: Suspended): { worker: ShardWorker; network: Sockets; b
     ...describeProcess(),
     self: () => ({ ...self, address: network.listing.address }),
     running: () => network.running,
+    served: () => servedTime?.served,
+    relationTo: (processes, hasSamePeers) => network.listed.relationTo(processes, hasSamePeers),
     isLongListed: (peer) => network.listed.isLongListed(peer),
     limits,
     incarnation,
@@ -313,6 +319,7 @@ function newFounding(members: readonly Member[], version: number): FoundingRecor
 /** A faulted store closes its connections, so that the other peers notice it at once. */
 function onFault({ code, message }: Failure): void {
   hasEnded = true;
+  void servedTime?.close();
   if (code === 'LOST_STATE') identity?.lose(message);
   void network.close();
 }
@@ -331,9 +338,15 @@ function describeProcess() {
     syncsFirst: syncsFirst(settings),
     runId,
     lostData,
-    peersDigest: digestOf(settings.isDiscovered ? { voters } : settings.peers),
+    peersDigest: digestOf(describePeers()),
     versions: native.clusterVersions,
   };
+}
+
+/** Returns the option `peers` in a form that is equal for all processes of one application. */
+function describePeers(): unknown {
+  const { peerSource, peers } = settings;
+  return peerSource?.kind === 'addresses' ? peerSource.addresses.toSorted() : (peerSource ?? peers);
 }
 
 function foundingDelayMs(): number {
@@ -424,5 +437,6 @@ function storeFounding(founding: FoundingRecord, incarnation: string): void {
   const nowMs = processClock.wall();
   const replaced = Identity.replace(dir, { name: self.name, incarnation, founding, nowMs });
   identity = replaced.identity;
+  servedTime = new ServedTime(dir, incarnation);
   post({ type: 'event', event: { event: 'repair', path: replaced.lostPath } });
 }

@@ -1,0 +1,94 @@
+/**
+ * Counts how long a data directory has been in use, over all runs (rule I6). The uptime of one run would not do: after a
+ * restart, a store with a month of data would lose against a stale copy that started a minute earlier.
+ */
+import { closeSync, readFileSync, write } from 'node:fs';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { clearTimeout, setTimeout } from '../../base/timers.js';
+import { openPrivateSync } from '../../files/private-files.js';
+import type { Served } from '../../net/handshake.js';
+import { OPEN_OR_CREATE } from '../../platform/files.js';
+import { processClock } from '../clock.js';
+
+const SERVED_FILE = 'served';
+/** The time between two updates is a twentieth of the run so far, within these limits. A crash forgets at most that much. */
+const UPDATE_MS = { min: 1_000, max: 60_000 } as const;
+/** With a fixed length, each update overwrites the whole previous one. */
+const DIGITS = 15;
+
+/**
+ * The counter of one directory. It only breaks a tie between copies, so it never fails the store or blocks its thread:
+ * updates are asynchronous, are not synced, and ignore errors. A missing or damaged file counts as zero.
+ */
+export class ServedTime {
+  readonly #path: string;
+  readonly #incarnation: string;
+  readonly #startedAtMs = processClock.now();
+  readonly #startedAtWallMs = Math.floor(processClock.wall());
+  /** Milliseconds in earlier runs. */
+  #beforeMs = 0;
+  /** Undefined until the file has been read. */
+  #fd: number | undefined;
+  #timer: NodeJS.Timeout | undefined;
+  #updating: Promise<unknown> = Promise.resolve();
+  #closing: Promise<void> | undefined;
+
+  /** The caller must hold the lock of `dir`. The count of another incarnation, as before a repair, is ignored. */
+  constructor(dir: string, incarnation: string) {
+    this.#path = join(dir, SERVED_FILE);
+    this.#incarnation = incarnation;
+    this.#open();
+    this.#schedule();
+  }
+
+  /** What a handshake states about the directory. */
+  get served(): Served {
+    this.#open();
+    return {
+      forMs: this.#beforeMs + this.#runMs,
+      sinceMs: Math.max(0, this.#startedAtWallMs - this.#beforeMs),
+    };
+  }
+
+  get #runMs(): number {
+    return Math.floor(processClock.now() - this.#startedAtMs);
+  }
+
+  /** Stores the final count. Idempotent. */
+  close(): Promise<void> {
+    clearTimeout(this.#timer);
+    this.#closing ??= this.#update().then(() => {
+      if (this.#fd !== undefined) closeSync(this.#fd);
+    });
+    return this.#closing;
+  }
+
+  /** Retried on each use, so that a moment without free descriptors does not make an old store look new. */
+  #open(): void {
+    if (this.#fd !== undefined || this.#closing !== undefined) return;
+    let fd: number | undefined;
+    try {
+      fd = openPrivateSync(this.#path, OPEN_OR_CREATE);
+      const [, owner, ms] = /^(\w+) (\d{1,15})\n/.exec(readFileSync(fd, 'latin1')) ?? [];
+      if (owner === this.#incarnation) this.#beforeMs = Number(ms);
+      this.#fd = fd;
+    } catch {
+      if (fd !== undefined) closeSync(fd);
+    }
+  }
+
+  #schedule(): void {
+    if (this.#closing !== undefined) return;
+    const delayMs = Math.min(UPDATE_MS.max, Math.max(UPDATE_MS.min, this.#runMs / 20));
+    this.#timer = setTimeout(() => void this.#update().then(() => this.#schedule()), delayMs).unref();
+  }
+
+  #update(): Promise<unknown> {
+    const line = `${this.#incarnation} ${String(this.served.forMs).padStart(DIGITS, '0')}\n`;
+    const fd = this.#fd;
+    if (fd !== undefined)
+      this.#updating = this.#updating.then(() => promisify(write)(fd, line, 0)).catch(() => {});
+    return this.#updating;
+  }
+}

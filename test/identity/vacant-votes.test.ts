@@ -1,0 +1,74 @@
+/** Discovered processes that are killed, or left alone by their list (rule I9). */
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { open, type StoreStatus } from 'holdfast';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { freeAddress, TestCluster, temporaryDirectory } from '../support/cluster.js';
+import { PeerProcess } from '../support/processes.js';
+
+vi.setConfig({ testTimeout: 60_000 });
+
+async function startProcess(temporary: string, options: object): Promise<PeerProcess> {
+  const peer = new PeerProcess(temporary);
+  onTestFinished(() => peer.kill());
+  await peer.ask('open', options);
+  return peer;
+}
+
+test('a rollout can kill each process together with its directory, as soon as the last successor is ready', async () => {
+  using parent = temporaryDirectory();
+  const peers = await Promise.all([freeAddress(), freeAddress(), freeAddress()]);
+  const start = (release: string, at: number) =>
+    startProcess(parent.path, { peers, listen: peers[at], dir: join(parent.path, release + at) });
+  const old = await Promise.all(peers.map((_, at) => start('old', at)));
+  await old[0]?.ask('call', 'SET', 'key', 'kept');
+  for (const [at, previous] of old.entries()) {
+    await previous.kill();
+    const successor = await start('new', at);
+    const status = await successor.ask<StoreStatus>('status');
+    expect(status.peers.find(({ name }) => name === status.name)).toMatchObject({ hasVote: true });
+    expect(await successor.ask('call', 'GET', 'key')).toBe('kept');
+  }
+});
+
+test('a named spare is not ready before it has replaced a member that was given up', async () => {
+  await using cluster = await TestCluster.open({ durable: true, replaceAfterMs: 1_000 });
+  await cluster.stop('c');
+  await sleep(2_000);
+  const peers = { ...cluster.options('d').peers, d: await freeAddress() };
+  const spare = await cluster.start('d', { peers });
+  expect((await spare.status()).peers.find(({ name }) => name === 'd')).toMatchObject({ hasVote: true });
+});
+
+test('a process whose list has shrunk to itself does not overrule the other two', async () => {
+  using parent = temporaryDirectory();
+  const addresses = await Promise.all([freeAddress(), freeAddress(), freeAddress()]);
+  const [listen = '', ...others] = addresses;
+  const timers = { heartbeatMs: 40, leaseMs: 120, electionTimeoutMs: 150 };
+  let list: string[] = addresses;
+  const rollCalls: unknown[] = [];
+  // Equal lists are only needed for a bootstrap, so the third process joins later.
+  const majority = await Promise.all(
+    others.map((own) => startProcess(parent.path, { peers: others, listen: own, voters: 2, timers })),
+  );
+  await using lone = await open({
+    peers: () => list,
+    listen,
+    listLagMs: 0,
+    timeoutMs: 1_000,
+    on: { rollCall: (event) => rollCalls.push(event), unsafeClose() {}, unlisted() {} },
+  });
+  await lone.set('key', 'value');
+
+  list = [listen];
+  for (const peer of majority) peer.signal('SIGSTOP');
+  // The list is read each second, and a roll call waits for ten election timeouts.
+  await sleep(5_000);
+  expect(rollCalls).toEqual([]);
+  await expect(lone.set('key', 'lone')).rejects.toMatchObject({
+    code: 'NO_QUORUM',
+    message: expect.stringContaining('holdfast recover'),
+  });
+  for (const peer of majority) peer.signal('SIGCONT');
+  expect(await majority[0]?.ask('call', 'GET', 'key')).not.toBeNull();
+});
