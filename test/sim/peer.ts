@@ -11,8 +11,12 @@ import type { LogIndex, MemberId, Term } from '../../src/raft/types.js';
 import { check } from './checkers/violation.js';
 import { Clocks } from './clocks.js';
 import { type Death, Disk } from './disk.js';
+import type { Deployment } from './lists/deployment.js';
 import { Process } from './process.js';
 import type { World } from './world.js';
+
+/** The ids of the second application are above this number. */
+export const NEIGHBOUR_IDS = 2_000;
 
 /** The newest configuration in a log. */
 type Members = Raft['members'];
@@ -48,6 +52,12 @@ export class Peer {
   /** Set for a replica that waits for the lock of this other peer. It has only one process, on the same host. */
   readonly sharesWith: Peer | undefined;
   readonly role: PeerRole;
+  /** The id in its directory. It differs from `id` in a copy of the directory of another peer. */
+  memberId: MemberId;
+  /** The platform that runs it, in a schedule with a list of peers. */
+  deployment: Deployment | undefined;
+  /** Real milliseconds for which its directory was in use before the current process. */
+  #servedBeforeMs = 0;
   readonly #world: World;
   process: Process | undefined;
   hasLostLog = false;
@@ -61,21 +71,39 @@ export class Peer {
   /** By shard: the terms in that log, if it was only in memory. */
   #termsAtEnd: readonly (Terms | undefined)[] = [];
 
-  constructor(world: World, id: MemberId, name: string, sharesWith?: Peer) {
+  constructor(world: World, id: MemberId, name: string, sharesWith?: Peer, hasDirectory?: boolean) {
     this.#world = world;
     this.sharesWith = sharesWith;
     this.role = sharesWith === undefined ? 'member' : 'replica';
     this.id = id;
+    this.memberId = id;
     this.name = name;
     this.clocks = sharesWith?.clocks ?? new Clocks(world.random, drawRate(world, id));
     this.disk = new Disk(join(world.dir, `peer-${id}`), world);
     const { withoutDirectory } = world.swarm;
     this.hasDirectory =
-      sharesWith === undefined && (withoutDirectory === undefined || !world.random.chance(withoutDirectory));
+      hasDirectory ??
+      (sharesWith === undefined &&
+        (withoutDirectory === undefined || !world.random.chance(withoutDirectory)));
   }
 
   get isAlive(): boolean {
     return this.process !== undefined;
+  }
+
+  /** Whether it belongs to the second application, whose data no checker follows. */
+  get isNeighbour(): boolean {
+    return this.id > NEIGHBOUR_IDS;
+  }
+
+  /** Real milliseconds for which its directory has been in use. */
+  get servedMs(): number {
+    const { now } = this.#world.scheduler;
+    return this.#servedBeforeMs + now - (this.process?.startedAt ?? now);
+  }
+
+  set servedMs(ms: number) {
+    this.#servedBeforeMs = ms;
   }
 
   /** Counts the processes, so that plans for an earlier one are void. */
@@ -153,6 +181,7 @@ export class Peer {
     if (!this.hasDirectory && this.process !== undefined)
       this.#termsAtEnd = this.process.replicas.map((_, shard) => copyTerms(this.host(shard)?.raft));
     this.#membersAtEnd = Array.from({ length: this.#world.swarm.shards }, (_, shard) => this.members(shard));
+    this.#servedBeforeMs = this.servedMs;
     this.process?.end();
     this.process = undefined;
     this.isGone ||= this.sharesWith !== undefined;

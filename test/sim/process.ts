@@ -96,7 +96,7 @@ export class Process {
     this.wire = this.#network();
     this.clock = this.#clock();
     const setup = this.#setup();
-    this.listed = world.deployment && new ListedProcess(world, world.deployment, peer, this, setup);
+    this.listed = peer.deployment && new ListedProcess(world, peer.deployment, peer, this, setup);
     this.network = this.listed?.sockets ?? this.wire;
     this.worker = new ShardWorker(
       setup,
@@ -281,10 +281,12 @@ export class Process {
       onDropped: () => this.#world.spread?.dropped(this.#peer, shard),
       memory: () => memoryOf(this.#world, shard),
       onLease: (untilMs, begins) => {
+        if (this.#peer.isNeighbour) return;
         state?.leased(term(), this.realTime(untilMs));
         if (begins) this.#readAll(shard);
       },
       onReadLease: (untilMs) => {
+        if (this.#peer.isNeighbour) return;
         this.#world.checked(() =>
           state?.granted(`${this.#peer.id}/${shard}`, term(), this.realTime(untilMs)),
         );
@@ -356,7 +358,7 @@ export class Process {
         rollbackWindowMs: swarm.rollbackWindowMs ?? 0,
         fsync: swarm.fsync ?? 'always',
         backup: this.#world.archive?.options,
-        ...this.#world.deployment?.settingsOf(this.#peer),
+        ...this.#peer.deployment?.settingsOf(this.#peer),
       },
       runId: this.#peer.runId,
       lockedAtMs: this.now,

@@ -27,9 +27,10 @@ import { check, Violation } from './checkers/violation.js';
 import { Client } from './client.js';
 import { Messages } from './events/messages.js';
 import { Deployment } from './lists/deployment.js';
+import { Neighbour } from './lists/neighbour.js';
 import { listFlavourOf } from './lists/swarm.js';
 import { Network } from './network.js';
-import { Peer } from './peer.js';
+import { NEIGHBOUR_IDS, Peer } from './peer.js';
 import type { Process } from './process.js';
 import { Random } from './random.js';
 import { Reader } from './reader.js';
@@ -78,10 +79,13 @@ export class World {
   readonly recoveries: Recoveries | undefined;
   readonly messages: Messages | undefined;
   readonly deployment: Deployment | undefined;
+  readonly neighbour: Neighbour | undefined;
   readonly archive: ArchiveWatch | undefined;
   readonly sharing: Sharing | undefined;
   /** Also those that have lost their data. The next one has the next id. */
   readonly peers: Peer[] = [];
+  /** The hosts of the second application. */
+  readonly neighbours: Peer[] = [];
   /** Of all processes, also of those that have ended. */
   readonly clients: Client[] = [];
   readonly network: Network;
@@ -132,6 +136,8 @@ export class World {
     this.recoveries = this.swarm.spread?.losesMajority ? new Recoveries(this) : undefined;
     this.messages = this.swarm.spread?.hasEvents ? new Messages(this) : undefined;
     this.deployment = this.swarm.lists && new Deployment(this, this.swarm.lists);
+    const second = this.swarm.lists?.neighbour;
+    this.neighbour = second && this.deployment && new Neighbour(this, second, this.deployment);
     this.archive = this.swarm.archive && new ArchiveWatch(this, this.swarm.archive);
     this.sharing = this.swarm.sharing && new Sharing(this, this.swarm.sharing);
     this.truths = Array.from({ length: this.swarm.shards }, () => ({
@@ -140,10 +146,11 @@ export class World {
       state: new NewestState(),
     }));
     const founding = this.founding.members;
+    const { neighbours } = this;
     const idsOf = () => (this.peers.length === 0 ? founding.map(({ id }) => id) : this.ids);
     this.network = new Network(this.scheduler, this.random, this.swarm.network, {
       get ids() {
-        return idsOf();
+        return [...idsOf(), ...neighbours.map(({ id }) => id)];
       },
       isDialed: this.deployment !== undefined,
       alive: (id) => this.peer(id).isAlive,
@@ -194,7 +201,7 @@ export class World {
   }
 
   peer(id: MemberId): Peer {
-    const peer = this.peers[id - 1];
+    const peer = this.peers[id - 1] ?? this.neighbours[id - NEIGHBOUR_IDS - 1];
     if (peer === undefined) throw new RangeError(`no peer ${id}`);
     return peer;
   }
@@ -322,7 +329,7 @@ export class World {
 
   /** Ends everything. */
   close(): void {
-    for (const peer of this.peers) peer.end('kill');
+    for (const peer of [...this.peers, ...this.neighbours]) peer.end('kill');
     this.#restore?.();
     rmSync(this.dir, { recursive: true, force: true });
   }
@@ -351,7 +358,7 @@ export class World {
     const { from, to } = message;
     const sender = this.peer(from);
     const durable = sender.disk.log(shard);
-    if (sender.hasDirectory)
+    if (sender.hasDirectory && !sender.isNeighbour)
       this.checked(() => this.truths[shard]?.elections.sends(message, durable.hardState));
     if (message.type === 'timeoutNow') this.onHandOver(sender);
     this.#note(from * 64 + to + message.term * 4_096, message.type.length);
@@ -390,11 +397,12 @@ export class World {
   }
 
   faulted(peer: Peer, { code, message }: Failure): void {
-    if (this.deployment?.faulted(peer, { code, message })) return;
+    if (peer.deployment?.faulted(peer, { code, message })) return;
     this.violation ??= new Violation('no fault', `${peer.id}: ${code}: ${message}`);
   }
 
   event(peer: Peer, event: HostEvent): void {
+    if (peer.isNeighbour) return;
     this.archive?.event(peer, event);
     if (event.event !== 'role' || this.archive !== undefined) return;
     const { shard, role, term } = event;
@@ -408,6 +416,7 @@ export class World {
   }
 
   applied(peer: Peer, shard: number, entry: Entry, replica: VirtualStateMachine): void {
+    if (peer.isNeighbour) return;
     this.checked(() => this.archive?.applied(peer, shard, entry, replica));
     const { index, term, data } = entry;
     const truth = this.truths[shard];

@@ -1,5 +1,7 @@
 /** Deliberate defects in the roll call, and in the rules that keep the votes on listed processes. */
+
 import { Membership } from '../../../src/cluster/members/membership.js';
+import { Evidence } from '../../../src/cluster/members/own-cluster.js';
 import { Succession } from '../../../src/cluster/members/succession.js';
 import { MemberService } from '../../../src/cluster/reports/member-service.js';
 import { RollCall } from '../../../src/cluster/roll-call/roll-call.js';
@@ -8,11 +10,14 @@ import { RollCallRules } from '../../../src/cluster/roll-call/rules.js';
 import { Barriers } from '../../../src/cluster/shard/barriers.js';
 import { ShardHost } from '../../../src/cluster/shard/shard-host.js';
 import { Sockets } from '../../../src/cluster/worker/sockets.js';
+import type { Hello } from '../../../src/net/handshake.js';
 import { type Member, revisionOf } from '../../../src/raft/configuration.js';
 import { Promises } from '../../../src/raft/lease.js';
 import { Raft } from '../../../src/raft/raft.js';
 import { type Defect, eachLog, replace, replaceGetter, rules } from '../defect.js';
+import { NEIGHBOUR_IDS } from '../peer.js';
 import { Deployment } from './deployment.js';
+import { IDENTITY_SCENARIOS } from './identity.js';
 import { VirtualLink } from './link.js';
 import { LIST_SCENARIOS } from './scenarios.js';
 
@@ -23,6 +28,17 @@ const TWO_LEADERS = /election safety|state machine safety|one lineage/;
 /** Returns an `install` that replaces one decision of the roll call. */
 function decides<K extends keyof RollCallRules>(name: K, wrong: RollCallRules[K]) {
   return () => replace(RollCallRules.prototype, name, () => wrong);
+}
+
+/** Returns an `install` that changes what each process states about itself. */
+function changesHello(change: (hello: Hello) => Partial<Hello>) {
+  return () =>
+    replace(Membership.prototype, 'hello', (original) => {
+      return function (this: Membership) {
+        const hello = original.call(this);
+        return { ...hello, ...change(hello) };
+      };
+    });
 }
 
 export const LIST_DEFECTS = {
@@ -191,6 +207,73 @@ export const LIST_DEFECTS = {
     symptom: /no loss by one crash/,
     install: () => replace(MemberService.prototype, 'request', () => async () => ({ done: true })),
     swarm: LIST_SCENARIOS.closeThenCrash,
+  },
+  'any-cluster-is-joined': {
+    text: 'I5: an empty process accepts the first founding record that it is offered',
+    symptom: /own application/,
+    install: () => replaceGetter(Evidence.prototype, 'relation', () => 'own' as const),
+    flavour: 'neighbours',
+  },
+  'stale-address-counts': {
+    text: 'I5: an address counts although its process has had it for less than listLagMs',
+    symptom: /own application/,
+    install: () => replaceGetter(Evidence.prototype, 'isCurrent', () => true),
+    swarm: IDENTITY_SCENARIOS.reusedAddress,
+  },
+  'one-sided-listing-counts': {
+    text: 'I5: a process joins a young cluster that does not list it',
+    symptom: /own application/,
+    install: () => replaceGetter(Evidence.prototype, 'isMutual', () => true),
+    swarm: IDENTITY_SCENARIOS.reusedAddress,
+  },
+  'dns-name-ignored': {
+    text: 'I5: a process joins a young cluster with another DNS name',
+    symptom: /own application/,
+    install: () => replaceGetter(Evidence.prototype, 'hasSamePeers', () => true),
+    swarm: IDENTITY_SCENARIOS.swappedAddresses,
+  },
+  'one-shared-address-counts': {
+    text: 'I5: a process joins a cluster although their fixed lists have only one address in common',
+    symptom: /own application/,
+    install: () => replaceGetter(Evidence.prototype, 'overlaps', () => true),
+    swarm: IDENTITY_SCENARIOS.staleFixedEntry,
+  },
+  'clones-continue': {
+    text: 'I6: a process with a copied directory stops dialing its list after its start',
+    symptom: /copies of one directory run/,
+    install: () =>
+      replace(VirtualLink.prototype, 'setPeers', (original) => {
+        return function (this: VirtualLink, targets) {
+          original.call(this, this.id > NEIGHBOUR_IDS ? [] : targets);
+        };
+      }),
+    flavour: 'clones',
+  },
+  'newest-clone-continues': {
+    text: 'I6: the served time is reported negated, so the copy that has served longest stops',
+    symptom: /the longest-serving copy continues/,
+    install: changesHello(({ served }) => ({
+      served: served && { forMs: -served.forMs, sinceMs: -served.sinceMs },
+    })),
+    flavour: 'clones',
+  },
+  'clone-takes-connection': {
+    text: 'I6: a third process cannot tell runs apart, and accepts a copy in place of the connected original',
+    symptom: /one process for each vote/,
+    install: changesHello(({ incarnation }) => ({ runId: incarnation })),
+    swarm: IDENTITY_SCENARIOS.clonedMember,
+  },
+  'ready-beside-vacant-vote': {
+    text: 'I9: a successor reports ready while a dead voter still has its vote',
+    symptom: /ready means voting/,
+    install: () => replaceGetter(Succession.prototype, 'isVoteDue', () => false),
+    swarm: IDENTITY_SCENARIOS.killedInRollout,
+  },
+  'lone-roll-call': {
+    text: 'I9: a process whose list has shrunk to itself holds a roll call',
+    symptom: OVERRULED,
+    install: decides('quorumOf', () => 1),
+    swarm: IDENTITY_SCENARIOS.shrunkenList,
   },
   'open-before-listed': {
     text: 'C13: open() resolves before the process has found its own address',

@@ -5,7 +5,7 @@ import { splitAddress } from '../../../src/net/address.js';
 import type { PeerRole } from '../../../src/net/handshake.js';
 import { check } from '../checkers/violation.js';
 import type { Death } from '../disk.js';
-import type { Peer } from '../peer.js';
+import { NEIGHBOUR_IDS, Peer } from '../peer.js';
 import type { World } from '../world.js';
 import { Lineage } from './lineage.js';
 import { NameServer } from './name-server.js';
@@ -19,6 +19,8 @@ export interface Spec {
   readonly slot?: number;
   /** The slots in its fixed list. Default: all up to `processes`, and its own. */
   readonly slots?: readonly number[];
+  /** Where a process with a slot listens, if not at the address of the slot. */
+  readonly listen?: string;
 }
 
 const peerInSlot = (slot: number) => ({ name: `m${slot}`, address: `10.0.1.${slot}:7000` });
@@ -34,20 +36,27 @@ export class Deployment {
   onFault: ((peer: Peer, failure: Failure) => void) | undefined;
   readonly #world: World;
   readonly #specs = new Map<Peer, Spec>();
-  /** Of the running processes that listen. */
-  readonly #addresses = new Map<Peer, string>();
+  /** Of the running processes that listen, in both applications. */
+  readonly #addresses: Map<Peer, string>;
+  /** The application that has bootstrapped each cluster, by cluster id. */
+  readonly #owners: Map<string, Deployment>;
+  readonly #isNeighbour: boolean;
   /** One side of a partition. Processes that start are on the other side. */
   #isolated: readonly Peer[] = [];
 
-  constructor(world: World, swarm: ListSwarm) {
+  /** @param first - For the second application: the first one, whose platform it shares. */
+  constructor(world: World, swarm: ListSwarm, first?: Deployment) {
     this.#world = world;
     this.swarm = swarm;
-    this.names = new NameServer(world, swarm);
+    this.#isNeighbour = first !== undefined;
+    this.#addresses = first ? first.#addresses : new Map();
+    this.#owners = first ? first.#owners : new Map();
+    this.names = new NameServer(world, swarm, first?.names);
     this.lineage = new Lineage(world, this);
   }
 
   get running(): Peer[] {
-    return this.#world.peers.filter(({ isAlive }) => isAlive);
+    return [...this.#specs.keys()].filter(({ isAlive }) => isAlive);
   }
 
   /** The running processes that the list has, or soon will have. */
@@ -78,26 +87,42 @@ export class Deployment {
 
   /** Returns what the options of a process say about its peers. */
   settingsOf(peer: Peer): Partial<WorkerSetup['settings']> {
-    const { isFixed, processes, voters, lagMs, replaceAfterMs } = this.swarm;
+    const { isFixed, processes, voters, lagMs } = this.swarm;
     const { role = 'member', slot, slots } = this.specOf(peer);
     const listen = this.#addresses.get(peer);
-    const self = { name: peer.name, address: isFixed ? (listen ?? '') : '' };
+    const self = { name: peer.name, address: slot === undefined ? '' : peerInSlot(slot).address };
     const shared = { role, self, listen, zone: this.placeOf(peer).zone };
-    if (!isFixed)
-      return { ...shared, isDiscovered: true, peers: [self], voters, listLagMs: lagMs, replaceAfterMs };
+    if (!isFixed) return { ...shared, isDiscovered: true, peers: [self], voters, listLagMs: lagMs };
     const all = Array.from({ length: processes }, (_, at) => at + 1);
     return { ...shared, peers: (slots ?? [...new Set([...all, slot ?? 1])]).map(peerInSlot) };
   }
 
   /** Starts a process without data. */
   add(spec: Spec = {}): Peer {
-    const { peers } = this.#world;
-    const peer = this.#world.add(
-      spec.slot === undefined ? `p${peers.length + 1}` : peerInSlot(spec.slot).name,
-    );
-    this.#specs.set(peer, spec);
+    const peer = this.create(spec);
     this.#start(peer);
     return peer;
+  }
+
+  /** Returns a further host. With `original`, its directory is going to be a copy of that peer's. */
+  protected create(spec: Spec, original?: Peer): Peer {
+    const world = this.#world;
+    const hosts = this.#isNeighbour ? world.neighbours : world.peers;
+    const id = (this.#isNeighbour ? NEIGHBOUR_IDS : 0) + hosts.length + 1;
+    const name = spec.slot === undefined ? (original?.name ?? `p${id}`) : peerInSlot(spec.slot).name;
+    const peer = new Peer(world, id, name, undefined, original?.hasDirectory ?? this.swarm.isCloned);
+    peer.memberId = original?.memberId ?? id;
+    peer.deployment = this;
+    hosts.push(peer);
+    this.#specs.set(peer, spec);
+    return peer;
+  }
+
+  /** I5: a process stores the record of a cluster. The first one to do so has bootstrapped it. */
+  joins(peer: Peer, clusterId: string): void {
+    const owner = this.#owners.get(clusterId) ?? this;
+    this.#owners.set(clusterId, owner);
+    check(owner === this, 'own application', () => `${peer.id} joins the cluster of the other application`);
   }
 
   /** Starts a process in place of one that has ended, with its directory unless that is lost. */
@@ -109,17 +134,20 @@ export class Deployment {
 
   #start(peer: Peer): void {
     const world = this.#world;
-    const { role, slot } = this.specOf(peer);
+    const { role, slot, listen } = this.specOf(peer);
     if (role !== 'replica')
-      this.#addresses.set(peer, slot === undefined ? this.names.assign() : peerInSlot(slot).address);
+      this.#addresses.set(
+        peer,
+        slot === undefined ? this.names.assign() : (listen ?? peerInSlot(slot).address),
+      );
     world.trace(() => `${peer.id} starts as ${role ?? 'member'} at ${this.#addresses.get(peer)}`);
-    for (const { id } of world.peers) world.network.close(peer.id, id);
+    for (const { id } of [...world.peers, ...world.neighbours]) world.network.close(peer.id, id);
     if (!this.#isolated.includes(peer)) for (const other of this.#isolated) this.cut(peer, other);
     const process = peer.newProcess();
     const opened = (isOpen: boolean) => {
       if (process.hasEnded || process.isClosing) return;
       world.trace(() => `${peer.id} is ${isOpen ? 'open' : 'orphaned'}`);
-      if (isOpen) return world.startCallers(peer, process);
+      if (isOpen) return peer.isNeighbour ? undefined : world.startCallers(peer, process);
       this.crash(peer);
       this.replace(peer);
     };
@@ -148,13 +176,13 @@ export class Deployment {
   }
 
   #end(peer: Peer, death: Death, isCrash: boolean, noticedAfterMs: () => number): void {
-    const { network, peers } = this.#world;
+    const { network, peers, neighbours } = this.#world;
     if (!peer.isAlive) return;
     this.#world.trace(() => `${peer.id} ${isCrash ? 'crashes' : 'has closed'}`);
-    this.lineage.ends(peer, isCrash);
+    if (!peer.isNeighbour) this.lineage.ends(peer, isCrash);
     peer.end(peer.hasDirectory && peer.process?.listed?.membership.hasRecord ? death : 'kill');
     peer.isGone = !peer.hasDirectory;
-    for (const { id } of peers)
+    for (const { id } of [...peers, ...neighbours])
       if (network.isUp(peer.id, id)) network.closeAfter(peer.id, id, noticedAfterMs());
     this.names.release(this.#addresses.get(peer) ?? '');
     this.#addresses.delete(peer);

@@ -8,6 +8,7 @@ import type { LinkOptions } from '../../../src/net/link.js';
 import { type LinkTarget, leadsTo } from '../../../src/net/link-targets.js';
 import type { PeerConnection } from '../../../src/net/peer-link.js';
 import type { Heartbeat, HeartbeatReply, MemberId } from '../../../src/raft/types.js';
+import { check } from '../checkers/violation.js';
 import type { Process } from '../process.js';
 import type { World } from '../world.js';
 
@@ -93,7 +94,7 @@ export class VirtualLink implements PeerLinks {
     const other = this.#linkAt(address);
     if (other === undefined || other === this || !this.#reaches(other)) return;
     const [own, theirs] = [this.#options.hello(), other.#options.hello()];
-    if (theirs.name !== name) return;
+    if (theirs.name !== name && theirs.incarnation !== own.incarnation) return;
     const fences = this.#fences + other.#fences;
     const tookMs = 2 * this.#roundTripMs();
     this.#retryAt.set(address, scheduler.now + tookMs + limits.linkRetryMsMin);
@@ -107,6 +108,12 @@ export class VirtualLink implements PeerLinks {
         if (refusal.code !== 'IO') this.#retryAt.set(address, scheduler.now + limits.linkRefusedRetryMs);
         return;
       }
+      const clone = [this, other].find(({ id }) => this.#world.peer(id).memberId !== id);
+      check(
+        clone === undefined,
+        'one process for each vote',
+        () => `${clone?.id} connects with a copied directory`,
+      );
       network.open(this.id, other.id);
       other.#process.enter('io', () => other.#up(this.id, own));
       this.#up(other.id, theirs);

@@ -15,7 +15,8 @@ import { Sockets, type SocketsOwner } from '../../../src/cluster/worker/sockets.
 import type { SocketsPlatform } from '../../../src/cluster/worker/sockets-platform.js';
 import { HoldfastError } from '../../../src/errors.js';
 import { limits } from '../../../src/limits.js';
-import { type FoundingRecord, Identity } from '../../../src/log/identity.js';
+import { type FoundingRecord, Identity, readName } from '../../../src/log/identity.js';
+import type { Served } from '../../../src/net/handshake.js';
 import { type Member, memberOf } from '../../../src/raft/configuration.js';
 import type { MemberId } from '../../../src/raft/types.js';
 import type { Peer } from '../peer.js';
@@ -43,6 +44,7 @@ export class ListedProcess {
   readonly #settings: WorkerSetup['settings'];
   readonly #identity: Identity | undefined;
   readonly #isRestarted: boolean;
+  readonly #servedSinceMs: number;
   #peers: readonly PeerInfo[] = [];
 
   constructor(world: World, deployment: Deployment, peer: Peer, process: Process, setup: WorkerSetup) {
@@ -52,11 +54,13 @@ export class ListedProcess {
     this.#peer = peer;
     this.#process = process;
     this.#settings = settings;
-    const options = { name: peer.name, bootId: peer.clocks.bootId };
+    // The simulated ids are not those in the files, so `Identity` would not let a single store change its name.
+    const options = { name: readName(peer.disk.dir) ?? peer.name, bootId: peer.clocks.bootId };
     this.#identity = peer.hasDirectory ? Identity.open(peer.disk.dir, options) : undefined;
     this.#isRestarted = this.#identity?.founding !== undefined;
+    this.#servedSinceMs = Math.floor(process.clock.wall() - peer.servedMs);
     this.membership = this.#newMembership(setup);
-    const self = memberOf({ ...settings.self, id: peer.id, zone: settings.zone });
+    const self = memberOf({ ...settings.self, id: peer.memberId, zone: settings.zone });
     const known = { self, membership: this.membership, members: this.#identity?.members ?? [] };
     this.sockets = new Sockets(setup, known, this.#owner(), this.#platform());
   }
@@ -125,7 +129,7 @@ export class ListedProcess {
 
   #begin(founding: FoundingRecord): void {
     const { isSameBoot = false, incomplete = false } = this.#identity ?? {};
-    const self = this.#peer.id;
+    const self = this.#peer.memberId;
     this.#world.trace(() => `${self} belongs to cluster ${founding.clusterId.slice(0, 6)}`);
     this.sockets.membersChanged();
     const restarted = this.#isRestarted;
@@ -142,19 +146,22 @@ export class ListedProcess {
       runId,
       isDurable: this.#peer.hasDirectory,
       // The first 48 bits are the id of the process (rule I2).
-      incarnation: this.#peer.id.toString(16).padStart(12, '0').padEnd(32, '0'),
-      peersDigest: JSON.stringify(settings.isDiscovered ? voters : peers),
+      incarnation: this.#peer.memberId.toString(16).padStart(12, '0').padEnd(32, '0'),
+      peersDigest: JSON.stringify(settings.isDiscovered ? this.#deployment.swarm.dnsName : peers) ?? '',
       versions: { oldest: 1, newest: 1 },
       limits: {},
       lostData: false,
       founding: this.#identity?.founding,
       self: () => ({ ...self, address: this.sockets.listing.address }),
       running: () => this.sockets.running,
+      served: () => this.#served(),
+      relationTo: (processes, hasSamePeers) => this.sockets.listed.relationTo(processes, hasSamePeers),
       isLongListed: (id) => this.sockets.listed.isLongListed(id),
       members: () => this.sockets.known.members ?? [],
       fail: (error) => this.#process.after(0, 'io', () => this.#process.worker.fault(failureOf(error))),
       found: (members, version) => this.#found(members, version),
       store: (founding) => {
+        this.#world.checked(() => this.#deployment.joins(this.#peer, founding.clusterId));
         this.#identity?.found(founding);
         this.sockets.known.founded(founding.members);
       },
@@ -165,12 +172,17 @@ export class ListedProcess {
     });
   }
 
+  #served(): Served | undefined {
+    if (!this.#peer.hasDirectory) return undefined;
+    return { forMs: Math.floor(this.#peer.servedMs), sinceMs: this.#servedSinceMs };
+  }
+
   /** Returns a founding record that follows from the seed. */
   #found(members: readonly Member[], version: number): FoundingRecord {
     const { random, swarm, archive } = this.#world;
     const { shards, timers } = swarm;
     const clusterId = random.hex32();
-    if (archive === undefined)
+    if (archive === undefined && !this.#peer.isNeighbour)
       this.#world.checked(() => this.#deployment.lineage.founds(this.#peer, clusterId));
     this.#deployment.onRare(this.#peer);
     const founding = this.#process.worker.backups.completeFounding({
@@ -216,7 +228,7 @@ export class ListedProcess {
   /** Returns a shard that shows the votes and wins of roll calls to the checkers. */
   #watched(shard: number): RollCallShard | undefined {
     const real = this.#process.worker.rollCallShard(shard);
-    if (real === undefined) return undefined;
+    if (real === undefined || this.#peer.isNeighbour) return real;
     const lineage = this.#world.archive ?? this.#deployment.lineage;
     return {
       ...real,

@@ -19,6 +19,8 @@ interface Record {
 export class NameServer {
   /** In a scenario: returns how old the next answer for a process is, as a share of the longest lag. */
   lagOf: ((peer: Peer) => number) | undefined;
+  /** In a scenario: returns the addresses that a process sees, of those in a correct answer. */
+  visibleTo = (_peer: Peer, addresses: string[]): string[] => addresses;
   /** In a scenario: called before a process is answered. */
   onQuestion: (peer: Peer) => void = () => {};
   /** Is added to the time that each answer takes. */
@@ -28,13 +30,14 @@ export class NameServer {
   readonly #world: World;
   readonly #swarm: ListSwarm;
   readonly #records: Record[] = [];
-  /** The addresses of processes that have ended. */
-  readonly #free: string[] = [];
+  /** The addresses of all applications: the records of those that are free again, and the number of those in use so far. */
+  readonly #pool: { readonly free: Record[]; ports: number };
   /** For each process with a failing resolver, the time at which that ends. */
   readonly #failsUntil = new Map<Peer, number>();
-  #ports = 0;
 
-  constructor(world: World, swarm: ListSwarm) {
+  /** @param sibling - The name of another application, with which this one shares its addresses. */
+  constructor(world: World, swarm: ListSwarm, sibling?: NameServer) {
+    this.#pool = sibling ? sibling.#pool : { free: [], ports: 0 };
     this.#world = world;
     this.#swarm = swarm;
     this.hosts = swarm.hosts;
@@ -43,8 +46,10 @@ export class NameServer {
   /** Returns an address for a process that starts, and lists it. It can be that of a process that has just ended. */
   assign(): string {
     const { random, scheduler } = this.#world;
-    const reused = random.chance(this.#swarm.reuse) ? this.#free.pop() : undefined;
-    const address = reused ?? `10.0.0.${random.int(1, this.hosts)}:${7_000 + ++this.#ports}`;
+    const reused = random.chance(this.#swarm.reuse) ? this.#pool.free.pop() : undefined;
+    // M5: the platform unlists an address before it gives it to another application.
+    if (reused && !this.#records.includes(reused)) reused.untilMs = Math.min(reused.untilMs, scheduler.now);
+    const address = reused?.address ?? `10.0.0.${random.int(1, this.hosts)}:${7_000 + ++this.#pool.ports}`;
     this.#records.push({ address, fromMs: scheduler.now, untilMs: Number.POSITIVE_INFINITY });
     return address;
   }
@@ -55,7 +60,7 @@ export class NameServer {
     const record = this.#records.findLast((one) => one.address === address);
     if (record === undefined) return;
     record.untilMs = scheduler.now + random.between(0, this.#swarm.lingerMs);
-    this.#free.push(address);
+    this.#pool.free.push(record);
   }
 
   /** For `ms`, the questions of a process fail or get an empty answer. */
@@ -70,7 +75,9 @@ export class NameServer {
       new Promise<readonly string[]>((resolve, reject) => {
         this.onQuestion(peer);
         const fails = !this.#world.isCalm && scheduler.now < (this.#failsUntil.get(peer) ?? 0);
-        const addresses = fails ? [] : this.#addressesAt(scheduler.now - this.#lagMs(peer));
+        const addresses = fails
+          ? []
+          : this.visibleTo(peer, this.#addressesAt(scheduler.now - this.#lagMs(peer)));
         process.after(this.latencyMs + random.around(swarm.network.delayMs), 'io', () => {
           this.#world.trace(() => `${peer.id} reads the list: ${addresses.join(' ')}`);
           if (fails && random.chance(0.5)) reject(new Error('the name server fails'));

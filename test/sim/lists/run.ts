@@ -15,6 +15,7 @@ export async function runDeployment(world: World, deployment: Deployment): Promi
   else for (let slot = 1; slot <= processes; slot++) deployment.add(isFixed ? { slot } : {});
   for (let i = 0; i < replicas; i++) deployment.add({ role: 'replica' });
   if (play === undefined) {
+    await world.neighbour?.start();
     // Most faults should meet a cluster with data, and only some its founding.
     if (world.random.chance(0.75)) await script.opened(deployment.running);
     troubles.start();
@@ -27,8 +28,11 @@ export async function runDeployment(world: World, deployment: Deployment): Promi
   world.isCalm = true;
   world.extraDelayMs = undefined;
   deployment.heal();
+  world.neighbour?.heal();
   await script.require(() =>
-    troubles.missing > 0 ? 'a process does not close' : unhealed(world, deployment),
+    troubles.missing > 0
+      ? 'a process does not close'
+      : (unhealed(world, deployment) ?? world.neighbour?.unhealed),
   );
   return deployment.running;
 }

@@ -12,19 +12,18 @@ type Three = [Peer, Peer, Peer];
 type Five = [...Three, Peer, Peer];
 
 /** Long enough for a roll call without a lag: ten election timeouts, and two questions to the DNS. */
-const ROLL_CALL_MS = 4_000;
+export const ROLL_CALL_MS = 4_000;
 /** Longer than a roll call waits for elections, so that only the lag protects against an old list. */
-const LAG_MS = 4_000;
+export const LAG_MS = 4_000;
 /** The hosts die with their processes, so the connections stay open for as long as the link allows silence. */
 const SILENT_DEATHS = { network: { ...FAULTLESS.network, resets: false, noticeMs: 1e9 } } as const;
 
-const PLAIN: ListSwarm = {
+export const PLAIN: ListSwarm = {
   isFixed: false,
   processes: 3,
   replicas: 0,
   voters: 3,
   lagMs: 0,
-  replaceAfterMs: 30_000,
   lags: 'longest',
   lingerMs: 0,
   reuse: 0,
@@ -35,7 +34,7 @@ const PLAIN: ListSwarm = {
 };
 
 /** Returns a schedule without directories, callers and random faults. */
-function scenario(lists: Partial<ListSwarm>, swarm: Partial<Swarm> = {}): Partial<Swarm> {
+export function scenario(lists: Partial<ListSwarm>, swarm: Partial<Swarm> = {}): Partial<Swarm> {
   const plain = {
     peers: 0,
     withoutDirectory: 1,
@@ -51,7 +50,7 @@ const rollCallWaitOf = ({ process }: Peer) => process?.listed?.sockets.listed.ro
 const avoids = (peer: Peer) => (message: Message) => message.from !== peer.id && message.to !== peer.id;
 
 /** Waits for a leader of shard 0 among these processes, and lets it commit some writes. */
-async function writeAmong(script: Script, peers: readonly Peer[]): Promise<void> {
+export async function writeAmong(script: Script, peers: readonly Peer[]): Promise<void> {
   const leader = () => peers.find((peer) => peer.host(0)?.leads);
   await script.wait(600, () => leader() !== undefined);
   await script.write(leader() ?? (peers[0] as Peer), 5);
@@ -59,29 +58,28 @@ async function writeAmong(script: Script, peers: readonly Peer[]): Promise<void>
 }
 
 /**
- * Leaves one process, whose list has only itself. Two new ones find it in their lists, and get votes. `hide` keeps them out
- * of its own list. Then it is cut off, and they continue.
+ * Leaves two processes on one host, whose lists have only these two. Two new ones on other hosts find them in their lists, and
+ * get two of the three votes. `hide` keeps the new ones out of the old lists. Then the old ones are cut off, and the new ones continue.
  */
-async function outgrow(script: Script, hide: (old: Peer) => void): Promise<Three> {
+async function outgrow(script: Script, hide: (old: readonly Peer[]) => void) {
   const { deployment } = script;
-  const [old, ...others] = script.byRole as Three;
-  await script.close(others);
-
-  await script.require(() =>
-    old.process?.listed?.sockets.listed.list.answer?.addresses.length === 1
-      ? undefined
-      : 'the list stays long',
-  );
+  await script.close(script.byRole.slice(2));
+  const old = deployment.listed;
+  const isShort = ({ process }: Peer) => process?.listed?.sockets.listed.list.answer?.addresses.length === 2;
+  await script.require(() => (old.every(isShort) ? undefined : 'the list stays long'));
   hide(old);
+  deployment.names.hosts = 250;
   const added = await script.open(2);
-  deployment.isolate(old);
+  const haveVotes = () => script.world.isSettled && added.every((peer) => peer.votes(0));
+  await script.require(() => (haveVotes() ? undefined : 'the votes do not move'));
+  deployment.isolate(...old);
   await writeAmong(script, added);
-  return [old, ...added] as Three;
+  return { old, added };
 }
 
-/** Only `old` gets answers of the DNS that are as old as they may be. */
-const lagsAlone = (script: Script) => (old: Peer) => {
-  script.deployment.names.lagOf = (peer) => Number(peer === old);
+/** Only the `old` processes get answers of the DNS that are as old as they may be. */
+const lagsAlone = (script: Script) => (old: readonly Peer[]) => {
+  script.deployment.names.lagOf = (peer) => Number(old.includes(peer));
 };
 
 /** Starts the first processes. The first founder dies at once, and its founding record arrives after `delayMs`. */
@@ -129,7 +127,9 @@ export const LIST_SCENARIOS = {
   /** The same, because its DNS fails, so that it keeps its last answer. */
   failingList: scenario({
     play: async (script) => {
-      await outgrow(script, (old) => script.deployment.names.fail(old, 60_000));
+      await outgrow(script, (old) => {
+        for (const peer of old) script.deployment.names.fail(peer, 60_000);
+      });
       await script.wait(ROLL_CALL_MS);
     },
   }),
@@ -143,10 +143,10 @@ export const LIST_SCENARIOS = {
       replicas: 1,
       play: async (script) => {
         const { names } = script.deployment;
-        const [old, ...added] = await outgrow(script, lagsAlone(script));
+        const { old, added } = await outgrow(script, lagsAlone(script));
         await script.wait(LAG_MS + 1_000);
         names.onQuestion = (peer) => {
-          if (peer !== old) return;
+          if (peer !== old[0]) return;
           names.lagOf = () => 0;
           script.crash(...added);
         };

@@ -15,9 +15,8 @@ export interface ListSwarm {
   readonly replicas: number;
   /** The wanted number of votes. With a fixed list, it equals `processes`. */
   readonly voters: number;
-  /** The options `listLagMs` and `replaceAfterMs`. */
+  /** The option `listLagMs`. */
   readonly lagMs: number;
-  readonly replaceAfterMs: number;
   /** The option `closeTimeoutMs`. Default: the time that a call may take. */
   readonly closeTimeoutMs?: number;
   /** How old the answers of the DNS are. */
@@ -30,6 +29,12 @@ export interface ListSwarm {
   /** 0 if the processes have no option `zone`. */
   readonly zones: number;
   readonly weights: Readonly<Partial<Record<Trouble, number>>>;
+  /** The option `peers` without `isFixed`. Applications whose `peers` is a function have the same one. */
+  readonly dnsName?: string;
+  /** A second application with the same secret. A scenario starts it by itself. */
+  readonly neighbour?: ListSwarm;
+  /** Whether all processes start from copies of the directory of a single store. Only for a neighbour. */
+  readonly isCloned?: true;
   /** If it is set, it starts the first processes. */
   readonly start?: Play;
   /** If it is set, it takes the place of the random faults. */
@@ -55,7 +60,6 @@ export function platform(random: Random, excluded: readonly Trouble[]): ListSwar
     replicas: random.pick([0, 0, 1, 2]),
     voters,
     lagMs: random.pick([0, 500, 2_500]),
-    replaceAfterMs: random.pick([1_000, 5_000]),
     lags: random.pick(['longest', 'random', 'uneven'] as const),
     lingerMs: random.pick([0, 300, 2_000]),
     reuse: random.pick([0, 0.5, 1]),
@@ -119,6 +123,18 @@ export const LIST_FLAVOURS = {
     const lists = { ...platform(random, ['shrink']), voters: 3, processes: 3 };
     return { ...cluster(random, lists), withoutDirectory: 0, faultsMs: 8_000 };
   },
+  /** Two applications share a secret, and each gets addresses that the list of the other one still contains. */
+  neighbours: (random: Random): Partial<Swarm> => {
+    const shared = { reuse: 1, lagMs: random.pick([500, 2_500]) };
+    const neighbour = { ...platform(random, []), ...shared, dnsName: 'blog' };
+    return cluster(random, { ...platform(random, ['destroy']), ...shared, dnsName: 'shop', neighbour });
+  },
+  /** The processes of the second application start from copies of one directory, with or without names. */
+  clones: (random: Random): Partial<Swarm> => {
+    const copies = { processes: random.int(2, 4), replicas: 0, voters: 1, isFixed: random.chance(0.5) };
+    const neighbour = { ...platform(random, []), ...copies, dnsName: 'blog', isCloned: true as const };
+    return cluster(random, { ...platform(random, ['destroy']), dnsName: 'shop', neighbour });
+  },
   /** Two orderly deployments in a row, with or without directories. */
   rollouts: (random: Random): Partial<Swarm> => {
     const voters = random.pick([1, 2, 3, 3, 3]);
@@ -140,6 +156,8 @@ export function listFlavourOf(seed: number): Flavour | undefined {
     'discovery',
     'discoveredDirectories',
     'archive',
+    'neighbours',
+    'clones',
   ] as const;
   return seed % 8 === 7 ? all[Math.floor(seed / 8) % all.length] : undefined;
 }
