@@ -2,7 +2,7 @@
  * Requests whose results must be equal on all platforms. `digests.mjs` compares them with a record.
  *
  * They prefer inputs on which C libraries, compilers and processors are known to differ. Commands that depend on the time
- * or on the seed of a log entry cannot be recorded here: `native/tests/versions.rs` fixes both, and covers each write.
+ * or on the seed of a log entry cannot be recorded here: `native/tests/integration/versions.rs` fixes both, and covers each write.
  */
 
 /** The start of each key. The hash tag puts all keys into one shard. */

@@ -5,9 +5,9 @@
 //! event.
 #![no_main]
 
-#[path = "../../tests/instant/mod.rs"]
+#[path = "../../tests/integration/instant/mod.rs"]
 mod instant;
-#[path = "../../tests/requests/mod.rs"]
+#[path = "../../tests/integration/requests/mod.rs"]
 mod requests;
 
 use holdfast::command::{Spec, table};

@@ -2,7 +2,7 @@
 //! with random content, so they contain all types and encodings. Small files of real servers are added from
 //! `HOLDFAST_RDB_FIXTURES` or from a folder next to the checkout.
 
-#[path = "../../../tests/requests/mod.rs"]
+#[path = "../../../tests/integration/requests/mod.rs"]
 mod requests;
 
 use holdfast::command::{execute, table};

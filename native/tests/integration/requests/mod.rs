@@ -51,7 +51,7 @@ impl Requests {
             let Some((pool, text)) = templates.remove(spec.name) else {
                 assert!(
                     !spec.write,
-                    "{} writes and has no template: add a line to tests/requests/templates.rs",
+                    "{} writes and has no template: add a line to tests/integration/requests/templates.rs",
                     spec.name
                 );
                 continue;

@@ -1,6 +1,5 @@
 //! A deliberate data race. `native/sanitize` checks that ThreadSanitizer finds it in spite of the
 //! suppressions.
-#![cfg(holdfast_system_heap)]
 
 use std::thread;
 

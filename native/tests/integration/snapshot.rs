@@ -1,11 +1,10 @@
 //! A snapshot shows a single point in time, whatever happens meanwhile: commands, expiry, eviction, or a
 //! replacement of all keys.
 //!
-//! `HOLDFAST_SECONDS=60 cargo test --test snapshot` runs more seeds.
+//! `HOLDFAST_SECONDS=60 cargo test --test integration snapshot::` runs more seeds.
 
-mod instant;
-mod requests;
-
+use crate::instant::{Change, loaded, repeat, run_requests};
+use crate::requests::{Requests, Scene};
 use holdfast::command::{execute, execute_now, execute_transaction_now};
 use holdfast::keyspace::{Budget, Keyspace, MemoryLimit, Policy, SEGMENTS};
 use holdfast::random::Rng;
@@ -13,8 +12,6 @@ use holdfast::rdb::write::{Role, Step};
 use holdfast::rdb::{Snapshot, WriteOptions};
 use holdfast::reply::Reply;
 use holdfast::value::TYPES;
-use instant::{Change, loaded, repeat, run_requests};
-use requests::{Requests, Scene};
 use std::mem::take;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread;

@@ -2,12 +2,11 @@
 //! contains the rows of the command table, and for each write fixed requests with digests of their replies and
 //! effects.
 //!
-//! `HOLDFAST_WRITE_VERSIONS=1 cargo test --test versions` adds the missing commands to the file of the newest
+//! `HOLDFAST_WRITE_VERSIONS=1 cargo test --test integration versions::` adds the missing commands to the file of the newest
 //! version. It never changes an existing command. If no release contains the version yet, delete the command from
 //! the file first.
 
-mod requests;
-
+use crate::requests::{Request, Requests, Scene, printed};
 use holdfast::command::{Grows, Keys, Spec, execute, execute_by, table};
 use holdfast::keyspace::{KeyHasher, Keyspace};
 use holdfast::random::Rng;
@@ -17,7 +16,6 @@ use holdfast::reply::Reply;
 use holdfast::resp::{Protocol, encode_reply};
 use holdfast::version::{NEWEST, OLDEST};
 use rapidhash::v3::rapidhash_v3;
-use requests::{Request, Requests, Scene};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::path::PathBuf;
@@ -197,7 +195,7 @@ fn chosen(requests: &Requests, at: usize, version: u16) -> Vec<Request> {
 }
 
 fn path(version: u16) -> PathBuf {
-    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(format!("tests/versions/{version}.txt"))
+    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(format!("tests/integration/versions/{version}.txt"))
 }
 
 /// Reads a file: a row, then indented lines with requests, then an indented line with digests.
@@ -375,11 +373,7 @@ fn every_change_of_a_key_ends_its_watches() {
             let _ = call(&argv);
             for (key, before) in keys.iter().zip(before) {
                 let is_watched = keyspace.db_for(key).unwatch(2, key);
-                assert!(
-                    !is_watched || state(key) == before,
-                    "{}",
-                    requests::printed(request)
-                );
+                assert!(!is_watched || state(key) == before, "{}", printed(request));
             }
         }
     }

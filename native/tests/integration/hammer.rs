@@ -2,15 +2,13 @@
 //! keys. There must be no deadlock and no partial transaction, and all invariants must hold afterwards.
 //! `native/sanitize` runs this with ThreadSanitizer.
 
-mod requests;
-
+use crate::requests::{Request, Requests, Scene};
 use holdfast::clock;
 use holdfast::command::{execute_now, execute_transaction_now};
 use holdfast::keyspace::Keyspace;
 use holdfast::random::Rng;
 use holdfast::rdb::{Snapshot, WriteOptions};
 use holdfast::reply::Reply;
-use requests::{Request, Requests, Scene};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};

@@ -1,17 +1,15 @@
 //! The basis of replication: two keyspaces that apply the same log return the same replies and have the same
 //! state. One of them is restored from snapshots repeatedly, the other frees expired keys at other times.
 //!
-//! `HOLDFAST_SECONDS=60 cargo test --test replay` runs more seeds.
+//! `HOLDFAST_SECONDS=60 cargo test --test integration replay::` runs more seeds.
 
-mod requests;
-
+use crate::requests::{Request, Requests, Scene, printed};
 use holdfast::command::{execute, execute_transaction};
 use holdfast::keyspace::{Keyspace, SEGMENTS};
 use holdfast::random::Rng;
 use holdfast::rdb::{Loader, Options, Reader, Snapshot, WriteOptions};
 use holdfast::reply::Reply;
 use holdfast::resp::{Progress, Protocol, decode_reply, encode_reply};
-use requests::{Request, Requests, Scene, printed};
 use std::collections::HashSet;
 use std::time::{Duration, Instant};
 

@@ -1,0 +1,13 @@
+//! The tests that use the crate as the addon does. Unlike the unit tests, they run with the real sizes of pages and batches.
+//!
+//! They are one program, because each further program would compile the shared modules and link the crate again.
+
+mod hammer;
+mod instant;
+#[cfg(holdfast_system_heap)]
+mod race;
+mod replay;
+mod requests;
+mod scan;
+mod snapshot;
+mod versions;
