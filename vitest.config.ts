@@ -1,13 +1,8 @@
 import { fileURLToPath } from 'node:url';
-import { defineConfig } from 'vitest/config';
-import { DurationRecorder, filesSlowerThan, LongestFirst } from './test/support/durations.js';
+import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
+import { DurationRecorder, LongestFirst } from './test/support/durations.js';
 import { IS_LONG } from './test/support/effort.js';
-
-/** `npm test` runs the files whose recorded duration is at most this long. */
-const FAST_SECONDS_MAX = 5;
-
-/** Kills the leader of real processes. `npm test` runs this file whatever it takes, because that is the main promise. */
-const FAILOVER = 'test/failover/kill.test.ts';
+import { IS_RECORDING, LIBRARIES, testFiles, tierOf } from './test/support/tiers.js';
 
 /**
  * These files run after all others. They saturate the processors by themselves, and expect that the default timers cause no
@@ -15,13 +10,21 @@ const FAILOVER = 'test/failover/kill.test.ts';
  */
 const ALONE = ['test/failover/long-value.test.ts'];
 
-const SLOW = filesSlowerThan(FAST_SECONDS_MAX).filter((path) => path !== FAILOVER);
+const FILES = testFiles().filter((path) => IS_LONG || tierOf(path) !== 'long');
 
-/** The deliberate breaks of the protocol test the checkers and not the store, so only `npm run test:long` runs them. */
-const OMITTED = IS_LONG ? [] : ['test/*/breaks.test.ts'];
+function projectOf(path: string): string {
+  if (path.startsWith(LIBRARIES)) return 'libraries';
+  if (ALONE.includes(path)) return 'alone';
+  return tierOf(path) === 'fast' ? 'fast' : 'slow';
+}
 
-/** These tests have their own packages and configuration: see `npm run test:libraries`. */
-const LIBRARIES = 'test/libraries/**';
+function project(
+  name: string,
+  options: TestProjectInlineConfiguration['test'] = {},
+): TestProjectInlineConfiguration {
+  const include = FILES.filter((path) => projectOf(path) === name);
+  return { extends: true, test: { name, include, ...options } };
+}
 
 // Node.js would parse these certificates at each start, and the tests start thousands of processes.
 delete process.env.NODE_EXTRA_CA_CERTS;
@@ -43,22 +46,20 @@ export default defineConfig({
     // Tests of clusters wait for about a third of their time, so two workers would leave two processors partly idle.
     maxWorkers: 3,
     sequence: { sequencer: LongestFirst },
-    reporters: process.env.HOLDFAST_WRITE_DURATIONS === '1' ? ['default', new DurationRecorder()] : [],
+    reporters: IS_RECORDING ? ['default', new DurationRecorder()] : [],
     testTimeout: 15_000,
     hookTimeout: 30_000,
     expect: { poll: { timeout: 10_000 } },
     server: { deps: { external: [/\/dist\//] } },
     projects: [
-      {
-        extends: true,
-        test: {
-          name: 'fast',
-          include: ['test/**/*.test.ts'],
-          exclude: [...SLOW, ...ALONE, ...OMITTED, LIBRARIES],
-        },
-      },
-      { extends: true, test: { name: 'slow', include: SLOW, exclude: [...ALONE, ...OMITTED] } },
-      { extends: true, test: { name: 'alone', include: ALONE, maxWorkers: 1, sequence: { groupOrder: 1 } } },
+      project('fast'),
+      project('slow'),
+      project('libraries', {
+        globalSetup: 'test/libraries/global-setup.ts',
+        testTimeout: 30_000,
+        expect: { poll: { timeout: 20_000, interval: 10 } },
+      }),
+      project('alone', { maxWorkers: 1, sequence: { groupOrder: 1 } }),
     ],
   },
 });

@@ -28,7 +28,7 @@ export interface Running {
 
 interface Deployment {
   readonly name: string;
-  /** Whether `npm run test:libraries:short` uses it. */
+  /** Whether `.ci/run` uses it. `npm run test:long` uses all deployments. */
   readonly isShort?: true;
   readonly isMissing?: boolean;
   start(dir: string): Promise<Running>;

@@ -4,9 +4,10 @@ import { join } from 'node:path';
 import { Queue } from 'bullmq';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { freePeers, temporaryDirectory } from '../support/cluster.js';
+import { repetitions } from '../support/effort.js';
 import { closing } from './library.js';
 
-const JOBS_PER_PHASE = process.env.MODE === 'short' ? 100 : 1_000;
+const JOBS_PER_PHASE = repetitions(100, 1_000);
 const WAIT = { timeout: 60_000, interval: 50 };
 /** The number of jobs that a worker of `queue-peer.mjs` runs at a time. */
 const CONCURRENCY = 4;

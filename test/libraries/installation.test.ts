@@ -12,7 +12,6 @@ import { temporaryDirectory } from '../support/cluster.js';
 import { ROOT } from '../support/markdown.js';
 
 const TIMEOUT_MS = 300_000;
-const OUT = join(ROOT, 'build', 'npm');
 const NPM_INSTALL = ['install', '--no-audit', '--prefer-offline'];
 const installed = (name: string) => join(import.meta.dirname, 'node_modules', '.bin', name);
 
@@ -29,14 +28,17 @@ async function run(cwd: string, program: string, ...args: string[]): Promise<str
 let tarball = '';
 let registry = '';
 beforeAll(async () => {
-  tarball = join(OUT, await run(ROOT, process.execPath, 'release/package.mjs'));
+  // `package.test.ts` may be packing into the default folder at the same time.
+  const out = temporaryDirectory();
+  tarball = join(out.path, await run(ROOT, process.execPath, 'release/package.mjs', '--out', out.path));
   registry = `--registry=${await run(ROOT, 'npm', 'config', 'get', 'registry')}`;
+  return out.remove;
 }, TIMEOUT_MS);
 
-test('the tarball names no other package of ours, and has the licenses of the addon', () => {
-  const read = (name: string) => readFileSync(join(OUT, 'holdfast', name), 'utf8');
-  expect(read('package.json')).not.toContain('@holdfast/');
-  expect(read('LICENSE')).toContain('Lua.org, PUC-Rio');
+test('the tarball names no other package of ours, and has the licenses of the addon', async () => {
+  const read = (name: string) => run(ROOT, 'tar', 'xzOf', tarball, `package/${name}`);
+  expect(await read('package.json')).not.toContain('@holdfast/');
+  expect(await read('LICENSE')).toContain('Lua.org, PUC-Rio');
 });
 
 /** Returns a new project in which `manager` has installed the tarball. */

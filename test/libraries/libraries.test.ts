@@ -1,7 +1,8 @@
-/** Runs the tests of all libraries on all deployments, or with `--mode short` on a cluster only. */
+/** Runs the tests of all libraries on a cluster, and in `npm run test:long` on all deployments. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { temporaryDirectory } from '../support/cluster.js';
+import { IS_LONG } from '../support/effort.js';
 import { CACHES } from './cases/caches.js';
 import { CLIENTS } from './cases/clients.js';
 import { LIMITS } from './cases/limits.js';
@@ -10,7 +11,6 @@ import { QUEUES } from './cases/queues.js';
 import { DEPLOYMENTS, instanceOf, type Running } from './deployments.js';
 import { updatePage } from './page.js';
 
-const IS_SHORT = process.env.MODE === 'short';
 const LIBRARIES = [...CLIENTS, ...QUEUES, ...LIMITS, ...CACHES, ...MESSAGES];
 const PAGE = new URL('../../docs/guides/redis-clients.md', import.meta.url);
 
@@ -27,7 +27,7 @@ const tests = LIBRARIES.flatMap(({ name, takesIoredis, isMissing, cases }) =>
 );
 let passed = 0;
 
-for (const deployment of DEPLOYMENTS.filter(({ isShort }) => isShort || !IS_SHORT)) {
+for (const deployment of DEPLOYMENTS.filter(({ isShort }) => isShort || IS_LONG)) {
   describe.skipIf(deployment.isMissing)(deployment.name, () => {
     let running: Running;
     beforeAll(async () => {
@@ -55,5 +55,8 @@ test('docs/guides/redis-clients.md lists the tested versions', () => {
     DEPLOYMENTS.map(({ name }) => name),
   );
   if (passed === tests.length * DEPLOYMENTS.length) writeFileSync(PAGE, page);
-  expect(readFileSync(PAGE, 'utf8'), 'npm run test:libraries writes the page if all tests pass').toBe(page);
+  expect(
+    readFileSync(PAGE, 'utf8'),
+    'with HOLDFAST_TEST_LONG=1, this file writes the page if all tests pass',
+  ).toBe(page);
 });

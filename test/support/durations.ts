@@ -1,18 +1,8 @@
-/** The recorded duration of each test file, from which `vitest.config.ts` derives the tiers and the order of a run. */
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
-import { join, relative, resolve } from 'node:path';
+/** The extensions of vitest that use and write `test/durations.json`. */
+import { writeFileSync } from 'node:fs';
+import { relative } from 'node:path';
 import { BaseSequencer, type Reporter, type TestModule, type TestSpecification } from 'vitest/node';
-
-const ROOT = resolve(import.meta.dirname, '../..');
-const RECORD = join(ROOT, 'test/durations.json');
-
-/** Seconds, by the path of the file from the root of the repository. */
-const DURATIONS: Readonly<Record<string, number>> = JSON.parse(readFileSync(RECORD, 'utf8'));
-
-/** Returns the test files that took longer than `seconds`. A new file is not among them until it is recorded. */
-export function filesSlowerThan(seconds: number): string[] {
-  return Object.entries(DURATIONS).flatMap(([path, duration]) => (duration > seconds ? [path] : []));
-}
+import { budgetProblems, DURATIONS, DURATIONS_FILE, ROOT, testFiles, tierOf } from './tiers.js';
 
 /**
  * Starts long files first, so that no worker is idle while another one finishes the last file. vitest does the same
@@ -26,15 +16,21 @@ export class LongestFirst extends BaseSequencer {
   }
 }
 
-/** Records the durations of the files that have passed in this run, and forgets files that no longer exist. */
+/** Records the durations of the files that passed, drops obsolete records, and fails the run if a budget is exceeded. */
 export class DurationRecorder implements Reporter {
   onTestRunEnd(modules: readonly TestModule[]): void {
-    const durations = { ...DURATIONS };
+    const measured = { ...DURATIONS };
     for (const module of modules.filter((module) => module.state() === 'passed')) {
       const { collectDuration, duration } = module.diagnostic();
-      durations[relative(ROOT, module.moduleId)] = Math.ceil((collectDuration + duration) / 1000);
+      measured[relative(ROOT, module.moduleId)] = Math.ceil((collectDuration + duration) / 1000);
     }
-    const paths = Object.keys(durations).filter((path) => existsSync(join(ROOT, path)));
-    writeFileSync(RECORD, `${JSON.stringify(durations, paths.sort(), 2)}\n`);
+    const files = testFiles().filter((path) => tierOf(path) !== 'long');
+    const json = JSON.stringify(measured, files.sort(), 2);
+    writeFileSync(DURATIONS_FILE, `${json}\n`);
+
+    for (const problem of budgetProblems(files, JSON.parse(json))) {
+      console.error(problem);
+      process.exitCode = 1;
+    }
   }
 }
