@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { Family } from '../differential/families/family.js';
 import { EQUAL, ONE_DATABASE, Pair } from '../differential/pair.js';
 import { compareWithRedis } from '../differential/run.js';
+import { variants } from '../support/effort.js';
 import { kindOf, type Redis, redisVersion, SERVERS, startRedis } from '../support/redis.js';
 
 const LONG = 'x'.repeat(70);
@@ -38,11 +39,15 @@ for (const program of SERVERS) {
       await redis[Symbol.asyncDispose]();
     });
 
-    test.each([1, 2, 3, 4])('replies and state are the same, seed %d', { timeout: 60_000 }, async (seed) => {
-      const { difference, requests } = await compareWithRedis(redis, seed, 4000);
-      expect(difference).toBeUndefined();
-      expect(requests).toBeGreaterThanOrEqual(4000);
-    });
+    test.each(variants([1, 2], [3, 4]))(
+      'replies and state are the same, seed %d',
+      { timeout: 60_000 },
+      async (seed) => {
+        const { difference, requests } = await compareWithRedis(redis, seed, 4000);
+        expect(difference).toBeUndefined();
+        expect(requests).toBeGreaterThanOrEqual(4000);
+      },
+    );
 
     if (kindOf(program) === 'Redis 8') {
       test.each(Object.entries(OF_REDIS_8))('is the reference for %s', async (_, lines) => {

@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import { Keyspace } from 'holdfast';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { repetitions } from '../support/effort.js';
+import { repetitions, variants } from '../support/effort.js';
 import { SeededRandom } from '../support/random.js';
 
 const ACCOUNTS = 10;
@@ -101,7 +101,7 @@ describe('a process with a main thread that ends before the others', { timeout: 
   afterAll(() => rm(directory, { recursive: true }));
 
   test.each(['exit', 'return', 'close', 'save'])('ends cleanly: %s', async (way) => {
-    for (const delayMs of [0, 5, 40]) {
+    for (const delayMs of variants([5], [0, 40])) {
       const child = spawn(process.execPath, [program, way, String(delayMs), directory], {
         stdio: ['ignore', 'pipe', 'pipe'],
       });

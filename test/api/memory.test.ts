@@ -4,6 +4,7 @@ import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Keyspace, type MaxMemoryPolicy, open } from 'holdfast';
 import { describe, expect, test } from 'vitest';
+import { repetitions } from '../support/effort.js';
 import { failure, misuse, wrong } from './suite/subject.js';
 
 const MIB = 1024 * 1024;
@@ -114,12 +115,13 @@ function fill(keyspace: Keyspace): void {
 }
 
 describe('keys that expire', () => {
-  test('a million in one second: they go by themselves, and the event loop goes on', {
+  test('very many in one second: they go by themselves, and the event loop goes on', {
     timeout: 120_000,
   }, async () => {
     using keyspace = new Keyspace();
-    const count = 1_000_000;
-    const pxat = Date.now() + 12_000;
+    const count = repetitions(250_000, 1_000_000);
+    // Leaves 12 microseconds for writing each key, so that the first one expires after the last write.
+    const pxat = Date.now() + count * 0.012;
     for (let i = 0; i < count; i++) keyspace.set(`key:${i}`, 'v', { pxAt: pxat + (i % 1000) });
     keyspace.set('stays', 'v');
     await sleep(Math.max(0, pxat - Date.now()));

@@ -4,6 +4,7 @@ import type { SeriesArchive } from '../chaos/disasters/archive.js';
 import { Ledger } from '../chaos/disasters/ledger.js';
 import { KINDS } from '../chaos/disasters/run.js';
 import { type Disaster, runSeries } from '../chaos/disasters/series.js';
+import { IS_LONG, repetitions } from '../support/effort.js';
 import { hasS3, S3_ENV, S3Server } from '../support/s3.js';
 
 const LONG = { timeout: 600_000 };
@@ -12,12 +13,15 @@ const PLAIN: Disaster = { faults: [], isWarm: true, awaitsFaults: false, afterMs
 afterEach(() => void vi.unstubAllEnvs());
 
 test('a cluster comes back with a prefix of each shard, whatever its predecessor does', LONG, async () => {
-  await using s3 = hasS3() ? await S3Server.start() : undefined;
+  await using s3 = IS_LONG && hasS3() ? await S3Server.start() : undefined;
   for (const [name, value] of Object.entries(S3_ENV)) vi.stubEnv(name, value);
-  const disasters: Disaster[] = [
-    { ...PLAIN, ending: 'return' },
-    { ...PLAIN, faults: ['kills of a leader', 'outages of the archive'], ending: 'resumed restore' },
-  ];
+  const disasters = repetitions<Disaster[]>(
+    [PLAIN],
+    [
+      { ...PLAIN, ending: 'return' },
+      { ...PLAIN, faults: ['kills of a leader', 'outages of the archive'], ending: 'resumed restore' },
+    ],
+  );
   // A busy host can leave the two intervals undecided. What the status has reported must be there in any case.
   const { violations, counts, journal } = await runSeries({
     kind: KINDS['three peers with everysec'],
@@ -26,12 +30,14 @@ test('a cluster comes back with a prefix of each shard, whatever its predecessor
     s3,
   });
   expect(violations, journal.join('\n')).toEqual([]);
-  expect(counts).toMatchObject({ disasters: 2, 'returns of an old cluster': 1 });
+  expect(counts).toMatchObject(
+    repetitions<object>({ disasters: 1 }, { disasters: 2, 'returns of an old cluster': 1 }),
+  );
   expect(counts['writes that had to survive']).toBeGreaterThan(0);
 });
 
 describe('the check', () => {
-  test('notices a restore that goes back without a word', LONG, async () => {
+  test.runIf(IS_LONG)('notices a restore that goes back without a word', LONG, async () => {
     // Without its statuses, the archive looks like that of a cluster which was killed before its first upload.
     const sabotage = async (archive: SeriesArchive) => (await archive.storage).delete(await archive.survey());
     const kind = KINDS['a single store with everysec'];

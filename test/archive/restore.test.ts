@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { open, type Store } from 'holdfast';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { freePeers, TestCluster, temporaryDirectory } from '../support/cluster.js';
+import { IS_LONG, variants } from '../support/effort.js';
 import { PeerProcess, ProcessCluster } from '../support/processes.js';
 import { archived, PATIENT, TestArchive } from './support.js';
 
@@ -53,24 +54,23 @@ describe('a restore', () => {
     },
   );
 
-  test.each([{ shards: 3 }, { shards: 3, durable: true }, { shards: 4, durable: true, copies: 2 }])(
-    'brings a cluster back that has closed: %o',
-    async (options) => {
-      using archive = new TestArchive();
-      let digest: string | undefined;
-      for (let round = 0; round < 2; round++) {
-        await using cluster = await TestCluster.open({
-          ...options,
-          ...archive.options({ intervalMs: 60_000 }),
-        });
-        for (const store of digest === undefined ? [] : cluster.stores)
-          expect(await store.digest()).toBe(digest);
-        await write(cluster.store('b'), round);
-        digest = await cluster.store('b').digest();
-      }
-      expect([...archive.events.backupFailed, ...archive.events.unsafeClose]).toEqual([]);
-    },
-  );
+  test.each(
+    variants([{ shards: 3 }, { shards: 4, durable: true, copies: 2 }], [{ shards: 3, durable: true }]),
+  )('brings a cluster back that has closed: %o', async (options) => {
+    using archive = new TestArchive();
+    let digest: string | undefined;
+    for (let round = 0; round < 2; round++) {
+      await using cluster = await TestCluster.open({
+        ...options,
+        ...archive.options({ intervalMs: 60_000 }),
+      });
+      for (const store of digest === undefined ? [] : cluster.stores)
+        expect(await store.digest()).toBe(digest);
+      await write(cluster.store('b'), round);
+      digest = await cluster.store('b').digest();
+    }
+    expect([...archive.events.backupFailed, ...archive.events.unsafeClose]).toEqual([]);
+  });
 
   test('brings back what was archived when all processes are killed, and survives a restart', async () => {
     using archive = new TestArchive();
@@ -215,23 +215,26 @@ describe('a founding', () => {
     await holder.kill();
   });
 
-  test('that has seen the owner at work does not take the archive while the owner restarts', async () => {
-    using archive = new TestArchive();
-    // The event `waiting` comes every 5 s, so six intervals must be much longer.
-    await using production = await archive.open({ name: 'production' }, { intervalMs: 2_500 });
-    await archived(production);
-    const reasons: string[] = [];
-    const waiting = ({ reason = '' }) => void reasons.push(reason);
-    const ending = new AbortController();
-    const stray = archive.open({ on: { waiting }, signal: ending.signal, openTimeoutMs: 120_000 });
-    onTestFinished(() => ending.abort());
-    await expect.poll(() => reasons.at(-1), PATIENT).toContain('which still runs');
-    await production.close();
-    await expect.poll(() => reasons.at(-1), PATIENT).toContain('may start again');
-    expect(archive.names(/^timelines/)).toHaveLength(1);
-    ending.abort();
-    await expect(stray).rejects.toThrow();
-  });
+  test.runIf(IS_LONG)(
+    'that has seen the owner at work does not take the archive while the owner restarts',
+    async () => {
+      using archive = new TestArchive();
+      // The event `waiting` comes every 5 s, so six intervals must be much longer.
+      await using production = await archive.open({ name: 'production' }, { intervalMs: 2_500 });
+      await archived(production);
+      const reasons: string[] = [];
+      const waiting = ({ reason = '' }) => void reasons.push(reason);
+      const ending = new AbortController();
+      const stray = archive.open({ on: { waiting }, signal: ending.signal, openTimeoutMs: 120_000 });
+      onTestFinished(() => ending.abort());
+      await expect.poll(() => reasons.at(-1), PATIENT).toContain('which still runs');
+      await production.close();
+      await expect.poll(() => reasons.at(-1), PATIENT).toContain('may start again');
+      expect(archive.names(/^timelines/)).toHaveLength(1);
+      ending.abort();
+      await expect(stray).rejects.toThrow();
+    },
+  );
 
   test('is refused for an archive inside of dir', async () => {
     const options = { dir: 'data', backup: { to: 'data/archive' } };

@@ -8,6 +8,7 @@ import { type BackupOptions, type OpenOptions, open, type Store } from 'holdfast
 import { afterEach, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
 import { openProxy } from '../net/proxies.js';
 import { temporaryDirectory } from '../support/cluster.js';
+import { IS_LONG, repetitions } from '../support/effort.js';
 import { hasS3, S3_ENV, S3Server } from '../support/s3.js';
 import { archived, INTERVAL_MS, PATIENT } from './support.js';
 
@@ -83,25 +84,32 @@ describe.skipIf(!hasS3())('a store with a bucket of SeaweedFS', LONG, () => {
     ['a missing bucket', () => Object.assign(backup, { to: 's3://missing/orders' }), /Create the bucket/],
   ];
 
-  test.each(MISTAKES)('is not founded with %s, and names the remedy', async (_, mistake, remedy) => {
-    mistake();
-    const error = await openLogged().catch((error: unknown) => error);
-    expect(error).toMatchObject({ code: 'ARCHIVE', message: expect.stringMatching(remedy) });
-    expectNoCredentials(error);
-  });
+  // `storage.test.ts` checks the message of each mistake.
+  test.each(repetitions(MISTAKES.slice(0, 1), MISTAKES))(
+    'is not founded with %s, and names the remedy',
+    async (_, mistake, remedy) => {
+      mistake();
+      const error = await openLogged().catch((error: unknown) => error);
+      expect(error).toMatchObject({ code: 'ARCHIVE', message: expect.stringMatching(remedy) });
+      expectNoCredentials(error);
+    },
+  );
 
-  test('waits with its founding while the server is away, and then restores the data', async () => {
-    await using first = await openLogged();
-    await first.set('k', 'v');
-    await first.close();
-    const proxy = await goAway();
-    const opening = openLogged({ openTimeoutMs: LONG.timeout });
-    await expect.poll(() => logged.join(), PATIENT).toMatch(/must read its archive first, but cannot read/);
-    proxy.unblock();
-    await using store = await opening;
-    expect(await store.get('k')).toBe('v');
-    expectNoCredentials();
-  });
+  test.runIf(IS_LONG)(
+    'waits with its founding while the server is away, and then restores the data',
+    async () => {
+      await using first = await openLogged();
+      await first.set('k', 'v');
+      await first.close();
+      const proxy = await goAway();
+      const opening = openLogged({ openTimeoutMs: LONG.timeout });
+      await expect.poll(() => logged.join(), PATIENT).toMatch(/must read its archive first, but cannot read/);
+      proxy.unblock();
+      await using store = await opening;
+      expect(await store.get('k')).toBe('v');
+      expectNoCredentials();
+    },
+  );
 
   test('starts with its data despite a wrong secret or an outage, reports them, and catches up', async () => {
     using dir = temporaryDirectory();
@@ -111,7 +119,8 @@ describe.skipIf(!hasS3())('a store with a bucket of SeaweedFS', LONG, () => {
     await first.close();
 
     vi.stubEnv('AWS_SECRET_ACCESS_KEY', WRONG);
-    await using second = await openLogged({ dir: dir.path });
+    // With a wrong secret, close() would retry its last upload until the timeout.
+    await using second = await openLogged({ dir: dir.path, closeTimeoutMs: 300 });
     expect(await second.incr('starts')).toBe(2);
     await expect
       .poll(() => problemOf(second), PATIENT)

@@ -14,6 +14,7 @@ import { openStorage } from '../../dist/archive/storage/index.js';
 import { parseLocation } from '../../dist/archive/storage/location.js';
 import type { ObjectStorage, StorageOptions } from '../../dist/archive/storage/storage.js';
 import { temporaryDirectory } from '../support/cluster.js';
+import { IS_LONG } from '../support/effort.js';
 import { freePort } from '../support/ports.js';
 import { hasS3, S3_ENV, S3_READER_ENV, S3Server } from '../support/s3.js';
 import { canMount, SmallDisk } from '../support/small-disk.js';
@@ -122,7 +123,8 @@ function contract(newArchive: () => StorageOptions): void {
     expect(object?.storedAtMs).toBeLessThan(Date.now() + 2_000);
   });
 
-  test('lists more than 1,000 objects', async () => {
+  test('lists more than 1,000 objects', async ({ skip }) => {
+    skip(!IS_LONG && !newArchive().to.toString().startsWith('s3:'), 'only S3 splits a list into pages');
     const storage = await opened(newArchive());
     const names = Array.from({ length: 1_020 }, (_, n) => `log/${n % 3}/${n}`).sort();
     for (let start = 0; start < names.length; start += 20)
@@ -286,7 +288,7 @@ describe.skipIf(!hasS3())('a bucket of SeaweedFS', () => {
     );
   });
 
-  test('fails with IO while the server is away, and continues afterwards', async () => {
+  test.runIf(IS_LONG)('fails with IO while the server is away, and continues afterwards', async () => {
     const storage = await opened(newArchive());
     await storage.put('a/1', ONE);
     await server.stop();

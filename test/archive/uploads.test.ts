@@ -15,6 +15,7 @@ import { join } from 'node:path';
 import { type OpenOptions, open, type Store, type StoreStatus } from 'holdfast';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { freePeers, TestCluster, temporaryDirectory } from '../support/cluster.js';
+import { IS_LONG, variants } from '../support/effort.js';
 import { PeerProcess, ProcessCluster } from '../support/processes.js';
 import { openGuest, openSpread } from '../support/spread.js';
 import { archived, PATIENT, TestArchive } from './support.js';
@@ -83,21 +84,25 @@ describe('an archive that is away', () => {
     expect(archive.events.unsafeClose).toEqual([]);
   });
 
-  test('keeps a bounded log, and continues with a snapshot after the gap', { timeout: 120_000 }, async () => {
-    using archive = new TestArchive();
-    await using store = await archive.open({ snapshotLogBytes: 8 * MiB });
-    await archived(store);
-    {
-      using _ = takeAway(archive);
-      for (let n = 0; n < 300; n++) await store.set(`key:${n % 20}`, Buffer.alloc(MiB, n));
-    }
-    await archived(store);
-    await store.set('after', 'the gap');
-    await archived(store);
-    expect(archive.names(/snapshots/)).toHaveLength(1);
-    expect(archive.names(/\/log\//).length).toBeLessThan(10);
-    expect(await restoredDigest(archive)).toBe(await store.digest());
-  });
+  test.runIf(IS_LONG)(
+    'keeps a bounded log, and continues with a snapshot after the gap',
+    { timeout: 120_000 },
+    async () => {
+      using archive = new TestArchive();
+      await using store = await archive.open({ snapshotLogBytes: 8 * MiB });
+      await archived(store);
+      {
+        using _ = takeAway(archive);
+        for (let n = 0; n < 300; n++) await store.set(`key:${n % 20}`, Buffer.alloc(MiB, n));
+      }
+      await archived(store);
+      await store.set('after', 'the gap');
+      await archived(store);
+      expect(archive.names(/snapshots/)).toHaveLength(1);
+      expect(archive.names(/\/log\//).length).toBeLessThan(10);
+      expect(await restoredDigest(archive)).toBe(await store.digest());
+    },
+  );
 
   test('makes close() report the missing writes, and a store with data still starts', async () => {
     using archive = new TestArchive();
@@ -138,10 +143,12 @@ describe('an archive that is away', () => {
 });
 
 describe('a cluster that closes', () => {
-  test.each([
-    { voters: 'its only voter', names: ['a'] },
-    { voters: 'all voters', names: ['a', 'b', 'c'] },
-  ])('archives each write that a replica has got a reply to, with $voters', async ({ names }) => {
+  test.each(
+    variants(
+      [{ voters: 'all voters', names: ['a', 'b', 'c'] }],
+      [{ voters: 'its only voter', names: ['a'] }],
+    ),
+  )('archives each write that a replica has got a reply to, with $voters', async ({ names }) => {
     using archive = new TestArchive();
     const options = archive.options({ intervalMs: 60_000 });
     await using cluster = await TestCluster.open({ names, durable: true, ...options });
@@ -313,30 +320,33 @@ describe('after the loss of the majority', () => {
     expect(await restoredDigest(archive)).toBe(await cluster.peer(survivor).ask('digest'));
   });
 
-  test('a listed replica that survives alone does not keep the new members from restoring', async () => {
-    using archive = new TestArchive();
-    const { backup = { to: '' } } = archive.options();
-    using temporary = temporaryDirectory();
-    const peers = Object.values(await freePeers(['member', 'replica']));
-    const start = (at: number, options: OpenOptions) => {
-      const peer = new PeerProcess(temporary.path);
-      onTestFinished(() => peer.kill());
-      return {
-        peer,
-        opened: peer.ask('open', { peers, listen: peers[at], voters: 1, listLagMs: 0, ...options }),
+  test.runIf(IS_LONG)(
+    'a listed replica that survives alone does not keep the new members from restoring',
+    async () => {
+      using archive = new TestArchive();
+      const { backup = { to: '' } } = archive.options();
+      using temporary = temporaryDirectory();
+      const peers = Object.values(await freePeers(['member', 'replica']));
+      const start = (at: number, options: OpenOptions) => {
+        const peer = new PeerProcess(temporary.path);
+        onTestFinished(() => peer.kill());
+        return {
+          peer,
+          opened: peer.ask('open', { peers, listen: peers[at], voters: 1, listLagMs: 0, ...options }),
+        };
       };
-    };
-    const [lost, replica] = [start(0, { backup }), start(1, { replica: true })];
-    await Promise.all([lost.opened, replica.opened]);
-    await lost.peer.ask('call', 'SET', 'k', 'archived');
-    await archived({ status: () => lost.peer.ask('status') });
-    await lost.peer.kill();
-    const member = start(0, { backup });
-    await expect.poll(() => replica.peer.ask('fault'), PATIENT).toMatchObject({ code: 'ARCHIVE' });
-    await replica.peer.kill();
-    await Promise.all([member.opened, start(1, { replica: true }).opened]);
-    expect(await member.peer.ask('call', 'GET', 'k')).toBe('archived');
-  });
+      const [lost, replica] = [start(0, { backup }), start(1, { replica: true })];
+      await Promise.all([lost.opened, replica.opened]);
+      await lost.peer.ask('call', 'SET', 'k', 'archived');
+      await archived({ status: () => lost.peer.ask('status') });
+      await lost.peer.kill();
+      const member = start(0, { backup });
+      await expect.poll(() => replica.peer.ask('fault'), PATIENT).toMatchObject({ code: 'ARCHIVE' });
+      await replica.peer.kill();
+      await Promise.all([member.opened, start(1, { replica: true }).opened]);
+      expect(await member.peer.ask('call', 'GET', 'k')).toBe('archived');
+    },
+  );
 
   /** Kills all peers but one that lacks the key `k`, which the archive has had for several statuses. */
   async function leaveStaleSurvivor(cluster: ProcessCluster, archive: TestArchive) {
@@ -374,35 +384,39 @@ describe('after the loss of the majority', () => {
     expect(await survivor.ask('call', 'GET', 'k')).toBeNull();
   });
 
-  test('recover() says that it cannot read the archive, on a member and on a replica with or without the option', async () => {
-    using archive = new TestArchive();
-    const names = ['a', 'b'];
-    await using cluster = await openSpread({
-      names,
-      shards: 2,
-      copies: 2,
-      closeTimeoutMs: 300,
-      ...archive.options(),
-    });
-    const survivor = cluster.store('a');
-    await using replica = await openGuest(cluster);
-    await using lacking = await open({
-      peers: cluster.options('a').peers,
-      replica: true,
-      shards: 2,
-      copies: 2,
-    });
-    await archived(survivor);
-    await cluster.stop('b');
-    using _ = takeAway(archive);
-    const refusal = (store: Store) =>
-      store.members.recover().catch(({ code, message }) => `${code} ${message}`);
-    const isAway = /^ARCHIVE .*the directory does not exist.*--ignore-archive/;
-    for (const store of [replica, survivor]) await expect.poll(() => refusal(store), PATIENT).toMatch(isAway);
-    await expect.poll(() => refusal(lacking), PATIENT).toMatch(/^ARCHIVE .*has no backup option/);
-    await survivor.members.recover({ ignoreArchive: true });
-    expect(await survivor.incr('counter')).toBe(1);
-  });
+  test.runIf(IS_LONG)(
+    'recover() says that it cannot read the archive, on a member and on a replica with or without the option',
+    async () => {
+      using archive = new TestArchive();
+      const names = ['a', 'b'];
+      await using cluster = await openSpread({
+        names,
+        shards: 2,
+        copies: 2,
+        closeTimeoutMs: 300,
+        ...archive.options(),
+      });
+      const survivor = cluster.store('a');
+      await using replica = await openGuest(cluster);
+      await using lacking = await open({
+        peers: cluster.options('a').peers,
+        replica: true,
+        shards: 2,
+        copies: 2,
+      });
+      await archived(survivor);
+      await cluster.stop('b');
+      using _ = takeAway(archive);
+      const refusal = (store: Store) =>
+        store.members.recover().catch(({ code, message }) => `${code} ${message}`);
+      const isAway = /^ARCHIVE .*the directory does not exist.*--ignore-archive/;
+      for (const store of [replica, survivor])
+        await expect.poll(() => refusal(store), PATIENT).toMatch(isAway);
+      await expect.poll(() => refusal(lacking), PATIENT).toMatch(/^ARCHIVE .*has no backup option/);
+      await survivor.members.recover({ ignoreArchive: true });
+      expect(await survivor.incr('counter')).toBe(1);
+    },
+  );
 
   test('a roll call does not continue with a survivor that is older than the archive', async () => {
     using archive = new TestArchive();

@@ -11,6 +11,7 @@ import { runQuestion } from '../../bench/harness/run.js';
 import { select } from '../../bench/harness/selection.js';
 import { questions as suite } from '../../bench/questions/index.js';
 import { processQuestions } from '../../bench/questions/process/index.js';
+import { IS_LONG, repetitions } from '../support/effort.js';
 import { questions } from './fixtures/questions.js';
 
 const pathOf = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
@@ -137,18 +138,19 @@ test('the estimates of the suite fit the durations in its help', () => {
   expect(new Set(suite.map(({ id }) => id)).size).toBe(suite.length);
 });
 
-test('the questions about the console have figures', async () => {
+test.runIf(IS_LONG)('the questions about the console have figures', async () => {
   const run = start(SUITE, '--tiny', 'console');
   expect(await run.code, run.output.stdout).toBe(0);
   expect(run.result().answers.map(({ figures }) => figures.length)).toEqual([2, 1]);
   expect(run.files()).toEqual([]);
 });
 
-test('each question about one process has figures for holdfast and for a Map', async () => {
-  const run = start(SUITE, '--tiny', ...processQuestions.map(({ id }) => id));
+test('the questions about one process have figures for holdfast and for a Map', async () => {
+  const asked = repetitions(processQuestions.slice(1, 3), processQuestions);
+  const run = start(SUITE, '--tiny', ...asked.map(({ id }) => id));
   expect(await run.code, run.output.stdout).toBe(0);
   const { answers } = run.result();
-  expect(answers.map(({ figures }) => figures.length > 0)).toEqual(processQuestions.map(() => true));
+  expect(answers.map(({ figures }) => figures.length > 0)).toEqual(asked.map(() => true));
   for (const { id, rows } of answers.flatMap(({ figures }) => figures))
     expect(
       rows.map(({ system }) => system.name),

@@ -10,6 +10,7 @@ import { Identity, shardDirectory } from '../../dist/log/identity.js';
 import { LogFile } from '../../dist/log/log-file.js';
 import type { LogRecord } from '../../src/log/log-records.js';
 import { testRoot } from '../log/directories.js';
+import { repetitions } from '../support/effort.js';
 
 const clusterId = 'c1'.repeat(16);
 const founding = {
@@ -97,6 +98,9 @@ async function read(dir: string): Promise<string> {
   }
 }
 
+/** The distance between damaged bytes. Three hits every field of four or more bytes, and each of the eight bit positions. */
+const STRIDE = repetitions(3, 1);
+
 describe.each(['crashed', 'closed'] as const)('a directory of a store that %s', (end) => {
   const dir = mkdtempSync(join(testRoot, 'holdfast-test-'));
   let files: Files;
@@ -123,7 +127,7 @@ describe.each(['crashed', 'closed'] as const)('a directory of a store that %s', 
 
   test('with a flipped bit in any byte', async () => {
     for (const [path, content] of files) {
-      for (let at = 0; at < content.length; at += 1) {
+      for (let at = 0; at < content.length; at += STRIDE) {
         const damaged = Buffer.from(content);
         damaged[at] = (damaged[at] ?? 0) ^ (1 << (at % 8));
         writeFileSync(path, damaged);
@@ -142,7 +146,7 @@ describe.each(['crashed', 'closed'] as const)('a directory of a store that %s', 
 
   test('with any file cut at any length, or missing', async () => {
     for (const [path, content] of files) {
-      for (let length = 0; length < content.length; length += 1) {
+      for (let length = 0; length < content.length; length += STRIDE) {
         writeFileSync(path, content.subarray(0, length));
         await expectNothingLost(`${path}, cut at ${length}`);
       }

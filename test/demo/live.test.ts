@@ -8,6 +8,7 @@ import { servePage } from '../../examples/demo/live/server.js';
 import { childrenOf, killedAfterTest, printed, startDemo } from '../cli/run-cli.js';
 import { Client, saveEmptyRdb } from '../console/support.js';
 import { temporaryDirectory } from '../support/cluster.js';
+import { IS_LONG } from '../support/effort.js';
 import { isAlive } from '../support/processes.js';
 
 const WITHIN_MS = 180_000;
@@ -66,40 +67,43 @@ async function expectNothingLeft(processes: readonly number[]): Promise<void> {
 }
 
 describe('the demo with --console', { timeout: WITHIN_MS }, () => {
-  it('loses nothing in any fault, and leaves nothing after Ctrl-C with paused peers', async () => {
-    const { demo, page } = await startLive();
-    const first = await page.demo(
-      ({ cart, leaderboard, messages, writes, peers }) =>
-        cart.lines.length * leaderboard.length > 0 &&
-        writes.some(({ perSecond }) => perSecond > 0) &&
-        peers.some(({ leads }) => leads.length > 0) &&
-        messages.some(({ receivedBy }) => NAMES.every((name) => receivedBy.includes(name))),
-    );
-    const leader = first.peers.find(({ leads }) => leads.length > 0)?.name as string;
-    await page.click('pause', [leader]);
-    await page.demo(({ peers }) => peers.some(({ name, leads }) => name !== leader && leads.length > 0));
-    await page.click('resume', [leader]);
-    await page.click('restart', [leader]);
-    await page.recovered();
+  it.runIf(IS_LONG)(
+    'loses nothing in any fault, and leaves nothing after Ctrl-C with paused peers',
+    async () => {
+      const { demo, page } = await startLive();
+      const first = await page.demo(
+        ({ cart, leaderboard, messages, writes, peers }) =>
+          cart.lines.length * leaderboard.length > 0 &&
+          writes.some(({ perSecond }) => perSecond > 0) &&
+          peers.some(({ leads }) => leads.length > 0) &&
+          messages.some(({ receivedBy }) => NAMES.every((name) => receivedBy.includes(name))),
+      );
+      const leader = first.peers.find(({ leads }) => leads.length > 0)?.name as string;
+      await page.click('pause', [leader]);
+      await page.demo(({ peers }) => peers.some(({ name, leads }) => name !== leader && leads.length > 0));
+      await page.click('resume', [leader]);
+      await page.click('restart', [leader]);
+      await page.recovered();
 
-    await page.click('pause', ['a']);
-    await page.click('kill', NAMES);
-    await page.cluster(({ problems }) => problems.some(({ severity }) => severity === 'error'));
-    await page.click('restart', NAMES);
-    const last = await page.recovered();
-    expect(last.check).toMatchObject({ lost: 0, duplicated: 0 });
-    expect(last.peers.filter(({ pid }, at) => pid === first.peers[at]?.pid)).toEqual([]);
-    expect(await childrenOf(demo.child.pid)).toHaveLength(3);
-    expect(await page.call('key', { db: 0, key: 'product:1' })).toMatchObject({ type: 'string' });
+      await page.click('pause', ['a']);
+      await page.click('kill', NAMES);
+      await page.cluster(({ problems }) => problems.some(({ severity }) => severity === 'error'));
+      await page.click('restart', NAMES);
+      const last = await page.recovered();
+      expect(last.check).toMatchObject({ lost: 0, duplicated: 0 });
+      expect(last.peers.filter(({ pid }, at) => pid === first.peers[at]?.pid)).toEqual([]);
+      expect(await childrenOf(demo.child.pid)).toHaveLength(3);
+      expect(await page.call('key', { db: 0, key: 'product:1' })).toMatchObject({ type: 'string' });
 
-    await page.click('pause', ['b', 'c']);
-    const processes = await childrenOf(demo.child.pid);
-    demo.child.kill('SIGINT');
-    const { exitCode, stdout, stderr } = await demo.ended;
-    expect({ exitCode, stderr }).toEqual({ exitCode: 0, stderr: '' });
-    expect(stdout).toMatch(/ checked, 0 lost, 0 duplicated, 0 stray, 0 torn\n$/);
-    await expectNothingLeft(processes);
-  });
+      await page.click('pause', ['b', 'c']);
+      const processes = await childrenOf(demo.child.pid);
+      demo.child.kill('SIGINT');
+      const { exitCode, stdout, stderr } = await demo.ended;
+      expect({ exitCode, stderr }).toEqual({ exitCode: 0, stderr: '' });
+      expect(stdout).toMatch(/ checked, 0 lost, 0 duplicated, 0 stray, 0 torn\n$/);
+      await expectNothingLeft(processes);
+    },
+  );
 
   it('leaves nothing when it is killed itself while all peers are paused', async () => {
     const { demo, page } = await startLive('--rdb', emptyRdb);

@@ -5,7 +5,9 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { DEMO_KEYS } from '../../examples/demo/data.js';
 import type { DemoResult } from '../../examples/demo/result.js';
 import { childrenOf, type Running, startDemo } from '../cli/run-cli.js';
-import { repetitions } from '../support/effort.js';
+import { saveEmptyRdb } from '../console/support.js';
+import { temporaryDirectory } from '../support/cluster.js';
+import { repetitions, variants } from '../support/effort.js';
 import { isAlive } from '../support/processes.js';
 import { until } from '../support/until.js';
 
@@ -23,7 +25,9 @@ const run = (...args: Parameters<typeof startDemo>) => startDemo(...args).ended;
 
 /** A demo that is writing from all three peers. */
 async function startedDemo(): Promise<{ demo: Running; peers: number[] }> {
-  const demo = startDemo(['--seconds', '60'], { TMPDIR: tmp });
+  // These tests are about processes and files, and restoring the demo's own data would take most of their time.
+  using data = temporaryDirectory();
+  const demo = startDemo(['--seconds', '60', '--rdb', await saveEmptyRdb(data.path)], { TMPDIR: tmp });
   await until('the workload has begun', async () => demo.stdout().includes('writing from all peers'));
   const peers = await childrenOf(demo.child.pid);
   expect(peers).toHaveLength(3);
@@ -41,7 +45,9 @@ describe('demo', () => {
     'loses nothing with %i shards',
     { timeout: DEMO_WITHIN_MS },
     async (shards) => {
-      const ended = await run(['--json', '--shards', `${shards}`, '--seconds', '4'], { TMPDIR: tmp });
+      const ended = await run(['--json', '--shards', `${shards}`, '--seconds', repetitions('3', '4')], {
+        TMPDIR: tmp,
+      });
       expect(ended.stderr).toBe('');
       const result = JSON.parse(ended.stdout) as DemoResult;
       expect(result).toMatchObject({
@@ -87,7 +93,7 @@ describe('demo', () => {
     expect(stdout).not.toContain('\u001b');
   });
 
-  it.each(['SIGINT', 'SIGTERM'] as const)(
+  it.each(variants(['SIGINT'], ['SIGTERM']))(
     'leaves nothing behind after %s',
     { timeout: DEMO_WITHIN_MS },
     async (signal) => {

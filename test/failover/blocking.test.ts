@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError, type Store } from 'holdfast';
 import { describe, expect, test } from 'vitest';
 import { TestCluster } from '../support/cluster.js';
+import { repetitions } from '../support/effort.js';
 
 const item = (popped: { item: string } | null): string | undefined => popped?.item;
 
@@ -74,7 +75,7 @@ describe('a caller that waits', { timeout: 60_000 }, () => {
   test('is first served if it came first, at each peer', async () => {
     await using cluster = await TestCluster.open();
     // The peers snatch each other's elements away: many attempts find nothing, and others of the same peer something newer.
-    for (let round = 0; round < 20; round++) {
+    for (let round = 0; round < repetitions(4, 20); round++) {
       const key = `q${round}`;
       const served: number[][] = [];
       const waits = cluster.stores.flatMap((store) => {
@@ -140,7 +141,7 @@ describe('while leaders come and go', () => {
         if (i % 10 === 0) await sleep(1);
       }
     };
-    for (let round = 0; round < 2; round++) {
+    for (let round = 0; round < repetitions(1, 2); round++) {
       over = false;
       const leader = await cluster.leader();
       const others = cluster.names.filter((name) => name !== leader.name);

@@ -18,13 +18,14 @@ import { Round } from '../chaos/run.js';
 import { PERIOD_MS } from '../chaos/system.js';
 import { HAS_DNSMASQ } from '../discovery/name-server.js';
 import { temporaryDirectory } from '../support/cluster.js';
+import { IS_LONG, repetitions } from '../support/effort.js';
 import { isAlive } from '../support/processes.js';
 import { redisVersion } from '../support/redis.js';
 
 const MAIN = fileURLToPath(new URL('../chaos/main.ts', import.meta.url));
 const seconds = Number(process.env.HOLDFAST_CHAOS_SECONDS ?? 7);
-/** One run without directories, one with them. */
-const seeds = (process.env.HOLDFAST_CHAOS_SEEDS ?? '1,5').split(',').map(Number);
+/** Seed 1 runs without directories, and seed 5 with them. */
+const seeds = (process.env.HOLDFAST_CHAOS_SEEDS ?? repetitions('5', '1,5')).split(',').map(Number);
 
 beforeAll(() => void buildPorcupine(), 600_000);
 
@@ -44,17 +45,21 @@ test.each(seeds)(
   },
 );
 
-test('shards move during the faults, and all replies stay linearizable', {
-  timeout: (seconds + 200) * 1_000,
-}, async () => {
-  const round = new Round({ seed: 5, seconds, moves: true });
-  const { violations, illegal } = await round.run();
-  expect([...round.problems, ...violations.slice(0, 10), ...illegal]).toEqual([]);
-  expect(round.moves).toBeGreaterThan(0);
-  expect(Math.min(round.replies.write, round.replies.read)).toBeGreaterThan(20);
-});
+test.runIf(IS_LONG)(
+  'shards move during the faults, and all replies stay linearizable',
+  {
+    timeout: (seconds + 200) * 1_000,
+  },
+  async () => {
+    const round = new Round({ seed: 5, seconds, moves: true });
+    const { violations, illegal } = await round.run();
+    expect([...round.problems, ...violations.slice(0, 10), ...illegal]).toEqual([]);
+    expect(round.moves).toBeGreaterThan(0);
+    expect(Math.min(round.replies.write, round.replies.read)).toBeGreaterThan(20);
+  },
+);
 
-test('a round without a fault does not pass', { timeout: 90_000 }, async () => {
+test.runIf(IS_LONG)('a round without a fault does not pass', { timeout: 90_000 }, async () => {
   const round: Round = new Round({
     seed: 1,
     seconds: 0,
@@ -75,7 +80,7 @@ const cutOffUntilFailover: Fault = async ({ system, machines }, name, leastMs) =
   await machines?.heal();
 };
 
-test.skipIf(!Machines.areSupported() || redisVersion() === undefined)(
+test.runIf(IS_LONG && Machines.areSupported() && redisVersion() !== undefined)(
   'both checkers reject Redis with Sentinel after its primary was cut off',
   { timeout: 120_000 },
   async () => {
@@ -100,37 +105,41 @@ test.skipIf(!Machines.areSupported() || redisVersion() === undefined)(
   },
 );
 
-test('after Ctrl-C, both checkers reject stale local reads, and nothing is left', {
-  timeout: 120_000,
-}, async () => {
-  using dir = temporaryDirectory();
-  const [report, temporary] = [join(dir.path, 'report'), join(dir.path, 'tmp')];
-  mkdirSync(temporary);
-  const flags = ['--seed', '1', '--harmless', '--local-reads', '--report', report];
-  const child = spawn(process.execPath, ['--import', 'tsx', MAIN, ...flags], {
-    detached: true,
-    stdio: ['ignore', 'pipe', 'inherit'],
-    env: { ...process.env, TMPDIR: temporary, TSX_DISABLE_CACHE: '1' },
-  });
-  const group = -(child.pid ?? Number.NaN);
-  let output = '';
-  let isInterrupted = false;
-  child.stdout.on('data', (chunk) => {
-    output += chunk;
-    // Only a few of a hundred writes are followed by a stale read, so a short history might have none.
-    if (isInterrupted || !/,\d{3} writes/.test(output)) return;
-    // A terminal sends the signal to all processes of the group.
-    isInterrupted = process.kill(group, 'SIGINT');
-  });
-  expect(await once(child, 'close')).toEqual([1, null]);
-  expect(output).toMatch(/porcupine-rs: .* not linearizable\n.*stale read\n.*local get/);
-  expect(output).toContain('Verdict: failed, for the calls until the interruption');
-  expect(readFileSync(join(report, 'index.html'), 'utf8')).toMatch(/Verdict: failed.*stale read.*<svg/s);
-  expect(readdirSync(temporary)).toEqual([]);
-  await expect.poll(() => isAlive(group), { timeout: 30_000 }).toBe(false);
-});
+test.runIf(IS_LONG)(
+  'after Ctrl-C, both checkers reject stale local reads, and nothing is left',
+  {
+    timeout: 120_000,
+  },
+  async () => {
+    using dir = temporaryDirectory();
+    const [report, temporary] = [join(dir.path, 'report'), join(dir.path, 'tmp')];
+    mkdirSync(temporary);
+    const flags = ['--seed', '1', '--harmless', '--local-reads', '--report', report];
+    const child = spawn(process.execPath, ['--import', 'tsx', MAIN, ...flags], {
+      detached: true,
+      stdio: ['ignore', 'pipe', 'inherit'],
+      env: { ...process.env, TMPDIR: temporary, TSX_DISABLE_CACHE: '1' },
+    });
+    const group = -(child.pid ?? Number.NaN);
+    let output = '';
+    let isInterrupted = false;
+    child.stdout.on('data', (chunk) => {
+      output += chunk;
+      // Only a few of a hundred writes are followed by a stale read, so a short history might have none.
+      if (isInterrupted || !/,\d{3} writes/.test(output)) return;
+      // A terminal sends the signal to all processes of the group.
+      isInterrupted = process.kill(group, 'SIGINT');
+    });
+    expect(await once(child, 'close')).toEqual([1, null]);
+    expect(output).toMatch(/porcupine-rs: .* not linearizable\n.*stale read\n.*local get/);
+    expect(output).toContain('Verdict: failed, for the calls until the interruption');
+    expect(readFileSync(join(report, 'index.html'), 'utf8')).toMatch(/Verdict: failed.*stale read.*<svg/s);
+    expect(readdirSync(temporary)).toEqual([]);
+    await expect.poll(() => isAlive(group), { timeout: 30_000 }).toBe(false);
+  },
+);
 
-test.each(DEPLOYMENT_KINDS)(
+test.each(repetitions(DEPLOYMENT_KINDS.slice(0, 1), DEPLOYMENT_KINDS))(
   'a deployment fails no call and loses nothing: %j',
   { timeout: 90_000 },
   async (kind) => {

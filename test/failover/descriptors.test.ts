@@ -6,6 +6,7 @@ import { Redis } from 'ioredis';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { limits } from '../../src/limits.js';
 import { freePeers, temporaryDirectory } from '../support/cluster.js';
+import { variants } from '../support/effort.js';
 import { PeerProcess } from '../support/processes.js';
 import { startPrimary } from '../upstream/support.js';
 
@@ -25,26 +26,29 @@ function startProcess(): { peer: PeerProcess; root: string; dir: string } {
 
 describe('without free descriptors', { timeout: 120_000 }, () => {
   // With one descriptor, the new segment can be created, but its directory cannot be opened for the sync.
-  test.each([0, 1])('writes wait for a new segment, and reads continue (%i left)', async (spared) => {
-    const { peer, dir } = startProcess();
-    await peer.ask('open', { dir, ...smallLog, resp: { port: 0 } });
-    const client = new Redis(await peer.ask<number>('respPort'), '127.0.0.1');
-    onTestFinished(() => client.disconnect());
-    await client.set('k', 'v');
-    await peer.ask('hoardDescriptors', spared);
-    await peer.ask('call', 'SET', 'first', value);
-    await peer.ask('begin', 'second', 'set', 'second', value);
-    await expect.poll(() => peer.ask('diskEvents'), PATIENT).toContainEqual(waiting);
-    expect([await peer.ask('leased', 'GET', 'k'), await client.get('k')]).toEqual(['v', 'v']);
-    expect(await client.info()).toContain('aof_last_write_status:err');
-    client.disconnect();
-    await peer.ask('freeDescriptors');
-    await peer.ask('outcome', 'second');
-    expect((await peer.ask<unknown[]>('diskEvents')).at(-1)).toEqual({ full: false });
-    await peer.ask('close');
-    await peer.ask('open', { dir });
-    expect(await peer.ask('call', 'EXISTS', 'k', 'first', 'second')).toBe(3);
-  });
+  test.each(variants([0], [1]))(
+    'writes wait for a new segment, and reads continue (%i left)',
+    async (spared) => {
+      const { peer, dir } = startProcess();
+      await peer.ask('open', { dir, ...smallLog, resp: { port: 0 } });
+      const client = new Redis(await peer.ask<number>('respPort'), '127.0.0.1');
+      onTestFinished(() => client.disconnect());
+      await client.set('k', 'v');
+      await peer.ask('hoardDescriptors', spared);
+      await peer.ask('call', 'SET', 'first', value);
+      await peer.ask('begin', 'second', 'set', 'second', value);
+      await expect.poll(() => peer.ask('diskEvents'), PATIENT).toContainEqual(waiting);
+      expect([await peer.ask('leased', 'GET', 'k'), await client.get('k')]).toEqual(['v', 'v']);
+      expect(await client.info()).toContain('aof_last_write_status:err');
+      client.disconnect();
+      await peer.ask('freeDescriptors');
+      await peer.ask('outcome', 'second');
+      expect((await peer.ask<unknown[]>('diskEvents')).at(-1)).toEqual({ full: false });
+      await peer.ask('close');
+      await peer.ask('open', { dir });
+      expect(await peer.ask('call', 'EXISTS', 'k', 'first', 'second')).toBe(3);
+    },
+  );
 
   test('a store closes while a write waits, and keeps the acknowledged ones', async () => {
     const { peer, dir } = startProcess();

@@ -4,6 +4,7 @@ import type { StoreStatus } from 'holdfast';
 import { describe, expect, test } from 'vitest';
 import { limits } from '../../src/limits.js';
 import { freePeers, temporaryDirectory } from '../support/cluster.js';
+import { variants } from '../support/effort.js';
 import { PeerProcess } from '../support/processes.js';
 import { canMount, SmallDisk } from '../support/small-disk.js';
 
@@ -28,26 +29,29 @@ describe.skipIf(!canMount)('a full disk (needs unshare)', { timeout: 60_000 }, (
     expect(await peer.ask('diskEvents')).toEqual([{ full: true, lacks: 'space' }, { full: false }]);
   });
 
-  test.each(['always', 'everysec'])('prevents neither a shutdown nor a start (fsync: %s)', async (fsync) => {
-    await using disk = await SmallDisk.create();
-    await disk.peer.ask('open', { dir: disk.dir, fsync, timeoutMs: 1_000 });
-    await disk.peer.ask('call', 'SET', 'k', 'v');
-    disk.fill();
-    for (const end of ['close', 'crash']) {
-      await expect(disk.peer.ask('call', 'SET', 'late', value)).rejects.toMatchObject({ code: 'TIMEOUT' });
-      expect(await disk.peer.ask('diskEvents')).toEqual([{ full: true, lacks: 'space' }]);
-      if (end === 'close') await disk.peer.ask('close');
-      await disk.restart();
+  test.each(variants(['always'], ['everysec']))(
+    'prevents neither a shutdown nor a start (fsync: %s)',
+    async (fsync) => {
+      await using disk = await SmallDisk.create();
       await disk.peer.ask('open', { dir: disk.dir, fsync, timeoutMs: 1_000 });
-      expect(await disk.peer.ask('call', 'GET', 'k')).toBe('v');
-    }
-    await disk.peer.ask('begin', 'last', 'set', 'last', value);
-    await expect
-      .poll(() => disk.peer.ask('diskEvents'), { timeout: 10_000 })
-      .toEqual([{ full: true, lacks: 'space' }]);
-    disk.free();
-    await disk.peer.ask('outcome', 'last');
-  });
+      await disk.peer.ask('call', 'SET', 'k', 'v');
+      disk.fill();
+      for (const end of ['close', 'crash']) {
+        await expect(disk.peer.ask('call', 'SET', 'late', value)).rejects.toMatchObject({ code: 'TIMEOUT' });
+        expect(await disk.peer.ask('diskEvents')).toEqual([{ full: true, lacks: 'space' }]);
+        if (end === 'close') await disk.peer.ask('close');
+        await disk.restart();
+        await disk.peer.ask('open', { dir: disk.dir, fsync, timeoutMs: 1_000 });
+        expect(await disk.peer.ask('call', 'GET', 'k')).toBe('v');
+      }
+      await disk.peer.ask('begin', 'last', 'set', 'last', value);
+      await expect
+        .poll(() => disk.peer.ask('diskEvents'), { timeout: 10_000 })
+        .toEqual([{ full: true, lacks: 'space' }]);
+      disk.free();
+      await disk.peer.ask('outcome', 'last');
+    },
+  );
 
   test('has space for the records of a start, even if the log needs another block', async () => {
     await using disk = await SmallDisk.create();

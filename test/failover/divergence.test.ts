@@ -15,6 +15,7 @@ import { shardOfSlot } from '../../dist/engine/router.js';
 import { native } from '../../dist/native/addon.js';
 import { loadFile } from '../../dist/rdb/index.js';
 import { TestCluster, temporaryDirectory } from '../support/cluster.js';
+import { IS_LONG, variants } from '../support/effort.js';
 
 describe('comparisons', () => {
   test('name the peer that differs from a majority', () => {
@@ -58,7 +59,7 @@ const corrupt = async (replica: number): Promise<void> => {
   await loadFile(file, replica);
 };
 
-describe.each(['a follower', 'the leader'])('%s with different memory', (who) => {
+describe.each(variants(['the leader'], ['a follower']))('%s with different memory', (who) => {
   test('is faulted, and the others go on', { timeout: 60_000 }, async () => {
     using marker = new Keyspace();
     const faults = new Map<string, HoldfastError>();
@@ -90,7 +91,7 @@ describe.each(['a follower', 'the leader'])('%s with different memory', (who) =>
   });
 });
 
-test('a fault in one shard ends the peer in all of them', { timeout: 60_000 }, async () => {
+test.runIf(IS_LONG)('a fault in one shard ends the peer in all of them', { timeout: 60_000 }, async () => {
   using marker = new Keyspace();
   const shards = 3;
   await using cluster = await TestCluster.open({ shards });

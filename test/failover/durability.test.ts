@@ -19,6 +19,7 @@ import { Identity } from '../../dist/log/identity.js';
 import { readWatermark, Watermark } from '../../dist/log/log-watermark.js';
 import { archived } from '../archive/support.js';
 import { TestCluster, temporaryDirectory } from '../support/cluster.js';
+import { variants } from '../support/effort.js';
 import { PeerProcess, ProcessCluster } from '../support/processes.js';
 
 /** Runs a test with an empty directory. */
@@ -195,11 +196,15 @@ describe("a cluster with fsync: 'everysec' continues without an operator", { tim
     return { dir, watermark: readWatermark(shardOf(dir)) };
   }
 
-  test.concurrent.each([
-    { failed: ['c'], last: 'unsynced' },
-    { failed: ['b', 'c'], last: 'unsynced' },
-    { failed: ['a', 'b', 'c'], last: null },
-  ])('after a power failure of $failed (P2, P3)', async ({ failed, last }) => {
+  test.concurrent.each(
+    variants(
+      [
+        { failed: ['b', 'c'], last: 'unsynced' },
+        { failed: ['a', 'b', 'c'], last: null },
+      ],
+      [{ failed: ['c'], last: 'unsynced' }],
+    ),
+  )('after a power failure of $failed (P2, P3)', async ({ failed, last }) => {
     await using cluster = await ProcessCluster.open({ fsync: 'everysec' });
     await cluster.peer('a').ask('call', 'SET', 'first', 'synced');
     await cluster.settled();

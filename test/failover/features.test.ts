@@ -2,6 +2,7 @@
 import { type HoldfastError, open, type Store, type StoreStatus } from 'holdfast';
 import { expect, test, vi } from 'vitest';
 import { take } from '../pubsub/support.js';
+import { IS_LONG } from '../support/effort.js';
 import { ProcessCluster } from '../support/processes.js';
 
 vi.setConfig({ testTimeout: 120_000 });
@@ -71,34 +72,37 @@ test('each call takes effect once when the leader is killed', async () => {
   expect(new Set(await cluster.settled()).size).toBe(1);
 });
 
-test('a snapshot from the leader ends a feed of changes, but no subscription or watch', async () => {
-  await using cluster = await ProcessCluster.open({
-    resp: { port: 0 },
-    timeoutMs: 60_000,
-    snapshotLogBytes: 20_000,
-  });
-  const leader = await cluster.leader('a');
-  const name = leader === 'a' ? 'b' : 'a';
-  await using writer = await connect(cluster, [leader]);
-  await using reader = await connect(cluster, [name]);
-  const messages = await reader.subscribe('news');
-  // The key `null` can come first, while the snapshot is loaded.
-  const lost = take(reader.changes('item:*'), 2).catch(({ code }: HoldfastError) => code);
-  const commits = [await begin(reader, 'unchanged'), await begin(reader, 'filler')];
+test.runIf(IS_LONG)(
+  'a snapshot from the leader ends a feed of changes, but no subscription or watch',
+  async () => {
+    await using cluster = await ProcessCluster.open({
+      resp: { port: 0 },
+      timeoutMs: 60_000,
+      snapshotLogBytes: 20_000,
+    });
+    const leader = await cluster.leader('a');
+    const name = leader === 'a' ? 'b' : 'a';
+    await using writer = await connect(cluster, [leader]);
+    await using reader = await connect(cluster, [name]);
+    const messages = await reader.subscribe('news');
+    // The key `null` can come first, while the snapshot is loaded.
+    const lost = take(reader.changes('item:*'), 2).catch(({ code }: HoldfastError) => code);
+    const commits = [await begin(reader, 'unchanged'), await begin(reader, 'filler')];
 
-  cluster.peer(name).signal('SIGSTOP');
-  // The leader keeps its log for a connected follower.
-  const peers = async () => (await cluster.peer(leader).ask<StoreStatus>('status')).peers;
-  await expect.poll(peers, PATIENT).toContainEqual(expect.objectContaining({ name, up: false }));
-  for (let i = 0; i < 80; i++) await writer.set('filler', Buffer.alloc(1 << 20));
-  const sha = await writer.scriptLoad(SCRIPT);
-  cluster.peer(name).signal('SIGCONT');
+    cluster.peer(name).signal('SIGSTOP');
+    // The leader keeps its log for a connected follower.
+    const peers = async () => (await cluster.peer(leader).ask<StoreStatus>('status')).peers;
+    await expect.poll(peers, PATIENT).toContainEqual(expect.objectContaining({ name, up: false }));
+    for (let i = 0; i < 80; i++) await writer.set('filler', Buffer.alloc(1 << 20));
+    const sha = await writer.scriptLoad(SCRIPT);
+    cluster.peer(name).signal('SIGCONT');
 
-  await cluster.settled();
-  await expect.poll(() => reader.call('PUBSUB', 'NUMSUB', 'news'), PATIENT).toEqual(['news', 1]);
-  await reader.evalsha(sha);
-  expect(await lost).toBe('POSITION_LOST');
-  expect((await messages.next()).value?.message).toBe('1');
-  expect(await Promise.all(commits.map((commit) => commit()))).toEqual([undefined, 'CONFLICT']);
-  expect(new Set(await cluster.settled()).size).toBe(1);
-});
+    await cluster.settled();
+    await expect.poll(() => reader.call('PUBSUB', 'NUMSUB', 'news'), PATIENT).toEqual(['news', 1]);
+    await reader.evalsha(sha);
+    expect(await lost).toBe('POSITION_LOST');
+    expect((await messages.next()).value?.message).toBe('1');
+    expect(await Promise.all(commits.map((commit) => commit()))).toEqual([undefined, 'CONFLICT']);
+    expect(new Set(await cluster.settled()).size).toBe(1);
+  },
+);

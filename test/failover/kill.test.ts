@@ -13,12 +13,12 @@ const checkOnce = (list: string[], hammers: readonly HammerResult[]): void => {
   expect([...seen].filter(([, times]) => times > 1)).toEqual([]);
 };
 
-describe.each([1, 3])('with %i shards', (shards) => {
+describe.each(repetitions([3], [1, 3]))('with %i shards', (shards) => {
   test('a killed leader is replaced, and comes back', { timeout: 60_000 }, async () => {
     await using cluster = await ProcessCluster.open({ shards });
     const [list, key] = ['{h}list', '{h}count'];
     const hammer = { key, list, width: 20 };
-    for (let round = 0; round < repetitions(shards === 1 ? 2 : 1, 3); round++) {
+    for (let round = 0; round < repetitions(1, 3); round++) {
       const victim = await cluster.leader('a', shards - 1);
       const others = cluster.names.filter((name) => name !== victim);
       await Promise.all(

@@ -4,6 +4,7 @@ import { type OpenOptions, open, type Store, type StoreEvents } from 'holdfast';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { run } from '../cli/run-cli.js';
 import { freeAddress, freePeers, temporaryDirectory } from '../support/cluster.js';
+import { variants } from '../support/effort.js';
 
 vi.setConfig({ testTimeout: 90_000 });
 const SOON = { timeout: 30_000 };
@@ -51,11 +52,15 @@ async function expectWorking(store: Store): Promise<void> {
 }
 
 describe('closing and opening one peer after the other', () => {
-  test.each([
-    ['three members without a directory', ['a', 'b', 'c'], false],
-    ['two members without a directory', ['a', 'b'], false],
-    ['three members with a new directory each time', ['a', 'b', 'c'], true],
-  ])('keeps a cluster of %s', async (_, names, durable) => {
+  test.each(
+    variants(
+      [['three members without a directory', ['a', 'b', 'c'], false]],
+      [
+        ['two members without a directory', ['a', 'b'], false],
+        ['three members with a new directory each time', ['a', 'b', 'c'], true],
+      ],
+    ),
+  )('keeps a cluster of %s', async (_, names, durable) => {
     const { again, founders } = await found(names, { shards: 3 }, durable);
     for (const old of founders) {
       await old.close();
@@ -105,10 +110,12 @@ describe('closing and opening one peer after the other', () => {
 });
 
 describe('opening the new process before the old one closes', () => {
-  test.each([
-    ['three members without a directory', ['a', 'b', 'c'], false],
-    ['two members with directories', ['a', 'b'], true],
-  ])('moves a cluster of %s to new addresses', async (_, names, durable) => {
+  test.each(
+    variants(
+      [['two members with directories', ['a', 'b'], true]],
+      [['three members without a directory', ['a', 'b', 'c'], false]],
+    ),
+  )('moves a cluster of %s to new addresses', async (_, names, durable) => {
     const { peers, again, founders } = await found(names, { shards: 2, recovery: 'manual' }, durable);
     for (const old of founders) {
       // The new process does not know the address of the old one, which leads.

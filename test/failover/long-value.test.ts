@@ -1,6 +1,7 @@
 /** A value of many megabytes costs no leader, because it travels in parts (rules G3, G4, X6). */
 import { describe, expect, test } from 'vitest';
 import { Machines } from '../chaos/machines.js';
+import { IS_LONG } from '../support/effort.js';
 import { ProcessCluster } from '../support/processes.js';
 
 const MiB = 1024 * 1024;
@@ -36,10 +37,10 @@ describe('a long value ends no term, and requests of other processes to its shar
     const leader = await cluster.leader('a');
     const [writer = '', other = ''] = cluster.names.filter((name) => name !== leader);
     await writeLong(cluster, writer, other, 128 * MiB);
-    await writeLong(cluster, leader, other, 128 * MiB);
+    if (IS_LONG) await writeLong(cluster, leader, other, 128 * MiB);
   });
 
-  test.skipIf(!Machines.areSupported())('on links of 80 Mbit/s', { timeout: 120_000 }, async () => {
+  test.runIf(IS_LONG && Machines.areSupported())('on links of 80 Mbit/s', { timeout: 120_000 }, async () => {
     await using machines = await Machines.open(['a', 'b', 'c']);
     await using cluster = await ProcessCluster.open({ durable: false, timeoutMs: 100_000 }, machines);
     const leader = await cluster.leader('a');

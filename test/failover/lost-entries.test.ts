@@ -5,6 +5,7 @@ import { Redis } from 'ioredis';
 import { describe, expect, test } from 'vitest';
 import { run } from '../cli/run-cli.js';
 import { type ClusterOptions, freeAddress, TestCluster, temporaryDirectory } from '../support/cluster.js';
+import { IS_LONG, variants } from '../support/effort.js';
 import { PeerProcess, ProcessCluster } from '../support/processes.js';
 
 const PATIENT = { timeout: 20_000 };
@@ -114,12 +115,16 @@ describe('a feed', PATIENT, () => {
 describe('a replica', PATIENT, () => {
   const statusOf = async (replica: PeerProcess) => (await replica.ask<StoreStatus>('status')).shards[0];
 
-  test.each([
-    { isLost: true, by: 'entries' },
-    { isLost: true, by: 'a snapshot' },
-    { isLost: false, by: 'entries' },
-    { isLost: false, by: 'a snapshot' },
-  ])('that returns by $by is faulted if it has applied a lost entry: $isLost', async ({ isLost, by }) => {
+  test.each(
+    variants(
+      [
+        { isLost: true, by: 'entries' },
+        { isLost: true, by: 'a snapshot' },
+        { isLost: false, by: 'a snapshot' },
+      ],
+      [{ isLost: false, by: 'entries' }],
+    ),
+  )('that returns by $by is faulted if it has applied a lost entry: $isLost', async ({ isLost, by }) => {
     using temporary = temporaryDirectory();
     await using cluster = await openVoter({ snapshotLogBytes: 20_000 });
     const replica = new PeerProcess(temporary.path);
@@ -149,44 +154,48 @@ describe('a replica', PATIENT, () => {
   });
 });
 
-test('a roll call that loses writes ends their locks, positions and replicas', {
-  timeout: 90_000,
-}, async () => {
-  using temporary = temporaryDirectory();
-  await using cluster = await ProcessCluster.open({ durable: false, resp: { port: 0 } });
-  const peers = Object.fromEntries(cluster.names.map((name) => [name, cluster.address(name)]));
-  await using current = await open({ peers, replica: true });
-  const lagging = new PeerProcess(temporary.path);
-  await using _ = { [Symbol.asyncDispose]: () => lagging.kill() };
-  await lagging.ask('open', { peers, replica: true });
-  await (await current.lock('job', HOUR)).release();
-  const kept = current.changes().position;
-  await lagging.ask('call', 'INCR', 'n');
-  await cluster.peer('c').ask('call', 'GET', 'n');
+test.runIf(IS_LONG)(
+  'a roll call that loses writes ends their locks, positions and replicas',
+  {
+    timeout: 90_000,
+  },
+  async () => {
+    using temporary = temporaryDirectory();
+    await using cluster = await ProcessCluster.open({ durable: false, resp: { port: 0 } });
+    const peers = Object.fromEntries(cluster.names.map((name) => [name, cluster.address(name)]));
+    await using current = await open({ peers, replica: true });
+    const lagging = new PeerProcess(temporary.path);
+    await using _ = { [Symbol.asyncDispose]: () => lagging.kill() };
+    await lagging.ask('open', { peers, replica: true });
+    await (await current.lock('job', HOUR)).release();
+    const kept = current.changes().position;
+    await lagging.ask('call', 'INCR', 'n');
+    await cluster.peer('c').ask('call', 'GET', 'n');
 
-  // A paused process still receives what fits into its sockets, but the leader sends it at most 8 MiB (rule R3).
-  const paused = [cluster.peer('c'), lagging];
-  for (const peer of paused) peer.signal('SIGSTOP');
-  await current.set('filler', Buffer.alloc(10_000_000));
-  const lost = await current.lock('job', HOUR);
-  const { position } = current.changes();
-  const fault = new Promise((resolve) => current.on('fault', resolve));
-  await Promise.all(['a', 'b'].map((name) => cluster.peer(name).kill()));
-  for (const peer of paused) peer.signal('SIGCONT');
-  await Promise.all(['a', 'b'].map((name) => cluster.start(name)));
+    // A paused process still receives what fits into its sockets, but the leader sends it at most 8 MiB (rule R3).
+    const paused = [cluster.peer('c'), lagging];
+    for (const peer of paused) peer.signal('SIGSTOP');
+    await current.set('filler', Buffer.alloc(10_000_000));
+    const lost = await current.lock('job', HOUR);
+    const { position } = current.changes();
+    const fault = new Promise((resolve) => current.on('fault', resolve));
+    await Promise.all(['a', 'b'].map((name) => cluster.peer(name).kill()));
+    for (const peer of paused) peer.signal('SIGCONT');
+    await Promise.all(['a', 'b'].map((name) => cluster.start(name)));
 
-  expect(await fault).toMatchObject(LOST_STATE);
-  await using client = await open({ connect: await cluster.respAddress('c') });
-  expect((await client.lock('job', { ...HOUR, waitMs: 0 })).token).toBeGreaterThan(lost.token);
-  await expect(firstChange(client, position)).rejects.toMatchObject(POSITION_LOST);
-  expect(await firstChange(client, kept)).toBe('n');
-  expect(await lagging.ask('call', 'INCR', 'n')).toBe(2);
+    expect(await fault).toMatchObject(LOST_STATE);
+    await using client = await open({ connect: await cluster.respAddress('c') });
+    expect((await client.lock('job', { ...HOUR, waitMs: 0 })).token).toBeGreaterThan(lost.token);
+    await expect(firstChange(client, position)).rejects.toMatchObject(POSITION_LOST);
+    expect(await firstChange(client, kept)).toBe('n');
+    expect(await lagging.ask('call', 'INCR', 'n')).toBe(2);
 
-  // The term has jumped by a multiple of 10^9, and each report shows all of its digits.
-  expect((await run(['status', '--peer', cluster.address('c')])).stdout).toMatch(/\b\d000000\d{3}\b/);
-  const redis = new Redis(await cluster.respAddress('c'));
-  const replies = Promise.all([redis.call('SENTINEL', 'MASTERS'), redis.call('CLUSTER', 'INFO')]);
-  const [masters, info] = await replies.finally(() => redis.disconnect());
-  expect(String(masters)).toMatch(/config-epoch,\d000000\d{3},/);
-  expect(info).toMatch(/cluster_current_epoch:\d000000\d{3}\r/);
-});
+    // The term has jumped by a multiple of 10^9, and each report shows all of its digits.
+    expect((await run(['status', '--peer', cluster.address('c')])).stdout).toMatch(/\b\d000000\d{3}\b/);
+    const redis = new Redis(await cluster.respAddress('c'));
+    const replies = Promise.all([redis.call('SENTINEL', 'MASTERS'), redis.call('CLUSTER', 'INFO')]);
+    const [masters, info] = await replies.finally(() => redis.disconnect());
+    expect(String(masters)).toMatch(/config-epoch,\d000000\d{3},/);
+    expect(info).toMatch(/cluster_current_epoch:\d000000\d{3}\r/);
+  },
+);

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { open, type Store, type StoreEvents } from 'holdfast';
 import { describe, expect, test, vi } from 'vitest';
 import { TestCluster } from '../support/cluster.js';
+import { variants } from '../support/effort.js';
 import { recordTimers } from '../support/timers.js';
 
 /** Each test starts up to six peers. */
@@ -99,7 +100,7 @@ describe('without a majority that has its data', () => {
     return await outcomes;
   }
 
-  test.each([[['a', 'b']], [['a', 'b', 'c']]])(
+  test.each(variants([[['a', 'b']]], [[['a', 'b', 'c']]]))(
     '%j found no new cluster, and keep their files',
     async (names) => {
       await using cluster = await TestCluster.open({ durable: true });

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { open } from 'holdfast';
 import { expect, test, vi } from 'vitest';
 import { freePeers, temporaryDirectory } from '../support/cluster.js';
+import { IS_LONG, variants } from '../support/effort.js';
 import { ProcessCluster } from '../support/processes.js';
 
 test('a cluster without directories shortens its logs and writes no file', async () => {
@@ -51,7 +52,7 @@ test('snapshots free the disk space of old log entries', async () => {
   directory.remove();
 });
 
-test.each([true, false])(
+test.each(variants([true], [false]))(
   'a follower that needs a snapshot catches up while writes continue, with directories: %s',
   {
     timeout: 120_000,
@@ -97,7 +98,7 @@ function memoryFileBytes(pid: number): number {
   return readdirSync(`/proc/${pid}/fd`).reduce((sum, fd) => sum + bytesOf(`/proc/${pid}/fd/${fd}`), 0);
 }
 
-test.runIf(process.platform === 'linux')(
+test.runIf(IS_LONG && process.platform === 'linux')(
   'without directories, neither the leader nor a new peer holds the data twice',
   { timeout: 300_000 },
   async () => {

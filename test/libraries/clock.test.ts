@@ -20,7 +20,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { repetitions } from '../support/effort.js';
 import { closing, serve } from './library.js';
 
-const ROUNDS = Number(process.env.HOLDFAST_TEST_CLOCK_ROUNDS ?? repetitions(3, 10));
+const ROUNDS = Number(process.env.HOLDFAST_TEST_CLOCK_ROUNDS ?? repetitions(2, 10));
 const IS_TIMED = process.env.HOLDFAST_TEST_CLOCK_ROUNDS !== undefined;
 const WEEK_MS = 7 * 86_400_000;
 

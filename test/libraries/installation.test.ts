@@ -9,6 +9,7 @@ import { promisify } from 'node:util';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { LINES, nodeOf } from '../lines/lines.js';
 import { temporaryDirectory } from '../support/cluster.js';
+import { variants } from '../support/effort.js';
 import { ROOT } from '../support/markdown.js';
 
 const TIMEOUT_MS = 300_000;
@@ -58,12 +59,18 @@ function packagesIn(project: string): string[] {
 
 const isInstalled = (program: string): boolean => spawnSync(program, ['--version']).status === 0;
 
-test.for([
-  ['npm', 'npm', NPM_INSTALL],
-  ['pnpm', installed('pnpm'), ['add', '--store-dir=store']],
-  ['Yarn', installed('yarn'), ['add', '--cache-folder=cache']],
-  ['Bun', 'bun', ['add', '--cache-dir=cache']],
-] as const)(
+test.for(
+  variants(
+    [
+      ['npm', 'npm', NPM_INSTALL],
+      ['pnpm', installed('pnpm'), ['add', '--store-dir=store']],
+    ],
+    [
+      ['Yarn', installed('yarn'), ['add', '--cache-folder=cache']],
+      ['Bun', 'bun', ['add', '--cache-dir=cache']],
+    ],
+  ),
+)(
   '%s installs the tarball, and a store opens',
   { timeout: TIMEOUT_MS },
   async ([name, manager, args], { skip }) => {

@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { temporaryDirectory } from '../support/cluster.js';
-import { IS_LONG } from '../support/effort.js';
+import { IS_LONG, repetitions } from '../support/effort.js';
 import { CACHES } from './cases/caches.js';
 import { CLIENTS } from './cases/clients.js';
 import { LIMITS } from './cases/limits.js';
@@ -15,7 +15,7 @@ const LIBRARIES = [...CLIENTS, ...QUEUES, ...LIMITS, ...CACHES, ...MESSAGES];
 const PAGE = new URL('../../docs/guides/redis-clients.md', import.meta.url);
 
 const tests = LIBRARIES.flatMap(({ name, takesIoredis, isMissing, cases }) =>
-  (takesIoredis ? [5, 6] : [6]).flatMap((ioredis) => {
+  (takesIoredis ? repetitions([6], [5, 6]) : [6]).flatMap((ioredis) => {
     const subject = takesIoredis ? `${name} (ioredis ${ioredis})` : name;
     return Object.entries(cases).map(([what, run]) => ({
       title: `${subject}: ${what}`,

@@ -13,7 +13,7 @@ import { ROOT } from '../support/markdown.js';
 import { isAlive } from '../support/processes.js';
 
 const WORKERS = 4;
-const ROUNDS = repetitions(2, 20);
+const ROUNDS = repetitions(1, 20);
 /** PM2 never closes a connection that it has passed to a worker in the moment of its death. */
 const REQUEST_MS = 15_000;
 

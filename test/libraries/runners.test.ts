@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { temporaryDirectory } from '../support/cluster.js';
+import { IS_LONG } from '../support/effort.js';
 import { ROOT } from '../support/markdown.js';
 
 /** A runner that does not exit by itself is killed after this time. */
@@ -126,7 +127,7 @@ describe('between the files of one process', { timeout: 2 * TIMEOUT_MS }, () => 
     expect(await node(...args, ...files)).toEqual({ exit: 0, output: expect.stringContaining('2 passing') });
   });
 
-  test('Mocha with --watch begins each run with an empty store', async () => {
+  test.runIf(IS_LONG)('Mocha with --watch begins each run with an empty store', async () => {
     const [file = ''] = writeTwice('watched', "require('./root-hooks.cjs').addTests();");
     // Mocha would resolve the name of a package from its own folder, which is only linked into the project.
     write('register.cjs', "require('holdfast/testing/register');");

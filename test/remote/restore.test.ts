@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Temporary } from '../rdb/temporary.js';
 import { repliesOf } from '../resp/raw-client.js';
 import { freeAddress, TestCluster } from '../support/cluster.js';
+import { IS_LONG, variants } from '../support/effort.js';
 import { ProcessCluster } from '../support/processes.js';
 import { cutter, freezer } from './cutter.js';
 import { BIG_CHARS, type Sample, writeSample } from './files.js';
@@ -70,7 +71,7 @@ async function failureOf(work: Promise<unknown>): Promise<RestoreError> {
 }
 
 describe('restoring into a running store', () => {
-  it.each(['a', 'b', 'c'])(
+  it.each(variants(['a'], ['b', 'c']))(
     'through peer %s, every key is there on all peers',
     { timeout: WITHIN_MS },
     async (name) => {
@@ -313,30 +314,32 @@ describe('a store that is small', () => {
 });
 
 describe('a connection that is cut', () => {
-  it.each([
-    ['up', 0],
-    ['up', 100],
-    ['up', 200],
-    ['up', 900],
-    ['up', 50_000],
-    ['up', 3_050_000],
-    ['down', 0],
-    ['down', 300],
-    ['down', 700],
-    ['down', 1_500],
-  ] as const)(
-    '%s after %d bytes: the rest goes another time',
-    { timeout: WITHIN_MS },
-    async (direction, bytes) => {
-      await empty();
-      await using proxy = await cutter(cluster.respAddress('b'), direction, bytes);
-      const report = await restoreRdb(sample.path, proxy.address, { password, onConflict: 'skip' });
-      expect(proxy.cuts).toBe(1);
-      expect(report).toMatchObject({ skipped: 0, refused: 0, unanswered: 0, unsent: 0 });
-      expect(report.restored + report.unsure).toBe(sample.keys);
-      await expectRestored(sample);
-    },
-  );
+  it.each(
+    variants(
+      [
+        ['up', 100],
+        ['up', 50_000],
+        ['down', 700],
+      ],
+      [
+        ['up', 0],
+        ['up', 200],
+        ['up', 900],
+        ['up', 3_050_000],
+        ['down', 0],
+        ['down', 300],
+        ['down', 1_500],
+      ],
+    ),
+  )('%s after %d bytes: the rest goes another time', { timeout: WITHIN_MS }, async (direction, bytes) => {
+    await empty();
+    await using proxy = await cutter(cluster.respAddress('b'), direction, bytes);
+    const report = await restoreRdb(sample.path, proxy.address, { password, onConflict: 'skip' });
+    expect(proxy.cuts).toBe(1);
+    expect(report).toMatchObject({ skipped: 0, refused: 0, unanswered: 0, unsent: 0 });
+    expect(report.restored + report.unsure).toBe(sample.keys);
+    await expectRestored(sample);
+  });
 });
 
 describe('the choice of the server', () => {
@@ -364,7 +367,7 @@ describe('the choice of the server', () => {
     expect([await remote.dbsize(), await unrelated.dbsize()]).toEqual([sample.keys, 0]);
   });
 
-  it('leaves a peer that has become silent', { timeout: WITHIN_MS }, async () => {
+  it.runIf(IS_LONG)('leaves a peer that has become silent', { timeout: WITHIN_MS }, async () => {
     await using store = await open({ resp: { port: 0 } });
     const direct = `127.0.0.1:${portOf(store)}`;
     await using silent = await freezer(direct, 'RESTORE');
@@ -432,12 +435,16 @@ describe('a cluster with users, several shards and a port in cluster mode', () =
 });
 
 describe('a failover in the middle', () => {
-  it.each([
-    [1, 'SIGKILL'],
-    [2, 'SIGKILL'],
-    // Like a machine without power, a stopped process closes no connection.
-    [1, 'SIGSTOP'],
-  ] as const)(
+  // Like a machine without power, a stopped process closes no connection.
+  it.each(
+    variants(
+      [[2, 'SIGKILL']],
+      [
+        [1, 'SIGKILL'],
+        [1, 'SIGSTOP'],
+      ],
+    ),
+  )(
     'is survived: the leader of %d shards receives %s',
     { timeout: 2 * WITHIN_MS },
     async (shards, signal) => {

@@ -9,12 +9,12 @@ import { REDIS_8_FAMILIES, redis8Hashes, trimsWith } from '../differential/famil
 import { Generator } from '../differential/generate.js';
 import { ask, infoOf } from '../resp/ask.js';
 import { freePeers } from '../support/cluster.js';
-import { repetitions } from '../support/effort.js';
+import { IS_LONG, repetitions, variants } from '../support/effort.js';
 import { SeededRandom } from '../support/random.js';
 import { kindOf, redisVersion, SERVERS } from '../support/redis.js';
 import { library, PATIENT, RESP, replicaOf } from './support.js';
 
-const BATCHES = Number(process.env.HOLDFAST_FUZZ_RUNS ?? repetitions(6, 15));
+const BATCHES = Number(process.env.HOLDFAST_FUZZ_RUNS ?? repetitions(4, 15));
 const BATCH = 300;
 const FIELDS = ['a', 'b', 'c'];
 
@@ -124,7 +124,9 @@ for (const program of SERVERS) {
   const isRedis8 = kindOf(program) === 'Redis 8';
 
   describe.skipIf(version === undefined)(program, { timeout: 60_000 + 200 * BATCHES }, () => {
-    test.each([0, 1, 3])('has the effects of random commands, with %i logs', async (shards) => {
+    // A store propagates the same commands with or without logs, so the usual run tries logs with one server only.
+    const logs = IS_LONG || isRedis8 ? [0, 3] : [0];
+    test.each(variants(logs, [1]))('has the effects of random commands, with %i logs', async (shards) => {
       await using store = await open({
         ...RESP,
         ...(shards > 0 && { shards, name: 'a', peers: await freePeers(['a']) }),

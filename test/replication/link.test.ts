@@ -12,6 +12,7 @@ import { ask, infoOf } from '../resp/ask.js';
 import { RawClient, request } from '../resp/raw-client.js';
 import { Authority, LOCAL_NAMES } from '../support/certificates.js';
 import { TestCluster, temporaryDirectory } from '../support/cluster.js';
+import { repetitions } from '../support/effort.js';
 import { redisVersion, SERVERS, startRedis } from '../support/redis.js';
 import { clientOf, library, PATIENT, RESP, replicaOf } from './support.js';
 
@@ -21,7 +22,7 @@ function newestKeyspace(): Keyspace {
   return Keyspace.attach(next.id - 1);
 }
 
-describe.for(SERVERS)('%s', { timeout: 60_000 }, (program) => {
+describe.for(repetitions(['redis-server'], SERVERS))('%s', { timeout: 60_000 }, (program) => {
   const test = anyTest.skipIf(redisVersion(program) === undefined);
 
   test('follows a follower under load and through a failover, and takes over', async () => {

@@ -9,6 +9,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { RequestParser } from '../../dist/resp-codec/request-parser.js';
 import { storeWith } from '../acl/support.js';
 import { temporaryDirectory } from '../support/cluster.js';
+import { IS_LONG, repetitions } from '../support/effort.js';
 import { ask, infoOf } from './ask.js';
 import { RawClient, request } from './raw-client.js';
 
@@ -118,15 +119,18 @@ describe('a client that writes a large pipeline before it reads', () => {
 });
 
 describe('a transaction', () => {
-  test.each(KINDS)('of 330,000 small commands runs in a store %s', async (kind) => {
-    const { client, store } = await setUp({}, kind);
-    const count = 330_000;
-    const commands = Array.from({ length: count }, (_, at) => request('SET', `key:${at}`, 'vvvvvvvvvv'));
-    await writeWithoutReading(client, `MULTI\r\n${commands.join('')}EXEC\r\nQUIT\r\n`);
-    const expected = `+OK\r\n${'+QUEUED\r\n'.repeat(count)}*${count}\r\n${'+OK\r\n'.repeat(count + 1)}`;
-    expect((await client.rest()) === expected).toBe(true);
-    expect(await store.dbsize()).toBe(count);
-  });
+  test.each(repetitions(['with a log'], KINDS))(
+    'of 330,000 small commands runs in a store %s',
+    async (kind) => {
+      const { client, store } = await setUp({}, kind);
+      const count = 330_000;
+      const commands = Array.from({ length: count }, (_, at) => request('SET', `key:${at}`, 'vvvvvvvvvv'));
+      await writeWithoutReading(client, `MULTI\r\n${commands.join('')}EXEC\r\nQUIT\r\n`);
+      const expected = `+OK\r\n${'+QUEUED\r\n'.repeat(count)}*${count}\r\n${'+OK\r\n'.repeat(count + 1)}`;
+      expect((await client.rest()) === expected).toBe(true);
+      expect(await store.dbsize()).toBe(count);
+    },
+  );
 
   test('fails with an error before it fills a small heap', async () => {
     const launcher = ['env', 'NODE_OPTIONS=--max-old-space-size=128'] as const;
@@ -278,7 +282,7 @@ test('ACL LOG has the entries of both threads, also after their clients have gon
   expect(await ask(admin, 'ACL LOG')).toEqual([]);
 });
 
-test('closed stores with a Redis client leave little resident memory', async () => {
+test.runIf(IS_LONG)('closed stores with a Redis client leave little resident memory', async () => {
   // glibc then writes to each block that it returns. Otherwise it only does so after it has reused freed memory.
   const grownBytes = await resultOf(['env', 'MALLOC_PERTURB_=1'], 'many-stores.mjs');
   expect(grownBytes).toBeLessThan(60 * MiB);

@@ -5,6 +5,7 @@ import { open, type Store } from 'holdfast';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { TestCluster } from '../support/cluster.js';
+import { variants } from '../support/effort.js';
 import { RawClient, request } from './raw-client.js';
 
 const resp = { port: 0 };
@@ -32,12 +33,16 @@ async function peer(which: 'leader' | 'follower', shards: number): Promise<Deplo
   return { store, other, close: () => cluster[Symbol.asyncDispose]() };
 }
 
-const DEPLOYMENTS: readonly (readonly [name: string, deploy: () => Promise<Deployment>])[] = [
-  ['a store without peers', alone],
-  ['the leader of three peers', () => peer('leader', 1)],
-  ['a follower of three peers', () => peer('follower', 1)],
-  ['three peers with three shards', () => peer('follower', 3)],
-];
+const DEPLOYMENTS: readonly (readonly [name: string, deploy: () => Promise<Deployment>])[] = variants(
+  [
+    ['a store without peers', alone],
+    ['three peers with three shards', () => peer('follower', 3)],
+  ],
+  [
+    ['the leader of three peers', () => peer('leader', 1)],
+    ['a follower of three peers', () => peer('follower', 1)],
+  ],
+);
 
 async function commandsOfEveryType(redis: Redis, other: Store): Promise<void> {
   expect(await redis.set('k', 'v', 'PX', 100_000)).toBe('OK');

@@ -9,9 +9,10 @@ import { open, type Store } from 'holdfast';
 import { createRedis, redisOptions } from 'holdfast/ioredis';
 import { expect, test } from 'vitest';
 import { freePeers } from '../support/cluster.js';
+import { repetitions } from '../support/effort.js';
 import { request } from './raw-client.js';
 
-const RUNS = Number(process.env.HOLDFAST_FUZZ_RUNS ?? 100);
+const RUNS = Number(process.env.HOLDFAST_FUZZ_RUNS ?? repetitions(40, 100));
 
 /** `k` is replaced by a key, and `v` by a value. No reply depends on the time or the connection. */
 const TEMPLATES = [

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { type OpenOptions, open, type Store } from 'holdfast';
 import { afterEach, expect, test, vi } from 'vitest';
 import { freeAddress, temporaryDirectory } from '../support/cluster.js';
+import { variants } from '../support/effort.js';
 
 vi.setConfig({ testTimeout: 90_000 });
 const SOON = { timeout: 30_000 };
@@ -50,7 +51,7 @@ const votersOf = async (store: Store) =>
   (await store.members.list()).flatMap(({ name, hasVote }) => (hasVote ? name : [])).sort();
 const namesOf = (all: readonly Store[]) => all.map(({ name }) => name).sort();
 
-test.each([false, true])(
+test.each(variants([false], [true]))(
   'all old processes close together after the new ones are open (dir: %s)',
   async (hasDir) => {
     using directory = temporaryDirectory();
@@ -128,7 +129,7 @@ test('a deployment can raise the number of voters', async () => {
 });
 
 // With the longer lag, the older process is the last to list its rival, so the younger one yields in the same handshake.
-test.each([0, 11_000])(
+test.each(variants([0], [11_000]))(
   'of two clusters with directories that list each other, the younger one refuses all calls (lag: %d)',
   async (listLagMs) => {
     using directory = temporaryDirectory();

@@ -5,6 +5,7 @@ import { afterEach, expect, test, vi } from 'vitest';
 import { FixedList } from '../../dist/cluster/discovery/peer-list.js';
 import { describeWait } from '../../dist/cluster/roll-call/wait-text.js';
 import { freeAddress, temporaryDirectory } from '../support/cluster.js';
+import { variants } from '../support/effort.js';
 import { ROOT } from '../support/markdown.js';
 import { PeerProcess } from '../support/processes.js';
 
@@ -73,7 +74,7 @@ test('a long first start is explained by one warning, and by holdfast status', a
   expect(warnings()).toEqual([expect.stringContaining('open() still waits: ')]);
 });
 
-test.each(['secret', 'dir'])(
+test.each(variants(['secret'], ['dir']))(
   'a process that is refused for its %s is not told to shorten peers',
   async (option) => {
     using directory = temporaryDirectory();
@@ -116,10 +117,9 @@ test('a process that has found nobody does not claim that all peers are connecte
   expect(reason).toMatch(/^this peer has not found a cluster/);
 });
 
-test.each([
-  [1, 'remove the address from peers'],
-  [2, 'remove the address from peers and lower voters'],
-])('with %i voters, the advice for a dead address is to %s', async (voters, advice) => {
+test.each(
+  variants([[2, 'remove the address from peers and lower voters']], [[1, 'remove the address from peers']]),
+)('with %i voters, the advice for a dead address is to %s', async (voters, advice) => {
   using archive = temporaryDirectory();
   const [listen, dead] = [await freeAddress(), await freeAddress()];
   const reason = firstReason(

@@ -5,6 +5,7 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { RequestWriter } from '../../dist/cluster/entry-payload.js';
 import { native } from '../../dist/native/addon.js';
 import { TestCluster, temporaryDirectory } from '../support/cluster.js';
+import { variants } from '../support/effort.js';
 import { encodeControl, encodePayload, encodeRun } from '../support/payloads.js';
 
 const MIB = 1024 * 1024;
@@ -47,10 +48,7 @@ const codesOf = async (calls: readonly Promise<unknown>[]) => {
   return new Set(settled.map((call) => (call.status === 'rejected' ? call.reason.code : 'done')));
 };
 
-describe.each([
-  ['without a log', false],
-  ['with a log', true],
-])('%s', (_, hasLog) => {
+describe.each(variants([['without a log', false]], [['with a log', true]]))('%s', (_, hasLog) => {
   async function opened(options: OpenOptions = {}) {
     const dir = temporaryDirectory();
     const store = await open({

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { open, type StoreStatus } from 'holdfast';
 import { describe, expect, test, vi } from 'vitest';
+import { variants } from '../support/effort.js';
 import { freePort } from '../support/ports.js';
 import type { PeerProcess } from '../support/processes.js';
 import { canMount, SmallDisk } from '../support/small-disk.js';
@@ -28,26 +29,29 @@ async function occupy(port: number): Promise<AsyncDisposable> {
 }
 
 describe('a process that cannot take over', () => {
-  test.each(['identity', 'log'])('stays a replica until a new one has repaired the %s', async (damaged) => {
-    await using cluster = await threeMembers();
-    const { a, b, c } = cluster;
-    const [first] = await Promise.all([a.start(), b.start(), c.start()]);
-    const second = await a.start();
-    await second.ask('call', 'SET', 'k', 'v');
-    first.signal('SIGSTOP');
-    const segment = readdirSync(join(a.dir, 'shard-0')).find((name) => name.endsWith('.log')) ?? '';
-    const path = damaged === 'log' ? join(a.dir, 'shard-0', segment) : join(a.dir, 'identity');
-    writeFileSync(path, readFileSync(path).fill('x', 20, 40));
-    await a.end(first, 'kill');
-    await expectFailedTakeOver(second, 'CORRUPT', path);
-    await second.ask('call', 'SET', 'k', 'w');
+  test.each(variants(['log'], ['identity']))(
+    'stays a replica until a new one has repaired the %s',
+    async (damaged) => {
+      await using cluster = await threeMembers();
+      const { a, b, c } = cluster;
+      const [first] = await Promise.all([a.start(), b.start(), c.start()]);
+      const second = await a.start();
+      await second.ask('call', 'SET', 'k', 'v');
+      first.signal('SIGSTOP');
+      const segment = readdirSync(join(a.dir, 'shard-0')).find((name) => name.endsWith('.log')) ?? '';
+      const path = damaged === 'log' ? join(a.dir, 'shard-0', segment) : join(a.dir, 'identity');
+      writeFileSync(path, readFileSync(path).fill('x', 20, 40));
+      await a.end(first, 'kill');
+      await expectFailedTakeOver(second, 'CORRUPT', path);
+      await second.ask('call', 'SET', 'k', 'w');
 
-    const repairing = await a.start();
-    expect(readdirSync(a.dir).filter((name) => name.startsWith('lost-'))).toHaveLength(1);
-    await a.end(repairing, 'kill');
-    expect(await a.withLock()).toBe(second);
-    expect(await second.ask('call', 'GET', 'k')).toBe('w');
-  });
+      const repairing = await a.start();
+      expect(readdirSync(a.dir).filter((name) => name.startsWith('lost-'))).toHaveLength(1);
+      await a.end(repairing, 'kill');
+      expect(await a.withLock()).toBe(second);
+      expect(await second.ask('call', 'GET', 'k')).toBe('w');
+    },
+  );
 
   test('stays a replica while its address is in use', async () => {
     await using cluster = await threeMembers();
@@ -81,23 +85,26 @@ describe('a process that cannot take over', () => {
   });
 
   // Closed connections free their descriptors, so the second process has to lose them before it takes all the others.
-  test.each([0, 2])('tries again after a lack of descriptors, with %i free ones', async (spared) => {
-    await using workers = new Workers();
-    const [first, second] = [await workers.start(), await workers.start()];
-    first.signal('SIGSTOP');
-    const isCutOff = async () => expect(await second.ask('disconnects')).not.toEqual([]);
-    await vi.waitFor(isCutOff, SOON);
-    await second.ask('hoardDescriptors', spared);
-    await workers.end(first, 'kill');
-    await vi.waitFor(async () => expect(await second.ask('failedTakeOvers')).not.toEqual([]), SOON);
-    await second.ask('freeDescriptors');
-    expect(await workers.withLock()).toBe(second);
-    await second.ask('call', 'SET', 'k', 'v');
-  });
+  test.each(variants([0], [2]))(
+    'tries again after a lack of descriptors, with %i free ones',
+    async (spared) => {
+      await using workers = new Workers();
+      const [first, second] = [await workers.start(), await workers.start()];
+      first.signal('SIGSTOP');
+      const isCutOff = async () => expect(await second.ask('disconnects')).not.toEqual([]);
+      await vi.waitFor(isCutOff, SOON);
+      await second.ask('hoardDescriptors', spared);
+      await workers.end(first, 'kill');
+      await vi.waitFor(async () => expect(await second.ask('failedTakeOvers')).not.toEqual([]), SOON);
+      await second.ask('freeDescriptors');
+      expect(await workers.withLock()).toBe(second);
+      await second.ask('call', 'SET', 'k', 'v');
+    },
+  );
 });
 
 describe.skipIf(!canMount)('on a full disk (needs unshare)', () => {
-  test.each([64 * 1024 * 1024, 64 * 1024])(
+  test.each(variants([64 * 1024], [64 * 1024 * 1024]))(
     'a process that is ahead of its directory stays a replica, with snapshotLogBytes: %i',
     async (snapshotLogBytes) => {
       await using cluster = await threeMembers();

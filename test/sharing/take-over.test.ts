@@ -8,6 +8,7 @@ import { describe, expect, test, vi } from 'vitest';
 import { limits } from '../../dist/limits.js';
 import { archived } from '../archive/support.js';
 import { freePeers, temporaryDirectory } from '../support/cluster.js';
+import { variants } from '../support/effort.js';
 import { freePort } from '../support/ports.js';
 import type { HammerResult, PeerProcess } from '../support/processes.js';
 import {
@@ -132,24 +133,27 @@ describe('without peers', () => {
     await archived({ status: () => second.ask('status') });
   });
 
-  test.each(['close', 'kill'])('all processes can close together with pending writes (%s)', async (how) => {
-    await using workers = new Workers();
-    const all = await workers.startTogether(3);
-    const first = await workers.withLock();
-    first.signal('SIGSTOP');
-    const others = all.filter((worker) => worker !== first);
-    for (const worker of others) await worker.ask('begin', 'write', 'incr', 'count');
-    const closed = all.map((worker) => workers.end(worker, 'close'));
-    const beganMs = performance.now();
-    if (how === 'kill') await first.kill();
-    else first.signal('SIGCONT');
-    await Promise.allSettled(closed);
-    // A drain that misses its end uses up its limit, and its thread is terminated only after a further wait.
-    expect(performance.now() - beganMs).toBeLessThan(2 * limits.closeDrainMs);
-    for (const worker of others) expect(await worker.ask('outcome', 'write')).toBeGreaterThan(0);
-    if (how === 'close') expect(readdirSync(join(workers.dir, 'processes'))).toEqual([]);
-    expect(await (await workers.start()).ask('call', 'GET', 'count')).toBe('2');
-  });
+  test.each(variants(['kill'], ['close']))(
+    'all processes can close together with pending writes (%s)',
+    async (how) => {
+      await using workers = new Workers();
+      const all = await workers.startTogether(3);
+      const first = await workers.withLock();
+      first.signal('SIGSTOP');
+      const others = all.filter((worker) => worker !== first);
+      for (const worker of others) await worker.ask('begin', 'write', 'incr', 'count');
+      const closed = all.map((worker) => workers.end(worker, 'close'));
+      const beganMs = performance.now();
+      if (how === 'kill') await first.kill();
+      else first.signal('SIGCONT');
+      await Promise.allSettled(closed);
+      // A drain that misses its end uses up its limit, and its thread is terminated only after a further wait.
+      expect(performance.now() - beganMs).toBeLessThan(2 * limits.closeDrainMs);
+      for (const worker of others) expect(await worker.ask('outcome', 'write')).toBeGreaterThan(0);
+      if (how === 'close') expect(readdirSync(join(workers.dir, 'processes'))).toEqual([]);
+      expect(await (await workers.start()).ask('call', 'GET', 'count')).toBe('2');
+    },
+  );
 
   test('safeToStop() works during a take-over, which removes only the temporary files of the killed process', async () => {
     await using workers = new Workers();
@@ -199,10 +203,12 @@ describe('with peers', () => {
     expect(peers.map(({ address, hasVote }) => hasVote && address).sort()).toEqual(addresses.sort());
   });
 
-  test.each([
-    { missing: 'entries', snapshotLogBytes: 64 * 1024 * 1024 },
-    { missing: 'a snapshot', snapshotLogBytes: 64 * 1024 },
-  ])(
+  test.each(
+    variants(
+      [{ missing: 'entries', snapshotLogBytes: 64 * 1024 * 1024 }],
+      [{ missing: 'a snapshot', snapshotLogBytes: 64 * 1024 }],
+    ),
+  )(
     'a process that is ahead of its directory stores $missing, and votes',
     async ({ missing, snapshotLogBytes }) => {
       const shared = {

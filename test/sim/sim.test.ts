@@ -1,6 +1,6 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { TIMERS } from '../../src/raft/limits.js';
-import { repetitions } from '../support/effort.js';
+import { IS_LONG, repetitions, variants } from '../support/effort.js';
 import { runHarmless } from './harmless.js';
 import type { Peer } from './peer.js';
 import { TIMEOUT_MS } from './process.js';
@@ -30,7 +30,7 @@ async function started(swarm: Partial<Swarm>) {
 
 describe('simulated clusters', UNTIMED, () => {
   it('keep every promise in schedules with known seeds', async () => {
-    expect(explain(await search(1, repetitions(5, 30)))).toBe('nothing');
+    expect(explain(await search(1, repetitions(2, 30)))).toBe('nothing');
   });
 
   it('let a deposed leader apply its commits while its read leases run', async () => {
@@ -86,11 +86,13 @@ describe('simulated clusters', UNTIMED, () => {
   it('keep every promise in schedules with new seeds', async () => {
     const first = Math.floor(Math.random() * 2 ** 31);
     console.log(`sim: new seeds from ${first}`);
-    expect(explain(await search(first, repetitions(2, 20)))).toBe('nothing');
+    expect(explain(await search(first, repetitions(1, 20)))).toBe('nothing');
   });
 
   it('lose nothing while their members change', async () => {
-    expect(explain(await search(1, 5, { flavour: 'memberChanges' }), 'memberChanges')).toBe('nothing');
+    expect(explain(await search(1, repetitions(2, 5), { flavour: 'memberChanges' }), 'memberChanges')).toBe(
+      'nothing',
+    );
     const swarm = { faultsMs: 3_000 };
     expect(explain(await search(1, 1, { flavour: 'replacements', swarm }), 'replacements')).toBe('nothing');
   });
@@ -107,7 +109,7 @@ describe('simulated clusters', UNTIMED, () => {
   });
 
   it('keep working while processes open and close in any timing (C12 to C14)', async () => {
-    expect(explain(await search(1, repetitions(2, 6), { flavour: 'lifeCycles' }), 'lifeCycles')).toBe(
+    expect(explain(await search(1, repetitions(1, 6), { flavour: 'lifeCycles' }), 'lifeCycles')).toBe(
       'nothing',
     );
   });
@@ -115,7 +117,8 @@ describe('simulated clusters', UNTIMED, () => {
   it.each(['holders', 'returningHolders', 'bypassedHolders'] as const)(
     'serve no stale read under a read lease: %s',
     async (flavour) => {
-      const reports = [await runSchedule(1, { flavour }), await runSchedule(2, { flavour })];
+      const reports = [await runSchedule(1, { flavour })];
+      if (IS_LONG) reports.push(await runSchedule(2, { flavour }));
       expect(
         explain(
           reports.find(({ failure }) => failure !== undefined),
@@ -126,16 +129,22 @@ describe('simulated clusters', UNTIMED, () => {
     },
   );
 
-  it.each([
-    ['moves', 6_000],
-    ['calmMoves', 2_000],
-    ['fullMoves', 1_500],
-    ['stalledMoves', 3_000],
-    ['exiles', 8_000],
-    ['guests', 4_000],
-    ['spreadLifeCycles', 1_500],
-    ['deployedMoves', 1_500],
-  ] as const)('lose nothing with spread data: %s', async (flavour, faultsMsMax) => {
+  it.each(
+    variants(
+      [
+        ['moves', 6_000],
+        ['guests', 4_000],
+      ],
+      [
+        ['calmMoves', 2_000],
+        ['fullMoves', 1_500],
+        ['stalledMoves', 3_000],
+        ['exiles', 8_000],
+        ['spreadLifeCycles', 1_500],
+        ['deployedMoves', 1_500],
+      ],
+    ),
+  )('lose nothing with spread data: %s', async (flavour, faultsMsMax) => {
     // A schedule can end without a move, for example if all of its requests are refused.
     let moves = 0;
     for (let seed = flavour === 'guests' ? 1 : 2; seed < 10; seed++) {
@@ -148,7 +157,9 @@ describe('simulated clusters', UNTIMED, () => {
   });
 
   it.each(HAND_OVERS)('pass no shard to a follower that replays it: %s (G9)', async (replayDuring) => {
-    expect((await search(1, 2, { flavour: 'replays', swarm: { replayDuring } }))?.failure).toBeUndefined();
+    expect(
+      (await search(1, repetitions(1, 2), { flavour: 'replays', swarm: { replayDuring } }))?.failure,
+    ).toBeUndefined();
   });
 
   it('lose nothing when waiting processes take over their directories (W3 to W5)', async () => {
@@ -184,14 +195,16 @@ describe('simulated clusters', UNTIMED, () => {
   });
 
   it('lose nothing while two releases alternate (V4)', async () => {
-    expect(explain(await search(1, 3, { flavour: 'deployments' }), 'deployments')).toBe('nothing');
+    expect(explain(await search(1, repetitions(1, 3), { flavour: 'deployments' }), 'deployments')).toBe(
+      'nothing',
+    );
   });
 
   it('keep their leader through short pauses and cut-off followers', async () => {
-    for (const seed of [1, 2, 3]) expect((await runHarmless(seed)).failure).toBeUndefined();
+    for (const seed of variants([1], [2, 3])) expect((await runHarmless(seed)).failure).toBeUndefined();
   });
 
-  it.each(ROUND_TRIPS_MS)(
+  it.each(repetitions<readonly number[]>([140, 1_300], ROUND_TRIPS_MS))(
     'finish every operation with round trips of %i ms (E13; TE17)',
     async (roundTripMs) => {
       const { failure } = await runSchedule(roundTripMs, { flavour: 'slowNetwork', swarm: { roundTripMs } });
@@ -206,7 +219,7 @@ describe('simulated clusters', UNTIMED, () => {
 });
 
 describe('a broken assumption', UNTIMED, () => {
-  it('is noticed when clocks leave their bound (TL9)', async () => {
+  it.runIf(IS_LONG)('is noticed when clocks leave their bound (TL9)', async () => {
     const swarm: Partial<Swarm> = {
       peers: 3,
       shards: 1,

@@ -6,6 +6,8 @@ import { describeBlocking } from '../api/suite/blocking.js';
 import { describeCommands } from '../api/suite/index.js';
 import { type Subject, sharedSubject, surfaceOf } from '../api/suite/subject.js';
 import { taggedExecutor } from '../api/suite/tagged.js';
+import { describeTransactions } from '../api/suite/transactions.js';
+import { IS_LONG } from '../support/effort.js';
 import { openSpread, tagOf } from '../support/spread.js';
 import { openGuestEngine } from './guest-engine.js';
 
@@ -45,6 +47,8 @@ async function openTaggedGuest(): Promise<Subject> {
 describe('a process that lacks the shard', () => {
   beforeEach(({ task, skip }) => skip(task.name in SKIPPED, SKIPPED[task.name]));
   const subject = sharedSubject(openTaggedGuest);
-  describeCommands(subject);
+  // `resp-commands.test.ts` already compares each command on such a process with a full copy.
+  if (IS_LONG) describeCommands(subject);
+  else describeTransactions(subject);
   describeBlocking(subject);
 });

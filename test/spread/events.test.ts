@@ -9,6 +9,7 @@ import { decodeReply } from '../../dist/resp-codec/reply.js';
 import { lightClient, PATIENT, take } from '../pubsub/support.js';
 import { RawClient, request } from '../resp/raw-client.js';
 import type { TestCluster } from '../support/cluster.js';
+import { IS_LONG } from '../support/effort.js';
 import { ProcessCluster } from '../support/processes.js';
 import { heldShards, openGuest, openSpread, startSpare, tagOf } from '../support/spread.js';
 
@@ -280,26 +281,29 @@ function writeRound(store: Store, names: readonly string[], text: string): Promi
   );
 }
 
-it('loses and repeats no event while leaders change, shards move and a member stops', async () => {
-  await using cluster = await openSpread({ ...OPTIONS, names: ['a', 'b', 'c'], copies: 3 });
-  await using guest = await openGuest(cluster);
-  const observers = { a: cluster.store('a'), d: await startSpare(cluster, 'd'), guest };
-  const checks = await Promise.all(Object.entries(observers).map(([name, store]) => observe(store, name)));
-  const write = (text: string) => writeRound(guest, Object.keys(observers), text);
-  let [rounds, isDone] = [0, false];
-  const writing = (async () => {
-    while (!isDone) await write(String(rounds++));
-    await write('end');
-  })();
-  for (const shard of [1, 2, 3]) await (await cluster.leader(shard)).transfer(shard);
-  await guest.members.add('d');
-  await guest.members.remove('a');
-  await expect.poll(() => heldShards(observers.a), PATIENT).toEqual([0]);
-  await cluster.stop('b');
-  isDone = true;
-  await writing;
-  await Promise.all(checks.map((check) => check(rounds)));
-});
+it.runIf(IS_LONG)(
+  'loses and repeats no event while leaders change, shards move and a member stops',
+  async () => {
+    await using cluster = await openSpread({ ...OPTIONS, names: ['a', 'b', 'c'], copies: 3 });
+    await using guest = await openGuest(cluster);
+    const observers = { a: cluster.store('a'), d: await startSpare(cluster, 'd'), guest };
+    const checks = await Promise.all(Object.entries(observers).map(([name, store]) => observe(store, name)));
+    const write = (text: string) => writeRound(guest, Object.keys(observers), text);
+    let [rounds, isDone] = [0, false];
+    const writing = (async () => {
+      while (!isDone) await write(String(rounds++));
+      await write('end');
+    })();
+    for (const shard of [1, 2, 3]) await (await cluster.leader(shard)).transfer(shard);
+    await guest.members.add('d');
+    await guest.members.remove('a');
+    await expect.poll(() => heldShards(observers.a), PATIENT).toEqual([0]);
+    await cluster.stop('b');
+    isDone = true;
+    await writing;
+    await Promise.all(checks.map((check) => check(rounds)));
+  },
+);
 
 /** Opens a guest in this process. */
 function guestOf(cluster: ProcessCluster, options: OpenOptions): Promise<Store> {

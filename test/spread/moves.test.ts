@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import type { Store } from 'holdfast';
 import { describe, expect, it, vi } from 'vitest';
 import { temporaryDirectory } from '../support/cluster.js';
+import { IS_LONG } from '../support/effort.js';
 import {
   blockDrafts,
   borrowAndDrop,
@@ -71,27 +72,30 @@ describe('moves', { timeout: 120_000 }, () => {
     await check();
   });
 
-  it('frees the files of a shard that has left, and takes it back after a restart', async () => {
-    await using cluster = await openSpread({
-      names: ['a', 'b'],
-      copies: 2,
-      timeoutMs: 60_000,
-      snapshotLogBytes: 1024 * 1024,
-    });
-    const values = TAGS.map(() => Buffer.from(crypto.getRandomValues(new Uint8Array(60_000))));
-    for (const [shard, tag] of TAGS.entries())
-      for (let n = 0; n < 20 * Math.sign(shard); n++)
-        await cluster.store('a').set(`${tag}${n}`, values[shard] as Buffer);
-    await vi.waitFor(() => expect(bytesIn(cluster.dir('b'))).toBeGreaterThan(2_000_000), LONG);
-    await cluster.store('a').members.remove('b');
-    await vi.waitFor(() => expect(bytesIn(cluster.dir('b'))).toBeLessThan(50_000), LONG);
-    await cluster.stop('b');
-    const b = await cluster.start('b');
-    await b.members.add('b');
-    await b.members.remove('a');
-    await cluster.stop('a');
-    expect((await b.bytes.get(`${TAGS[3]}19`))?.equals(values[3] as Buffer)).toBe(true);
-  });
+  it.runIf(IS_LONG)(
+    'frees the files of a shard that has left, and takes it back after a restart',
+    async () => {
+      await using cluster = await openSpread({
+        names: ['a', 'b'],
+        copies: 2,
+        timeoutMs: 60_000,
+        snapshotLogBytes: 1024 * 1024,
+      });
+      const values = TAGS.map(() => Buffer.from(crypto.getRandomValues(new Uint8Array(60_000))));
+      for (const [shard, tag] of TAGS.entries())
+        for (let n = 0; n < 20 * Math.sign(shard); n++)
+          await cluster.store('a').set(`${tag}${n}`, values[shard] as Buffer);
+      await vi.waitFor(() => expect(bytesIn(cluster.dir('b'))).toBeGreaterThan(2_000_000), LONG);
+      await cluster.store('a').members.remove('b');
+      await vi.waitFor(() => expect(bytesIn(cluster.dir('b'))).toBeLessThan(50_000), LONG);
+      await cluster.stop('b');
+      const b = await cluster.start('b');
+      await b.members.add('b');
+      await b.members.remove('a');
+      await cluster.stop('a');
+      expect((await b.bytes.get(`${TAGS[3]}19`))?.equals(values[3] as Buffer)).toBe(true);
+    },
+  );
 
   it('leaves no value of a shard in the files of its previous member, also after a crash', async () => {
     using before = temporaryDirectory();
@@ -127,37 +131,42 @@ describe('moves', { timeout: 120_000 }, () => {
     await vi.waitFor(async () => expect(await copiesOf(guest)).toEqual(before), LONG);
   });
 
-  it('names why a move is stuck, and does not open its source without data before the move has ended', async () => {
-    await using cluster = await openSpread({
-      names: ['a', 'b', 'c'],
-      shards: 2,
-      timeoutMs: 100_000,
-      openTimeoutMs: 100_000,
-      closeTimeoutMs: 100,
-      on: { unsafeClose: () => {} },
-    });
-    const [a, d] = [cluster.store('a'), await startSpare(cluster, 'd')];
-    await borrowAndDrop(d);
-    const before = await a.status();
-    const unblocks = ['a', 'b', 'c'].map((name) => blockDrafts(cluster.dir(name), before));
-    const replacing = a.members.replace('c', 'd');
-    replacing.catch(() => {});
-    const stuck = { from: 'c', to: 'd', failure: expect.stringContaining('cannot take a snapshot') };
-    await vi.waitFor(async () => expect((await a.status()).spread?.moves).toMatchObject([stuck]), LONG);
+  it.runIf(IS_LONG)(
+    'names why a move is stuck, and does not open its source without data before the move has ended',
+    async () => {
+      await using cluster = await openSpread({
+        names: ['a', 'b', 'c'],
+        shards: 2,
+        timeoutMs: 100_000,
+        openTimeoutMs: 100_000,
+        closeTimeoutMs: 100,
+        on: { unsafeClose: () => {} },
+      });
+      const [a, d] = [cluster.store('a'), await startSpare(cluster, 'd')];
+      await borrowAndDrop(d);
+      const before = await a.status();
+      const unblocks = ['a', 'b', 'c'].map((name) => blockDrafts(cluster.dir(name), before));
+      const replacing = a.members.replace('c', 'd');
+      replacing.catch(() => {});
+      const stuck = { from: 'c', to: 'd', failure: expect.stringContaining('cannot take a snapshot') };
+      await vi.waitFor(async () => expect((await a.status()).spread?.moves).toMatchObject([stuck]), LONG);
 
-    // A deployment would stop `a` or `b` as soon as `c` is open, and the shard would then have one voter of three.
-    await cluster.stop('c');
-    rmSync(cluster.dir('c'), { recursive: true });
-    const waiting = ({ reason }: { reason: string }) => {
-      if (
-        /^shard 1 has lost one of its copies.* until d has a new one\. .*cannot take a snapshot/.test(reason)
-      )
-        for (const unblock of unblocks) unblock();
-    };
-    await cluster.start('c', { on: { waiting, unsafeClose: () => {} } });
-    expect((await copiesOf(await cluster.leader(1)))[1]).toBe('abd');
-    await replacing;
-  });
+      // A deployment would stop `a` or `b` as soon as `c` is open, and the shard would then have one voter of three.
+      await cluster.stop('c');
+      rmSync(cluster.dir('c'), { recursive: true });
+      const waiting = ({ reason }: { reason: string }) => {
+        if (
+          /^shard 1 has lost one of its copies.* until d has a new one\. .*cannot take a snapshot/.test(
+            reason,
+          )
+        )
+          for (const unblock of unblocks) unblock();
+      };
+      await cluster.start('c', { on: { waiting, unsafeClose: () => {} } });
+      expect((await copiesOf(await cluster.leader(1)))[1]).toBe('abd');
+      await replacing;
+    },
+  );
 
   it('fails only the keys of a shard without a majority, and names its members', async () => {
     await using cluster = await openSpread({

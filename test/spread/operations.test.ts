@@ -6,6 +6,7 @@ import { reasonOfWaiting } from '../../dist/status/opening.js';
 import { run, startInTest } from '../cli/run-cli.js';
 import { consoleOf, eventually } from '../console/support.js';
 import { freeAddress } from '../support/cluster.js';
+import { IS_LONG } from '../support/effort.js';
 import { heldShards, openGuest, openSpread, tagOf } from '../support/spread.js';
 
 const LONG = { timeout: 180_000 };
@@ -108,47 +109,57 @@ it('stays ready when one shard has lost its majority, and names the shard', LONG
   expect(guest.health.unavailableShards).toEqual([]);
 });
 
-it('ends a waiting addition when a removal cancels it, also after a restart of its peer', LONG, async () => {
-  await using cluster = await openSpread({ names: ['a', 'b', 'c'], shards: 2, timeoutMs: 120_000 });
-  const store = cluster.store('a');
-  const peers = ['--peer', cluster.address('c'), '--peer', cluster.address('b'), '--timeout-ms', '120000'];
-  const hasMember = async () => (await store.members.list()).some(({ name }) => name === 'd');
-  const addition = startInTest(['members', 'add', 'd', await freeAddress(), ...peers]);
-  await eventually(hasMember).toBe(true);
-  await cluster.stop('c');
-  // The command must have seen that its change has begun. If it has not, it adds the member once more.
-  await eventually(async () => {
-    await store.members.remove('d').catch(() => {});
-    await sleep(500);
-    return addition.child.exitCode;
-  }).not.toBeNull();
-  expect((await addition.ended).stderr).toContain('the request to add d was cancelled by another change');
-  expect(await hasMember()).toBe(false);
-});
+it.runIf(IS_LONG)(
+  'ends a waiting addition when a removal cancels it, also after a restart of its peer',
+  LONG,
+  async () => {
+    await using cluster = await openSpread({ names: ['a', 'b', 'c'], shards: 2, timeoutMs: 120_000 });
+    const store = cluster.store('a');
+    const peers = ['--peer', cluster.address('c'), '--peer', cluster.address('b'), '--timeout-ms', '120000'];
+    const hasMember = async () => (await store.members.list()).some(({ name }) => name === 'd');
+    const addition = startInTest(['members', 'add', 'd', await freeAddress(), ...peers]);
+    await eventually(hasMember).toBe(true);
+    await cluster.stop('c');
+    // The command must have seen that its change has begun. If it has not, it adds the member once more.
+    await eventually(async () => {
+      await store.members.remove('d').catch(() => {});
+      await sleep(500);
+      return addition.child.exitCode;
+    }).not.toBeNull();
+    expect((await addition.ended).stderr).toContain('the request to add d was cancelled by another change');
+    expect(await hasMember()).toBe(false);
+  },
+);
 
-it('shows the newest table and no past move after the restart of a minority', LONG, async () => {
-  await using cluster = await openSpread({
-    names: ['a', 'b', 'c'],
-    copies: 1,
-    timeoutMs: 60_000,
-  });
-  await cluster.store('a').members.remove('c');
-  const rows = (await copiesOf(cluster.store('a'))).slice(1);
-  await Promise.all(cluster.names.map((name) => cluster.stop(name)));
-  const ending = new AbortController();
-  const opening = cluster.start('a', { signal: ending.signal, openTimeoutMs: LONG.timeout }).catch(() => {});
-  const pictureOfA = async () =>
-    JSON.parse((await run(['status', '--json', '--peer', cluster.address('a')])).stdout || '{}');
-  try {
-    await eventually(pictureOfA).toMatchObject({
-      shards: [{ shard: 0 }, ...rows.map((voters) => ({ voters }))],
-      spread: { moves: [] },
+it.runIf(IS_LONG)(
+  'shows the newest table and no past move after the restart of a minority',
+  LONG,
+  async () => {
+    await using cluster = await openSpread({
+      names: ['a', 'b', 'c'],
+      copies: 1,
+      timeoutMs: 60_000,
     });
-  } finally {
-    ending.abort();
-    await opening;
-  }
-});
+    await cluster.store('a').members.remove('c');
+    const rows = (await copiesOf(cluster.store('a'))).slice(1);
+    await Promise.all(cluster.names.map((name) => cluster.stop(name)));
+    const ending = new AbortController();
+    const opening = cluster
+      .start('a', { signal: ending.signal, openTimeoutMs: LONG.timeout })
+      .catch(() => {});
+    const pictureOfA = async () =>
+      JSON.parse((await run(['status', '--json', '--peer', cluster.address('a')])).stdout || '{}');
+    try {
+      await eventually(pictureOfA).toMatchObject({
+        shards: [{ shard: 0 }, ...rows.map((voters) => ({ voters }))],
+        spread: { moves: [] },
+      });
+    } finally {
+      ending.abort();
+      await opening;
+    }
+  },
+);
 
 it('logs a warning at the start and after a removal if the members are fewer than copies', LONG, async () => {
   const warnings: Record<string, unknown>[] = [];

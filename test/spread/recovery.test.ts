@@ -5,6 +5,7 @@ import { open, type Store, type StoreStatus } from 'holdfast';
 import { describe, expect, it, vi } from 'vitest';
 import { run } from '../cli/run-cli.js';
 import { freePeers, type TestCluster, temporaryDirectory } from '../support/cluster.js';
+import { IS_LONG, variants } from '../support/effort.js';
 import { ProcessCluster } from '../support/processes.js';
 import { heldShards, openGuest, openSpread, tagOf } from '../support/spread.js';
 
@@ -170,82 +171,91 @@ describe('the recovery of a whole cluster with spread data', { timeout: 180_000 
     expect(await valuesOf(y)).toEqual(TAGS);
   });
 
-  it('continues with the shards of two survivors, and the lost members return with or without data', async () => {
-    await using cluster = await openSpread({ ...SMALL, names: ['a', 'b', 'c', 'd'], shards: 8 });
-    const tags = Array.from({ length: 8 }, (_, shard) => tagOf(shard, 8));
-    const increment = (store: Store) => Promise.all(tags.map((tag) => store.incr(tag)));
-    const [a, b] = [cluster.store('a'), cluster.store('b')];
-    for (const store of [a, b]) await increment(store);
-    // A majority without a and b can commit a write. This read waits until their copies have it.
-    for (const store of [a, b]) await store.digest();
-    await vi.waitFor(async () => {
-      for (const store of [a, b]) expect((await heldShards(store)).length).toBeLessThan(8);
-    }, LONG);
-    const { shards: before } = await a.status();
-    const lost = before.filter(({ voters = [] }) => voters.includes('c') && voters.includes('d'));
-    await lose(cluster, 'c', 'd');
+  it.runIf(IS_LONG)(
+    'continues with the shards of two survivors, and the lost members return with or without data',
+    async () => {
+      await using cluster = await openSpread({ ...SMALL, names: ['a', 'b', 'c', 'd'], shards: 8 });
+      const tags = Array.from({ length: 8 }, (_, shard) => tagOf(shard, 8));
+      const increment = (store: Store) => Promise.all(tags.map((tag) => store.incr(tag)));
+      const [a, b] = [cluster.store('a'), cluster.store('b')];
+      for (const store of [a, b]) await increment(store);
+      // A majority without a and b can commit a write. This read waits until their copies have it.
+      for (const store of [a, b]) await store.digest();
+      await vi.waitFor(async () => {
+        for (const store of [a, b]) expect((await heldShards(store)).length).toBeLessThan(8);
+      }, LONG);
+      const { shards: before } = await a.status();
+      const lost = before.filter(({ voters = [] }) => voters.includes('c') && voters.includes('d'));
+      await lose(cluster, 'c', 'd');
 
-    const { shards } = await a.members.recover();
-    expect(shards?.map(({ shard }) => shard)).toEqual(lost.map(({ shard }) => shard));
-    expect(await increment(a)).toEqual(Array(8).fill(3));
-    expect(await increment(b)).toEqual(Array(8).fill(4));
-    await expect(b.members.recover()).rejects.toThrow('needs no recovery');
+      const { shards } = await a.members.recover();
+      expect(shards?.map(({ shard }) => shard)).toEqual(lost.map(({ shard }) => shard));
+      expect(await increment(a)).toEqual(Array(8).fill(3));
+      expect(await increment(b)).toEqual(Array(8).fill(4));
+      await expect(b.members.recover()).rejects.toThrow('needs no recovery');
 
-    rmSync(cluster.dir('c'), { recursive: true });
-    const repair = vi.fn();
-    const [c, d] = await Promise.all([cluster.start('c'), cluster.start('d', { on: { repair } })]);
-    await lose(cluster, 'a');
-    expect(await increment(c)).toEqual(Array(8).fill(5));
-    expect(await increment(d)).toEqual(Array(8).fill(6));
-    expect(repair).not.toHaveBeenCalled();
-  });
+      rmSync(cluster.dir('c'), { recursive: true });
+      const repair = vi.fn();
+      const [c, d] = await Promise.all([cluster.start('c'), cluster.start('d', { on: { repair } })]);
+      await lose(cluster, 'a');
+      expect(await increment(c)).toEqual(Array(8).fill(5));
+      expect(await increment(d)).toEqual(Array(8).fill(6));
+      expect(repair).not.toHaveBeenCalled();
+    },
+  );
 
-  it('continues from survivors that wait in open(), and ends the cluster that the others have continued', async () => {
-    await using cluster = await openSpread({ ...SMALL, names: ['a', 'b', 'c', 'd', 'e'], copies: 4 });
-    await fill(cluster.store('a'));
-    for (const name of ['a', 'b']) await cluster.store(name).digest();
-    await lose(cluster, 'a', 'b');
-    // These three are a majority, and even recover shards.
-    await cluster.store('c').members.recover();
-    for (const tag of TAGS) await cluster.store('c').set(tag, 'lost');
-    await lose(cluster, 'c', 'd', 'e');
+  it.runIf(IS_LONG)(
+    'continues from survivors that wait in open(), and ends the cluster that the others have continued',
+    async () => {
+      await using cluster = await openSpread({ ...SMALL, names: ['a', 'b', 'c', 'd', 'e'], copies: 4 });
+      await fill(cluster.store('a'));
+      for (const name of ['a', 'b']) await cluster.store(name).digest();
+      await lose(cluster, 'a', 'b');
+      // These three are a majority, and even recover shards.
+      await cluster.store('c').members.recover();
+      for (const tag of TAGS) await cluster.store('c').set(tag, 'lost');
+      await lose(cluster, 'c', 'd', 'e');
 
-    const opening = Promise.all([cluster.start('a'), cluster.start('b')]);
-    await vi.waitFor(async () => {
-      const { stdout } = await run(['members', 'list', '--peer', cluster.address('a')]);
-      expect(stdout).toMatch(/\bb\b.*\bup\b/);
-    }, LONG);
-    const { stdout } = await run(['recover', '--peer', cluster.address('a')]);
-    expect(stdout.match(/\d\W+[ab]\W+writes/g)).toHaveLength(4);
-    await opening;
-    await lose(cluster, 'a', 'b');
+      const opening = Promise.all([cluster.start('a'), cluster.start('b')]);
+      await vi.waitFor(async () => {
+        const { stdout } = await run(['members', 'list', '--peer', cluster.address('a')]);
+        expect(stdout).toMatch(/\bb\b.*\bup\b/);
+      }, LONG);
+      const { stdout } = await run(['recover', '--peer', cluster.address('a')]);
+      expect(stdout.match(/\d\W+[ab]\W+writes/g)).toHaveLength(4);
+      await opening;
+      await lose(cluster, 'a', 'b');
 
-    // The previous cluster works until it meets the new one.
-    const returned = await Promise.all(['c', 'd', 'e'].map((name) => cluster.start(name)));
-    expect(await valuesOf(cluster.store('c'))).toEqual(TAGS.map(() => 'lost'));
-    await Promise.all([cluster.start('a'), cluster.start('b')]);
-    // They have generations that a and b have never seen, so they must not join with their logs.
-    for (const store of returned)
-      await vi.waitFor(() => expect(store.status()).rejects.toMatchObject({ code: 'LOST_STATE' }), LONG);
-    await cluster.stop('c');
-    expect(await valuesOf(await cluster.start('c'))).toEqual(TAGS);
-    await cluster.store('c').set(TAGS[0] as string, 'new');
-    expect(await cluster.store('a').get(TAGS[0] as string)).toBe('new');
-  });
+      // The previous cluster works until it meets the new one.
+      const returned = await Promise.all(['c', 'd', 'e'].map((name) => cluster.start(name)));
+      expect(await valuesOf(cluster.store('c'))).toEqual(TAGS.map(() => 'lost'));
+      await Promise.all([cluster.start('a'), cluster.start('b')]);
+      // They have generations that a and b have never seen, so they must not join with their logs.
+      for (const store of returned)
+        await vi.waitFor(() => expect(store.status()).rejects.toMatchObject({ code: 'LOST_STATE' }), LONG);
+      await cluster.stop('c');
+      expect(await valuesOf(await cluster.start('c'))).toEqual(TAGS);
+      await cluster.store('c').set(TAGS[0] as string, 'new');
+      expect(await cluster.store('a').get(TAGS[0] as string)).toBe('new');
+    },
+  );
 
-  it.each(['running', 'stopped'])('continues from a %s survivor that holds all shards', async (state) => {
-    await using cluster = await openSpread({ ...SMALL, names: ['a', 'b'], copies: 2 });
-    await fill(cluster.store('a'));
-    await lose(cluster, 'b');
-    rmSync(cluster.dir('b'), { recursive: true });
-    if (state === 'running') expect((await cluster.store('a').members.recover()).shards).toHaveLength(4);
-    else {
-      await cluster.stop('a');
-      expect(await run(['recover', cluster.dir('a'), '--name', 'a'])).toMatchObject({ exitCode: 0 });
-      await cluster.start('a');
-    }
-    const b = await cluster.start('b');
-    expect([await valuesOf(b), await heldShards(b)]).toEqual([TAGS, [0, 1, 2, 3]]);
-    await vi.waitFor(async () => expect((await b.status()).spread?.moves).toEqual([]), LONG);
-  });
+  it.each(variants(['stopped'], ['running']))(
+    'continues from a %s survivor that holds all shards',
+    async (state) => {
+      await using cluster = await openSpread({ ...SMALL, names: ['a', 'b'], copies: 2 });
+      await fill(cluster.store('a'));
+      await lose(cluster, 'b');
+      rmSync(cluster.dir('b'), { recursive: true });
+      if (state === 'running') expect((await cluster.store('a').members.recover()).shards).toHaveLength(4);
+      else {
+        await cluster.stop('a');
+        expect(await run(['recover', cluster.dir('a'), '--name', 'a'])).toMatchObject({ exitCode: 0 });
+        await cluster.start('a');
+      }
+      const b = await cluster.start('b');
+      expect([await valuesOf(b), await heldShards(b)]).toEqual([TAGS, [0, 1, 2, 3]]);
+      await vi.waitFor(async () => expect((await b.status()).spread?.moves).toEqual([]), LONG);
+    },
+  );
 });

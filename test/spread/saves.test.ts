@@ -8,6 +8,7 @@ import { Cluster, Redis } from 'ioredis';
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import { run } from '../cli/run-cli.js';
 import { type TestCluster, temporaryDirectory } from '../support/cluster.js';
+import { IS_LONG } from '../support/effort.js';
 import { redisVersion } from '../support/redis.js';
 import { startRedisCluster } from '../support/rivals/redis-cluster.js';
 import {
@@ -67,23 +68,28 @@ describe('saves with spread data, during failures and moves', { timeout: 120_000
     expect(await guest.save(path, STALE)).toMatchObject({ keys: KEYS.length });
   });
 
-  it('rejects a save if the leader cannot take a snapshot of a shard that the process lacks', async () => {
-    using dir = temporaryDirectory();
-    await using cluster = await openSpread({ ...SMALL, names: ['a'], shards: 2 });
-    await using guest = await openGuest(cluster, { dir: join(dir.path, 'guest') });
-    const path = join(dir.path, 'all.rdb');
-    await fill(guest);
-    await borrowAndDrop(guest);
-    blockDrafts(cluster.dir('a'), await cluster.store('a').status());
-    const message = expect.stringMatching(/cannot copy shard 1 .*the leader cannot take a snapshot.* of a,/);
-    await expect(guest.save(path, STALE)).rejects.toMatchObject({ code: 'IO', message });
-    await expect(guest.save(path)).rejects.toMatchObject({
-      code: 'IO',
-      message: expect.stringMatching(/cannot save shard 1 .*led by a: .*Check the free space of a/),
-    });
-  });
+  it.runIf(IS_LONG)(
+    'rejects a save if the leader cannot take a snapshot of a shard that the process lacks',
+    async () => {
+      using dir = temporaryDirectory();
+      await using cluster = await openSpread({ ...SMALL, names: ['a'], shards: 2 });
+      await using guest = await openGuest(cluster, { dir: join(dir.path, 'guest') });
+      const path = join(dir.path, 'all.rdb');
+      await fill(guest);
+      await borrowAndDrop(guest);
+      blockDrafts(cluster.dir('a'), await cluster.store('a').status());
+      const message = expect.stringMatching(
+        /cannot copy shard 1 .*the leader cannot take a snapshot.* of a,/,
+      );
+      await expect(guest.save(path, STALE)).rejects.toMatchObject({ code: 'IO', message });
+      await expect(guest.save(path)).rejects.toMatchObject({
+        code: 'IO',
+        message: expect.stringMatching(/cannot save shard 1 .*led by a: .*Check the free space of a/),
+      });
+    },
+  );
 
-  it('completes a save after a single failed snapshot of the leader', async () => {
+  it.runIf(IS_LONG)('completes a save after a single failed snapshot of the leader', async () => {
     using dir = temporaryDirectory();
     await using cluster = await openSpread({ ...SMALL, names: ['a'], shards: 2 });
     await using guest = await openGuest(cluster, { dir: join(dir.path, 'guest') });
@@ -142,74 +148,83 @@ describe('saves with spread data, during failures and moves', { timeout: 120_000
     await vi.waitFor(() => expect(cluster.names.flatMap(drafts)).toEqual([]), LONG);
   });
 
-  it('keeps a shard that moves away while it is saved, and leaves no file after an abort or close()', async () => {
-    using dir = temporaryDirectory();
-    await using cluster = await openSpread({ ...SMALL, names: ['a'] });
-    const a = cluster.store('a');
-    await fill(a);
-    await startSpare(cluster, 'b');
-    let isMoved = false;
-    const moving = a.members
-      .add('b')
-      .then(() => vi.waitFor(async () => expect((await heldShards(a)).length).toBeLessThan(4), LONG))
-      .finally(() => {
-        isMoved = true;
+  it.runIf(IS_LONG)(
+    'keeps a shard that moves away while it is saved, and leaves no file after an abort or close()',
+    async () => {
+      using dir = temporaryDirectory();
+      await using cluster = await openSpread({ ...SMALL, names: ['a'] });
+      const a = cluster.store('a');
+      await fill(a);
+      await startSpare(cluster, 'b');
+      let isMoved = false;
+      const moving = a.members
+        .add('b')
+        .then(() => vi.waitFor(async () => expect((await heldShards(a)).length).toBeLessThan(4), LONG))
+        .finally(() => {
+          isMoved = true;
+        });
+      const path = join(dir.path, 'all.rdb');
+      for (let stale = false; !isMoved; stale = !stale)
+        expect(await a.save(path, { stale })).toMatchObject({ keys: KEYS.length });
+      await moving;
+
+      const ending = new AbortController();
+      const onProgress = (done: number) => done > 0.3 && ending.abort(new Error('enough'));
+      await expect(
+        a.save(join(dir.path, 'aborted.rdb'), { signal: ending.signal, onProgress }),
+      ).rejects.toThrow('enough');
+      const closing = expect(a.save(join(dir.path, 'closed.rdb'))).rejects.toMatchObject({ code: 'CLOSED' });
+      await cluster.stop('a');
+      expect(readdirSync(dir.path)).toEqual(['all.rdb']);
+      await closing;
+    },
+  );
+
+  it.runIf(IS_LONG)(
+    'names a shard without a majority, and saves with stale what a process holds',
+    async () => {
+      using dir = temporaryDirectory();
+      const options = { ...SMALL, shards: 2, copies: 2, resp: { port: 0 } };
+      await using cluster = await openSpread(options);
+      await fill(cluster.store('a'));
+      const [survivor = '', lost = ''] = (await cluster.store('a').status()).shards[1]?.voters ?? [];
+      await using guest = await openGuest(cluster, { timeoutMs: 3_000, resp: { port: 0 } });
+      await cluster.store(survivor).digest();
+      await cluster.stop(lost);
+      await vi.waitFor(async () => expect((await guest.status()).shards[1]?.leader).toBeUndefined(), LONG);
+      const path = join(dir.path, 'all.rdb');
+      await expect(guest.save(path)).rejects.toMatchObject({
+        code: 'NO_QUORUM',
+        message: expect.stringContaining('shard 1 (on '),
       });
-    const path = join(dir.path, 'all.rdb');
-    for (let stale = false; !isMoved; stale = !stale)
-      expect(await a.save(path, { stale })).toMatchObject({ keys: KEYS.length });
-    await moving;
+      expect(readdirSync(dir.path)).toEqual([]);
+      const report = await saveRdb(cluster.respAddress(survivor), path, { stale: true });
+      expect(report).toMatchObject({ keys: KEYS.length, consistency: 'per-shard' });
+      expect(report.stalenessMs).toBeGreaterThan(0);
+      expect(report).not.toHaveProperty('missingShards');
 
-    const ending = new AbortController();
-    const onProgress = (done: number) => done > 0.3 && ending.abort(new Error('enough'));
-    await expect(
-      a.save(join(dir.path, 'aborted.rdb'), { signal: ending.signal, onProgress }),
-    ).rejects.toThrow('enough');
-    const closing = expect(a.save(join(dir.path, 'closed.rdb'))).rejects.toMatchObject({ code: 'CLOSED' });
-    await cluster.stop('a');
-    expect(readdirSync(dir.path)).toEqual(['all.rdb']);
-    await closing;
-  });
+      const held = KEYS.filter((key) => shardOf(key, 2) === 0);
+      const from = `127.0.0.1:${guest.respAddress?.port}`;
+      const complete = readFileSync(path);
+      const refusal = { code: 'NOT_EMPTY', message: expect.stringContaining('would lack the shards 1') };
+      await expect(guest.save(path, { stale: true })).rejects.toMatchObject(refusal);
+      await expect(saveRdb(from, path, { stale: true })).rejects.toMatchObject(refusal);
+      expect([readdirSync(dir.path), readFileSync(path)]).toEqual([['all.rdb'], complete]);
 
-  it('names a shard without a majority, and saves with stale what a process holds', async () => {
-    using dir = temporaryDirectory();
-    const options = { ...SMALL, shards: 2, copies: 2, resp: { port: 0 } };
-    await using cluster = await openSpread(options);
-    await fill(cluster.store('a'));
-    const [survivor = '', lost = ''] = (await cluster.store('a').status()).shards[1]?.voters ?? [];
-    await using guest = await openGuest(cluster, { timeoutMs: 3_000, resp: { port: 0 } });
-    await cluster.store(survivor).digest();
-    await cluster.stop(lost);
-    await vi.waitFor(async () => expect((await guest.status()).shards[1]?.leader).toBeUndefined(), LONG);
-    const path = join(dir.path, 'all.rdb');
-    await expect(guest.save(path)).rejects.toMatchObject({
-      code: 'NO_QUORUM',
-      message: expect.stringContaining('shard 1 (on '),
-    });
-    expect(readdirSync(dir.path)).toEqual([]);
-    const report = await saveRdb(cluster.respAddress(survivor), path, { stale: true });
-    expect(report).toMatchObject({ keys: KEYS.length, consistency: 'per-shard' });
-    expect(report.stalenessMs).toBeGreaterThan(0);
-    expect(report).not.toHaveProperty('missingShards');
-
-    const held = KEYS.filter((key) => shardOf(key, 2) === 0);
-    const from = `127.0.0.1:${guest.respAddress?.port}`;
-    const complete = readFileSync(path);
-    const refusal = { code: 'NOT_EMPTY', message: expect.stringContaining('would lack the shards 1') };
-    await expect(guest.save(path, { stale: true })).rejects.toMatchObject(refusal);
-    await expect(saveRdb(from, path, { stale: true })).rejects.toMatchObject(refusal);
-    expect([readdirSync(dir.path), readFileSync(path)]).toEqual([['all.rdb'], complete]);
-
-    rmSync(path);
-    expect(await guest.save(path, { stale: true })).toMatchObject({ keys: held.length, missingShards: [1] });
-    await using single = await open();
-    expect(await single.load(path)).toMatchObject({ keys: held.length, missingShards: [1] });
-    rmSync(path);
-    const { stdout, exitCode } = await run(['rdb', 'save', path, '--stale', '--from', from]);
-    expect(exitCode).toBe(1);
-    expect(stdout).toContain('for each shard, not across shards');
-    expect(stdout).toMatch(/NOT in the file\W+1\b/);
-  });
+      rmSync(path);
+      expect(await guest.save(path, { stale: true })).toMatchObject({
+        keys: held.length,
+        missingShards: [1],
+      });
+      await using single = await open();
+      expect(await single.load(path)).toMatchObject({ keys: held.length, missingShards: [1] });
+      rmSync(path);
+      const { stdout, exitCode } = await run(['rdb', 'save', path, '--stale', '--from', from]);
+      expect(exitCode).toBe(1);
+      expect(stdout).toContain('for each shard, not across shards');
+      expect(stdout).toMatch(/NOT in the file\W+1\b/);
+    },
+  );
 });
 
 describe('saves of a healthy cluster with spread data', { timeout: 120_000 }, () => {
@@ -280,7 +295,7 @@ describe('saves of a healthy cluster with spread data', { timeout: 120_000 }, ()
     expect(readdirSync(cluster.dir('b')).filter((name) => name.includes('.rdb'))).toEqual([]);
   });
 
-  it.runIf(hasRedis)('restores a saved file into a Redis Cluster', async () => {
+  it.runIf(IS_LONG && hasRedis)('restores a saved file into a Redis Cluster', async () => {
     using dir = temporaryDirectory();
     await using redis = await startRedisCluster();
     await fill(cluster.store('a'));

@@ -27,12 +27,13 @@ export const IS_RECORDING = process.env.HOLDFAST_WRITE_DURATIONS === '1';
 /**
  * The limits for the sum of a tier's durations, in seconds. On two cores, three files run at a time, so a tier takes a
  * little more than a third of its sum. In a fresh clone, `npm test` has to finish in 5 minutes, of which installing and
- * building take 3. `.ci/run` has to finish in 25 minutes, which include `npm test`, the linters and the Rust tests.
+ * building take 3. `.ci/run` has to finish in 25 minutes, of which `npm test`, the installation of the servers and the
+ * Rust tests take 6.5. The linters and the Rust compiler run beside the slow tier.
  */
-export const TIER_SECONDS_MAX = { fast: 220, slow: 2_400 } as const;
+export const TIER_SECONDS_MAX = { fast: 220, slow: 3_300 } as const;
 
 /** Keeps a single file from using up a tier's budget, or from running on while the other workers are idle. */
-export const FILE_SECONDS_MAX = 45;
+export const FILE_SECONDS_MAX = 60;
 
 /** A file that takes longer than this is in the slow tier. */
 const FAST_FILE_SECONDS_MAX = 2;
@@ -81,7 +82,8 @@ export function budgetProblems(files: readonly string[], durations: Durations): 
   const sums = { fast: 0, slow: 0, long: 0 };
   for (const path of budgeted) {
     const seconds = durations[path];
-    if (seconds === undefined) problems.push(`${path} is not recorded: run npm run test:record -- ${path}`);
+    if (seconds === undefined)
+      problems.push(`${path} is not recorded: run npm run test:record -- ${path}, or add it to LONG_ONLY`);
     else if (seconds > FILE_SECONDS_MAX)
       problems.push(`${path} takes ${seconds} s, but the limit is ${FILE_SECONDS_MAX} s: ${remedy}`);
     sums[tierOf(path, durations)] += seconds ?? 0;

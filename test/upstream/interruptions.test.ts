@@ -9,6 +9,7 @@ import { test as anyTest, describe, expect, onTestFinished } from 'vitest';
 import { clientOf, RESP, replicaOf } from '../replication/support.js';
 import { repliesOf } from '../resp/raw-client.js';
 import { temporaryDirectory } from '../support/cluster.js';
+import { repetitions } from '../support/effort.js';
 import { redisVersion, SERVERS } from '../support/redis.js';
 import { type Primary, startPrimary, until } from './support.js';
 
@@ -56,7 +57,7 @@ async function neverIdle({ port }: Primary, command: string): Promise<string> {
   return `redis://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
 }
 
-describe.for(SERVERS)('%s', { timeout: 60_000 }, (program) => {
+describe.for(repetitions(['redis-server'], SERVERS))('%s', { timeout: 60_000 }, (program) => {
   const test = anyTest.skipIf(redisVersion(program) === undefined);
 
   test('refuses writes and replicas during the first copy, and repeats it after a broken connection', async () => {

@@ -96,29 +96,31 @@ async function expectEqual(primary: Primary, replica: Primary, store: Store): Pr
 
 for (const program of SERVERS) {
   describe.skipIf(redisVersion(program) === undefined)(program, { timeout: 120_000 }, () => {
-    test.for([
-      { shards: 1, diskless: 'yes' },
-      { shards: 3, diskless: 'no' },
-    ])('$shards shards, diskless: $diskless', async ({ shards, diskless }) => {
-      await using primary = await startPrimary(['--repl-diskless-sync', diskless], program);
-      await using replica = await startPrimary(['--replicaof', '127.0.0.1', String(primary.port)], program);
-      await until(async () => (await replica.client.info()).includes('master_link_status:up'));
-      await using cluster = shards > 1 ? await TestCluster.open({ shards }) : undefined;
-      await using store = cluster?.store('a') ?? (await open());
-      const write = writerOf(primary, shards, program);
-      for (let i = 0; i < 20; i++) await write();
-      const stop = keepWriting(write);
-      await store.upstream.follow(primary.url).finally(stop);
-      for (let round = 0; round < repetitions(2, 5); round++) {
+    const single = { shards: 1, diskless: 'yes' };
+    const sharded = { shards: 3, diskless: 'no' };
+    test.for(repetitions([program === 'redis-server' ? sharded : single], [single, sharded]))(
+      '$shards shards, diskless: $diskless',
+      async ({ shards, diskless }) => {
+        await using primary = await startPrimary(['--repl-diskless-sync', diskless], program);
+        await using replica = await startPrimary(['--replicaof', '127.0.0.1', String(primary.port)], program);
+        await until(async () => (await replica.client.info()).includes('master_link_status:up'));
+        await using cluster = shards > 1 ? await TestCluster.open({ shards }) : undefined;
+        await using store = cluster?.store('a') ?? (await open());
+        const write = writerOf(primary, shards, program);
         for (let i = 0; i < 20; i++) await write();
-        while ((await primary.client.wait(2, 100)) < 2)
-          expect(store.upstream.status()?.error).toBeUndefined();
-        await expectEqual(primary, replica, store);
-      }
-      await write();
-      expect(await store.upstream.takeOver()).toBe(true);
-      await expectEqual(primary, replica, cluster?.store('b') ?? store);
-      expect(await primary.stat('sync_full')).toBe(2);
-    });
+        const stop = keepWriting(write);
+        await store.upstream.follow(primary.url).finally(stop);
+        for (let round = 0; round < repetitions(2, 5); round++) {
+          for (let i = 0; i < 20; i++) await write();
+          while ((await primary.client.wait(2, 100)) < 2)
+            expect(store.upstream.status()?.error).toBeUndefined();
+          await expectEqual(primary, replica, store);
+        }
+        await write();
+        expect(await store.upstream.takeOver()).toBe(true);
+        await expectEqual(primary, replica, cluster?.store('b') ?? store);
+        expect(await primary.stat('sync_full')).toBe(2);
+      },
+    );
   });
 }

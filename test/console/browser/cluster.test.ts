@@ -2,6 +2,7 @@
 import type { Page } from 'playwright-core';
 import { describe, expect, test, vi } from 'vitest';
 import { temporaryDirectory } from '../../support/cluster.js';
+import { IS_LONG } from '../../support/effort.js';
 import { saveEmptyRdb } from '../support.js';
 import { button, goTo, region, shows } from './browser.js';
 import { NAMES, ServedPeers, startLiveDemo } from './peers.js';
@@ -82,7 +83,7 @@ describe('a cluster in a browser', IN_BROWSER, () => {
     expect(page.url()).toMatch(/#\/cluster$/);
   });
 
-  test('the demo loses no write when its peers are killed and paused', async () => {
+  test.runIf(IS_LONG)('the demo loses no write when its peers are killed and paused', async () => {
     // On a busy machine, loading the demo's own data can take longer than a call may.
     using dir = temporaryDirectory();
     const rdb = await saveEmptyRdb(dir.path);

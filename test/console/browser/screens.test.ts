@@ -4,6 +4,7 @@ import { serveConsole } from 'holdfast/console';
 import { Redis } from 'ioredis';
 import type { Page } from 'playwright-core';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { repetitions } from '../../support/effort.js';
 import { freePort } from '../../support/ports.js';
 import { button, goTo, NARROW, openKey, region, runCommand, shows, treeRow } from './browser.js';
 import { fillShop } from './shop.js';
@@ -233,7 +234,7 @@ describe('the console in a browser', IN_BROWSER, () => {
     expect(await store.call('DBSIZE')).toBe(0);
   });
 
-  test('adds, changes and deletes the elements of each type', async () => {
+  test('adds, changes and deletes the elements of collections', async () => {
     const { store, url } = await writableConsole();
     const cases = [
       {
@@ -273,7 +274,7 @@ describe('the console in a browser', IN_BROWSER, () => {
     const call = ([name = '', ...words]: string[]) => store.call(name, ...words);
     const page = await openTab(url);
     const row = (hasText: string) => page.getByRole('row').filter({ hasText });
-    for (const { create, add, edit, read, left } of cases) {
+    for (const { create, add, edit, read, left } of repetitions(cases.slice(0, 2), cases)) {
       await call(create);
       await openKey(page, create[1] ?? '');
       await region(page, 'Open key').getByRole('button', { name: /^Add/ }).click();

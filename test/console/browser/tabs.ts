@@ -3,6 +3,7 @@ import { AxeBuilder } from '@axe-core/playwright';
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, onTestFinished } from 'vitest';
 import { chromiumPath } from '../../support/chromium.js';
+import { IS_LONG } from '../../support/effort.js';
 import { launch, STEP_MS, WIDE } from './browser.js';
 
 /** The options for a `describe` of tests in the browser. */
@@ -46,14 +47,17 @@ async function violations(axe: AxeBuilder): Promise<string[]> {
   );
 }
 
-/** Runs all rules of axe in the light theme. The dark theme differs only in its colours, so it gets their rule. */
+/** Runs all rules of axe in the light theme. The dark theme differs only in its colours, so it gets their rule, in long runs. */
 export async function expectAccessible(page: Page): Promise<void> {
   const useTheme = async (colorScheme: 'light' | 'dark') => {
     await page.emulateMedia({ colorScheme });
     await page.locator(`html[data-theme=${colorScheme}]`).waitFor();
   };
-  await useTheme('dark');
-  const dark = await violations(new AxeBuilder({ page }).withRules('color-contrast'));
+  const checkDark = async () => {
+    await useTheme('dark');
+    return violations(new AxeBuilder({ page }).withRules('color-contrast'));
+  };
+  const dark = IS_LONG ? await checkDark() : [];
   await useTheme('light');
   const light = await violations(new AxeBuilder({ page }));
   expect({ light, dark }).toEqual({ light: [], dark: [] });

@@ -1,11 +1,12 @@
 /** Subscribers in simulated clusters with spread data (rule H9). */
 import { expect, it } from 'vitest';
+import { variants } from '../../support/effort.js';
 import type { Peer } from '../peer.js';
 import { finishMessages, reportOf, runSchedule } from '../schedule.js';
 import { UNTIMED } from '../search.js';
 import { World } from '../world.js';
 
-it.each(['events', 'borrowedEvents', 'unrulyEvents'] as const)(
+it.each(variants(['unrulyEvents'], ['events', 'borrowedEvents']))(
   'delivers each message once and in order: %s',
   UNTIMED,
   async (flavour) => {
