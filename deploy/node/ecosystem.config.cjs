@@ -11,7 +11,7 @@ module.exports = {
       // The default of 1.6 seconds can be too short to finish the requests and close the store.
       kill_timeout: 30_000,
       // For a cluster of machines, add HOLDFAST_NAME, HOLDFAST_PEERS and HOLDFAST_SECRET_FILE.
-      env: { HOLDFAST_DIR: 'data' },
+      env: { HOLDFAST_DIR: `${__dirname}/data` },
     },
   ],
 };

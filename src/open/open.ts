@@ -11,6 +11,7 @@ import { native } from '../native/addon.js';
 import { type CheckedOptions, checkOpenOptions, type OpenOptions, withKeptName } from '../options/open.js';
 import { Store } from '../store.js';
 import { warnOfPrivateStore } from './private-store.js';
+import { warnOfRelativePaths } from './relative-paths.js';
 
 /** Loads the code for clusters only where it is needed. */
 async function peerEngine(
@@ -77,7 +78,7 @@ async function openRemote(options: OpenOptions): Promise<Store> {
  *   name: 'a',
  *   peers: { a: '10.0.0.1:7600', b: '10.0.0.2:7600', c: '10.0.0.3:7600' },
  *   secret: process.env.HOLDFAST_SECRET,
- *   dir: 'data',
+ *   dir: '/var/lib/shop',
  * });
  */
 export async function open(options: OpenOptions = {}): Promise<Store> {
@@ -85,6 +86,7 @@ export async function open(options: OpenOptions = {}): Promise<Store> {
     if (options?.connect !== undefined || options?.redis !== undefined) return openRemote(options);
     const checked = checkOpenOptions(options);
     warnOfPrivateStore(options, checked);
+    warnOfRelativePaths(options, checked);
     return openChecked(await withKeptName(checked), { timeoutMs: checked.openTimeoutMs });
   });
 }

@@ -46,7 +46,7 @@ function sharedStores(): Map<string, Shared> {
  * @throws TypeError if the store is open with other options, because it cannot change them. Also the errors of `open`.
  * @example
  * // Open on first use: Next.js also imports pages in other processes, which cannot share the directory.
- * const getStore = () => openShared('app', { dir: 'data' });
+ * const getStore = () => openShared('app', { dir: process.env.DATA_DIR ?? 'data' });
  * await (await getStore()).incr('visits');
  */
 export async function openShared(id: string, options: OpenOptions = {}): Promise<Store> {
