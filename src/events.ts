@@ -116,8 +116,9 @@ export interface StoreEvents {
    */
   repair: [{ readonly path: string; readonly code: string; readonly message: string }];
   /**
-   * Several processes have the directory open. `hasLock: false`: another one has its lock, or this one is faulted and gives
-   * the lock up. `hasLock: true`: this process has taken over, so it now has the vote, the port for Redis clients and the
+   * Several processes have the directory open. `hasLock: false`: another one has its lock, or this one gives it up,
+   * because it is faulted or because another process sets more options of the store.
+   * `hasLock: true`: this process has taken over, so it now has the vote, the port for Redis clients and the
    * uploads to the archive. A process that finds the directory unused emits nothing.
    */
   directory: [{ readonly hasLock: boolean }];
@@ -127,6 +128,12 @@ export interface StoreEvents {
    * Damaged files are repaired by the next process that opens the directory.
    */
   directoryFailed: [{ readonly code: string; readonly message: string }];
+  /**
+   * Processes that share a directory differ in `options` that describe the store, such as `backup`, `maxMemory` or `resp`. Those
+   * of the process with the lock apply. Emitted in both processes, and when the lock passes to a process that drops an option.
+   * Without a listener and without `logger`, the process gets a warning with the code `HOLDFAST_OPTIONS_DIFFER`.
+   */
+  optionsDiffer: [{ readonly options: readonly string[]; readonly message: string }];
   /** The files of a TLS option have changed, and new connections use them. */
   certificate: [CertificateStatus];
   /** The files of a TLS option cannot be used, or its certificate has expired. The previous content stays in use. */
@@ -218,6 +225,7 @@ export const EVENTS = [
   'repair',
   'directory',
   'directoryFailed',
+  'optionsDiffer',
   'certificate',
   'certificateFailed',
   'follow',

@@ -12,7 +12,7 @@
 import { type RestoredStart, restoredMark } from '../log/archive-origin.js';
 import type { FoundingRecord } from '../log/identity.js';
 import type { SnapshotMark } from '../raft/types.js';
-import type { StoredObject } from './storage/storage.js';
+import { ARCHIVE_ID, type StoredObject } from './storage/storage.js';
 
 /** The size at which a log object or a part of a snapshot ends. */
 export const OBJECT_BYTES = 8 * 1024 * 1024;
@@ -138,7 +138,7 @@ export const folders = {
 
 /** The names of the objects. */
 export const names = {
-  archive: 'archive-id',
+  archive: ARCHIVE_ID,
   timeline: (number: number) => `${folders.timelines}${padded(number, 8)}`,
   grant: (timeline: number, clusterId: string) => `grants/${padded(timeline, 8)}-${clusterId}`,
   status: (timeline: number, number: number) => `${folders.status(timeline)}${padded(number)}`,

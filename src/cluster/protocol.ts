@@ -70,6 +70,12 @@ export interface WorkerCalls {
   joined(): Promise<void>;
   /** W3: this process has got the lock of its directory, and continues as the member. Returns why it remains a replica. */
   takeOver(setup: WorkerSetup): Promise<Failure | undefined>;
+  /** I7: this process is about to release the lock. Resolves when it has closed its files, and continues as a replica. */
+  handOver(setup: WorkerSetup): Promise<void>;
+  /** I7: the differences to the other processes of the directory have changed. They are part of the status. */
+  setOptionDifferences(differences: readonly string[]): void;
+  /** I8: the file with the identity was deleted, and has to be written again. */
+  restoreIdentity(): void;
   /** The store closes. Resolves when this peer leads no shard and has no pending request. */
   drain(): Promise<void>;
   /** C12: waits until the cluster can do without this process. Returns why it ends with a vote that it should have passed on. */
@@ -148,7 +154,7 @@ export interface HostStatus
 
 /** The parts of the public status that exist as soon as the shards are open. `id` is that of this process. */
 export interface OpenedStatus
-  extends Pick<StoreStatus, 'shards' | 'version' | 'backup'>,
+  extends Pick<StoreStatus, 'shards' | 'version' | 'backup' | 'optionDifferences'>,
     Pick<HostStatus, 'id' | 'moves' | 'storedTable'> {}
 
 /** How far the uploads of a shard have come. */
@@ -233,7 +239,7 @@ type Public<Name extends keyof StoreEvents> = Name extends unknown
 /** An event that the store reports to the application. */
 export type HostEvent =
   | Public<'role' | 'peer' | 'refused' | 'voters' | 'tooFewMembers' | 'move' | 'listFailed' | 'slowEntry'>
-  | Public<'disk' | 'directory' | 'directoryFailed' | 'snapshotFailed'>
+  | Public<'disk' | 'directory' | 'directoryFailed' | 'optionsDiffer' | 'snapshotFailed'>
   | Public<'backup' | 'backupFailed' | 'emptyArchive' | 'restore'>
   | { readonly event: 'leader'; readonly shard: ShardId; readonly leader: MemberId; readonly term: number }
   | {

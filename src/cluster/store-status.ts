@@ -17,7 +17,7 @@ export function storeStatusOf(
   peers: readonly PeerInfo[],
   opened?: OpenedStatus,
 ): StoreStatus {
-  const { id, shards = [], version, backup, moves = [], storedTable } = opened ?? {};
+  const { id, shards = [], version, backup, moves = [], storedTable, optionDifferences } = opened ?? {};
   const namesakes = peers.filter((peer) => peer.up && peer.name === name);
   return {
     name,
@@ -27,6 +27,7 @@ export function storeStatusOf(
     version: version ?? { current: 0, available: 0, blockedBy: [] },
     ...(backup && { backup }),
     ...(copies !== undefined && { spread: { copies, moves, storedTable } }),
+    ...(optionDifferences?.length && { optionDifferences }),
     ...(isDiscovered && { isDiscovered }),
   };
 }

@@ -1,50 +1,70 @@
-import { closeSync, ftruncateSync, readdirSync, readFileSync, writeSync } from 'node:fs';
+import { closeSync, ftruncateSync, openSync, readdirSync, writeSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join, resolve } from 'node:path';
 import { threadId } from 'node:worker_threads';
+import { codeOf } from '../base/kinds.js';
 import { describeErrno } from '../base/system-error.js';
 import { HoldfastError } from '../errors.js';
-import { openPrivateSync } from '../files/private-files.js';
+import { openPrivateSync, readPrivateSync } from '../files/private-files.js';
 import { native } from '../native/addon.js';
-import { isLockTaken } from '../native/file-lock.js';
+import { isLockTaken, lockUnlessTaken } from '../native/file-lock.js';
 import { OPEN_OR_CREATE } from '../platform/files.js';
 import { pidNamespace } from '../platform/system.js';
-import { checkStillThere, fileError, makeDirectory, type OpenFile, replaceFile } from './durable-file.js';
+import {
+  checkStillThere,
+  enterDataDirectory,
+  fileError,
+  isStillThere,
+  type OpenFile,
+  replaceFile,
+} from './durable-file.js';
+import { shardDirectory } from './identity.js';
+import { isLogOpen } from './log-watermark.js';
 
 const fileName = 'lock';
 /** The last line of the lock file. `openShared` helps only if the same thread has the lock. */
 const THREAD_NOTE = `thread ${threadId}\n`;
-/** Begins the line of the lock file that has the text of {@link DirectoryLock.setMessage}. */
-const MESSAGE = 'message ';
+
+/** The first word of a line of the lock file: why the holder waits for the archive, or its options (rule I7). */
+type Topic = 'wait' | 'options';
 
 /**
- * An exclusive lock on a data directory. The kernel holds it (`flock`), so it excludes other stores,
- * processes and containers, and ends with the process.
+ * An exclusive lock on a data directory (rule I8). The kernel holds it (`flock`), so it excludes other stores, processes and
+ * containers, and ends with the process. It has three parts, because none of them works everywhere:
  *
- * The lock file remains after a release. Another process may have opened it and be about to lock it. If the
- * file were removed, a third process could lock a new file of the same name, and both would use the
- * directory.
+ * 1. The directory itself, which nobody can delete without deleting the store. Windows cannot lock a directory, and NFS locks
+ *    it only against the same host.
+ * 2. The file `lock`, which covers those cases until somebody deletes it as "stale".
+ * 3. The log of shard 0, which its writer locks. That covers a deleted lock file where the first part does not work.
+ *
+ * The lock file remains after a release. Another process may have opened it and be about to lock it.
  */
 export class DirectoryLock {
-  /** The open lock file. The disk thread checks regularly that it is still in the directory. */
-  readonly file: OpenFile;
-  readonly #dir: string;
+  readonly #directory: OpenFile;
+  #file: OpenFile;
   #state: 'open' | 'held' | 'released' = 'open';
+  readonly #messages = new Map<Topic, string>();
+  /** The options that the previous holder has left in the lock file, however long ago it has stopped (rule I7). */
+  previousOptions: string | undefined;
 
-  private constructor(dir: string, file: OpenFile) {
-    this.#dir = dir;
-    this.file = file;
+  private constructor(dir: string) {
+    this.#directory = openFile(dir, () => openSync(dir, 'r'));
+    try {
+      this.#file = openLockFile(dir);
+    } catch (error) {
+      closeSync(this.#directory.fd);
+      throw error;
+    }
   }
 
   /**
-   * Opens the lock file of `dir` without locking it, and creates `dir` if it does not exist.
+   * Prepares to lock `dir`, and creates it if it does not exist.
    *
-   * @throws HoldfastError `IO`
+   * @throws HoldfastError `IO`, also if the directory belongs to another user.
    */
   static open(dir: string): DirectoryLock {
-    makeDirectory(dir);
-    const path = lockPath(dir);
-    return new DirectoryLock(dir, { path, fd: openLockFile(path) });
+    enterDataDirectory(dir);
+    return new DirectoryLock(dir);
   }
 
   /**
@@ -69,26 +89,80 @@ export class DirectoryLock {
   }
 
   /**
-   * Locks the directory without waiting. Returns false if another store has the lock.
+   * Locks the directory without waiting. Returns false if another store has the lock. The parts that this call has got stay
+   * locked. All processes take them in the same order, so they cannot block each other.
    *
    * @throws HoldfastError `IO` if the file system does not support locks.
    */
   tryAcquire(): boolean {
     if (this.#state !== 'open') return this.isHeld;
-    const { fd, path } = this.file;
-    const errno = native.lockFile(fd);
+    const dir = this.#directory.path;
+    if (!lockUnlessTaken(this.#directory.fd)) return false;
+    this.#reopenDeletedFile();
+    const errno = native.lockFile(this.#file.fd);
     if (isLockTaken(errno)) return false;
-    if (errno !== 0) throw noLocks(path, errno);
+    if (errno !== 0) throw noLocks(this.#file.path, errno);
+    if (isLogOpen(shardDirectory(dir, 0))) return false;
     this.#state = 'held';
-    writeNote(fd, ownNote() + THREAD_NOTE);
-    hideFromGit(this.#dir);
+    this.previousOptions = this.#readOptions();
+    this.#writeNote();
+    hideFromGit(dir);
     return true;
   }
 
-  /** Leaves one line of text for the processes that wait for the lock, or removes it. Does nothing without the lock. */
-  setMessage(text: string | undefined): void {
-    const line = text === undefined ? '' : `${MESSAGE}${text}\n`;
-    if (this.isHeld) writeNote(this.file.fd, ownNote() + line + THREAD_NOTE);
+  /**
+   * Checks that the path still leads to the directory that was opened.
+   *
+   * @throws HoldfastError `IO` if it was removed, moved or replaced. Another store may then have locked the new one.
+   */
+  checkDirectory(): void {
+    checkStillThere(this.#directory);
+  }
+
+  /** Replaces a deleted lock file, so that other processes learn again who has the lock. Does nothing without the lock. */
+  restoreFile(): void {
+    if (!this.isHeld || !this.#reopenDeletedFile()) return;
+    // A process that waits for the log may have locked the new file first. That excludes all others just as well.
+    native.lockFile(this.#file.fd);
+    this.#writeNote();
+  }
+
+  /** Returns whether a new file was opened. After an error, the old one stays, and the other two parts of the lock decide. */
+  #reopenDeletedFile(): boolean {
+    const old = this.#file;
+    try {
+      if (isStillThere(old)) return false;
+      this.#file = openLockFile(this.#directory.path);
+    } catch {
+      return false;
+    }
+    closeSync(old.fd);
+    return true;
+  }
+
+  /** Sets or removes a line of text, which the other processes can read whenever this one has the lock. */
+  setMessage(topic: Topic, text: string | undefined): void {
+    if (text === undefined) this.#messages.delete(topic);
+    else this.#messages.set(topic, text);
+    if (this.isHeld) this.#writeNote();
+  }
+
+  #writeNote(): void {
+    writeNote(this.#file.fd, ownNote() + this.#line('wait') + this.#line('options') + THREAD_NOTE);
+  }
+
+  /** A tool such as `holdfast recover` has no options, and passes on those of the previous holder. */
+  #line(topic: Topic): string {
+    const text = this.#messages.get(topic) ?? (topic === 'options' ? this.previousOptions : undefined);
+    return text === undefined ? '' : `${topic} ${text}\n`;
+  }
+
+  #readOptions(): string | undefined {
+    try {
+      return this.message('options');
+    } catch {
+      return undefined;
+    }
   }
 
   /**
@@ -96,10 +170,10 @@ export class DirectoryLock {
    *
    * @throws HoldfastError `IO`
    */
-  message(): string | undefined {
+  message(topic: Topic): string | undefined {
     // The last line may be incomplete.
-    const lines = readNote(this.file.path).split('\n').slice(0, -1);
-    return lines.find((line) => line.startsWith(MESSAGE))?.slice(MESSAGE.length);
+    const lines = readNote(this.#file.path).split('\n').slice(0, -1);
+    return lines.find((line) => line.startsWith(`${topic} `))?.slice(topic.length + 1);
   }
 
   /**
@@ -108,20 +182,20 @@ export class DirectoryLock {
    * @throws HoldfastError `IO` if that is this process.
    */
   otherProcess(): string {
-    const note = readNote(this.file.path);
-    if (note.startsWith(ownNote())) throw openedTwice(this.#dir, note.endsWith(THREAD_NOTE));
+    const note = readNote(this.#file.path);
+    if (note.startsWith(ownNote())) throw openedTwice(this.#directory.path, note.endsWith(THREAD_NOTE));
     return holderIn(note);
   }
 
   /**
-   * Releases the lock, and returns the object with which to try it again. If the file cannot be opened once more, as during a
+   * Releases the lock, and returns the object with which to try it again. If the files cannot be opened once more, as during a
    * lack of descriptors, this object keeps the lock and is returned.
    */
   unlock(): DirectoryLock {
-    const { path } = this.file;
     try {
-      checkStillThere(this.file);
-      const next = new DirectoryLock(this.#dir, { path, fd: openLockFile(path) });
+      this.checkDirectory();
+      const next = new DirectoryLock(this.#directory.path);
+      for (const [topic, text] of this.#messages) next.setMessage(topic, text);
       this.release();
       return next;
     } catch {
@@ -129,14 +203,15 @@ export class DirectoryLock {
     }
   }
 
-  /** Releases the lock by closing its file. Further calls do nothing. */
+  /** Releases the lock by closing its files. Further calls do nothing. */
   release(): void {
     if (this.#state === 'released') return;
     // The next process writes its note a moment after it has the lock. If this process opened the directory again in that
     // moment, it would find its own name.
-    if (this.isHeld) writeNote(this.file.fd, '');
+    if (this.isHeld) writeNote(this.#file.fd, `\n${this.#line('options')}`);
     this.#state = 'released';
-    closeSync(this.file.fd);
+    closeSync(this.#file.fd);
+    closeSync(this.#directory.fd);
   }
 }
 
@@ -154,7 +229,7 @@ function holderIn(note: string): string {
 }
 
 /** Returns the path of the lock file of a data directory. */
-export function lockPath(dir: string): string {
+function lockPath(dir: string): string {
   return join(dir, fileName);
 }
 
@@ -170,9 +245,14 @@ export function hideFromGit(dir: string): void {
   } catch {}
 }
 
-function openLockFile(path: string): number {
+function openLockFile(dir: string): OpenFile {
+  const path = lockPath(dir);
+  return openFile(path, () => openPrivateSync(path, OPEN_OR_CREATE));
+}
+
+function openFile(path: string, open: () => number): OpenFile {
   try {
-    return openPrivateSync(path, OPEN_OR_CREATE);
+    return { path, fd: open() };
   } catch (error) {
     throw fileError('open', path, error);
   }
@@ -201,8 +281,9 @@ export function ownNote(): string {
 
 function readNote(path: string): string {
   try {
-    return readFileSync(path, 'utf8');
+    return readPrivateSync(path);
   } catch (error) {
+    if (codeOf(error) === 'ENOENT') return '';
     throw fileError('read', path, error);
   }
 }

@@ -3,7 +3,6 @@
 import type { Durations } from '../base/histogram.js';
 import type { Shortage } from '../base/shortage.js';
 import type { Entry, HardState, LogIndex, SnapshotMark } from '../raft/types.js';
-import type { OpenFile } from './durable-file.js';
 import type { VersionRange } from './entry-version.js';
 
 /**
@@ -20,7 +19,6 @@ export interface DiskThreadData {
   /** The size from which no further requests are added to a block. */
   readonly blockBytes: number;
   readonly segmentBytes: number;
-  readonly lock: OpenFile | undefined;
   readonly syncDurations: Durations | undefined;
   /**
    * Shared memory with one element, which becomes 1 when writes must no longer wait for the end of a

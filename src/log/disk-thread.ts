@@ -5,7 +5,6 @@ import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import { startThread } from '../native/threads.js';
 import type { DiskControl, DiskNotice, DiskThreadData, FsyncMode } from './disk-protocol.js';
-import type { OpenFile } from './durable-file.js';
 
 /** Options of a {@link DiskThread}. */
 export interface DiskThreadOptions {
@@ -14,8 +13,6 @@ export interface DiskThreadOptions {
   readonly syncMs?: number;
   /** Default: `logSegmentBytes`. */
   readonly segmentBytes?: number;
-  /** The lock of the data directory. The logs fail if the file is removed. */
-  readonly lock?: OpenFile | undefined;
   /** Receives the time of each sync. */
   readonly syncDurations?: Durations;
   /** Called when writes begin to wait for a resource, and when they continue. */
@@ -34,13 +31,12 @@ export class DiskThread {
   readonly #stopWaiting = new Int32Array(new SharedArrayBuffer(4));
   #closing = false;
 
-  constructor({ fsync, syncMs, segmentBytes, lock, syncDurations, onFull, onError }: DiskThreadOptions) {
+  constructor({ fsync, syncMs, segmentBytes, syncDurations, onFull, onError }: DiskThreadOptions) {
     const workerData: DiskThreadData = {
       fsync,
       syncMs: syncMs ?? limits.everysecSyncMs,
       blockBytes: limits.logBlockBytes,
       segmentBytes: segmentBytes ?? limits.logSegmentBytes,
-      lock,
       syncDurations,
       stopWaiting: this.#stopWaiting,
     };

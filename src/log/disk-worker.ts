@@ -29,8 +29,7 @@ import { SpaceReserve } from './space-reserve.js';
 import { syncTogether, type UnsyncedLog } from './sync-together.js';
 import { SHORTAGE_RETRY_MS, WaitingDisk } from './waiting-disk.js';
 
-const { fsync, syncMs, blockBytes, segmentBytes, lock, stopWaiting, syncDurations } =
-  workerData as DiskThreadData;
+const { fsync, syncMs, blockBytes, segmentBytes, stopWaiting, syncDurations } = workerData as DiskThreadData;
 const handlers = new Set<ShardHandler>();
 let lacking: Shortage | undefined;
 
@@ -208,7 +207,6 @@ class ShardHandler {
       versions,
       segmentBytes,
       fsync,
-      lock,
       disk: new WaitingDisk({
         // On a full disk, the first remedy is this run's part of the reserve. Only a log that is open waits
         // after that: a start reports the shortage instead of hanging.

@@ -14,6 +14,7 @@ import {
 import { dirname, resolve } from 'node:path';
 import { codeOf, messageOf } from '../base/kinds.js';
 import { HoldfastError } from '../errors.js';
+import { checkDataDirectory } from '../files/ownership.js';
 import { mkdirPrivateSync, openPrivateSync } from '../files/private-files.js';
 import { fsyncDirectorySync, isSameFile, renameSync } from '../platform/files.js';
 
@@ -65,9 +66,16 @@ function withoutFirst(pieces: readonly Uint8Array[], count: number): Uint8Array[
   return rest;
 }
 
+const REASONS: Readonly<Record<string, string>> = {
+  ENOSPC: 'no space left on the device',
+  EACCES:
+    'permission denied. Run this process as the owner of the directory, or change the owner with chown -R',
+  ELOOP: 'it is a symbolic link, which holdfast does not follow inside a data directory',
+};
+
 /** Creates the error for a failed file operation. `doing` is a verb, such as `write`. */
 export function fileError(doing: string, path: string, cause: unknown): HoldfastError {
-  const reason = codeOf(cause) === 'ENOSPC' ? 'no space left on the device' : messageOf(cause);
+  const reason = REASONS[codeOf(cause) ?? ''] ?? messageOf(cause);
   return new HoldfastError('IO', `cannot ${doing} ${path}: ${reason}`, { cause });
 }
 
@@ -116,6 +124,16 @@ export function makeDirectory(path: string): void {
 }
 
 /**
+ * Creates the data directory `dir`, or checks that this process may use the existing one (rule I8).
+ *
+ * @throws HoldfastError `IO`
+ */
+export function enterDataDirectory(dir: string): void {
+  makeDirectory(dir);
+  checkDataDirectory(dir);
+}
+
+/**
  * Creates `path` and its missing parents, one at a time. The option `recursive` of `mkdirSync` would never
  * return if a parent such as `/proc` exists but cannot contain directories.
  */
@@ -142,16 +160,20 @@ export interface OpenFile {
   readonly fd: number;
 }
 
+/** Whether `path` still refers to the open file. */
+export function isStillThere({ path, fd }: OpenFile): boolean {
+  const current = statSync(path, { throwIfNoEntry: false });
+  return current !== undefined && isSameFile(current, fstatSync(fd));
+}
+
 /**
  * Checks that `path` still refers to the open file. Otherwise later writes would be lost when the file is closed.
  *
  * @throws HoldfastError `IO` if the file or one of its directories was removed, moved or replaced.
  */
-export function checkStillThere({ path, fd }: OpenFile): void {
-  const current = statSync(path, { throwIfNoEntry: false });
-  const open = fstatSync(fd);
-  if (current !== undefined && isSameFile(current, open)) return;
-  let lost = path;
+export function checkStillThere(file: OpenFile): void {
+  if (isStillThere(file)) return;
+  let lost = file.path;
   while (!existsSync(dirname(lost))) lost = dirname(lost);
   const text = `${lost} was removed, moved or replaced while the store was open, so new writes would be lost`;
   throw new HoldfastError(

@@ -127,6 +127,11 @@ export function storeFiles(dir: string): string[] {
   return existsSync(dir) ? readdirSync(dir).filter((name) => name === fileName || shardName.test(name)) : [];
 }
 
+/** Whether a data directory has the file with the identity. */
+export function hasIdentity(dir: string): boolean {
+  return existsSync(join(dir, fileName));
+}
+
 /** Returns the directory of a shard inside a data directory. */
 export function shardDirectory(dir: string, shard: number): string {
   return join(dir, `shard-${shard}`);
@@ -266,6 +271,13 @@ export class Identity {
       if (shortageOf(error) === undefined) throw error;
       this.#retry ??= setTimeout(() => this.#writeAgain(), SHORTAGE_RETRY_MS).unref();
     }
+  }
+
+  /** I8: writes the identity again if its file was deleted. After an error, the caller finds the file missing again. */
+  restore(): void {
+    try {
+      if (!this.#closed && !existsSync(this.#path)) writeRecord(this.#path, this.#record);
+    } catch {}
   }
 
   #writeAgain(): void {

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { codeOf } from '../base/kinds.js';
 import { openPrivateSync } from '../files/private-files.js';
 import { hideFromGit } from './directory-lock.js';
-import { fileError, makeDirectory } from './durable-file.js';
+import { enterDataDirectory, fileError } from './durable-file.js';
 import { readName } from './identity.js';
 
 const fileName = 'name';
@@ -19,6 +19,7 @@ const fileName = 'name';
  * @throws HoldfastError `IO` if the directory cannot be used.
  */
 export function keptName(dir: string, madeUp: string): string {
+  enterDataDirectory(dir);
   try {
     const stored = readName(dir);
     if (stored !== undefined) return stored;
@@ -26,7 +27,6 @@ export function keptName(dir: string, madeUp: string): string {
     // The peer repairs a damaged identity when it opens, and needs a name for that.
     if (codeOf(error) !== 'CORRUPT') throw error;
   }
-  makeDirectory(dir);
   hideFromGit(dir);
   const path = join(dir, fileName);
   try {

@@ -1,7 +1,8 @@
-import { closeSync, ftruncateSync, openSync, readdirSync, statSync } from 'node:fs';
+import { closeSync, ftruncateSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { shortageOf } from '../base/shortage.js';
 import { HoldfastError } from '../errors.js';
+import { openPrivateSync } from '../files/private-files.js';
 import { limits } from '../limits.js';
 import { removeLeftover, retryWhileBusySync, unlinkOpenFileSync } from '../platform/files.js';
 import { readBootId } from '../platform/system.js';
@@ -12,7 +13,6 @@ import {
   type Disk,
   fileError,
   makeDirectory,
-  type OpenFile,
   onDisk,
   realDisk,
   syncDirectory,
@@ -39,8 +39,6 @@ export interface LogFileOptions extends Omit<LogLocation, 'dir'> {
   /** Default: `logSegmentBytes`. */
   readonly segmentBytes?: number;
   readonly disk?: Disk;
-  /** The lock of the data directory. */
-  readonly lock?: OpenFile | undefined;
   /** The id of this system start. Default: {@link readBootId}. */
   readonly bootId?: string;
 }
@@ -84,7 +82,7 @@ export class LogFile {
     this.#salt = salt;
     this.#crc = crc;
     this.#unsyncedBoot = options.fsync === 'everysec' ? (options.bootId ?? readBootId()) : undefined;
-    this.#fd = retryWhileBusySync(() => openSync(this.#active().path, 'r+'));
+    this.#fd = retryWhileBusySync(() => openPrivateSync(this.#active().path, 'r+'));
     this.#rewriteEnd(recovered);
     this.#watermark = new Watermark(dir, this.#disk);
     // With `everysec`, the boot id must be on the disk before the first unsynced write is acknowledged.
@@ -267,7 +265,7 @@ export class LogFile {
   }
 
   /**
-   * Checks that the log is still in its directory, and the directory still locked.
+   * Checks that the log is still in its directory.
    *
    * @throws HoldfastError `IO` if a file was removed, moved or replaced.
    */
@@ -277,10 +275,8 @@ export class LogFile {
   }
 
   #checkDirectory(): void {
-    const { lock } = this.#options;
     try {
       checkStillThere({ path: this.#active().path, fd: this.#fd });
-      if (lock !== undefined) checkStillThere(lock);
     } catch (error) {
       // `stat` can lack kernel memory, which proves nothing about the file. The next check follows in a second.
       if (shortageOf(error) !== undefined) return;

@@ -13,6 +13,7 @@ import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { codeOf } from '../base/kinds.js';
 import { openPrivateSync } from '../files/private-files.js';
+import { lockUnlessTaken } from '../native/file-lock.js';
 import { retryWhileBusySync } from '../platform/files.js';
 import { ByteReader, ByteWriter } from './byte-cursor.js';
 import { corrupt, type Disk, fileError, newerFormat, writeAll } from './durable-file.js';
@@ -99,6 +100,8 @@ export class Watermark {
   constructor(dir: string, disk: Disk, flags: 'r+' | 'w' = 'r+') {
     this.#disk = disk;
     this.#fd = retryWhileBusySync(() => openPrivateSync(pathOf(dir), flags));
+    // See `isLogOpen`.
+    lockUnlessTaken(this.#fd);
   }
 
   /**
@@ -121,4 +124,18 @@ export class Watermark {
   close(): void {
     closeSync(this.#fd);
   }
+}
+
+/** Whether a writer has the log in `dir` open. Each writer locks the watermark, so this needs no lock file (rule I8). */
+export function isLogOpen(dir: string): boolean {
+  let fd: number;
+  try {
+    fd = openPrivateSync(pathOf(dir), 'r+');
+  } catch {
+    // There is no log yet, or the caller will get the same error when it opens the log.
+    return false;
+  }
+  const isOpen = !lockUnlessTaken(fd);
+  closeSync(fd);
+  return isOpen;
 }

@@ -66,7 +66,10 @@ export class SnapshotFiles {
   /** Returns a path for a new snapshot. Several drafts can be written at the same time. */
   draftPath(mark: SnapshotMark): string {
     this.#drafts += 1;
-    return `${this.path(mark)}.${this.#drafts}.tmp`;
+    const path = `${this.path(mark)}.${this.#drafts}.tmp`;
+    // A save would follow a symbolic link of this name (rule I8).
+    removeLeftover(path);
+    return path;
   }
 
   /** Returns the path of the published snapshot with this mark. */

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { closeSync, statSync, truncateSync } from 'node:fs';
+import { closeSync, lstatSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { openPrivateSync } from '../files/private-files.js';
 import { realDisk, writeAll } from './durable-file.js';
@@ -51,11 +51,12 @@ export class SpaceReserve {
   }
 
   #size(): number {
-    return statSync(this.#path, { throwIfNoEntry: false })?.size ?? 0;
+    return lstatSync(this.#path, { throwIfNoEntry: false })?.size ?? 0;
   }
 
   #truncate(bytes: number): boolean {
     try {
+      if (!lstatSync(this.#path).isFile()) return false;
       truncateSync(this.#path, bytes);
       return true;
     } catch {

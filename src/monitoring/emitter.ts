@@ -69,6 +69,7 @@ function levelOf({ event, detail }: EventMessage): keyof Logger {
     return 'warn';
   if (event === 'rollCall' || event === 'unlisted' || event === 'listFailed' || event === 'emptyArchive')
     return 'warn';
+  if (event === 'optionsDiffer') return 'warn';
   if (event === 'failover' || event === 'waiting' || (event === 'peer' && !detail.up)) return 'warn';
   return 'code' in detail || event === 'slowEntry' || event === 'tooFewMembers' ? 'warn' : 'info';
 }

@@ -1,6 +1,6 @@
 /** The rows of the options with which processes find each other. `table.ts` includes them. */
 import type { OpenOptions } from './open.js';
-import type { RowsOf } from './rows.js';
+import type { RowsOf, Scoped } from './rows.js';
 import type { StatefulSetOptions } from './stateful-set.js';
 import * as kind from './value-kinds.js';
 
@@ -20,6 +20,7 @@ export const DISCOVERY_OPTIONS = {
     defaultText: String(DISCOVERY_DEFAULTS.voters),
     isDerived: true,
     stores: DATA,
+    scope: 'store',
     flag: '--voters',
     help: 'if `peers` has no names: number of processes that vote, and that the first start waits for; the same on every peer',
   },
@@ -28,6 +29,7 @@ export const DISCOVERY_OPTIONS = {
     defaultText: `${DISCOVERY_DEFAULTS.listLagMs / 1000} s, or 0 for a fixed list`,
     isDerived: true,
     stores: DATA,
+    scope: 'store',
     flag: '--list-lag-ms',
     help: 'milliseconds by which the list from `peers` can be out of date, including all DNS caches; the same on every peer',
     details: 'It delays the first start and an automatic recovery. If it is too short, two clusters can form',
@@ -36,11 +38,12 @@ export const DISCOVERY_OPTIONS = {
     kind: kind.choice('mode', ['automatic', 'manual']),
     default: 'automatic',
     stores: DATA,
+    scope: 'store',
     flag: '--recovery',
     help: 'whether a cluster without `dir` continues by itself after a majority has died; the same on every peer',
     details: "Set `'manual'` if the list in `peers` drops processes that are unreachable or not ready",
   },
-} satisfies RowsOf<Pick<OpenOptions, 'voters' | 'listLagMs' | 'recovery'>>;
+} satisfies RowsOf<Pick<OpenOptions, 'voters' | 'listLagMs' | 'recovery'>, Scoped>;
 
 /** The rows of the option `statefulSet`. */
 export const STATEFUL_SET_OPTIONS = {

@@ -34,6 +34,7 @@ import {
 import { type CheckedRespOptions, checkResp, type RespOptions } from './resp.js';
 import { type Checked, checkValues, isSet, refusedNames } from './rows.js';
 import { expandStatefulSet, type StatefulSetOptions } from './stateful-set.js';
+import { type StoreOptions, storeOptionsOf } from './store-options.js';
 import { DEFAULT_NAME, OPTIONS } from './table.js';
 import type { TimerOptions } from './timer-rows.js';
 import { type ClientTlsOptions, checkPeerTls, type PeerTlsOptions } from './tls.js';
@@ -109,8 +110,8 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
   replica?: boolean | undefined;
   /**
    * Directory for the log and for snapshots. It is created if missing, with a `.gitignore`. Each member needs its own.
-   * Processes on one machine that open the same directory share its member, and each has all data in its memory. Default:
-   * memory only. A restarted peer then copies the data from the others. If a majority ends without `close`, the
+   * In production, pass an absolute path or a `URL`. Processes of one user on one machine that open the same directory share its
+   * member, and each has all data in its memory. Default: memory only. A restarted peer then copies the data from the others. If a majority ends without `close`, the
    * cluster accepts no more writes. If all peers end, the data is lost.
    */
   dir?: string | URL | undefined;
@@ -266,6 +267,8 @@ export interface CheckedOptions extends Omit<Values, 'name' | 'peers' | 'statefu
   /** The hash slots that `store.local` may read, or undefined for all. With `copies`, these are the slots of `hold`. */
   readonly localSlots: number[] | undefined;
   readonly resp: CheckedRespOptions | undefined;
+  /** With `dir`: what the processes of the directory compare. */
+  readonly storeOptions: StoreOptions;
 }
 
 /** The options that the shard worker receives. */
@@ -276,7 +279,8 @@ export type WorkerSettings = ReturnType<typeof workerSettingsOf>;
  * to the application's thread, and secrets. `secret` and the certificates are fields of `WorkerSetup`.
  */
 export function workerSettingsOf(options: CheckedOptions) {
-  const { signal, on, logger, health, tls, secret, resp, clock, listPeers, ...settings } = options;
+  const { signal, on, logger, health, tls, secret, resp, clock, listPeers, storeOptions, ...settings } =
+    options;
   return settings;
 }
 
@@ -287,7 +291,8 @@ export function workerSettingsOf(options: CheckedOptions) {
 export function checkOpenOptions(given: OpenOptions): CheckedOptions {
   checkNames(given);
   const options = expandStatefulSet(given);
-  const values = valuesOf(options);
+  const checked = checkValues(OPTIONS, options, 'data');
+  const values = valuesOf(checked);
   const peers = Object.entries(hasNames(values.peers) ? values.peers : {})
     .map(([name, address]) => ({ name, address }))
     .sort((a, b) => (a.name < b.name ? -1 : 1));
@@ -328,11 +333,11 @@ export function checkOpenOptions(given: OpenOptions): CheckedOptions {
     localSlots:
       values.copies === undefined ? undefined : (values.hold ?? []).map((tag) => native.slotOf(tag)),
     resp: values.resp && checkResp(values.resp, options.resp ?? {}, surroundings),
+    storeOptions: values.dir === undefined ? {} : storeOptionsOf(checked),
   };
 }
 
-function valuesOf(options: OpenOptions): Values {
-  const { replica, timers, ...values } = checkValues(OPTIONS, options, 'data');
+function valuesOf({ replica, timers, ...values }: Checked<typeof OPTIONS, 'data'>): Values {
   return { ...values, role: replica ? 'replica' : 'member', timers: { ...TIMERS, ...timers } };
 }
 

@@ -71,6 +71,18 @@ export type Row<T> = Fallback<T> & {
   readonly details?: string;
 };
 
+/** What a row of an option of `open()` says about processes that share a directory (rule I7). */
+export interface Scoped {
+  /**
+   * - `store`: the value of the process with the lock applies to all of them, so a difference is reported.
+   * - `fixed`: the directory records the value, and refuses a process with another one.
+   * - `process`: the value only concerns its own process.
+   */
+  readonly scope: 'store' | 'fixed' | 'process';
+  /** Setting this option can lose data, so the lock is not handed to a process in order to set it. */
+  readonly mayLoseData?: true;
+}
+
 /** Rows by the name of their option. */
 export type Rows = Readonly<Record<string, Row<unknown>>>;
 

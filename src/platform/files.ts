@@ -25,6 +25,25 @@ export const READ_WITHOUT_WAITING = constants.O_RDONLY | (constants.O_NONBLOCK ?
  */
 export const OPEN_OR_CREATE = constants.O_RDWR | constants.O_CREAT;
 
+const { O_APPEND, O_CREAT, O_EXCL, O_RDONLY, O_RDWR, O_TRUNC, O_WRONLY } = constants;
+const NUMERIC_FLAGS = {
+  r: O_RDONLY,
+  'r+': O_RDWR,
+  a: O_WRONLY | O_CREAT | O_APPEND,
+  w: O_WRONLY | O_CREAT | O_TRUNC,
+  'w+': O_RDWR | O_CREAT | O_TRUNC,
+  wx: O_WRONLY | O_CREAT | O_TRUNC | O_EXCL,
+  'wx+': O_RDWR | O_CREAT | O_TRUNC | O_EXCL,
+} as const;
+
+/** The flags of `fs.open` that holdfast uses. */
+export type OpenFlags = keyof typeof NUMERIC_FLAGS | number;
+
+/** Makes `open` fail with `ELOOP` if its path is a symbolic link. Windows has no such flag, but restricts who creates links. */
+export function withoutFollowing(flags: OpenFlags): number {
+  return (typeof flags === 'number' ? flags : NUMERIC_FLAGS[flags]) | (constants.O_NOFOLLOW ?? 0);
+}
+
 /** File systems without hard links, such as FAT or a mounted bucket, report one of these for `link`. */
 export const NO_LINKS = ['EPERM', 'ENOTSUP', 'ENOSYS', 'EMLINK', 'EXDEV', ...(isWindows ? ['EISDIR'] : [])];
 

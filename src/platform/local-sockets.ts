@@ -1,9 +1,10 @@
 /** The sockets between the processes of one host: Unix domain sockets, and named pipes on Windows. */
-import { closeSync, existsSync, openSync, readFileSync, realpathSync } from 'node:fs';
-import { join } from 'node:path';
+import { closeSync, existsSync, fstatSync, openSync, readFileSync, realpathSync, statSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { digestOf } from '../base/digest.js';
 import { codeOf } from '../base/kinds.js';
 import { limits } from '../limits.js';
+import { isSameFile } from './files.js';
 import { isLinux, isWindows } from './system.js';
 
 /**
@@ -92,6 +93,13 @@ export class FolderSocket {
       // Another error, such as a lack of descriptors, proves nothing about the file.
       return codeOf(error) !== 'ENOENT';
     }
+  }
+
+  /** Whether the folder was deleted and created again, so that {@link path} no longer leads to its socket. */
+  isOutdated(): boolean {
+    if (this.#folder === undefined) return !socketsAreFiles && !this.isInFolder();
+    const current = statSync(dirname(this.#file), { throwIfNoEntry: false });
+    return current !== undefined && !isSameFile(current, fstatSync(this.#folder));
   }
 
   close(): void {

@@ -6,6 +6,7 @@
 import { rm } from 'node:fs/promises';
 import { systemError } from '../base/system-error.js';
 import { HoldfastError, ioError } from '../errors.js';
+import { checkSavePath } from '../files/ownership.js';
 import { type NativeAnswer, type NativeNewFile, native } from '../native/addon.js';
 
 /** A new file under a temporary name. The caller opens it by that name to write it. */
@@ -24,9 +25,10 @@ export class NewFile {
    * is replaced. Only its owner can read the file. If it replaces another one, it gets the permissions of
    * that one when it is complete.
    *
-   * @throws HoldfastError `IO` if `path` is not a regular file, or for an error of the system.
+   * @throws HoldfastError `IO` if `path` is not a regular file, if it breaks rule I8 in a data directory, or for an error of the system.
    */
   static async create(path: string): Promise<NewFile> {
+    await checkSavePath(path);
     return new NewFile(path, await answerOf(() => native.newFile(path), path, 'open'));
   }
 

@@ -1,6 +1,8 @@
 /** Saves keyspaces as RDB files. Native threads encode a snapshot and write the file. */
+
 import { resolve } from 'node:path';
 import { codeOf, messageOf } from '../base/kinds.js';
+import { checkSavePath } from '../files/ownership.js';
 import { type NativeSnapshot, type NativeSnapshotOptions, native } from '../native/addon.js';
 import { pause, resultOf, translated, whenFree } from './native-jobs.js';
 import { threadsMax } from './pool.js';
@@ -125,6 +127,7 @@ async function save(take: () => SnapshotToSave | undefined, watched: Watched): P
   const { snapshot, path, inPlace = false } = taken;
   const startMs = native.boottimeMs();
   try {
+    await checkSavePath(path);
     const job = translated(() => snapshot.save(path, threadsMax - 1, inPlace), path);
     const saved = await resultOf(job, path, watched);
     return { ...saved, durationMs: native.boottimeMs() - startMs };

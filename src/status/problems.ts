@@ -186,6 +186,18 @@ export const PROBLEMS = {
       yield [`Cluster version ${available} is not in use yet`, `${reasons.join('; ')}.`];
     },
   },
+  OptionsDiffer: {
+    severity: 'warning',
+    page: 'docs/operations/applications.md#options-of-the-store',
+    *find(facts) {
+      const statuses = [facts.self?.metrics?.cluster, ...statusesOf(facts)];
+      for (const text of new Set(statuses.flatMap((status) => status?.optionDifferences ?? [])))
+        yield [
+          'Processes of one directory have different options',
+          `${capitalized(text)}. Give all of them the same options.`,
+        ];
+    },
+  },
   MemoryHigh: {
     severity: 'warning',
     *find({ self }) {

@@ -24,6 +24,7 @@ const CHECKED: Shape = {
     },
   ],
   version: { current: 'number', blockedBy: [{ name: 'string' }] },
+  'optionDifferences?': ['string'],
   'backup?': { to: 'string', intervalMs: 'number', 'error?': { message: 'string' } },
   'spread?': { copies: 'number', moves: [{ shard: 'number' }], 'storedTable?': { rows: [['string']] } },
 };

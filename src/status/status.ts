@@ -24,6 +24,8 @@ export interface StoreStatus {
   readonly spread?: SpreadStatus | undefined;
   /** Set if the option `peers` has no names. Spares are normal then, because the leader chooses the members. */
   readonly isDiscovered?: true;
+  /** How the options of the store differ between this process and others of its directory, as text for people. Missing if they agree. */
+  readonly optionDifferences?: readonly string[] | undefined;
   /** Early in `open()`: why the process waits for its list of peers or for the listed processes, as text for people. */
   readonly waitsFor?: string | undefined;
 }

@@ -24,7 +24,6 @@ describe('the directory of an open store', () => {
       renameSync(dir, `${dir}-moved`);
       cpSync(`${dir}-moved`, dir, { recursive: true });
     },
-    unlocked: (dir) => rmSync(join(dir, 'lock')),
   };
 
   test.each(Object.entries(losses))('is %s: the store is faulted', async (_, lose) => {

@@ -101,18 +101,15 @@ describe('a second process', () => {
     await (await opening).close();
   });
 
-  test.each(['lock', 'identity'])(
-    'is faulted instead of taking over if the file %s is missing',
-    async (name) => {
-      await using workers = new Workers();
-      const [first, second] = [await workers.start(), await workers.start()];
-      rmSync(join(workers.dir, name));
-      await workers.end(first, 'kill');
-      const code = name === 'lock' ? 'IO' : 'FOREIGN';
-      await vi.waitFor(async () => expect(await second.ask('fault')).toMatchObject({ code }), SOON);
-      expect(readdirSync(workers.dir)).not.toContain(name);
-    },
-  );
+  test('is faulted instead of taking over if the identity is missing', async () => {
+    await using workers = new Workers();
+    const [first, second] = [await workers.start(), await workers.start()];
+    first.signal('SIGSTOP');
+    rmSync(join(workers.dir, 'identity'));
+    await workers.end(first, 'kill');
+    await vi.waitFor(async () => expect(await second.ask('fault')).toMatchObject({ code: 'FOREIGN' }), SOON);
+    expect(readdirSync(workers.dir)).not.toContain('identity');
+  });
 });
 
 describe('a process that is opening', () => {
@@ -136,7 +133,7 @@ describe('a process that is opening', () => {
     const folder = join(dir, 'processes');
     mkdirSync(`${dir}-other`);
     symlinkSync(`${dir}-other`, folder);
-    await expect(open({ dir })).rejects.toThrow('must be a private directory, but is a link');
+    await expect(open({ dir })).rejects.toThrow('processes is a symbolic link');
     rmSync(folder);
     mkdirSync(folder);
     if (process.geteuid?.() === 0) {

@@ -26,6 +26,7 @@ const failovers = [];
 const diskEvents = [];
 const unsafeCloses = [];
 const failedTakeOvers = [];
+const optionWarnings = [];
 const rollCalls = [];
 const hoarded = [];
 const feeds = new Map();
@@ -55,6 +56,7 @@ const answers = {
     on.rollCall = (event) => rollCalls.push(event);
     on.directory = (event) => ({ hasLock } = event);
     on.directoryFailed = (event) => failedTakeOvers.push(event);
+    on.optionsDiffer = (event) => optionWarnings.push(event);
     on.fault = ({ code, message }) => (fault = { code, message });
     openedFromMs = nowMs();
     const log = ({ store: _, event, ...fields }) =>
@@ -89,6 +91,8 @@ const answers = {
   },
   hasLock: () => hasLock,
   failedTakeOvers: () => failedTakeOvers,
+  optionWarnings: () => optionWarnings,
+  problems: async () => (await store.metrics()).problems,
   fault: () => fault,
   failovers: () => failovers,
   disconnects: () => disconnects,
@@ -210,7 +214,7 @@ const answers = {
     locks.set(name, await store.lock(name, options));
   },
   unlock: (name) => locks.get(name).release(),
-  transfer: (shard) => store.transfer(shard),
+  transfer: (shard, to) => store.transfer(shard, to),
   upgrade: () => store.upgrade(),
   safeToStop: () => store.safeToStop(),
   // The callers use the store of this process, or Redis if `sentinel` contains the options for it.

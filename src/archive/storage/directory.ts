@@ -1,13 +1,14 @@
 /** An archive in a directory, which is usually a volume that all peers have mounted. Each object is a file. */
 import { randomUUID } from 'node:crypto';
-import { link, readdir, readFile, rmdir, stat, unlink } from 'node:fs/promises';
+import { link, lstat, readdir, readFile, rmdir, stat, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { codeOf, isError, messageOf } from '../../base/kinds.js';
-import type { HoldfastError } from '../../errors.js';
+import { HoldfastError } from '../../errors.js';
+import { linkText, mayWriteBeside, mayWriteInto, otherOwnerText } from '../../files/ownership.js';
 import { mkdirPrivate, writePrivate } from '../../files/private-files.js';
 import { fsyncDirectory, NO_LINKS, retryWhileBusy, unlinkOpenFile } from '../../platform/files.js';
 import { type Call, Calls } from './calls.js';
-import type { ObjectStorage, StoredObject } from './storage.js';
+import { ARCHIVE_ID, type ObjectStorage, type StoredObject } from './storage.js';
 
 /**
  * The most system calls that run at once. A call on a hanging mount keeps its thread until the mount returns, and the
@@ -60,6 +61,7 @@ export class DirectoryStorage implements ObjectStorage {
       const temporary = this.#temporaryPath();
       try {
         await writePrivate(temporary, bytes);
+        await this.#checkOwners(temporary, name);
         // The caller has got its error long ago if the mount has hung, and no longer expects the object to appear.
         call.signal.throwIfAborted();
         const isEqual = await this.#publish(temporary, name, bytes);
@@ -107,6 +109,24 @@ export class DirectoryStorage implements ObjectStorage {
 
   #temporaryPath(): string {
     return join(this.#root, TEMPORARY + randomUUID());
+  }
+
+  /**
+   * Rule I8: refuses an object that the owner of the archive could not read, and a path through a symbolic link. The owner of
+   * the temporary file counts instead of the user of this process, because a network file system can assign another one.
+   */
+  async #checkOwners(temporary: string, name: string): Promise<void> {
+    const refuse = (reason: string) => this.#calls.error('ARCHIVE', `write ${name}`, reason);
+    const [{ uid: writer }, root] = [await stat(temporary), await stat(this.#root)];
+    if (!mayWriteInto(root.uid, writer)) throw refuse(otherOwnerText(this.#root, root.uid));
+    for (const entry of [ARCHIVE_ID, ...foldersOf(name)]) {
+      const path = join(this.#root, entry);
+      const found = await lstat(path).catch((error) =>
+        codeOf(error) === 'ENOENT' ? undefined : Promise.reject(error),
+      );
+      if (found?.isSymbolicLink()) throw refuse(linkText(path));
+      if (found && !mayWriteBeside(found.uid, writer)) throw refuse(otherOwnerText(path, found.uid));
+    }
   }
 
   /** Gives the temporary file its name. Unlike `rename`, `link` fails if the name exists, also on NFS. */
@@ -210,6 +230,7 @@ export class DirectoryStorage implements ObjectStorage {
   }
 
   async #explain(action: string, error: unknown): Promise<HoldfastError> {
+    if (error instanceof HoldfastError && error.code === 'ARCHIVE') return error;
     const code = codeOf(error) ?? '';
     if (code === 'ENOENT' && (await stat(this.#root).then(() => undefined, codeOf)) === 'ENOENT') {
       const reason = 'the directory does not exist. Mount its volume, or create it if this is a new archive';

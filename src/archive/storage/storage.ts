@@ -1,5 +1,8 @@
 /** Where the objects of an archive are kept: a bucket of S3, or a directory. */
 
+/** The name of the first object of every archive. In a directory, its owner is the owner of the archive. */
+export const ARCHIVE_ID = 'archive-id';
+
 /** The options that select a storage. They contain no credentials, which the SDK finds by itself. */
 export interface StorageOptions {
   /** `s3://bucket/prefix`, or the absolute path of a directory. */

@@ -1,18 +1,19 @@
 /** The console of `holdfast serve`, and the parts that `dev` shares with it. */
-import { closeSync, existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { closeSync, mkdtempSync, readFileSync, rmSync, writeSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { sleep } from '../../base/timers.js';
 import type { ConsoleServer, ServeConsoleOptions } from '../../console.js';
 import { HoldfastError } from '../../errors.js';
+import { openPrivateSync } from '../../files/private-files.js';
 import type { Health } from '../../health.js';
 import { hideFromGit } from '../../log/directory-lock.js';
-import { makeDirectory, replaceFile } from '../../log/durable-file.js';
+import { enterDataDirectory, fileError } from '../../log/durable-file.js';
 import { lockUnlessTaken } from '../../native/file-lock.js';
 import { isLoopback } from '../../net/address.js';
 import { readSecret } from '../../options/environment.js';
-import { openForLocking } from '../../platform/files.js';
+import { OPEN_OR_CREATE } from '../../platform/files.js';
 import { SECRET_VARIABLES } from '../common/arguments.js';
 import { asFileUse, asUsage, UsageError } from '../common/failure.js';
 import { warn } from '../common/output.js';
@@ -85,18 +86,22 @@ export async function startConsole(
 export async function storedToken(dir: string): Promise<string> {
   const { randomToken } = await import('../../console/token.js');
   const file = join(dir, TOKEN_FILE);
-  if (existsSync(file)) return readSecret(file, undefined, 'token') as string;
-  makeDirectory(dir);
+  enterDataDirectory(dir);
+  hideFromGit(dir);
   // Of two first starts at the same time, the second must not replace the token of the first. The lock of the store would not
-  // do, because a process that shares the directory keeps it. So this locks the directory itself.
-  const lock = openForLocking(dir);
+  // do, because a process that shares the directory keeps it. So this locks the file of the token.
+  let fd: number | undefined;
   try {
-    while (!lockUnlessTaken(lock)) await sleep(LOCK_RETRY_MS);
-    hideFromGit(dir);
-    if (!existsSync(file)) replaceFile(file, `${randomToken()}\n`);
-    return readSecret(file, undefined, 'token') as string;
+    fd = openPrivateSync(file, OPEN_OR_CREATE);
+    while (!lockUnlessTaken(fd)) await sleep(LOCK_RETRY_MS);
+    const stored = readFileSync(fd, 'utf8').trimEnd();
+    const token = stored || randomToken();
+    if (stored === '') writeSync(fd, `${token}\n`, 0);
+    return token;
+  } catch (error) {
+    throw fileError('use', file, error);
   } finally {
-    closeSync(lock);
+    if (fd !== undefined) closeSync(fd);
   }
 }
 

@@ -20,6 +20,7 @@ const NOTIFIED: readonly string[] = [
   'repair',
   'unsafeClose',
   'directoryFailed',
+  'optionsDiffer',
   'listFailed',
   'backupFailed',
   'emptyArchive',

@@ -277,6 +277,9 @@ export class PeerEngine implements Engine, Cluster {
       case 'emptyArchive':
         this.reporter.warn('emptyArchive', 'HOLDFAST_EMPTY_ARCHIVE', withoutTag(event));
         break;
+      case 'optionsDiffer':
+        this.reporter.warn('optionsDiffer', 'HOLDFAST_OPTIONS_DIFFER', withoutTag(event));
+        break;
       case 'rollCall':
         this.#reportRollCall(event.shard, this.peer.nameOf(event.leader) ?? 'another process');
         break;

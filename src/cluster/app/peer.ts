@@ -10,7 +10,6 @@ import { type ShardId, shardOfSlot } from '../../engine/router.js';
 import { HoldfastError } from '../../errors.js';
 import { limits } from '../../limits.js';
 import type { DiskNotice } from '../../log/disk-protocol.js';
-import type { OpenFile } from '../../log/durable-file.js';
 import type { StoredIdentity } from '../../log/identity.js';
 import { type Argument, native } from '../../native/addon.js';
 import { type CheckedOptions, workerSettingsOf } from '../../options/open.js';
@@ -30,7 +29,7 @@ import type {
   WorkerSetup,
 } from '../protocol.js';
 import { CallerId } from '../protocol.js';
-import { DirectoryAccess } from '../sharing/directory-access.js';
+import { DirectoryAccess, type DirectoryUser } from '../sharing/directory-access.js';
 import { replicaSettingsOf } from '../sharing/settings.js';
 import { nameAmong, storeStatusOf } from '../store-status.js';
 import type { ShardClient } from './client.js';
@@ -75,6 +74,8 @@ export class Peer {
   readonly #directory: DirectoryAccess | undefined;
   /** The name by which the cluster knows this process, while another one has the lock of its directory. */
   #replicaName: string | undefined;
+  #optionDifferences: readonly string[] = [];
+  #isDiskFull = false;
   #stopping: Promise<void> | undefined;
   #isClosing = false;
   #failure: HoldfastError | undefined;
@@ -85,7 +86,10 @@ export class Peer {
     const { options } = deps;
     this.#options = options;
     this.#deps = deps;
-    this.#directory = options.dir === undefined ? undefined : new DirectoryAccess(options.dir, options);
+    this.#directory =
+      options.dir === undefined
+        ? undefined
+        : new DirectoryAccess(options.dir, options, this.#directoryUser());
     this.shards = new LocalShards(options);
     this.worker = new WorkerLink(this.shards.keyspaces, CallerId.application, deps.Client);
     this.threads = new Threads(options, this.worker);
@@ -110,6 +114,7 @@ export class Peer {
     this.worker.tell('caughtUp');
     await this.worker.call('joined');
     if (this.hasLock) await directory?.removeLeftRdbFiles();
+    directory?.opened();
   }
 
   /** False while another process has the lock of the directory, so that this one is a replica (rule W1). */
@@ -124,7 +129,7 @@ export class Peer {
 
   /** W3: this process has got the lock, and continues as the member. Resolves to the reason if it remains a replica. */
   async #takeOver(): Promise<Failure | undefined> {
-    const setup = this.#newSetup();
+    const setup = this.#newSetup(true);
     const failure = await this.worker.callWith(portsOf(setup), 'takeOver', setup);
     if (failure !== undefined) {
       await this.threads.disk?.close();
@@ -135,6 +140,13 @@ export class Peer {
     this.#event({ event: 'directory', hasLock: true });
     void this.#directory?.removeLeftRdbFiles();
     return undefined;
+  }
+
+  /** W7: continues as a replica, and closes the files, so that another process can take over. */
+  async #handOver(member: StoredIdentity): Promise<void> {
+    const setup = { ...this.#newSetup(false), ...this.#asReplicaOf(member) };
+    await this.worker.callWith(portsOf(setup), 'handOver', setup);
+    await this.threads.disk?.close();
   }
 
   /** W7: a faulted store may never be closed. It must not keep the other processes of its directory from continuing. */
@@ -246,11 +258,10 @@ export class Peer {
     return this.#stopping;
   }
 
-  /** Returns the setup of a run. If this process has the lock of a directory, it starts the disk thread. */
-  #newSetup(): WorkerSetup {
+  /** Returns the setup of a run. If the run uses the files of a directory, this starts the disk thread. */
+  #newSetup(usesFiles: boolean): WorkerSetup {
     const lockedAtMs = native.boottimeMs();
-    const lock = this.#directory?.lockFile;
-    if (lock !== undefined) this.#startDisk(lock);
+    if (usesFiles) this.#startDisk();
     return {
       settings: workerSettingsOf(this.#options),
       runId: newId(),
@@ -258,48 +269,66 @@ export class Peer {
       shards: this.shards.keyspaces.map((keyspace, shard) => ({
         shard,
         keyspace,
-        disk: this.threads.disk?.connect(),
+        disk: usesFiles ? this.threads.disk?.connect() : undefined,
       })),
       freshness: this.shards.freshness,
       timings: this.shards.timings,
       secret: this.#options.secret,
       tls: this.#options.tls?.current,
       listPort: this.#options.listPeers && serveListPeers(this.#options.listPeers),
-      lostData: this.#deps.lostData,
+      lostData: false,
     };
   }
 
-  #startDisk(lock: OpenFile): void {
+  #startDisk(): void {
     // In a take-over, the logs report a thread that cannot start, and this process then remains a replica.
     const onError = (error: HoldfastError) => this.hasLock && this.#fault(error);
     const onFull = (notice: DiskNotice) => {
       this.#event({ event: 'disk', ...notice });
+      this.#isDiskFull = notice.full;
       if (notice.full) this.#directory?.limitTakeOver();
     };
-    this.threads.startDisk({ lock, onFull, onError });
+    this.threads.startDisk({ onFull, onError });
   }
 
-  /** W1: begins to wait for the lock, and returns what the worker needs to join the process that has it as a replica. */
-  #join(dir: string, identity: StoredIdentity): Pick<WorkerSetup, 'settings' | 'joined'> {
-    const settings = replicaSettingsOf(workerSettingsOf(this.#options), identity);
+  /** Returns what the worker needs to follow `member`, which another process of the directory runs, as a replica. */
+  #asReplicaOf(member: StoredIdentity): Pick<WorkerSetup, 'settings' | 'joined'> {
+    const settings = replicaSettingsOf(workerSettingsOf(this.#options), member);
     this.#replicaName = settings.self.name;
-    this.#directory?.watch({
+    this.#event({ event: 'directory', hasLock: false });
+    return { settings, joined: { dir: this.#options.dir ?? '', identity: member } };
+  }
+
+  #directoryUser(): DirectoryUser {
+    return {
       hasData: () => this.shards.isReady,
       peers: () => this.worker.peers,
       takeOver: () => this.#takeOver(),
+      // The clients of a port would lose their connections, and a full disk would delay the closing of the logs.
+      canHandOver: () => this.#failure === undefined && this.#options.resp === undefined && !this.#isDiskFull,
+      handOver: (member) => this.#handOver(member),
+      restoreIdentity: () => this.worker.tell('restoreIdentity'),
+      onDifferences: (differences) => {
+        this.#optionDifferences = differences;
+        this.worker.tell('setOptionDifferences', differences);
+      },
+      onWarning: (warning) => this.#event({ event: 'optionsDiffer', ...warning }),
       onDeclined: (failure) => this.#event({ event: 'directoryFailed', ...failure }),
       onAbandoned: () => this.#deps.onAbandoned(),
       onError: (failure) => this.#fault(failure),
-    });
-    this.#event({ event: 'directory', hasLock: false });
-    return { settings, joined: { dir, identity } };
+    };
   }
 
-  /** `identity` is that of the directory, if another process has its lock. */
+  /** `identity` is that of the directory, if another process has its lock (rule W1). */
   #startWorker(identity: StoredIdentity | undefined): void {
-    const { dir } = this.#options;
-    const asReplica = dir !== undefined && identity !== undefined && this.#join(dir, identity);
-    this.threads.startWorker({ ...this.#newSetup(), ...asReplica }, (notice) => this.#receive(notice));
+    if (identity !== undefined) this.#directory?.watch();
+    const setup = {
+      ...this.#newSetup(this.#directory?.isLocked === true),
+      ...(identity && this.#asReplicaOf(identity)),
+      lostData: this.#deps.lostData,
+    };
+    this.threads.startWorker(setup, (notice) => this.#receive(notice));
+    this.worker.tell('setOptionDifferences', this.#optionDifferences);
   }
 
   #receive(notice: FromWorker): void {
@@ -330,7 +359,7 @@ export class Peer {
     this.#deps.onFault(this.#failure);
     this.#directory?.stopWatching();
     // A faulted replica will never take over, so the process with the lock must not count on it.
-    if (this.#directory?.lockFile === undefined) this.#directory?.beginClose();
+    if (!this.#directory?.isLocked) this.#directory?.beginClose();
     else this.#directory.awaitSharing(() => void this.#giveUpDirectory());
   }
 

@@ -3,7 +3,7 @@ import { queueMicrotask } from '../../base/timers.js';
 import type { StoreEvents } from '../../events.js';
 
 /** The events that become a warning of the process if nobody listens. */
-type Warning = 'unsafeClose' | 'unlisted' | 'listFailed' | 'backupFailed' | 'emptyArchive';
+type Warning = 'unsafeClose' | 'unlisted' | 'listFailed' | 'backupFailed' | 'emptyArchive' | 'optionsDiffer';
 
 /** Emits the events of a store to the application. */
 export class Reporter {

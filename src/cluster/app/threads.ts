@@ -34,7 +34,7 @@ export class Threads {
     return this.#worker !== undefined;
   }
 
-  startDisk(owner: Pick<DiskThreadOptions, 'lock' | 'onFull' | 'onError'>): void {
+  startDisk(owner: Pick<DiskThreadOptions, 'onFull' | 'onError'>): void {
     const { fsync, snapshotLogBytes = limits.snapshotLogBytes, shards } = this.#options;
     // Compaction removes only whole files. If they were much larger than a shard's part of `snapshotLogBytes`,
     // most snapshots would free no space.

@@ -2,19 +2,27 @@
  * The data directory as the application's thread uses it (rules W1 to W7). This thread holds the lock or waits for it, because
  * it outlives all threads that use the files.
  */
+import { existsSync } from 'node:fs';
+import { stat } from 'node:fs/promises';
 import { backoffMs } from '../../base/backoff.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { clearTimeout, setTimeout, sleep } from '../../base/timers.js';
 import { HoldfastError } from '../../errors.js';
 import { removeLeftRdbFiles } from '../../files/temporary-files.js';
 import { DirectoryLock } from '../../log/directory-lock.js';
-import { checkStillThere, type OpenFile } from '../../log/durable-file.js';
-import { readFounding, readIdentity, type StoredIdentity } from '../../log/identity.js';
+import {
+  hasIdentity,
+  readFounding,
+  readIdentity,
+  type StoredIdentity,
+  shardDirectory,
+} from '../../log/identity.js';
 import { native } from '../../native/addon.js';
 import type { CheckedOptions } from '../../options/open.js';
 import type { ArchiveWait, Failure, PeerInfo } from '../protocol.js';
 import { checkSocketPath } from './directory-socket.js';
 import { HolderWait, messageOfWait } from './holder-wait.js';
+import { type OptionListener, OptionWatch } from './option-watch.js';
 import { hasOtherProcesses, isVoteDue, isWaiting, Presence, setVoteDue } from './presence.js';
 
 /**
@@ -23,8 +31,12 @@ import { hasOtherProcesses, isVoteDue, isWaiting, Presence, setVoteDue } from '.
  */
 const TRY_EVERY_MS = { alert: 4, idle: 100, opening: 20 } as const;
 const ALERT_MS = 2_000;
-/** For this time after a closed connection, a process that still copies the data leaves the lock to those that have it. */
+/** For this time after a closed connection, a process leaves the lock to those that have the data, or that set more options. */
 const YIELD_MS = 200;
+/** How long a process that has handed the lock over leaves it to the others. */
+const HANDED_OVER_MS = 1_000;
+/** How often the options are compared, and deleted files are replaced. */
+const UPKEEP_EVERY_MS = 500;
 /** The pauses after failed take-overs. Each attempt reads all logs, and keeps other processes from the lock meanwhile. */
 const RETRY_PAUSES = { minMs: 200, maxMs: 5_000 } as const;
 /** How long after a take-over a successor of the member may need to connect to the new run. */
@@ -34,8 +46,14 @@ const DAMAGE_CODES: ReadonlySet<unknown> = new Set(['CORRUPT', 'LOST_STATE']);
 /** Errors that mean that this process can never become the member of the directory. */
 const FINAL_CODES: ReadonlySet<unknown> = new Set(['FOREIGN', 'VERSION']);
 
-/** The process that waits for the lock, as {@link DirectoryAccess.watch} uses it. */
-export interface LockWatcher {
+/** The process, as its {@link DirectoryAccess} uses it. */
+export interface DirectoryUser extends OptionListener {
+  /** Whether this process, which has the lock, could continue as a replica now. */
+  canHandOver(): boolean;
+  /** Makes this process a replica of `member`. Resolves when no thread uses the files any more. Rejects if the store is faulted. */
+  handOver(member: StoredIdentity): Promise<void>;
+  /** The identity was deleted while this process has the lock. */
+  restoreIdentity(): void;
   /** Whether this process has all data in its memory. */
   hasData(): boolean;
   /** Returns the members and the connected processes. */
@@ -57,37 +75,46 @@ export interface LockWatcher {
 export class DirectoryAccess {
   readonly #dir: string;
   readonly #options: CheckedOptions;
+  readonly #user: DirectoryUser;
+  readonly #optionWatch: OptionWatch;
   #lock: DirectoryLock | undefined;
   #presence: Presence | undefined;
   /** The identity that was in the directory when this process joined the one with the lock. */
   #joined: StoredIdentity | undefined;
-  #watcher: LockWatcher | undefined;
+  #isWatching = false;
   #timer: NodeJS.Timeout | undefined;
+  #upkeepTimer: NodeJS.Timeout | undefined;
+  /** Whether a process that sets more options was waiting at the last {@link alert}. */
+  #hasBetterRival = false;
+  #handedOverAtMs = Number.NEGATIVE_INFINITY;
   #alertedAtMs = Number.NEGATIVE_INFINITY;
   #tookOverAtMs = Number.NEGATIVE_INFINITY;
   /** The series of failed take-overs. It ends when another process is seen with the lock. */
   #declined: { readonly count: number; readonly code: string; readonly retryAtMs: number } | undefined;
   #hasReachedSocket = false;
   #isClosing = false;
-  /** Set during a take-over. Never rejects. */
+  /** Set during a take-over or a hand-over. Never rejects. */
   takingOver: Promise<void> | undefined;
   /** Why this process can neither lock the directory nor reach the process with the lock, while that is so. */
   reasonOfWaiting: string | undefined;
 
-  constructor(dir: string, options: CheckedOptions) {
+  constructor(dir: string, options: CheckedOptions, user: DirectoryUser) {
     this.#dir = dir;
     this.#options = options;
+    this.#user = user;
+    this.#optionWatch = new OptionWatch(dir, options.storeOptions, user);
   }
 
-  /** The lock file, while this process has the lock. */
-  get lockFile(): OpenFile | undefined {
-    return this.#lock?.isHeld ? this.#lock.file : undefined;
+  get isLocked(): boolean {
+    return this.#lock?.isHeld === true;
   }
 
   /** Locks the directory if no other process has the lock. Returns whether that has worked. See {@link enter} for errors. */
   tryEnter(): boolean {
     this.#lock ??= DirectoryLock.open(this.#dir);
+    this.#lock.setMessage('options', this.#optionWatch.text);
     if (!this.#lock.tryAcquire()) return false;
+    this.#optionWatch.tookOver(this.#lock.previousOptions);
     // Files of killed processes would make the shard worker open the socket for nobody.
     hasOtherProcesses(this.#dir);
     setVoteDue(this.#dir, false);
@@ -107,13 +134,16 @@ export class DirectoryAccess {
       const holder = this.#lock?.otherProcess();
       const identity = this.#readIdentity();
       // A process that only waits needs its file as well, because a faulted store keeps the lock until it finds one (W7).
-      if (identity !== undefined) this.#presence ??= new Presence(this.#dir);
+      if (identity !== undefined) {
+        this.#presence ??= new Presence(this.#dir);
+        this.#optionWatch.checkAsWaiter(this.#lock?.message('options'));
+      }
       if (identity !== undefined && this.#options.copies === undefined) {
         checkSocketPath(this.#dir);
         this.#joined = identity;
         break;
       }
-      const wait = holderWait.read(identity === undefined ? this.#lock?.message() : undefined);
+      const wait = holderWait.read(identity === undefined ? this.#lock?.message('wait') : undefined);
       const notOpened = `which has not opened a store there yet${wait ? `, because ${wait.reason}` : ''}`;
       const reason = identity === undefined ? notOpened : NO_SHARING_WITH_COPIES;
       this.reasonOfWaiting = `${this.#dir} is in use by ${holder}, ${reason}`;
@@ -125,7 +155,7 @@ export class DirectoryAccess {
 
   /** Tells the processes in {@link enter} why this one, if it has the lock, waits for the archive. */
   tellWait(wait: ArchiveWait | undefined): void {
-    this.#lock?.setMessage(wait && messageOfWait(wait));
+    this.#lock?.setMessage('wait', wait && messageOfWait(wait));
   }
 
   #readIdentity(): StoredIdentity | undefined {
@@ -147,8 +177,8 @@ export class DirectoryAccess {
    * @throws HoldfastError The errors of {@link enter}.
    */
   async reachSocket(): Promise<void> {
-    for (; this.#watcher !== undefined; await sleep(TRY_EVERY_MS.opening)) {
-      const peers = this.#watcher.peers();
+    for (; this.#isWatching; await sleep(TRY_EVERY_MS.opening)) {
+      const peers = this.#user.peers();
       // The member gets a new id when it repairs itself (rule C10).
       const member = this.#readIdentity() ?? this.#joined;
       this.#hasReachedSocket = peers.some(({ id, up }) => up && id === member?.id);
@@ -161,53 +191,57 @@ export class DirectoryAccess {
   }
 
   /** Tries the lock until this process has taken over, or until {@link stopWatching}. */
-  watch(watcher: LockWatcher): void {
-    this.#watcher = watcher;
+  watch(): void {
+    this.#isWatching = true;
     this.#schedule();
   }
 
   stopWatching(): void {
-    this.#watcher = undefined;
+    this.#isWatching = false;
     clearTimeout(this.#timer);
   }
 
   /** A connection has closed, so the lock may become free at any moment. */
   alert(): void {
     this.#alertedAtMs = native.boottimeMs();
+    this.#hasBetterRival = this.#isWatching && this.#optionWatch.betterHolder() !== undefined;
     this.#schedule();
   }
 
   #schedule(): void {
-    const watcher = this.#watcher;
-    if (watcher === undefined || this.takingOver !== undefined) return;
+    if (!this.#isWatching || this.takingOver !== undefined) return;
     clearTimeout(this.#timer);
     const nowMs = native.boottimeMs();
     const everyMs = nowMs - this.#alertedAtMs < ALERT_MS ? TRY_EVERY_MS.alert : TRY_EVERY_MS.idle;
-    const delayMs = Math.max(everyMs, (this.#declined?.retryAtMs ?? 0) - nowMs);
-    this.#timer = setTimeout(() => this.#tryLock(watcher), delayMs);
+    const delayMs = Math.max(
+      everyMs,
+      (this.#declined?.retryAtMs ?? 0) - nowMs,
+      this.#handedOverAtMs + HANDED_OVER_MS - nowMs,
+    );
+    this.#timer = setTimeout(() => this.#tryLock(), delayMs);
   }
 
-  #tryLock(watcher: LockWatcher): void {
-    const isOpen = this.#hasReachedSocket && watcher.hasData();
-    const yields = !isOpen && native.boottimeMs() - this.#alertedAtMs < YIELD_MS;
+  #tryLock(): void {
+    const isOpen = this.#hasReachedSocket && this.#user.hasData();
+    const yields = (!isOpen || this.#hasBetterRival) && native.boottimeMs() - this.#alertedAtMs < YIELD_MS;
     try {
       if (yields || !this.#tryAcquire()) this.#schedule();
-      else if (isOpen) this.takingOver = this.#takeOver(watcher);
+      else if (isOpen) this.takingOver = this.#takeOver();
       else {
         this.#giveUp();
-        watcher.onAbandoned();
+        this.#user.onAbandoned();
       }
     } catch (error) {
       this.#giveUp();
-      watcher.onError(failureOf(error));
+      this.#user.onError(failureOf(error));
     }
   }
 
-  /** W6: if the directory was removed and created again, another store may have locked a new file of the same name. */
+  /** W6: if the directory was removed and created again, another store may have locked the new one. */
   #tryAcquire(): boolean {
     const lock = this.#lock;
     if (lock === undefined) return false;
-    checkStillThere(lock.file);
+    lock.checkDirectory();
     if (!lock.tryAcquire()) this.#declined = undefined;
     return lock.isHeld;
   }
@@ -217,16 +251,17 @@ export class DirectoryAccess {
     this.#lock?.release();
   }
 
-  async #takeOver(watcher: LockWatcher): Promise<void> {
+  async #takeOver(): Promise<void> {
     try {
-      const failure = await (this.#checkCluster() ?? watcher.takeOver());
-      if (failure !== undefined) this.#decline(watcher, failure);
+      const failure = await (this.#checkCluster() ?? this.#user.takeOver());
+      if (failure !== undefined) this.#decline(failure);
       else {
         this.#tookOverAtMs = native.boottimeMs();
         this.stopWatching();
+        this.#optionWatch.tookOver(this.#lock?.previousOptions);
       }
     } catch (error) {
-      watcher.onError(failureOf(error));
+      this.#user.onError(failureOf(error));
     }
     this.takingOver = undefined;
     this.#schedule();
@@ -247,19 +282,88 @@ export class DirectoryAccess {
    * W3: releases the lock after a failed take-over. Another process may have what this one lacks, and one that opens the
    * directory repairs it (rule C10). Without other members, nothing can repair it, and a replica has nobody to follow.
    */
-  #decline(watcher: LockWatcher, failure: Failure): void {
+  #decline(failure: Failure): void {
     const { code } = failure;
-    const isAlone = watcher.peers().filter(({ isMember }) => isMember).length <= 1;
+    const isAlone = this.#user.peers().filter(({ isMember }) => isMember).length <= 1;
     if (FINAL_CODES.has(code) || (DAMAGE_CODES.has(code) && isAlone)) {
       this.#giveUp();
-      watcher.onError(failure);
+      this.#user.onError(failure);
       return;
     }
     const { count = 0, code: before } = this.#declined ?? {};
     const retryAtMs = native.boottimeMs() + backoffMs(count, RETRY_PAUSES);
     this.#declined = { count: count + 1, code, retryAtMs };
     this.#lock = this.#lock?.unlock();
-    if (code !== before) watcher.onDeclined(failure);
+    if (code !== before) this.#user.onDeclined(failure);
+  }
+
+  /** `open()` is about to resolve. From now on, this process looks after its files and compares options, until it closes. */
+  opened(): void {
+    this.#optionWatch.opened();
+    this.#upkeep(() => this.#compareOptions());
+    this.#scheduleUpkeep();
+  }
+
+  #scheduleUpkeep(): void {
+    const run = async () => {
+      // On a hanging mount, this call waits in another thread, and keeps the synchronous ones from blocking the application.
+      await stat(this.#dir).catch(() => {});
+      this.#upkeep(() => this.#restoreFiles());
+      this.#upkeep(() => this.#compareOptions());
+      this.#upkeep(() => this.#handOverIfDue());
+      this.#scheduleUpkeep();
+    };
+    if (!this.#isClosing) this.#upkeepTimer = setTimeout(run, UPKEEP_EVERY_MS).unref();
+  }
+
+  /** Runs a step of the upkeep, unless the directory is being deleted or is no longer the same. The log reports that. */
+  #upkeep(step: () => void): void {
+    if (this.#isClosing || this.takingOver !== undefined) return;
+    try {
+      this.#lock?.checkDirectory();
+      if (existsSync(shardDirectory(this.#dir, 0))) step();
+    } catch {
+      // The next round tries again, for example after a lack of descriptors.
+    }
+  }
+
+  /** I8: people delete what looks stale. Each process knows the content of its own files, and creates them again. */
+  #restoreFiles(): void {
+    this.#lock?.restoreFile();
+    if (this.isLocked && !hasIdentity(this.#dir)) this.#user.restoreIdentity();
+    const old = this.#presence;
+    if (!old?.isDeleted) return;
+    this.#presence = new Presence(this.#dir);
+    old.abandon();
+  }
+
+  #compareOptions(): void {
+    if (this.isLocked) this.#optionWatch.checkAsHolder();
+    else if (this.#isWatching) this.#optionWatch.checkAsWaiter(this.#lock?.message('options'));
+  }
+
+  /** W7: leaves the lock to a waiting process that sets more options of the store (rule I7). */
+  #handOverIfDue(): void {
+    if (!this.isLocked || !this.#user.canHandOver() || !this.#optionWatch.beginHandOver()) return;
+    const member = this.#readIdentity();
+    if (member === undefined) return;
+    this.#presence ??= new Presence(this.#dir);
+    this.#joined = member;
+    this.#hasReachedSocket = true;
+    this.#isWatching = true;
+    this.takingOver = this.#handOver(member);
+  }
+
+  async #handOver(member: StoredIdentity): Promise<void> {
+    try {
+      await this.#user.handOver(member);
+      this.#lock = this.#lock?.unlock();
+      this.#handedOverAtMs = native.boottimeMs();
+    } catch (error) {
+      this.#user.onError(failureOf(error));
+    }
+    this.takingOver = undefined;
+    this.#schedule();
   }
 
   /**
@@ -268,11 +372,10 @@ export class DirectoryAccess {
    */
   limitTakeOver(): void {
     const { takingOver } = this;
-    const watcher = this.#watcher;
     if (takingOver === undefined) return;
     const text = `cannot take over ${this.#dir}: its log could not be written for ${this.#options.timeoutMs} ms`;
     const failure = { code: 'IO', message: `${text}; check the disk, and open the store again` };
-    const timer = setTimeout(() => watcher?.onError(failure), this.#options.timeoutMs);
+    const timer = setTimeout(() => this.#user.onError(failure), this.#options.timeoutMs);
     void takingOver.then(() => clearTimeout(timer));
   }
 
@@ -283,15 +386,20 @@ export class DirectoryAccess {
     await removeLeftRdbFiles(this.#dir, (pid) => isWaiting(this.#dir, pid)).catch(() => {});
   }
 
-  /** Calls `onShared` once, as soon as another process has the directory open. {@link stopWatching} cancels that. */
+  /**
+   * Calls `onShared` once, as soon as another process has the directory open. {@link stopWatching} cancels that. In a directory
+   * that was emptied, a waiting process leaves no trace, so that counts as well.
+   */
   awaitSharing(onShared: () => void): void {
-    if (hasOtherProcesses(this.#dir)) onShared();
+    if (hasOtherProcesses(this.#dir) || !hasIdentity(this.#dir)) onShared();
     else this.#timer = setTimeout(() => this.awaitSharing(onShared), TRY_EVERY_MS.idle).unref();
   }
 
   /** Ends {@link enter}, and tells the process with the lock that this one will not stay. */
   beginClose(): void {
+    this.#upkeep(() => this.#restoreFiles());
     this.#isClosing = true;
+    clearTimeout(this.#upkeepTimer);
     this.#presence?.beginClose();
   }
 
@@ -302,10 +410,7 @@ export class DirectoryAccess {
   async takeOverDueVote(timeoutMs: number): Promise<string | undefined> {
     const deadlineMs = native.boottimeMs() + timeoutMs;
     const isDue = () =>
-      this.#watcher !== undefined &&
-      this.#hasReachedSocket &&
-      isVoteDue(this.#dir) &&
-      !hasOtherProcesses(this.#dir);
+      this.#isWatching && this.#hasReachedSocket && isVoteDue(this.#dir) && !hasOtherProcesses(this.#dir);
     while (isDue() && this.#declined === undefined && native.boottimeMs() < deadlineMs)
       await sleep(TRY_EVERY_MS.opening);
     const hasFailed = isDue();
@@ -333,7 +438,10 @@ export class DirectoryAccess {
 
   /** Releases the lock. No thread of this process may use the files any more. Idempotent. */
   release(): void {
+    this.#isClosing = true;
+    clearTimeout(this.#upkeepTimer);
     this.stopWatching();
+    this.#optionWatch.withdraw();
     this.#presence?.remove();
     this.#presence = undefined;
     this.#lock?.release();

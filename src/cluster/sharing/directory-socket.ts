@@ -127,8 +127,10 @@ class SocketRoute implements DirectorySocket {
   maintain(): void {
     try {
       this.#member = readIdentity(this.#dir) ?? this.#member;
-      // A new folder has a new secret, and so a named pipe with another name.
-      if (!socketsAreFiles && !this.#socket.isInFolder()) this.#socket = socketOf(this.#dir);
+      const old = this.#socket;
+      if (!old.isOutdated()) return;
+      this.#socket = socketOf(this.#dir);
+      old.close();
     } catch {
       // The application's thread reports a directory that is gone.
     }

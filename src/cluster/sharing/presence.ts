@@ -11,16 +11,16 @@ import {
   lstatSync,
   readdirSync,
   rmSync,
-  statSync,
 } from 'node:fs';
 import { basename, join } from 'node:path';
 import { digestOf } from '../../base/digest.js';
 import { codeOf } from '../../base/kinds.js';
 import { systemError } from '../../base/system-error.js';
 import { HoldfastError } from '../../errors.js';
+import { checkDataDirectory, mayWriteBeside } from '../../files/ownership.js';
 import { openPrivateSync } from '../../files/private-files.js';
-import { lockPath, openedTwice, ownNote } from '../../log/directory-lock.js';
-import { fileError, makeDirectory } from '../../log/durable-file.js';
+import { openedTwice, ownNote } from '../../log/directory-lock.js';
+import { fileError, isStillThere, makeDirectory } from '../../log/durable-file.js';
 import { native } from '../../native/addon.js';
 import { lockUnlessTaken } from '../../native/file-lock.js';
 import { userId } from '../../platform/files.js';
@@ -50,9 +50,7 @@ export function protectProcessesFolder(dir: string): void {
     const found = lstatSync(folder);
     if (!found.isDirectory()) throw unsafeFolder(folder, 'is a link or a file');
     if (user === undefined) return;
-    // The data is no secret to the user of this process, even if another one has created the lock.
-    if (found.uid !== statSync(lockPath(dir)).uid && found.uid !== user)
-      throw unsafeFolder(folder, `belongs to user ${found.uid}, who does not own the data`);
+    if (!mayWriteBeside(found.uid, user)) checkDataDirectory(dir);
     if ((found.mode & 0o077) !== 0) chmodSync(folder, 0o700);
   } catch (error) {
     throw error instanceof HoldfastError ? error : fileError('restrict the access to', folder, error);
@@ -108,6 +106,7 @@ export function isWaiting(dir: string, pid: number): boolean {
 export function presenceFiles(dir: string): string[] {
   const folder = processesFolder(dir);
   try {
+    if (!lstatSync(folder).isDirectory()) return [];
     return readdirSync(folder).flatMap((name) => (name.startsWith(PREFIX) ? join(folder, name) : []));
   } catch {
     // The folder exists only if the directory was ever shared.
@@ -115,14 +114,20 @@ export function presenceFiles(dir: string): string[] {
   }
 }
 
-function ownFile(dir: string): string {
+/** Returns the path of the file of this process. */
+export function ownFile(dir: string): string {
   return join(processesFolder(dir), `${PREFIX}${process.pid}-${digestOf(ownNote()).slice(0, 8)}`);
 }
 
 /** Whether another process has `dir` open and does not close. Removes the files of processes that were killed. */
 export function hasOtherProcesses(dir: string): boolean {
+  return otherProcesses(dir).length > 0;
+}
+
+/** Returns the files of the processes that {@link hasOtherProcesses} counts. */
+export function otherProcesses(dir: string): string[] {
   const own = ownFile(dir);
-  return presenceFiles(dir).filter((path) => path !== own && stateOf(path) === State.open).length > 0;
+  return presenceFiles(dir).filter((path) => path !== own && stateOf(path) === State.open);
 }
 
 function stateOf(path: string): number | undefined {
@@ -163,6 +168,16 @@ export class Presence {
       throw openedTwice(dir);
     }
     this.#write(State.open);
+  }
+
+  /** Whether the file was deleted, so that the other processes no longer see this one. */
+  get isDeleted(): boolean {
+    return !isStillThere({ path: this.#path, fd: this.#fd });
+  }
+
+  /** Closes the file after it was deleted. A new file may already have its name. */
+  abandon(): void {
+    closeSync(this.#fd);
   }
 
   /** From now on, the process with the lock does not count on this one to continue as the member. */

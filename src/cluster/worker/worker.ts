@@ -28,6 +28,7 @@ import type {
   Failure,
   Founded,
   HostEvent,
+  OpenedStatus,
   PeerInfo,
   ToShard,
   WorkerCalls,
@@ -73,7 +74,7 @@ const FULL_COPIES: Layout = {
   completeFounding: (founding) => founding,
 };
 
-/** Replaced when this process gets the lock of its directory, as are `settings`, `worker` and `network`. */
+/** Replaced when this process gets or hands over the lock of its directory, as are `settings`, `worker` and `network`. */
 let setup: WorkerSetup = workerData;
 let { settings } = setup;
 const port = parentPort;
@@ -98,6 +99,7 @@ let hasEnded = false;
 /** What the application was last told about this process and the others. */
 let founded: Founded | undefined;
 let peers: readonly PeerInfo[] = [];
+let optionDifferences: readonly string[] = [];
 let { worker, network } = start();
 const stopListening = listenForWakeUps(
   () => worker.driver.logs.listen(),
@@ -107,7 +109,7 @@ const stopListening = listenForWakeUps(
 
 const calls: WorkerCalls = {
   status: () => {
-    const opened = worker.openedStatus(peers);
+    const opened = openedStatus(peers);
     if (opened === undefined) throw new HoldfastError('NOT_READY', 'shard 0 is not open');
     return { ...opened, sendQueueBytes: network.queuedBytes };
   },
@@ -119,6 +121,11 @@ const calls: WorkerCalls = {
   caughtUp: () => identity?.caughtUp(),
   joined: () => joined(lifeCycle),
   takeOver,
+  handOver: (next) => continueAs(next, undefined),
+  setOptionDifferences: (differences) => {
+    optionDifferences = differences;
+  },
+  restoreIdentity: () => void (hasEnded || identity?.restore()),
   drain: () => {
     drained = deferred();
     void drain();
@@ -160,6 +167,11 @@ function serve(from: MessagePort, caller: Caller): void {
   from.on('message', receive);
 }
 
+function openedStatus(known: readonly PeerInfo[]): OpenedStatus | undefined {
+  const opened = worker.openedStatus(known);
+  return opened && { ...opened, optionDifferences };
+}
+
 function changeMembers(request: MemberRequest): Promise<MemberReply> {
   return network.service.request(request).catch((error) => {
     const { code, message } = failureOf(error);
@@ -195,12 +207,15 @@ async function takeOver(next: WorkerSetup): Promise<Failure | undefined> {
     closePorts(next);
     return failureOf(error);
   }
-  await continueAsMember(next, prepared);
+  await continueAs(next, prepared);
   return undefined;
 }
 
-/** Ends the run as a replica, and starts one as the member, with the same memory and sessions. An error faults the store. */
-async function continueAsMember(next: WorkerSetup, prepared: Prepared): Promise<void> {
+/**
+ * W4: ends this run, and starts another one with the same memory and sessions. It is that of the member if its files are
+ * `prepared`, and otherwise that of a replica. An error faults the store.
+ */
+async function continueAs(next: WorkerSetup, prepared: Prepared | undefined): Promise<void> {
   const messages: (() => void)[] = [];
   postponed = messages;
   try {
@@ -211,8 +226,9 @@ async function continueAsMember(next: WorkerSetup, prepared: Prepared): Promise<
     else {
       setup = { ...next, respPort: setup.respPort };
       settings = setup.settings;
-      identity = prepared.identity;
-      const kept = previous.kept.map((shard, at) => ({ ...shard, opened: prepared.logs[at] }));
+      identity?.close(true);
+      identity = prepared?.identity;
+      const kept = previous.kept.map((shard, at) => ({ ...shard, opened: prepared?.logs[at] }));
       const run = start({ ...previous, kept });
       ({ worker, network } = run);
       await run.begun;
@@ -249,7 +265,7 @@ function start(previous?: Suspended): { worker: ShardWorker; network: Sockets; b
   if (!setup.lostData) identity ??= openIdentity(limits);
   if (dir !== undefined && identity !== undefined) servedTime = new ServedTime(dir, identity.incarnation);
   const restarted = identity?.founding !== undefined;
-  const { isSameBoot = false, incomplete = false } = identity ?? {};
+  const { isSameBoot = previous !== undefined, incomplete = false } = identity ?? {};
   const incarnation = identity?.incarnation ?? newId();
   const id = memberIdOf(incarnation);
   const deps: MembershipDeps = {
@@ -373,7 +389,7 @@ function socketsOwner(recover: SocketsOwner['recover']): SocketsOwner {
     change: (request) => worker.change(request),
     recover,
     status: () => worker.status(),
-    openedStatus: (known) => worker.openedStatus(known),
+    openedStatus,
     reported: (shards) => worker.reported(shards),
     transfer: ({ shard, to }) => void worker.transfer(shard, to),
     rollCallShard: (shard) => worker.rollCallShard(shard),

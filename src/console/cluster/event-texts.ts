@@ -40,6 +40,7 @@ const TEXTS: { readonly [E in keyof StoreEvents]: (detail: StoreEvents[E][0]) =>
     `The data is being copied from the other peers, and the old files are in ${path}: ${message}`,
   directory: ({ hasLock }) =>
     hasLock ? 'This process has taken over the directory' : 'Another process has the directory',
+  optionsDiffer: ({ message }) => `The processes of the directory have different options: ${message}`,
   directoryFailed: ({ message }) => `This process cannot take over its directory: ${message}`,
   certificate: ({ option }) => `New connections use the new certificate of ${option}`,
   certificateFailed: ({ option, message }) => `The certificate of ${option} cannot be used: ${message}`,

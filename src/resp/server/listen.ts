@@ -1,6 +1,6 @@
 /** Opens the addresses for Redis clients. */
 import { once } from 'node:events';
-import { closeSync, lstatSync, rmSync } from 'node:fs';
+import { closeSync, lstatSync, rmSync, statSync } from 'node:fs';
 import { connect, createServer, type ListenOptions, type Server } from 'node:net';
 import { dirname } from 'node:path';
 import { codeOf, messageOf } from '../../base/kinds.js';
@@ -8,7 +8,7 @@ import { sleep } from '../../base/timers.js';
 import { HoldfastError } from '../../errors.js';
 import { lockUnlessTaken } from '../../native/file-lock.js';
 import { formatAddress } from '../../net/address.js';
-import { openForLocking } from '../../platform/files.js';
+import { isSameFile, openForLocking } from '../../platform/files.js';
 import { socketsAreFiles } from '../../platform/local-sockets.js';
 
 /** Interval and number of attempts to lock a directory. Another holdfast process needs the lock for about a millisecond. */
@@ -24,14 +24,16 @@ export function listenOnPort({ host, port }: { host: string; port: number }): Pr
  * Listens on a Unix domain socket or a named pipe, and replaces a socket that a dead process has left. The server removes the socket when it is
  * closed.
  *
+ * @param dataDir - The data directory of the store, if it has one.
  * @throws HoldfastError `IO` if another process uses the path, or if there is another file.
  */
-export async function listenOnPath(path: string): Promise<Server> {
+export async function listenOnPath(path: string, dataDir?: string): Promise<Server> {
   if (!socketsAreFiles) {
     await refuseUsed(path);
     return listen({ path }, path);
   }
-  const lock = await lockDirectory(dirname(path));
+  // The store has locked its data directory already, so a second lock would only wait for the first.
+  const lock = isSameFolder(dirname(path), dataDir) ? undefined : await lockDirectory(dirname(path));
   try {
     await removeStale(path);
     return await listen({ path }, path);
@@ -73,6 +75,14 @@ async function lockDirectory(path: string): Promise<number | undefined> {
     await sleep(LOCK_RETRY_MS);
   }
   return descriptor;
+}
+
+function isSameFolder(one: string, other: string | undefined): boolean {
+  try {
+    return other !== undefined && isSameFile(statSync(one), statSync(other));
+  } catch {
+    return false;
+  }
 }
 
 /** Removes the socket of a process that has ended. */

@@ -52,7 +52,8 @@ export class RedisClients {
     };
     events.prependListener('directory', ({ hasLock }) => {
       if (hasLock) start(onUnusable).catch(onTakeOverFailed);
-      else void this.endpoint?.close();
+      // A process that hands the lock over has no port, and keeps its in-process clients.
+      else if (isFaulted()) void this.endpoint?.close();
     });
     if (cluster?.hasLock !== false) await start();
   }

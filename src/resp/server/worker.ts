@@ -74,7 +74,9 @@ async function listen(
     serve(listener);
     await watcher.refresh();
   }
-  if (path !== undefined) serve(await retryWhileInUse(() => listenOnPath(path), isTakenOver), `${path}:0`);
+  const dataDir = setup.shared.settings.get('dir') || undefined;
+  if (path !== undefined)
+    serve(await retryWhileInUse(() => listenOnPath(path, dataDir), isTakenOver), `${path}:0`);
   return address;
 }
 

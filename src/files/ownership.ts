@@ -1,0 +1,127 @@
+/**
+ * Rule I8: keeps a process out of the files of another user. All files that we create are private. So after one
+ * `sudo node script.mjs`, the service could no longer open its own store. And root must not work in a directory that another
+ * user controls, who could make it write anywhere through a symbolic link.
+ */
+import { randomUUID } from 'node:crypto';
+import { closeSync, fstatSync, lstatSync, readdirSync, rmSync, type Stats, statSync } from 'node:fs';
+import { lstat } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { codeOf } from '../base/kinds.js';
+import { HoldfastError, ioError } from '../errors.js';
+import { userId } from '../platform/files.js';
+import { openPrivateSync } from './private-files.js';
+
+const ROOT = 0;
+/** What every start of a store opens. The rest of `dir` may belong to anyone, as with `dir: '.'` or `lost+found`. */
+const STORE_ENTRY = /^(lock|identity|processes|shard-\d+)$/;
+
+/**
+ * Whether the user `writer` may add private files next to a file of the user `owner`. Root can open any file, so its files
+ * never count. That admits a Kubernetes volume, which belongs to root and is shared through `fsGroup`.
+ */
+export function mayWriteBeside(owner: number, writer: number): boolean {
+  return owner === writer || owner === ROOT;
+}
+
+/** Like {@link mayWriteBeside}, for the owner of `dir` itself. Whoever lets another ordinary user write there means to. */
+export function mayWriteInto(owner: number, writer: number): boolean {
+  return writer !== ROOT || owner === ROOT;
+}
+
+/** Explains why this process must not write next to `path`, and what to do. */
+export function otherOwnerText(path: string, owner: number): string {
+  const problem = `${path} belongs to user ${owner}, who could not open the files that user ${userId()} would create`;
+  return `${problem}. Run this process as that user (sudo -u '#${owner}'), or give the whole directory to user ${userId()} with chown -R`;
+}
+
+/** Explains why `path` is not used, and what to do. */
+export function linkText(path: string): string {
+  return `${path} is a symbolic link, which holdfast does not follow there. Replace it with its target, or link the whole directory`;
+}
+
+/**
+ * Checks that this process may use the data directory `dir`, which need not exist and may itself be a link. Every program
+ * that writes to a data directory calls this first.
+ *
+ * @throws HoldfastError `IO` if a file of the store is a symbolic link or belongs to another user.
+ */
+export function checkDataDirectory(dir: string): void {
+  try {
+    const found = statSync(dir, { throwIfNoEntry: false });
+    if (!found?.isDirectory()) return;
+    const writer = new Writer(dir);
+    writer.check(dir, found, mayWriteInto);
+    for (const name of readdirSync(dir)) if (STORE_ENTRY.test(name)) checkTree(join(dir, name), writer);
+  } catch (error) {
+    throw error instanceof HoldfastError ? error : accessError(dir, error);
+  }
+}
+
+function checkTree(path: string, writer: Writer): void {
+  try {
+    const found = lstatSync(path);
+    if (found.isSymbolicLink()) throw new HoldfastError('IO', linkText(path));
+    writer.check(path, found, mayWriteBeside);
+    if (found.isDirectory()) for (const name of readdirSync(path)) checkTree(join(path, name), writer);
+  } catch (error) {
+    // The process with the lock removes files at any time.
+    if (codeOf(error) !== 'ENOENT') throw error;
+  }
+}
+
+/** A store that root has created is the usual reason for `EACCES`. */
+function accessError(dir: string, cause: unknown): HoldfastError {
+  const error = ioError(cause, dir);
+  if (codeOf(cause) !== 'EACCES') return error;
+  const remedy = `Run this process as the owner of ${dir}, or give it to user ${userId()} with chown -R`;
+  return new HoldfastError('IO', `${error.message}. ${remedy}`, { cause });
+}
+
+/**
+ * Applies {@link checkDataDirectory} to a file that is about to be saved at `path`, if that is in a data directory.
+ *
+ * @throws HoldfastError `IO`
+ */
+export async function checkSavePath(path: string): Promise<void> {
+  const dir = dirname(path);
+  const find = (file: string) => lstat(file).catch(() => undefined);
+  if (!(await find(join(dir, 'identity'))) || !(await find(join(dir, 'shard-0')))) return;
+  if ((await find(path))?.isSymbolicLink()) throw new HoldfastError('IO', linkText(path));
+  checkDataDirectory(dir);
+}
+
+/** This process as the creator of files in one directory. */
+class Writer {
+  readonly #dir: string;
+  #ownerOfNewFiles: number | undefined;
+
+  constructor(dir: string) {
+    this.#dir = dir;
+  }
+
+  check(path: string, { uid }: Stats, isAllowed: typeof mayWriteBeside): void {
+    const user = userId();
+    if (user === undefined || isAllowed(uid, user)) return;
+    // Some mounts assign the owner themselves: NFS with `root_squash`, SMB, and the shared folders of virtual machines.
+    this.#ownerOfNewFiles ??= this.#probe() ?? user;
+    if (!isAllowed(uid, this.#ownerOfNewFiles)) throw new HoldfastError('IO', otherOwnerText(path, uid));
+  }
+
+  /** Returns the owner that the file system gives to a new file, or undefined if this process cannot create one. */
+  #probe(): number | undefined {
+    const path = join(this.#dir, `.holdfast-probe-${randomUUID()}`);
+    let fd: number;
+    try {
+      fd = openPrivateSync(path, 'wx');
+    } catch {
+      return undefined;
+    }
+    try {
+      return fstatSync(fd).uid;
+    } finally {
+      closeSync(fd);
+      rmSync(path, { force: true });
+    }
+  }
+}

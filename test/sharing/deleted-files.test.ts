@@ -1,0 +1,85 @@
+/** People delete what looks stale beside a running store (rule I8). */
+import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { open } from 'holdfast';
+import { expect, test, vi } from 'vitest';
+import { DirectoryLock } from '../../dist/log/directory-lock.js';
+import { readFounding } from '../../dist/log/identity.js';
+import { LogFile } from '../../dist/log/log-file.js';
+import { temporaryDirectory } from '../support/cluster.js';
+import { expectEachWriteOnce, SOON, startWriting, untilAllWrite, Workers } from './workers.js';
+
+vi.setConfig({ testTimeout: 60_000 });
+
+test.each([
+  ['lock', 'data'],
+  ['identity', 'data'],
+  ['processes/socket', 'data'],
+  ['processes', 'data'],
+  ['processes', 'long'.repeat(40)],
+])('all processes continue with one writer after %s is deleted (%#)', async (name, folder) => {
+  await using workers = new Workers({}, folder);
+  const first = await workers.start();
+  const writers = await Promise.all([workers.start(), workers.start()]);
+  await Promise.all(writers.map(startWriting));
+  const late = workers.spawn();
+  await late.ask('hasLock');
+  rmSync(join(workers.dir, name), { recursive: true });
+  await workers.start({}, late);
+  expect((await workers.withLock()).pid).toBe(first.pid);
+  const note = () => readFileSync(join(workers.dir, 'lock'), 'utf8');
+  await vi.waitFor(() => expect(note()).toContain(`process ${first.pid} `), SOON);
+  await workers.end(late, 'close');
+  await workers.end(first, 'kill');
+  await untilAllWrite(writers);
+  await expectEachWriteOnce(writers);
+});
+
+test('a tool keeps the directory after its lock file is deleted', () => {
+  using dir = temporaryDirectory();
+  const lock = DirectoryLock.acquire(dir.path);
+  rmSync(join(dir.path, 'lock'));
+  expect(() => DirectoryLock.acquire(dir.path)).toThrow('is in use by');
+  lock.release();
+});
+
+test('an open log keeps other writers out without any other lock, as on Windows or from another host', async () => {
+  using dir = temporaryDirectory();
+  await (await open({ dir: dir.path })).close();
+  const clusterId = readFounding(dir.path)?.logId ?? '';
+  const { log } = LogFile.open(join(dir.path, 'shard-0'), { shard: 0, clusterId });
+  await expect(open({ dir: dir.path, openTimeoutMs: 300 })).rejects.toThrow('is in use by');
+  log.close();
+  await (await open({ dir: dir.path })).close();
+});
+
+test('a store that closes right after its identity was deleted can be opened again', async () => {
+  using dir = temporaryDirectory();
+  const store = await open({ dir: dir.path });
+  await store.set('k', 'v');
+  rmSync(join(dir.path, 'identity'));
+  await store.close();
+  await using again = await open({ dir: dir.path });
+  expect(await again.get('k')).toBe('v');
+});
+
+test('a new store opens in an emptied directory only after the old one has stopped writing', async () => {
+  await using workers = new Workers();
+  const old = await workers.start();
+  for (const name of readdirSync(workers.dir)) rmSync(join(workers.dir, name), { recursive: true });
+  await using _ = await open({ dir: workers.dir });
+  expect(await old.ask('fault')).toMatchObject({ code: 'IO' });
+});
+
+test('a socket for Redis clients in the data directory does not wait for the lock of its own store', async () => {
+  using dir = temporaryDirectory();
+  const path = join(dir.path, 'redis.sock');
+  const { listenOnPath } = await import('../../dist/resp/server/listen.js');
+  const lock = DirectoryLock.acquire(dir.path);
+  const listening = listenOnPath(path, dir.path);
+  // The first pause between two attempts to lock would last longer.
+  await new Promise(setImmediate);
+  expect(existsSync(path)).toBe(true);
+  (await listening).close();
+  lock.release();
+});

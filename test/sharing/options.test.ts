@@ -1,0 +1,145 @@
+/** Processes that share a directory, but not their options (rule I7). */
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type OpenOptions, open, type StoreEvents, type StoreStatus } from 'holdfast';
+import { createRedis } from 'holdfast/ioredis';
+import { expect, test, vi } from 'vitest';
+import { checkOpenOptions } from '../../dist/options/open.js';
+import { OPTIONS } from '../../dist/options/table.js';
+import { temporaryDirectory } from '../support/cluster.js';
+import { freePort } from '../support/ports.js';
+import type { PeerProcess } from '../support/processes.js';
+import { expectEachWriteOnce, SOON, startWriting, threeMembers, untilAllWrite, Workers } from './workers.js';
+
+vi.setConfig({ testTimeout: 60_000 });
+
+const warningsOf = (worker: PeerProcess) => worker.ask<StoreEvents['optionsDiffer'][0][]>('optionWarnings');
+const problemsOf = async (worker: PeerProcess) =>
+  (await worker.ask<{ name: string }[]>('problems')).map(({ name }) => name);
+const untilLocked = (workers: Workers, worker: PeerProcess) =>
+  vi.waitFor(async () => expect((await workers.withLock()).pid).toBe(worker.pid), SOON);
+
+test('the lock returns to a restarted application, and no write of its queue workers fails', async () => {
+  using archive = temporaryDirectory();
+  const port = await freePort();
+  const options = { resp: { port }, maxMemory: '4mb', backup: { to: archive.path, intervalMs: 100 } } as const;
+  await using workers = new Workers({ shards: 2 });
+  let app = await workers.start(options);
+  const queues = await Promise.all([workers.start(), workers.start()]);
+  await Promise.all(queues.map(startWriting));
+  for (const how of ['close', 'kill'] as const) {
+    await workers.end(app, how);
+    const heir = await workers.withLock();
+    const lost = `has taken over .*: only process ${app.pid} on .* sets resp, maxMemory, backup`;
+    await vi.waitFor(
+      async () => expect((await warningsOf(heir)).at(-1)?.message).toMatch(RegExp(lost)),
+      SOON,
+    );
+    app = await workers.start(options);
+    await untilLocked(workers, app);
+    await untilAllWrite(queues);
+  }
+  await expectEachWriteOnce(queues);
+  await vi.waitFor(async () => expect(await app.ask('respPort')).toBe(port), SOON);
+  await vi.waitFor(
+    async () => expect((await app.ask<StoreStatus>('status')).backup?.ageMs).toBeDefined(),
+    SOON,
+  );
+  const fill = async () => {
+    for (let key = 0; key < 8; key++) await queues[0].ask('setLong', `k${key}`, 1_000_000);
+  };
+  await expect(fill()).rejects.toMatchObject({ code: 'OOM' });
+
+  // The files that have passed through all these hands contain every write.
+  const digest = await app.ask('digest');
+  await Promise.all([app, ...queues].map((worker) => workers.end(worker, 'kill')));
+  expect(await (await workers.start()).ask('digest')).toBe(digest);
+});
+
+test('the leader of a cluster hands the lock over, and keeps its Redis clients', async () => {
+  await using cluster = await threeMembers();
+  const { a, b, c } = cluster;
+  const directory = vi.fn();
+  const on = { directory, optionsDiffer() {} };
+  const opening = open({ ...cluster.options, name: 'a', dir: a.dir, on });
+  const others = await Promise.all([b.start(), c.start()]);
+  await using store = await opening;
+  await vi.waitFor(async () => {
+    for (const other of others) await other.ask('transfer', 0, 'a');
+    expect((await store.status()).shards[0]?.role).toBe('leader');
+  }, SOON);
+  await store.set('k', 'v');
+  const redis = createRedis(store);
+  const popped = redis.blpop('jobs', 0);
+  await Promise.all(others.map(startWriting));
+  const app = await a.start({ maxMemory: '1gb' });
+  await vi.waitFor(async () => expect(await app.ask('hasLock')).toBe(true), SOON);
+  expect(directory.mock.calls).toEqual([[{ hasLock: false }]]);
+  await app.ask('call', 'RPUSH', 'jobs', 'one');
+  expect(await popped).toEqual(['jobs', 'one']);
+  await a.end(app, 'kill');
+  await vi.waitFor(() => expect(directory).toHaveBeenLastCalledWith({ hasLock: true }), SOON);
+  await untilAllWrite(others);
+  await expectEachWriteOnce(others);
+  expect(await store.get('k')).toBe('v');
+  redis.disconnect();
+});
+
+test('both processes report a difference while it lasts, and a script cannot turn eviction on', async () => {
+  await using workers = new Workers();
+  const app = await workers.start({ snapshotLogBytes: '1mb' });
+  const evicting = { maxMemory: 1, maxMemoryPolicy: 'allkeys-lru', secret: 'never shown' } as const;
+  const script = await workers.start({ snapshotLogBytes: '2mb', timeoutMs: 5_000, ...evicting });
+  const options = ['secret', 'maxMemory', 'maxMemoryPolicy', 'snapshotLogBytes'];
+  // A script may end right after `open()`.
+  expect(await warningsOf(script)).toMatchObject([{ options }]);
+  await vi.waitFor(async () => expect(await warningsOf(app)).toEqual(await warningsOf(script)), SOON);
+  for (const worker of [app, script]) expect(await problemsOf(worker)).toEqual(['OptionsDiffer']);
+  const folder = join(workers.dir, 'processes');
+  const published = () => readdirSync(folder).filter((name) => name.startsWith('options-'));
+  expect(readFileSync(join(folder, published()[0] ?? ''), 'utf8')).not.toContain('never shown');
+  await sleep(1_200);
+  expect((await workers.withLock()).pid).toBe(app.pid);
+  await workers.end(script, 'kill');
+  await vi.waitFor(async () => expect([await problemsOf(app), published()]).toEqual([[], []]), SOON);
+  expect(await warningsOf(app)).toHaveLength(1);
+});
+
+test('a start that drops options warns, and an eviction policy that the store has had gets the lock back', async () => {
+  await using workers = new Workers();
+  const cache = { maxMemory: '64mb', maxMemoryPolicy: 'allkeys-lru' } as const;
+  await (await open({ dir: workers.dir, ...cache })).close();
+  // After a reboot, the queue worker happens to start first.
+  const worker = await workers.start();
+  expect(await warningsOf(worker)).toMatchObject([{ options: ['maxMemory', 'maxMemoryPolicy'] }]);
+  await untilLocked(workers, await workers.start(cache));
+});
+
+test('with copies, a process that waits in open() warns, also without a listener', async () => {
+  await using workers = new Workers({ shards: 2, copies: 1 });
+  await workers.start({ maxMemory: '64mb' });
+  const warned = new Promise((resolve) => process.once('warning', resolve));
+  await expect(open({ dir: workers.dir, shards: 2, copies: 1, openTimeoutMs: 200 })).rejects.toThrow(
+    'in use',
+  );
+  expect(await warned).toMatchObject({ code: 'HOLDFAST_OPTIONS_DIFFER', message: /sets maxMemory/ });
+});
+
+test('other spellings of the same options are no difference', () => {
+  const digests = (options: OpenOptions) =>
+    checkOpenOptions({ dir: '/data', name: 'a', ...options }).storeOptions;
+  const [a, b] = ['127.0.0.1:1', '127.0.0.1:2'];
+  expect(digests({ maxMemory: '1kb', peers: { a, b }, fsync: 'always', replica: false })).toEqual(
+    digests({ maxMemory: 1024, peers: `b=${b},a=${a}`, timeoutMs: 1 }),
+  );
+  expect(digests({ peers: () => [], secret: 's' })).toEqual(digests({ peers: async () => [a], secret: 's' }));
+});
+
+test('the guide lists the options of the store', () => {
+  const names = Object.entries(OPTIONS).flatMap(([name, { scope }]) =>
+    scope === 'store' ? `\`${name}\`` : [],
+  );
+  const guide = readFileSync(new URL('../../docs/operations/applications.md', import.meta.url), 'utf8');
+  expect(guide).toContain(`\n${names.join(', ')}\n`);
+});
