@@ -104,7 +104,7 @@ test('a faulted store is not alive, and the reply omits its path', LONG, async (
   using dir = temporaryDirectory();
   await using store = await open({ dir: dir.path });
   const get = await serve(store.health);
-  rmSync(join(dir.path, 'lock'));
+  rmSync(join(dir.path, 'shard-0'), { recursive: true });
   await expect.poll(() => get('/healthz'), WAIT).toBe('503 faulted: IO');
   await store.close();
   expect(await get('/readyz')).toBe('503 faulted: IO');

@@ -133,7 +133,7 @@ test('a fault reaches the metrics, the logger and the diagnostics channel', asyn
   onTestFinished(() => void unsubscribe('holdfast:event', listener));
   await using store = await open({ dir: dir.path, logger: new Console(new PassThrough(), output) });
   await store.set('k', 'v');
-  rmSync(join(dir.path, 'lock'));
+  rmSync(join(dir.path, 'shard-0'), { recursive: true });
   const detail = await new Promise((resolve) => store.on('fault', resolve));
   expect(messages).toContainEqual({ store: 'main', event: 'fault', detail });
   expect(output.read()).toMatch(/code: 'IO'.*holdfast: fault/s);

@@ -140,7 +140,7 @@ test('a command receives a fault before the process exits, and no shell interpre
   const command = `cd ${temporary.path}; cat > input; until [ -e continue ]; do sleep 0.05; done; printf '%s\\n' > arguments`;
   const peer = started(['serve', '--dir', dir, '--resp-port', '0', '--http-port', '0', '--notify', command]);
   await eventually(() => get(peer, '/readyz')).toBe('200 ok');
-  rmSync(join(dir, 'lock'));
+  rmSync(join(dir, 'shard-0'), { recursive: true });
   await eventually(peer.stdout).toContain('closed');
   expect(await get(peer, '/healthz')).toBe('503 faulted: IO');
   expect(await get(peer, '/metrics')).toContain('holdfast_faulted{peer="main"} 1');

@@ -23,7 +23,11 @@ const untilLocked = (workers: Workers, worker: PeerProcess) =>
 test('the lock returns to a restarted application, and no write of its queue workers fails', async () => {
   using archive = temporaryDirectory();
   const port = await freePort();
-  const options = { resp: { port }, maxMemory: '4mb', backup: { to: archive.path, intervalMs: 100 } } as const;
+  const options = {
+    resp: { port },
+    maxMemory: '4mb',
+    backup: { to: archive.path, intervalMs: 100 },
+  } as const;
   await using workers = new Workers({ shards: 2 });
   let app = await workers.start(options);
   const queues = await Promise.all([workers.start(), workers.start()]);

@@ -1,5 +1,5 @@
 /** `openShared`, with modules that are evaluated again. */
-import { cpSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Health, type OpenOptions, open, openShared, Store } from 'holdfast';
 import { createServer } from 'vite';
@@ -116,9 +116,10 @@ test('only the listeners of the last call run, and a faulted store is replaced',
   await openShared('faulted', { dir, on: { fault: after } });
   await openShared('faulted', { dir });
   await expect(openShared('faulted', { dir, on: { typo: before } as never })).rejects.toThrow(TypeError);
-  rmSync(join(dir, 'lock'));
+  renameSync(join(dir, 'shard-0'), join(dir, 'away'));
   await expect.poll(() => after.mock.calls.length, { timeout: 30_000 }).toBe(1);
   expect(before).not.toHaveBeenCalled();
+  renameSync(join(dir, 'away'), join(dir, 'shard-0'));
   const store = await shared('faulted', { dir });
   expect(store).not.toBe(old);
   expect(await store.incr('n')).toBe(1);
