@@ -1,5 +1,5 @@
 /** People delete what looks stale beside a running store (rule I8). */
-import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { open } from 'holdfast';
 import { expect, test, vi } from 'vitest';
@@ -24,7 +24,9 @@ test.each([
   await Promise.all(writers.map(startWriting));
   const late = workers.spawn();
   await late.ask('hasLock');
-  rmSync(join(workers.dir, name), { recursive: true });
+  // One step removes a whole folder, so that the processes cannot restore their files in between.
+  renameSync(join(workers.dir, name), `${workers.dir}-deleted`);
+  rmSync(`${workers.dir}-deleted`, { recursive: true });
   await workers.start({}, late);
   expect((await workers.withLock()).pid).toBe(first.pid);
   const note = () => readFileSync(join(workers.dir, 'lock'), 'utf8');
