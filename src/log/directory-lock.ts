@@ -190,12 +190,15 @@ export class DirectoryLock {
   /**
    * Releases the lock, and returns the object with which to try it again. If the files cannot be opened once more, as during a
    * lack of descriptors, this object keeps the lock and is returned.
+   *
+   * @param hasServed - False if this process has not run the store, so that the options of the previous holder still count.
    */
-  unlock(): DirectoryLock {
+  unlock({ hasServed }: { hasServed: boolean }): DirectoryLock {
     try {
       this.checkDirectory();
       const next = new DirectoryLock(this.#directory.path);
       for (const [topic, text] of this.#messages) next.setMessage(topic, text);
+      if (!hasServed) this.#messages.clear();
       this.release();
       return next;
     } catch {

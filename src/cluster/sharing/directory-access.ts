@@ -31,7 +31,7 @@ import { hasOtherProcesses, isVoteDue, isWaiting, Presence, setVoteDue } from '.
  */
 const TRY_EVERY_MS = { alert: 4, idle: 100, opening: 20 } as const;
 const ALERT_MS = 2_000;
-/** For this time after a closed connection, a process leaves the lock to those that have the data, or that set more options. */
+/** For this time after a closed connection, a process that still copies the data leaves the lock to those that have it. */
 const YIELD_MS = 200;
 /** How long a process that has handed the lock over leaves it to the others. */
 const HANDED_OVER_MS = 1_000;
@@ -84,8 +84,6 @@ export class DirectoryAccess {
   #isWatching = false;
   #timer: NodeJS.Timeout | undefined;
   #upkeepTimer: NodeJS.Timeout | undefined;
-  /** Whether a process that sets more options was waiting at the last {@link alert}. */
-  #hasBetterRival = false;
   #handedOverAtMs = Number.NEGATIVE_INFINITY;
   #alertedAtMs = Number.NEGATIVE_INFINITY;
   #tookOverAtMs = Number.NEGATIVE_INFINITY;
@@ -204,7 +202,6 @@ export class DirectoryAccess {
   /** A connection has closed, so the lock may become free at any moment. */
   alert(): void {
     this.#alertedAtMs = native.boottimeMs();
-    this.#hasBetterRival = this.#isWatching && this.#optionWatch.betterHolder() !== undefined;
     this.#schedule();
   }
 
@@ -223,9 +220,10 @@ export class DirectoryAccess {
 
   #tryLock(): void {
     const isOpen = this.#hasReachedSocket && this.#user.hasData();
-    const yields = (!isOpen || this.#hasBetterRival) && native.boottimeMs() - this.#alertedAtMs < YIELD_MS;
+    const yields = !isOpen && native.boottimeMs() - this.#alertedAtMs < YIELD_MS;
     try {
       if (yields || !this.#tryAcquire()) this.#schedule();
+      else if (isOpen && this.#optionWatch.beginHandOver()) this.#passOn();
       else if (isOpen) this.takingOver = this.#takeOver();
       else {
         this.#giveUp();
@@ -244,6 +242,13 @@ export class DirectoryAccess {
     lock.checkDirectory();
     if (!lock.tryAcquire()) this.#declined = undefined;
     return lock.isHeld;
+  }
+
+  /** W7: this process has won the race for the lock, but a process that sets more options waits as well. */
+  #passOn(): void {
+    this.#lock = this.#lock?.unlock({ hasServed: false });
+    this.#handedOverAtMs = native.boottimeMs();
+    this.#schedule();
   }
 
   #giveUp(): void {
@@ -293,7 +298,7 @@ export class DirectoryAccess {
     const { count = 0, code: before } = this.#declined ?? {};
     const retryAtMs = native.boottimeMs() + backoffMs(count, RETRY_PAUSES);
     this.#declined = { count: count + 1, code, retryAtMs };
-    this.#lock = this.#lock?.unlock();
+    this.#lock = this.#lock?.unlock({ hasServed: false });
     if (code !== before) this.#user.onDeclined(failure);
   }
 
@@ -357,7 +362,7 @@ export class DirectoryAccess {
   async #handOver(member: StoredIdentity): Promise<void> {
     try {
       await this.#user.handOver(member);
-      this.#lock = this.#lock?.unlock();
+      this.#lock = this.#lock?.unlock({ hasServed: true });
       this.#handedOverAtMs = native.boottimeMs();
     } catch (error) {
       this.#user.onError(failureOf(error));

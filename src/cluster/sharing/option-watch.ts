@@ -15,7 +15,7 @@ import { otherProcesses, ownFile, processesFolder } from './presence.js';
 
 const PREFIX = 'options-';
 /** Each hand-over pauses the writes. So a process that has not taken the lock, or has lost it again, rarely gets another one. */
-const HAND_OVER_PAUSES = { minMs: 10_000, maxMs: 3_600_000 } as const;
+const HAND_OVER_PAUSES = { minMs: 2_000, maxMs: 3_600_000 } as const;
 
 /** What a process tells the others of its directory. */
 interface Published {
@@ -100,7 +100,7 @@ export class OptionWatch {
   }
 
   /** Returns the waiting process that should have the lock rather than this one, if there is any. */
-  betterHolder(): string | undefined {
+  #betterHolder(): string | undefined {
     const wasInForce = (name: string, digest?: string) => this.#wasInForce.has(`${name}=${digest}`);
     const isBetter = ({ isOpen, options }: Published) =>
       isOpen && shouldReplace(this.#own.options, options, wasInForce);
@@ -109,7 +109,7 @@ export class OptionWatch {
 
   /** Returns whether this process should hand the lock over now, and if so counts that as an attempt. */
   beginHandOver(): boolean {
-    const [to, nowMs] = [this.betterHolder(), native.boottimeMs()];
+    const [to, nowMs] = [this.#betterHolder(), native.boottimeMs()];
     const { count = 0, retryAtMs = 0 } = this.#lastHandOver?.to === to ? (this.#lastHandOver ?? {}) : {};
     if (to === undefined || nowMs < retryAtMs) return false;
     this.#lastHandOver = { to, count: count + 1, retryAtMs: nowMs + backoffMs(count, HAND_OVER_PAUSES) };
