@@ -14,7 +14,7 @@ import { openPrivateSync } from './private-files.js';
 
 const ROOT = 0;
 /** What every start of a store opens. The rest of `dir` may belong to anyone, as with `dir: '.'` or `lost+found`. */
-const STORE_ENTRY = /^(lock|identity|processes|shard-\d+)$/;
+const STORE_ENTRY = /^(lock|identity|served|processes|shard-\d+)$/;
 
 /**
  * Whether the user `writer` may add private files next to a file of the user `owner`. Root can open any file, so its files

@@ -226,6 +226,8 @@ async function continueAs(next: WorkerSetup, prepared: Prepared | undefined): Pr
     else {
       setup = { ...next, respPort: setup.respPort };
       settings = setup.settings;
+      await servedTime?.close();
+      servedTime = undefined;
       identity?.close(true);
       identity = prepared?.identity;
       const kept = previous.kept.map((shard, at) => ({ ...shard, opened: prepared?.logs[at] }));
