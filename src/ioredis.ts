@@ -3,7 +3,7 @@ import { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { Redis, type RedisOptions } from 'ioredis';
 import { clearTimeout, setTimeout } from './base/timers.js';
-import { checkStore, isFinalFailure, RETRY_STEP_MS, retryDelayMs } from './open/store-clients.js';
+import { connectorOf, isFinalFailure, RETRY_STEP_MS, retryDelayMs } from './open/store-clients.js';
 import type { Store } from './store.js';
 
 /** The options that connect an ioredis client to a store. Their types fit ioredis 5 and 6. */
@@ -20,7 +20,8 @@ export interface StoreConnectionOptions {
  * Returns a client of the installed ioredis, version 5 or 6, for a store. Its connection is a stream in memory, and
  * its commands run on this thread. For a light client, the connection is a socket to one of its addresses.
  *
- * `duplicate()` opens another connection to the store. All clients end when the store is closed.
+ * `duplicate()` opens another connection to the store. `store.close()` finishes the pending commands of all clients, and then
+ * ends them.
  *
  * @param options - Options of ioredis, such as `keyPrefix`. Addresses are ignored.
  * @throws TypeError if `store` is not a store.
@@ -59,10 +60,10 @@ function yieldAfterEnd(client: Redis, store: Store): Redis {
  * const connection = redisOptions(store); // for BullMQ: new Queue('mail', { connection })
  */
 export function redisOptions(store: Store): StoreConnectionOptions {
-  checkStore(store);
+  const connect = connectorOf(store);
   class Connector extends StoreConnector {
     constructor(options: RedisOptions) {
-      super(store, options);
+      super(store, connect, options);
     }
   }
   return {
@@ -74,14 +75,16 @@ export function redisOptions(store: Store): StoreConnectionOptions {
 /** The connector of one client. It does not extend a class of ioredis, so that it works with every copy of it. */
 class StoreConnector {
   readonly #store: Store;
+  readonly #connect: () => Promise<Duplex>;
   readonly #options: RedisOptions;
   #stream: Duplex | undefined;
   #isWanted = false;
   /** ioredis emits this error if `connect` returns a destroyed stream. */
   firstError: unknown;
 
-  constructor(store: Store, options: RedisOptions) {
+  constructor(store: Store, connect: () => Promise<Duplex>, options: RedisOptions) {
     this.#store = store;
+    this.#connect = connect;
     this.#options = options;
   }
 
@@ -93,7 +96,7 @@ class StoreConnector {
   async connect(): Promise<Duplex> {
     this.#isWanted = true;
     this.firstError = undefined;
-    this.#stream = await this.#store.connectClient().catch(this.#failedStream).finally(this.#deferErrors);
+    this.#stream = await this.#connect().catch(this.#failedStream).finally(this.#deferErrors);
     this.#stream.once('close', this.#deferErrors);
     if (!this.#isWanted) this.#stream.destroy();
     return this.#stream;

@@ -8,7 +8,7 @@
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { setTimeout } from './base/timers.js';
-import { checkStore, isFinalFailure, RETRY_STEP_MS, retryDelayMs } from './open/store-clients.js';
+import { connectorOf, isFinalFailure, RETRY_STEP_MS, retryDelayMs } from './open/store-clients.js';
 import { array, bulk, error, OK } from './resp-codec/encode.js';
 import { ReplySplitter } from './resp-codec/reply-splitter.js';
 import type { Store } from './store.js';
@@ -47,21 +47,21 @@ export interface StoreSocketOptions {
  * stream in memory, and its commands run on this thread. For a light client, the connection is a socket to one of its
  * addresses. Do not combine it with `url`, `socket.path` or `socket.tls`.
  *
- * `duplicate()` opens another connection to the store. After the store has closed, the commands of its clients reject,
- * and idle clients do not keep the process alive.
+ * `duplicate()` opens another connection to the store. `store.close()` finishes the pending commands of all clients. Later
+ * commands reject, and idle clients do not keep the process alive.
  *
  * @throws TypeError if `store` is not a store.
  * @example
  * const socket = socketOptions(store); // for node-redis: createClient({ socket })
  */
 export function socketOptions(store: Store): StoreSocketOptions {
-  checkStore(store);
+  const open = connectorOf(store, { followsRestarts: true });
   const options: StoreSocketOptions = {
     port: 0,
     tls: false,
     lookup: () => {},
     construct(this: Socket, done) {
-      connect(this, store);
+      connect(this, store, open);
       done();
     },
     reconnectStrategy(retries, cause) {
@@ -72,7 +72,7 @@ export function socketOptions(store: Store): StoreSocketOptions {
 }
 
 /** Replaces the network of `socket` by a connection to `store`. The socket emits `connect` or `error`, as usual. */
-function connect(socket: Socket, store: Store): void {
+function connect(socket: Socket, store: Store, open: () => Promise<Duplex>): void {
   // With a `path`, Node.js is already connecting, and would fail an assertion when it finds the flag below cleared.
   if (Reflect.get(socket, '_handle')?.constructor.name === 'Pipe') {
     socket.destroy(new TypeError('socketOptions(store) cannot be combined with a path; remove socket.path'));
@@ -81,7 +81,7 @@ function connect(socket: Socket, store: Store): void {
   // A library can add an IP address as `host`, which needs no `lookup`. Node.js dials it only while this flag is set.
   Object.assign(socket, { connecting: false });
   socket._read = () => {};
-  store.connectClient().then(
+  open().then(
     (stream) => (socket.destroyed ? stream.destroy() : new Bridge(socket, stream, store).start()),
     (error) => socket.destroy(error),
   );
@@ -129,8 +129,7 @@ class Bridge {
 
   #write(bytes: Buffer, done: () => void): void {
     this.#restartIdleTimer();
-    this.#requests.push(bytes);
-    const requests = completeOf(this.#requests);
+    const requests = this.#requests.split(bytes);
     if (this.#isRefusing) {
       // A shutdown that closes the store before its clients must not fail.
       const replies = requests.map((request) => (QUIT.equals(request) ? OK : CLOSED));
@@ -148,10 +147,9 @@ class Bridge {
   /** Passes on only complete replies, because the error replies of `#end` cannot follow a part of one. */
   #receive(bytes: Buffer): void {
     this.#restartIdleTimer();
-    this.#replies.push(bytes);
     let replies: Buffer[];
     try {
-      replies = completeOf(this.#replies);
+      replies = this.#replies.split(bytes);
     } catch (error) {
       this.#socket.destroy(error as Error);
       return;
@@ -176,10 +174,4 @@ class Bridge {
 
 function bytesOf({ chunk, encoding }: { chunk: string | Buffer; encoding: BufferEncoding }): Buffer {
   return typeof chunk === 'string' ? Buffer.from(chunk, encoding) : chunk;
-}
-
-function completeOf(splitter: ReplySplitter): Buffer[] {
-  const complete: Buffer[] = [];
-  for (let next = splitter.next(); next !== undefined; next = splitter.next()) complete.push(next);
-  return complete;
 }

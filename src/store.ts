@@ -33,6 +33,7 @@ import { unknownName } from './option-checks.js';
 import type { StoreServices } from './resp/client.js';
 import type { StoreConfig } from './resp/commands/config.js';
 import type { RespAddress } from './resp/server/endpoint.js';
+import type { InProcessClients } from './resp/server/in-process-clients.js';
 import { RedisClients } from './resp/server/redis-clients.js';
 import type { AclSetup } from './resp/users/setup.js';
 import type { CertificateStatus, StoreStatus } from './status/status.js';
@@ -357,9 +358,9 @@ export class Store extends ServerCommands implements AsyncDisposable {
   }
 
   /**
-   * Closes the store: transfers leadership, waits up to 3 seconds for pending calls, disconnects Redis
-   * clients, and releases all threads, sockets, timers and files. Further calls reject with `CLOSED`. Never rejects. Can be called
-   * several times.
+   * Closes the store: transfers leadership, waits up to 3 seconds for pending calls, finishes the commands that
+   * Redis clients in this process have already been given, disconnects all Redis clients, and releases all threads,
+   * sockets, timers and files. Further calls reject with `CLOSED`. Never rejects. Can be called several times.
    *
    * A member passes its vote to a second process with its name. Without one, a member with `dir` keeps its vote for its next
    * start. A member without `dir` returns its vote, so that the others need a smaller majority. If this is not complete
@@ -376,7 +377,7 @@ export class Store extends ServerCommands implements AsyncDisposable {
   #close(): Promise<void> {
     for (const source of this.#tls) source.close();
     for (const commands of [this, this.bytes]) commands[COMPUTATIONS].close(storeClosed());
-    const others = [this.#resp.endpoint?.close(), this.#saves.close(storeClosed())];
+    const others = [this.#resp.close(), this.#saves.close(storeClosed())];
     const all = Promise.all([...others, this.#feeds.close(), this.upstream.close(storeClosed())]);
     return this.#engine.close(all);
   }
@@ -405,11 +406,16 @@ export class Store extends ServerCommands implements AsyncDisposable {
     return this.#resp.listen(config, acl);
   }
 
-  /** @internal Opens a connection for a Redis client of this thread. */
-  connectClient(): Promise<Duplex> {
-    return this.#unlessClosed(
-      async () => this.#engine.remote?.dial() ?? trackConnect(this.#resp.use((resp) => resp.connect())),
-    );
+  /** @internal Opens a connection for a Redis client of this thread. For `wantsGoodbye`, see `RemoteData.dial`. */
+  async connectClient(wantsGoodbye = false): Promise<Duplex> {
+    if (!this.#resp.acceptsConnections) throw storeClosed();
+    this.#checkNotFaulted();
+    return this.#engine.remote?.dial(wantsGoodbye) ?? trackConnect(this.#resp.connect());
+  }
+
+  /** @internal Returns the connections that {@link close} drains, and how long their commands may wait for a peer. */
+  inProcessClients(): { clients: InProcessClients; timeoutMs: number } {
+    return { clients: this.#resp.inProcess, timeoutMs: this.#timeoutMs };
   }
 
   /** @internal Whether {@link close} was called. */

@@ -151,8 +151,11 @@ export interface Cluster {
 export interface RemoteData {
   /** The number of open connections for calls. */
   readonly connections: number;
-  /** Opens a further socket to that process, for a Redis client of the application. */
-  dial(): Promise<Duplex>;
+  /**
+   * Opens a further socket to that process, for a Redis client of the application. With `wantsGoodbye`, a peer sends
+   * `GOODBYE` before it closes the socket.
+   */
+  dial(wantsGoodbye: boolean): Promise<Duplex>;
   /** Returns the source of messages and, if that process keeps a history of changed keys, the source of those. */
   sources(): Pick<Sources, 'messages'> & Partial<Sources>;
 }

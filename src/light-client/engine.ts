@@ -43,7 +43,7 @@ export class LightEngine implements Engine, RemoteData {
   readonly #options: ConnectOptions;
   readonly #client: LightClient;
   readonly #waits: Waits;
-  /** The connections of `holdfast/ioredis`. */
+  /** The connections of Redis clients. */
   readonly #sockets = new Set<Socket>();
 
   constructor(options: ConnectOptions, events: EventEmitter<StoreEvents>) {
@@ -62,7 +62,7 @@ export class LightEngine implements Engine, RemoteData {
     return this.#client.connections;
   }
 
-  async dial(): Promise<Socket> {
+  async dial(wantsGoodbye: boolean): Promise<Socket> {
     const { address } = this.#client;
     const socket = dial(address, this.#options.tls);
     this.#sockets.add(socket);
@@ -70,7 +70,7 @@ export class LightEngine implements Engine, RemoteData {
     if (this.#options.auth.length > 0) await prepare(socket, this.#options.auth, 'username and password');
     // The port may have the option `cluster`. The reply also proves that the peer is there: a Redis client that received
     // the socket earlier would take it for connected, and send its queued commands only to lose them.
-    await prepare(socket, ['HOLDFAST.FORWARD'], 'the connection');
+    await prepare(socket, ['HOLDFAST.FORWARD', ...(wantsGoodbye ? ['GOODBYE'] : [])], 'the connection');
     return socket;
   }
 

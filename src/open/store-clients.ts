@@ -2,7 +2,10 @@
 // The store imports this module with its first client. Node remembers a failed import, so a lack of descriptors at
 // that moment would refuse all later clients.
 import '../resp/server/endpoint.js';
+import type { Duplex } from 'node:stream';
 import { codeOf, isMisuse } from '../base/kinds.js';
+import { relay } from '../light-client/relay.js';
+import { MemorySocket } from '../resp/server/memory-socket.js';
 import type { Store } from '../store.js';
 
 /** The delay before a reconnect grows by this time with each attempt, up to the maximum. */
@@ -14,11 +17,24 @@ export function retryDelayMs(attempts: number): number {
   return Math.min(attempts * RETRY_STEP_MS, RETRY_MS_MAX);
 }
 
-/** Throws a `TypeError` if `store` is not a store. It can come from another copy of holdfast, with another class. */
-export function checkStore(store: Store): void {
+/**
+ * Returns a function that opens a connection to `store`, whose commands `close()` will finish.
+ *
+ * With `followsRestarts`, the connection of a light client moves to the next peer when its peer closes. node-redis needs
+ * that, because it rejects pending commands after a disconnect. ioredis resends them itself, and has to see the
+ * reconnect: it assumes that a script stays loaded for the life of a connection.
+ *
+ * @throws TypeError if `store` is not a store. It can come from another copy of holdfast, with another class.
+ */
+export function connectorOf(store: Store, { followsRestarts = false } = {}): () => Promise<Duplex> {
   if (typeof store?.connectClient !== 'function') {
     throw new TypeError('store must be the result of `await open()`');
   }
+  const { clients, timeoutMs } = store.inProcessClients();
+  const dial = () => store.connectClient(followsRestarts);
+  const inMemory = (stream: Duplex) =>
+    stream instanceof MemorySocket ? stream : relay(stream, { dial, timeoutMs });
+  return () => clients.addPending(dial().then(inMemory));
 }
 
 /** Whether no further attempt to connect to `store` can succeed, after one has failed with `error`. */

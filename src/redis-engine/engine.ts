@@ -69,7 +69,7 @@ export class RedisEngine implements Engine, RemoteData {
   async close(others: Promise<unknown>): Promise<void> {
     const closed = storeClosed();
     this.#waits.refuse(closed);
-    await Promise.all([this.#servers.close(closed), others]);
+    await this.#servers.close(closed, others);
   }
 
   async #discover(): Promise<void> {

@@ -110,13 +110,15 @@ export class RedisServers {
     }
   }
 
-  /** Rejects further calls, and waits for the pending ones. Then it closes all connections. */
-  async close(error: HoldfastError): Promise<void> {
+  /** Rejects further calls, and waits for the pending ones and for `others`. Then it closes all connections. */
+  async close(error: HoldfastError, others: Promise<unknown>): Promise<void> {
     this.#refusal = error;
     await within(
       this.#idle.until(() => this.#pendingCalls === 0),
       limits.closeDrainMs,
     );
+    // The Redis clients of the application use borrowed connections until they are drained.
+    await others;
     this.#closed.abort();
     await Promise.all([...this.#byLabel.values()].map((server) => server.close()));
   }

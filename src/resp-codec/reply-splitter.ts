@@ -63,7 +63,7 @@ export class ReplySplitter {
   }
 
   /**
-   * Returns the next complete reply as a view, which is valid until the next `push`. Returns `undefined` if it is not
+   * Returns the next complete reply as a view, whose bytes are never overwritten. Returns `undefined` if it is not
    * complete.
    *
    * @throws HoldfastError `PROTOCOL` if the bytes are no reply, or exceed a limit. The splitter cannot be used any more.
@@ -75,6 +75,14 @@ export class ReplySplitter {
     this.#start = this.#next;
     this.#items = 1;
     return reply;
+  }
+
+  /** Adds received bytes as {@link push} does, and returns the replies that are now complete. Throws as {@link next}. */
+  split(piece: Buffer): Buffer[] {
+    this.push(piece);
+    const replies: Buffer[] = [];
+    for (let reply = this.next(); reply !== undefined; reply = this.next()) replies.push(reply);
+    return replies;
   }
 
   /** The capacity at least doubles, so that the bytes of a long reply are copied only a few times. */

@@ -69,6 +69,8 @@ interface ClientOrigin {
   isInProcess: boolean;
   /** False for an in-process client, and on the Unix domain socket. */
   usesPort: boolean;
+  /** Whether it has sent `HOLDFAST.FORWARD GOODBYE`. */
+  wantsGoodbye: boolean;
 }
 
 /** What `CLIENT REPLY`, `CLIENT NO-EVICT`, `CLIENT NO-TOUCH` and `SCRIPT DEBUG` set. */
@@ -169,7 +171,12 @@ export class Client {
   /** Increases with each connection. */
   readonly id: number;
   readonly info: ClientInfo;
-  readonly origin: ClientOrigin = { isRemote: false, isInProcess: false, usesPort: false };
+  readonly origin: ClientOrigin = {
+    isRemote: false,
+    isInProcess: false,
+    usesPort: false,
+    wantsGoodbye: false,
+  };
   connection!: ClientConnection;
 
   // A client sets these with `HELLO`, `AUTH`, `SELECT` and `CLIENT`.

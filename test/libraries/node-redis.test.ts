@@ -65,7 +65,7 @@ test.each(['path', 'port'])(
     const [host, port] = connect.split(':');
     const resp = kind === 'path' ? { path: connect } : { host, port: Number(port) };
     const peer = closing(await open({ resp }));
-    const store = closing(await open({ connect }));
+    const store = closing(await open({ connect, timeoutMs: 200 }));
     const client = await connected((VERSIONS['redis-4'] as Create)(store));
     const ioredis = createRedis(store).on('error', () => {});
     await ioredis.ping();

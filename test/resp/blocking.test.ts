@@ -362,14 +362,14 @@ describe.each(DEPLOYMENTS)('%s', { timeout: 60_000 }, (_, deploy) => {
 });
 
 describe('a store that closes', () => {
-  test('sends an error to blocked clients at once', async () => {
+  test('disconnects blocked clients immediately and without a reply, as Redis does', async () => {
     const store = await open({ resp });
     const client = await RawClient.connect(store.respAddress);
     client.command('BLPOP', 'q', '0');
     await expect.poll(async () => (await store.metrics()).clients?.blocked, { timeout: 10_000 }).toBe(1);
     const startMs = performance.now();
     await store.close();
-    expect(await client.rest()).toMatch(/^-CLUSTERDOWN .*closed\r\n$/);
+    expect(await client.rest()).toBe('');
     expect(performance.now() - startMs).toBeLessThan(3_000);
   });
 });

@@ -63,10 +63,13 @@ function select([, index]: readonly Buffer[], client: Client): string {
 /**
  * Turns off `MOVED` for a connection. A light client opens such connections for `holdfast/ioredis`. With `UNORDERED`,
  * requests for different shards run in parallel. A restore would otherwise need a log entry for nearly each key.
+ * With `GOODBYE`, the server announces the end of the connection as it does to a light client.
  */
 function forward([, ...options]: readonly Buffer[], client: Client): string {
-  if (options.some((option) => nameOf(option) !== 'UNORDERED')) return SYNTAX_ERROR;
-  client.cluster.isUnordered = options.length > 0;
+  const names = options.map(nameOf);
+  if (names.some((name) => name !== 'UNORDERED' && name !== 'GOODBYE')) return SYNTAX_ERROR;
+  client.origin.wantsGoodbye = names.includes('GOODBYE');
+  client.cluster.isUnordered = names.includes('UNORDERED');
   client.cluster.isEnabled = false;
   return encode.OK;
 }

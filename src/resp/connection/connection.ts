@@ -90,7 +90,7 @@ export class Connection implements ClientConnection {
   }
 
   /** Accepts no further requests. Resolves when the replies are sent and the socket is closed. */
-  finish(error: HoldfastError): Promise<void> {
+  close(error: HoldfastError): Promise<void> {
     return new Promise((resolve) => {
       this.onClose(resolve);
       this.#deferred = undefined;
@@ -122,6 +122,12 @@ export class Connection implements ClientConnection {
 
   get isBusy(): boolean {
     return this.#pendingCount > 0 || this.#deferred !== undefined || this.#hasWaits;
+  }
+
+  /** Whether a request has no reply yet, although it does not wait for another client. */
+  get isWorking(): boolean {
+    if (this.#socket.destroyed || this.#dispatcher.awaitsClients) return false;
+    return this.isBusy || this.#isYielding || this.#socket.readableLength > 0 || this.outputBytes > 0;
   }
 
   get inputBytes(): number {

@@ -113,7 +113,7 @@ export class Dispatcher {
 
   /** The last message to the client. */
   get farewell(): string {
-    return this.client.protocol === 0 ? GOODBYE : '';
+    return this.client.protocol === 0 || this.client.origin.wantsGoodbye ? GOODBYE : '';
   }
 
   /** Whether the client waits for a blocking command. No other request runs meanwhile. */
@@ -135,9 +135,13 @@ export class Dispatcher {
     this.waits.cancel();
   }
 
-  /** Ends the waits of the client with an error. */
+  /**
+   * Ends the waits of the client because the store closes. A client on a socket receives no reply to its blocked command,
+   * as when Redis shuts down, so it sends the command again after it has reconnected. The others receive `error`.
+   */
   stopWaiting(error: HoldfastError): void {
-    this.#blocked?.stop(error);
+    if (this.client.origin.isInProcess) this.#blocked?.stop(error);
+    else this.#blocked?.cancel();
     this.waits.stop(error);
   }
 

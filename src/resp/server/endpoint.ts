@@ -172,17 +172,22 @@ export class Endpoint {
   /** Opens an in-process connection, and returns the end of the client. */
   connect(): Duplex {
     const [client, server] = MemorySocket.pair();
-    this.#server.accept(server, `in-process:${++this.#connections}`, 'in-process:0', 'in-process');
+    const remote = `in-process:${++this.#connections}`;
+    client.server = this.#server.accept(server, remote, 'in-process:0', 'in-process');
     return client;
   }
 
-  /** Closes all connections after their last reply, and stops the worker. Never rejects. */
-  async close(): Promise<void> {
+  /**
+   * Closes all connections after their last reply, and stops the worker. In-process connections accept requests until
+   * `drained` resolves. Never rejects.
+   */
+  async close(drained?: Promise<void>): Promise<void> {
     this.#isClosed = true;
     clearTimeout(this.#retry);
     // This peer can lead for a while longer, and no client may be sent to its closed port.
     if (this.address !== undefined) this.#cluster?.announceResp(undefined);
-    await Promise.allSettled([this.#server.close(), this.#link?.call('close')]);
+    const closeServer = () => this.#server.close();
+    await Promise.allSettled([drained?.then(closeServer) ?? closeServer(), this.#link?.call('close')]);
     await this.#worker?.terminate();
   }
 }

@@ -4,8 +4,18 @@ import { nextTick, setImmediate } from '../../base/timers.js';
 /** Unread bytes above which the other end waits. */
 const BUFFERED_BYTES_MAX = 64 * 1024;
 
+/** The code that serves a connection, as `InProcessClients` sees it while the store closes. */
+export interface SocketServer {
+  /** Whether a request has no reply yet, although it does not wait for another client. */
+  readonly isWorking: boolean;
+  /** Closes the connection after its last reply. Missing if the server of the store does that itself. */
+  finish?(): Promise<void>;
+}
+
 /** One end of a connection within one thread. It has backpressure, and can be half closed, as a socket. */
 export class MemorySocket extends Duplex {
+  /** Set on the end of a client. */
+  server: SocketServer | undefined;
   readonly #defer: (work: () => void) => void;
   #other: MemorySocket = this;
   /** Written pieces that the other end has not received. */
@@ -15,6 +25,7 @@ export class MemorySocket extends Duplex {
   #isOtherFull = false;
   /** The callback of a write that waits for capacity. */
   #onCapacity: (() => void) | undefined;
+  #isHolding = false;
 
   /** Returns the ends of a client and a server. */
   static pair(): readonly [client: MemorySocket, server: MemorySocket] {
@@ -32,7 +43,7 @@ export class MemorySocket extends Duplex {
   }
 
   override _write(piece: Buffer, _: BufferEncoding, done: () => void): void {
-    if (this.#unsent.push(piece) === 1) this.#defer(() => this.#send());
+    if (this.#unsent.push(piece) === 1) this.#defer(() => this.#isHolding || this.flush());
     this.#unsentBytes += piece.length;
     this.#onCapacity = done;
     this.#continueWriting();
@@ -45,6 +56,7 @@ export class MemorySocket extends Duplex {
 
   override _final(done: () => void): void {
     this.#defer(() => {
+      this.flush();
       this.#other.push(null);
       done();
     });
@@ -60,7 +72,26 @@ export class MemorySocket extends Duplex {
     done(error);
   }
 
-  #send(): void {
+  /** The number of written bytes that the other end has not received. */
+  get unsentBytes(): number {
+    return this.#unsentBytes;
+  }
+
+  /** From now on, accepts writes without backpressure, and keeps them until {@link flush} is called. */
+  holdWrites(): void {
+    this.#isHolding = true;
+    this.#continueWriting();
+  }
+
+  /** Undoes {@link holdWrites}. */
+  releaseWrites(): void {
+    this.#isHolding = false;
+    this.#defer(() => this.flush());
+  }
+
+  /** Delivers the written bytes to the other end immediately. */
+  flush(): void {
+    if (this.#unsent.length === 0) return;
     const bytes = Buffer.concat(this.#unsent);
     this.#unsent = [];
     this.#unsentBytes = 0;
@@ -73,7 +104,7 @@ export class MemorySocket extends Duplex {
   }
 
   #continueWriting(): void {
-    if (this.#isOtherFull || this.#unsentBytes >= BUFFERED_BYTES_MAX) return;
+    if (!this.#isHolding && (this.#isOtherFull || this.#unsentBytes >= BUFFERED_BYTES_MAX)) return;
     const done = this.#onCapacity;
     this.#onCapacity = undefined;
     done?.();

@@ -1,4 +1,5 @@
 import type { EventEmitter } from 'node:events';
+import type { Duplex } from 'node:stream';
 import { messageOf } from '../../base/kinds.js';
 import type { Cluster, LocalData } from '../../engine/engine.js';
 import { HoldfastError, storeClosed } from '../../errors.js';
@@ -7,6 +8,7 @@ import type { StoreServices } from '../client.js';
 import type { StoreConfig } from '../commands/config.js';
 import type { AclSetup } from '../users/setup.js';
 import type { Endpoint } from './endpoint.js';
+import { InProcessClients } from './in-process-clients.js';
 
 /** What {@link RedisClients} needs of its store. */
 export interface RedisClientsDeps {
@@ -24,6 +26,7 @@ export class RedisClients {
   readonly #deps: RedisClientsDeps;
   #config: StoreConfig | undefined;
   #acl: AclSetup | undefined;
+  #inProcess: InProcessClients | undefined;
 
   constructor(deps: RedisClientsDeps) {
     this.#deps = deps;
@@ -59,11 +62,42 @@ export class RedisClients {
   }
 
   /** Calls `work` with the endpoint. Rejects with `CLOSED` if the store closes while the code is loaded. */
-  async use<T>(work: (endpoint: Endpoint) => T): Promise<T> {
+  use<T>(work: (endpoint: Endpoint) => T): Promise<T> {
+    return this.#use(work, () => !this.#deps.store.isClosed);
+  }
+
+  /** The connections of ioredis and node-redis. If this is never read, `close()` does not wait for such clients. */
+  get inProcess(): InProcessClients {
+    this.#inProcess ??= new InProcessClients();
+    return this.#inProcess;
+  }
+
+  /** A client that was created just before `close()` may still connect, and send its queued commands. */
+  get acceptsConnections(): boolean {
+    return !this.#deps.store.isClosed || this.#inProcess?.isDraining === true;
+  }
+
+  /** Opens an in-process connection, and returns the end of the client. */
+  connect(): Promise<Duplex> {
+    return this.#use(
+      (endpoint) => endpoint.connect(),
+      () => this.acceptsConnections,
+    );
+  }
+
+  /** Finishes the commands of all clients, and disconnects them. Never rejects. */
+  async close(): Promise<void> {
+    const drained = this.#inProcess?.drain();
+    // The first connection may create the endpoint while the clients are drained.
+    if (this.endpoint === undefined) await drained;
+    await this.endpoint?.close(drained);
+  }
+
+  async #use<T>(work: (endpoint: Endpoint) => T, isAllowed: () => boolean): Promise<T> {
     const { Endpoint } = await import('./endpoint.js');
     const { settingsOf } = await import('../commands/config.js');
     const { store, cluster, startedAtMs, data } = this.#deps;
-    if (store.isClosed) throw storeClosed();
+    if (!isAllowed()) throw storeClosed();
     this.endpoint ??= new Endpoint(data(), cluster, store.services(), {
       startedAtMs,
       keyspaces: data().keyspaces,

@@ -77,7 +77,7 @@ export class RespServer {
   /** Accepts no further requests. Closes the connections after their last reply, but after `respCloseMs` at the latest. */
   async close(): Promise<void> {
     const closed = storeClosed();
-    const finishing = [...this.#clients.values()].map(({ connection }) => connection.finish(closed));
+    const finishing = [...this.#clients.values()].map(({ connection }) => connection.close(closed));
     await within(Promise.all(finishing), limits.respCloseMs);
     for (const { connection } of this.#clients.values()) connection.destroy();
   }
@@ -117,7 +117,7 @@ export class RespServer {
 
   /**
    * Serves a client. `remote` and `local` are its addresses in `CLIENT LIST`. With `dispatcherOf`, a store for tests
-   * sees each request before it runs.
+   * sees each request before it runs. Returns `undefined` if the client is refused.
    */
   accept(
     socket: Duplex,
@@ -125,14 +125,14 @@ export class RespServer {
     local: string,
     origin: Origin,
     dispatcherOf = plainDispatcher,
-  ): void {
+  ): Connection | undefined {
     const { counters } = this.#dependencies;
     const refusal = this.#refusalOf(remote, origin);
     if (refusal !== undefined) {
       counters.add('connectionsRejected', 1);
       socket.on('error', () => socket.destroy());
       socket.end(refusal, () => socket.destroy());
-      return;
+      return undefined;
     }
     counters.add('connectedClients', 1);
     counters.add('connectionsReceived', 1);
@@ -160,8 +160,10 @@ export class RespServer {
         this.#limits.clientsChanged();
       },
     };
-    this.#clients.set(id, Object.assign(client, { connection: new Connection(socket, dispatcher, events) }));
+    const connection = new Connection(socket, dispatcher, events);
+    this.#clients.set(id, Object.assign(client, { connection }));
     this.#limits.clientsChanged();
+    return connection;
   }
 
   /** Returns the error reply for a client that may not connect. A full port must not lock out the application itself. */

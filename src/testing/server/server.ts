@@ -5,6 +5,7 @@ import type { Client, ServerContext, Settings } from '../../resp/client.js';
 import { sharedClientSettings } from '../../resp/client-settings.js';
 import { allSettings, applySettings, settingsOf } from '../../resp/commands/config.js';
 import { endPause } from '../../resp/commands/pause.js';
+import { InProcessClients } from '../../resp/server/in-process-clients.js';
 import { MemorySocket } from '../../resp/server/memory-socket.js';
 import { RespServer } from '../../resp/server/server.js';
 import { SharedCounters } from '../../resp/shared/shared-counters.js';
@@ -44,6 +45,7 @@ export class TestServer {
   readonly #options: CheckedTestOptions;
   readonly #server: RespServer;
   readonly #sessions = new Map<Client, Session>();
+  readonly #clientEnds = new InProcessClients();
   #connections = 0;
   #isDown = false;
   #closedReply: string | undefined;
@@ -81,11 +83,12 @@ export class TestServer {
     if (this.#isDown) return undefined;
     const [clientEnd, serverEnd] = MemorySocket.pair();
     const remote = `127.0.0.1:${CLIENT_PORT_MIN + (this.#connections++ % CLIENT_PORTS)}`;
-    this.#server.accept(serverEnd, remote, formatAddress(address), 'loopback', (client, server) => {
+    const local = formatAddress(address);
+    clientEnd.server = this.#server.accept(serverEnd, remote, local, 'loopback', (client, server) => {
       serverEnd.once('close', () => this.#sessions.delete(client));
       return this.#dispatcherOf(client, server, address);
     });
-    return clientEnd;
+    return this.#clientEnds.add(clientEnd);
   }
 
   /** While the server is down, it has no connections and refuses new ones. */
@@ -129,6 +132,12 @@ export class TestServer {
     const changes = [...settings].filter(([name, value]) => present.get(name) !== value);
     // The keyspace changes at once, and the other settings before the next request. Only a closed store can fail.
     applySettings(new Map(changes), server).catch(() => {});
+  }
+
+  /** Finishes the commands that the clients have already been given. No fault delays them any longer. */
+  drain(): Promise<void> {
+    if (!this.#isDown) this.endFaults();
+    return this.#clientEnds.drain();
   }
 
   /** Stops serving. Clients stay connected, and receive `reply` for each further request. */

@@ -78,6 +78,7 @@ export class TestRedis implements AsyncDisposable {
   readonly #options: CheckedTestOptions;
   readonly #server: TestServer;
   readonly #route: StoreRoute;
+  #closing: Promise<void> | undefined;
 
   /** @internal Use {@link testRedis}. Only the store of a set-up file has `defaultPatterns`. */
   constructor(options: TestRedisOptions, defaultPatterns?: () => readonly AddressPattern[]) {
@@ -287,7 +288,8 @@ export class TestRedis implements AsyncDisposable {
   }
 
   /**
-   * Frees the store, and restores the `Date` of the test. Never rejects. Can be called several times.
+   * Finishes the commands that clients have already been given, frees the store, and restores the `Date` of the test.
+   * Never rejects. Can be called several times.
    *
    * Clients are not disconnected, because they would reconnect forever and keep the process alive. They receive an error
    * for each further command except `QUIT`. New connections to its addresses are refused, unless another store has them.
@@ -299,7 +301,9 @@ export class TestRedis implements AsyncDisposable {
   close(): Promise<void> {
     if (this.#route.isDefault)
       throw new TypeError('the set-up file closes the store of currentRedis(); to empty it, call reset()');
-    return this.closeWith(encode.error(`ERR ${CLOSED}`));
+    if (this.client.isClosed) return this.client.close();
+    this.#closing ??= this.#server.drain().then(() => this.closeWith(encode.error(`ERR ${CLOSED}`)));
+    return this.#closing;
   }
 
   /** Calls {@link close}, for `await using`. */

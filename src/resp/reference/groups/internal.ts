@@ -7,7 +7,7 @@ export const INTERNAL: Entries = {
   },
   'HOLDFAST.CHANGES pattern [position]': { summary: 'Returns the next page of the change feed.' },
   'HOLDFAST.DB index command [argument...]': { summary: 'Runs RESTORE in another database.' },
-  'HOLDFAST.FORWARD [UNORDERED]': { summary: 'Turns off MOVED for this connection.' },
+  'HOLDFAST.FORWARD [UNORDERED] [GOODBYE]': { summary: 'Turns off MOVED for this connection.' },
   'HOLDFAST.STATUS': { summary: 'Returns the status of the store as JSON.' },
   'HOLDFAST.UNBLOCK id': { summary: 'Ends a wait that HOLDFAST.BLOCK has started.' },
 };

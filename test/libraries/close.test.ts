@@ -1,0 +1,173 @@
+/** `close()` finishes the commands that Redis clients in this process have already been given. */
+import { execFile } from 'node:child_process';
+import { mkdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { open, type Store } from 'holdfast';
+import { createRedis, redisOptions } from 'holdfast/ioredis';
+import { socketOptions } from 'holdfast/node-redis';
+import { testRedis } from 'holdfast/testing';
+import { Redis } from 'ioredis';
+import { Redis as Redis5 } from 'ioredis-5';
+import { createClient } from 'redis';
+import { createClient as createClient4 } from 'redis-4';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { limits } from '../../dist/limits.js';
+import { temporaryDirectory } from '../support/cluster.js';
+import { redisVersion, startRedis } from '../support/redis.js';
+import { closing } from './library.js';
+
+function directory(): string {
+  const { path, remove } = temporaryDirectory();
+  onTestFinished(remove);
+  return path;
+}
+
+const SOCKET_IO_SHUTDOWN = `
+  import { createAdapter } from '@socket.io/redis-adapter';
+  import { Server } from 'socket.io';
+  import { open } from '../../dist/index.js';
+  import { createRedis } from '../../dist/ioredis.js';
+  const store = await open(JSON.parse(process.argv[1]));
+  const redis = createRedis(store);
+  const subscriber = redis.duplicate();
+  const io = new Server(0, { adapter: createAdapter(redis, subscriber) });
+  await subscriber.ping();
+  await redis.set('order', 'paid');
+  await io.close();
+  await store.close();`;
+
+async function runSocketIo(options: object): Promise<void> {
+  const args = ['--no-warnings', '--input-type=module', '-e', SOCKET_IO_SHUTDOWN, JSON.stringify(options)];
+  const ended = await promisify(execFile)(process.execPath, args, { cwd: import.meta.dirname });
+  expect(ended.stderr).toBe('');
+}
+
+test('the last writes reach the archive when socket.io closes just before the store', async () => {
+  const root = directory();
+  const backup = { to: join(root, 'archive'), intervalMs: 3_600_000 };
+  mkdirSync(backup.to);
+  await runSocketIo({ dir: join(root, 'data'), backup });
+  await using restored = await open({ backup });
+  expect(await restored.get('order')).toBe('paid');
+});
+
+test('socket.io can close just before a light client', async () => {
+  await using peer = await open({ resp: { port: 0 } });
+  await runSocketIo({ connect: `127.0.0.1:${peer.respAddress?.port}` });
+});
+
+/** Something that Redis clients connect to, and that can be closed. */
+interface Target {
+  ioredis(options?: object): Redis;
+  ioredis5(): Redis;
+  readonly nodeRedis: object;
+  close(): Promise<void>;
+}
+
+function targetOf(store: Store): Target {
+  closing(store);
+  return {
+    ioredis: (options) => createRedis(store, options),
+    ioredis5: () => new Redis5(redisOptions(store)) as unknown as Redis,
+    get nodeRedis() {
+      return { socket: socketOptions(store) };
+    },
+    close: () => store.close(),
+  };
+}
+
+function disconnecting(redis: Redis): Redis {
+  onTestFinished(() => redis.disconnect());
+  return redis;
+}
+
+const TARGETS: Record<string, () => Promise<Target>> = {
+  'a store in memory': async () => targetOf(await open()),
+  'a store with a log': async () => targetOf(await open({ dir: directory(), shards: 2 })),
+  async 'a light client'() {
+    const peer = closing(await open({ dir: directory(), resp: { port: 0 } }));
+    return targetOf(await open({ connect: `127.0.0.1:${peer.respAddress?.port}` }));
+  },
+  async 'a store on Redis'() {
+    const redis = await startRedis();
+    onTestFinished(async () => redis[Symbol.asyncDispose]());
+    return targetOf(await open({ redis: `redis://127.0.0.1:${redis.port}` }));
+  },
+  async 'a test store'() {
+    const redis = closing(await testRedis());
+    return {
+      ioredis: (options = {}) => disconnecting(new Redis(redis.url, options)),
+      ioredis5: () => disconnecting(new Redis5(redis.url) as unknown as Redis),
+      nodeRedis: { url: redis.url },
+      close: () => redis.close(),
+    };
+  },
+};
+
+/** Far more than the buffers of a connection hold. */
+const LARGE_VALUES = Array.from({ length: 100 }, () => 'x'.repeat(20_000));
+
+async function ready(redis: Redis): Promise<Redis> {
+  await redis.ping();
+  return redis;
+}
+
+for (const [name, start] of Object.entries(TARGETS)) {
+  describe.skipIf(name === 'a store on Redis' && redisVersion() === undefined)(name, () => {
+    test('finishes the offline queues of clients that are still connecting', async () => {
+      const target = await start();
+      const redis = target.ioredis({ db: 2 });
+      const clients = [redis, disconnecting(redis.duplicate()), target.ioredis5()];
+      const replies = Promise.all(clients.map((client, at) => client.incr(`n${at}`)));
+      expect(await Promise.all([replies, target.close()])).toEqual([[1, 1, 1], undefined]);
+    });
+
+    test('finishes the commands, pipelines and transactions of ioredis', async () => {
+      const target = await start();
+      const redis = await ready(target.ioredis());
+      const automatic = await ready(target.ioredis({ enableAutoPipelining: true }));
+      const subscriber = disconnecting(redis.duplicate());
+      await subscriber.subscribe('a', 'b', 'c');
+      const replies = Promise.all([
+        Promise.all(LARGE_VALUES.map((value, at) => redis.append(`key${at % 7}`, value))),
+        redis.pipeline().incr('n').get('n').exec(),
+        redis.multi().incr('n').exec(),
+        automatic.incr('other'),
+        subscriber.unsubscribe('a', 'b', 'c'),
+      ]);
+      const [[, ...results]] = await Promise.all([replies, target.close()]);
+      const pipelined = [1, '1'].map((reply) => [null, reply]);
+      expect(results).toEqual([pipelined, [[null, 2]], 1, 0]);
+    });
+
+    test.each([
+      [4, createClient4 as unknown as typeof createClient],
+      [6, createClient],
+    ])('finishes the queue of node-redis %i', async (_, create) => {
+      const target = await start();
+      const [client, connecting] = [create(target.nodeRedis), create(target.nodeRedis)];
+      for (const one of [client, connecting]) onTestFinished(() => one.disconnect());
+      await client.connect();
+      const connected = connecting.connect();
+      await new Promise((resolve) => process.nextTick(resolve));
+      const lengths = Promise.all(LARGE_VALUES.map((value) => client.append('key', value)));
+      const replies = await Promise.all([lengths, connecting.incr('n'), connected, target.close()]);
+      expect([replies[0].at(-1), replies[1]]).toEqual([2_000_000, 1]);
+    });
+
+    test('does not wait for a blocked client, or for loops that never stop', async () => {
+      const target = await start();
+      const [redis, blocked] = await Promise.all([ready(target.ioredis()), ready(target.ioredis())]);
+      blocked.blpop('jobs', 0).catch(() => {});
+      const loops = Array.from({ length: 10 }, async () => {
+        for (;;) await redis.incr('n');
+      });
+      const ended = Promise.allSettled(loops);
+      const startMs = performance.now();
+      await target.close();
+      expect(performance.now() - startMs).toBeLessThan(limits.respCloseMs);
+      await ended;
+    });
+  });
+}

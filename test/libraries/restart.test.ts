@@ -1,0 +1,136 @@
+/** Redis clients on a light client, while its peer restarts. */
+import { once } from 'node:events';
+import { connect, createServer, type Socket } from 'node:net';
+import { Queue, Worker } from 'bullmq';
+import { open, type Store } from 'holdfast';
+import { redisOptions } from 'holdfast/ioredis';
+import { socketOptions } from 'holdfast/node-redis';
+import { createClient } from 'redis';
+import { createClient as createClient4 } from 'redis-4';
+import { expect, onTestFinished, test } from 'vitest';
+import { freeAddress, temporaryDirectory } from '../support/cluster.js';
+import { closing, serve } from './library.js';
+
+/** A peer with a directory and a fixed port, and a light client of it. */
+async function deployment(options: { timeoutMs?: number } = {}) {
+  const dir = temporaryDirectory();
+  onTestFinished(dir.remove);
+  const address = await freeAddress();
+  const [host, port] = address.split(':');
+  const start = () => open({ dir: dir.path, resp: { host, port: Number(port) } });
+  const running = {
+    peer: await start(),
+    store: closing(await open({ connect: address, ...options })),
+    async restart(): Promise<void> {
+      await running.peer.close();
+      running.peer = await start();
+    },
+  };
+  // The clients of a test are registered later, so they close while a peer still runs.
+  onTestFinished(() => running.peer.close());
+  return running;
+}
+
+async function nodeRedis(store: Store, options = {}, create = createClient) {
+  const errors: unknown[] = [];
+  const client = create({ socket: socketOptions(store), ...options });
+  await client.on('error', (error) => errors.push(error)).connect();
+  onTestFinished(() => client.disconnect());
+  return { client, errors };
+}
+
+const untilBlocked = (peer: Store) =>
+  expect.poll(async () => (await peer.metrics()).clients?.blocked).toBe(1);
+
+test('a blocked BullMQ worker sees no failed command, and runs each job once', async () => {
+  const running = await deployment();
+  const connection = redisOptions(running.store);
+  const [done, errors]: [string[], string[]] = [[], []];
+  const queue = closing(new Queue('mail', { connection })).on('error', () => {});
+  const worker = closing(new Worker('mail', async ({ name }) => void done.push(name), { connection }));
+  worker.on('error', ({ message }) => errors.push(message));
+  await queue.add('before', {});
+  await expect.poll(() => done).toEqual(['before']);
+  await untilBlocked(running.peer);
+  await running.restart();
+  await queue.add('after', {});
+  await expect.poll(() => done).toEqual(['before', 'after']);
+  // As with Redis, ioredis reports each failed attempt to reconnect.
+  expect(errors.filter((message) => !/ECONNRE|on a new connection/.test(message))).toEqual([]);
+});
+
+test.each([
+  [4, createClient4 as unknown as typeof createClient],
+  [6, createClient],
+])('the calls of node-redis %i continue in their database, and no write runs twice', async (_, create) => {
+  const running = await deployment();
+  const { client, errors } = await nodeRedis(running.store, { database: 2, name: 'shop' }, create);
+  const blocked = await nodeRedis(running.store, { database: 2 }, create);
+  const popped = blocked.client.blPop('jobs', 0);
+  await untilBlocked(running.peer);
+  let [isRestarting, writes] = [true, 0];
+  const calls = [
+    () => client.incr('n').then(() => writes++),
+    () =>
+      client
+        .multi()
+        .incr('n')
+        .get('n')
+        .exec()
+        .then(() => writes++),
+    () => client.get('n'),
+  ];
+  const loops = calls.map(async (call) => {
+    while (isRestarting) await call();
+  });
+  const restarts = async () => {
+    for (let i = 0; i < 2; i++) await running.restart().then(() => client.ping());
+    isRestarting = false;
+  };
+  await Promise.all([restarts(), ...loops]);
+  await client.rPush('jobs', 'first');
+  expect(await popped).toEqual({ key: 'jobs', element: 'first' });
+  expect([await client.get('n'), await running.store.get('n')]).toEqual([String(writes), null]);
+  expect([await client.clientGetName(), errors, blocked.errors]).toEqual(['shop', [], []]);
+});
+
+test('an open MULTI continues, but a WATCH fails and a subscriber reconnects by itself', async () => {
+  const running = await deployment();
+  const [queuing, watcher, subscriber] = await Promise.all([1, 2, 3].map(() => nodeRedis(running.store)));
+  if (!queuing || !watcher || !subscriber) throw new Error('three clients are needed');
+  const messages: string[] = [];
+  for (const argv of [['MULTI'], ['INCR', 'n']]) await queuing.client.sendCommand(argv);
+  await watcher.client.watch('n');
+  await subscriber.client.subscribe('news', (message) => messages.push(message));
+  const resubscribed = new Promise((resolve) => subscriber.client.once('ready', resolve));
+  await running.restart();
+  expect(await queuing.client.sendCommand(['EXEC'])).toEqual([1]);
+  await expect.poll(() => watcher.errors.length > 0 && watcher.client.isReady).toBe(true);
+  await expect(watcher.client.multi().incr('n').exec()).rejects.toThrow(/WATCH/);
+  await resubscribed;
+  await running.store.publish('news', 'again');
+  await expect.poll(() => messages).toEqual(['again']);
+});
+
+test('a write is not resent if the connection breaks before its reply', async () => {
+  const peer = closing(await open({ resp: { port: 0 } }));
+  const sockets: Socket[] = [];
+  // Forwards everything, but drops a connection instead of passing on an integer reply.
+  const proxy = createServer((socket) => {
+    const upstream = connect(Number(peer.respAddress?.port), '127.0.0.1');
+    sockets.push(socket, upstream);
+    socket.pipe(upstream).on('data', (reply) => (reply[0] === 0x3a ? socket.end() : socket.write(reply)));
+  });
+  const { host } = new URL(await serve(proxy as never));
+  onTestFinished(() => void sockets.map((socket) => socket.on('error', () => {}).destroy()));
+  const { client } = await nodeRedis(closing(await open({ connect: host })));
+  await expect(client.incr('n')).rejects.toThrow('Socket closed unexpectedly');
+  expect(await client.get('n')).toBe('1');
+});
+
+test('node-redis learns of the disconnect if no peer returns within timeoutMs', async () => {
+  const { peer, store } = await deployment({ timeoutMs: 200 });
+  const { client } = await nodeRedis(store);
+  const [[error]] = await Promise.all([once(client, 'error'), peer.close()]);
+  expect(String(error)).toContain('Socket closed unexpectedly');
+});
