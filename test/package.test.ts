@@ -13,18 +13,10 @@ const MAIN = join(OUT, 'holdfast');
 const PAGE_BYTES_MAX = 65_000;
 const TARBALL_BYTES_MAX = 1_000_000;
 
-/** The modules that no `import` and no plain `require` leads to: those of threads and processes, and those for Jest. */
-const STARTED = [
-  'archive/worker.js',
-  'cluster/worker/worker.js',
-  'log/disk-worker.js',
-  'rdb/worker.js',
-  'rdb-tools/worker.js',
-  'resp/server/worker.js',
-  'testing/ioredis-mock/client.js',
-  'testing/realm/index.js',
-  'testing/set-up/runners.js',
-].map((path) => `dist/${path}`);
+/** The modules for Jest, to which no `import` and no plain `require` leads. File tracers must find all others. */
+const STARTED = ['testing/ioredis-mock/client.js', 'testing/realm/index.js', 'testing/set-up/runners.js'].map(
+  (path) => `dist/${path}`,
+);
 
 vi.setConfig({ testTimeout: 120_000 });
 
@@ -91,6 +83,17 @@ test('the JavaScript files are those that a bundler reaches from the entry point
   });
   const reached = [...Object.keys(metafile.inputs), 'dist/console/page/main.js'];
   expect(paths.filter((path) => path.endsWith('js'))).toEqual(reached.sort());
+});
+
+test('file tracers are told of each file and package that is loaded by a computed path', () => {
+  const traced = read('dist/traced-files.js');
+  const help = PROBLEM_NAMES.map((name) => pageOf(name).split('#')[0] ?? '');
+  for (const path of [...paths.filter((path) => path.startsWith('dist/console/page/')), ...help])
+    expect(traced).toContain(`${path.replace(/^dist/, '')}", import.meta.url)`);
+  const addons = readdirSync(join(OUT, 'platforms')).map((platform) => `@holdfast/native-${platform}`);
+  for (const name of [...Object.keys(manifestOf().dependencies), ...addons])
+    expect(traced).toContain(`require("${name}")`);
+  expect(traced).toMatch(/require\(`\.\/\.\.\/build\/holdfast\.\$\{\w+}\.node`\)/);
 });
 
 test('the type files are those that the compiler reaches, and need no package that a user lacks', () => {

@@ -16,9 +16,11 @@ import { build } from 'rolldown';
 import { bundlePage, PAGE } from './bundle-page.mjs';
 import { licensesOf } from './licenses.mjs';
 import { mirror } from './mirror.mjs';
+import { referenceFrom, writeTracedFiles } from './traced-files.mjs';
 
 const ROOT = resolve(import.meta.dirname, '..');
 const SRC = join(ROOT, 'src');
+const ADDON = join(SRC, 'native', 'addon.ts');
 
 /** The modules with which a thread starts, or which `open()` imports on demand. The key is used in names of chunks. */
 const STARTS = {
@@ -137,6 +139,8 @@ const { output } = await build({
       includeDependenciesRecursively: false,
       groups: [{ name: chunkOf, debugName: 'starts' }],
     },
+    // Every entry point loads the addon.
+    footer: ({ moduleIds, fileName }) => (moduleIds.includes(ADDON) ? referenceFrom(fileName) : ''),
     comments: false,
     minify: false,
     minifyInternalExports: false,
@@ -148,6 +152,7 @@ const { output } = await build({
 const licenses = licensesOf(output.flatMap(({ moduleIds }) => moduleIds ?? []));
 writeFileSync(join(dir, 'LICENSES.txt'), `The command line contains these libraries:\n\n${licenses}`);
 await bundlePage(dir);
+writeTracedFiles({ dir, src: SRC, sources, page: PAGE, manifest });
 
 for (const entry of Object.values(manifest.exports)) if (entry.require !== undefined) writeCommonJs(entry);
 // A `.cjs` file in src/ is copied as it is. It replaces a generated entry point with the same path.

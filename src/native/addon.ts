@@ -571,7 +571,8 @@ function loadAddon(): Native {
   throw new HoldfastError(
     'NEEDS_PACKAGE',
     `holdfast has no prebuilt addon for ${system}${library}. Check that its tarball and node_modules were made for this ` +
-      `platform, that npm ran without --omit=optional, and that no bundle includes holdfast. ${HOW_TO_BUILD}`,
+      `platform, that npm ran without --omit=optional, ` +
+      `and that no bundle includes holdfast (in Next.js, set serverExternalPackages: ['holdfast']). ${HOW_TO_BUILD}`,
   );
 }
 
