@@ -70,3 +70,11 @@ export function isDenial(reply: unknown): boolean {
 export function isUnknownCommand(reply: unknown): boolean {
   return reply instanceof HoldfastError && reply.message.includes('unknown command');
 }
+
+/**
+ * Returns an integer reply as a number. Above 2^53 the reply is a bigint, which is rounded. Other replies give `fallback`:
+ * some hosts of Redis remove commands such as `MEMORY`.
+ */
+export function numberOf(reply: ReplyValue | undefined, fallback = 0): number {
+  return typeof reply === 'number' || typeof reply === 'bigint' ? Number(reply) : fallback;
+}

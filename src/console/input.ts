@@ -32,7 +32,7 @@ export class Input {
   readonly #fields: Readonly<Record<string, unknown>>;
 
   constructor(body: unknown) {
-    this.#fields = checked(() => object(body, 'the body')) as Record<string, unknown>;
+    this.#fields = checked(() => object(body, 'the body', '{ "db": 0 }')) as Record<string, unknown>;
   }
 
   get db(): number {

@@ -49,14 +49,20 @@ function listOf(value: unknown, name: string, form: RegExp, example: string): st
 }
 
 function userOf(user: NonNullable<ConsoleOptions['user']>): ConsoleOptions['user'] {
-  unknownNames(object(user, 'user'), ['username', 'password'], 'option', 'user');
+  unknownNames(
+    object(user, 'user', "{ username: 'viewer', password }"),
+    ['username', 'password'],
+    'option',
+    'user',
+  );
   if (typeof user.password !== 'string') throw new TypeError('user.password must be a string');
   return { username: text(user.username, 'user.username'), password: user.password };
 }
 
 /** @internal Returns a checked copy of the common options. `others` are the names of the caller's own options. */
 export function checkOptions(options: ConsoleOptions, others: readonly string[]): ConsoleOptions {
-  unknownNames(object(options, 'options'), ['writable', 'user', 'hosts', 'origins', ...others]);
+  const example = others.includes('port') ? '{ port: 8080 }' : '{ writable: true }';
+  unknownNames(object(options, 'options', example), ['writable', 'user', 'hosts', 'origins', ...others]);
   return {
     writable: trueOrFalse(options.writable ?? false, 'writable'),
     user: options.user === undefined ? undefined : userOf(options.user),

@@ -1,6 +1,6 @@
 /** The keys screen and the command line of a console in a process that lacks the shards. */
 import type { Store } from 'holdfast';
-import { beforeAll, describe, expect, it } from 'vitest';
+import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { consoleOf } from '../console/support.js';
 import { openGuest, openSpread, tagOf } from '../support/spread.js';
 
@@ -31,6 +31,15 @@ describe('a console with spread data', { timeout: 120_000 }, () => {
     expect(await client.folder()).toMatchObject({ count: 3, folders });
     const rows = [{ cells: [{ data: 'sku' }, { data: '7' }] }];
     expect(await client.call('value', { db: 0, key: `cart:${LACKED}` })).toMatchObject({ rows });
+  });
+
+  it('shows an expiry beyond 2^53 ms as a plain store does', async () => {
+    const [client, key, ttlMs] = [await consoleOf(guest), `far:${LACKED}`, 2 ** 60];
+    await guest.call('SET', key, 'v', 'PX', String(BigInt(ttlMs)));
+    onTestFinished(async () => void (await guest.del(key)));
+    const shown = { ttlMs: expect.closeTo(ttlMs, -7) };
+    expect(await client.call('key', { db: 0, key })).toMatchObject(shown);
+    expect(await client.folder({ prefix: 'far:' })).toMatchObject({ keys: [shown] });
   });
 
   it('refuses heavy reads of a shard that it lacks', async () => {

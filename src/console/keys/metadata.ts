@@ -44,7 +44,7 @@ function groupOf(info: ReplyValue, pending: ReplyValue | undefined): Group {
   return {
     name: excerptOf(bufferOf(fieldOf(info, 'name')), LABEL_BYTES),
     consumers: Number(fieldOf(info, 'consumers')),
-    lag: typeof lag === 'number' ? lag : null,
+    lag: lag === null || lag === undefined ? null : Number(lag),
     lastDeliveredId: String(fieldOf(info, 'last-delivered-id')),
     pending: Number(fieldOf(info, 'pending')),
     oldest: itemsOf(pending)

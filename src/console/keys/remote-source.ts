@@ -3,7 +3,7 @@ import { HoldfastError } from '../../errors.js';
 import type { ReplyValue } from '../../native/addon.js';
 import type { ValueRow } from '../../native/addon-browse.js';
 import { readsAllKeys } from '../access.js';
-import { bufferOf, type Connection, isDenial, itemsOf } from '../connection.js';
+import { bufferOf, type Connection, isDenial, itemsOf, numberOf } from '../connection.js';
 import { type Database, KEY_TYPES, type KeyType, PAGE_ROWS } from '../protocol.js';
 import {
   type Key,
@@ -31,9 +31,6 @@ export type NameFilter = (names: readonly Buffer[]) => Promise<readonly Buffer[]
 
 /** The cells of each element, and the cursor of the next page. */
 type Page = readonly [rows: readonly ReplyValue[][], next: string | undefined];
-
-/** Returns 0 for an error. Some hosts of Redis remove commands such as `MEMORY`. */
-const numberOf = (reply: ReplyValue | undefined): number => (typeof reply === 'number' ? reply : 0);
 
 function rowsOf(items: readonly ReplyValue[], cells: number): ReplyValue[][] {
   return Array.from({ length: items.length / cells }, (_, row) =>
@@ -110,7 +107,7 @@ export class RemoteSource implements KeySource {
     const requests = names.flatMap((name) => ['TYPE', 'PTTL'].map((command) => [command, name]));
     return rowsOf(await this.#facts(requests), 2).map(([type, ttlMs]) => ({
       type: typeof type === 'string' ? type : 'none',
-      ttlMs: typeof ttlMs === 'number' ? ttlMs : -1,
+      ttlMs: numberOf(ttlMs, -1),
     }));
   }
 
@@ -127,7 +124,7 @@ export class RemoteSource implements KeySource {
     ]);
     return {
       type,
-      ttlMs: typeof ttlMs === 'number' ? ttlMs : -1,
+      ttlMs: numberOf(ttlMs, -1),
       bytes: numberOf(bytes),
       encoding: Buffer.isBuffer(encoding) ? encoding.toString() : 'unknown',
       length: numberOf(length),
