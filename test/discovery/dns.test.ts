@@ -10,6 +10,8 @@ import { peerSourceOf } from '../../src/options/discovery.js';
 import { HAS_DNSMASQ, NameServer } from './name-server.js';
 
 const TYPE_AAAA = 28;
+/** The flags of a DNS reply with the response code 2. */
+const SERVFAIL_FLAGS = 0x8182;
 
 async function read(peers: string, service: NameService, signal = new AbortController().signal) {
   const source = peerSourceOf(peers);
@@ -19,8 +21,11 @@ async function read(peers: string, service: NameService, signal = new AbortContr
 
 const recordsOf = (name: string, ...ips: string[]) => ips.map((ip) => `host-record=${name},${ip}`);
 
-/** Returns the service of `server` behind a network that loses the queries for AAAA records. */
-async function losingAaaa({ servers, hostsFile, resolvConf }: NameServer): Promise<NameService> {
+/** Returns the service of `server` behind a network that loses the queries for AAAA records, or fails them. */
+async function losingAaaa(
+  { servers, hostsFile, resolvConf }: NameServer,
+  failure?: 'SERVFAIL',
+): Promise<NameService> {
   const { host, port } = parseAddress(servers[0] ?? '');
   const relay = createSocket('udp4');
   const clients = new Map<number, number>();
@@ -31,6 +36,9 @@ async function losingAaaa({ servers, hostsFile, resolvConf }: NameServer): Promi
     else if (type !== TYPE_AAAA) {
       clients.set(id, from.port);
       relay.send(message, port, host);
+    } else if (failure !== undefined) {
+      message.writeUInt16BE(SERVFAIL_FLAGS, 2);
+      relay.send(message, from.port, host);
     }
   });
   await once(relay.bind(0, host), 'listening');
@@ -97,6 +105,13 @@ describe.skipIf(!HAS_DNSMASQ)('a DNS name (needs dnsmasq)', () => {
   test('fails if only the query for A records gets a reply', async () => {
     await using server = await NameServer.start(recordsOf('orders.test', '10.0.0.1', 'fd00::1'));
     await expect(read('orders.test:1', await losingAaaa(server))).rejects.toThrow('queryAaaa ETIMEOUT');
+  });
+
+  test('names the function form of peers if the server fails each query for AAAA records', async () => {
+    await using server = await NameServer.start(recordsOf('orders.test', '10.0.0.1'));
+    await expect(read('orders.test:1', await losingAaaa(server, 'SERVFAIL'))).rejects.toThrow(
+      /queryAaaa ESERVFAIL orders.test.*pass a function as peers.*resolve4/,
+    );
   });
 
   test('stops waiting for a silent server when it is aborted', async () => {

@@ -9,7 +9,7 @@
 import { Resolver } from 'node:dns/promises';
 import { readFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
-import { codeOf } from '../../base/kinds.js';
+import { codeOf, messageOf } from '../../base/kinds.js';
 import { formatAddress } from '../../net/address.js';
 import type { PeerSource } from '../../options/discovery.js';
 import { NAME_FILES } from '../../platform/system.js';
@@ -61,6 +61,14 @@ export function dnsReader(
       }
     },
   };
+}
+
+/** Some name servers always fail the query for one address family. No retry helps then, so the error names a way out. */
+function partialAnswer(cause: unknown): Error {
+  const problem = `${messageOf(cause)}, so the list of addresses may be incomplete`;
+  const example = "async () => (await dns.promises.resolve4(name)).map((ip) => ip + ':7600')";
+  const advice = `If the name server always fails this query, repair it, or pass a function as peers that uses only the other address family, such as ${example}`;
+  return new Error(`${problem}. ${advice}`, { cause });
 }
 
 /** Returns the words of each line of a file, without comments. A missing file has none. */
@@ -126,7 +134,8 @@ class Lookup {
       const errors = results.flatMap((result) =>
         result.status === 'rejected' && !NO_RECORDS.has(codeOf(result.reason)) ? [result.reason] : [],
       );
-      const fatal = errors.find((error) => records.length > 0 || !NOT_SERVED.has(codeOf(error)));
+      if (records.length > 0 && errors.length > 0) throw partialAnswer(errors[0]);
+      const fatal = errors.find((error) => !NOT_SERVED.has(codeOf(error)));
       if (fatal !== undefined) throw fatal;
       if (records.length > 0) return records;
       refusal ??= errors[0];
