@@ -247,7 +247,10 @@ export class ShardClient {
     this.schedule(this.#flush);
   }
 
-  /** Requests go to the mailbox in a microtask, so that they leave whatever the caller does next. */
+  /**
+   * Requests go to the mailbox in a microtask, so they leave as soon as the caller awaits or returns. Synchronous work
+   * after a call delays them, unless they have reached `TURN_BYTES_MAX`.
+   */
   protected schedule(flush: () => void): void {
     void RESOLVED.then(flush);
   }
