@@ -6,11 +6,8 @@
 import { types } from 'node:util';
 import { messageOf } from './base/kinds.js';
 
-/**
- * Stable error codes. Errors of commands have the first word of the Redis error, such as `ERR`, `WRONGTYPE`
- * or `CROSSSLOT`.
- */
-export type ErrorCode =
+/** The codes of holdfast itself. */
+type StoreErrorCode =
   /** The store or keyspace is closed. */
   | 'CLOSED'
   /** `store.leased`: this process does not lead the key's shard, or its lease has ended. */
@@ -84,9 +81,38 @@ export type ErrorCode =
   /** An optional package or the native addon is missing. The message says what to install. */
   | 'NEEDS_PACKAGE'
   /** This peer may have lost writes that it acknowledged, so it must not vote. */
-  | 'LOST_STATE'
-  /** The first word of a Redis error. */
-  | (string & {});
+  | 'LOST_STATE';
+
+/** The first words of the Redis errors with which commands fail. */
+type RedisErrorCode =
+  | 'BUSYGROUP'
+  | 'BUSYKEY'
+  | 'CLUSTERDOWN'
+  | 'CROSSSLOT'
+  | 'DENIED'
+  | 'ERR'
+  | 'EXECABORT'
+  | 'INVALIDOBJ'
+  | 'LOADING'
+  | 'MISCONF'
+  | 'NOAUTH'
+  | 'NOGROUP'
+  | 'NOPERM'
+  | 'NOSCRIPT'
+  | 'NOTBUSY'
+  | 'OOM'
+  | 'READONLY'
+  | 'TRYAGAIN'
+  | 'UNBLOCKED'
+  | 'UNKILLABLE'
+  | 'WRONGPASS'
+  | 'WRONGTYPE';
+
+/** The codes of holdfast, such as `NO_QUORUM`, and of Redis commands, such as `WRONGTYPE`. See {@link hasErrorCode}. */
+export type KnownErrorCode = StoreErrorCode | RedisErrorCode;
+
+/** A stable error code. Besides a {@link KnownErrorCode}, it can be any first word of an error that a script returns. */
+export type ErrorCode = KnownErrorCode | (string & {});
 
 /** The optional properties of a {@link HoldfastError}. */
 type ErrorDetails = Partial<Pick<HoldfastError, 'mayTakeEffect' | 'cause' | 'command' | 'key'>>;
@@ -104,7 +130,7 @@ export class HoldfastError extends Error {
   }
 
   override readonly name = 'HoldfastError';
-  /** A stable code for comparisons. */
+  /** A stable code. {@link hasErrorCode} compares it, and lets TypeScript check the spelling. */
   readonly code: ErrorCode;
   /** For writes: whether the write may still take effect although the call has failed. */
   readonly mayTakeEffect: boolean;
@@ -120,6 +146,25 @@ export class HoldfastError extends Error {
     if (options.command !== undefined) this.command = options.command;
     if (options.key !== undefined) this.key = options.key;
   }
+}
+
+/**
+ * Returns whether `error` is a {@link HoldfastError} with one of the codes, and narrows its type. Unlike in
+ * `error.code === '...'`, a misspelled code does not compile.
+ *
+ * @example
+ * try {
+ *   await store.incr('visits');
+ * } catch (error) {
+ *   if (!hasErrorCode(error, 'NO_QUORUM', 'TIMEOUT')) throw error;
+ *   console.log(error.mayTakeEffect ? 'the visit may be counted' : 'the visit is not counted');
+ * }
+ */
+export function hasErrorCode<Code extends KnownErrorCode>(
+  error: unknown,
+  ...codes: [Code, ...Code[]]
+): error is HoldfastError & { readonly code: Code } {
+  return error instanceof HoldfastError && codes.includes(error.code as Code);
 }
 
 /** Returns a copy of an error for another call, with the stack of that call. */

@@ -39,7 +39,7 @@ export type { Members, RecoveredShard, RecoverOptions, Recovery } from './engine
 export type { StoreSaveOptions, StoreSaveResult } from './engine/saves.js';
 export type { SyncedCopies, WaitaofOptions } from './engine/server-commands.js';
 export type { UpstreamStatus } from './engine/upstream-status.js';
-export { type ErrorCode, HoldfastError } from './errors.js';
+export { type ErrorCode, HoldfastError, hasErrorCode, type KnownErrorCode } from './errors.js';
 export type { Logger, StoreEvents } from './events.js';
 export type { Change, ChangeFeed, Feed, Message } from './feeds/feed.js';
 export type { ChangesOptions, FeedOptions } from './feeds/feeds.js';

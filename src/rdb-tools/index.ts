@@ -2,7 +2,7 @@
  * The tools of `holdfast/rdb`: read, write, inspect, check, compare and convert RDB files. They accept paths,
  * bytes and streams, and hold at most one value in memory.
  */
-export { type ErrorCode, HoldfastError } from '../errors.js';
+export { type ErrorCode, HoldfastError, hasErrorCode, type KnownErrorCode } from '../errors.js';
 export { type Checked, type CheckOptions, checkRdb } from '../rdb/check.js';
 export { CorruptRdbError } from '../rdb/corrupt.js';
 export type { RdbType } from '../rdb/filter.js';

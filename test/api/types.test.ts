@@ -5,6 +5,8 @@
 import {
   type AsyncCommands,
   type Bit,
+  HoldfastError,
+  hasErrorCode,
   Keyspace,
   type LcsMatches,
   type PendingEntry,
@@ -170,4 +172,13 @@ test('the compiler has seen the surface', () => {
   for (const compiled of all) {
     expect(compiled).toBeTypeOf('function');
   }
+});
+
+test('hasErrorCode narrows an error, and a misspelled code does not compile', () => {
+  const error: unknown = new HoldfastError('NO_QUORUM', 'no majority');
+  if (hasErrorCode(error, 'NO_QUORUM', 'OOM')) expectTypeOf(error.code).toExtend<'NO_QUORUM' | 'OOM'>();
+  expect(hasErrorCode(error, 'TIMEOUT', 'NO_QUORUM')).toBe(true);
+  expect(hasErrorCode(Object.assign(new Error('other'), { code: 'TIMEOUT' }), 'TIMEOUT')).toBe(false);
+  // @ts-expect-error: the code is misspelled.
+  expect(hasErrorCode(error, 'NO_QOURUM')).toBe(false);
 });
