@@ -82,7 +82,10 @@ export class Health {
 
   /** @throws TypeError for an unknown or invalid option. */
   constructor(options: HealthOptions = {}) {
-    unknownNames(object(options, 'options'), ['isStarted', 'metrics']);
+    unknownNames(object(options, 'options', '{ isStarted: () => server.listening }'), [
+      'isStarted',
+      'metrics',
+    ]);
     const isStarted = options.isStarted ?? (() => true);
     if (typeof isStarted !== 'function') throw new TypeError('isStarted must be a function');
     this.#isStarted = isStarted;

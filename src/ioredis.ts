@@ -3,7 +3,14 @@ import { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { Redis, type RedisOptions } from 'ioredis';
 import { clearTimeout, setTimeout } from './base/timers.js';
-import { connectorOf, isFinalFailure, RETRY_STEP_MS, retryDelayMs } from './open/store-clients.js';
+import {
+  connectorOf,
+  isFinalFailure,
+  RETRY_STEP_MS,
+  refuseSurplus,
+  retryDelayMs,
+} from './open/store-clients.js';
+import { object } from './option-checks.js';
 import type { Store } from './store.js';
 
 /** The options that connect an ioredis client to a store. Their types fit ioredis 5 and 6. */
@@ -23,13 +30,17 @@ export interface StoreConnectionOptions {
  * `duplicate()` opens another connection to the store. `store.close()` finishes the pending commands of all clients, and then
  * ends them.
  *
- * @param options - Options of ioredis, such as `keyPrefix`. Addresses are ignored.
- * @throws TypeError if `store` is not a store.
+ * @param options - Options of ioredis, such as `keyPrefix`. `host`, `port` and `path` are ignored.
+ * @throws TypeError if `store` is not a store, or if `options` is not an object, for example a URL.
  * @example
  * const redis = createRedis(store, { keyPrefix: 'shop:' });
  * await redis.set('greeting', 'hello', 'EX', 60);
  */
 export function createRedis(store: Store, options: Omit<RedisOptions, 'replyMapping'> = {}): Redis {
+  // Spreading a URL would drop its database, and the client would silently write to database 0.
+  object(options, 'options of createRedis', '{ db: 2 }, without an address');
+  if ('url' in options)
+    throw new TypeError('createRedis has no option url; to select a database, pass { db: 2 }');
   return yieldAfterEnd(new Redis({ ...redisOptions(store), ...options }), store);
 }
 
@@ -59,7 +70,9 @@ function yieldAfterEnd(client: Redis, store: Store): Redis {
  * @example
  * const connection = redisOptions(store); // for BullMQ: new Queue('mail', { connection })
  */
-export function redisOptions(store: Store): StoreConnectionOptions {
+export function redisOptions(store: Store): StoreConnectionOptions;
+export function redisOptions(store: Store, surplus?: unknown): StoreConnectionOptions {
+  refuseSurplus(surplus, 'redisOptions', '{ ...redisOptions(store), db: 2 }');
   const connect = connectorOf(store);
   class Connector extends StoreConnector {
     constructor(options: RedisOptions) {

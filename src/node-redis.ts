@@ -8,7 +8,13 @@
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { setTimeout } from './base/timers.js';
-import { connectorOf, isFinalFailure, RETRY_STEP_MS, retryDelayMs } from './open/store-clients.js';
+import {
+  connectorOf,
+  isFinalFailure,
+  RETRY_STEP_MS,
+  refuseSurplus,
+  retryDelayMs,
+} from './open/store-clients.js';
 import { array, bulk, error, OK } from './resp-codec/encode.js';
 import { ReplySplitter } from './resp-codec/reply-splitter.js';
 import type { Store } from './store.js';
@@ -54,7 +60,9 @@ export interface StoreSocketOptions {
  * @example
  * const socket = socketOptions(store); // for node-redis: createClient({ socket })
  */
-export function socketOptions(store: Store): StoreSocketOptions {
+export function socketOptions(store: Store): StoreSocketOptions;
+export function socketOptions(store: Store, surplus?: unknown): StoreSocketOptions {
+  refuseSurplus(surplus, 'socketOptions', 'createClient({ socket: socketOptions(store), database: 2 })');
   const open = connectorOf(store, { followsRestarts: true });
   const options: StoreSocketOptions = {
     port: 0,

@@ -25,14 +25,29 @@ export function unknownNames(given: object, known: readonly string[], noun?: str
   }
 }
 
-export function object(value: unknown, name: string): object {
-  if (typeof value !== 'object' || value === null) throw new TypeError(`${name} must be an object`);
-  return value;
+/**
+ * Checks an object of options. `example` shows the right spelling, because the usual mistake is a shorthand such as
+ * `resp: 6379`. The error omits the value, which may contain a password.
+ *
+ * A `URL`, a `Map` or a promise is refused too. It has no properties of its own, so it would silently select all defaults.
+ */
+export function object(value: unknown, name: string, example: string): object {
+  if (isRecord(value)) return value;
+  const advice = isThenable(value) ? '; await the promise first' : '';
+  throw new TypeError(`${name} must be an object, such as ${example}${advice}`);
+}
+
+const isThenable = (value: unknown): boolean =>
+  typeof (value as Promise<unknown> | null)?.then === 'function';
+
+function isRecord(value: unknown): value is object {
+  if (typeof value !== 'object' || value === null) return false;
+  return !(Symbol.iterator in value || isUrl(value) || isThenable(value));
 }
 
 /** Checks an object with names of the user's choice. An array or a `Map` is refused, because it would look empty or wrong. */
 export function record(value: unknown, name: string, content: string): object {
-  if (typeof value === 'object' && value !== null && !(Symbol.iterator in value)) return value;
+  if (isRecord(value)) return value;
   throw new TypeError(`${name} must be an object of ${content}`);
 }
 
@@ -52,14 +67,16 @@ export function abortSignal(value: unknown, name: string): AbortSignal {
   return value;
 }
 
-export function text(value: unknown, name: string): string {
-  if (typeof value !== 'string' || value === '') throw new TypeError(`${name} must be a non-empty string`);
-  return value;
+/** Checks a string that is not empty. `example` is for a string with a certain form, such as an address. */
+export function text(value: unknown, name: string, example?: string): string {
+  if (typeof value === 'string' && value !== '') return value;
+  const form = example === undefined ? '' : `, such as ${example}`;
+  throw new TypeError(`${name} must be a non-empty string${form}`);
 }
 
 /** Checks a path or a `file:` URL. Returns an absolute path, which later calls of `process.chdir()` do not change. */
 export function directory(value: unknown, name: string): string {
-  const given = isUrl(value) ? value.href : text(value, name);
+  const given = isUrl(value) ? value.href : text(value, name, "'/var/lib/shop/data'");
   // `import.meta.resolve()` returns a URL as a string. Taken as a path, it would create a folder named "file:".
   if (!isUrl(value) && !/^[a-z][a-z\d]+:\/\//.test(given)) return resolve(given);
   if (!given.startsWith('file:')) throw new TypeError(`${name} must be a path or a file: URL`);

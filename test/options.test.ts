@@ -4,6 +4,7 @@
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
+import { runInThisContext } from 'node:vm';
 import { Command } from 'commander';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { flagValuesOf, withFlags } from '../src/cli/common/flags.js';
@@ -300,4 +301,49 @@ describe('other usual forms of a value', () => {
 test('the text of a URL is not taken for a relative directory', () => {
   expect(directory('file:///var/my%20data', 'dir')).toBe('/var/my data');
   expect(() => directory('s3://bucket/data', 'dir')).toThrow('dir must be a path or a file: URL');
+});
+
+describe('a shorthand', () => {
+  const messageOf = (options: unknown): string => {
+    try {
+      const isRemote = ['connect', 'redis'].some((name) => name in Object(options));
+      (isRemote ? checkConnectOptions : checkOpenOptions)(options as object);
+    } catch (error) {
+      return (error as TypeError).message;
+    }
+    return 'accepted';
+  };
+  const groupsOf = (rows: Rows, parents: string[] = []): { path: string[]; kind: Row<unknown>['kind'] }[] =>
+    Object.entries(rows).flatMap(([name, { kind }]) =>
+      kind.rows ? [{ path: [...parents, name], kind }, ...groupsOf(kind.rows, [...parents, name])] : [],
+    );
+  const SHORTHANDS = ['s3://user:secret@host', 6379, true, new URL('redis://host'), [], Promise.resolve({})];
+
+  test.each(groupsOf(OPTIONS))('for $path: the error shows a spelling that is accepted', ({ path, kind }) => {
+    for (const value of SHORTHANDS) {
+      const message = messageOf(path.reduceRight<unknown>((inner, name) => ({ [name]: inner }), value));
+      const [, example] = /must be an object, such as (\{.*?\})/.exec(message) ?? [];
+      expect(example, message).toBeDefined();
+      expect(message).not.toContain('secret');
+      expect(() => kind.check(runInThisContext(`(${example})`), 'option', 'data')).not.toThrow();
+    }
+  });
+
+  test('for all options does not open an empty store in memory', () => {
+    for (const value of SHORTHANDS) expect(messageOf(value)).toContain("{ redis: 'redis://host:6379' }");
+    expect(messageOf(Promise.resolve({ dir: 'data' }))).toContain('await the promise');
+  });
+
+  test.each([
+    [{ redis: { host: 'a', port: 1 } }, "such as 'redis://"],
+    [{ connect: { host: 'a', port: 1 } }, "such as '10.0.0.1:7600'"],
+    [{ dir: true }, "such as '/"],
+    [{ peers: 3 }, 'or a DNS name'],
+    [{ backup: { to: true } }, "such as 's3://"],
+    [{ resp: { port: 0, users: { app: { password: 'x' } } } }, "such as 'on >"],
+    [{ on: console.log }, 'such as { fault:'],
+    [{ limits: 5 }, 'such as {'],
+  ])('%j gets an example', (options, example) => {
+    expect(messageOf(options)).toContain(example);
+  });
 });

@@ -90,7 +90,7 @@ function checkLimit(name: Name, given: unknown): number {
 
 /** Checks the option `limits`, and adds the defaults. Throws a `TypeError` or `RangeError` with the name of the limit. */
 export function checkLimits(given: unknown = {}): CollectionLimits {
-  const limits = object(given, 'limits');
+  const limits = object(given, 'limits', "{ 'hash-max-listpack-entries': 512 }");
   unknownNames(limits, NAMES, 'limit');
   const checked = NAMES.map((name): [Name, number] => [name, checkLimit(name, Reflect.get(limits, name))]);
   return Object.fromEntries(checked) as Record<Name, number>;

@@ -5,7 +5,7 @@ import { isUrl } from '../base/kinds.js';
 import { testGlobal } from '../base/test-global.js';
 import { object, text } from '../option-checks.js';
 import type { OpenOptions, StoreListeners } from '../options/open.js';
-import { OPTIONS } from '../options/table.js';
+import { OPTIONS, OPTIONS_EXAMPLE } from '../options/table.js';
 import type { Store } from '../store.js';
 import { open } from './open.js';
 
@@ -51,7 +51,7 @@ function sharedStores(): Map<string, Shared> {
  */
 export async function openShared(id: string, options: OpenOptions = {}): Promise<Store> {
   text(id, "the id of openShared, as in openShared('app', options),");
-  object(options, 'options');
+  object(options, 'options', OPTIONS_EXAMPLE);
   const stores = sharedStores();
   for (let shared = stores.get(id); shared !== undefined; shared = stores.get(id)) {
     const changed = shared.changedNames(options);

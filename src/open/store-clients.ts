@@ -37,6 +37,15 @@ export function connectorOf(store: Store, { followsRestarts = false } = {}): () 
   return () => clients.addPending(dial().then(inMemory));
 }
 
+/**
+ * Throws if the function `name` has received options or a URL after the store, because it would silently ignore their
+ * database. A number is the index from `stores.map(redisOptions)`.
+ */
+export function refuseSurplus(surplus: unknown, name: string, example: string): void {
+  if (surplus === undefined || typeof surplus === 'number') return;
+  throw new TypeError(`${name} takes only the store; add other options like this: ${example}`);
+}
+
 /** Whether no further attempt to connect to `store` can succeed, after one has failed with `error`. */
 export function isFinalFailure(store: Store, error: unknown): boolean {
   const hasFinalCode = ['CLOSED', 'NOT_SUPPORTED'].includes(codeOf(error) ?? '');

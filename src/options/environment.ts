@@ -37,8 +37,8 @@ export function optionsFromEnv(
   defaults: OpenOptions = {},
   env: Environment = testGlobal().process.env,
 ): OpenOptions {
-  object(defaults, 'defaults');
-  object(env, 'env');
+  object(defaults, 'defaults', "{ dir: 'data' }");
+  object(env, 'env', 'process.env');
   checkSpelling(env);
   const options = optionsWithSecrets(
     new Map(FLAGS.map((flag) => [flag, parseVariable(flag, env)])),

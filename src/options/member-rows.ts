@@ -73,3 +73,5 @@ export const STATEFUL_SET_OPTIONS = {
     help: 'port on which each member of the StatefulSet listens for the other peers',
   },
 } satisfies RowsOf<StatefulSetOptions>;
+
+export const STATEFUL_SET_WORDING = { example: "{ name: 'shop', service: 'shop-peers' }" };

@@ -35,7 +35,7 @@ import { type CheckedRespOptions, checkResp, type RespOptions } from './resp.js'
 import { type Checked, checkValues, isSet, refusedNames } from './rows.js';
 import { expandStatefulSet, type StatefulSetOptions } from './stateful-set.js';
 import { type StoreOptions, storeOptionsOf } from './store-options.js';
-import { DEFAULT_NAME, OPTIONS } from './table.js';
+import { DEFAULT_NAME, OPTIONS, OPTIONS_EXAMPLE } from './table.js';
 import type { TimerOptions } from './timer-rows.js';
 import { type ClientTlsOptions, checkPeerTls, type PeerTlsOptions } from './tls.js';
 
@@ -352,7 +352,7 @@ export async function withKeptName(options: CheckedOptions): Promise<CheckedOpti
 
 /** Refuses unknown names, and the options of other kinds of store. */
 function checkNames(options: OpenOptions): void {
-  unknownNames(object(options, 'options'), Object.keys(OPTIONS));
+  unknownNames(object(options, 'options', OPTIONS_EXAMPLE), Object.keys(OPTIONS));
   if (isSet(options.username ?? options.password))
     throw new TypeError('username and password need connect; for Redis clients, set resp.password');
   const [foreign] = refusedNames(OPTIONS, options, 'data');

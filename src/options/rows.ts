@@ -145,15 +145,23 @@ export function checkValues<R extends Rows, Store extends StoreKind>(
   return checked as Checked<R, Store>;
 }
 
-/** Checks an option that is an object of further options. An error for an unknown name calls it a `noun`, if set. */
+/** How errors describe an option that is an object of further options. */
+export interface GroupWording {
+  /** The shortest useful value, such as `{ port: 6379 }`. */
+  readonly example: string;
+  /** What an unknown name is called, such as `timer`. Default: an option of the group. */
+  readonly noun?: string;
+}
+
+/** Checks an option that is an object of further options. */
 export function checkGroup<R extends Rows, Store extends StoreKind>(
   rows: R,
   given: unknown,
   name: string,
   store: Store,
-  noun?: string,
+  { example, noun }: GroupWording,
 ): Checked<R, Store> {
-  const options = object(given, name);
+  const options = object(given, name, example);
   unknownNames(options, namesFor(rows, store), noun, noun === undefined ? name : undefined);
   return checkValues(rows, options, store, `${name}.`);
 }

@@ -1,6 +1,8 @@
 /** The option `statefulSet` of `open`: its interface, and the options that follow from it. `table.ts` has its rows. */
 import { hostname } from 'node:os';
 import { formatAddress, isAnyAddress, parseAddress } from '../net/address.js';
+import { object } from '../option-checks.js';
+import { STATEFUL_SET_WORDING } from './member-rows.js';
 import type { OpenOptions } from './open.js';
 import { OPTIONS } from './table.js';
 
@@ -31,7 +33,8 @@ export function expandStatefulSet(given: OpenOptions): OpenOptions {
   if (given.statefulSet === undefined) return given;
   const { statefulSet, ...options } = given;
   if (options.peers !== undefined) throw new TypeError('set either peers or statefulSet');
-  if (!statefulSet?.name || !statefulSet.service)
+  object(statefulSet, 'statefulSet', STATEFUL_SET_WORDING.example);
+  if (!statefulSet.name || !statefulSet.service)
     throw new TypeError(
       'statefulSet needs name (--stateful-set-name) and service (--stateful-set-service), or HOLDFAST_STATEFUL_SET_NAME and HOLDFAST_STATEFUL_SET_SERVICE',
     );

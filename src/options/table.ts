@@ -8,7 +8,7 @@
 import { limits } from '../limits.js';
 import { checkLimits } from '../native/collection-limits.js';
 import { BACKUP_OPTIONS } from './backup-rows.js';
-import { DISCOVERY_OPTIONS, STATEFUL_SET_OPTIONS } from './member-rows.js';
+import { DISCOVERY_OPTIONS, STATEFUL_SET_OPTIONS, STATEFUL_SET_WORDING } from './member-rows.js';
 import type { OpenOptions } from './open.js';
 import type { RespOptions } from './resp.js';
 import type { RowsOf, Scoped, StoreKind } from './rows.js';
@@ -33,6 +33,15 @@ export const DEFAULT_NAME = 'main';
 
 /** The environment variables that contain the secrets of a store. */
 export const SECRET_VARIABLES = { peers: 'HOLDFAST_SECRET', resp: 'HOLDFAST_RESP_PASSWORD' } as const;
+
+/** The example for the argument of `open()`. It shows each option that takes what users pass as a plain string. */
+export const OPTIONS_EXAMPLE =
+  "{ dir: 'data' }, { connect: 'host:6379' } for a holdfast peer, or { redis: 'redis://host:6379' } for a Redis server";
+
+export const TLS_WORDING = {
+  example:
+    "{ certFile: 'cert.pem', keyFile: 'key.pem', caFile: 'ca.pem' }, or {} for a client with the defaults",
+};
 
 /** The rows of the option `tls`. `checkPeerTls` and `checkClientTls` know which files are required. */
 export const TLS_OPTIONS = {
@@ -120,7 +129,7 @@ export const RESP_OPTIONS = {
     help: 'path of a Unix domain socket for Redis clients',
   },
   tls: {
-    kind: kind.group(RESP_TLS_OPTIONS),
+    kind: kind.group(RESP_TLS_OPTIONS, { example: "{ certFile: 'cert.pem', keyFile: 'key.pem' }" }),
     defaultText: 'none',
     flag: false,
     help: 'makes `resp.port` accept only TLS',
@@ -216,7 +225,7 @@ export const OPTIONS = {
   },
   ...DISCOVERY_OPTIONS,
   statefulSet: {
-    kind: kind.group(STATEFUL_SET_OPTIONS),
+    kind: kind.group(STATEFUL_SET_OPTIONS, STATEFUL_SET_WORDING),
     defaultText: 'none',
     stores: DATA,
     scope: 'store',
@@ -308,7 +317,7 @@ export const OPTIONS = {
     details: 'See [Security](../operations/security.md)',
   },
   tls: {
-    kind: kind.group(TLS_OPTIONS),
+    kind: kind.group(TLS_OPTIONS, TLS_WORDING),
     defaultText: 'none',
     stores: ALL_STORES,
     scope: 'store',
@@ -326,7 +335,7 @@ export const OPTIONS = {
     help: 'allow listening beyond loopback without authentication, which lets anyone on the network read and change all data',
   },
   resp: {
-    kind: kind.group(RESP_OPTIONS),
+    kind: kind.group(RESP_OPTIONS, { example: '{ port: 6379 }' }),
     defaultText: 'none',
     stores: DATA,
     scope: 'store',
@@ -386,7 +395,7 @@ export const OPTIONS = {
     details: 'See [Collection limits](#collection-limits)',
   },
   backup: {
-    kind: kind.group(BACKUP_OPTIONS),
+    kind: kind.group(BACKUP_OPTIONS, { example: "{ to: 's3://bucket/prefix' }" }),
     defaultText: 'none',
     stores: DATA,
     scope: 'store',
@@ -467,7 +476,7 @@ export const OPTIONS = {
     details: 'With `dir`, the default grows to a quarter of the data, but at most to 64 MiB for each shard',
   },
   timers: {
-    kind: kind.group(TIMER_OPTIONS, 'timer'),
+    kind: kind.group(TIMER_OPTIONS, { example: '{ leaseMs: 1000 }', noun: 'timer' }),
     isDerived: true,
     defaultText: 'see [Timers](#timers)',
     stores: DATA,

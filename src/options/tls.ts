@@ -1,7 +1,7 @@
 /** The TLS options of peers, of the port for Redis clients, and of clients. */
 import { TlsSource, type Usage } from '../net/tls-files.js';
 import { checkGroup } from './rows.js';
-import { TLS_OPTIONS } from './table.js';
+import { TLS_OPTIONS, TLS_WORDING } from './table.js';
 import { pemFile } from './value-kinds.js';
 
 /** TLS on the port for Redis clients. The files are in PEM format. Changed files are loaded within 2 seconds. */
@@ -45,7 +45,7 @@ export interface ClientTlsOptions {
 /** Checks the option `tls` of a process that uses the port of the peers. Throws a `TypeError`. */
 export function checkPeerTls(tls: object | undefined, listens: boolean): TlsSource | undefined {
   if (tls === undefined) return undefined;
-  const { peerName, optional, ...files } = checkGroup(TLS_OPTIONS, tls, 'tls', 'data');
+  const { peerName, optional, ...files } = checkGroup(TLS_OPTIONS, tls, 'tls', 'data', TLS_WORDING);
   requireFiles(files, ['certFile', 'keyFile', 'caFile']);
   const usages: Usage[] = listens ? ['serverAuth', 'clientAuth'] : ['clientAuth'];
   return new TlsSource({ ...files, option: 'tls', usages, rules: { peerName, optional } });
@@ -54,7 +54,7 @@ export function checkPeerTls(tls: object | undefined, listens: boolean): TlsSour
 /** Checks the option `tls` of a client. Throws a `TypeError`. */
 export function checkClientTls(tls: ClientTlsOptions | undefined): TlsSource | undefined {
   if (tls === undefined) return undefined;
-  const { serverName, ...files } = checkGroup(TLS_OPTIONS, tls, 'tls', 'connect');
+  const { serverName, ...files } = checkGroup(TLS_OPTIONS, tls, 'tls', 'connect', TLS_WORDING);
   if ((files.certFile ?? files.keyFile) !== undefined) requireFiles(files, ['certFile', 'keyFile']);
   return new TlsSource({ ...files, option: 'tls', usages: ['clientAuth'], rules: { serverName } });
 }

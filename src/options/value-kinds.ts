@@ -14,7 +14,7 @@ import * as checks from '../option-checks.js';
 import { isSocketPath } from '../platform/local-sockets.js';
 import type { ListPeers, PeersOption } from './discovery.js';
 import type { StoreListeners } from './open.js';
-import { type Checked, checkGroup, type Kind, type Rows, type StoreKind } from './rows.js';
+import { type Checked, checkGroup, type GroupWording, type Kind, type Rows, type StoreKind } from './rows.js';
 import * as syntax from './syntax.js';
 
 const MS_PER_HOUR = 3_600_000;
@@ -23,6 +23,9 @@ const PORT_MAX = 65_535;
 const EVENT_LETTERS = 'Ag$lshzxeKEtmdn';
 /** PEM, or PEM in Base64 as in a Secret of Kubernetes. */
 const PEM_CONTENT = /-----BEGIN|^LS0tLS1CRUdJT|\n/;
+const PEERS_FORMS =
+  "name to address, such as { a: '10.0.0.1:7600' }, or a DNS name with a port, such as 'shop.internal:7600'";
+const RULES_EXAMPLE = "'on >password ~* +@all'";
 
 /** For integers. The first call of `toLocaleString` would load locale data, and each thread builds these descriptions. */
 const withCommas = (number: number): string => String(number).replace(/\B(?=(\d{3})+$)/g, ',');
@@ -117,7 +120,8 @@ export function path(placeholder: 'dir' | 'file'): Kind<string> {
 /** The location of an archive. */
 export const archiveLocation: Kind<string> = {
   description: '`s3://bucket/prefix`, path or `URL`',
-  check: (value, name) => parseLocation(isUrl(value) ? value.href : checks.text(value, name)),
+  check: (value, name) =>
+    parseLocation(isUrl(value) ? value.href : checks.text(value, name, "'s3://bucket/prefix'")),
   syntax: syntax.verbatim('location'),
 };
 
@@ -139,12 +143,12 @@ export const socketPath: Kind<string> = {
   syntax: syntax.verbatim('path'),
 };
 
-/** An object of further options. An error for an unknown name calls it a `noun`, such as `timer`. */
-export function group<R extends Rows>(rows: R, noun?: string): Kind<Checked<R>> {
+/** An object of further options. */
+export function group<R extends Rows>(rows: R, wording: GroupWording): Kind<Checked<R>> {
   return {
     description: 'object',
     rows,
-    check: (value, name, store) => checkGroup(rows, value, name, store, noun),
+    check: (value, name, store) => checkGroup(rows, value, name, store, wording),
   };
 }
 
@@ -205,7 +209,7 @@ export const address: Kind<string> = {
 
 /** A number is probably meant as a port. As a text it gets the error of `parseAddress`, which shows the right form. */
 function addressText(value: unknown, name: string): string {
-  return typeof value === 'number' ? String(value) : checks.text(value, name);
+  return typeof value === 'number' ? String(value) : checks.text(value, name, "'10.0.0.1:7600'");
 }
 
 /** Parses `value` if it is the text that the flag of the option takes, and returns other values as they are. */
@@ -229,7 +233,7 @@ export const peers: Kind<PeersOption> = {
 };
 
 function namedPeers(value: unknown, name: string, store: StoreKind): Readonly<Record<string, string>> {
-  const given = Object.entries(checks.record(value, name, 'name to address'));
+  const given = Object.entries(checks.record(value, name, PEERS_FORMS));
   if (given.length === 0) throw new TypeError(`${name} must not be empty`);
   const byAddress = new Map<string, string>();
   for (const [peer, where] of given) {
@@ -279,7 +283,9 @@ export const respAddresses = oneOrMore('`host:port`, `redis://` address, path', 
 });
 
 /** `redis://` addresses. `parseRedisAddress` checks them, because their meaning depends on the option `tls`. */
-export const redisAddresses = oneOrMore('`redis://` address', checks.text);
+export const redisAddresses = oneOrMore('`redis://` address', (value, name) =>
+  checks.text(value, name, "'redis://localhost:6379'"),
+);
 
 /** Hash tags with their braces. A key or a bare word is refused, because its slot is not that of the keys meant. */
 export const hashTags: Kind<readonly string[]> = {
@@ -300,8 +306,12 @@ export const hashTags: Kind<readonly string[]> = {
 export const userRules: Kind<Readonly<Record<string, string>>> = {
   description: 'name to rules',
   check(value, name) {
-    const users = Object.entries(checks.record(value, name, 'name to rules'));
-    return Object.fromEntries(users.map(([user, rules]) => [user, checks.text(rules, `${name}.${user}`)]));
+    const users = Object.entries(
+      checks.record(value, name, `name to rules, such as { app: ${RULES_EXAMPLE} }`),
+    );
+    return Object.fromEntries(
+      users.map(([user, rules]) => [user, checks.text(rules, `${name}.${user}`, RULES_EXAMPLE)]),
+    );
   },
 };
 
@@ -359,7 +369,7 @@ export const logger: Kind<Logger> = {
 export const listeners: Kind<StoreListeners> = {
   description: 'event to listener',
   check(value, name) {
-    const given = checks.record(value, name, 'event to listener');
+    const given = checks.record(value, name, 'event to listener, such as { fault: console.error }');
     checks.unknownNames(given, EVENTS, 'event');
     for (const [event, listener] of Object.entries(given)) {
       if (typeof listener !== 'function') throw new TypeError(`${name}.${event} must be a function`);

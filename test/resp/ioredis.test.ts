@@ -2,6 +2,7 @@
 import { once } from 'node:events';
 import { open, type Store } from 'holdfast';
 import { createRedis, redisOptions } from 'holdfast/ioredis';
+import { socketOptions } from 'holdfast/node-redis';
 import { Redis } from 'ioredis';
 import { Redis as Redis5 } from 'ioredis-5';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
@@ -76,6 +77,13 @@ test('the client is an instance of ioredis with the given options', async () => 
   await redis.set('k', 'v');
   expect(await stores.memory.get('app:k')).toBe('v');
   expect(() => createRedis(Promise.resolve() as never)).toThrow(/await open/);
+});
+
+test('a URL or options that would be ignored are refused, so that no write goes to database 0', () => {
+  const url = 'redis://host/2';
+  for (const connect of [createRedis, redisOptions, socketOptions] as ((...args: unknown[]) => unknown)[])
+    for (const second of [url, new URL(url), { url }])
+      expect(() => connect(stores.memory, second)).toThrow(/(db|database): 2/);
 });
 
 test.each([
