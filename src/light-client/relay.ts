@@ -9,9 +9,10 @@
 import type { Duplex } from 'node:stream';
 import { backOff } from '../base/backoff.js';
 import { codeOf } from '../base/kinds.js';
-import { performance, setImmediate } from '../base/timers.js';
+import { setImmediate } from '../base/timers.js';
 import { firstEvent } from '../base/wait.js';
 import { parseBlocking } from '../commands/blocking/blocking-request.js';
+import { native } from '../native/addon.js';
 import { GOODBYE } from '../resp/connection/waits.js';
 import { storeCommandOf } from '../resp/reference/requests.js';
 import { MemorySocket, type SocketServer } from '../resp/server/memory-socket.js';
@@ -99,7 +100,11 @@ class Relay implements SocketServer {
   #forwardRequests(piece: Buffer): void {
     if (this.#isEnding) return;
     const requests = this.#requests.split(piece);
-    for (const resp of requests) this.#unanswered.push({ resp, argv: decodeReply(resp, true) as Buffer[] });
+    for (const resp of requests) {
+      const request = { resp, argv: decodeReply(resp, true) as Buffer[] };
+      this.#session.recordSent(request);
+      this.#unanswered.push(request);
+    }
     if (requests.length > 0 && !this.#socket?.write(Buffer.concat(requests))) this.#ownEnd.pause();
   }
 
@@ -113,7 +118,7 @@ class Relay implements SocketServer {
       return;
     }
     for (const [at, request] of this.#unanswered.splice(0, replies.length).entries())
-      this.#session.record(request, isError(replies[at]));
+      this.#session.recordReply(request, isError(replies[at]));
     if (replies.length > 0 && !this.#ownEnd.write(Buffer.concat(replies))) this.#socket?.pause();
     if (isGoodbye) void this.#moveToNextPeer();
   }
@@ -139,8 +144,8 @@ class Relay implements SocketServer {
 
   /** Returns `undefined` if no peer accepts a connection in time. The client then reconnects by its own rules. */
   async #nextSocket(): Promise<Duplex | undefined> {
-    const deadlineMs = performance.now() + this.#redial.timeoutMs;
-    for (let failures = 0; this.#isWanted && performance.now() < deadlineMs; failures++) {
+    const deadlineMs = native.boottimeMs() + this.#redial.timeoutMs;
+    for (let failures = 0; this.#isWanted && native.boottimeMs() < deadlineMs; failures++) {
       try {
         return await this.#redial.dial();
       } catch (error) {

@@ -8,13 +8,20 @@ const SETTINGS = /^(HELLO|AUTH|SELECT|READONLY|READWRITE|CLIENT (SETNAME|SETINFO
  * messages, or requests and replies no longer match one to one.
  */
 const IRREVERSIBLE =
-  /^([PS]?(UN)?SUBSCRIBE|MONITOR|P?SYNC|QUIT|RESET|CLIENT (TRACKING|REPLY)|SCRIPT DEBUG|HIMPORT|HOLDFAST\..*)$/;
+  /^([PS]?(UN)?SUBSCRIBE|MONITOR|P?SYNC|QUIT|RESET|CLIENT TRACKING|SCRIPT DEBUG|HIMPORT|HOLDFAST\..*)$/;
+/** Requests that can run without a reply, or suppress later replies. The first alternative is an empty request. */
+const SILENCING = /^(|CLIENT REPLY|REPLCONF)$/;
 const WITH_SUBCOMMAND = ['CLIENT', 'SCRIPT'];
 
 /** A request in RESP, and its decoded arguments. */
 export interface SentRequest {
   readonly resp: Buffer;
   readonly argv: readonly Buffer[];
+}
+
+function fullNameOf([command, subcommand]: readonly Buffer[]): string {
+  const name = nameOf(command);
+  return WITH_SUBCOMMAND.includes(name) ? `${name} ${nameOf(subcommand)}` : name;
 }
 
 /** The state of one connection, derived from the requests that have received a reply. */
@@ -43,10 +50,14 @@ export class Session {
     return [...this.#settings.values(), ...this.#transaction];
   }
 
+  /** Records a request before it is sent. After a silencing one, a missing reply no longer proves that a write has not run. */
+  recordSent({ argv }: SentRequest): void {
+    this.#isIrreversible ||= SILENCING.test(fullNameOf(argv));
+  }
+
   /** Records a request that has received its reply. */
-  record({ resp, argv }: SentRequest, hasFailed: boolean): void {
-    const first = nameOf(argv[0]);
-    const name = WITH_SUBCOMMAND.includes(first) ? `${first} ${nameOf(argv[1])}` : first;
+  recordReply({ resp, argv }: SentRequest, hasFailed: boolean): void {
+    const name = fullNameOf(argv);
     if (this.isInTransaction) this.#recordInTransaction(name, resp, hasFailed);
     else if (hasFailed) return;
     else if (name === 'MULTI') this.#transaction.push(resp);

@@ -128,6 +128,16 @@ test('a write is not resent if the connection breaks before its reply', async ()
   expect(await client.get('n')).toBe('1');
 });
 
+test('a write is not resent if the client has turned off replies', async () => {
+  const running = await deployment();
+  const { client } = await nodeRedis(running.store);
+  const unanswered = Promise.allSettled([client.sendCommand(['CLIENT', 'REPLY', 'OFF']), client.incr('n')]);
+  await expect.poll(() => running.store.get('n')).toBe('1');
+  await running.restart();
+  await unanswered;
+  expect(await client.get('n')).toBe('1');
+});
+
 test('node-redis learns of the disconnect if no peer returns within timeoutMs', async () => {
   const { peer, store } = await deployment({ timeoutMs: 200 });
   const { client } = await nodeRedis(store);

@@ -9,9 +9,10 @@
  * So the connections are drained in rounds. Each round delivers what the clients have written, holds back everything that
  * they write next, and waits for the replies.
  */
-import { nextTurn, performance, sleep } from '../../base/timers.js';
+import { nextTurn, sleep } from '../../base/timers.js';
 import { within } from '../../base/wait.js';
 import { limits } from '../../limits.js';
+import { native } from '../../native/addon.js';
 import type { MemorySocket } from './memory-socket.js';
 
 /** Enough for a handshake of three round trips, the offline queue, and a script that is sent again after `NOSCRIPT`. */
@@ -52,10 +53,10 @@ export class InProcessClients {
    * wait for a reply after `respCloseMs` are destroyed. Never rejects.
    */
   async drain(): Promise<void> {
-    const deadlineMs = performance.now() + limits.respCloseMs;
+    const deadlineMs = native.boottimeMs() + limits.respCloseMs;
     this.#isDraining = true;
     for (const socket of this.#sockets) socket.holdWrites();
-    for (let round = 0; round < ROUNDS_MAX && performance.now() < deadlineMs; round++) {
+    for (let round = 0; round < ROUNDS_MAX && native.boottimeMs() < deadlineMs; round++) {
       for (const socket of this.#sockets) socket.flush();
       await this.#untilQuiet(deadlineMs);
       if (this.#unsentBytes === 0) break;
@@ -63,7 +64,7 @@ export class InProcessClients {
     this.#isDraining = false;
     const sockets = [...this.#sockets];
     const finishing = Promise.all(sockets.map(({ server }) => server?.finish?.()));
-    await within(finishing, Math.max(0, deadlineMs - performance.now()));
+    await within(finishing, Math.max(0, deadlineMs - native.boottimeMs()));
     for (const socket of sockets) {
       if (socket.server?.isWorking) socket.destroy();
       else socket.releaseWrites();
@@ -81,7 +82,7 @@ export class InProcessClients {
 
   /** Waits until all replies have arrived, and the clients have had time to write their next commands. */
   async #untilQuiet(deadlineMs: number): Promise<void> {
-    while (performance.now() < deadlineMs) {
+    while (native.boottimeMs() < deadlineMs) {
       const [wasWorking, bytesBefore] = [this.#isWorking, this.#unsentBytes];
       if (wasWorking) await sleep(1);
       // The client reads its reply in the first turn, and schedules its write for the second one.
