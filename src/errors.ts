@@ -153,6 +153,7 @@ export class HoldfastError extends Error {
  * `error.code === '...'`, a misspelled code does not compile.
  *
  * @example
+ * const { hasErrorCode } = await import('holdfast');
  * try {
  *   await store.incr('visits');
  * } catch (error) {
