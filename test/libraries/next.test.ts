@@ -7,7 +7,6 @@ import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
 import { PROBLEM_NAMES } from '../../dist/status/problems.js';
 import { freeAddress, temporaryDirectory } from '../support/cluster.js';
-import { IS_LONG } from '../support/effort.js';
 import { ROOT } from '../support/markdown.js';
 
 const ENV = { ...process.env, NODE_ENV: undefined, NEXT_TELEMETRY_DISABLED: '1' };
@@ -31,7 +30,7 @@ async function buildIn(root: string, packageFlags: string[], buildFlags: string[
   return standalone;
 }
 
-test.runIf(IS_LONG).for([
+test.for([
   { name: 'Turbopack, and the addon in the package', packageFlags: [], buildFlags: [] },
   {
     name: 'webpack, and the addon in a package of its own',
