@@ -40,7 +40,8 @@ export function object(value: unknown, name: string, example: string): object {
 const isThenable = (value: unknown): boolean =>
   typeof (value as Promise<unknown> | null)?.then === 'function';
 
-function isRecord(value: unknown): value is object {
+/** Whether `value` can hold options: an object, but not a collection, a `URL` or a promise. */
+export function isRecord(value: unknown): value is object {
   if (typeof value !== 'object' || value === null) return false;
   return !(Symbol.iterator in value || isUrl(value) || isThenable(value));
 }

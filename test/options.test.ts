@@ -9,6 +9,7 @@ import { Command } from 'commander';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { flagValuesOf, withFlags } from '../src/cli/common/flags.js';
 import { program } from '../src/cli/program.js';
+import { checkNames } from '../src/commands/options.js';
 import { Health } from '../src/health.js';
 import { checkConnectOptions } from '../src/light-client/options.js';
 import { LIMIT_RANGES, redisNameOf } from '../src/native/collection-limits.js';
@@ -329,6 +330,11 @@ describe('a shorthand', () => {
     }
   });
 
+  test('for the options of a command is not taken for none', () => {
+    for (const value of [Promise.resolve({ nx: true }), new Map([['nx', true]])])
+      expect(() => checkNames('set', value, ['nx'])).toThrow('must be an object');
+  });
+
   test('for all options does not open an empty store in memory', () => {
     for (const value of SHORTHANDS) expect(messageOf(value)).toContain("{ redis: 'redis://host:6379' }");
     expect(messageOf(Promise.resolve({ dir: 'data' }))).toContain('await the promise');
@@ -336,7 +342,7 @@ describe('a shorthand', () => {
 
   test.each([
     [{ redis: { host: 'a', port: 1 } }, "such as 'redis://"],
-    [{ connect: { host: 'a', port: 1 } }, "such as '10.0.0.1:7600'"],
+    [{ connect: { host: 'a', port: 1 } }, "such as '10.0.0.1:6379'"],
     [{ dir: true }, "such as '/"],
     [{ peers: 3 }, 'or a DNS name'],
     [{ backup: { to: true } }, "such as 's3://"],

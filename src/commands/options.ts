@@ -2,7 +2,14 @@
 
 import { isUrl } from '../base/kinds.js';
 import type { Argument } from '../native/addon.js';
-import { abortSignal, directory, trueOrFalse, unknownName, unknownNames } from '../option-checks.js';
+import {
+  abortSignal,
+  directory,
+  isRecord,
+  trueOrFalse,
+  unknownName,
+  unknownNames,
+} from '../option-checks.js';
 import { argument, bytes, count, finite, instant, integer } from './arguments.js';
 import { optionsAreNoObject } from './redis-style.js';
 
@@ -70,7 +77,7 @@ export function choice<V extends string>(tokens: Readonly<Record<V, string>>): O
 
 /** Throws if the options are not an object. The message names the options in `known`. */
 export function checkObject(owner: string, options: object, known: readonly string[] = []): void {
-  if (typeof options !== 'object' || options === null) throw optionsAreNoObject(owner, options, known);
+  if (!isRecord(options)) throw optionsAreNoObject(owner, options, known);
 }
 
 /** Throws if the options are not an object, or contain a name that is not in `known`. */

@@ -61,8 +61,13 @@ function userOf(user: NonNullable<ConsoleOptions['user']>): ConsoleOptions['user
 
 /** @internal Returns a checked copy of the common options. `others` are the names of the caller's own options. */
 export function checkOptions(options: ConsoleOptions, others: readonly string[]): ConsoleOptions {
-  const example = others.includes('port') ? '{ port: 8080 }' : '{ writable: true }';
-  unknownNames(object(options, 'options', example), ['writable', 'user', 'hosts', 'origins', ...others]);
+  unknownNames(object(options, 'options', '{ writable: true }'), [
+    'writable',
+    'user',
+    'hosts',
+    'origins',
+    ...others,
+  ]);
   return {
     writable: trueOrFalse(options.writable ?? false, 'writable'),
     user: options.user === undefined ? undefined : userOf(options.user),

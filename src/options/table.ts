@@ -34,7 +34,7 @@ export const DEFAULT_NAME = 'main';
 /** The environment variables that contain the secrets of a store. */
 export const SECRET_VARIABLES = { peers: 'HOLDFAST_SECRET', resp: 'HOLDFAST_RESP_PASSWORD' } as const;
 
-/** The example for the argument of `open()`. It shows each option that takes what users pass as a plain string. */
+/** The example for the argument of `open()`. A string in its place is usually meant as one of these options. */
 export const OPTIONS_EXAMPLE =
   "{ dir: 'data' }, { connect: 'host:6379' } for a holdfast peer, or { redis: 'redis://host:6379' } for a Redis server";
 

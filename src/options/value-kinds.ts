@@ -201,15 +201,15 @@ export const address: Kind<string> = {
   description: '`host:port`',
   syntax: syntax.hostAndPort,
   check(value, name) {
-    const given = addressText(value, name);
+    const given = addressText(value, name, "'10.0.0.1:7600'");
     parseAddress(given);
     return given;
   },
 };
 
 /** A number is probably meant as a port. As a text it gets the error of `parseAddress`, which shows the right form. */
-function addressText(value: unknown, name: string): string {
-  return typeof value === 'number' ? String(value) : checks.text(value, name, "'10.0.0.1:7600'");
+function addressText(value: unknown, name: string, example: string): string {
+  return typeof value === 'number' ? String(value) : checks.text(value, name, example);
 }
 
 /** Parses `value` if it is the text that the flag of the option takes, and returns other values as they are. */
@@ -271,7 +271,7 @@ function oneOrMore(description: string, check: (value: unknown, name: string) =>
 
 /** Ports or Unix domain sockets on which peers serve Redis clients. `checkConnectOptions` has replaced the URLs. */
 export const respAddresses = oneOrMore('`host:port`, `redis://` address, path', (value, name) => {
-  const given = addressText(value, name);
+  const given = addressText(value, name, "'10.0.0.1:6379'");
   // Errors and events contain the address, so it must not contain a password.
   if (/:\/\/|:.*@/.test(given))
     throw new TypeError(

@@ -1,6 +1,6 @@
 /** Helpers of the tools: checks of options, and progress of tools that run on the calling thread. */
 
-import { trueOrFalse, unknownNames } from '../option-checks.js';
+import { record, trueOrFalse, unknownNames } from '../option-checks.js';
 import type { Listener } from './source.js';
 import type { Watched } from './watched.js';
 
@@ -31,7 +31,7 @@ const KINDS: Readonly<Record<string, 'boolean' | 'function' | 'string'>> = {
 
 /** Throws for unknown options and wrong types. */
 export function checkOptions(options: object, known: readonly string[]): void {
-  unknownNames(options, known);
+  unknownNames(record(options, 'options', known.join(', ')), known);
   for (const [name, value] of Object.entries(options)) {
     const kind = KINDS[name];
     if (kind === undefined || value === undefined) continue;
