@@ -66,7 +66,11 @@ export function dnsReader(
 /** Some name servers always fail the query for one address family. No retry helps then, so the error names a way out. */
 function partialAnswer(cause: unknown): Error {
   const problem = `${messageOf(cause)}, so the list of addresses may be incomplete`;
-  const example = "async () => (await dns.promises.resolve4(name)).map((ip) => ip + ':7600')";
+  const hasIpv4Failed = (cause as NodeJS.ErrnoException).syscall === 'queryA';
+  const [resolve, address] = hasIpv4Failed
+    ? ['resolve6', "'[' + ip + ']:7600'"]
+    : ['resolve4', "ip + ':7600'"];
+  const example = `async () => (await dns.promises.${resolve}(name)).map((ip) => ${address})`;
   const advice = `If the name server always fails this query, repair it, or pass a function as peers that uses only the other address family, such as ${example}`;
   return new Error(`${problem}. ${advice}`, { cause });
 }
