@@ -8,7 +8,7 @@ import {
   isFinalFailure,
   RETRY_STEP_MS,
   refuseSurplus,
-  retryDelayMs,
+  scheduleReconnect,
 } from './open/store-clients.js';
 import { object } from './option-checks.js';
 import type { Store } from './store.js';
@@ -81,7 +81,7 @@ export function redisOptions(store: Store, surplus?: unknown): StoreConnectionOp
   }
   return {
     Connector: Connector as StoreConnectionOptions['Connector'],
-    retryStrategy: (attempts) => (store.isClosed ? null : retryDelayMs(attempts)),
+    retryStrategy: (attempts) => (store.isClosed ? null : scheduleReconnect(store, attempts)),
   };
 }
 

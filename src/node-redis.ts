@@ -13,7 +13,7 @@ import {
   isFinalFailure,
   RETRY_STEP_MS,
   refuseSurplus,
-  retryDelayMs,
+  scheduleReconnect,
 } from './open/store-clients.js';
 import { array, bulk, error, OK } from './resp-codec/encode.js';
 import { ReplySplitter } from './resp-codec/reply-splitter.js';
@@ -53,8 +53,8 @@ export interface StoreSocketOptions {
  * stream in memory, and its commands run on this thread. For a light client, the connection is a socket to one of its
  * addresses. Do not combine it with `url`, `socket.path` or `socket.tls`.
  *
- * `duplicate()` opens another connection to the store. `store.close()` finishes the pending commands of all clients. Later
- * commands reject, and idle clients do not keep the process alive.
+ * `duplicate()` opens another connection to the store. `store.close()` finishes the pending commands of all clients. Once
+ * it has resolved, commands reject, and idle clients do not keep the process alive.
  *
  * @throws TypeError if `store` is not a store.
  * @example
@@ -73,7 +73,7 @@ export function socketOptions(store: Store, surplus?: unknown): StoreSocketOptio
       done();
     },
     reconnectStrategy(retries, cause) {
-      return isFinalFailure(store, cause) ? false : retryDelayMs(retries + 1);
+      return isFinalFailure(store, cause) ? false : scheduleReconnect(store, retries + 1);
     },
   };
   return Object.assign(options, { url: MISPLACED });

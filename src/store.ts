@@ -358,9 +358,9 @@ export class Store extends ServerCommands implements AsyncDisposable {
   }
 
   /**
-   * Closes the store: transfers leadership, waits up to 3 seconds for pending calls, finishes the commands that
-   * Redis clients in this process have already been given, disconnects all Redis clients, and releases all threads,
-   * sockets, timers and files. Further calls reject with `CLOSED`. Never rejects. Can be called several times.
+   * Closes the store: finishes the commands that Redis clients in this process have already been given, disconnects all
+   * Redis clients, waits up to 3 seconds for pending calls, transfers leadership, and releases all threads, sockets,
+   * timers and files. Further calls reject with `CLOSED`. Never rejects. Can be called several times.
    *
    * A member passes its vote to a second process with its name. Without one, a member with `dir` keeps its vote for its next
    * start. A member without `dir` returns its vote, so that the others need a smaller majority. If this is not complete

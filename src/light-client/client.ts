@@ -67,6 +67,11 @@ export class LightClient {
     return addresses[(this.#next - 1) % addresses.length] ?? '';
   }
 
+  /** Reports that a connection of a Redis client to `address` has failed. After `close()`, nothing else changes the address. */
+  noteFailure(address: string): void {
+    if (this.#isClosed && address === this.address) this.#next++;
+  }
+
   /** Number of open connections. */
   get connections(): number {
     return [...this.#connections].filter(({ isOpen }) => isOpen).length;

@@ -67,6 +67,7 @@ export class LightEngine implements Engine, RemoteData {
     const socket = dial(address, this.#options.tls);
     this.#sockets.add(socket);
     socket.on('error', () => socket.destroy()).on('close', () => this.#sockets.delete(socket));
+    socket.on('error', () => this.#client.noteFailure(address));
     if (this.#options.auth.length > 0) await prepare(socket, this.#options.auth, 'username and password');
     // The port may have the option `cluster`. The reply also proves that the peer is there: a Redis client that received
     // the socket earlier would take it for connected, and send its queued commands only to lose them.

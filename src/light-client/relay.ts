@@ -2,7 +2,7 @@
  * Connects a Redis client of the application to the peer of a light client, or to the server of a store on Redis. The
  * relay knows which requests have no reply yet, so `close()` can wait for them.
  *
- * A peer that closes sends {@link GOODBYE} after its last reply, if the connection has asked for that. The message proves
+ * A peer that closes sends {@link GOODBYE_PUSH} after its last reply, if the connection has asked for that. The message proves
  * that the remaining requests had no effect, so the relay sends them to the next peer, and the client notices nothing.
  * Without the message, a write may have run. The relay then closes the client's connection and resends nothing.
  */
@@ -11,18 +11,17 @@ import { backOff } from '../base/backoff.js';
 import { codeOf } from '../base/kinds.js';
 import { setImmediate } from '../base/timers.js';
 import { firstEvent } from '../base/wait.js';
-import { parseBlocking } from '../commands/blocking/blocking-request.js';
+import { type BlockingRequest, mayBlock, parseBlocking } from '../commands/blocking/blocking-request.js';
 import { native } from '../native/addon.js';
-import { GOODBYE } from '../resp/connection/waits.js';
+import { GOODBYE_PUSH } from '../resp/connection/waits.js';
 import { storeCommandOf } from '../resp/reference/requests.js';
 import { MemorySocket, type SocketServer } from '../resp/server/memory-socket.js';
-import { nameOf } from '../resp-codec/arguments.js';
-import { decodeReply } from '../resp-codec/reply.js';
 import { ReplySplitter } from '../resp-codec/reply-splitter.js';
-import { type SentRequest, Session } from './session.js';
+import { SentRequest, Session } from './session.js';
 
-const GOODBYE_BYTES = Buffer.from(GOODBYE);
+const GOODBYE_BYTES = Buffer.from(GOODBYE_PUSH);
 const ERROR_REPLY = 0x2d;
+const PUSH = 0x3e;
 
 /** How a relay reaches the next peer. */
 export interface Redial {
@@ -46,7 +45,7 @@ class Relay implements SocketServer {
   readonly #session = new Session();
   /** A request has the form of an array reply. */
   readonly #requests = new ReplySplitter();
-  /** The requests without a reply, oldest first. A message for a subscriber counts as a reply, so some can be missing. */
+  /** The requests without a reply, oldest first. A push counts as a reply, so it removes an entry too early. */
   readonly #unanswered: SentRequest[] = [];
   /** `undefined` between two peers, and after the end. */
   #socket: Duplex | undefined;
@@ -69,16 +68,16 @@ class Relay implements SocketServer {
     if (!this.#ownEnd.writable) return false;
     const [next] = this.#unanswered;
     if (next === undefined) return this.#ownEnd.readableLength > 0 || this.#clientEnd.readableLength > 0;
-    const command = storeCommandOf(nameOf(next.argv[0]));
-    return this.#session.isInTransaction || !command || !parseBlocking({ argv: next.argv, command });
+    return this.#session.isInTransaction || blockingOf(next) === undefined;
   }
 
   /**
-   * A server that sees the end of its input sends the remaining replies before it closes. That covers the further replies
-   * to an `UNSUBSCRIBE` of several channels, and an element that a blocked command has just removed.
+   * A peer that sees the end of its input sends the remaining replies before it closes. That covers the further replies
+   * to an `UNSUBSCRIBE` of several channels, and an element that a blocked command has just removed. Redis usually does
+   * the same, but does not promise it.
    */
   async finish(): Promise<void> {
-    if (this.#unanswered.length === 0 && !this.#session.isIrreversible) this.#socket?.destroy();
+    if (this.#unanswered.length === 0 && !this.#session.isUnrestorable) this.#socket?.destroy();
     this.#endRequests();
     if (!this.#ownEnd.closed) await firstEvent(this.#ownEnd, 'close');
   }
@@ -101,11 +100,11 @@ class Relay implements SocketServer {
     if (this.#isEnding) return;
     const requests = this.#requests.split(piece);
     for (const resp of requests) {
-      const request = { resp, argv: decodeReply(resp, true) as Buffer[] };
+      const request = new SentRequest(resp);
       this.#session.recordSent(request);
       this.#unanswered.push(request);
     }
-    if (requests.length > 0 && !this.#socket?.write(Buffer.concat(requests))) this.#ownEnd.pause();
+    if (requests.length > 0 && !this.#socket?.write(joined(requests))) this.#ownEnd.pause();
   }
 
   #forwardReplies(received: Buffer[]): void {
@@ -117,15 +116,18 @@ class Relay implements SocketServer {
       this.#end();
       return;
     }
+    if (replies.some((reply) => reply[0] === PUSH)) this.#session.recordPush();
     for (const [at, request] of this.#unanswered.splice(0, replies.length).entries())
       this.#session.recordReply(request, isError(replies[at]));
-    if (replies.length > 0 && !this.#ownEnd.write(Buffer.concat(replies))) this.#socket?.pause();
+    if (replies.length > 0 && !this.#ownEnd.write(joined(replies))) this.#socket?.pause();
     if (isGoodbye) void this.#moveToNextPeer();
   }
 
   async #moveToNextPeer(): Promise<void> {
     this.#detach();
-    const restoring = this.#session.restoringRequests();
+    // A resent `XREAD BLOCK` with the id `$` would silently skip the entries that are added during the move.
+    const wouldSkipEntries = this.#unanswered.some((request) => blockingOf(request)?.resolveIds);
+    const restoring = wouldSkipEntries ? undefined : this.#session.restoringRequests();
     const socket = restoring && (await this.#nextSocket());
     if (restoring === undefined || socket === undefined || !this.#isWanted) {
       socket?.destroy();
@@ -184,6 +186,16 @@ class Relay implements SocketServer {
       this.#end(error as Error);
     }
   }
+}
+
+function blockingOf(request: SentRequest): BlockingRequest | undefined {
+  const command = storeCommandOf(request.name);
+  return command && mayBlock(command) ? parseBlocking({ argv: request.decode(), command }) : undefined;
+}
+
+/** Like `Buffer.concat`, but does not copy a single piece. */
+function joined(pieces: Buffer[]): Buffer {
+  return pieces.length === 1 && pieces[0] ? pieces[0] : Buffer.concat(pieces);
 }
 
 function isError(reply: Buffer | undefined): boolean {

@@ -12,9 +12,11 @@ import type { Store } from '../store.js';
 export const RETRY_STEP_MS = 50;
 const RETRY_MS_MAX = 2_000;
 
-/** Returns the milliseconds that a client waits before it connects again, after a number of failed attempts. */
-export function retryDelayMs(attempts: number): number {
-  return Math.min(attempts * RETRY_STEP_MS, RETRY_MS_MAX);
+/** Returns the milliseconds until a client reconnects after `attempts` failures, and lets `close()` wait for that attempt. */
+export function scheduleReconnect(store: Store, attempts: number): number {
+  const delayMs = Math.min(attempts * RETRY_STEP_MS, RETRY_MS_MAX);
+  store.inProcessClients().clients.expectReconnect(delayMs);
+  return delayMs;
 }
 
 /**
@@ -37,12 +39,9 @@ export function connectorOf(store: Store, { followsRestarts = false } = {}): () 
   return () => clients.addPending(dial().then(inMemory));
 }
 
-/**
- * Throws if the function `name` has received options or a URL after the store, because it would silently ignore their
- * database. A number is the index from `stores.map(redisOptions)`.
- */
+/** Throws if the function `name` has received an argument after the store, because it would silently ignore a database. */
 export function refuseSurplus(surplus: unknown, name: string, example: string): void {
-  if (surplus === undefined || typeof surplus === 'number') return;
+  if (surplus === undefined) return;
   throw new TypeError(`${name} takes only the store; add other options like this: ${example}`);
 }
 

@@ -8,7 +8,7 @@ import { openWithin } from '../light-client/engine.js';
 import type { ConnectOptions } from '../light-client/options.js';
 import { parseRedisAddress, redisLabel } from '../redis-client/redis-address.js';
 import { RedisExecutor } from './executor.js';
-import { isRepeatable, isTimeout, RedisServers } from './servers.js';
+import { type Destination, isRepeatable, isTimeout, RedisServers } from './servers.js';
 import { RedisSubscription } from './subscription.js';
 import { RedisWaits } from './waits.js';
 
@@ -53,11 +53,8 @@ export class RedisEngine implements Engine, RemoteData {
       const lack = 'has no single connection to a cluster; use Cluster of ioredis';
       throw new HoldfastError('NOT_SUPPORTED', `a store opened with \`redis\` ${lack}`);
     }
-    return this.#servers.run(0, async ({ server }) => {
-      const link = await server.borrow();
-      link.client.once('end', () => server.giveBack(link));
-      return link.client.stream.removeAllListeners('data');
-    });
+    // The store accepts connections until its Redis clients are drained.
+    return this.#servers.run(0, borrowStream, { whileClosing: true });
   }
 
   start(): Promise<void> {
@@ -83,4 +80,10 @@ export class RedisEngine implements Engine, RemoteData {
       }
     }
   }
+}
+
+async function borrowStream({ server }: Destination): Promise<Duplex> {
+  const link = await server.borrow();
+  link.client.once('end', () => server.giveBack(link));
+  return link.client.stream.removeAllListeners('data');
 }

@@ -94,14 +94,22 @@ export class RedisServers {
     });
   }
 
-  /** Calls `attempt` with the master of a slot, and again while its error allows it. */
-  async run<T>(slot: number, attempt: (destination: Destination) => Promise<T>): Promise<T> {
+  /**
+   * Calls `attempt` with the master of a slot, and again while its error allows it. With `whileClosing`, the first attempt
+   * is also made after {@link close} was called.
+   */
+  async run<T>(
+    slot: number,
+    attempt: (destination: Destination) => Promise<T>,
+    { whileClosing = false } = {},
+  ): Promise<T> {
     if (this.#pendingCalls >= limits.pendingCallsMax) {
       throw new HoldfastError(
         'BUSY',
         `${limits.pendingCallsMax} calls are already pending; this one was not sent`,
       );
     }
+    if (!whileClosing) this.#checkOpen();
     this.#pendingCalls++;
     try {
       return await this.#repeat(slot, attempt);
@@ -132,7 +140,7 @@ export class RedisServers {
     let deadlineMs: number | undefined;
     let redirected: ReturnType<SlotMap['follow']>;
     for (let failures = 0; ; failures++) {
-      this.#checkOpen();
+      if (failures > 0) this.#checkOpen();
       const destination = this.#destination(
         redirected?.server ?? this.#slots.masterOf(slot),
         redirected?.isImporting,

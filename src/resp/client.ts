@@ -48,8 +48,11 @@ export interface ClientConnection {
   drained(): Promise<void>;
   /** Dispatches a deferred request again. */
   resume(): void;
-  /** Accepts no further requests, and closes the connection after the last reply. */
-  end(): void;
+  /**
+   * Accepts no further requests, and closes the connection after the last reply. With `invitesResend`, a light client is
+   * told that its requests without a reply had no effect, so it sends them to the next peer.
+   */
+  end(options?: { invitesResend: boolean }): void;
   /** Closes the connection at once. */
   destroy(): void;
   /** Calls `listener` when the connection is closed. */

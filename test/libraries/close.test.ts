@@ -150,7 +150,6 @@ for (const [name, start] of Object.entries(TARGETS)) {
       for (const one of [client, connecting]) onTestFinished(() => one.disconnect());
       await client.connect();
       const connected = connecting.connect();
-      await new Promise((resolve) => process.nextTick(resolve));
       const lengths = Promise.all(LARGE_VALUES.map((value) => client.append('key', value)));
       const replies = await Promise.all([lengths, connecting.incr('n'), connected, target.close()]);
       expect([replies[0].at(-1), replies[1]]).toEqual([2_000_000, 1]);
@@ -159,7 +158,8 @@ for (const [name, start] of Object.entries(TARGETS)) {
     test('does not wait for a blocked client, or for loops that never stop', async () => {
       const target = await start();
       const [redis, blocked] = await Promise.all([ready(target.ioredis()), ready(target.ioredis())]);
-      blocked.blpop('jobs', 0).catch(() => {});
+      const popped = blocked.blpop('jobs', 0).catch(() => null);
+      await expect.poll(() => redis.info('clients')).toContain('blocked_clients:1');
       const loops = Array.from({ length: 10 }, async () => {
         for (;;) await redis.incr('n');
       });
@@ -168,6 +168,41 @@ for (const [name, start] of Object.entries(TARGETS)) {
       await target.close();
       expect(performance.now() - startMs).toBeLessThan(limits.respCloseMs);
       await ended;
+      blocked.disconnect();
+      expect(await popped).toBeNull();
     });
   });
 }
+
+test('a connection that never gets its reply does not hold back the commands of the others', async () => {
+  const peer = closing(await open({ resp: { port: 0 } }));
+  const store = await open({ connect: `127.0.0.1:${peer.respAddress?.port}` });
+  const slow = await ready(createRedis(store));
+  const healthy = await ready(createRedis(store, { enableAutoPipelining: true }));
+  const waited = slow.wait(5, 0).catch(() => 'rejected');
+  expect(await Promise.all([healthy.incr('n'), waited, store.close()])).toEqual([1, 'rejected', undefined]);
+});
+
+test('finishes the offline queue of a client that waits to reconnect', async () => {
+  const peer = closing(await open({ resp: { port: 0 } }));
+  const store = await open({ connect: `127.0.0.1:${peer.respAddress?.port}` });
+  const redis = await ready(createRedis(store));
+  redis.disconnect(true);
+  await new Promise((resolve) => redis.once('reconnecting', resolve));
+  expect(await Promise.all([redis.incr('n'), store.close()])).toEqual([1, undefined]);
+});
+
+test('a test store is freed although its client was closed first', async () => {
+  const redis = await testRedis();
+  await redis.client.close();
+  await redis.close();
+  expect(() => redis.keys.call('PING')).toThrow(/closed/);
+});
+
+test('a test store restores Date before close() resolves', async () => {
+  const redis = closing(await testRedis());
+  const tomorrowMs = Date.now() + 86_400_000;
+  await redis.advance('7d');
+  void redis.close();
+  expect(Date.now()).toBeLessThan(tomorrowMs);
+});

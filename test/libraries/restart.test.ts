@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
 import { Queue, Worker } from 'bullmq';
 import { open, type Store } from 'holdfast';
-import { redisOptions } from 'holdfast/ioredis';
+import { createRedis, redisOptions } from 'holdfast/ioredis';
 import { socketOptions } from 'holdfast/node-redis';
 import { createClient } from 'redis';
 import { createClient as createClient4 } from 'redis-4';
@@ -41,6 +41,12 @@ async function nodeRedis(store: Store, options = {}, create = createClient) {
 
 const untilBlocked = (peer: Store) =>
   expect.poll(async () => (await peer.metrics()).clients?.blocked).toBe(1);
+
+async function untilReceived(peer: Store, command: string): Promise<void> {
+  const observer = createRedis(peer);
+  await expect.poll(() => observer.client('LIST')).toContain(`cmd=${command} `);
+  observer.disconnect();
+}
 
 test('a blocked BullMQ worker sees no failed command, and runs each job once', async () => {
   const running = await deployment();
@@ -143,4 +149,70 @@ test('node-redis learns of the disconnect if no peer returns within timeoutMs', 
   const { client } = await nodeRedis(store);
   const [[error]] = await Promise.all([once(client, 'error'), peer.close()]);
   expect(String(error)).toContain('Socket closed unexpectedly');
+});
+
+/** Two independent stores, so that a test sees which one has run a command. The light client starts on `first`. */
+async function twoPeers() {
+  const start = async () => closing(await open({ resp: { port: 0 } }));
+  const peers = [await start(), await start()] as const;
+  const store = closing(await open({ connect: peers.map((peer) => `127.0.0.1:${peer.respAddress?.port}`) }));
+  const { client } = await nodeRedis(store);
+  await client.set('here', '1');
+  const isInOrder = (await peers[0].get('here')) === '1';
+  return { store, client, first: peers[isInOrder ? 0 : 1], second: peers[isInOrder ? 1 : 0] };
+}
+
+test('node-redis moves to another peer', async () => {
+  const { client, first, second } = await twoPeers();
+  const popped = client.blPop('jobs', 0);
+  await untilBlocked(first);
+  await second.rpush('jobs', 'a');
+  await first.close();
+  expect(await popped).toEqual({ key: 'jobs', element: 'a' });
+});
+
+test('SHUTDOWN is not resent to the next peer', async () => {
+  const { client, first, second } = await twoPeers();
+  const stopped: Store[] = [];
+  for (const peer of [first, second]) {
+    peer.on('shutdown', () => {
+      stopped.push(peer);
+      void first.close();
+    });
+  }
+  await expect(client.sendCommand(['SHUTDOWN'])).rejects.toThrow('Socket closed unexpectedly');
+  expect(stopped.length).toBe(1);
+});
+
+test('XREAD from the end of a stream fails instead of skipping entries', async () => {
+  const { client, first } = await twoPeers();
+  const read = client.sendCommand(['XREAD', 'BLOCK', '0', 'STREAMS', 'events', '$']).catch(String);
+  await untilBlocked(first);
+  await first.close();
+  expect(await read).toContain('Socket closed unexpectedly');
+});
+
+test('WAIT gets no false timeout reply when the peer closes', async () => {
+  const { peer, store } = await deployment({ timeoutMs: 200 });
+  const { client } = await nodeRedis(store);
+  const waited = client.sendCommand(['WAIT', '2', '0']).catch(String);
+  await untilReceived(peer, 'wait');
+  await peer.close();
+  expect(await waited).toContain('Socket closed unexpectedly');
+});
+
+test('a write that outlasts close() fails, so that ioredis does not resend it', async () => {
+  const dir = temporaryDirectory();
+  onTestFinished(dir.remove);
+  const peers = { a: await freeAddress(), b: await freeAddress() };
+  const start = (name: string, options = {}) => open({ name, peers, dir: `${dir.path}/${name}`, ...options });
+  const [a, b] = await Promise.all([start('a', { resp: { port: 0 }, timeoutMs: 60_000 }), start('b')]);
+  const store = closing(await open({ connect: `127.0.0.1:${closing(a).respAddress?.port}` }));
+  const redis = createRedis(store, { maxRetriesPerRequest: 1 }).on('error', () => {});
+  await redis.set('n', 1);
+  await b.close();
+  const written = redis.incr('n').catch(String);
+  await untilReceived(a, 'incr');
+  await a.close();
+  expect(await written).toContain('may still take effect');
 });

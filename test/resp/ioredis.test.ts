@@ -82,7 +82,7 @@ test('the client is an instance of ioredis with the given options', async () => 
 test('a URL or options that would be ignored are refused, so that no write goes to database 0', () => {
   const url = 'redis://host/2';
   for (const connect of [createRedis, redisOptions, socketOptions] as ((...args: unknown[]) => unknown)[])
-    for (const second of [url, new URL(url), { url }])
+    for (const second of [url, new URL(url), { url }, 2])
       expect(() => connect(stores.memory, second)).toThrow(/(db|database): 2/);
 });
 

@@ -16,7 +16,7 @@ export interface Blocked {
   readonly reply: Promise<Encoded>;
   /** Ends the wait for `CLIENT UNBLOCK`. */
   unblock(kind: UnblockKind): void;
-  /** Ends the wait because the client has disconnected. */
+  /** Ends the wait without a reply. */
   cancel(): void;
   /** Ends the wait with an error reply. */
   stop(error: unknown): void;
@@ -67,7 +67,7 @@ export function blockedCommand(run: (signal: AbortSignal) => string | Promise<st
       typeof signal.reason === 'string' ? signal.reason : reply,
     ),
     unblock: (kind) => controller.abort(kind === 'ERROR' ? UNBLOCKED : undefined),
-    cancel: () => controller.abort(),
+    cancel: () => controller.abort(''),
     stop: (error) => controller.abort(encode.failure(error)),
   };
 }

@@ -65,6 +65,8 @@ export class Connection implements ClientConnection {
   #inputEnd = false;
   /** No further requests are accepted. The socket is closed after the last reply. */
   #ended = false;
+  /** Whether the client is told to resend its requests without a reply. Wrong after `SHUTDOWN`, which runs but has no reply. */
+  #invitesResend = false;
   #advancing = false;
   /** Bytes of the requests that have run without a break for other connections. */
   #turnBytes = 0;
@@ -94,10 +96,22 @@ export class Connection implements ClientConnection {
     return new Promise((resolve) => {
       this.onClose(resolve);
       this.#deferred = undefined;
+      this.#invitesResend ||= !this.#ended;
       this.#ended = true;
       this.#dispatcher.stopWaiting(error);
       this.#advance();
     });
+  }
+
+  /** Replies with `error` to the requests that are still running. Call it only after {@link close}. */
+  failPending(error: HoldfastError): void {
+    for (const pending of this.#replies) {
+      if (pending.replies !== undefined) continue;
+      const failures = encode.failure(error).repeat(pending.count);
+      pending.replies = [failures];
+      this.#waitingBytes += failures.length;
+    }
+    this.#advance();
   }
 
   /** Ends the subscriptions and waits of the client without a message to it. The socket stays open. */
@@ -124,7 +138,7 @@ export class Connection implements ClientConnection {
     return this.#pendingCount > 0 || this.#deferred !== undefined || this.#hasWaits;
   }
 
-  /** Whether a request has no reply yet, although it does not wait for another client. */
+  /** Whether a request has no reply yet, excluding blocked commands. */
   get isWorking(): boolean {
     if (this.#socket.destroyed || this.#dispatcher.awaitsClients) return false;
     return this.isBusy || this.#isYielding || this.#socket.readableLength > 0 || this.outputBytes > 0;
@@ -163,7 +177,8 @@ export class Connection implements ClientConnection {
     this.#advanceSoon();
   }
 
-  end(): void {
+  end({ invitesResend = false } = {}): void {
+    this.#invitesResend = invitesResend && (this.#invitesResend || !this.#ended);
     this.#deferred = undefined;
     this.#ended = true;
     this.#dispatcher.leave();
@@ -392,7 +407,7 @@ export class Connection implements ClientConnection {
     }
     this.#sendText();
     if (this.#ended && this.#pendingCount === 0 && !this.#hasWaits && !this.#socket.writableEnded) {
-      this.#socket.end(this.#dispatcher.farewell, 'latin1');
+      this.#socket.end(this.#invitesResend ? this.#dispatcher.farewell : '', 'latin1');
     }
   }
 

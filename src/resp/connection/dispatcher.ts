@@ -29,7 +29,7 @@ import { ReplyBudget } from './reply-budget.js';
 import { ShardOrder } from './shard-order.js';
 import { Supervisor } from './supervisor.js';
 import { TransactionQueue } from './transaction-queue.js';
-import { GOODBYE, Waits } from './waits.js';
+import { GOODBYE, GOODBYE_PUSH, Waits } from './waits.js';
 import { WatchedKeys } from './watched-keys.js';
 
 const QUOTED_CHARACTERS_MAX = 128;
@@ -111,9 +111,10 @@ export class Dispatcher {
     return this.client.user === undefined && this.server.users.permissionsOf(this.client) === undefined;
   }
 
-  /** The last message to the client. */
+  /** Tells the client that it may resend its requests without a reply. Empty if it would not understand that. */
   get farewell(): string {
-    return this.client.protocol === 0 || this.client.origin.wantsGoodbye ? GOODBYE : '';
+    if (this.client.protocol === 0) return GOODBYE;
+    return this.client.origin.wantsGoodbye ? GOODBYE_PUSH : '';
   }
 
   /** Whether the client waits for a blocking command. No other request runs meanwhile. */

@@ -13,6 +13,9 @@ import type { Blocked } from './blocked.js';
  */
 export const GOODBYE = '(-1\r\n';
 
+/** The same message for a connection that speaks RESP2 or RESP3. It is a push, because a script can return any other type. */
+export const GOODBYE_PUSH = '>1\r\n+HOLDFAST.GOODBYE\r\n';
+
 /** The waits of a connection. */
 export class Waits {
   readonly #requests = new Map<string, Blocked>();

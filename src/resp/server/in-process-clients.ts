@@ -6,10 +6,10 @@
  * Libraries such as socket.io do not await these commands, so a rejection would be unhandled and would kill the process.
  *
  * Waiting until the clients are idle is not enough, because a loop that awaits one command after another is never idle.
- * So the connections are drained in rounds. Each round delivers what the clients have written, holds back everything that
- * they write next, and waits for the replies.
+ * So each connection is drained in rounds. A round delivers what the client has written, holds back everything that it
+ * writes next, and waits for the replies. Each connection has its own rounds, so a slow one does not delay the others.
  */
-import { nextTurn, sleep } from '../../base/timers.js';
+import { nextTurn, setTimeout, sleep } from '../../base/timers.js';
 import { within } from '../../base/wait.js';
 import { limits } from '../../limits.js';
 import { native } from '../../native/addon.js';
@@ -48,6 +48,13 @@ export class InProcessClients {
     }
   }
 
+  /** Lets {@link drain} wait for a client that reconnects in `delayMs`, because it may have an offline queue. */
+  expectReconnect(delayMs: number): void {
+    this.#connecting++;
+    // The client starts its own timer just after this one.
+    setTimeout(() => this.#connecting--, delayMs + 1).unref();
+  }
+
   /**
    * Resolves when the clients have the replies to their commands, except to those that block. Connections that still
    * wait for a reply after `respCloseMs` are destroyed. Never rejects.
@@ -56,11 +63,9 @@ export class InProcessClients {
     const deadlineMs = native.boottimeMs() + limits.respCloseMs;
     this.#isDraining = true;
     for (const socket of this.#sockets) socket.holdWrites();
-    for (let round = 0; round < ROUNDS_MAX && native.boottimeMs() < deadlineMs; round++) {
-      for (const socket of this.#sockets) socket.flush();
-      await this.#untilQuiet(deadlineMs);
-      if (this.#unsentBytes === 0) break;
-    }
+    for (const socket of this.#sockets) socket.flush();
+    const rounds = new Map<MemorySocket, number>();
+    while (native.boottimeMs() < deadlineMs && (await this.#advance(rounds)));
     this.#isDraining = false;
     const sockets = [...this.#sockets];
     const finishing = Promise.all(sockets.map(({ server }) => server?.finish?.()));
@@ -72,24 +77,29 @@ export class InProcessClients {
     this.#sockets.clear();
   }
 
-  get #unsentBytes(): number {
-    return [...this.#sockets].reduce((sum, { unsentBytes }) => sum + unsentBytes, 0);
-  }
-
-  get #isWorking(): boolean {
-    return this.#connecting > 0 || [...this.#sockets].some(({ server }) => server?.isWorking);
-  }
-
-  /** Waits until all replies have arrived, and the clients have had time to write their next commands. */
-  async #untilQuiet(deadlineMs: number): Promise<void> {
-    while (native.boottimeMs() < deadlineMs) {
-      const [wasWorking, bytesBefore] = [this.#isWorking, this.#unsentBytes];
-      if (wasWorking) await sleep(1);
-      // The client reads its reply in the first turn, and schedules its write for the second one.
-      await nextTurn();
-      await nextTurn();
-      const hasBacklog = this.#unsentBytes - bytesBefore >= BACKLOG_PIECE_BYTES;
-      if (!wasWorking && !this.#isWorking && !hasBacklog) return;
+  /** Waits briefly, and starts the next round of each connection that has finished one. Returns false if all are drained. */
+  async #advance(rounds: Map<MemorySocket, number>): Promise<boolean> {
+    const idle = [...this.#sockets].filter(({ server }) => !server?.isWorking);
+    const idleBytes = new Map(idle.map((socket) => [socket, socket.unsentBytes]));
+    let isActive = this.#connecting > 0 || idle.length < this.#sockets.size;
+    if (isActive) await sleep(1);
+    // The client reads its reply in the first turn, and schedules its write for the second one.
+    await nextTurn();
+    await nextTurn();
+    for (const socket of this.#sockets) {
+      const round = rounds.get(socket) ?? 1;
+      if (!isQuiet(socket, idleBytes.get(socket))) isActive = true;
+      else if (socket.unsentBytes > 0 && round < ROUNDS_MAX) {
+        rounds.set(socket, round + 1);
+        socket.flush();
+        isActive = true;
+      }
     }
+    return isActive || this.#connecting > 0;
   }
+}
+
+/** Whether a connection has stayed idle, and its client is not writing a backlog. `bytesBefore` is missing if it was busy. */
+function isQuiet({ server, unsentBytes }: MemorySocket, bytesBefore: number | undefined): boolean {
+  return bytesBefore !== undefined && !server?.isWorking && unsentBytes - bytesBefore < BACKLOG_PIECE_BYTES;
 }

@@ -6,7 +6,7 @@ const BUFFERED_BYTES_MAX = 64 * 1024;
 
 /** The code that serves a connection, as `InProcessClients` sees it while the store closes. */
 export interface SocketServer {
-  /** Whether a request has no reply yet, although it does not wait for another client. */
+  /** Whether a request has no reply yet, excluding blocked commands. */
   readonly isWorking: boolean;
   /** Closes the connection after its last reply. Missing if the server of the store does that itself. */
   finish?(): Promise<void>;

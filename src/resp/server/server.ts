@@ -1,7 +1,7 @@
 import type { Duplex } from 'node:stream';
 import { within } from '../../base/wait.js';
 import type { EncodedExecutor } from '../../commands/executor.js';
-import { storeClosed } from '../../errors.js';
+import { HoldfastError, storeClosed } from '../../errors.js';
 import { limits } from '../../limits.js';
 import { native } from '../../native/addon.js';
 import { descriptorOf, writeText } from '../../net/socket-io.js';
@@ -25,6 +25,9 @@ import { TRUSTED, Users } from '../users/users.js';
 import { FULL_COPIES } from './full-copies.js';
 
 const TOO_MANY_CLIENTS = encode.error('ERR max number of clients reached');
+
+/** How long the last error replies may take to leave the sockets. */
+const LAST_REPLIES_MS = 100;
 
 /** Where a client connects from. `path`: a Unix domain socket. */
 export type Origin = 'in-process' | 'path' | 'loopback' | 'network';
@@ -74,11 +77,16 @@ export class RespServer {
     return runTask(this.context(), name, args);
   }
 
-  /** Accepts no further requests. Closes the connections after their last reply, but after `respCloseMs` at the latest. */
+  /** Accepts no further requests. Closes the connections after their last reply, and fails requests that exceed `respCloseMs`. */
   async close(): Promise<void> {
     const closed = storeClosed();
     const finishing = [...this.#clients.values()].map(({ connection }) => connection.close(closed));
     await within(Promise.all(finishing), limits.respCloseMs);
+    // A pending write can still commit. Without a reply, ioredis would resend it, and it would run twice.
+    const text = 'the store was closed before the command finished; it may still take effect';
+    const unfinished = new HoldfastError('CLOSED', text, { mayTakeEffect: true });
+    for (const { connection } of this.#clients.values()) connection.failPending(unfinished);
+    await within(Promise.all(finishing), LAST_REPLIES_MS);
     for (const { connection } of this.#clients.values()) connection.destroy();
   }
 

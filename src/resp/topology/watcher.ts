@@ -53,7 +53,7 @@ export class TopologyWatcher {
     if (nodes.every((node) => node === self)) return;
     for (const { origin, protocol, replica, connection } of this.#context().clients.values()) {
       // Light clients change their peer by themselves, and Redis replicas cannot.
-      if (origin.usesPort && protocol !== 0 && replica === undefined) connection.end();
+      if (origin.usesPort && protocol !== 0 && replica === undefined) connection.end({ invitesResend: true });
     }
   }
 

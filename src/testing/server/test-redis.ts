@@ -301,8 +301,11 @@ export class TestRedis implements AsyncDisposable {
   close(): Promise<void> {
     if (this.#route.isDefault)
       throw new TypeError('the set-up file closes the store of currentRedis(); to empty it, call reset()');
-    if (this.client.isClosed) return this.client.close();
-    this.#closing ??= this.#server.drain().then(() => this.closeWith(encode.error(`ERR ${CLOSED}`)));
+    if (this.#closing !== undefined) return this.#closing;
+    // Even if the caller does not await the result, the next test must see the real `Date`.
+    this.clock.restore();
+    const free = () => this.closeWith(encode.error(`ERR ${CLOSED}`));
+    this.#closing = this.client.isClosed ? free() : this.#server.drain().then(free);
     return this.#closing;
   }
 
