@@ -103,7 +103,8 @@ test('open() waits until the list has the process, and one that is never listed 
   expect(warnings).toEqual([
     expect.stringContaining(`${outsider.name} has not found its own address in peers`),
   ]);
-  expect(events).toEqual(['joined']);
+  // The founder has just started, so its address could be a leftover until it lists the late process (rule I5).
+  expect(events).toEqual([]);
   platform.listed.add(listen);
   const heir = await late;
   await founder.close();

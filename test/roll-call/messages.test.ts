@@ -48,7 +48,7 @@ test('a list that keeps failing causes one warning, and is named when the majori
   try {
     const [store] = await Promise.all([
       start({ peers, listen: addresses[0], voters: 2, timeoutMs: 2_000 }),
-      other.ask('open', { peers: addresses, listen: addresses[1], voters: 2, listLagMs: 0 }),
+      other.ask('open', { listen: addresses[1], voters: 2, listLagMs: 0 }, { listed: addresses }),
     ]);
     isDown = true;
     await expect.poll(warnings, SOON).toEqual([expect.stringContaining('the registry is down')]);

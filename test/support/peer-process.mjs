@@ -48,7 +48,9 @@ async function standInLine(line, keys) {
 
 const answers = {
   // With `sendsLog`, each line of the store's log is sent as a record.
-  async open(options, { sendsLog = false } = {}) {
+  // With `listed`, the option `peers` is a function that returns these addresses.
+  async open(options, { sendsLog = false, listed } = {}) {
+    if (listed !== undefined) options.peers = () => listed;
     const on = { failover: (event) => failovers.push(event), disk: (event) => diskEvents.push(event) };
     on.peer = ({ name, up }) => up || disconnects.push(name);
     on.unsafeClose = ({ message }) => unsafeCloses.push(message);
