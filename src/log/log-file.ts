@@ -72,7 +72,7 @@ export class LogFile {
   #failure: HoldfastError | undefined;
   #closed = false;
 
-  private constructor(dir: string, options: LogFileOptions, recovered: RecoveredLog) {
+  private constructor(dir: string, options: LogFileOptions, recovered: RecoveredLog, watermark: Watermark) {
     const { segments, state, salt, crc } = recovered;
     this.#dir = dir;
     this.#options = options;
@@ -84,7 +84,7 @@ export class LogFile {
     this.#unsyncedBoot = options.fsync === 'everysec' ? (options.bootId ?? readBootId()) : undefined;
     this.#fd = retryWhileBusySync(() => openPrivateSync(this.#active().path, 'r+'));
     this.#rewriteEnd(recovered);
-    this.#watermark = new Watermark(dir, this.#disk);
+    this.#watermark = watermark;
     // With `everysec`, the boot id must be on the disk before the first unsynced write is acknowledged.
     // Otherwise a start after a power failure would take the log for complete (rule P2).
     this.#writeWatermark(this.#unsyncedBoot);
@@ -122,9 +122,12 @@ export class LogFile {
       // durable.
       const watermark = new Watermark(dir, disk, 'w');
       const position = { sequence: 1, bytes: header.length, crc: headerCrc(header) };
-      watermark.write({ position, unsyncedBoot: undefined });
-      watermark.sync();
-      watermark.close();
+      try {
+        watermark.write({ position, unsyncedBoot: undefined });
+        watermark.sync();
+      } finally {
+        watermark.close();
+      }
     } catch (error) {
       throw fileError('create a log in', dir, error);
     }
@@ -150,16 +153,20 @@ export class LogFile {
     const { shard, clusterId, versions } = options;
     const { position, unsyncedBoot } = readWatermark(dir);
     const lossy = unsyncedBoot !== undefined && unsyncedBoot !== (options.bootId ?? readBootId());
-    const recovered = recoverLog({ dir, shard, clusterId, versions, watermark: position, lossy });
-    const { state, entries, droppedBytes } = recovered;
+    let watermark: Watermark | undefined;
     try {
+      // Recovery truncates the log, so the lock of the watermark must come first.
+      watermark = new Watermark(dir, options.disk ?? realDisk);
+      const recovered = recoverLog({ dir, shard, clusterId, versions, watermark: position, lossy });
+      const { state, entries, droppedBytes } = recovered;
       for (const path of recovered.leftovers) removeLeftover(path);
       // The last run may have ended between the rename of a new segment and the sync of the directory.
       // A power failure would then remove the segment with all later writes.
       if (recovered.segments.at(-1)?.sequence !== position.sequence) syncDirectory(dir);
-      const log = new LogFile(dir, options, recovered);
+      const log = new LogFile(dir, options, recovered, watermark);
       return { log, hardState: state.hardState, mark: state.mark, entries, droppedBytes };
     } catch (error) {
+      watermark?.close();
       throw error instanceof HoldfastError ? error : fileError('open the log in', dir, error);
     }
   }

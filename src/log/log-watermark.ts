@@ -8,13 +8,14 @@
  * The file fits into one disk sector. A crash during a write leaves either the old or the new content.
  */
 
-import { closeSync, readFileSync } from 'node:fs';
+import { closeSync, ftruncateSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { codeOf } from '../base/kinds.js';
+import { HoldfastError } from '../errors.js';
 import { openPrivateSync } from '../files/private-files.js';
 import { lockUnlessTaken } from '../native/file-lock.js';
-import { retryWhileBusySync } from '../platform/files.js';
+import { OPEN_OR_CREATE, retryWhileBusySync } from '../platform/files.js';
 import { ByteReader, ByteWriter } from './byte-cursor.js';
 import { corrupt, type Disk, fileError, newerFormat, writeAll } from './durable-file.js';
 
@@ -42,6 +43,9 @@ export interface WatermarkRecord {
 const VERSION = 1;
 const SIZE_BYTES = 44;
 const CRC_BYTES = 4;
+/** How long a writer waits for the lock, which {@link isLogOpen} in another process takes for a moment. */
+const LOCK_WAIT_MS = 500;
+const LOCK_RETRY_MS = 5;
 const noBoot = '0'.repeat(32);
 
 function pathOf(dir: string): string {
@@ -96,12 +100,21 @@ export class Watermark {
   readonly #fd: number;
   #synced = true;
 
-  /** Opens the file in `dir`. `w` creates it. */
+  /**
+   * Opens and locks the file in `dir`, so that the log has only one writer (rule I8). `w` creates or empties it.
+   *
+   * @throws HoldfastError `IO` if another writer has the log open.
+   */
   constructor(dir: string, disk: Disk, flags: 'r+' | 'w' = 'r+') {
     this.#disk = disk;
-    this.#fd = retryWhileBusySync(() => openPrivateSync(pathOf(dir), flags));
-    // See `isLogOpen`.
-    lockUnlessTaken(this.#fd);
+    this.#fd = retryWhileBusySync(() => openPrivateSync(pathOf(dir), flags === 'w' ? OPEN_OR_CREATE : flags));
+    try {
+      lockAsWriter(this.#fd, dir);
+      if (flags === 'w') ftruncateSync(this.#fd);
+    } catch (error) {
+      this.close();
+      throw error;
+    }
   }
 
   /**
@@ -123,6 +136,14 @@ export class Watermark {
 
   close(): void {
     closeSync(this.#fd);
+  }
+}
+
+function lockAsWriter(fd: number, dir: string): void {
+  for (let waitedMs = 0; !lockUnlessTaken(fd); waitedMs += LOCK_RETRY_MS) {
+    if (waitedMs >= LOCK_WAIT_MS)
+      throw new HoldfastError('IO', `the log in ${dir} is in use by another process; close that store first`);
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, LOCK_RETRY_MS);
   }
 }
 
