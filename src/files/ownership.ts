@@ -1,7 +1,7 @@
 /**
  * Rule I8: keeps a process out of the files of another user. All files that we create are private. So after one
- * `sudo node script.mjs`, the service could no longer open its own store. And root must not work in a directory that another
- * user controls, who could make it write anywhere through a symbolic link.
+ * `sudo node script.mjs`, the service could no longer open its own store. Symbolic links are refused too, because
+ * the owner of the directory could use one to make root write anywhere.
  */
 import { randomUUID } from 'node:crypto';
 import { closeSync, fstatSync, lstatSync, readdirSync, rmSync, type Stats, statSync } from 'node:fs';
@@ -13,7 +13,9 @@ import { userId } from '../platform/files.js';
 import { openPrivateSync } from './private-files.js';
 
 const ROOT = 0;
-/** What every start of a store opens. The rest of `dir` may belong to anyone, as with `dir: '.'` or `lost+found`. */
+/** How a file fails while it is being deleted: `EPERM` on Windows, `ESTALE` on NFS. */
+const DELETED_CODES: ReadonlySet<unknown> = new Set(['ENOENT', 'EPERM', 'ESTALE']);
+/** What every start of a store opens. `dir` and its other entries may belong to anyone, as with a bind mount. */
 const STORE_ENTRY = /^(lock|identity|served|processes|shard-\d+)$/;
 
 /**
@@ -22,11 +24,6 @@ const STORE_ENTRY = /^(lock|identity|served|processes|shard-\d+)$/;
  */
 export function mayWriteBeside(owner: number, writer: number): boolean {
   return owner === writer || owner === ROOT;
-}
-
-/** Like {@link mayWriteBeside}, for the owner of `dir` itself. Whoever lets another ordinary user write there means to. */
-export function mayWriteInto(owner: number, writer: number): boolean {
-  return writer !== ROOT || owner === ROOT;
 }
 
 /** Explains why this process must not write next to `path`, and what to do. */
@@ -51,7 +48,6 @@ export function checkDataDirectory(dir: string): void {
     const found = statSync(dir, { throwIfNoEntry: false });
     if (!found?.isDirectory()) return;
     const writer = new Writer(dir);
-    writer.check(dir, found, mayWriteInto);
     for (const name of readdirSync(dir)) if (STORE_ENTRY.test(name)) checkTree(join(dir, name), writer);
   } catch (error) {
     throw error instanceof HoldfastError ? error : accessError(dir, error);
@@ -62,11 +58,11 @@ function checkTree(path: string, writer: Writer): void {
   try {
     const found = lstatSync(path);
     if (found.isSymbolicLink()) throw new HoldfastError('IO', linkText(path));
-    writer.check(path, found, mayWriteBeside);
+    writer.check(path, found);
     if (found.isDirectory()) for (const name of readdirSync(path)) checkTree(join(path, name), writer);
   } catch (error) {
     // The process with the lock removes files at any time.
-    if (codeOf(error) !== 'ENOENT') throw error;
+    if (!DELETED_CODES.has(codeOf(error))) throw error;
   }
 }
 
@@ -100,12 +96,12 @@ class Writer {
     this.#dir = dir;
   }
 
-  check(path: string, { uid }: Stats, isAllowed: typeof mayWriteBeside): void {
+  check(path: string, { uid }: Stats): void {
     const user = userId();
-    if (user === undefined || isAllowed(uid, user)) return;
+    if (user === undefined || mayWriteBeside(uid, user)) return;
     // Some mounts assign the owner themselves: NFS with `root_squash`, SMB, and the shared folders of virtual machines.
     this.#ownerOfNewFiles ??= this.#probe() ?? user;
-    if (!isAllowed(uid, this.#ownerOfNewFiles)) throw new HoldfastError('IO', otherOwnerText(path, uid));
+    if (!mayWriteBeside(uid, this.#ownerOfNewFiles)) throw new HoldfastError('IO', otherOwnerText(path, uid));
   }
 
   /** Returns the owner that the file system gives to a new file, or undefined if this process cannot create one. */

@@ -94,10 +94,14 @@ describe.runIf(process.getuid?.() === 0)('another user (needs root)', () => {
     expect(await (await openAs(SERVICE, { dir })).ask('call', 'GET', 'k')).toBe('v');
   });
 
-  test('root does not create a store in the empty directory of another user', async () => {
-    const dir = directoryOf(SERVICE);
-    await expect(open({ dir })).rejects.toThrow(refusal);
-    expect(namesIn(dir)).toEqual([]);
+  test('root uses a bind mount, which belongs to another user, for its store and its archive', async () => {
+    const options = { dir: directoryOf(SERVICE), backup: { to: directoryOf(SERVICE) } };
+    const store = await open(options);
+    await store.set('k', 'v');
+    await store.close();
+    await using again = await open(options);
+    await using restored = await open({ backup: { ...options.backup, readOnly: true } });
+    expect([await again.get('k'), await restored.get('k')]).toEqual(['v', 'v']);
   });
 
   test('a volume of root that is shared through its group serves one user, also after the next mount', async () => {
@@ -127,10 +131,6 @@ describe.runIf(process.getuid?.() === 0)('another user (needs root)', () => {
     await service.ask('close');
     await expect(cli('backups', 'take-over', to, '--cluster', 'a'.repeat(32))).rejects.toThrow(refusal);
     expect(ownersIn(to)).toEqual(new Set([SERVICE]));
-    const empty = directoryOf(SERVICE);
-    const put = (await openStorage({ to: empty })).put('archive-id', Buffer.from('x'));
-    await expect(put).rejects.toMatchObject({ code: 'ARCHIVE', message: expect.stringContaining(refusal) });
-    expect(namesIn(empty)).toEqual([]);
   });
 });
 

@@ -4,7 +4,7 @@ import { link, lstat, readdir, readFile, rmdir, stat, unlink } from 'node:fs/pro
 import { join } from 'node:path';
 import { codeOf, isError, messageOf } from '../../base/kinds.js';
 import { HoldfastError } from '../../errors.js';
-import { linkText, mayWriteBeside, mayWriteInto, otherOwnerText } from '../../files/ownership.js';
+import { linkText, mayWriteBeside, otherOwnerText } from '../../files/ownership.js';
 import { mkdirPrivate, writePrivate } from '../../files/private-files.js';
 import { fsyncDirectory, NO_LINKS, retryWhileBusy, unlinkOpenFile } from '../../platform/files.js';
 import { type Call, Calls } from './calls.js';
@@ -117,8 +117,7 @@ export class DirectoryStorage implements ObjectStorage {
    */
   async #checkOwners(temporary: string, name: string): Promise<void> {
     const refuse = (reason: string) => this.#calls.error('ARCHIVE', `write ${name}`, reason);
-    const [{ uid: writer }, root] = [await stat(temporary), await stat(this.#root)];
-    if (!mayWriteInto(root.uid, writer)) throw refuse(otherOwnerText(this.#root, root.uid));
+    const { uid: writer } = await stat(temporary);
     for (const entry of [ARCHIVE_ID, ...foldersOf(name)]) {
       const path = join(this.#root, entry);
       const found = await lstat(path).catch((error) =>
