@@ -5,7 +5,7 @@ import { createServer } from 'node:http';
 import { open, optionsFromEnv } from 'holdfast';
 
 // All workers open the same directory. One of them writes the files, and another one takes over when it ends.
-const store = await open(optionsFromEnv({ dir: new URL('data', import.meta.url), logger: console }));
+const store = await open(optionsFromEnv({ dir: 'data', logger: console }));
 
 const server = createServer(async (_, response) => {
   const [status, text] = await store.incr('visits').then(

@@ -10,8 +10,9 @@ module.exports = {
       listen_timeout: 60_000,
       // The default of 1.6 seconds can be too short to finish the requests and close the store.
       kill_timeout: 30_000,
+      // The directory must be outside the release, which a deploy replaces.
       // For a cluster of machines, add HOLDFAST_NAME, HOLDFAST_PEERS and HOLDFAST_SECRET_FILE.
-      env: { HOLDFAST_DIR: `${__dirname}/data` },
+      env: { HOLDFAST_DIR: process.env.HOLDFAST_DIR ?? `${require('node:os').homedir()}/app-data` },
     },
   ],
 };

@@ -2,8 +2,8 @@
  * Warns of data that a production process keeps under a relative path. The standalone server of Next.js changes its working
  * directory to one that the next build deletes, and cron starts a script in the home directory. Both silently get an empty store.
  */
-import { existsSync } from 'node:fs';
-import { isAbsolute, join } from 'node:path';
+import { isAbsolute } from 'node:path';
+import { hasIdentity } from '../log/identity.js';
 import type { CheckedOptions, OpenOptions } from '../options/open.js';
 
 const warnedOf = new Set<string>();
@@ -11,7 +11,7 @@ const warnedOf = new Set<string>();
 /** Warns once for each path. An existing store is evidence that its path is right, so only a new one is reported. */
 export function warnOfRelativePaths(given: OpenOptions, { dir, backup }: CheckedOptions): void {
   if (process.env.NODE_ENV !== 'production') return;
-  if (dir !== undefined && isRelative(given.dir) && !existsSync(join(dir, 'identity')))
+  if (dir !== undefined && isRelative(given.dir) && !hasIdentity(dir))
     warn('dir', dir, 'creates a new, empty store in');
   // An archive is often a network volume. Looking for its content could block the application.
   if (backup !== undefined && isRelative(given.backup?.to))

@@ -25,6 +25,7 @@ async function withPm2(): Promise<{ guide: Guide; port: number }> {
     PORT: String(port),
     PATH: `${guide.env.PATH}:${join(import.meta.dirname, 'node_modules/.bin')}`,
     PM2_HOME: join(guide.cwd, 'pm2'),
+    HOLDFAST_DIR: join(guide.cwd, 'data'),
     // Without these two, PM2 asks a server for its newest version.
     PM2_DISCRETE_MODE: 'true',
     PM2_DISABLE_VERSION_CHECK: 'true',
