@@ -35,7 +35,8 @@ type Topic = 'wait' | 'options';
  * 1. The directory itself, which nobody can delete without deleting the store. Windows cannot lock a directory, and NFS locks
  *    it only against the same host.
  * 2. The file `lock`, which covers those cases until somebody deletes it as "stale".
- * 3. The log of shard 0, which its writer locks. That covers a deleted lock file where the first part does not work.
+ * 3. Each log, which its writer locks before recovery. Where the first part does not work, a deleted lock file can admit a second
+ *    process while the first is still starting. Only one of them can then open a log, and the other fails.
  *
  * The lock file remains after a release. Another process may have opened it and be about to lock it.
  */
@@ -122,7 +123,7 @@ export class DirectoryLock {
   /** Replaces a deleted lock file, so that other processes learn again who has the lock. Does nothing without the lock. */
   restoreFile(): void {
     if (!this.isHeld || !this.#reopenDeletedFile()) return;
-    // A process that waits for the log may have locked the new file first. That excludes all others just as well.
+    // This fails if a waiting process has locked the new file first. The open log still keeps that process out.
     native.lockFile(this.#file.fd);
     this.#writeNote();
   }
@@ -151,7 +152,7 @@ export class DirectoryLock {
     writeNote(this.#file.fd, ownNote() + this.#line('wait') + this.#line('options') + THREAD_NOTE);
   }
 
-  /** A tool such as `holdfast recover` has no options, and passes on those of the previous holder. */
+  /** The options of the previous holder stay until this process runs the store, which `holdfast recover` never does. */
   #line(topic: Topic): string {
     const text = this.#messages.get(topic) ?? (topic === 'options' ? this.previousOptions : undefined);
     return text === undefined ? '' : `${topic} ${text}\n`;
@@ -184,21 +185,17 @@ export class DirectoryLock {
   otherProcess(): string {
     const note = readNote(this.#file.path);
     if (note.startsWith(ownNote())) throw openedTwice(this.#directory.path, note.endsWith(THREAD_NOTE));
-    return holderIn(note);
+    return holderIn(note, 'another process (which may be a program such as flock that locks the directory)');
   }
 
   /**
    * Releases the lock, and returns the object with which to try it again. If the files cannot be opened once more, as during a
    * lack of descriptors, this object keeps the lock and is returned.
-   *
-   * @param hasServed - False if this process has not run the store, so that the options of the previous holder still count.
    */
-  unlock({ hasServed }: { hasServed: boolean }): DirectoryLock {
+  unlock(): DirectoryLock {
     try {
       this.checkDirectory();
       const next = new DirectoryLock(this.#directory.path);
-      for (const [topic, text] of this.#messages) next.setMessage(topic, text);
-      if (!hasServed) this.#messages.clear();
       this.release();
       return next;
     } catch {
@@ -227,8 +224,8 @@ export function lockHolder(dir: string): string {
   }
 }
 
-function holderIn(note: string): string {
-  return note.split('\n')[0] || 'another process';
+function holderIn(note: string, unknown = 'another process'): string {
+  return note.split('\n')[0] || unknown;
 }
 
 /** Returns the path of the lock file of a data directory. */

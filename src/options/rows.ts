@@ -79,8 +79,21 @@ export interface Scoped {
    * - `process`: the value only concerns its own process.
    */
   readonly scope: 'store' | 'fixed' | 'process';
-  /** Setting this option can lose data, so the lock is not handed to a process in order to set it. */
+  /** Any new value can lose data. So the lock is handed over only for the value that was last in force in the directory. */
   readonly mayLoseData?: true;
+  /**
+   * For an option whose lower values delete or refuse more: returns how much the store keeps with these checked options, in
+   * any unit. The lock is not handed over to lower this amount. `{}` must give the amount of a store that never had the option.
+   */
+  readonly keeps?: (values: KeptValues) => number;
+}
+
+/** The options that {@link Scoped.keeps} reads. */
+export interface KeptValues {
+  readonly maxMemory?: number;
+  readonly maxMemoryPolicy?: string;
+  readonly rollbackWindowMs?: number;
+  readonly backup?: { readonly retentionMs?: number };
 }
 
 /** Rows by the name of their option. */

@@ -3,8 +3,14 @@ import { digestOf } from '../base/digest.js';
 import type { Row, Scoped } from './rows.js';
 import { OPTIONS } from './table.js';
 
-/** A digest of each store-wide option that does not have its default. Other processes read them, so they contain no secret. */
-export type StoreOptions = Readonly<Record<string, string>>;
+/**
+ * The store-wide options that do not have their default. `digest` identifies the value. `keeps` is the result of
+ * {@link Scoped.keeps}. Both stay in the lock file, so neither depends on the value of a secret.
+ */
+export type StoreOptions = Readonly<Record<string, { readonly digest: string; readonly keeps?: number }>>;
+
+/** These count only as set or unset, because even a salted digest would allow a dictionary attack. */
+const SECRETS: ReadonlySet<string> = new Set(['secret', 'password', 'users']);
 
 const ROWS: Readonly<Record<string, Row<unknown> & Scoped>> = OPTIONS;
 
@@ -12,39 +18,48 @@ const ROWS: Readonly<Record<string, Row<unknown> & Scoped>> = OPTIONS;
 export function storeOptionsOf(checked: Readonly<Record<string, unknown>>): StoreOptions {
   const isSet = ([name, row]: [string, Row<unknown> & Scoped]) =>
     row.scope === 'store' && checked[name] !== ('default' in row ? row.default : undefined);
-  const names = Object.entries(ROWS).filter(isSet);
-  return Object.fromEntries(names.map(([name]) => [name, digestOf(canonical(checked[name])).slice(0, 12)]));
+  const entryOf = ([name, { keeps }]: [string, Scoped]) => {
+    const digest = digestOf(canonical(checked[name], name)).slice(0, 12);
+    return [name, { digest, ...(keeps && { keeps: keeps(checked) }) }];
+  };
+  return Object.fromEntries(Object.entries(ROWS).filter(isSet).map(entryOf));
 }
 
-/** Removes the order of keys and of addresses. Two functions cannot be compared, and count as equal. */
-function canonical(value: unknown): unknown {
+/** Removes secrets, and the order of keys and of addresses. Two functions cannot be compared, and count as equal. */
+function canonical(value: unknown, name = ''): unknown {
+  if (SECRETS.has(name)) return value !== undefined;
   if (typeof value === 'function') return 'function';
   if (typeof value !== 'object' || value === null) return value;
-  if (Array.isArray(value)) return value.map(canonical).sort();
+  if (Array.isArray(value)) return value.map((item) => canonical(item)).sort();
   const keys = Object.keys(value).sort();
-  return keys.map((key) => [key, canonical(Reflect.get(value, key))]);
+  // The keys of `peers` are the names of members, which can be anything.
+  return keys.map((key) => [key, canonical(Reflect.get(value, key), name === 'resp' ? key : '')]);
 }
 
 /** Returns the names of the options that differ, in the order of the table. */
 export function differingOptions(one: StoreOptions, other: StoreOptions): string[] {
-  return Object.keys(ROWS).filter((name) => one[name] !== other[name]);
+  return Object.keys(ROWS).filter((name) => one[name]?.digest !== other[name]?.digest);
 }
 
 /**
- * Whether a process with the options `next` should have the lock instead of one with `current`: it sets all of their options
- * and more, and none of the changes can lose data. A stray script must not make a store evict keys.
+ * Returns the names of the options in `next` that could delete or refuse data which the store has kept so far.
  *
- * @param wasInForce - Whether the store has run with this value before, so that the change only restores it.
+ * @param inForce - The last value with which the store has run, for each option that it has ever had.
  */
-export function shouldReplace(
-  current: StoreOptions,
-  next: StoreOptions,
-  wasInForce: (name: string, digest: string | undefined) => boolean,
-): boolean {
-  const names = Object.keys(current);
-  if (Object.keys(next).length <= names.length || !names.every((name) => name in next)) return false;
-  // With an eviction policy on both sides, it is the limit that deletes keys.
-  const mayLoseData = (name: string) =>
-    ROWS[name]?.mayLoseData || (name === 'maxMemory' && 'maxMemoryPolicy' in next);
-  return differingOptions(current, next).every((name) => !mayLoseData(name) || wasInForce(name, next[name]));
+export function riskyOptions(next: StoreOptions, inForce: StoreOptions): string[] {
+  return Object.keys(next).filter((name) => {
+    const [row, value, before] = [ROWS[name], next[name], inForce[name]];
+    if (row?.keeps !== undefined) return (value?.keeps ?? 0) < (before?.keeps ?? row.keeps({}));
+    return row?.mayLoseData === true && value?.digest !== before?.digest;
+  });
+}
+
+/**
+ * Whether a process with the options `next` should have the lock instead of one with `current`: it has all of the same values,
+ * sets more options, and none of them is risky. A stray script must not make a store evict keys or prune its archive.
+ */
+export function shouldReplace(current: StoreOptions, next: StoreOptions, inForce: StoreOptions): boolean {
+  const differing = differingOptions(current, next);
+  const onlyAdds = differing.length > 0 && !differing.some((name) => name in current);
+  return onlyAdds && riskyOptions(next, inForce).length === 0;
 }

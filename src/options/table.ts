@@ -24,7 +24,7 @@ const REMOTE = ['connect', 'redis'] as const;
 /** Every result of `open()`. */
 const ALL_STORES = ['data', 'connect', 'redis'] as const;
 
-const HOUR_MS = 3_600_000;
+const ROLLBACK_WINDOW_MS = 24 * 3_600_000;
 /** The maximum of sizes and durations that have no natural one. */
 const HUGE = 2 ** 40;
 
@@ -228,7 +228,8 @@ export const OPTIONS = {
     kind: kind.group(STATEFUL_SET_OPTIONS, STATEFUL_SET_WORDING),
     defaultText: 'none',
     stores: DATA,
-    scope: 'store',
+    // The options that it derives are compared instead.
+    scope: 'process',
     flag: false,
     help: 'derives `name`, `peers`, `replica` and `listen` from a StatefulSet and the host name',
     details: 'See [Deploy an application](../operations/applications.md#members-from-a-statefulset)',
@@ -349,6 +350,9 @@ export const OPTIONS = {
     defaultText: 'no limit',
     stores: DATA_AND_KEYSPACE,
     scope: 'store',
+    // Without eviction, a limit only refuses writes. The first limit is then a risk, but a change of it deletes nothing.
+    keeps: ({ maxMemory, maxMemoryPolicy }) =>
+      maxMemory === undefined ? Infinity : maxMemoryPolicy === 'noeviction' ? Number.MAX_VALUE : maxMemory,
     flag: '--max-memory',
     help: 'limit for the memory of the keys and values of all shards; the same on every peer',
     details: 'See [Memory](../guides/memory.md#limit)',
@@ -376,7 +380,7 @@ export const OPTIONS = {
     default: '',
     defaultText: 'none',
     stores: DATA_AND_KEYSPACE,
-    scope: 'store',
+    scope: 'process',
     flag: '--notify-keyspace-events',
     help: "letters of the keyspace notifications to publish, as in Redis, such as `'KEA'`",
     details: 'See [Keyspace notifications](../guides/pubsub.md#keyspace-notifications)',
@@ -399,6 +403,7 @@ export const OPTIONS = {
     defaultText: 'none',
     stores: DATA,
     scope: 'store',
+    keeps: ({ backup }) => backup?.retentionMs ?? BACKUP_OPTIONS.retentionMs.default,
     flag: false,
     help: 'sends snapshots and the log to an archive, from which an empty cluster restores itself',
     details: 'See [Disaster recovery](../operations/recovery.md)',
@@ -459,9 +464,10 @@ export const OPTIONS = {
   },
   rollbackWindowMs: {
     kind: kind.milliseconds(0, HUGE),
-    default: 24 * HOUR_MS,
+    default: ROLLBACK_WINDOW_MS,
     stores: DATA,
     scope: 'store',
+    keeps: ({ rollbackWindowMs = ROLLBACK_WINDOW_MS }) => rollbackWindowMs,
     flag: '--rollback-window-ms',
     help: 'milliseconds after a deployment in which you can return to the previous release; the same on every peer',
     details: 'See [Upgrades](../operations/members.md#upgrades)',

@@ -1,8 +1,10 @@
 /** People delete what looks stale beside a running store (rule I8). */
-import { existsSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
+import fs, { appendFileSync, existsSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { open } from 'holdfast';
-import { expect, test, vi } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { DirectoryLock } from '../../dist/log/directory-lock.js';
 import { readFounding } from '../../dist/log/identity.js';
 import { LogFile } from '../../dist/log/log-file.js';
@@ -53,6 +55,42 @@ test('an open log keeps other writers out without any other lock, as on Windows 
   await expect(open({ dir: dir.path, openTimeoutMs: 300 })).rejects.toThrow('is in use by');
   log.close();
   await (await open({ dir: dir.path })).close();
+});
+
+test('a process that has got past the lock cannot recover or replace a log that another writer has open', () => {
+  using dir = temporaryDirectory();
+  const options = { shard: 0, clusterId: 'a'.repeat(32) };
+  LogFile.create(dir.path, options);
+  const { log } = LogFile.open(dir.path, options);
+  // The first writer is in the middle of an append, which a recovery would cut off.
+  const segment = join(dir.path, readdirSync(dir.path).find((name) => name !== 'watermark') ?? '');
+  appendFileSync(segment, 'half a block');
+  const before = readFileSync(segment);
+  expect(() => LogFile.open(dir.path, options)).toThrow('is in use by another process');
+  expect(() => LogFile.create(dir.path, options)).toThrow('is in use by another process');
+  expect(readFileSync(segment)).toEqual(before);
+  log.close();
+  LogFile.open(dir.path, options).log.close();
+});
+
+test('an idle store makes no synchronous file calls, and still restores a deleted file', async () => {
+  using dir = temporaryDirectory();
+  await using _ = await open({ dir: dir.path });
+  const spies = (['statSync', 'lstatSync', 'existsSync'] as const).map((name) => vi.spyOn(fs, name));
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    vi.restoreAllMocks();
+    syncBuiltinESMExports();
+  });
+  const isQuiet = async () => {
+    vi.clearAllMocks();
+    await sleep(1_100);
+    expect(spies.flatMap((spy): unknown[] => spy.mock.calls)).toEqual([]);
+  };
+  await vi.waitFor(isQuiet, SOON);
+  rmSync(join(dir.path, 'lock'));
+  await vi.waitFor(() => expect(readdirSync(dir.path)).toContain('lock'), SOON);
+  expect(spies[0]).toHaveBeenCalled();
 });
 
 test('a store that closes right after its identity was deleted can be opened again', async () => {

@@ -6,6 +6,7 @@ import { type OpenOptions, open, type StoreEvents, type StoreStatus } from 'hold
 import { createRedis } from 'holdfast/ioredis';
 import { expect, test, vi } from 'vitest';
 import { checkOpenOptions } from '../../dist/options/open.js';
+import { shouldReplace } from '../../dist/options/store-options.js';
 import { OPTIONS } from '../../dist/options/table.js';
 import { temporaryDirectory } from '../support/cluster.js';
 import { freePort } from '../support/ports.js';
@@ -40,6 +41,7 @@ test('the lock returns to a restarted application, and no write of its queue wor
       async () => expect((await warningsOf(heir)).at(-1)?.message).toMatch(RegExp(lost)),
       SOON,
     );
+    expect(await problemsOf(heir)).toContain('OptionsDiffer');
     app = await workers.start(options);
     await untilLocked(workers, app);
     await untilAllWrite(queues);
@@ -77,7 +79,7 @@ test('the leader of a cluster hands the lock over, and keeps its Redis clients',
   const redis = createRedis(store);
   const popped = redis.blpop('jobs', 0);
   await Promise.all(others.map(startWriting));
-  const app = await a.start({ maxMemory: '1gb' });
+  const app = await a.start({ snapshotLogBytes: '1gb' });
   await vi.waitFor(async () => expect(await app.ask('hasLock')).toBe(true), SOON);
   expect(directory.mock.calls).toEqual([[{ hasLock: false }]]);
   await app.ask('call', 'RPUSH', 'jobs', 'one');
@@ -90,34 +92,73 @@ test('the leader of a cluster hands the lock over, and keeps its Redis clients',
   redis.disconnect();
 });
 
-test('both processes report a difference while it lasts, and a script cannot turn eviction on', async () => {
+test('both processes report a difference while it lasts, and a script that evicts does not get the lock', async () => {
   await using workers = new Workers();
   const app = await workers.start({ snapshotLogBytes: '1mb' });
-  const evicting = { maxMemory: 1, maxMemoryPolicy: 'allkeys-lru', secret: 'never shown' } as const;
-  const script = await workers.start({ snapshotLogBytes: '2mb', timeoutMs: 5_000, ...evicting });
-  const options = ['secret', 'maxMemory', 'maxMemoryPolicy', 'snapshotLogBytes'];
+  const evicting = { maxMemory: 1, maxMemoryPolicy: 'allkeys-lru', secret: 's' } as const;
+  const script = await workers.start({ snapshotLogBytes: '1mb', timeoutMs: 5_000, ...evicting });
+  const options = ['secret', 'maxMemory', 'maxMemoryPolicy'];
   // A script may end right after `open()`.
   expect(await warningsOf(script)).toMatchObject([{ options }]);
   await vi.waitFor(async () => expect(await warningsOf(app)).toEqual(await warningsOf(script)), SOON);
   for (const worker of [app, script]) expect(await problemsOf(worker)).toEqual(['OptionsDiffer']);
   const folder = join(workers.dir, 'processes');
   const published = () => readdirSync(folder).filter((name) => name.startsWith('options-'));
-  expect(readFileSync(join(folder, published()[0] ?? ''), 'utf8')).not.toContain('never shown');
-  await sleep(1_200);
+  await sleep(3_200);
   expect((await workers.withLock()).pid).toBe(app.pid);
   await workers.end(script, 'kill');
   await vi.waitFor(async () => expect([await problemsOf(app), published()]).toEqual([[], []]), SOON);
   expect(await warningsOf(app)).toHaveLength(1);
 });
 
-test('a start that drops options warns, and an eviction policy that the store has had gets the lock back', async () => {
+test('a start that drops options warns, and an eviction policy gets the lock back after all have restarted', async () => {
   await using workers = new Workers();
   const cache = { maxMemory: '64mb', maxMemoryPolicy: 'allkeys-lru' } as const;
   await (await open({ dir: workers.dir, ...cache })).close();
   // After a reboot, the queue worker happens to start first.
   const worker = await workers.start();
   expect(await warningsOf(worker)).toMatchObject([{ options: ['maxMemory', 'maxMemoryPolicy'] }]);
-  await untilLocked(workers, await workers.start(cache));
+  await workers.end(worker, 'close');
+  await workers.end(await workers.start(), 'kill');
+  await workers.start();
+  await untilLocked(workers, await workers.start({ ...cache, maxMemory: '128mb' }));
+});
+
+test('a script that turns eviction on in an unused directory warns', async () => {
+  using dir = temporaryDirectory();
+  await (await open({ dir: dir.path })).close();
+  const optionsDiffer = vi.fn();
+  await (await open({ dir: dir.path, maxMemoryPolicy: 'allkeys-lru', on: { optionsDiffer } })).close();
+  expect(optionsDiffer.mock.calls).toMatchObject([[{ options: ['maxMemoryPolicy'] }]]);
+});
+
+const storeOptions = (options: OpenOptions) => checkOpenOptions({ dir: '/data', ...options }).storeOptions;
+const backup = { to: '/archive' };
+const cache = { maxMemory: '64mb', maxMemoryPolicy: 'allkeys-lru' } as const;
+
+test.each<[string, holder: OpenOptions, before: OpenOptions, waiter: OpenOptions, boolean]>([
+  ['a first backup', {}, {}, { backup }, true],
+  ['another archive', { backup }, { backup }, { backup: { to: '/other' }, zone: 'z' }, false],
+  ['no uploads', { backup }, { backup }, { backup: { ...backup, readOnly: true }, zone: 'z' }, false],
+  ['a shorter retention', {}, { backup }, { backup: { ...backup, retentionMs: 1_000 } }, false],
+  ['another interval', {}, { backup }, { backup: { ...backup, intervalMs: 500 } }, true],
+  ['a first limit', { backup }, { backup }, { backup, maxMemory: '1mb' }, false],
+  ['a lower limit without eviction', {}, { maxMemory: '2mb' }, { maxMemory: '1mb' }, true],
+  ['a lower limit with eviction', {}, cache, { ...cache, maxMemory: '1mb' }, false],
+  ['a higher limit with eviction', {}, cache, { ...cache, maxMemory: '1gb' }, true],
+  ['a first eviction policy', {}, { maxMemory: '64mb' }, cache, false],
+  ['no rollback window', {}, {}, { rollbackWindowMs: 0 }, false],
+  ['a backup, beside notifications', { notifyKeyspaceEvents: 'Ex' }, {}, { backup }, true],
+])('whether the lock is handed over for %s', (_, holder, before, waiter, expected) => {
+  expect(shouldReplace(storeOptions(holder), storeOptions(waiter), storeOptions(before))).toBe(expected);
+});
+
+test('what the lock file records does not depend on any secret', () => {
+  const recorded = (secret: string) => [
+    storeOptions({ secret, resp: { port: 1, password: secret } }),
+    storeOptions({ resp: { port: 1, users: { app: `on >${secret} +@all` } } }),
+  ];
+  expect(recorded('one')).toEqual(recorded('two'));
 });
 
 test('with copies, a process that waits in open() warns, also without a listener', async () => {

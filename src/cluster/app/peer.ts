@@ -74,7 +74,6 @@ export class Peer {
   readonly #directory: DirectoryAccess | undefined;
   /** The name by which the cluster knows this process, while another one has the lock of its directory. */
   #replicaName: string | undefined;
-  #optionDifferences: readonly string[] = [];
   #isDiskFull = false;
   #stopping: Promise<void> | undefined;
   #isClosing = false;
@@ -308,10 +307,7 @@ export class Peer {
       canHandOver: () => this.#failure === undefined && this.#options.resp === undefined && !this.#isDiskFull,
       handOver: (member) => this.#handOver(member),
       restoreIdentity: () => this.worker.tell('restoreIdentity'),
-      onDifferences: (differences) => {
-        this.#optionDifferences = differences;
-        this.worker.tell('setOptionDifferences', differences);
-      },
+      onDifferences: (differences) => this.worker.tell('setOptionDifferences', differences),
       onWarning: (warning) => this.#event({ event: 'optionsDiffer', ...warning }),
       onDeclined: (failure) => this.#event({ event: 'directoryFailed', ...failure }),
       onAbandoned: () => this.#deps.onAbandoned(),
@@ -328,7 +324,7 @@ export class Peer {
       lostData: this.#deps.lostData,
     };
     this.threads.startWorker(setup, (notice) => this.#receive(notice));
-    this.worker.tell('setOptionDifferences', this.#optionDifferences);
+    this.worker.tell('setOptionDifferences', this.#directory?.optionDifferences ?? []);
   }
 
   #receive(notice: FromWorker): void {
@@ -359,7 +355,7 @@ export class Peer {
     this.#deps.onFault(this.#failure);
     this.#directory?.stopWatching();
     // A faulted replica will never take over, so the process with the lock must not count on it.
-    if (!this.#directory?.isLocked) this.#directory?.beginClose();
+    if (!this.#directory?.isLocked) this.#directory?.withdraw();
     else this.#directory.awaitSharing(() => void this.#giveUpDirectory());
   }
 

@@ -23,7 +23,14 @@ import type { ArchiveWait, Failure, PeerInfo } from '../protocol.js';
 import { checkSocketPath } from './directory-socket.js';
 import { HolderWait, messageOfWait } from './holder-wait.js';
 import { type OptionListener, OptionWatch } from './option-watch.js';
-import { hasOtherProcesses, isVoteDue, isWaiting, Presence, setVoteDue } from './presence.js';
+import {
+  hasOtherProcesses,
+  isVoteDue,
+  isWaiting,
+  Presence,
+  processesFolder,
+  setVoteDue,
+} from './presence.js';
 
 /**
  * How often a process tries the lock. A blocking `flock` would need a thread that nothing can interrupt. The attempts are
@@ -31,9 +38,9 @@ import { hasOtherProcesses, isVoteDue, isWaiting, Presence, setVoteDue } from '.
  */
 const TRY_EVERY_MS = { alert: 4, idle: 100, opening: 20 } as const;
 const ALERT_MS = 2_000;
-/** For this time after a closed connection, a process that still copies the data leaves the lock to those that have it. */
+/** For this time after a closed connection, a process that still copies the data or has risky options lets the others go first. */
 const YIELD_MS = 200;
-/** How long a process that has handed the lock over leaves it to the others. */
+/** How long a process that has handed the lock over leaves it to an heir that is still there. */
 const HANDED_OVER_MS = 1_000;
 /** How often the options are compared, and deleted files are replaced. */
 const UPKEEP_EVERY_MS = 500;
@@ -85,6 +92,8 @@ export class DirectoryAccess {
   #timer: NodeJS.Timeout | undefined;
   #upkeepTimer: NodeJS.Timeout | undefined;
   #handedOverAtMs = Number.NEGATIVE_INFINITY;
+  /** Set from the start of a hand-over until any process has the lock again. */
+  #isHandingOver = false;
   #alertedAtMs = Number.NEGATIVE_INFINITY;
   #tookOverAtMs = Number.NEGATIVE_INFINITY;
   /** The series of failed take-overs. It ends when another process is seen with the lock. */
@@ -107,16 +116,25 @@ export class DirectoryAccess {
     return this.#lock?.isHeld === true;
   }
 
+  /** The differences to the options of the other processes (rule I7). */
+  get optionDifferences(): readonly string[] {
+    return this.#optionWatch.differences;
+  }
+
   /** Locks the directory if no other process has the lock. Returns whether that has worked. See {@link enter} for errors. */
   tryEnter(): boolean {
     this.#lock ??= DirectoryLock.open(this.#dir);
-    this.#lock.setMessage('options', this.#optionWatch.text);
     if (!this.#lock.tryAcquire()) return false;
     this.#optionWatch.tookOver(this.#lock.previousOptions);
+    this.#publishOptions();
     // Files of killed processes would make the shard worker open the socket for nobody.
     hasOtherProcesses(this.#dir);
     setVoteDue(this.#dir, false);
     return true;
+  }
+
+  #publishOptions(): void {
+    if (this.isLocked) this.#lock?.setMessage('options', this.#optionWatch.holderText());
   }
 
   /**
@@ -176,6 +194,8 @@ export class DirectoryAccess {
    */
   async reachSocket(): Promise<void> {
     for (; this.#isWatching; await sleep(TRY_EVERY_MS.opening)) {
+      // The process with the lock listens only while it finds a presence file.
+      this.#upkeep(() => this.#restoreFiles());
       const peers = this.#user.peers();
       // The member gets a new id when it repairs itself (rule C10).
       const member = this.#readIdentity() ?? this.#joined;
@@ -210,20 +230,15 @@ export class DirectoryAccess {
     clearTimeout(this.#timer);
     const nowMs = native.boottimeMs();
     const everyMs = nowMs - this.#alertedAtMs < ALERT_MS ? TRY_EVERY_MS.alert : TRY_EVERY_MS.idle;
-    const delayMs = Math.max(
-      everyMs,
-      (this.#declined?.retryAtMs ?? 0) - nowMs,
-      this.#handedOverAtMs + HANDED_OVER_MS - nowMs,
-    );
+    const delayMs = Math.max(everyMs, (this.#declined?.retryAtMs ?? 0) - nowMs);
     this.#timer = setTimeout(() => this.#tryLock(), delayMs);
   }
 
   #tryLock(): void {
     const isOpen = this.#hasReachedSocket && this.#user.hasData();
-    const yields = !isOpen && native.boottimeMs() - this.#alertedAtMs < YIELD_MS;
     try {
-      if (yields || !this.#tryAcquire()) this.#schedule();
-      else if (isOpen && this.#optionWatch.beginHandOver()) this.#passOn();
+      if (this.#yields(isOpen) || !this.#tryAcquire()) this.#schedule();
+      else if (isOpen && this.#optionWatch.beginHandOver({ isServing: false })) this.#passOn();
       else if (isOpen) this.takingOver = this.#takeOver();
       else {
         this.#giveUp();
@@ -235,18 +250,29 @@ export class DirectoryAccess {
     }
   }
 
+  /** Whether another process should get the first chance to take a free lock. */
+  #yields(isOpen: boolean): boolean {
+    const nowMs = native.boottimeMs();
+    if (nowMs - this.#handedOverAtMs < HANDED_OVER_MS) return this.#optionWatch.betterHolder() !== undefined;
+    if (nowMs - this.#alertedAtMs >= YIELD_MS) return false;
+    return !isOpen || (this.#optionWatch.isRisky && hasOtherProcesses(this.#dir));
+  }
+
   /** W6: if the directory was removed and created again, another store may have locked the new one. */
   #tryAcquire(): boolean {
     const lock = this.#lock;
     if (lock === undefined) return false;
     lock.checkDirectory();
-    if (!lock.tryAcquire()) this.#declined = undefined;
+    if (!lock.tryAcquire()) {
+      this.#declined = undefined;
+      this.#isHandingOver = false;
+    }
     return lock.isHeld;
   }
 
   /** W7: this process has won the race for the lock, but a process that sets more options waits as well. */
   #passOn(): void {
-    this.#lock = this.#lock?.unlock({ hasServed: false });
+    this.#lock = this.#lock?.unlock();
     this.#handedOverAtMs = native.boottimeMs();
     this.#schedule();
   }
@@ -263,7 +289,9 @@ export class DirectoryAccess {
       else {
         this.#tookOverAtMs = native.boottimeMs();
         this.stopWatching();
+        this.#isHandingOver = false;
         this.#optionWatch.tookOver(this.#lock?.previousOptions);
+        this.#publishOptions();
       }
     } catch (error) {
       this.#user.onError(failureOf(error));
@@ -298,30 +326,43 @@ export class DirectoryAccess {
     const { count = 0, code: before } = this.#declined ?? {};
     const retryAtMs = native.boottimeMs() + backoffMs(count, RETRY_PAUSES);
     this.#declined = { count: count + 1, code, retryAtMs };
-    this.#lock = this.#lock?.unlock({ hasServed: false });
+    this.#lock = this.#lock?.unlock();
     if (code !== before) this.#user.onDeclined(failure);
   }
 
   /** `open()` is about to resolve. From now on, this process looks after its files and compares options, until it closes. */
   opened(): void {
     this.#optionWatch.opened();
+    this.#publishOptions();
     this.#upkeep(() => this.#compareOptions());
-    this.#scheduleUpkeep();
+    this.#scheduleUpkeep({ folders: [this.#dir], times: '', quietRounds: 0 });
   }
 
-  #scheduleUpkeep(): void {
+  /**
+   * A holder that is alone has work only after a file was added or deleted, which changes the time of its folder. It checks once
+   * more after each change, because a second change in the same tick of the file system's clock leaves the time as it is.
+   */
+  #scheduleUpkeep(last: UpkeepState): void {
     const run = async () => {
-      // On a hanging mount, this call waits in another thread, and keeps the synchronous ones from blocking the application.
-      await stat(this.#dir).catch(() => {});
-      this.#upkeep(() => this.#restoreFiles());
-      this.#upkeep(() => this.#compareOptions());
-      this.#upkeep(() => this.#handOverIfDue());
-      this.#scheduleUpkeep();
+      // On a hanging mount, these calls wait in another thread, and keep the synchronous ones from blocking the application.
+      const times = (await Promise.all(last.folders.map(changeTimeOf))).join();
+      const next = { folders: last.folders, times, quietRounds: 0 };
+      const quietRounds = times === last.times ? last.quietRounds : 0;
+      if (quietRounds >= 2) return this.#scheduleUpkeep(last);
+      this.#upkeep(() => {
+        this.#restoreFiles();
+        this.#compareOptions();
+        this.#handOverIfDue();
+        next.folders = [this.#dir, processesFolder(this.#dir)].filter(existsSync);
+        if (this.isLocked && hasIdentity(this.#dir) && !hasOtherProcesses(this.#dir))
+          next.quietRounds = quietRounds + 1;
+      });
+      this.#scheduleUpkeep(next);
     };
     if (!this.#isClosing) this.#upkeepTimer = setTimeout(run, UPKEEP_EVERY_MS).unref();
   }
 
-  /** Runs a step of the upkeep, unless the directory is being deleted or is no longer the same. The log reports that. */
+  /** Runs `step`, unless the directory is being deleted or was replaced. The disk thread faults the store in that case. */
   #upkeep(step: () => void): void {
     if (this.#isClosing || this.takingOver !== undefined) return;
     try {
@@ -349,20 +390,22 @@ export class DirectoryAccess {
 
   /** W7: leaves the lock to a waiting process that sets more options of the store (rule I7). */
   #handOverIfDue(): void {
-    if (!this.isLocked || !this.#user.canHandOver() || !this.#optionWatch.beginHandOver()) return;
+    if (!this.isLocked || !this.#user.canHandOver() || !this.#optionWatch.beginHandOver({ isServing: true }))
+      return;
     const member = this.#readIdentity();
     if (member === undefined) return;
     this.#presence ??= new Presence(this.#dir);
     this.#joined = member;
     this.#hasReachedSocket = true;
     this.#isWatching = true;
+    this.#isHandingOver = true;
     this.takingOver = this.#handOver(member);
   }
 
   async #handOver(member: StoredIdentity): Promise<void> {
     try {
       await this.#user.handOver(member);
-      this.#lock = this.#lock?.unlock({ hasServed: true });
+      this.#lock = this.#lock?.unlock();
       this.#handedOverAtMs = native.boottimeMs();
     } catch (error) {
       this.#user.onError(failureOf(error));
@@ -378,7 +421,7 @@ export class DirectoryAccess {
   limitTakeOver(): void {
     const { takingOver } = this;
     if (takingOver === undefined) return;
-    const text = `cannot take over ${this.#dir}: its log could not be written for ${this.#options.timeoutMs} ms`;
+    const text = `cannot ${this.#isHandingOver ? 'hand' : 'take'} over ${this.#dir}: its log could not be written for ${this.#options.timeoutMs} ms`;
     const failure = { code: 'IO', message: `${text}; check the disk, and open the store again` };
     const timer = setTimeout(() => this.#user.onError(failure), this.#options.timeoutMs);
     void takingOver.then(() => clearTimeout(timer));
@@ -392,8 +435,8 @@ export class DirectoryAccess {
   }
 
   /**
-   * Calls `onShared` once, as soon as another process has the directory open. {@link stopWatching} cancels that. In a directory
-   * that was emptied, a waiting process leaves no trace, so that counts as well.
+   * Calls `onShared` once, as soon as another process has the directory open. {@link stopWatching} cancels that. A process that waits
+   * in an emptied directory has no presence file, so a missing identity also calls `onShared`.
    */
   awaitSharing(onShared: () => void): void {
     if (hasOtherProcesses(this.#dir) || !hasIdentity(this.#dir)) onShared();
@@ -408,14 +451,23 @@ export class DirectoryAccess {
     this.#presence?.beginClose();
   }
 
+  /** Called when a process without the lock is faulted. It can hold a part of the lock, which would block all others. */
+  withdraw(): void {
+    this.beginClose();
+    this.#giveUp();
+  }
+
   /**
    * W7: called after {@link beginClose}, and ends the watching. If the process with the lock has left a vote to pass on, and
-   * no other process stays, this one first waits for the lock. Resolves to the reason if it has not got it within `timeoutMs`.
+   * no other process stays, this one first waits for the lock. So it does after a hand-over that no heir has completed.
+   * Resolves to the reason if it has not got the lock within `timeoutMs`.
    */
   async takeOverDueVote(timeoutMs: number): Promise<string | undefined> {
     const deadlineMs = native.boottimeMs() + timeoutMs;
     const isDue = () =>
-      this.#isWatching && this.#hasReachedSocket && isVoteDue(this.#dir) && !hasOtherProcesses(this.#dir);
+      this.#isWatching &&
+      this.#hasReachedSocket &&
+      (this.#isHandingOver || (isVoteDue(this.#dir) && !hasOtherProcesses(this.#dir)));
     while (isDue() && this.#declined === undefined && native.boottimeMs() < deadlineMs)
       await sleep(TRY_EVERY_MS.opening);
     const hasFailed = isDue();
@@ -451,6 +503,22 @@ export class DirectoryAccess {
     this.#presence = undefined;
     this.#lock?.release();
   }
+}
+
+/** What one round of the upkeep passes to the next. */
+interface UpkeepState {
+  readonly folders: readonly string[];
+  /** When each of `folders` was last changed. */
+  readonly times: string;
+  /** How many rounds in a row have found these times, and nothing left to do. */
+  readonly quietRounds: number;
+}
+
+function changeTimeOf(folder: string): Promise<number | undefined> {
+  return stat(folder).then(
+    ({ mtimeMs }) => mtimeMs,
+    () => undefined,
+  );
 }
 
 function failureOf(error: unknown): Failure {

@@ -10,12 +10,19 @@ import { backoffMs } from '../../base/backoff.js';
 import { openPrivateSync, readPrivateSync } from '../../files/private-files.js';
 import { ownNote } from '../../log/directory-lock.js';
 import { native } from '../../native/addon.js';
-import { differingOptions, type StoreOptions, shouldReplace } from '../../options/store-options.js';
+import {
+  differingOptions,
+  riskyOptions,
+  type StoreOptions,
+  shouldReplace,
+} from '../../options/store-options.js';
 import { otherProcesses, ownFile, processesFolder } from './presence.js';
 
 const PREFIX = 'options-';
-/** Each hand-over pauses the writes. So a process that has not taken the lock, or has lost it again, rarely gets another one. */
-const HAND_OVER_PAUSES = { minMs: 2_000, maxMs: 3_600_000 } as const;
+/** Each hand-over pauses the writes, so these pauses limit what an application in a crash loop can cause. */
+const HAND_OVER_PAUSES = { minMs: 2_000, maxMs: 60_000 } as const;
+/** How long a process must have been open before the holder hands over to it. Most scripts have exited by then. */
+const HEIR_AGE_MS = 2_000;
 
 /** What a process tells the others of its directory. */
 interface Published {
@@ -24,6 +31,8 @@ interface Published {
   readonly options: StoreOptions;
   /** Whether it has the data, so that it can take over. */
   readonly isOpen: boolean;
+  /** In the lock file: the last value with which the store has run, for each option that it has ever had. */
+  readonly inForce?: StoreOptions;
 }
 
 /** Receives the findings of an {@link OptionWatch}. */
@@ -41,11 +50,17 @@ export class OptionWatch {
   #own: Published;
   /** The last other process that had the lock. */
   #holder: Published | undefined;
-  /** `name=digest` for each option of the other processes that have had the lock. */
-  readonly #wasInForce = new Set<string>();
+  #inForce: StoreOptions = {};
+  /** The process from which this one has inherited the lock, if the store has lost options by that. */
+  #predecessor: Published | undefined;
+  /** The process that should have the lock, and when this one first saw that. */
+  #heir: { readonly process: string; readonly sinceMs: number } | undefined;
   #hasFile = false;
   #differences: readonly string[] = [];
-  #lastHandOver: { readonly to: string; readonly count: number; readonly retryAtMs: number } | undefined;
+  /** `to` contains the options of the heir, because a restarted process has another pid. */
+  #lastHandOver:
+    | { readonly to: StoreOptions; readonly count: number; readonly retryAtMs: number }
+    | undefined;
 
   constructor(dir: string, options: StoreOptions, listener: OptionListener) {
     this.#dir = dir;
@@ -53,9 +68,20 @@ export class OptionWatch {
     this.#own = { process: ownNote().split('\n')[0] ?? '', options, isOpen: false };
   }
 
-  /** The line for the lock file. */
-  get text(): string {
-    return JSON.stringify(this.#own);
+  /** The differences that were last passed to {@link OptionListener.onDifferences}. */
+  get differences(): readonly string[] {
+    return this.#differences;
+  }
+
+  /** Whether the store could lose data if this process got the lock. */
+  get isRisky(): boolean {
+    return riskyOptions(this.#own.options, this.#inForce).length > 0;
+  }
+
+  /** Returns the line for the lock file, which this process holds. The options of a failed `open()` were never in force. */
+  holderText(): string {
+    if (this.#own.isOpen) this.#inForce = { ...this.#inForce, ...this.#own.options };
+    return JSON.stringify({ ...this.#own, inForce: this.#inForce });
   }
 
   /** `open()` is about to resolve. */
@@ -63,8 +89,9 @@ export class OptionWatch {
     this.#own = { ...this.#own, isOpen: true };
   }
 
-  /** Called regularly while this process waits for the lock. `holderText` is the {@link text} in the lock file. */
+  /** Called regularly while this process waits for the lock. `holderText` is the line in the lock file. */
   checkAsWaiter(holderText: string | undefined): void {
+    this.#predecessor = undefined;
     this.#publish();
     const holder = this.#noteHolder(holderText);
     if (holder !== undefined) this.#report([[holder, this.#own]]);
@@ -77,42 +104,61 @@ export class OptionWatch {
   }
 
   /**
-   * This process has got the lock, and `previousText` was in the lock file. Warns if the store loses an option by that. Another
-   * value is also reported, unless this process has found the directory unused: a restart is the usual way to change a value.
+   * This process has got the lock, and `previousText` was in the lock file. Warns if that changes the options of the store. A
+   * restart is the usual way to change a value, so in an unused directory only a dropped or a new risky option is reported.
    */
   tookOver(previousText: string | undefined): void {
     const hasWaited = this.#holder !== undefined;
     const [previous, own] = [this.#noteHolder(previousText), this.#own];
+    const before = previous?.options ?? {};
+    const dropsOption = Object.keys(before).some((name) => !(name in own.options));
+    const addsRisk = riskyOptions(own.options, this.#inForce).some((name) => !(name in before));
+    const options = differingOptions(before, own.options);
+    const changesValue = options.some((name) => name in before);
     this.#holder = undefined;
+    this.#predecessor = hasWaited && dropsOption ? previous : undefined;
     this.withdraw();
     this.#report([]);
-    if (previous === undefined) return;
-    const options = differingOptions(previous.options, own.options);
-    if (!options.some((name) => name in previous.options && (hasWaited || !(name in own.options)))) return;
-    const text = `${own.process} has taken over ${this.#dir}, so the options of the store have changed`;
-    this.#listener.onWarning({ options, message: `${text}: ${describe(previous, own)}. ${ADVICE}` });
+    if (previous === undefined || !(dropsOption || addsRisk || (hasWaited && changesValue))) return;
+    this.#listener.onWarning({ options, message: `${this.#describeTakeOver(previous)}. ${ADVICE}` });
+  }
+
+  #describeTakeOver(previous: Published): string {
+    const text = `${this.#own.process} has taken over ${this.#dir}, so the options of the store have changed`;
+    return `${text}: ${describe(previous, this.#own)}`;
   }
 
   #noteHolder(text: string | undefined): Published | undefined {
-    this.#holder = parse(text) ?? this.#holder;
-    for (const option of Object.entries(this.#holder?.options ?? {})) this.#wasInForce.add(option.join('='));
+    const parsed = parse(text);
+    this.#inForce = { ...this.#inForce, ...parsed?.inForce };
+    this.#holder = parsed ?? this.#holder;
     return this.#holder;
   }
 
   /** Returns the waiting process that should have the lock rather than this one, if there is any. */
-  #betterHolder(): string | undefined {
-    const wasInForce = (name: string, digest?: string) => this.#wasInForce.has(`${name}=${digest}`);
+  betterHolder(): Published | undefined {
     const isBetter = ({ isOpen, options }: Published) =>
-      isOpen && shouldReplace(this.#own.options, options, wasInForce);
-    return this.#waiters().find(isBetter)?.process;
+      isOpen && shouldReplace(this.#own.options, options, this.#inForce);
+    return this.#waiters().find(isBetter);
   }
 
-  /** Returns whether this process should hand the lock over now, and if so counts that as an attempt. */
-  beginHandOver(): boolean {
-    const [to, nowMs] = [this.#betterHolder(), native.boottimeMs()];
-    const { count = 0, retryAtMs = 0 } = this.#lastHandOver?.to === to ? (this.#lastHandOver ?? {}) : {};
-    if (to === undefined || nowMs < retryAtMs) return false;
-    this.#lastHandOver = { to, count: count + 1, retryAtMs: nowMs + backoffMs(count, HAND_OVER_PAUSES) };
+  /**
+   * Returns whether this process should leave the lock to another one now, and if so counts that as an attempt.
+   *
+   * @param isServing - Whether this process runs the store, so that a hand-over costs a failover.
+   */
+  beginHandOver({ isServing }: { isServing: boolean }): boolean {
+    const [heir, nowMs] = [this.betterHolder(), native.boottimeMs()];
+    if (heir?.process !== this.#heir?.process) this.#heir = heir && { process: heir.process, sinceMs: nowMs };
+    if (heir === undefined || (isServing && nowMs < (this.#heir?.sinceMs ?? 0) + HEIR_AGE_MS)) return false;
+    const last = this.#lastHandOver;
+    const isRepeated =
+      last !== undefined &&
+      isDeepStrictEqual(last.to, heir.options) &&
+      nowMs < last.retryAtMs + HAND_OVER_PAUSES.maxMs;
+    if (isRepeated && nowMs < last.retryAtMs) return false;
+    const count = isRepeated ? last.count + 1 : 0;
+    this.#lastHandOver = { to: heir.options, count, retryAtMs: nowMs + backoffMs(count, HAND_OVER_PAUSES) };
     return true;
   }
 
@@ -126,10 +172,11 @@ export class OptionWatch {
     const before = this.#differences;
     const found = pairs.flatMap(([holder, waiter]) => {
       const options = differingOptions(holder.options, waiter.options);
-      const text = `${describe(holder, waiter)}. The options of ${holder.process} apply while it has the lock of ${this.#dir}`;
+      const text = `${describe(holder, waiter)}. The options of ${holder.process} apply until it stops or hands over the lock of ${this.#dir}`;
       return options.length === 0 ? [] : { options, text };
     });
-    this.#differences = found.map(({ text }) => text);
+    const dropped = this.#predecessor === undefined ? [] : [this.#describeTakeOver(this.#predecessor)];
+    this.#differences = [...dropped, ...found.map(({ text }) => text)];
     if (!isDeepStrictEqual(before, this.#differences)) this.#listener.onDifferences(this.#differences);
     for (const { options, text } of found)
       if (!before.includes(text)) this.#listener.onWarning({ options, message: `${text}. ${ADVICE}` });
@@ -142,10 +189,11 @@ export class OptionWatch {
   #publish(): void {
     this.#hasFile = true;
     const path = this.#fileOf(ownFile(this.#dir));
-    if (attempt(() => readPrivateSync(path)) === this.text) return;
+    const text = JSON.stringify(this.#own);
+    if (attempt(() => readPrivateSync(path)) === text) return;
     attempt(() => {
       const fd = openPrivateSync(path, 'w');
-      attempt(() => writeSync(fd, this.text));
+      attempt(() => writeSync(fd, text));
       closeSync(fd);
     });
   }

@@ -391,6 +391,20 @@ export class ShardWorker {
     }
   }
 
+  /** Transfers the leadership of each shard that another member can lead. Gives up after `timeoutMs`. */
+  async transferAll(timeoutMs: number): Promise<void> {
+    const { clock } = this.#platform;
+    const deadlineMs = clock.now() + timeoutMs;
+    while (!this.#faulted && clock.now() < deadlineMs) {
+      const led = [...this.#shards.values()].filter(
+        ({ host }) => host.leads && heirOf(host.raft) !== undefined,
+      );
+      if (led.length === 0) return;
+      for (const { host } of led) this.#try(() => host.transfer(undefined));
+      await delay(clock, DRAIN_POLL_MS);
+    }
+  }
+
   /**
    * W3, W4: stops all shards between two entries, so that another worker can continue with their memory and their pending
    * calls. The caller has closed all connections. Resolves to undefined after a fault.

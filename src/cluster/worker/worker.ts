@@ -74,6 +74,9 @@ const FULL_COPIES: Layout = {
   completeFounding: (founding) => founding,
 };
 
+/** The longest time that a hand-over waits for the transfers, and then for the upload. */
+const HAND_OVER_STEP_MS = 2_000;
+
 /** Replaced when this process gets or hands over the lock of its directory, as are `settings`, `worker` and `network`. */
 let setup: WorkerSetup = workerData;
 let { settings } = setup;
@@ -121,7 +124,7 @@ const calls: WorkerCalls = {
   caughtUp: () => identity?.caughtUp(),
   joined: () => joined(lifeCycle),
   takeOver,
-  handOver: (next) => continueAs(next, undefined),
+  handOver,
   setOptionDifferences: (differences) => {
     optionDifferences = differences;
   },
@@ -212,8 +215,19 @@ async function takeOver(next: WorkerSetup): Promise<Failure | undefined> {
 }
 
 /**
- * W4: ends this run, and starts another one with the same memory and sessions. It is that of the member if its files are
- * `prepared`, and otherwise that of a replica. An error faults the store.
+ * W7: continues as a replica. Like a close, this first transfers leadership, which spares the cluster an election, and uploads
+ * the last writes, because all processes may stop before the heir has led. If the archive is away, the heir uploads them.
+ */
+async function handOver(next: WorkerSetup): Promise<void> {
+  network.leave();
+  await worker.transferAll(HAND_OVER_STEP_MS);
+  await worker.backups.flush(HAND_OVER_STEP_MS);
+  await continueAs(next, undefined);
+}
+
+/**
+ * W4: ends this run, and starts another one with the same memory and sessions. With `prepared` files, the new run is the
+ * member. Without them, it is a replica. An error faults the store.
  */
 async function continueAs(next: WorkerSetup, prepared: Prepared | undefined): Promise<void> {
   const messages: (() => void)[] = [];
