@@ -82,6 +82,7 @@ class Port extends EventEmitter {
       this.#replies.push({ type: 'durable', seq: request.seq });
     } else {
       this.log?.close();
+      this.log = undefined;
       this.#replies.push({ type: 'closed' });
     }
   }

@@ -133,10 +133,12 @@ export class Peer {
     return this.process;
   }
 
-  /** W3: makes a process that has got the lock the next run of this peer. Returns what it finds in the directory. */
+  /** W4: makes a process that has got or handed over the lock the next run of this peer. Returns what it finds in the directory. */
   adopt(process: Process): Founded {
     const { founding } = this.#world;
-    const { restarted, isSameBoot, incomplete } = this.#identity() as Identity;
+    const identity = this.#identity() as Identity;
+    identity.found(founding);
+    const { restarted, isSameBoot, incomplete } = identity;
     this.#runs++;
     this.process = process;
     return { type: 'founded', founding, self: this.id, restarted, isSameBoot, incomplete };
@@ -177,13 +179,19 @@ export class Peer {
     return raft !== undefined && (index <= raft.base.index || raft.termAt(index) === term);
   }
 
-  end(death: Death): void {
+  /** The process stops being this peer. After a hand-over it lives on as another one. */
+  detach(): void {
     if (!this.hasDirectory && this.process !== undefined)
       this.#termsAtEnd = this.process.replicas.map((_, shard) => copyTerms(this.host(shard)?.raft));
     this.#membersAtEnd = Array.from({ length: this.#world.swarm.shards }, (_, shard) => this.members(shard));
     this.#servedBeforeMs = this.servedMs;
-    this.process?.end();
     this.process = undefined;
+  }
+
+  end(death: Death): void {
+    const { process } = this;
+    this.detach();
+    process?.end();
     this.isGone ||= this.sharesWith !== undefined;
     this.#world.sharing?.ended(this, death);
     if (death === 'kill' || this.sharesWith !== undefined) return;

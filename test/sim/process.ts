@@ -160,18 +160,22 @@ export class Process {
     else this.#postponed.push(message);
   }
 
-  /** W3: this replica has got the lock of `member`. `adopt` makes it the process of that peer, when its shards have stopped. */
-  async takeOver(member: Peer, adopt: () => Founded): Promise<void> {
+  /** W4: continues as another peer after a take-over or a hand-over. `adopt` returns that peer when the shards have stopped. */
+  async continueAs(adopt: () => Peer): Promise<void> {
     const [lockedAtMs, postponed] = [this.now, [] as ToShard[]];
     this.#postponed = postponed;
     this.#hasBegun = false;
     const previous = await this.worker.suspend();
-    if (previous === undefined) return;
-    const founded = adopt();
+    if (previous === undefined || this.#hasEnded) return;
     this.#files.end();
-    this.#peer = member;
-    this.#disk = new DiskThread(this, member, this.#world.swarm.fsync);
-    this.#files = new VirtualSnapshotFiles(this, member.disk);
+    this.#disk.end();
+    const peer = adopt();
+    const founded = peer.adopt(this);
+    this.#world.network.started(peer.id);
+    this.#world.onRare(peer);
+    this.#peer = peer;
+    this.#disk = new DiskThread(this, peer, this.#world.swarm.fsync);
+    this.#files = new VirtualSnapshotFiles(this, peer.disk);
     this.network = this.#network();
     this.worker = new ShardWorker(
       { ...this.#setup(), lockedAtMs },

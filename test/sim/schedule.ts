@@ -30,6 +30,7 @@ export interface Report {
   readonly replaced: number;
   /** Waiting processes that have continued as the member of their directory. */
   readonly takeOvers: number;
+  readonly handOvers: number;
   /** Copies of shards that were placed on another member. */
   readonly moves: number;
   /** Generations of shards that operators have begun. */
@@ -172,6 +173,7 @@ export async function reportOf(seed: number, world: World, schedule: () => Promi
     leaseReads: world.leaseReads,
     replaced: world.replaced,
     takeOvers: world.sharing?.takeOvers ?? 0,
+    handOvers: world.sharing?.handOvers ?? 0,
     moves: world.spread?.moves ?? 0,
     recoveries: world.recoveries?.count ?? 0,
     rollCalls: (world.archive ?? world.deployment?.lineage)?.rollCalls ?? 0,

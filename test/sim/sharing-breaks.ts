@@ -69,4 +69,20 @@ export const SHARING_DEFECTS = {
     flavour: 'sharing',
     swarm: { peers: 3 },
   },
+  'hand-over-skips-entries': {
+    text: 'W7: the replica continues after the last entry of the member, although it has not applied all of them',
+    symptom: /an entry cannot be applied/,
+    install: () =>
+      replace(TakeOver.prototype, 'continueInMemory', (original) => {
+        return async function (this: TakeOver, kept, empty, machine) {
+          const { stored, state } = await original.call(this, kept, empty, machine);
+          const term = kept.replicated.term(stored.mark.index + 1);
+          const mark = term === undefined ? stored.mark : { index: stored.mark.index + 1, term };
+          await stored.log.setMark(mark);
+          return { stored: { ...stored, mark }, state };
+        };
+      }),
+    flavour: 'sharing',
+    swarm: { peers: 3 },
+  },
 } as const satisfies Readonly<Record<string, Defect>>;

@@ -49,13 +49,20 @@ export function sharing(
   };
 }
 
+/** Mean time until a member hands its lock to a waiting process. */
+const HAND_OVER_EVERY_MS = 700;
+
 /** The kernel's locks of all directories, and the process manager that keeps some processes waiting for each. */
 export class Sharing {
   takeOvers = 0;
+  handOvers = 0;
   readonly #world: World;
   readonly #swarm: SharingSwarm;
   /** By member: the process that has the lock, but still ends its run as a replica. */
   readonly #switching = new Map<Peer, Process>();
+
+  /** The members that have closed their connections, and still end their run in order to hand over the lock. */
+  readonly handingOver = new Set<Peer>();
 
   constructor(world: World, swarm: SharingSwarm) {
     this.#world = world;
@@ -76,6 +83,7 @@ export class Sharing {
   ended(peer: Peer, death: Death): void {
     this.#switching.get(peer)?.end();
     this.#switching.delete(peer);
+    this.handingOver.delete(peer);
     if (death === 'kill') return;
     for (const waiting of this.#waitingFor(peer)) {
       waiting.end('kill');
@@ -88,28 +96,56 @@ export class Sharing {
   }
 
   #watch(member: Peer): void {
-    const { scheduler, random, peers } = this.#world;
+    const { scheduler, random } = this.#world;
     scheduler.after(random.around(this.#swarm.noticeMs), () => {
       if (this.#world.isCalm) return;
       this.#watch(member);
       const waiting = this.#waitingFor(member);
       if (member.isAlive && waiting.length < this.#swarm.waiting) {
-        const peer = new Peer(this.#world, peers.length + 1, `${member.name}-${peers.length + 1}`, member);
-        peers.push(peer);
+        const peer = this.#addWaiting(member);
         this.#world.start(peer);
         this.#world.network.started(peer.id);
       } else if (!member.isAlive && waiting.length > 0) {
         const peer = random.pick(waiting);
         peer.process?.enter('timers', () => this.#tryLock(peer, member));
-      }
+      } else if (random.chance(this.#swarm.noticeMs / HAND_OVER_EVERY_MS))
+        member.process?.enter('timers', () => this.#handOver(member));
     });
+  }
+
+  #addWaiting(member: Peer): Peer {
+    const { peers } = this.#world;
+    const peer = new Peer(this.#world, peers.length + 1, `${member.name}-${peers.length + 1}`, member);
+    peers.push(peer);
+    return peer;
+  }
+
+  #hasData(peer: Peer): boolean {
+    return this.#world.truths.every((_, shard) => peer.host(shard)?.ready);
+  }
+
+  /** W7: the process of `member` continues as a replica. Leadership is not transferred first, as if that had timed out. */
+  #handOver(member: Peer): void {
+    const { process } = member;
+    if (this.#world.isCalm || process === undefined || !this.#hasData(member) || this.handingOver.has(member))
+      return;
+    this.#world.trace(() => `${member.id} hands its lock over`);
+    this.handingOver.add(member);
+    this.#world.network.started(member.id);
+    const switched = process.continueAs(() => {
+      this.handOvers++;
+      this.handingOver.delete(member);
+      member.detach();
+      return this.#addWaiting(member);
+    });
+    switched.catch((error) => this.#world.failed(error));
   }
 
   /** Does what `src/cluster/app/peer.ts` and `src/cluster/worker/worker.ts` do around the real take-over of the shards. */
   #tryLock(replica: Peer, member: Peer): void {
-    const { network, truths, isCalm } = this.#world;
+    const { network, isCalm } = this.#world;
     const { process } = replica;
-    const hasData = truths.every((_, shard) => replica.host(shard)?.ready);
+    const hasData = this.#hasData(replica);
     if (isCalm || process === undefined || !hasData || member.isAlive || this.isLocked(member)) return;
     this.#world.trace(() => `${replica.id} takes over from ${member.id}`);
     this.takeOvers++;
@@ -119,12 +155,9 @@ export class Sharing {
     network.started(replica.id);
     replica.process = undefined;
     replica.isGone = true;
-    const switched = process.takeOver(member, () => {
+    const switched = process.continueAs(() => {
       this.#switching.delete(member);
-      const founded = member.adopt(process);
-      network.started(member.id);
-      this.#world.onRare(member);
-      return founded;
+      return member;
     });
     switched.catch((error) => this.#world.failed(error));
   }

@@ -164,12 +164,15 @@ describe('simulated clusters', UNTIMED, () => {
 
   it('lose nothing when waiting processes take over their directories (W3 to W5)', async () => {
     let takeOvers = 0;
+    let handOvers = 0;
     for (let seed = 1; seed <= repetitions(2, 30); seed++) {
       const report = await runSchedule(seed, { flavour: 'sharing', faultsMsMax: repetitions(1_500, 3_000) });
       expect(report.failure).toBeUndefined();
       takeOvers += report.takeOvers;
+      handOvers += report.handOvers;
     }
     expect(takeOvers).toBeGreaterThan(0);
+    expect(handOvers).toBeGreaterThan(0);
   });
 
   it('continue a shard that has lost its majority (H11)', async () => {

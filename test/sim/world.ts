@@ -153,7 +153,7 @@ export class World {
         return [...idsOf(), ...neighbours.map(({ id }) => id)];
       },
       isDialed: this.deployment !== undefined,
-      alive: (id) => this.peer(id).isAlive,
+      alive: (id) => this.peer(id).isAlive && !this.sharing?.handingOver.has(this.peer(id)),
       down: (id, other) => this.peer(id).process?.enter('io', () => this.peer(id).process?.down(other)),
       up: (id, other) => this.peer(id).process?.enter('io', () => this.peer(id).process?.worker.up(other)),
     });

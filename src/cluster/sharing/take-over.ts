@@ -93,21 +93,21 @@ export class TakeOver {
     const [first] = missing;
     return first === undefined ? stored : [...stored.filter(({ index }) => index < first.index), ...missing];
   }
-}
 
-/**
- * The opposite of a take-over: a member that hands the lock over continues as a replica, whose log begins after the last
- * applied entry. The later entries stay on the disk for the next member. `empty` is the new log in memory.
- */
-export async function continueInMemory(
-  { replicated, term }: KeptShard,
-  empty: StoredLog,
-  machine: Storage['machine'],
-): Promise<Restored> {
-  const mark = { index: replicated.applied, term: replicated.term(replicated.applied) ?? 0 };
-  await empty.log.setMark(mark);
-  const state = { ...machine.save(), configuration: replicated.configurations.at(mark.index) };
-  return { stored: { ...empty, mark, hardState: { term, vote: 0 } }, state };
+  /**
+   * The opposite of a take-over: a member that hands the lock over continues as a replica, whose log begins after the last
+   * applied entry. The later entries stay on the disk for the next member. `empty` is the new log in memory.
+   */
+  async continueInMemory(
+    { replicated, term }: KeptShard,
+    empty: StoredLog,
+    machine: Storage['machine'],
+  ): Promise<Restored> {
+    const mark = { index: replicated.applied, term: replicated.term(replicated.applied) ?? 0 };
+    await empty.log.setMark(mark);
+    const state = { ...machine.save(), configuration: replicated.configurations.at(mark.index) };
+    return { stored: { ...empty, mark, hardState: { term, vote: 0 } }, state };
+  }
 }
 
 /** Returns undefined if `index` is before the snapshot or after the end. */

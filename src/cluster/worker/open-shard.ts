@@ -21,7 +21,7 @@ import type { ReplicatedLog } from '../shard/replicated-log.js';
 import type { ShardRole } from '../shard/role.js';
 import { ShardHost, type ShardHostDeps } from '../shard/shard-host.js';
 import type { StateMachine } from '../shard/state-machine.js';
-import { continueInMemory, type KeptShard, TakeOver } from '../sharing/take-over.js';
+import { type KeptShard, TakeOver } from '../sharing/take-over.js';
 import type { LogBudget } from '../snapshot/log-budget.js';
 import type { SnapshotsDeps } from '../snapshot/snapshot-deps.js';
 import { type SnapshotState, SnapshotStore } from '../snapshot/snapshot-store.js';
@@ -167,7 +167,7 @@ async function load(
     return { ...restored, isRestored: restored.state !== undefined };
   }
   if (kept !== undefined && !store.isDurable)
-    return { ...(await continueInMemory(kept, found, machine)), isRestored: false };
+    return { ...(await new TakeOver().continueInMemory(kept, found, machine)), isRestored: false };
   const continued = kept && (await new TakeOver().storeApplied(kept, { stored: found, store, machine }));
   const stored = continued?.stored ?? found;
   if (continued?.state !== undefined || stored.mark.index === 0)
