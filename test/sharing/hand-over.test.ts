@@ -1,5 +1,5 @@
 /** Processes that stop in the middle of a hand-over of the lock (rule W7). */
-import { type OpenOptions, open } from 'holdfast';
+import { type OpenOptions, open, type StoreStatus } from 'holdfast';
 import { expect, test, vi } from 'vitest';
 import { temporaryDirectory } from '../support/cluster.js';
 import type { PeerProcess } from '../support/processes.js';
@@ -8,8 +8,13 @@ import { expectEachWriteOnce, SOON, startWriting, untilAllWrite, Workers } from 
 vi.setConfig({ testTimeout: 60_000 });
 
 /** Starts the heir and pauses it, so that it cannot take the lock. Resolves when `holder` has begun to hand over. */
-async function beginHandOver(workers: Workers, holder: PeerProcess): Promise<PeerProcess> {
+async function beginHandOver(
+  workers: Workers,
+  holder: PeerProcess,
+  lastWrite?: () => Promise<unknown>,
+): Promise<PeerProcess> {
   const heir = await workers.start({ snapshotLogBytes: '1gb' });
+  await lastWrite?.();
   heir.signal('SIGSTOP');
   await vi.waitFor(async () => expect(await holder.ask('hasLock')).toBe(false), { ...SOON, interval: 1 });
   return heir;
@@ -39,8 +44,12 @@ test('the archive has the last write if all processes stop during a hand-over', 
   const backup: OpenOptions['backup'] = { to: archive.path, intervalMs: 60_000 };
   await using workers = new Workers({ backup });
   const holder = await workers.start();
-  await holder.ask('call', 'SET', 'k', 'last');
-  const heir = await beginHandOver(workers, holder);
+  // The first upload does not wait for the interval.
+  await vi.waitFor(
+    async () => expect((await holder.ask<StoreStatus>('status')).backup?.ageMs).toBeDefined(),
+    SOON,
+  );
+  const heir = await beginHandOver(workers, holder, () => holder.ask('call', 'SET', 'k', 'last'));
   await Promise.all([workers.end(holder, 'close'), workers.end(heir, 'kill')]);
   await using restored = await open({ backup: { ...backup, readOnly: true } });
   expect(await restored.get('k')).toBe('last');
