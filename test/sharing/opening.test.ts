@@ -4,7 +4,6 @@ import {
   chmodSync,
   chownSync,
   cpSync,
-  existsSync,
   mkdirSync,
   readdirSync,
   rmSync,
@@ -18,6 +17,7 @@ import { open } from 'holdfast';
 import { describe, expect, test, vi } from 'vitest';
 import { storedToken } from '../../dist/cli/serve/console.js';
 import { DirectoryLock } from '../../dist/log/directory-lock.js';
+import { readFounding } from '../../dist/log/identity.js';
 import { temporaryDirectory } from '../support/cluster.js';
 import { SOON, threeMembers, Workers } from './workers.js';
 
@@ -160,13 +160,21 @@ describe('a process that is opening', () => {
     const repairing = a.spawn();
     await repairing.ask('hasLock');
     const repairs = () => readdirSync(a.dir).filter((name) => name.startsWith('lost-'));
+    // The damaged identity stays for a moment after the folder for the old files has appeared.
+    const isRepaired = () => {
+      try {
+        return readFounding(a.dir) !== undefined;
+      } catch {
+        return false;
+      }
+    };
     // Each attempt checks the signal twice. Before the second attempt, this thread stands still while the other process repairs.
     let checks = 0;
     const throwIfAborted = () => {
       if (++checks !== 3) return;
       a.start({}, repairing).catch(() => {});
       const endMs = performance.now() + 30_000;
-      while (!(repairs().length > 0 && existsSync(identity)) && performance.now() < endMs)
+      while (!isRepaired() && performance.now() < endMs)
         Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5);
       repairing.signal('SIGSTOP');
     };
