@@ -114,6 +114,8 @@ interface IdentityRecord {
   readonly lost?: string;
   /** See {@link Identity.incomplete}. */
   readonly incomplete?: boolean;
+  /** See {@link Identity.hasFeeds}. */
+  readonly hasFeeds?: true;
 }
 
 const FORMAT = 1;
@@ -259,6 +261,15 @@ export class Identity {
    */
   caughtUp(): void {
     if (this.incomplete) this.#update({ incomplete: false });
+  }
+
+  /** Rule S6: whether any process of the cluster has ever read a change feed. */
+  get hasFeeds(): boolean {
+    return this.#record.hasFeeds === true;
+  }
+
+  noteFeeds(): void {
+    if (!this.hasFeeds) this.#update({ hasFeeds: true });
   }
 
   /** Stores a change that may be late. During a shortage, the write is repeated until the identity is closed. */

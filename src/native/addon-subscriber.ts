@@ -52,4 +52,6 @@ export interface NativeSubscribers {
   setKeyspaceEvents(id: number, letters: string): void;
   /** Frees the recorded changes of the log entries up to `index`. */
   compactChanges(id: number, index: number): void;
+  /** Whether a feed has ever read the changes of this keyspace. */
+  hasChangeReaders(id: number): boolean;
 }

@@ -64,6 +64,7 @@ export const Condition = {
   reportsApplied: 1 << 9,
   reportsEntries: 1 << 10,
   reportsRequests: 1 << 11,
+  logExceedsData: 1 << 12,
 } as const;
 
 /** What a follower may receive: nothing (rules E12 and H1), entries, or only a snapshot (rule H7). */

@@ -96,6 +96,8 @@ class Peer {
     const note = (text: string) => void this.events.push(text);
     const status = { id, term: 1, leader: LEADER, commit: 0, applied: 0, lastIndex: 0, barrierUntil: 0 };
     return {
+      leads: true,
+      preferSnapshots: () => {},
       applying: false,
       holdApply: async () => {},
       releaseApply: () => {},
@@ -146,6 +148,7 @@ class Peer {
       },
       appliedTerm: 1,
       receivedBytes: 0,
+      memoryBytes: 0,
       drop: () => {},
       save: () => ({ version: 1, time, terms: [], sessions: Buffer.alloc(0) }),
       restore: ({ index }: { index: number }) => void Object.assign(this, { applied: index }),
@@ -172,6 +175,8 @@ class Peer {
       clock,
       budget: new LogBudget(MIB, 1),
       isOutdated: () => false,
+      hasFeeds: () => false,
+      replayBytesMin: Number.POSITIVE_INFINITY,
       fault: ({ message }) => void this.events.push(`fault: ${message}`),
       failed: ({ message }) => void this.events.push(`error: ${message}`),
       guard: (work) => work(),

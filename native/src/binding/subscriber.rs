@@ -210,3 +210,9 @@ pub fn compact_changes(id: u32, index: f64) {
         shard.keyspace.listeners().history.compact(index as u64);
     }
 }
+
+/// Whether a feed has ever read the changes of this keyspace.
+#[napi(catch_unwind)]
+pub fn has_change_readers(id: u32) -> bool {
+    registry::get(id).is_some_and(|shard| shard.keyspace.listeners().history.has_readers())
+}

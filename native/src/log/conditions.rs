@@ -27,6 +27,8 @@ pub enum Condition {
     ReportsEntries,
     /// The host wants to be called before new requests of this process leave.
     ReportsRequests,
+    /// The log is larger than the data, so a leader sends a snapshot to a follower with an empty log (rule S6).
+    LogExceedsData,
 }
 
 /// A set of conditions, with one bit for each.

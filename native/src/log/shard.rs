@@ -198,7 +198,7 @@ impl<M: Machine> ShardLog<M> {
         self.propose(time)?;
         self.commit(now)?;
         if let Some(leader) = &mut self.leader {
-            leader.send(now, &self.entries, &self.options, outbox);
+            leader.send(now, &self.entries, &self.options, self.conditions, outbox);
         }
         Ok(self.next_step_at(now, outbox))
     }

@@ -42,6 +42,8 @@ export interface Report extends SpreadReport {
   readonly givenUp?: readonly string[] | undefined;
   /** Missing if it lacks the option `backup`. */
   readonly backup?: BackupReport | undefined;
+  /** See {@link Reports.hasFeeds}. */
+  readonly hasFeeds?: boolean;
 }
 
 /** What {@link Reports} needs of the shards and the application. */
@@ -52,6 +54,8 @@ export interface ReportsOwner {
   reported(shards: readonly ShardReport[]): void;
   backups(): Pick<Backups, 'rollCall' | 'report' | 'heard'>;
   emit(event: HostEvent): void;
+  /** Returns {@link Reports.hasFeeds}, and stores it. `isReported`: whether another process has reported a feed. */
+  noteFeeds?(isReported: boolean): boolean;
 }
 
 /** The parts of a process that a report is made from, and that learn from the reports of others. */
@@ -74,6 +78,8 @@ export class Reports {
   protected readonly deps: ReportsDeps;
   /** What all connected processes have received. Undefined if the next report must be complete. */
   #sentState: string | undefined;
+  /** Rule S6: whether any process of the cluster has ever read a change feed. Each process passes this on. */
+  hasFeeds = false;
 
   constructor(deps: ReportsDeps) {
     this.deps = deps;
@@ -93,7 +99,9 @@ export class Reports {
   send(statuses = this.deps.owner.status()): void {
     const { self, network, connected, owner, membership, known, service, placement, roster } = this.deps;
     const shards = statuses.filter(({ role }) => role === 'leader').map(shardReportOf);
+    this.hasFeeds = owner.noteFeeds?.(this.hasFeeds) ?? false;
     const own = {
+      hasFeeds: this.hasFeeds,
       reach: placement.reach,
       ...this.ownFields(),
       isStopping: service.isStopping,
@@ -169,6 +177,7 @@ export class Reports {
     // A process can ignore the members in a report until it belongs to the cluster, so the next report repeats them.
     if (before !== clusterId) this.#sentState = undefined;
     if (!membership.sharesCluster(from)) return;
+    this.hasFeeds ||= report.hasFeeds === true;
     service.reports.add(shards);
     owner.reported(shards);
     membership.admit();

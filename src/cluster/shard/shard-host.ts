@@ -329,6 +329,11 @@ export class ShardHost {
     return lagBytes(this.raft, withoutReplicas(this.raft, this.#deps.transport, sent).followers(), sent);
   }
 
+  /** Sets whether this leader sends a snapshot instead of its log to a follower that has nothing yet (rule S6). */
+  preferSnapshots(isPreferred: boolean): void {
+    this.#deps.replicated.set(Condition.logExceedsData, isPreferred);
+  }
+
   /** Returns the state of this shard. */
   status(): Omit<HostStatus, 'version' | 'standing' | 'revision' | 'hasMajority'> {
     const now = this.#clock.now();

@@ -121,6 +121,11 @@ export class StateMachine {
     return native.replicaReceivedBytes(this.id);
   }
 
+  /** The memory of the keys. Waits for an entry that another thread executes. */
+  get memoryBytes(): number {
+    return native.statistics(this.id).memoryBytes;
+  }
+
   /** Returns the cluster version, clocks, sessions and terms at {@link applied}. */
   save(): MachineState {
     return native.replicaSave(this.id);

@@ -16,7 +16,14 @@ import type { SnapshotState, SnapshotStore } from './snapshot-store.js';
 export interface SnapshotsHost
   extends Pick<
     ShardHost,
-    'applying' | 'holdApply' | 'releaseApply' | 'compact' | 'limitWrites' | 'snapshotLoaded'
+    | 'leads'
+    | 'applying'
+    | 'holdApply'
+    | 'releaseApply'
+    | 'compact'
+    | 'limitWrites'
+    | 'preferSnapshots'
+    | 'snapshotLoaded'
   > {
   readonly role: Pick<ShardRole, 'hasKeys' | 'lacksEntry' | 'beginsAnew' | 'snapshotFields'>;
   readonly raft: Pick<
@@ -42,7 +49,7 @@ export interface SnapshotsDeps {
   readonly host: SnapshotsHost;
   readonly machine: Pick<
     StateMachine,
-    'id' | 'applied' | 'appliedTerm' | 'receivedBytes' | 'save' | 'restore' | 'drop'
+    'id' | 'applied' | 'appliedTerm' | 'receivedBytes' | 'memoryBytes' | 'save' | 'restore' | 'drop'
   >;
   readonly log: Pick<LogStorage, 'bytes' | 'mark' | 'drained' | 'setMark' | 'compact'>;
   readonly store: Omit<SnapshotStore, 'loadAt'>;
@@ -51,6 +58,10 @@ export interface SnapshotsDeps {
   readonly budget: LogBudget;
   /** Whether the cluster version has risen since `mark`. Later releases may not support older entries. */
   readonly isOutdated: (mark: SnapshotMark) => boolean;
+  /** Rule S6: whether the application uses change feeds, so that a new process needs the entries. */
+  readonly hasFeeds: () => boolean;
+  /** Rule S6: entries up to this size are always replayed, because a snapshot has a fixed cost. */
+  readonly replayBytesMin: number;
   /** Returns the index after which the archive still needs the log, if it does. */
   readonly archivedIndex?: () => LogIndex | undefined;
   readonly fault: (failure: Failure) => void;
@@ -77,4 +88,17 @@ export function describeApplied({ machine, host }: SnapshotsDeps): {
 export function isEnding({ host, self }: Pick<SnapshotsDeps, 'host' | 'self'>): boolean {
   const { departures = [] } = host.raft.members.configuration;
   return departures.some(({ id, isDurable }) => id === self && !isDurable);
+}
+
+/**
+ * Rule S6: whether a snapshot of the present data would bring a new process up to date faster than the entries after `index`.
+ *
+ * With change feeds the answer is always no. A consumer that restarts continues at its saved position, and only the entries
+ * tell its new process which keys have changed since.
+ */
+export function logExceedsData(deps: SnapshotsDeps, index: LogIndex): boolean {
+  const { host, machine, hasFeeds, replayBytesMin } = deps;
+  const bytes = host.raft.bytesAfter(index) - host.raft.bytesAfter(machine.applied);
+  // A long entry holds the locks of its keys, so reading their size would block this thread.
+  return bytes > replayBytesMin && !hasFeeds() && !host.applying && bytes > machine.memoryBytes;
 }

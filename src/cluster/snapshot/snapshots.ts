@@ -1,7 +1,7 @@
 /**
  * Takes, sends and receives the snapshots of one shard. A snapshot is taken when the log has grown, and sent
  * to followers that need entries which the log no longer contains. It is an RDB file with its mark, clocks
- * and sessions in AUX fields (rules S1 to S5, X5).
+ * and sessions in AUX fields (rules S1 to S6, X5).
  */
 
 import { codeOf, messageOf } from '../../base/kinds.js';
@@ -21,7 +21,7 @@ import { isCurrent } from '../followers.js';
 import { ApplyPause } from './apply-pause.js';
 import type { LogUsage } from './log-budget.js';
 import { ACK_TIMEOUT_MS, OutgoingTransfer } from './outgoing-transfer.js';
-import { describeApplied, isEnding, type SnapshotsDeps } from './snapshot-deps.js';
+import { describeApplied, isEnding, logExceedsData, type SnapshotsDeps } from './snapshot-deps.js';
 import { SnapshotReceiver } from './snapshot-receiver.js';
 import { openFileSource, type SnapshotSource } from './snapshot-source.js';
 import { SnapshotStatistics } from './snapshot-statistics.js';
@@ -98,6 +98,8 @@ export class Snapshots {
       this.#limitedAtMs = now;
       this.forgetFollowers();
       this.#usage.lagBytes = host.limitWrites(this.sent, budget.allowanceOf(shard));
+      // After a compaction, an empty follower needs a snapshot anyway.
+      host.preferSnapshots(host.leads && host.raft.base.index === 0 && logExceedsData(this.#deps, 0));
     }
     this.#usage.bytes = log.bytes;
     this.#usage.coverableBytes = 0;
@@ -324,6 +326,8 @@ export class Snapshots {
     const indexMin = this.oldestIndexFor(outgoing.to);
     // A peer without a directory compacts its log without a file, so it takes the snapshot only now.
     if (!store.isDurable) return this.#streams.open(outgoing, indexMin);
+    // S6: if a newer snapshot fails, for example on a full disk, the follower can still use the previous one.
+    if (log.mark.index > 0 && logExceedsData(this.#deps, log.mark.index)) await this.#take().catch(() => {});
     let path = log.mark.index >= indexMin ? store.pathOf(log.mark) : undefined;
     while (path === undefined) path = await this.#take();
     return openFileSource(store.io, path, log.mark);

@@ -116,6 +116,8 @@ function withHost(deps: ShardDeps, host: ShardHost, store: SnapshotStore, own: H
     store,
     clock: platform.clock,
     isOutdated: (mark) => versions.hasRisenSince(mark.index),
+    hasFeeds: () => deps.network.hasFeeds === true,
+    replayBytesMin: (platform.raft.limits.replayBytesMax ?? LIMITS.replayBytesMax) / founding.shards,
     archivedIndex: () => deps.backups.uploads?.neededAfter(shard),
     failed: (failure) => post({ type: 'event', event: { event: 'snapshotFailed', shard, ...failure } }),
   } satisfies SnapshotsDeps;

@@ -214,6 +214,10 @@ export class Sockets implements Network {
     return this.listed.list.problem;
   }
 
+  get hasFeeds(): boolean {
+    return this.#reports.hasFeeds;
+  }
+
   get awaitsListing(): boolean {
     return this.listed.listedByMs !== undefined;
   }

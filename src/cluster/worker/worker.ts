@@ -103,6 +103,8 @@ let hasEnded = false;
 let founded: Founded | undefined;
 let peers: readonly PeerInfo[] = [];
 let optionDifferences: readonly string[] = [];
+/** Rule S6. It outlasts the connections, which a take-over replaces. */
+let hasFeeds = false;
 let { worker, network } = start();
 const stopListening = listenForWakeUps(
   () => worker.driver.logs.listen(),
@@ -410,9 +412,19 @@ function socketsOwner(recover: SocketsOwner['recover']): SocketsOwner {
     transfer: ({ shard, to }) => void worker.transfer(shard, to),
     rollCallShard: (shard) => worker.rollCallShard(shard),
     backups: () => worker.backups,
+    noteFeeds,
     emit: (event) => post({ type: 'event', event }),
     failed: (error) => worker.fault(failureOf(error)),
   };
+}
+
+function noteFeeds(isReported: boolean): boolean {
+  hasFeeds ||=
+    isReported ||
+    identity?.hasFeeds === true ||
+    setup.shards.some(({ keyspace }) => native.hasChangeReaders(keyspace));
+  if (hasFeeds) identity?.noteFeeds();
+  return hasFeeds;
 }
 
 function storeConfiguration(configuration: Configuration): void {

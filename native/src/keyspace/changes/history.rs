@@ -160,7 +160,7 @@ impl History {
     }
 
     /// Whether the history was ever read.
-    pub(in crate::keyspace) fn has_readers(&self) -> bool {
+    pub fn has_readers(&self) -> bool {
         self.has_readers.load(Ordering::Relaxed)
     }
 

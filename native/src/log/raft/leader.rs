@@ -7,7 +7,7 @@ use super::{Entries, Mark, Progress, Supply, Voters};
 use crate::log::breaks::Break;
 use crate::log::frames::{Append, ENTRIES_MAX, Envelope};
 use crate::log::outbox::Outbox;
-use crate::log::{Fault, Index, LONG_AGO, MemberId, Ms, NEVER, Options, Term};
+use crate::log::{Condition, Conditions, Fault, Index, LONG_AGO, MemberId, Ms, NEVER, Options, Term};
 
 /// How long a commit index waits for the next entry, if the previous commit was at most this long ago (rule R10).
 const COMMIT_DELAY_MS: Ms = 2.0;
@@ -138,6 +138,7 @@ impl Leader {
         now: Ms,
         entries: &Entries,
         options: &Options,
+        conditions: Conditions,
         outbox: &mut Outbox,
     ) {
         if entries.applied() > self.announcement.index {
@@ -168,7 +169,14 @@ impl Leader {
                 (Supply::Nothing, _) | (_, State::Snapshot) => {}
                 // Never by default: see `leader/spread.rs`.
                 (Supply::Snapshot, _) => sender.supply_snapshot(progress),
-                (Supply::Entries, State::Probe) => sender.probe(progress),
+                (Supply::Entries, State::Probe) => {
+                    // Each refusal causes one attempt. If the snapshot fails, the follower receives the entries.
+                    if std::mem::take(&mut progress.is_empty) && conditions.has(Condition::LogExceedsData) {
+                        sender.request_snapshot(progress);
+                    } else {
+                        sender.probe(progress);
+                    }
+                }
                 (Supply::Entries, State::Replicate) => {
                     sender.replicate(progress);
                     self.is_commit_delayed |= sender.delays_commit(progress, self.announcement.send_at);

@@ -12,7 +12,7 @@ pub enum State {
     Probe,
     /// The leader sends entries without waiting for acknowledgements, up to the limits.
     Replicate,
-    /// The log no longer contains the next entry, and the host sends a snapshot.
+    /// The host sends a snapshot, because the log no longer contains the next entry, or by rule S6.
     Snapshot,
 }
 
@@ -59,6 +59,8 @@ pub struct Progress {
     /// In the state `Probe`: when the next probe may be sent, and whether one was sent before.
     pub(super) probe_at: Ms,
     pub(super) was_probed: bool,
+    /// Whether the follower has just reported an empty log, and the leader has not sent anything since (rule S6).
+    pub(super) is_empty: bool,
     inflights: VecDeque<Inflight>,
     inflight_bytes: u64,
     /// When the oldest unacknowledged message was sent, or the last acknowledgement arrived if that was later.
@@ -87,6 +89,7 @@ impl Progress {
             next,
             probe_at: LONG_AGO,
             was_probed: false,
+            is_empty: false,
             inflights: VecDeque::new(),
             inflight_bytes: 0,
             waiting_since: now,
@@ -103,6 +106,7 @@ impl Progress {
         self.inflights.clear();
         self.inflight_bytes = 0;
         self.is_overdue = false;
+        self.is_empty = false;
     }
 
     /// Begins to search for the last matching entry, with a first probe for `next` at the time `at`. The search never
@@ -203,6 +207,7 @@ impl Progress {
             reply.index.min(entries.last_that_may_match(hint).index + 1)
         };
         self.probe(next, now);
+        self.is_empty = hint.index == 0;
     }
 
     /// The snapshot at `index` was sent. Its reply may be lost, so the leader also probes the log after it.
