@@ -3,6 +3,7 @@
  * a heartbeat may wait.
  */
 import type { Worker } from 'node:worker_threads';
+import { codeOf } from '../base/kinds.js';
 import { HoldfastError, storeClosed } from '../errors.js';
 import { ThreadLink } from '../native/thread-link.js';
 import { startThread } from '../native/threads.js';
@@ -31,9 +32,12 @@ export function openArchive(options: CheckedBackupOptions): OpenArchive {
       workerData: options,
     });
     const link = ThreadLink.over<object, ArchiveThread>(worker, {});
-    worker.on('error', ({ message }: Error) => {
+    worker.on('error', (cause: Error) => {
       running = undefined;
-      link.refuse(new HoldfastError('IO', `the thread of the archive has failed: ${message}`));
+      const code = codeOf(cause) === 'ARCHIVE' ? 'ARCHIVE' : 'IO';
+      link.refuse(
+        new HoldfastError(code, `the thread of the archive has failed: ${cause.message}`, { cause }),
+      );
     });
     return { worker, link };
   };

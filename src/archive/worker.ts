@@ -1,6 +1,5 @@
 /** The entry point of the thread that executes the calls of an archive. */
 import { parentPort, workerData } from 'node:worker_threads';
-import { codeOf } from '../base/kinds.js';
 import { queueMicrotask } from '../base/timers.js';
 import { ThreadLink } from '../native/thread-link.js';
 import { Archive } from './archive.js';
@@ -16,11 +15,11 @@ ThreadLink.over<ArchiveThread, object>(parentPort, {
   call: async (name, args) => {
     opening ??= openStorage(options).then((storage) => new Archive(storage, options));
     const archive = await opening.catch((error: unknown) => {
-      // A thread remembers a failed import, even if it has only lacked a descriptor. The next call gets a new thread.
-      if (codeOf(error) === 'IO')
-        queueMicrotask(() => {
-          throw error;
-        });
+      // A thread remembers a failed import, even if a descriptor or the package was missing only for a moment. The next call
+      // gets a new thread.
+      queueMicrotask(() => {
+        throw error;
+      });
       throw error;
     });
     return Reflect.apply(archive[name], archive, args);

@@ -76,6 +76,8 @@ export interface WorkerCalls {
   setOptionDifferences(differences: readonly string[]): void;
   /** I8: the file with the identity was deleted, and has to be written again. */
   restoreIdentity(): void;
+  /** W3: the take-over has failed for this reason, which calls report until another process has the lock. */
+  declined(reason: string): void;
   /** The store closes. Resolves when this peer leads no shard and has no pending request. */
   drain(): Promise<void>;
   /** C12: waits until the cluster can do without this process. Returns why it ends with a vote that it should have passed on. */

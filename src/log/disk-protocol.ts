@@ -1,5 +1,6 @@
 /** The messages between the disk thread and the log writers of the shards. */
 
+import type { MessagePort } from 'node:worker_threads';
 import type { Durations } from '../base/histogram.js';
 import type { Shortage } from '../base/shortage.js';
 import type { Entry, HardState, LogIndex, SnapshotMark } from '../raft/types.js';
@@ -10,6 +11,9 @@ import type { VersionRange } from './entry-version.js';
  * second.
  */
 export type FsyncMode = 'always' | 'everysec';
+
+/** All that a log writer knows when the thread fails. The owner of the thread receives the cause. */
+export const DISK_THREAD_ENDED = 'the disk thread has ended';
 
 /** Options of the disk thread. */
 export interface DiskThreadData {
@@ -72,5 +76,5 @@ export type DiskReply =
 
 /** Requests of the host: serve another port, or end the thread. */
 export type DiskControl =
-  | { readonly type: 'serve'; readonly port: import('node:worker_threads').MessagePort }
+  | { readonly type: 'serve'; readonly port: MessagePort }
   | { readonly type: 'end' };

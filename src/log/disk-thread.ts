@@ -26,6 +26,8 @@ export interface DiskThreadOptions {
  * belongs to the application. A slow disk only delays acknowledgements.
  */
 export class DiskThread {
+  /** Why the thread has ended unexpectedly. Final when {@link close} has resolved. */
+  failure: HoldfastError | undefined;
   readonly #worker: Worker;
   readonly #ended: Promise<void>;
   readonly #stopWaiting = new Int32Array(new SharedArrayBuffer(4));
@@ -47,11 +49,19 @@ export class DiskThread {
     this.#ended = firstEvent(this.#worker, 'exit');
     this.#worker.on('message', (notice: DiskNotice) => onFull?.(notice));
     this.#worker.on('error', (error) => {
-      onError?.(new HoldfastError('FAULTED', `the disk thread failed: ${error}`, { cause: error }));
+      this.failure = new HoldfastError('FAULTED', `the disk thread failed: ${error}`, { cause: error });
+      onError?.(this.failure);
     });
   }
 
-  /** Returns a port for the `LogWriter` of one shard. It can be transferred to another thread. */
+  /** Whether {@link connect} can still be used. */
+  get isUsable(): boolean {
+    return !this.#closing && this.failure === undefined;
+  }
+
+  /**
+   * Returns a port for the `LogWriter` of one shard. It can be transferred to another thread.
+   */
   connect(): MessagePort {
     if (this.#closing) throw new HoldfastError('CLOSED', 'the disk thread is closed');
     const { port1, port2 } = new MessageChannel();

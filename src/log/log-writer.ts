@@ -3,7 +3,13 @@ import { type Deferred, deferred } from '../base/wait.js';
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import type { LogIndex, SnapshotMark } from '../raft/types.js';
-import type { DiskReply, DiskRequest, LogLocation, RecoveredShard } from './disk-protocol.js';
+import {
+  DISK_THREAD_ENDED,
+  type DiskReply,
+  type DiskRequest,
+  type LogLocation,
+  type RecoveredShard,
+} from './disk-protocol.js';
 import { encodeRecords, type LogRecord } from './log-records.js';
 
 /** Options of a {@link LogWriter}. */
@@ -36,7 +42,7 @@ export class LogWriter {
     this.#options = options;
     options.port.on('message', (reply: DiskReply) => this.#receive(reply));
     options.port.on('close', () => {
-      this.#fail(new HoldfastError('FAULTED', 'the disk thread has ended'));
+      this.#fail(new HoldfastError('FAULTED', DISK_THREAD_ENDED));
       this.#closed.resolve();
     });
   }

@@ -131,8 +131,10 @@ export class Peer {
     const setup = this.#newSetup(true);
     const failure = await this.worker.callWith(portsOf(setup), 'takeOver', setup);
     if (failure !== undefined) {
-      await this.threads.disk?.close();
-      return failure;
+      const cause = await this.threads.withDiskCause(failure);
+      this.worker.tell('declined', cause.message);
+      this.#restartDisk();
+      return cause;
     }
     this.#replicaName = undefined;
     this.worker.tell('caughtUp');
@@ -146,6 +148,12 @@ export class Peer {
     const setup = { ...this.#newSetup(false), ...this.#asReplicaOf(member) };
     await this.worker.callWith(portsOf(setup), 'handOver', setup);
     await this.threads.disk?.close();
+    this.#restartDisk();
+  }
+
+  /** Prepares the next take-over, after the disk thread was closed to release the files. */
+  #restartDisk(): void {
+    if (!this.#isClosing && this.#failure === undefined) this.#startDisk();
   }
 
   /** W7: a faulted store may never be closed. It must not keep the other processes of its directory from continuing. */
@@ -257,10 +265,10 @@ export class Peer {
     return this.#stopping;
   }
 
-  /** Returns the setup of a run. If the run uses the files of a directory, this starts the disk thread. */
+  /** Returns the setup of a run. `usesFiles`: whether the run writes the logs of a directory. */
   #newSetup(usesFiles: boolean): WorkerSetup {
     const lockedAtMs = native.boottimeMs();
-    if (usesFiles) this.#startDisk();
+    if (this.#directory !== undefined) this.#startDisk();
     return {
       settings: workerSettingsOf(this.#options),
       runId: newId(),
@@ -279,6 +287,10 @@ export class Peer {
     };
   }
 
+  /**
+   * W3: a process that waits for the lock starts the thread as well. A new thread reads its code from `node_modules`, which
+   * a deploy may be replacing at the very moment of the take-over.
+   */
   #startDisk(): void {
     // In a take-over, the logs report a thread that cannot start, and this process then remains a replica.
     const onError = (error: HoldfastError) => this.hasLock && this.#fault(error);

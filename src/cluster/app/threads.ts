@@ -1,12 +1,13 @@
-/** Starts and stops the threads of a peer: the shard worker, and with the lock of a directory the disk thread. */
+/** Starts and stops the threads of a peer: the shard worker, and with a directory the disk thread. */
 import { MessageChannel, type MessagePort, type Transferable, type Worker } from 'node:worker_threads';
 import { newDurations } from '../../base/histogram.js';
 import { deferred, firstEvent, within } from '../../base/wait.js';
 import { limits } from '../../limits.js';
+import { DISK_THREAD_ENDED } from '../../log/disk-protocol.js';
 import { DiskThread, type DiskThreadOptions } from '../../log/disk-thread.js';
 import { startThread } from '../../native/threads.js';
 import type { CheckedOptions } from '../../options/open.js';
-import type { FromWorker, WorkerSetup } from '../protocol.js';
+import type { Failure, FromWorker, WorkerSetup } from '../protocol.js';
 import type { WorkerLink } from './worker-link.js';
 
 /** How long the worker may take to stop, or to reply after the time limit of a step. */
@@ -34,7 +35,9 @@ export class Threads {
     return this.#worker !== undefined;
   }
 
+  /** Starts the disk thread, unless one is running. */
   startDisk(owner: Pick<DiskThreadOptions, 'onFull' | 'onError'>): void {
+    if (this.disk?.isUsable) return;
     const { fsync, snapshotLogBytes = limits.snapshotLogBytes, shards } = this.#options;
     // Compaction removes only whole files. If they were much larger than a shard's part of `snapshotLogBytes`,
     // most snapshots would free no space.
@@ -54,15 +57,26 @@ export class Threads {
       transferList: portsOf(workerData),
     });
     const fault = (message: string) => onNotice({ type: 'fault', failure: { code: 'FAULTED', message } });
-    this.#link.connect(worker, (notice) =>
-      notice.type === 'stopped' ? this.#stopped.resolve() : onNotice(notice),
-    );
+    this.#link.connect(worker, (notice) => {
+      if (notice.type === 'stopped') this.#stopped.resolve();
+      else if (notice.type === 'fault' && notice.failure.message.includes(DISK_THREAD_ENDED))
+        void this.withDiskCause(notice.failure).then((failure) => onNotice({ ...notice, failure }));
+      else onNotice(notice);
+    });
     worker.on('error', (cause: Error) => fault(`a worker failed: ${cause.message}`));
     worker.on('exit', () => {
       this.#stopped.resolve();
       fault('a worker ended');
     });
     this.#worker = worker;
+  }
+
+  /** Closes the disk thread. If it has failed, returns its error instead of `failure`, which is only the consequence. */
+  async withDiskCause(failure: Failure): Promise<Failure> {
+    const { disk } = this;
+    await disk?.close();
+    const { code, message } = disk?.failure ?? failure;
+    return { code, message };
   }
 
   /** Resolves when no thread uses the directory or the keys any more. */

@@ -34,7 +34,15 @@ export function remedyOf(
 }
 
 /** Explains `NO_QUORUM` to a process that shares `dir` with the only member. Its user has no peers that could be missing. */
-export function silentHolderOf(dir: string): { readonly reason: string; readonly remedy: string } {
+export function silentHolderOf(
+  dir: string,
+  takeOverFailure: string | undefined,
+): { readonly reason: string; readonly remedy: string } {
+  if (takeOverFailure !== undefined)
+    return {
+      reason: `this process cannot take over ${dir}: ${takeOverFailure}`,
+      remedy: 'It keeps trying, so correct that cause, or restart the process',
+    };
   return {
     reason: `${dir} is in use by ${lockHolder(dir)}, which does not reply`,
     remedy: 'That process must not be paused. If it hangs, end it, so that another one takes over',

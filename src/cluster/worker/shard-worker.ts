@@ -62,6 +62,8 @@ export interface Suspended {
 
 /** All shards of a process. */
 export class ShardWorker {
+  /** Why this process could not take its directory over, until it connects to a process that could. */
+  takeOverFailure: string | undefined;
   readonly alarm: Alarm;
   readonly driver: LogDriver;
   readonly backups: Backups;
@@ -246,6 +248,7 @@ export class ShardWorker {
 
   /** The connections to a peer are established. */
   up(peer: MemberId): void {
+    this.takeOverFailure = undefined;
     this.#guard(() => {
       for (const { host } of this.#shards.values()) {
         host.peerUp(peer);
@@ -472,7 +475,7 @@ export class ShardWorker {
     const { joined } = this.#setup;
     const hasNoPeers = joined !== undefined && (this.#network.members ?? joined.identity).members.length <= 1;
     const { reason, remedy } = hasNoPeers
-      ? silentHolderOf(joined.dir)
+      ? silentHolderOf(joined.dir, this.takeOverFailure)
       : { reason: undefined, remedy: members?.remedy() };
     if (message.type === 'abandoned')
       return {

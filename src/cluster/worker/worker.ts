@@ -131,6 +131,9 @@ const calls: WorkerCalls = {
     optionDifferences = differences;
   },
   restoreIdentity: () => void (hasEnded || identity?.restore()),
+  declined: (reason) => {
+    worker.takeOverFailure = reason;
+  },
   drain: () => {
     drained = deferred();
     void drain();

@@ -44,6 +44,8 @@ export interface ApplicationFunctions {
 
 /** What the application's thread can call on the worker. */
 export interface WorkerFunctions {
+  /** Does nothing. The reply shows that the worker has loaded its code. */
+  loaded(): void;
   listen(addresses: CheckedRespOptions<TlsMaterial>, isTakenOver: boolean): Promise<RespAddress | undefined>;
   setTls(tls: TlsMaterial): void;
   endPortClients(): void;
@@ -86,25 +88,14 @@ export class Endpoint {
     });
   }
 
-  /**
-   * Starts the worker. Port 0 selects a free port. `onFault` is called if the worker fails.
-   *
-   * `onUnusable` is given after a take-over of the directory. The application already uses the store then, so an address that
-   * cannot be used is only reported, and tried again until the store closes.
-   *
-   * @throws HoldfastError `IO` if an address cannot be used, for example because the port is in use.
-   */
-  async listen(
-    addresses: CheckedRespOptions,
-    onFault: (error: HoldfastError) => void,
-    onUnusable?: (error: HoldfastError) => void,
-  ): Promise<void> {
+  /** Starts the worker, which has no address until {@link listen}. `onFault` is called if the worker fails. */
+  async start(addresses: CheckedRespOptions, onFault: (error: HoldfastError) => void): Promise<void> {
     const { maxClients, maxInputBytes } = addresses;
     this.#clientSettings.update((settings) => ({ ...settings, maxClients, maxInputBytes }));
     const { keyspaces } = this.#shared;
     const shardPort = this.#cluster?.shardPort;
     const attachment = { keyspaces, shardPort, status: await this.#store.status() };
-    // After a take-over, the application can close the store at any moment. A later worker would never be stopped.
+    // The store can have been closed meanwhile. A later worker would never be stopped.
     if (this.#isClosed) throw storeClosed();
     const setup: RespWorkerSetup = {
       attachment,
@@ -133,6 +124,18 @@ export class Endpoint {
     const { tls } = addresses;
     // The call fails if the worker has ended, which `onFault` reports.
     if (tls !== undefined) tls.onChange = (material) => void link.call('setTls', material).catch(() => {});
+    await link.call('loaded');
+  }
+
+  /**
+   * Opens the addresses. Port 0 selects a free port.
+   *
+   * `onUnusable` is given after a take-over of the directory. The application already uses the store then, so an address that
+   * cannot be used is only reported, and tried again until the store closes.
+   *
+   * @throws HoldfastError `IO` if an address cannot be used, for example because the port is in use.
+   */
+  async listen(addresses: CheckedRespOptions, onUnusable?: (error: HoldfastError) => void): Promise<void> {
     try {
       await this.#openAddresses(addresses, onUnusable !== undefined);
     } catch (error) {

@@ -44,8 +44,11 @@ export class RedisClients {
       void store.close();
       events.emit('fault', fault);
     };
+    // A process that waits for the lock starts the worker as well, because its code may be missing during a take-over.
+    const started = resp && this.use((endpoint) => endpoint.start(resp, onFault));
     const start = async (onUnusable?: (error: HoldfastError) => void): Promise<void> => {
-      if (resp !== undefined) await this.use((endpoint) => endpoint.listen(resp, onFault, onUnusable));
+      await started;
+      if (resp !== undefined) await this.use((endpoint) => endpoint.listen(resp, onUnusable));
     };
     const onUnusable = ({ code, message }: HoldfastError) =>
       events.emit('directoryFailed', { code, message });
@@ -58,7 +61,7 @@ export class RedisClients {
       // A process that hands the lock over has no port, and keeps its in-process clients.
       else if (isFaulted()) void this.endpoint?.close();
     });
-    if (cluster?.hasLock !== false) await start();
+    await (cluster?.hasLock === false ? started : start());
   }
 
   /** Calls `work` with the endpoint. Rejects with `CLOSED` if the store closes while the code is loaded. */
@@ -94,6 +97,13 @@ export class RedisClients {
   }
 
   async #use<T>(work: (endpoint: Endpoint) => T, isAllowed: () => boolean): Promise<T> {
+    const endpoint = this.endpoint ?? (await this.#load(isAllowed));
+    if (!isAllowed()) throw storeClosed();
+    return work(endpoint);
+  }
+
+  /** Even an `import()` of a loaded module can look for its file, so it must not run again. */
+  async #load(isAllowed: () => boolean): Promise<Endpoint> {
     const { Endpoint } = await import('./endpoint.js');
     const { settingsOf } = await import('../commands/config.js');
     const { store, cluster, startedAtMs, data } = this.#deps;
@@ -105,6 +115,6 @@ export class RedisClients {
       acl: this.#acl,
       discovery: this.#config?.resp?.discovery,
     });
-    return work(this.endpoint);
+    return this.endpoint;
   }
 }

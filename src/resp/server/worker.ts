@@ -37,6 +37,7 @@ let acceptor: Acceptor | undefined;
 /** Set when the port is open. `listen` is called again if only the path has failed. */
 let address: RespAddress | undefined;
 const link = ThreadLink.over<WorkerFunctions, ApplicationFunctions>(parentPort, {
+  loaded: () => {},
   listen,
   setTls: (tls) => acceptor?.setTls(tls),
   endPortClients: () => watcher.endPortClients(),

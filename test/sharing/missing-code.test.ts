@@ -1,0 +1,70 @@
+/** A deploy that runs `npm ci` removes the package for a moment, while its processes keep running. */
+import { cpSync, renameSync, rmSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { freeAddress, temporaryDirectory } from '../support/cluster.js';
+import { ROOT } from '../support/markdown.js';
+import { PeerProcess } from '../support/processes.js';
+import { SOON } from './workers.js';
+
+vi.setConfig({ testTimeout: 60_000 });
+
+/** Returns a copy of the package that the test may damage, and a function that opens one store in a new process of it. */
+function installation(options: object = {}) {
+  const temporary = temporaryDirectory();
+  const root = join(temporary.path, 'holdfast');
+  const filter = (path: string) =>
+    !/\.(map|ts)$|[\\/]build[\\/](?!.*\.node$)/.test(path.slice(ROOT.length - 1));
+  for (const name of ['package.json', 'dist', 'build', 'test/support/peer-process.mjs', 'test/chaos'])
+    cpSync(join(ROOT, name), join(root, name), { recursive: true, filter });
+  symlinkSync(join(ROOT, 'node_modules'), join(root, 'node_modules'), 'junction');
+  const all: PeerProcess[] = [];
+  onTestFinished(async () => {
+    await Promise.all(all.map((worker) => worker.kill()));
+    temporary.remove();
+  });
+  const start = async (own: object = {}): Promise<PeerProcess> => {
+    const worker = new PeerProcess(temporary.path, [], root);
+    all.push(worker);
+    await worker.ask('open', { dir: join(temporary.path, 'data'), ...options, ...own });
+    return worker;
+  };
+  return { root, start };
+}
+
+test('a process takes over, opens its port, writes a snapshot and closes without its package', async () => {
+  const port = Number((await freeAddress()).split(':')[1]);
+  const { root, start } = installation({ resp: { port }, snapshotLogBytes: 100_000 });
+  const [first, second] = [await start(), await start()];
+  await first.ask('call', 'SET', 'k', 'v');
+  renameSync(root, `${root}-removed`);
+  await first.kill();
+
+  await second.ask('setLong', 'long', 200_000);
+  await vi.waitFor(async () => {
+    expect(await second.ask('respPort')).toBe(port);
+    expect(await second.ask('status')).not.toHaveProperty('shards.0.snapshotIndex', 0);
+  }, SOON);
+  await second.ask('close');
+  expect([await second.ask('fault'), await second.ask('failedTakeOvers')]).toEqual([undefined, []]);
+  renameSync(`${root}-removed`, root);
+  expect(await (await start()).ask('call', 'GET', 'k')).toBe('v');
+});
+
+test('errors name the file that the disk thread could not load, and the take-over follows when it is back', async () => {
+  const { root, start } = installation();
+  const file = 'dist/log/disk-worker.js';
+  const first = await start();
+  rmSync(join(root, file));
+  const second = await start({ timeoutMs: 1_000 });
+  await first.kill();
+
+  const cause = /the disk thread failed: .*disk-worker\.js/;
+  await vi.waitFor(async () => {
+    expect(await second.ask('failedTakeOvers')).toMatchObject([{ message: expect.stringMatching(cause) }]);
+  }, SOON);
+  await expect(second.ask('call', 'SET', 'k', 'v')).rejects.toThrow(cause);
+  await expect(start({ dir: join(root, 'other') })).rejects.toThrow(cause);
+  cpSync(join(ROOT, file), join(root, file));
+  await vi.waitFor(() => second.ask('call', 'SET', 'k', 'v'), SOON);
+});
