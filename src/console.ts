@@ -1,21 +1,19 @@
 /** `holdfast/console`: a page in the browser that shows the keys, the cluster and the activity of a store. */
-import { once } from 'node:events';
-import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
-import type { AddressInfo } from 'node:net';
-import { messageOf } from './base/kinds.js';
+import cluster from 'node:cluster';
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { insideOf } from './console/access.js';
+import { type Listener, listen, listenInTurn } from './console/http/listener.js';
 import { type AnyRequest, Router } from './console/http/router.js';
 import { type ConsoleHandlerOptions, checkOptions, type ServeConsoleOptions } from './console/options.js';
 import { TOKEN_PARAMETER } from './console/protocol.js';
-import { randomToken } from './console/token.js';
-import { HoldfastError } from './errors.js';
+import { SharedPort } from './console/shared-port.js';
+import { randomToken, storedToken } from './console/token.js';
 import type { Health } from './health.js';
 import { formatAddress, isAnyAddress } from './net/address.js';
 import { text, whole } from './option-checks.js';
 import type { Store } from './store.js';
 
 export type { ConsoleHandlerOptions, ConsoleOptions, ServeConsoleOptions } from './console/options.js';
-
-const CONNECTIONS_MAX = 256;
 
 /** A request listener of `node:http`, a middleware of Express, and a hook or a route handler of Fastify. */
 export interface ConsoleHandler<Request = IncomingMessage> {
@@ -105,7 +103,11 @@ export function consoleHandler<Request = IncomingMessage>(
 /**
  * Serves the console on its own port, protected by a token. `store` can be a `Health`, as for `consoleHandler`.
  *
- * @throws TypeError or RangeError at once, for an unknown or invalid option.
+ * Processes that share a `dir`, such as the workers of PM2, can all call it with the same `port`. They get the same `url`.
+ * One of them serves the console, and another one takes over when it exits.
+ *
+ * @throws TypeError or RangeError at once, for an unknown or invalid option. Workers of `node:cluster` with a `port` need the
+ * option `token`, unless `store` is open and has a `dir`.
  * @throws HoldfastError `IO` if the port cannot be used. Its `cause` is the error of the system, such as `EADDRINUSE`.
  * @example
  * const { serveConsole } = await import('holdfast/console');
@@ -122,34 +124,35 @@ export function serveConsole(
     whole(options.port ?? 0, 'port', 0, 65_535),
     text(options.host ?? '127.0.0.1', 'host'),
   ];
-  const token = text(options.token ?? randomToken(), 'token');
-  if (!/^[\w.~-]{16,}$/.test(token))
+  if (options.token !== undefined && !/^[\w.~-]{16,}$/.test(text(options.token, 'token')))
     throw new TypeError('token must have at least 16 characters, and only letters, digits and . _ ~ -');
+  const address = { host, port };
+  const dir = port !== 0 && health.watched.isOpen ? insideOf(health)?.engine.cluster?.dir : undefined;
+  // Such workers receive the connections of one port in turn, so each one has to accept the token of all others.
+  if (cluster.isWorker && port !== 0 && dir === undefined && options.token === undefined)
+    throw new TypeError(
+      `token is missing: all workers of PM2 or node:cluster serve port ${port}, so give them the same token`,
+    );
   const hosts = [...(checked.hosts ?? []), host.toLowerCase()];
-  return listen(new Router(health, { ...checked, hosts, token, basePath: '' }), { host, port }, token);
+  const serve = async (): Promise<ConsoleServer> => {
+    const token = options.token ?? (await defaultToken(dir));
+    const newRouter = () => new Router(health, { ...checked, hosts, token, basePath: '' });
+    const shared = dir === undefined ? undefined : SharedPort.open(dir, address);
+    const listening = shared
+      ? listenInTurn(newRouter, address, shared)
+      : listen(newRouter(), address, port === 0);
+    return serverOf(await listening, host, token);
+  };
+  return serve();
 }
 
-async function listen(
-  router: Router,
-  address: { host: string; port: number },
-  token: string,
-): Promise<ConsoleServer> {
-  const server = createServer((request, response) => router.handle(request, response));
-  server.maxConnections = CONNECTIONS_MAX;
-  // A connection that cannot be accepted must not end the process.
-  server.on('error', () => {});
-  await once(server.listen(address), 'listening').catch(async (cause) => {
-    await router.close();
-    const reason = `cannot listen for the console on ${formatAddress(address)}: ${messageOf(cause)}`;
-    throw new HoldfastError('IO', reason, { cause });
-  });
-  const { port } = server.address() as AddressInfo;
-  const host = isAnyAddress(address.host) ? '127.0.0.1' : address.host;
-  const close = async (): Promise<void> => {
-    const closed = new Promise((resolve) => server.close(resolve));
-    server.closeAllConnections();
-    await Promise.all([closed, router.close()]);
-  };
+/** On a full disk the token cannot be stored, but the console is needed all the more. */
+async function defaultToken(sharedDir: string | undefined): Promise<string> {
+  return sharedDir === undefined ? randomToken() : storedToken(sharedDir).catch(randomToken);
+}
+
+function serverOf({ port, close }: Listener, listenedOn: string, token: string): ConsoleServer {
+  const host = isAnyAddress(listenedOn) ? '127.0.0.1' : listenedOn;
   const url = `http://${formatAddress({ host, port })}/#${TOKEN_PARAMETER}=${token}`;
   // `console.log` and `JSON.stringify` must not print the token.
   return Object.defineProperty({ url, port, close, [Symbol.asyncDispose]: close }, 'url', {

@@ -70,6 +70,7 @@ export type { MoveProgress, MoveStatus, SpreadStatus } from './status/spread.js'
 export type {
   BackupStatus,
   CertificateStatus,
+  DirectoryProcess,
   RespPort,
   ShardStatus,
   SnapshotCounts,

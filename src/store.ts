@@ -1,5 +1,6 @@
 /** The public `Store`. `commands/` contains the commands, `cluster/` runs them. */
 
+import { randomBytes } from 'node:crypto';
 import type { EventEmitter } from 'node:events';
 import type { Duplex } from 'node:stream';
 import { isMisuse } from './base/kinds.js';
@@ -83,6 +84,7 @@ export class Store extends ServerCommands implements AsyncDisposable {
   readonly #saves: Saves;
   readonly #feeds: Feeds;
   readonly #startedAtMs = native.boottimeMs();
+  readonly #process = `${process.pid}-${randomBytes(2).toString('hex')}`;
   readonly #resp: RedisClients;
   #tls: readonly TlsSource[] = [];
   #fault: HoldfastError | undefined;
@@ -107,6 +109,7 @@ export class Store extends ServerCommands implements AsyncDisposable {
       name,
       (member) => engine.cluster?.hasMember(member) === true,
     );
+    engine.cluster?.shareMetrics(() => this.#ownMetrics());
     this.upstream = new Upstream(name, engine.cluster, events, () => {
       this.#checkNotFaulted();
       return this.#parts.data('upstream');
@@ -236,16 +239,25 @@ export class Store extends ServerCommands implements AsyncDisposable {
   }
 
   /**
-   * Returns the metrics of this process, for example for `formatPrometheus`. Asks no other process. Never rejects,
-   * also without a majority, after a fault and after `close`.
+   * Returns the metrics of this process, for example for `formatPrometheus`. Asks no other peer, but includes the
+   * processes that share its directory in `otherProcesses`. Never rejects, also without a majority, after a fault and after `close`.
    *
    * @example
    * const text = formatPrometheus(await store.metrics()); // the body of a reply to GET /metrics
    */
   async metrics(): Promise<StoreMetrics> {
+    const [own, others = []] = await Promise.all([
+      this.#ownMetrics(),
+      this.#engine.cluster?.siblingMetrics(),
+    ]);
+    return others.length === 0 ? own : { ...own, otherProcesses: others as StoreMetrics[] };
+  }
+
+  async #ownMetrics(): Promise<StoreMetrics> {
     const cluster = await this.#engine.cluster?.metrics();
     const metrics = {
       name: this.name,
+      process: this.#process,
       kind: this.#engine.kind,
       uptimeMs: native.boottimeMs() - this.#startedAtMs,
       fault: this.#fault && { code: this.#fault.code, message: this.#fault.message },

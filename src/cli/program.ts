@@ -52,10 +52,16 @@ function status(): Command {
     .description(
       'show the peers, leaders and logs of a running cluster; exit with 1 if a shard has no leader',
     )
-    .requiredOption(
+    .option(
       '--peer <host:port,...>',
       'addresses of one or more peers, through which the others are found',
       addresses,
+    )
+    .addOption(
+      new Option(
+        '--dir <path>',
+        'data directory of a running store on this machine, instead of --peer',
+      ).conflicts(['peer', 'waitSafe']),
     )
     .addOption(timeoutFlag('for the reply of each peer', 2_000))
     .addOption(
@@ -72,10 +78,18 @@ function status(): Command {
         .argParser(seconds(0.1, SECONDS_MAX)),
     )
     .option('--json', 'print the status as JSON')
-    .addHelpText('after', examples('holdfast status --peer 10.0.0.1:7600 --secret-file /etc/holdfast/secret'))
-    .action(async (options: StatusOptions) => {
+    .addHelpText(
+      'after',
+      examples(
+        'holdfast status --peer 10.0.0.1:7600 --secret-file /etc/holdfast/secret',
+        'holdfast status --dir /var/lib/app/data',
+      ),
+    )
+    .action(async ({ peer = [], ...options }: StatusOptions, command: Command) => {
+      if (peer.length === 0 && options.dir === undefined)
+        command.error("error: required option '--peer <host:port,...>' or '--dir <path>' not specified");
       const { statusCommand } = await import('./status.js');
-      process.exitCode = await statusCommand(options);
+      process.exitCode = await statusCommand({ ...options, peer });
     });
 }
 

@@ -1,3 +1,5 @@
+import { resolve } from 'node:path';
+import { connectToDirectory } from '../cluster/sharing/visit.js';
 import type { MemberReply } from '../engine/member-requests.js';
 import { untilDone } from '../engine/members.js';
 import { HoldfastError } from '../errors.js';
@@ -25,7 +27,9 @@ import { requireOneProcess } from './one-process.js';
 
 /** Options of `holdfast status`. */
 export interface StatusOptions extends CredentialFlags {
+  /** Empty with `dir`. */
   peer: string[];
+  dir?: string;
   timeoutMs: number;
   json?: boolean;
   /** Seconds to wait until the first peer may stop. */
@@ -67,11 +71,14 @@ async function ask(
 
 /** Requests the status of the given peers, and then of the peers in their replies, or else in `earlier` ones. */
 async function askAll(
-  { peer, timeoutMs }: StatusOptions,
+  { peer, dir, timeoutMs }: StatusOptions,
   credentials: PeerCredentials,
   earlier: readonly Reply[] = [],
 ): Promise<Reply[]> {
-  const replies = await Promise.all(peer.map((address) => ask(address, credentials, timeoutMs)));
+  const replies =
+    dir === undefined
+      ? await Promise.all(peer.map((address) => ask(address, credentials, timeoutMs)))
+      : [await ask(dir, credentials, timeoutMs, () => connectToDirectory(resolve(dir), timeoutMs))];
   const known = replies.some(({ status }) => status !== undefined) ? replies : earlier;
   const others = new Set(known.flatMap(({ status }) => status?.peers ?? []).map(({ address }) => address));
   // A replica may accept no connections, and a peer can announce another address than the given one.
@@ -161,10 +168,20 @@ function archiveLines(cluster: ClusterStatus): string[] {
     });
 }
 
+/** Returns a line for each directory that several processes share. */
+function processLines({ peers }: ClusterStatus): string[] {
+  return peers.flatMap(({ name, processes: [holder, ...others] = [] }) => {
+    if (holder === undefined) return [];
+    const waiting = others.map(({ pid }) => pid).join(', ');
+    return `${name} has ${others.length + 1} processes: ${holder.pid} has the lock; on standby: ${waiting}`;
+  });
+}
+
 /** Returns the text for people. */
 export function render(report: StatusReport): string {
   const { spread, version, problems } = report;
   const lines = [
+    ...processLines(report),
     ...archiveLines(report),
     ...(version === undefined ? [] : [versionLine(version)]),
     ...problems.map(({ severity, title, detail }) => `${severity}: ${title}. ${detail}`),
@@ -198,7 +215,7 @@ async function mayStop(
 function whyNoShards(addresses: readonly string[], replies: readonly Reply[]): unknown {
   const failures = replies.flatMap(({ failure }) => failure ?? []);
   const { address, status } = replies.find((reply) => reply.status !== undefined) ?? {};
-  if (status === undefined) return whyNoPeer(addresses, failures);
+  if (status === undefined) return addresses.length === 0 ? failures[0] : whyNoPeer(addresses, failures);
   const reason = status.waitsFor ?? 'it has not joined a cluster yet';
   const others = failures[0] ? `. Asking another peer failed: ${failures[0].message}` : '';
   const text = `peer ${status.name} at ${address} is still opening: ${reason}${others}`;

@@ -54,6 +54,8 @@ export type ToShard =
 export interface WorkerCalls {
   /** Returns the status, and the bytes that wait to be sent to other peers. Throws `NOT_READY` before the shards are open. */
   status(): OpenedStatus & { readonly sendQueueBytes: number };
+  /** W8: returns the metrics of the other processes of the directory. */
+  siblingMetrics(): Promise<readonly unknown[]>;
   /** Returns the place of this process in each open shard. */
   standings(): readonly ShardStanding[];
   /** Requests a change of the members from the leader of shard 0. */
@@ -88,6 +90,12 @@ export interface WorkerCalls {
   fault(failure: Failure): void;
   /** Ends the worker, which first sends the notice `stopped`. */
   stop(): void;
+}
+
+/** The functions of the application's thread, which the shard worker calls. */
+export interface ApplicationCalls {
+  /** Returns the metrics of this process alone. */
+  metrics(): unknown;
 }
 
 /** This peer belongs to a cluster. */

@@ -22,14 +22,20 @@ export function storeStatusOf(
   return {
     name,
     address: (namesakes.find((peer) => peer.id === id) ?? namesakes[0])?.address ?? '',
+    ...(peers.some((peer) => peer.id === id && peer.isWaiting) && { isWaiting: true }),
     shards,
-    peers: peers.map(peerStatusOf),
+    peers: withoutWaiting(peers).map(peerStatusOf),
     version: version ?? { current: 0, available: 0, blockedBy: [] },
     ...(backup && { backup }),
     ...(copies !== undefined && { spread: { copies, moves, storedTable } }),
     ...(optionDifferences?.length && { optionDifferences }),
     ...(isDiscovered && { isDiscovered }),
   };
+}
+
+/** Returns the processes that the status shows as peers (rule W8). */
+export function withoutWaiting(peers: readonly PeerInfo[]): PeerInfo[] {
+  return peers.filter(({ isWaiting }) => !isWaiting);
 }
 
 /** Returns the public fields of a process. */

@@ -4,10 +4,11 @@ import type { ShardId } from '../engine/router.js';
 import type { FoundingRecord } from '../log/identity.js';
 import { encodeFrame, FrameKind } from '../net/codec/frame.js';
 import { encodeMessage } from '../net/codec/message-codec.js';
-import type { PeerRole } from '../net/handshake.js';
+import type { Hello, PeerRole } from '../net/handshake.js';
 import type { PeerConnection } from '../net/peer-link.js';
 import type { Configuration } from '../raft/configuration.js';
 import type { Heartbeat, HeartbeatReply, MemberId, Message } from '../raft/types.js';
+import type { PeerStatus } from '../status/status.js';
 import { type DigestReport, encodeDigestReport } from './comparison.js';
 
 /** What a process reports about its list of peers. */
@@ -53,6 +54,10 @@ export interface ConnectedPeer {
   readonly listsUs?: boolean | undefined;
   /** If it leads shard 0: the names of the members that have been away for so long that a spare may replace them. */
   readonly givenUp?: readonly string[] | undefined;
+  /** Set if it waits for the lock of a directory. */
+  readonly waiting?: Hello['waiting'];
+  /** The processes of its directory, as it has reported them. Missing unless it has the lock, and others wait. */
+  readonly processes?: PeerStatus['processes'];
   /** Whether it may have a vote. */
   readonly role: PeerRole;
   /** Whether it syncs each entry before it acknowledges the entry. */

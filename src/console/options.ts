@@ -38,7 +38,7 @@ export interface ServeConsoleOptions extends ConsoleOptions {
   port?: number | undefined;
   /** The address to listen on. The console has no TLS, so use a tunnel or a proxy for other machines. Default: `127.0.0.1`. */
   host?: string | undefined;
-  /** The secret in the URL, with at least 16 characters. Default: a random one. */
+  /** The secret in the URL, with at least 16 characters. Default: a random one. With `port`, a store with `dir` keeps it in its file `console-token`. */
   token?: string | undefined;
 }
 

@@ -326,6 +326,8 @@ export interface ClusterView extends ClusterStatus<PeerView> {
   readonly kind: 'memory' | 'member' | 'replica' | 'light-client' | 'redis' | 'unknown';
   readonly state: 'opening' | 'ready' | 'no quorum' | 'draining' | 'closing' | 'faulted';
   readonly uptimeMs: number;
+  /** The process that serves the console. */
+  readonly pid: number;
   /** What is wrong, with the worst first. Empty if the store is healthy. */
   readonly problems: readonly Problem[];
   /** The number of votes. It includes that of an ended process, for which `peers` lists the next process without a vote. */

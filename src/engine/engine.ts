@@ -135,6 +135,10 @@ export interface Cluster {
   reasonOfWaiting(): string;
   /** Never rejects. */
   metrics(): Promise<ClusterMetrics>;
+  /** Sets the function that returns the metrics of this process to the others that share its directory. */
+  shareMetrics(read: () => Promise<unknown>): void;
+  /** Returns the metrics of those processes, as far as they reply in time. Never rejects. */
+  siblingMetrics(): Promise<readonly unknown[]>;
   /** Reports the port for Redis clients to the other peers. `undefined` withdraws it. */
   announceResp(resp: RespPort | undefined): void;
   /** Starts a snapshot of each shard, which shortens the log. */

@@ -59,9 +59,7 @@ export class DiskThread {
     return !this.#closing && this.failure === undefined;
   }
 
-  /**
-   * Returns a port for the `LogWriter` of one shard. It can be transferred to another thread.
-   */
+  /** Returns a port for the `LogWriter` of one shard. It can be transferred to another thread. */
   connect(): MessagePort {
     if (this.#closing) throw new HoldfastError('CLOSED', 'the disk thread is closed');
     const { port1, port2 } = new MessageChannel();

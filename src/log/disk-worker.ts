@@ -24,7 +24,6 @@ import type {
   DiskThreadData,
   LogLocation,
 } from './disk-protocol.js';
-import type { OpenFile } from './durable-file.js';
 import { LogFile } from './log-file.js';
 import { SpaceReserve } from './space-reserve.js';
 import { syncTogether, type UnsyncedLog } from './sync-together.js';

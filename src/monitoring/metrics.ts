@@ -46,6 +46,13 @@ export interface ClientMetrics {
 export interface StoreMetrics {
   /** Name of the store. */
   readonly name: string;
+  /** Tells the processes of one directory apart: the pid and a random suffix, because pids repeat between containers. */
+  readonly process: string;
+  /**
+   * The metrics of the other processes that share the directory, such as the workers of PM2. Missing if there are none. A
+   * process that does not reply within a second is left out.
+   */
+  readonly otherProcesses?: readonly StoreMetrics[] | undefined;
   /** `member` or `replica` (see the option `replica`) for a store with `peers` or `dir`. Otherwise the place of the data. */
   readonly kind: Engine['kind'];
   /** Milliseconds since `open` was called. */
@@ -74,6 +81,11 @@ export interface StoreMetrics {
   readonly serverConnections?: number | undefined;
   /** The certificates in use, as in `Store.certificates`. */
   readonly certificates: readonly CertificateStatus[];
+}
+
+/** Returns the metrics of each process that shares the directory, including this one. */
+export function allProcesses(metrics: StoreMetrics): StoreMetrics[] {
+  return [metrics, ...(metrics.otherProcesses ?? [])];
 }
 
 type CallMetrics = Pick<StoreMetrics, 'commands' | 'errors'>;

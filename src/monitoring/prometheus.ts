@@ -4,7 +4,7 @@ import type { Histogram } from '../base/histogram.js';
 import type { ClusterMetrics, KeyspaceMetrics, ShardMetrics } from '../status/metrics.js';
 import { onePerName } from '../status/peers.js';
 import { PROBLEM_NAMES } from '../status/problems.js';
-import type { ClientMetrics, StoreMetrics } from './metrics.js';
+import { allProcesses, type ClientMetrics, type StoreMetrics } from './metrics.js';
 
 type Labels = Readonly<Record<string, string | number>>;
 type Value = number | boolean | Histogram;
@@ -16,6 +16,7 @@ const seconds = (ms: number | undefined): number | undefined => (ms === undefine
 /**
  * Returns the metrics of a store, or of several stores with different names, in the text format of Prometheus. Send it
  * with the content type `text/plain; version=0.0.4`. Each series has the label `peer` with the name of its store.
+ * If several processes share a directory, the text has the series of all of them, with the further label `process`.
  *
  * @throws TypeError if `metrics` is not the result of `await store.metrics()`, or if two stores have the same name.
  */
@@ -26,13 +27,16 @@ export function formatPrometheus(metrics: StoreMetrics | readonly StoreMetrics[]
   if (new Set(stores.map(({ name }) => name)).size < stores.length)
     throw new TypeError('two stores have the same name; set the option `name` of each');
   const families = new Map<string, string[]>();
-  for (const store of stores) {
+  const processes = stores.flatMap((store) =>
+    allProcesses(store).map((one) => [one, store.otherProcesses && { process: one.process }] as const),
+  );
+  for (const [store, ofProcess] of processes) {
     addStore(store, (suffix, help, value, labels) => {
       if (value === undefined) return;
       const name = `holdfast_${suffix}`;
       const lines = families.get(name) ?? [`# HELP ${name} ${help}\n# TYPE ${name} ${typeOf(name, value)}\n`];
       families.set(name, lines);
-      lines.push(seriesOf(name, value, labelText({ peer: store.name, ...labels })));
+      lines.push(seriesOf(name, value, labelText({ peer: store.name, ...ofProcess, ...labels })));
     });
   }
   return [...families.values()].flat().join('');

@@ -44,6 +44,8 @@ export interface Hello {
   readonly isDurable?: boolean | undefined;
   /** Set if the process has `dir` and `fsync: 'always'`. Only such a process counts for `WAITAOF`. */
   readonly syncsFirst?: boolean | undefined;
+  /** Set if the process waits for the lock of a directory: the id of the process with the lock, and its own pid (rule W8). */
+  readonly waiting?: { readonly holder: number; readonly pid: number } | undefined;
   /** Whether this process may have lost the data of a cluster. It never founds a new one. */
   readonly lostData: boolean;
   /** A digest of the option `peers`: the names and addresses, or the DNS name. All functions have the same digest. */
@@ -281,6 +283,7 @@ function readHello(value: unknown): Hello {
     role: peerRole(fields),
     ...(fields.isDurable === true && { isDurable: true }),
     ...(fields.syncsFirst === true && { syncsFirst: true }),
+    ...(fields.waiting !== undefined && { waiting: readWaiting(fieldsOf(fields.waiting)) }),
     lostData: fields.lostData === true,
     peersDigest: text(fields, 'peersDigest', DIGEST_LENGTH_MAX),
     ...(fields.voters !== undefined && { voters: integer(fields, 'voters') }),
@@ -293,6 +296,10 @@ function readHello(value: unknown): Hello {
 
 function readServed(fields: Record<string, unknown>): Served {
   return { forMs: integer(fields, 'forMs'), sinceMs: integer(fields, 'sinceMs') };
+}
+
+function readWaiting(fields: Record<string, unknown>): Hello['waiting'] {
+  return { holder: integer(fields, 'holder'), pid: integer(fields, 'pid') };
 }
 
 function readClusterFacts(fields: Record<string, unknown>): ClusterFacts {

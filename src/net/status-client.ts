@@ -1,14 +1,15 @@
-import type { LookupFunction } from 'node:net';
+import { connect, type LookupFunction, type Socket } from 'node:net';
 import { clearInterval, clearTimeout, setInterval, setTimeout } from '../base/timers.js';
 import { type Deferred, deferred } from '../base/wait.js';
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
+import type { FolderSocket } from '../platform/local-sockets.js';
 import { formatAddress, parseAddress } from './address.js';
 import { type Frame, FrameKind } from './codec/frame.js';
 import { decodeJson, encodeJson } from './codec/json-body.js';
 import type { Connection } from './connection.js';
 import { clientHello, type Hello } from './handshake.js';
-import { performHandshake, withPortHint } from './socket-handshake.js';
+import { performHandshake, type SocketHandshakeOptions, withPortHint } from './socket-handshake.js';
 import { connectTo, type PeerCredentials } from './tls.js';
 
 interface ConnectOptions {
@@ -31,12 +32,29 @@ export async function connectClient(
   address: string,
   { secret, tls }: PeerCredentials = {},
   timeoutMs: number = limits.linkHandshakeMs,
-  { name = 'status client', signal, lookup, explain = (error) => error }: ConnectOptions = {},
+  options: ConnectOptions = {},
 ): Promise<StatusClient> {
   const { host, port } = parseAddress(address);
-  const label = formatAddress({ host, port });
+  const socket = connectTo({ host, port }, tls, { lookup: options.lookup });
+  return introduce(socket, { secret, label: formatAddress({ host, port }), timeoutMs }, options);
+}
+
+/** Like {@link connectClient}, for the socket of a data directory. `label` names it in errors. */
+export function connectLocal(
+  { path, secret }: FolderSocket,
+  label: string,
+  timeoutMs: number,
+): Promise<StatusClient> {
+  return introduce(connect({ path }), { secret, label, timeoutMs });
+}
+
+function introduce(
+  socket: Socket,
+  { secret, label, timeoutMs }: Pick<SocketHandshakeOptions, 'secret' | 'label' | 'timeoutMs'>,
+  { name = 'status client', signal, explain = (error) => error }: ConnectOptions = {},
+): Promise<StatusClient> {
   return new Promise((resolve, reject) => {
-    performHandshake(connectTo({ host, port }, tls, { lookup }), {
+    performHandshake(socket, {
       secret,
       hello: clientHello(name),
       dial: 'client',

@@ -9,7 +9,15 @@ type Shape = 'string' | 'number' | readonly [Shape] | { readonly [field: string]
 const CHECKED: Shape = {
   name: 'string',
   address: 'string',
-  peers: [{ name: 'string', address: 'string', 'zone?': 'string', 'resp?': { address: 'string' } }],
+  peers: [
+    {
+      name: 'string',
+      address: 'string',
+      'zone?': 'string',
+      'resp?': { address: 'string' },
+      'processes?': [{ pid: 'number' }],
+    },
+  ],
   shards: [
     {
       shard: 'number',

@@ -12,9 +12,14 @@ export interface StoreStatus {
   readonly name: string;
   /** The address that this process announces, or empty. During a deployment, two processes can have the same name. */
   readonly address: string;
+  /**
+   * Set while another process has the lock of the directory, and so is this peer for the cluster. `shards` then describes the
+   * copy in this process, which is always a follower.
+   */
+  readonly isWaiting?: true;
   /** All shards, ordered by number. Empty early in `open()`. */
   readonly shards: readonly ShardStatus[];
-  /** All members and the connected replicas. */
+  /** All members and the connected replicas. The processes that share a directory are one peer. */
   readonly peers: readonly PeerStatus[];
   /** The cluster version, and the peers that prevent a higher one. */
   readonly version: VersionStatus;
@@ -112,6 +117,16 @@ export interface PeerStatus {
   readonly waitsFor?: string;
   /** Its port for Redis clients, if other machines can use it. If the peer is not connected: the last known one. */
   readonly resp?: RespPort;
+  /** Set if it is connected, and several processes share its directory. The one with the lock comes first. */
+  readonly processes?: readonly DirectoryProcess[] | undefined;
+}
+
+/** One of the processes that share a directory, such as a worker of PM2. */
+export interface DirectoryProcess {
+  /** Its `process.pid`. Processes in different containers can have the same one. */
+  readonly pid: number;
+  /** Whether it writes the files. The other processes have the data in memory, and one of them takes over if it exits. */
+  readonly hasLock: boolean;
 }
 
 /** The cluster version as one peer sees it. See docs/operations/members.md in the repository. */

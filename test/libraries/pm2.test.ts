@@ -1,12 +1,13 @@
 /** The real PM2, with a daemon of its own: the commands of `docs/operations/deployment.md`, and the example service. */
 import { once } from 'node:events';
-import { readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { request } from 'node:http';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { open } from 'holdfast';
-import { expect, onTestFailed, onTestFinished, test } from 'vitest';
+import { open, type StoreStatus } from 'holdfast';
+import { expect, onTestFailed, onTestFinished, test, vi } from 'vitest';
+import { Client } from '../console/support.js';
 import { commandsOf, Guide, visit, WAIT, whileCounting } from '../deploy/guide.js';
 import { repetitions } from '../support/effort.js';
 import { ROOT } from '../support/markdown.js';
@@ -65,6 +66,91 @@ test('PM2 starts workers that share a store, and no request fails in a reload', 
     () => visit(port),
     () => guide.run('pm2 reload app'),
   );
+});
+
+/** A worker that serves the console, and replies to each request with its own views. */
+const WORKER_WITH_CONSOLE = `
+import { createServer } from 'node:http';
+import { formatPrometheus, open } from 'holdfast';
+import { serveConsole } from 'holdfast/console';
+const store = await open({ dir: 'data' });
+const { url } = await serveConsole(store, { port: Number(process.env.CONSOLE_PORT), writable: true });
+createServer(async (request, response) => {
+  if (request.url === '/write') await Promise.all(Array.from({ length: 100 }, () => store.incr('n')));
+  const metrics = formatPrometheus(await store.metrics());
+  response.end(JSON.stringify({ pid: process.pid, url, status: await store.status(), metrics }));
+}).listen(Number(process.env.PORT), '127.0.0.1');
+`.trimStart();
+
+type Views = { pid: number; url: string; status: StoreStatus; metrics: string };
+
+test('four workers show one store in their status, metrics and console', { timeout: 180_000 }, async () => {
+  const { guide, port } = await withPm2();
+  guide.env.CONSOLE_PORT = String(await guide.movePort(7379));
+  writeFileSync(join(guide.cwd, 'views.mjs'), WORKER_WITH_CONSOLE);
+  await guide.run(`pm2 start views.mjs -i ${WORKERS}`);
+  const ask = async (path: string) => {
+    const signal = AbortSignal.timeout(REQUEST_MS);
+    const [response] = await once(
+      request({ host: '127.0.0.1', port, path, agent: false, signal }).end(),
+      'response',
+    );
+    return (await json(response)) as Views;
+  };
+  /** Returns the views of each worker, as soon as all of them list exactly these workers. */
+  const askAll = () =>
+    vi.waitFor(async () => {
+      const replies = await Promise.all(Array.from({ length: 2 * WORKERS }, () => ask('/')));
+      const all = [...new Map(replies.map((views) => [views.pid, views])).values()];
+      const pids = new Set(all.map(({ pid }) => pid));
+      expect(pids.size).toBe(WORKERS);
+      for (const { status } of all) {
+        expect(status.peers).toEqual(all[0]?.status.peers);
+        expect(status.peers.map(({ processes }) => new Set(processes?.map(({ pid }) => pid)))).toEqual([
+          pids,
+        ]);
+      }
+      return all as [Views, ...Views[]];
+    }, WAIT);
+  const [{ url, status }] = await askAll();
+  const page = new Client(url);
+  const lines = await page.stream('state');
+  await lines.next();
+  await lines.next();
+
+  for (let i = 0; i < WORKERS; i++) await ask('/write');
+  for (const views of await askAll()) {
+    const counts = views.metrics.match(/(?<=^holdfast_commands_total.*command="incr".* )\d+$/gm) ?? [];
+    expect([views.url, counts.reduce((sum, count) => sum + Number(count), 0)]).toEqual([url, 100 * WORKERS]);
+  }
+  let [writes, sampledAtMs] = [0, 0];
+  for await (const { cluster, samples } of await page.stream('state')) {
+    expect(cluster).toMatchObject({
+      peers: status.peers,
+      shards: [{ peers: [{ role: 'leader' }] }],
+      problems: [],
+    });
+    for (const { atMs, writesPerSecond } of samples) {
+      writes += (writesPerSecond * (atMs - (sampledAtMs || atMs))) / 1_000;
+      sampledAtMs = atMs;
+    }
+    if (writes > 80 * WORKERS) break;
+  }
+  await lines.return();
+  // Each request has its own turn at the port, but the transaction needs one process.
+  const replies = [];
+  for (const line of ['MULTI', 'GET n', 'EXEC']) replies.push(await page.run(line));
+  expect(replies).toEqual(['OK', 'QUEUED', [String(100 * WORKERS)]]);
+  const [holder] = status.peers[0]?.processes ?? [];
+  await guide.run(
+    `npx holdfast status --dir data # prints main has ${WORKERS} processes: ${holder?.pid} has the lock`,
+  );
+
+  const { pid } = await page.cluster();
+  process.kill(pid, 'SIGKILL');
+  await expect.poll(() => isAlive(pid), WAIT).toBe(false);
+  expect((await askAll()).map((views) => views.url)).toEqual(Array(WORKERS).fill(url));
+  await vi.waitFor(() => page.cluster(({ peers }) => peers[0]?.processes?.length === WORKERS), WAIT);
 });
 
 /** A user of the example service. Each request has its own connection, so it usually reaches another worker. */

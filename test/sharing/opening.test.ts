@@ -15,7 +15,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { open } from 'holdfast';
 import { describe, expect, test, vi } from 'vitest';
-import { storedToken } from '../../dist/cli/serve/console.js';
+import { storedToken } from '../../dist/console/token.js';
 import { DirectoryLock } from '../../dist/log/directory-lock.js';
 import { readFounding } from '../../dist/log/identity.js';
 import { temporaryDirectory } from '../support/cluster.js';

@@ -1,5 +1,6 @@
 /** `holdfast dev`: a single store with a port for Redis clients and a writable console. */
 import { resolve } from 'node:path';
+import { storedToken } from '../../console/token.js';
 import type { ConsoleServer } from '../../console.js';
 import { HoldfastError } from '../../errors.js';
 import { Health } from '../../health.js';
@@ -12,7 +13,7 @@ import type { RespAddress } from '../../resp/server/endpoint.js';
 import { hasDesktop, openInBrowser } from '../common/browser.js';
 import { asFileUse, UsageError } from '../common/failure.js';
 import { printLine } from '../common/output.js';
-import { type ConsoleAddressFlags, startConsole, storedToken, withoutToken } from '../serve/console.js';
+import { type ConsoleAddressFlags, startConsole, withoutToken } from '../serve/console.js';
 import { loggerOf, printingLog } from '../serve/event-log.js';
 import { type LifeCycle, runStore } from '../serve/life-cycle.js';
 import { forwardIpv6, isTaken } from './loopback.js';

@@ -1,27 +1,18 @@
 /** The console of `holdfast serve`, and the parts that `dev` shares with it. */
-import { closeSync, mkdtempSync, readFileSync, rmSync, writeSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { codeOf, messageOf } from '../../base/kinds.js';
-import { sleep } from '../../base/timers.js';
+import { storedToken, TOKEN_FILE } from '../../console/token.js';
 import type { ConsoleServer, ServeConsoleOptions } from '../../console.js';
 import { HoldfastError } from '../../errors.js';
-import { openPrivateSync } from '../../files/private-files.js';
 import type { Health } from '../../health.js';
-import { hideFromGit } from '../../log/directory-lock.js';
-import { enterDataDirectory, fileError } from '../../log/durable-file.js';
-import { lockUnlessTaken } from '../../native/file-lock.js';
 import { isLoopback } from '../../net/address.js';
 import { readSecret } from '../../options/environment.js';
-import { OPEN_OR_CREATE } from '../../platform/files.js';
 import { SECRET_VARIABLES } from '../common/arguments.js';
 import { asFileUse, asUsage, UsageError } from '../common/failure.js';
 import { warn } from '../common/output.js';
 import type { Fields } from './event-log.js';
-
-/** The file in a data directory that keeps the token, so that an open page still works after a restart. */
-const TOKEN_FILE = 'console-token';
-const LOCK_RETRY_MS = 5;
 
 /** Replacements for the messages of `serveConsole` that begin with the name of an option. */
 const USAGE_OF: Readonly<Record<string, string>> = {
@@ -80,29 +71,6 @@ export async function startConsole(
   if (host !== undefined && !isLoopback(host))
     warn(`the console on ${host} has no TLS: its token and the data are readable on the network`);
   return server;
-}
-
-/** Returns the token that is stored in `dir`, and first creates one if there is none. */
-export async function storedToken(dir: string): Promise<string> {
-  const { randomToken } = await import('../../console/token.js');
-  const file = join(dir, TOKEN_FILE);
-  enterDataDirectory(dir);
-  hideFromGit(dir);
-  // Of two first starts at the same time, the second must not replace the token of the first. The lock of the store would not
-  // do, because a process that shares the directory keeps it. So this locks the file of the token.
-  let fd: number | undefined;
-  try {
-    fd = openPrivateSync(file, OPEN_OR_CREATE);
-    while (!lockUnlessTaken(fd)) await sleep(LOCK_RETRY_MS);
-    const stored = readFileSync(fd, 'utf8').trimEnd();
-    const token = stored || randomToken();
-    if (stored === '') writeSync(fd, `${token}\n`, 0);
-    return token;
-  } catch (error) {
-    throw fileError('use', file, error);
-  } finally {
-    if (fd !== undefined) closeSync(fd);
-  }
 }
 
 /** Returns the address of a console without its token. */

@@ -59,6 +59,13 @@ export class PeerMetrics {
     };
   }
 
+  /** Never rejects. A store that shares no directory does not even ask its worker. */
+  async ofSiblings(): Promise<readonly unknown[]> {
+    const { worker, peers, id, hasLock } = this.#peer;
+    if (hasLock && !peers.some((peer) => peer.id === id && peer.processes)) return [];
+    return (await within(worker.call('siblingMetrics'), STATUS_MS).catch(() => [])) ?? [];
+  }
+
   #ask(): Promise<StoreStatus | undefined> {
     const status = this.#peer.status().catch(() => undefined);
     void status.then(() => {

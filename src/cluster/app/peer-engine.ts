@@ -190,6 +190,14 @@ export class PeerEngine implements Engine, Cluster {
     };
   }
 
+  shareMetrics(read: () => Promise<unknown>): void {
+    this.peer.worker.ownMetrics = read;
+  }
+
+  siblingMetrics(): Promise<readonly unknown[]> {
+    return this.#metrics.ofSiblings();
+  }
+
   announceResp(resp: RespPort | undefined): void {
     this.peer.worker.tell('setResp', resp);
   }

@@ -3,12 +3,14 @@ import type { MessagePort, Transferable, Worker } from 'node:worker_threads';
 import { HoldfastError } from '../../errors.js';
 import { limits } from '../../limits.js';
 import { type LinkMessage, ThreadLink } from '../../native/thread-link.js';
-import type { CallerId, FromWorker, PeerInfo, ToShard, WorkerCalls } from '../protocol.js';
+import type { ApplicationCalls, CallerId, FromWorker, PeerInfo, ToShard, WorkerCalls } from '../protocol.js';
 import type { ShardClient } from './client.js';
 import { Mailbox } from './mailbox.js';
 
 /** The end in the application's thread, or in the worker for Redis clients. */
-export class WorkerLink extends ThreadLink<object, WorkerCalls> {
+export class WorkerLink extends ThreadLink<ApplicationCalls, WorkerCalls> {
+  /** Replies to the other processes of the directory. The store sets it. */
+  ownMetrics: ApplicationCalls['metrics'] = () => undefined;
   readonly mailbox: Mailbox;
   /** The members and the connected replicas, as the worker has last reported them. */
   peers: readonly PeerInfo[] = [];
@@ -17,7 +19,11 @@ export class WorkerLink extends ThreadLink<object, WorkerCalls> {
   /** @param keyspaces - The native ids of all shards. */
   constructor(keyspaces: readonly number[], caller: CallerId, Client?: typeof ShardClient) {
     // Each pending `WAITAOF` asks for the status, so the limit is that of the application's calls.
-    super((message, transfer) => this.post(message, transfer), {}, limits.pendingCallsMax);
+    super(
+      (message, transfer) => this.post(message, transfer),
+      { metrics: () => this.ownMetrics() },
+      limits.pendingCallsMax,
+    );
     this.mailbox = new Mailbox(keyspaces, caller, this.post.bind(this), Client);
   }
 

@@ -1,5 +1,6 @@
 /** The reports that each process sends to all connected ones: its shards, the members that it knows, and its ports. */
 
+import { isDeepStrictEqual } from 'node:util';
 import { FrameKind } from '../../net/codec/frame.js';
 import { decodeJson, encodeJson } from '../../net/codec/json-body.js';
 import type { Configuration } from '../../raft/configuration.js';
@@ -42,6 +43,8 @@ export interface Report extends SpreadReport {
   readonly givenUp?: readonly string[] | undefined;
   /** Missing if it lacks the option `backup`. */
   readonly backup?: BackupReport | undefined;
+  /** See {@link Roster.processes}. */
+  readonly processes?: ConnectedPeer['processes'];
   /** See {@link Reports.hasFeeds}. */
   readonly hasFeeds?: boolean;
 }
@@ -102,6 +105,7 @@ export class Reports {
     this.hasFeeds = owner.noteFeeds?.(this.hasFeeds) ?? false;
     const own = {
       hasFeeds: this.hasFeeds,
+      processes: roster.processes,
       reach: placement.reach,
       ...this.ownFields(),
       isStopping: service.isStopping,
@@ -146,13 +150,15 @@ export class Reports {
   received(from: MemberId, body: Buffer): void {
     const { connected, owner, membership, known, service, placement, roster } = this.deps;
     const report = decodeReport(body);
-    const { clusterId, reach, shards, resp, isStopping, members, listing, backup } = report;
+    const { clusterId, reach, shards, resp, isStopping, members, listing, backup, processes } = report;
     const before = membership.helloOf(from)?.clusterId;
     membership.stated(from, clusterId);
     const sender = connected.get(from);
     if (sender === undefined) return;
+    const hasNewProcesses = !isDeepStrictEqual(processes, sender.processes);
     connected.set(from, {
       ...sender,
+      processes,
       ...(listing && { address: listing.address, listing }),
       members: members ?? sender.members,
       givenUp: report.givenUp,
@@ -173,7 +179,7 @@ export class Reports {
       known.heard(from, heard);
       this.deps.dialMembers();
     }
-    if (hasNewPort || listing !== undefined || before !== clusterId) roster.announce();
+    if (hasNewPort || hasNewProcesses || listing !== undefined || before !== clusterId) roster.announce();
     // A process can ignore the members in a report until it belongs to the cluster, so the next report repeats them.
     if (before !== clusterId) this.#sentState = undefined;
     if (!membership.sharesCluster(from)) return;

@@ -1,6 +1,6 @@
 import { zeroId } from '../../net/handshake.js';
 import { type Member, memberOf } from '../../raft/configuration.js';
-import type { KnownMembers } from '../members/known-members.js';
+import type { KnownMembers, KnownProcess } from '../members/known-members.js';
 import type { Membership } from '../members/membership.js';
 import type { PeerInfo } from '../protocol.js';
 import type { Network } from '../transport.js';
@@ -11,6 +11,8 @@ export interface RosterDeps {
   /** Returns this process. Its address can change. */
   readonly self: () => Member;
   readonly isReplica: boolean;
+  /** Whether another process has the lock of the directory. */
+  readonly isWaiting: boolean;
   readonly connected: Network['connected'];
   readonly membership: Pick<Membership, 'clusterId' | 'helloOf'>;
   readonly known: KnownMembers;
@@ -29,13 +31,32 @@ export class Roster {
     this.#deps = deps;
   }
 
-  list(): PeerInfo[] {
-    const { self, isReplica, connected, membership, known, errorOf } = this.#deps;
-    const others = [...connected.values()].map((peer) =>
-      marked(memberOf(peer), peer.role === 'replica', membership.helloOf(peer.id)?.clusterId),
+  /** W8: this process and those that wait for its lock. Undefined if none waits. */
+  get processes(): PeerInfo['processes'] {
+    const { self, connected } = this.#deps;
+    const others = [...connected.values()].flatMap(({ waiting }) =>
+      waiting?.holder === self().id ? { pid: waiting.pid, hasLock: false } : [],
     );
-    const processes = [marked(self(), isReplica, membership.clusterId), ...others];
-    return this.respPorts.addTo(known.describe(processes, errorOf));
+    return others.length === 0 ? undefined : [{ pid: process.pid, hasLock: true }, ...others];
+  }
+
+  list(): PeerInfo[] {
+    const { self, isReplica, isWaiting, connected, membership, known, errorOf } = this.#deps;
+    const others = [...connected.values()].map((peer) =>
+      marked(memberOf(peer), {
+        clusterId: membership.helloOf(peer.id)?.clusterId,
+        isReplica: peer.role === 'replica',
+        isWaiting: peer.waiting !== undefined,
+        processes: peer.processes,
+      }),
+    );
+    const own = marked(self(), {
+      clusterId: membership.clusterId,
+      isReplica,
+      isWaiting,
+      processes: this.processes,
+    });
+    return this.respPorts.addTo(known.describe([own, ...others], errorOf));
   }
 
   /** Calls `onChange` if the list differs from the last announced one. */
@@ -47,10 +68,16 @@ export class Roster {
   }
 }
 
-function marked(process: Member, isReplica: boolean, clusterId: string | undefined) {
+interface Marks extends Pick<RosterDeps, 'isReplica' | 'isWaiting'>, Pick<PeerInfo, 'processes'> {
+  readonly clusterId: string | undefined;
+}
+
+function marked(member: Member, { clusterId, isReplica, isWaiting, processes }: Marks): KnownProcess {
   return {
-    ...process,
-    ...(clusterId === zeroId && { isEmpty: true as const }),
+    ...member,
+    ...(clusterId === zeroId && { isEmpty: true }),
     ...(isReplica && { isReplica }),
+    ...(isWaiting && { isWaiting }),
+    ...(processes && { processes }),
   };
 }

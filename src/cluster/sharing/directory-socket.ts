@@ -11,6 +11,7 @@ import { readIdentity, type StoredIdentity } from '../../log/identity.js';
 import { firstProposal } from '../../log/kept-name.js';
 import type { LinkTarget } from '../../net/link-targets.js';
 import { FolderSocket, socketsAreFiles } from '../../platform/local-sockets.js';
+import type { MemberId } from '../../raft/types.js';
 import type { WorkerSetup } from '../protocol.js';
 import { presenceFiles, processesFolder, protectProcessesFolder, protectSecret } from './presence.js';
 
@@ -18,6 +19,8 @@ import { presenceFiles, processesFolder, protectProcessesFolder, protectSecret }
 export interface DirectorySocket {
   /** Whether this process connects to the socket. Otherwise it listens there when that is needed. */
   readonly dials: boolean;
+  /** On the side that dials: the id of the process with the lock. */
+  readonly holder?: MemberId;
   /** The secret of the connections through the socket, on a system where they need one. */
   readonly secret: string | undefined;
   /** Returns the processes to connect to, given the members that have an address. */
@@ -44,7 +47,8 @@ export function checkSocketPath(dir: string): void {
   );
 }
 
-function socketOf(dir: string): FolderSocket {
+/** Returns the socket of `dir`, which the caller must close. */
+export function socketOf(dir: string): FolderSocket {
   protectSecret(dir);
   return new FolderSocket(processesFolder(dir), (path) => firstProposal(path, randomUUID()));
 }
@@ -115,6 +119,10 @@ class SocketRoute implements DirectorySocket {
 
   get secret(): string | undefined {
     return this.#socket.secret;
+  }
+
+  get holder(): MemberId {
+    return this.#member.id;
   }
 
   route(targets: readonly LinkTarget[]): readonly LinkTarget[] {

@@ -151,8 +151,12 @@ export class Presence {
   readonly #path: string;
   readonly #fd: number;
 
-  /** @throws HoldfastError `IO` if this process has opened `dir` already, or if the folder or the file cannot be used. */
-  constructor(dir: string) {
+  /**
+   * A visitor only needs the socket. It counts as closing, so no other process relies on it.
+   *
+   * @throws HoldfastError `IO` if this process has opened `dir` already, or if the folder or the file cannot be used.
+   */
+  constructor(dir: string, { isVisitor = false } = {}) {
     makeDirectory(processesFolder(dir));
     protectProcessesFolder(dir);
     protectSecret(dir);
@@ -167,7 +171,7 @@ export class Presence {
       closeSync(this.#fd);
       throw openedTwice(dir);
     }
-    this.#write(State.open);
+    this.#write(isVisitor ? State.closing : State.open);
   }
 
   /** Whether the file was deleted, so that the other processes no longer see this one. */

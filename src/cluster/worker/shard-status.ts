@@ -2,7 +2,7 @@
 import type { MemberId } from '../../raft/types.js';
 import type { ShardStatus } from '../../status/status.js';
 import type { HostStatus, PeerInfo, ShardReport, WorkerSetup } from '../protocol.js';
-import { nameAmong } from '../store-status.js';
+import { nameAmong, withoutWaiting } from '../store-status.js';
 import type { OpenedShard } from './open-shard.js';
 
 /** Returns the status of a shard in the state `state`. `synced`: the last entry that each process has synced, for `WAITAOF`. */
@@ -12,11 +12,12 @@ export function shardStatusOf(
   synced: HostStatus['matches'],
   peers: readonly PeerInfo[],
 ): ShardStatus {
+  const shown = withoutWaiting(peers);
   // The report of a leader can list a process that has gone since, or that only the leader is connected to.
   const byName = (indexes: HostStatus['matches'] = []) =>
     Object.fromEntries(
       indexes.flatMap(([id, index]) => {
-        const name = nameAmong(peers, id);
+        const name = nameAmong(shown, id);
         return name === undefined ? [] : [[name, index] as const];
       }),
     );

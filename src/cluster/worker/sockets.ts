@@ -23,6 +23,7 @@ import { Reports, type ReportsOwner } from '../reports/reports.js';
 import { Roster } from '../reports/roster.js';
 import { decodeRollCall } from '../roll-call/messages.js';
 import { type DirectorySocket, directorySocketOf } from '../sharing/directory-socket.js';
+import { Siblings } from '../sharing/siblings.js';
 import { SpreadMemberService, SpreadReports } from '../spread/worker/spread-reports.js';
 import { storeStatusOf } from '../store-status.js';
 import type { ConnectedPeer, Listing, Network } from '../transport.js';
@@ -47,6 +48,8 @@ export interface SocketsOwner
   recover(request: LeaderlessRequest): MemberReply | Promise<MemberReply>;
   /** Transfers the leadership of a shard. */
   transfer(move: Move): void;
+  /** Returns the metrics of this process, for another one that shares its directory. */
+  metrics?(): Promise<unknown>;
   /** The founding record could not be stored. */
   failed(error: unknown): void;
 }
@@ -62,6 +65,7 @@ export class Sockets implements Network {
   readonly listed: ListedPeers;
   readonly known: KnownMembers;
   readonly service: MemberService;
+  readonly siblings: Siblings;
   readonly #roster: Roster;
   readonly #reports: Reports;
   readonly #placement = new Placement();
@@ -133,6 +137,7 @@ export class Sockets implements Network {
       ...parts,
       self: () => this.#self,
       isReplica: setup.settings.role === 'replica',
+      isWaiting: setup.joined !== undefined,
       errorOf: (name) => this.#link?.lastErrors().get(name),
       onChange: (peers) => owner.peers(peers),
     });
@@ -156,6 +161,13 @@ export class Sockets implements Network {
       this.#targets().every(({ address }) => address === '');
     this.#setup = setup;
     this.#directory = directorySocketOf(setup);
+    this.siblings = new Siblings({
+      self: self.id,
+      network: this,
+      clock: platform.clock,
+      holder: () => this.#directory?.holder,
+      ownMetrics: async () => owner.metrics?.(),
+    });
     this.#link = isAlone && !this.#directory?.dials ? undefined : this.#newLink();
   }
 
@@ -407,15 +419,19 @@ export class Sockets implements Network {
         linkStallMs: Math.max(limits.linkStallMs, 3 * setup.settings.timers.heartbeatMs),
       },
       random: Math.random,
-      hello: () => ({ ...this.#membership.hello(), listeningMs: this.#listeningMs }),
+      hello: () => {
+        const holder = this.#directory?.holder;
+        const waiting = holder === undefined ? undefined : { holder, pid: process.pid };
+        return { ...this.#membership.hello(), listeningMs: this.#listeningMs, waiting };
+      },
       checkPeer: (hello) => this.#membership.checkPeer(hello),
       onBytes: (from, bytes, start, end) =>
         this.#membership.sharesCluster(from) ? this.#owner.offer(from, bytes, start, end) : start,
       onFrame: (from, frame) => this.#receive(from, frame),
       onUp: (id, hello) => {
-        const { runId, name, address, zone, role, versions, syncsFirst } = hello;
+        const { runId, name, address, zone, role, versions, syncsFirst, waiting } = hello;
         const member = { id, name, address, ...(zone !== undefined && { zone }) };
-        this.#connect({ ...member, runId, role, syncsFirst, newest: versions.newest });
+        this.#connect({ ...member, runId, role, syncsFirst, waiting, newest: versions.newest });
         this.#guardFounding(() => this.#membership.up(hello));
         this.#roster.announce();
         this.listed.tick();
@@ -449,6 +465,7 @@ export class Sockets implements Network {
     this.#roster.respPorts.down(id);
     this.known.down(id);
     this.service.down(id);
+    this.siblings.down(id);
     this.#owner.down(peer);
     this.#membership.down(id, reason);
     this.#roster.announce();
@@ -495,6 +512,9 @@ export class Sockets implements Network {
         break;
       case FrameKind.memberReply:
         this.service.replied(frame.body);
+        break;
+      case FrameKind.metrics:
+        this.siblings.received(from, frame.body);
         break;
       case FrameKind.message:
         this.#owner.message(frame.shard, sentBy(from, decodeMessage(frame.body)));

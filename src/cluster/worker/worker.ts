@@ -25,6 +25,7 @@ import { joined, type LifeCycleDeps, leave, type VoteRules } from '../members/li
 import { Membership, type MembershipDeps } from '../members/membership.js';
 import { ServedTime } from '../members/served-time.js';
 import type {
+  ApplicationCalls,
   Failure,
   Founded,
   HostEvent,
@@ -118,6 +119,7 @@ const calls: WorkerCalls = {
     if (opened === undefined) throw new HoldfastError('NOT_READY', 'shard 0 is not open');
     return { ...opened, sendQueueBytes: network.queuedBytes };
   },
+  siblingMetrics: () => network.siblings.metrics(),
   standings: () => worker.status(),
   changeMembers,
   transfer: (shard, to) => worker.transfer(shard, to),
@@ -157,12 +159,12 @@ const lifeCycle: LifeCycleDeps = {
   peers: () => peers,
   ask: changeMembers,
 };
-serve(port, toApplication);
+const application = serve(port, toApplication);
 if (setup.respPort !== undefined) serve(setup.respPort, toRespWorker);
 
 /** Handles the calls and the messages of one thread. They share a port, so that they keep their order. */
-function serve(from: MessagePort, caller: Caller): void {
-  const link = new ThreadLink<WorkerCalls, object>((reply) => from.postMessage(reply), calls);
+function serve(from: MessagePort, caller: Caller): ThreadLink<WorkerCalls, ApplicationCalls> {
+  const link = new ThreadLink<WorkerCalls, ApplicationCalls>((reply) => from.postMessage(reply), calls);
   const receive = (message: ToShard | LinkMessage): void => {
     const isFault = 'name' in message && message.name === 'fault';
     if (postponed !== undefined && !isFault) postponed.push(() => receive(message));
@@ -173,6 +175,7 @@ function serve(from: MessagePort, caller: Caller): void {
     }
   };
   from.on('message', receive);
+  return link;
 }
 
 function openedStatus(known: readonly PeerInfo[]): OpenedStatus | undefined {
@@ -416,6 +419,7 @@ function socketsOwner(recover: SocketsOwner['recover']): SocketsOwner {
     rollCallShard: (shard) => worker.rollCallShard(shard),
     backups: () => worker.backups,
     noteFeeds,
+    metrics: () => application.call('metrics'),
     emit: (event) => post({ type: 'event', event }),
     failed: (error) => worker.fault(failureOf(error)),
   };

@@ -1,10 +1,11 @@
 /** Rates and latencies from the difference between two results of `Store.metrics`. */
 import { factOf } from '../../commands/facts.js';
-import type { StoreMetrics } from '../../monitoring/metrics.js';
+import { allProcesses, type StoreMetrics } from '../../monitoring/metrics.js';
 import type { Sample } from '../protocol.js';
 
-/** The counts of all commands since the store was opened. */
-function totalsOf({ commands }: StoreMetrics) {
+/** The counts of all commands since these processes have opened the store. */
+function totalsOf(processes: readonly StoreMetrics[]) {
+  const commands = processes.flatMap((one) => one.commands);
   const totals = { reads: 0, writes: 0, errors: 0, timed: 0, buckets: new Map<number, number>() };
   for (const { command, calls, failed, latency } of commands) {
     const [name = ''] = command.split('|');
@@ -32,8 +33,17 @@ function quantileOf(share: number, before: Totals, after: Totals): number | null
   return lower.ms;
 }
 
+/** Returns those of `processes` that also appear in `other`. One that has started, exited or not replied has no rate. */
+function alsoIn(processes: readonly StoreMetrics[], other: readonly StoreMetrics[]): StoreMetrics[] {
+  return processes.filter((one) => other.some(({ process }) => process === one.process));
+}
+
+/** Calls, clients and resident memory are sums over the processes that share the directory. Each of them has all the data. */
 export function sampleOf(atMs: number, earlier: StoreMetrics, metrics: StoreMetrics): Sample {
-  const [before, after] = [totalsOf(earlier), totalsOf(metrics)];
+  const [then, now] = [allProcesses(earlier), allProcesses(metrics)];
+  const [before, after] = [totalsOf(alsoIn(then, now)), totalsOf(alsoIn(now, then))];
+  const sumOf = (read: (one: StoreMetrics) => number | undefined) =>
+    read(metrics) === undefined ? null : now.reduce((sum, one) => sum + (read(one) ?? 0), 0);
   const seconds = (metrics.uptimeMs - earlier.uptimeMs) / 1_000;
   // `CONFIG RESETSTAT` lowers the counts.
   const rateOf = (name: 'reads' | 'writes' | 'errors') => Math.max(0, after[name] - before[name]) / seconds;
@@ -46,8 +56,8 @@ export function sampleOf(atMs: number, earlier: StoreMetrics, metrics: StoreMetr
     p99Ms: quantileOf(0.99, before, after),
     memoryBytes: metrics.keyspace?.memoryBytes ?? null,
     maxMemory: metrics.keyspace?.maxMemory ?? null,
-    residentBytes: metrics.residentBytes ?? null,
+    residentBytes: sumOf((one) => one.residentBytes),
     keys: metrics.keyspace?.keys ?? null,
-    clients: metrics.clients?.connected ?? null,
+    clients: sumOf((one) => one.clients?.connected),
   };
 }

@@ -69,7 +69,12 @@ export class Survey {
   get #own(): StoreStatus | undefined {
     // A call of a light client without a connection waits, so its last status would stay on the screen.
     if (this.inside.engine.remote?.connections === 0) return undefined;
-    return this.#status.value ?? this.metrics?.cluster;
+    return this.#status.value ?? (this.holder ?? this.metrics)?.cluster;
+  }
+
+  /** The metrics of the process that has the lock of the directory, if that is another one. It speaks for this peer (rule W8). */
+  get holder(): StoreMetrics | undefined {
+    return this.metrics?.otherProcesses?.find(({ cluster }) => cluster?.shards.length && !cluster.isWaiting);
   }
 
   /** The peers as this one sees them. A frozen process counts as down, although its connections are still open. */

@@ -2,7 +2,7 @@ import type { Health } from '../../health.js';
 import { processFactsOf } from '../../monitoring/diagnosis.js';
 import { clusterStatusOf } from '../../status/cluster.js';
 import { lacksMajority, memberRows } from '../../status/peers.js';
-import { problemsOf } from '../../status/problems.js';
+import { PROBLEM_NAMES, type Problem, problemsOf } from '../../status/problems.js';
 import type { PeerStatus } from '../../status/status.js';
 import type { ClusterView, PeerView } from '../protocol.js';
 import type { Survey } from './survey.js';
@@ -35,6 +35,12 @@ function stateOf(
   return lacksMajority(peers) && !follows ? 'no quorum' : state;
 }
 
+/** Adds the problems that only the process with the lock can see, such as a full disk. */
+function withHolder(own: Problem[], survey: Survey | undefined): Problem[] {
+  const added = survey?.holder?.problems.filter(({ name }) => own.every((one) => one.name !== name)) ?? [];
+  return [...own, ...added].sort((a, b) => PROBLEM_NAMES.indexOf(a.name) - PROBLEM_NAMES.indexOf(b.name));
+}
+
 /** Turns a survey into the cluster screen. `survey` is missing before `open()` has created a store. */
 export function clusterViewOf(health: Health, survey: Survey | undefined): ClusterView {
   const cluster = clusterStatusOf(
@@ -48,6 +54,7 @@ export function clusterViewOf(health: Health, survey: Survey | undefined): Clust
     state,
     uptimeMs: survey?.metrics?.uptimeMs ?? 0,
     voters: survey?.peers.filter(({ hasVote }) => hasVote).length ?? 0,
-    problems: problemsOf({ ...cluster, self: processFactsOf(health, survey, state) }),
+    pid: process.pid,
+    problems: withHolder(problemsOf({ ...cluster, self: processFactsOf(health, survey, state) }), survey),
   };
 }

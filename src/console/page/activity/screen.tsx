@@ -88,10 +88,24 @@ function Charts({ charts, look }: { charts: readonly Chart[]; look: string }) {
   );
 }
 
+/** Says which parts of the screen cover all processes of a shared directory. */
+function Scope() {
+  const cluster = useWatched(live)?.cluster;
+  const processes = cluster?.peers.find(({ isSelf }) => isSelf)?.processes;
+  if (processes === undefined) return null;
+  return (
+    <p class="muted">
+      The charts add up the calls, the clients and the resident memory of all {processes.length} processes.
+      The lists below are those of process {cluster?.pid}.
+    </p>
+  );
+}
+
 export function ActivityScreen() {
   return (
     <Scroll label="Activity of this process" look="grow">
       <div class="screen">
+        <Scope />
         <Charts charts={CALLS} look="columns" />
         <Charts charts={LEVELS} look="columns four" />
         <div class="columns">

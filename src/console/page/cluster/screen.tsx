@@ -8,7 +8,7 @@ import { Text } from '../parts/text.js';
 import { connection, live } from '../state/connection.js';
 import { useWatched } from '../state/watched.js';
 import { healthOf } from './health.js';
-import { Connections, Events, Moves, Peers, Shards } from './tables.js';
+import { Connections, Events, Moves, Peers, Processes, Shards } from './tables.js';
 
 /** Describes a store without problems. */
 function summaryOf({ kind, peers, shards }: ClusterView): string {
@@ -16,6 +16,9 @@ function summaryOf({ kind, peers, shards }: ClusterView): string {
   if (kind === 'light-client' && peers.length === 0) return 'This process is a light client of a cluster.';
   if (kind === 'memory')
     return 'One store in the memory of this process, without replicas and without a directory.';
+  const processes = peers[0]?.processes;
+  if (peers.length === 1 && processes)
+    return `One store that ${processes.length} processes share. It is available as long as one of them runs.`;
   if (peers.length <= 1) return 'One store without replicas. It is available as long as this process runs.';
   const up = peers.filter((peer) => peer.up).length;
   const isElecting = shards.some(({ leader }) => leader === undefined);
@@ -146,6 +149,7 @@ export function ClusterScreen() {
         <Verdict cluster={cluster} />
         <Figures {...cluster} />
         {hasPeers && <Peers {...cluster} />}
+        {cluster.peers.some(({ processes }) => processes) && <Processes {...cluster} />}
         {moves.length > 0 && <Moves moves={moves} />}
         {hasPeers && (
           <div class="uneven">

@@ -81,6 +81,31 @@ export function Peers({ peers, shards, spread }: ClusterView) {
   );
 }
 
+/** The processes of each directory that is shared. */
+export function Processes({ peers, pid: ownPid }: ClusterView) {
+  return (
+    <Card title="Processes">
+      <Table label="Table of processes" titles={['Process', 'Peer', 'Directory']}>
+        {peers.flatMap((peer) =>
+          (peer.processes ?? []).map(({ pid, hasLock }, at) => (
+            <tr key={`${idOf(peer)} ${at}`}>
+              <th scope="row" class="nowrap">
+                <b>{pid}</b> {peer.isSelf && pid === ownPid && <span class="muted">this console</span>}
+              </th>
+              <td>
+                <Text value={peer.name} />
+              </td>
+              <td>
+                <Badge tone={hasLock ? 'accent' : 'plain'}>{hasLock ? 'Has the lock' : 'Standby'}</Badge>
+              </td>
+            </tr>
+          )),
+        )}
+      </Table>
+    </Card>
+  );
+}
+
 /** `move` is the running move of this shard. */
 function ShardOnPeer({
   shard,

@@ -1,0 +1,86 @@
+/** The processes of a directory are one peer in each view (rule W8). `libraries/pm2.test.ts` has the console under PM2. */
+import { createServer } from 'node:net';
+import { formatPrometheus, open, type StoreStatus } from 'holdfast';
+import { serveConsole } from 'holdfast/console';
+import { expect, test, vi } from 'vitest';
+import { run } from '../cli/run-cli.js';
+import { consoleOf } from '../console/support.js';
+import { SOON, threeMembers, Workers } from './workers.js';
+
+vi.setConfig({ testTimeout: 60_000 });
+
+test('in a cluster, each process sees the same peers, and the processes of each', async () => {
+  await using members = await threeMembers();
+  const holders = await Promise.all([members.a.start(), members.b.start(), members.c.start()]);
+  const [a, b] = holders;
+  const ofB = await members.b.start();
+  await using store = await open({ ...members.options, name: 'a', dir: members.a.dir });
+  const shared = (holder = 0, other = 0) => [
+    { pid: holder, hasLock: true },
+    { pid: other, hasLock: false },
+  ];
+  const expected = [
+    ['a', shared(a.pid, process.pid)],
+    ['b', shared(b.pid, ofB.pid)],
+    ['c', undefined],
+  ];
+  await vi.waitFor(async () => {
+    const statuses = await Promise.all([...holders, ofB].map((one) => one.ask<StoreStatus>('status')));
+    for (const { peers, shards } of [...statuses, await store.status()]) {
+      expect(peers.map(({ name, processes }) => [name, processes])).toEqual(expected);
+      expect(Object.keys(shards[0]?.followers ?? {})).toHaveLength(2);
+    }
+  }, SOON);
+
+  const view = await (await consoleOf(store)).cluster(({ shards }) => shards[0]?.peers.length === 3);
+  expect(view.shards[0]?.peers.filter(({ role }) => role === 'leader')).toHaveLength(1);
+  const env = { HOLDFAST_SECRET: String(members.options.secret) };
+  const { stdout } = await run(['status', '--dir', members.a.dir, '--json'], env);
+  expect(JSON.parse(stdout)).toMatchObject({
+    peers: expected.map(([name]) => ({ name, up: true })),
+    problems: [],
+  });
+});
+
+test('the metrics of any process contain all others, except one that is paused', async () => {
+  await using workers = new Workers();
+  const [first, second] = [await workers.start(), await workers.start()];
+  await using store = await open({ dir: workers.dir });
+  for (const worker of [first, second, second]) await worker.ask('call', 'INCR', 'n');
+  const increments = async () =>
+    [
+      ...formatPrometheus(await store.metrics()).matchAll(
+        /^holdfast_commands_total.*process="(\d+)-.* (\d+)$/gm,
+      ),
+    ].map(([, pid, calls]) => [Number(pid), Number(calls)]);
+  expect(await increments()).toEqual([
+    [first.pid, 1],
+    [second.pid, 2],
+  ]);
+  second.signal('SIGSTOP');
+  expect(await increments()).toEqual([[first.pid, 1]]);
+});
+
+test('status --dir reaches a store that was never shared, and says when none runs', async () => {
+  await using workers = new Workers();
+  const status = () => run(['status', '--dir', workers.dir, '--timeout-ms', '3000']);
+  expect(await status()).toMatchObject({ stderr: expect.stringContaining('contains no store') });
+  const first = await workers.start();
+  expect(await status()).toMatchObject({ exitCode: 0, stdout: expect.stringContaining('leader') });
+  await workers.end(first, 'kill');
+  expect(await status()).toMatchObject({ stderr: expect.stringContaining('no process replies') });
+});
+
+test('serveConsole waits only for a console of the same directory, and fails if a stranger has the port', async () => {
+  await using workers = new Workers();
+  await using store = await open({ dir: workers.dir });
+  const stranger = createServer();
+  await new Promise<void>((resolve) => stranger.listen(0, '127.0.0.1', resolve));
+  const { port } = stranger.address() as { port: number };
+  await expect(serveConsole(store, { port })).rejects.toMatchObject({ cause: { code: 'EADDRINUSE' } });
+  await new Promise((resolve) => stranger.close(resolve));
+  const first = await serveConsole(store, { port });
+  const second = await consoleOf(store, { port });
+  await first.close();
+  await vi.waitFor(() => second.call('session'), SOON);
+});
