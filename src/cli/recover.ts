@@ -2,12 +2,17 @@
 import { rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { lastEntries } from '../cluster/members/log-listing.js';
-import { type RecoverOptions, recoverCluster, refuseMajority } from '../cluster/offline/recover.js';
+import {
+  type RecoveredShard,
+  type RecoverOptions,
+  recoverCluster,
+  refuseMajority,
+} from '../cluster/offline/recover.js';
 import { HoldfastError } from '../errors.js';
 import { mkdirPrivateSync } from '../files/private-files.js';
 import { DirectoryLock } from '../log/directory-lock.js';
 import { syncDirectory } from '../log/durable-file.js';
-import { RECOVERY_STAGING, readName, storeFiles } from '../log/identity.js';
+import { RECOVERY_STAGING, readIdentity, readName, storeFiles } from '../log/identity.js';
 import type { CollectionLimits } from '../native/collection-limits.js';
 import { open } from '../open/open.js';
 import { renameSync } from '../platform/files.js';
@@ -47,7 +52,8 @@ export async function recoverCommand(dir: string, options: RecoverCommandOptions
       : await ofRdbFile(peer, rdb, options),
   );
   printLine(`Start ${name} now: it is the only voter.`);
-  printLine('Then start the other members with empty directories. They will copy the data and vote again.');
+  if (readIdentity(dir)?.members.length !== 1)
+    printLine('Then start the other members with empty directories. They will copy the data and vote again.');
 }
 
 function noStore(dir: string): HoldfastError {
@@ -63,7 +69,18 @@ async function ofSurvivor(peer: RecoverOptions): Promise<string> {
     return [shard, lastIndex, newestAt?.toISOString() ?? 'in the snapshot'];
   });
   const table = tableOf(rows, { head: ['shard', 'last entry', 'written'] });
-  return `${table}\nWrites that ${peer.name} did not receive before it stopped are lost.`;
+  const lost = `Writes that ${peer.name} did not receive before it stopped are lost.`;
+  return [table, ...shards.flatMap(salvageLine), lost].join('\n');
+}
+
+function salvageLine({ shard, salvage }: RecoveredShard): string[] {
+  if (salvage === undefined) return [];
+  const { mark, entries, missingBytes, keptIn } = salvage;
+  const size = missingBytes > 0 ? `: at least ${missingBytes} bytes of the log` : '';
+  const missing = `All writes after entry ${mark.index + entries.length} are missing${size}`;
+  return [
+    `The files of shard ${shard} were damaged or incomplete. ${missing}. The previous files are in ${keptIn}.`,
+  ];
 }
 
 async function ofRdbFile(

@@ -80,7 +80,7 @@ export function fileError(doing: string, path: string, cause: unknown): Holdfast
 }
 
 const GO_ON =
-  'let the other peers continue if they are a majority. Without peers, restore the archive or an RDB file into a new directory';
+  'let the other peers continue if they are a majority. Without peers, restore the archive or an RDB file into a new directory, or run `holdfast recover`, which keeps the writes before a damaged or missing part of the log. A copy of a running store is usually incomplete, so use the option backup instead';
 const ADVICE = `no file was changed. Restore this file, or ${GO_ON}`;
 
 /** Creates the error for a damaged or missing file of a data directory. Acknowledged data may be lost. */
@@ -97,6 +97,16 @@ export function freeBytesOf(dir: string): number {
 /** As {@link corrupt}, with a description that contains the path. */
 export function damaged(description: string): HoldfastError {
   return new HoldfastError('CORRUPT', `${description}; ${ADVICE}`);
+}
+
+/** Returns the result of `read`, or undefined if the file is damaged. */
+export function unlessCorrupt<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (codeOf(error) === 'CORRUPT') return undefined;
+    throw error;
+  }
 }
 
 /** Creates the error for a file of a later version. The caller has verified the checksum (rule V7). */
@@ -188,7 +198,7 @@ export function checkStillThere(file: OpenFile): void {
  * @throws HoldfastError `IO`. The old file is unchanged, unless only the final sync of the directory has
  * failed.
  */
-export function replaceFile(path: string, content: string | Uint8Array): void {
+export function replaceFile(path: string, content: string | Uint8Array | Uint8Array): void {
   const temporary = `${path}.tmp`;
   try {
     const fd = openPrivateSync(temporary, 'w');

@@ -11,10 +11,9 @@ import { codeOf } from '../base/kinds.js';
 import { shortageOf } from '../base/shortage.js';
 import { clearTimeout, setTimeout } from '../base/timers.js';
 import { HoldfastError } from '../errors.js';
-import { mkdirPrivateSync } from '../files/private-files.js';
 import { native } from '../native/addon.js';
 import { checkLimits } from '../native/collection-limits.js';
-import { renameSync, retryWhileBusySync } from '../platform/files.js';
+import { retryWhileBusySync } from '../platform/files.js';
 import { readBootId } from '../platform/system.js';
 import {
   type FirstShardRecovery,
@@ -24,10 +23,18 @@ import {
 } from '../raft/configuration.js';
 import type { Timers } from '../raft/types.js';
 import type { ArchiveOrigin } from './archive-origin.js';
-import { corrupt, fileError, newerFormat, replaceFile, syncDirectory } from './durable-file.js';
+import {
+  corrupt,
+  fileError,
+  newerFormat,
+  replaceFile,
+  syncDirectory,
+  unlessCorrupt,
+} from './durable-file.js';
 import { versionError } from './entry-version.js';
 import { LogFile } from './log-file.js';
 import { type LogPosition, readWatermark } from './log-watermark.js';
+import { lostName, moveLostFiles } from './lost-files.js';
 import { SHORTAGE_RETRY_MS } from './waiting-disk.js';
 
 /** The directory inside a data directory into which `holdfast recover` loads an RDB file. */
@@ -83,7 +90,7 @@ export interface IdentityOptions {
   };
   /** The id of this system start. Default: {@link readBootId}. */
   readonly bootId?: string;
-  /** Accepts that acknowledged data is lost. Only for a recovery from a lost majority. */
+  /** Accepts that acknowledged data is lost. Only for `holdfast recover`, which checks the logs itself. */
   readonly isLossy?: boolean;
 }
 
@@ -122,7 +129,6 @@ const FORMAT = 1;
 /** The file contains JSON. With that ending, tools such as nodemon would restart the application at each write. */
 const fileName = 'identity';
 const shardName = /^shard-[0-9]+$/;
-const lostName = /^lost-[0-9TZ]+$/;
 
 /** Returns the names of the identity and of the shards in a data directory, which need not exist. */
 export function storeFiles(dir: string): string[] {
@@ -178,7 +184,7 @@ export class Identity {
       refuseForeign(dir, found, options);
       // A single voter has no peer from which it could repair itself, so it continues with the data that it
       // has.
-      checkLogs(dir, found, options.isLossy ?? isOnlyVoter(found));
+      if (!options.isLossy) checkLogs(dir, found, isOnlyVoter(found));
     }
     const { name } = options;
     const made = newRecord({ name, incarnation: randomBytes(16).toString('hex'), bootId });
@@ -214,7 +220,7 @@ export class Identity {
     // Only `logId` is compared. If the cluster was recovered from another survivor, it has a new cluster id,
     // but it still continues this log.
     if (before !== undefined && before.logId !== founding.logId) throw otherCluster(dir, before, founding);
-    const lostPath = moveLostFiles(dir, nowMs);
+    const lostPath = moveLostFiles(dir, storeFiles(dir), nowMs);
     const identity = new Identity(path, newRecord({ name, incarnation, bootId: readBootId() }), undefined);
     identity.found(founding);
     return { identity, lostPath };
@@ -458,27 +464,6 @@ function readableFounding(path: string): FoundingRecord | undefined {
 }
 
 /**
- * Moves identity and logs to a new directory inside `dir`, and returns its path. Sorting puts the identity
- * first, and each move is synced before the next. A crash meanwhile leaves logs without an identity, which
- * are always refused, so the next start repeats the repair (rule C10).
- */
-function moveLostFiles(dir: string, nowMs: number): string {
-  const lost = join(dir, `lost-${new Date(nowMs).toISOString().replaceAll(/[-:.]/g, '')}`);
-  const names = storeFiles(dir);
-  try {
-    mkdirPrivateSync(lost);
-    for (const name of names.sort()) {
-      renameSync(join(dir, name), join(lost, name));
-      syncDirectory(lost);
-      syncDirectory(dir);
-    }
-  } catch (error) {
-    throw fileError('move the old files to', lost, error);
-  }
-  return lost;
-}
-
-/**
  * Throws `CORRUPT` if `matters` returns true for any log, or for old files of {@link Identity.replace}. The
  * caller has found no identity that accounts for them. Such a directory must not pass for an empty one,
  * because its peer could then help to found a new, empty cluster.
@@ -507,7 +492,8 @@ function refuseUnfinishedRecovery(dir: string): void {
  * opening a log overwrites the boot id.
  */
 function isIncomplete(dir: string, { founding, incomplete }: IdentityRecord, bootId: string): boolean {
-  const bootOf = (shard: number) => readWatermark(shardDirectory(dir, shard)).unsyncedBoot ?? bootId;
+  const bootOf = (shard: number) =>
+    unlessCorrupt(() => readWatermark(shardDirectory(dir, shard)))?.unsyncedBoot ?? bootId;
   return incomplete || (founding !== null && shardsOf(founding).some((shard) => bootOf(shard) !== bootId));
 }
 

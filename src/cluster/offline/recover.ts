@@ -2,10 +2,17 @@
  * `holdfast recover`: makes a new cluster of one surviving peer, after a majority of the members is lost
  * (section 2.17). It works on the directory of the stopped peer.
  */
+import { existsSync } from 'node:fs';
+import { codeOf } from '../../base/kinds.js';
 import { HoldfastError } from '../../errors.js';
 import { DirectoryLock } from '../../log/directory-lock.js';
+import { damaged } from '../../log/durable-file.js';
 import { type FoundingRecord, Identity, shardDirectory } from '../../log/identity.js';
 import { LogFile } from '../../log/log-file.js';
+import { readSalvage, type Salvaged, writeSalvage } from '../../log/log-salvage.js';
+import { lostDirectory } from '../../log/lost-files.js';
+import { SnapshotFiles } from '../../log/snapshot-files.js';
+import { native } from '../../native/addon.js';
 import { connectClient } from '../../net/status-client.js';
 import type { PeerCredentials } from '../../net/tls.js';
 import {
@@ -50,6 +57,8 @@ export interface RecoveredShard {
   readonly newestAt: Date | undefined;
   /** The entries with requests that `before` has dropped. */
   readonly dropped: readonly ListedEntry[];
+  /** Set if the files were damaged or incomplete: the part that is kept, and the directory with the previous files. */
+  readonly salvage?: Salvaged & { readonly keptIn: string };
 }
 
 /**
@@ -75,8 +84,9 @@ export async function recoverCluster(options: RecoverOptions): Promise<readonly 
     const unknown = [...(options.before?.keys() ?? [])].find((shard) => shard >= founding.shards);
     if (unknown !== undefined)
       throw new HoldfastError('NOT_FOUND', `${dir} has no shard ${unknown}: check --before`);
+    const lost = lostDirectory(dir, native.wallMs());
     const shards = Array.from({ length: founding.shards }, (_, shard) =>
-      readEnd(dir, shard, founding, options.before?.get(shard)),
+      readEnd(dir, shard, readLog(dir, shard, founding, lost), options.before?.get(shard)),
     );
     const tables = await tablesOf(options, founding, members, id);
     await options.check?.(founding, shards);
@@ -131,39 +141,67 @@ export async function refuseMajority(members: readonly Member[], options: Recove
   throw new HoldfastError('HAS_QUORUM', `${text}: start ${name} instead of recovering it. ${hint}`);
 }
 
-/** Checks the log of a shard, and returns its end without the entries from `before` on. */
+/** The content of a log, or what is left of it. */
+interface ReadLog extends Pick<Salvaged, 'mark' | 'entries'>, Pick<RecoveredShard, 'salvage'> {}
+
+/** Reads the log of a shard, or its intact part if a normal start would refuse it. `lost` will receive the previous files. */
+function readLog(dir: string, shard: number, { logId, copies }: FoundingRecord, lost: string): ReadLog {
+  const location = { dir: shardDirectory(dir, shard), shard, clusterId: logId };
+  try {
+    const { log, entries, mark } = LogFile.open(location.dir, location);
+    log.close();
+    const snapshot = SnapshotFiles.open(location.dir).path(mark);
+    if (mark.index > 0 && !existsSync(snapshot)) throw damaged(`${snapshot} is missing`);
+    return { entries, mark };
+  } catch (error) {
+    // With `copies`, the missing entries may have moved the shard to another member, or dropped it.
+    const salvaged = codeOf(error) === 'CORRUPT' && copies === undefined ? readSalvage(location) : undefined;
+    if (salvaged === undefined) throw error;
+    return { ...salvaged, salvage: { ...salvaged, keptIn: shardDirectory(lost, shard) } };
+  }
+}
+
+/** Returns the end of a log without the entries from `before` on. */
 function readEnd(
   dir: string,
   shard: number,
-  { logId }: FoundingRecord,
+  { entries, mark, salvage }: ReadLog,
   before: number | undefined,
 ): RecoveredShard {
-  const { log, entries, mark } = LogFile.open(shardDirectory(dir, shard), { shard, clusterId: logId });
-  const lastIndex = before === undefined ? log.lastIndex : before - 1;
-  log.close();
-  if (lastIndex < mark.index || (before ?? 0) > log.lastIndex) {
+  const endIndex = mark.index + entries.length;
+  const lastIndex = before === undefined ? endIndex : before - 1;
+  if (lastIndex < mark.index || (before ?? 0) > endIndex) {
     const text = `the log of shard ${shard} in ${dir} does not contain entry ${before}`;
     const reason =
       lastIndex < mark.index
         ? `a snapshot has replaced all entries up to ${mark.index}`
-        : `it ends at ${log.lastIndex}`;
+        : `it ends at ${endIndex}`;
     throw new HoldfastError('NOT_FOUND', `${text}, because ${reason}. See its entries with --list`);
   }
   const kept = entries.slice(0, lastIndex - mark.index);
   const time = newestTime(kept);
   const dropped = listEntries(shard, entries.slice(lastIndex - mark.index));
   const newestAt = time === undefined ? undefined : new Date(time.wallMs);
-  return { shard, lastIndex, lastTerm: (kept.at(-1) ?? mark).term, newestAt, dropped };
+  return {
+    shard,
+    lastIndex,
+    lastTerm: (kept.at(-1) ?? mark).term,
+    newestAt,
+    dropped,
+    ...(salvage && { salvage }),
+  };
 }
 
 /** Writes the new members after `lastIndex`. This removes all later entries in the same step (rule R1). */
 function changeMembers(
   dir: string,
-  { shard, lastIndex }: RecoveredShard,
+  { shard, lastIndex, salvage }: RecoveredShard,
   { logId }: FoundingRecord,
   configuration: Configuration,
 ): void {
-  const { log, hardState } = LogFile.open(shardDirectory(dir, shard), { shard, clusterId: logId });
+  const location = { dir: shardDirectory(dir, shard), shard, clusterId: logId };
+  if (salvage !== undefined) writeSalvage(location, salvage, salvage.keptIn);
+  const { log, hardState } = LogFile.open(location.dir, location);
   const entry = {
     index: lastIndex + 1,
     term: hardState.term,

@@ -1,0 +1,202 @@
+/**
+ * Rebuilds the log of a shard from its intact part, for `holdfast recover` (section 2.17).
+ *
+ * A copy of a running store has no damaged byte, but its files are from different moments. The watermark can be ahead of the
+ * log, the log can refer to a snapshot that was written after the copy had listed the directory, and older files can have been
+ * removed before the copy reached them. So the result is the newest snapshot, and the entries that follow it without a gap.
+ */
+import { closeSync, existsSync, linkSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import type { Entry, HardState, SnapshotMark } from '../raft/types.js';
+import type { LogLocation } from './disk-protocol.js';
+import {
+  fileError,
+  makeDirectory,
+  newerFormat,
+  realDisk,
+  replaceFile,
+  syncDirectory,
+  unlessCorrupt,
+} from './durable-file.js';
+import { blockVersion, decodeBlock, encodeBlock, encodeRecords, visitRecords } from './log-records.js';
+import {
+  createSegment,
+  decodeHeader,
+  encodeHeader,
+  headerCrc,
+  newSalt,
+  readSegment,
+  type SegmentHeader,
+  segmentHeaderBytes,
+  segmentPath,
+  sequenceOf,
+} from './log-segment.js';
+import { type LogPosition, readWatermark, Watermark } from './log-watermark.js';
+import { SnapshotFiles } from './snapshot-files.js';
+
+/** The part of a log that can be kept. */
+export interface Salvaged {
+  readonly hardState: HardState;
+  /** The newest snapshot that has a file. */
+  readonly mark: SnapshotMark;
+  /** The entries after it. */
+  readonly entries: readonly Entry[];
+  /** How many bytes the log is known to have had after these entries. It may have had more. */
+  readonly missingBytes: number;
+}
+
+/** Valid blocks, each of which continues the previous one. */
+interface Run {
+  hardState: HardState;
+  entries: Entry[];
+  end: LogPosition;
+}
+
+const NO_SNAPSHOT: SnapshotMark = { index: 0, term: 0 };
+
+/** Returns undefined if neither a snapshot nor the start of the log is left. Changes no log file and no snapshot. */
+export function readSalvage(location: LogLocation): Salvaged | undefined {
+  const { dir } = location;
+  if (!existsSync(dir)) return undefined;
+  const mark = SnapshotFiles.open(dir).list()[0]?.mark ?? NO_SNAPSHOT;
+  const runs = readRuns(location);
+  const run = runs.findLast(({ entries }) => continues(entries, mark));
+  if (run === undefined && mark === NO_SNAPSHOT) return undefined;
+  const entries = run?.entries.filter(({ index }) => index > mark.index) ?? [];
+  const newest = runs.at(-1)?.hardState ?? { term: 0, vote: 0 };
+  const hardState = newest.term >= mark.term ? newest : { term: mark.term, vote: 0 };
+  const kept = run ?? runs.findLast((one) => (one.entries.at(-1)?.index ?? 0) <= mark.index);
+  return { hardState, mark, entries, missingBytes: bytesAfter(dir, kept?.end) };
+}
+
+/** Whether `entries` contain the last entry of the snapshot, or begin right after it. */
+function continues(entries: readonly Entry[], mark: SnapshotMark): boolean {
+  const [first] = entries;
+  if (first === undefined) return false;
+  if (first.index === mark.index + 1) return first.term >= mark.term;
+  return entries[mark.index - first.index]?.term === mark.term;
+}
+
+function sequencesIn(dir: string): number[] {
+  return readdirSync(dir)
+    .flatMap((name) => sequenceOf(name) ?? [])
+    .sort((a, b) => a - b);
+}
+
+function readRuns({ dir, shard, clusterId }: LogLocation): Run[] {
+  const runs: Run[] = [];
+  for (const sequence of sequencesIn(dir)) {
+    const path = segmentPath(dir, sequence);
+    const file = readSegment(path);
+    const header = unlessCorrupt(() => decodeHeader(path, file));
+    if (header?.clusterId !== clusterId || header.shard !== shard || header.sequence !== sequence) continue;
+    const before = runs.at(-1);
+    const isNext = before?.end.sequence === sequence - 1 && before.end.crc === header.previousCrc;
+    const end = { sequence, bytes: segmentHeaderBytes, crc: headerCrc(file) };
+    const run = isNext ? Object.assign(before, { end }) : { hardState: header.hardState, entries: [], end };
+    if (!isNext) runs.push(run);
+    readBlocks(run, path, file, header);
+  }
+  return runs;
+}
+
+/** Extends `run` up to the first block that is invalid. Unlike a normal start, it keeps the entries that a mark covers. */
+function readBlocks(run: Run, path: string, file: Buffer, header: SegmentHeader): void {
+  for (;;) {
+    const block = decodeBlock(file, run.end.bytes, header);
+    if (block === undefined || block.previous !== run.end.crc) return;
+    if (block.version !== blockVersion) throw newerFormat(path, block.version);
+    visitRecords(block.records, {
+      entry: (index, _term, entry) => {
+        // An earlier index replaces the entries from there on (rule R1). A gap follows a snapshot of the leader (rule S3).
+        const position = index - (run.entries[0]?.index ?? index);
+        run.entries.length = position > run.entries.length ? 0 : Math.max(0, position);
+        run.entries.push(entry);
+      },
+      hardState: (hardState) => {
+        run.hardState = hardState;
+      },
+      mark: () => {},
+    });
+    run.end = { sequence: header.sequence, bytes: block.end, crc: block.crc };
+  }
+}
+
+/** Returns the size of the log after `end`, according to the files and the watermark. */
+function bytesAfter(dir: string, end: LogPosition | undefined): number {
+  const sizes = new Map(
+    sequencesIn(dir).map((sequence) => [sequence, statSync(segmentPath(dir, sequence)).size]),
+  );
+  const synced = unlessCorrupt(() => readWatermark(dir).position);
+  if (synced !== undefined)
+    sizes.set(synced.sequence, Math.max(synced.bytes, sizes.get(synced.sequence) ?? 0));
+  const later = [...sizes].filter(([sequence]) => sequence >= (end?.sequence ?? 0));
+  return later.reduce((sum, [, bytes]) => sum + bytes, 0) - (end?.bytes ?? 0);
+}
+
+/**
+ * Saves the files of the shard in `keptIn`, and then replaces its log by `salvaged`. The watermark switches to the new
+ * log in one step. After a crash before that, the shard is still damaged, and can be salvaged again.
+ *
+ * @throws HoldfastError `IO`
+ */
+export function writeSalvage(location: LogLocation, salvaged: Salvaged, keptIn: string): void {
+  const { dir } = location;
+  try {
+    keepFiles(dir, keptIn);
+    // The gap in the numbers makes the next start remove the previous files, as it does after an interrupted compaction.
+    const synced = unlessCorrupt(() => readWatermark(dir).position.sequence) ?? 0;
+    const sequence = Math.max(synced, ...sequencesIn(dir)) + 2;
+    const { content, crc } = encodeSegment(location, sequence, salvaged);
+    closeSync(createSegment(segmentPath(dir, sequence), content, realDisk));
+    const watermark = new Watermark(dir, realDisk, 'w');
+    watermark.write({ position: { sequence, bytes: content.length, crc }, unsyncedBoot: undefined });
+    watermark.sync();
+    watermark.close();
+    syncDirectory(dir);
+  } catch (error) {
+    throw fileError('rebuild the log in', dir, error);
+  }
+}
+
+function keepFiles(dir: string, keptIn: string): void {
+  makeDirectory(keptIn);
+  // Snapshots and old log files never change, so a link is enough, and needs no space. A snapshot can be too large to copy,
+  // but it also stays where it is.
+  for (const { path } of SnapshotFiles.open(dir).list()) tryLink(path, join(keptIn, basename(path)));
+  for (const name of readdirSync(dir).filter(
+    (name) => name === 'watermark' || sequenceOf(name) !== undefined,
+  )) {
+    const [from, to] = [join(dir, name), join(keptIn, name)];
+    if (name === 'watermark' || !tryLink(from, to)) replaceFile(to, readFileSync(from));
+  }
+  syncDirectory(keptIn);
+}
+
+/** Returns false on a file system without hard links. */
+function tryLink(from: string, to: string): boolean {
+  try {
+    linkSync(from, to);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+function encodeSegment(
+  { shard, clusterId }: LogLocation,
+  sequence: number,
+  { hardState, mark, entries }: Salvaged,
+) {
+  const salt = newSalt();
+  const start = { lastIndex: mark.index, hardState, mark, previousBytes: 0, previousCrc: 0 };
+  const header = encodeHeader({ shard, clusterId, sequence, salt, ...start });
+  const pieces: Uint8Array[] = [header];
+  let crc = headerCrc(header);
+  for (const entry of entries) {
+    const block = encodeBlock({ shard, salt, previous: crc }, [encodeRecords([{ type: 'entry', entry }])]);
+    pieces.push(...block.pieces);
+    crc = block.crc;
+  }
+  return { content: Buffer.concat(pieces), crc };
+}
