@@ -3,8 +3,10 @@
  * damaged directory, a shortage or a wrong address lets fail. The end of the run as a replica cannot be undone, so a failure
  * after it would fault this process, and then each other one that gets the lock.
  */
+import { closeSync, openSync } from 'node:fs';
+import { devNull } from 'node:os';
 import { HoldfastError } from '../../errors.js';
-import { freeBytesOf } from '../../log/durable-file.js';
+import { fileError, freeBytesOf } from '../../log/durable-file.js';
 import { Identity, shardDirectory } from '../../log/identity.js';
 import { native } from '../../native/addon.js';
 import { checkCanListen, retryWhileInUse } from '../../net/address-in-use.js';
@@ -15,6 +17,8 @@ import { type KeptShard, TakeOver } from './take-over.js';
 
 /** Room for the headers of the files, and for the entries that the replica applies until it stops. */
 const SPARE_BYTES = 256 * 1024;
+/** For the snapshots, the listeners and the identity, which the second half of the take-over opens. */
+const SPARE_DESCRIPTORS = 8;
 
 /** The open files of the directory, with which the run as the member starts. */
 export interface Prepared {
@@ -32,10 +36,10 @@ export interface RunningReplica {
 }
 
 /**
- * Opens the identity and the logs in `dir`, and checks the address and the free space. After a rejection, the replica is
+ * Opens the identity and the logs in `dir`, and checks the address, the free space and the descriptors. After a rejection, the replica is
  * unchanged, and the caller has to call {@link closePorts}.
  *
- * @throws HoldfastError The errors of `Identity.open` and `LogFile.open`. `IO` for the address and the space.
+ * @throws HoldfastError The errors of `Identity.open` and `LogFile.open`. `IO` for the other checks.
  */
 export async function prepareTakeOver(
   dir: string,
@@ -51,6 +55,7 @@ export async function prepareTakeOver(
   if (listen !== undefined) await retryWhileInUse(() => checkCanListen(listen), true);
   const neededBytes = opened.reduce((sum, log) => sum + log.missingBytes(), 0);
   checkSpace(dir, neededBytes);
+  checkDescriptors(dir);
   return { identity, logs: opened.map(({ use }) => use) };
 }
 
@@ -103,4 +108,16 @@ function checkSpace(dir: string, neededBytes: number): void {
   if (freeBytes >= wantedBytes) return;
   const text = `${dir} has ${freeBytes} free bytes, but this process needs ${wantedBytes} to take it over`;
   throw new HoldfastError('IO', `${text}; free or enlarge the disk`);
+}
+
+/** The logs can have taken the last free descriptors. A shortage in the second half would fault this process. */
+function checkDescriptors(dir: string): void {
+  const spare: number[] = [];
+  try {
+    while (spare.length < SPARE_DESCRIPTORS) spare.push(openSync(devNull, 'r'));
+  } catch (error) {
+    throw fileError('take over', dir, error);
+  } finally {
+    for (const fd of spare) closeSync(fd);
+  }
 }
