@@ -1,6 +1,5 @@
 /** `holdfast dev`: a single store with a port for Redis clients and a writable console. */
 import { resolve } from 'node:path';
-import { storedToken } from '../../console/token.js';
 import type { ConsoleServer } from '../../console.js';
 import { HoldfastError } from '../../errors.js';
 import { Health } from '../../health.js';
@@ -59,6 +58,7 @@ function devStore(options: OpenOptions, dir: string, flags: DevOptions): LifeCyc
   return {
     async open(ending) {
       const health = new Health();
+      const { storedToken } = await import('../../console/token.js');
       page = await startConsole(health, flags, { token: await storedToken(dir), writable: true });
       // The elections of a single store are of no interest, but a full disk is.
       const logger = { ...loggerOf(printingLog(false)), info() {} };

@@ -3,7 +3,6 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { codeOf, messageOf } from '../../base/kinds.js';
-import { storedToken, TOKEN_FILE } from '../../console/token.js';
 import type { ConsoleServer, ServeConsoleOptions } from '../../console.js';
 import { HoldfastError } from '../../errors.js';
 import type { Health } from '../../health.js';
@@ -96,6 +95,7 @@ export class LoggedConsole {
     const given = await asFileUse(() =>
       readSecret(consoleTokenFile, process.env[SECRET_VARIABLES.consoleToken], 'token'),
     );
+    const { storedToken, TOKEN_FILE } = await import('../../console/token.js');
     const tokenDir = given === undefined ? (dir ?? this.#makeTemporaryDir()) : undefined;
     const token = tokenDir === undefined ? given : await storedToken(tokenDir);
     this.#server = await startConsole(health, flags, { token, writable, user });
