@@ -1,19 +1,25 @@
 /** `holdfast/console`: a page in the browser that shows the keys, the cluster and the activity of a store. */
 import cluster from 'node:cluster';
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { digestOf } from './base/digest.js';
+import { messageOf } from './base/kinds.js';
+import { shortageOf } from './base/shortage.js';
 import { insideOf } from './console/access.js';
 import { type Listener, listen, listenInTurn } from './console/http/listener.js';
 import { type AnyRequest, Router } from './console/http/router.js';
 import { type ConsoleHandlerOptions, checkOptions, type ServeConsoleOptions } from './console/options.js';
 import { TOKEN_PARAMETER } from './console/protocol.js';
 import { SharedPort } from './console/shared-port.js';
-import { randomToken, storedToken } from './console/token.js';
+import { randomToken, storedToken, TOKEN_FILE } from './console/token.js';
+import { HoldfastError } from './errors.js';
 import type { Health } from './health.js';
 import { formatAddress, isAnyAddress } from './net/address.js';
 import { text, whole } from './option-checks.js';
 import type { Store } from './store.js';
 
 export type { ConsoleHandlerOptions, ConsoleOptions, ServeConsoleOptions } from './console/options.js';
+
+const VALID_TOKEN = /^[\w.~-]{16,}$/;
 
 /** A request listener of `node:http`, a middleware of Express, and a hook or a route handler of Fastify. */
 export interface ConsoleHandler<Request = IncomingMessage> {
@@ -106,8 +112,7 @@ export function consoleHandler<Request = IncomingMessage>(
  * Processes that share a `dir`, such as the workers of PM2, can all call it with the same `port`. They get the same `url`.
  * One of them serves the console, and another one takes over when it exits.
  *
- * @throws TypeError or RangeError at once, for an unknown or invalid option. Workers of `node:cluster` with a `port` need the
- * option `token`, unless `store` is open and has a `dir`.
+ * @throws TypeError or RangeError at once, for an unknown or invalid option.
  * @throws HoldfastError `IO` if the port cannot be used. Its `cause` is the error of the system, such as `EADDRINUSE`.
  * @example
  * const { serveConsole } = await import('holdfast/console');
@@ -124,31 +129,38 @@ export function serveConsole(
     whole(options.port ?? 0, 'port', 0, 65_535),
     text(options.host ?? '127.0.0.1', 'host'),
   ];
-  if (options.token !== undefined && !/^[\w.~-]{16,}$/.test(text(options.token, 'token')))
+  if (options.token !== undefined && !VALID_TOKEN.test(text(options.token, 'token')))
     throw new TypeError('token must have at least 16 characters, and only letters, digits and . _ ~ -');
   const address = { host, port };
   const dir = port !== 0 && health.watched.isOpen ? insideOf(health)?.engine.cluster?.dir : undefined;
-  // Such workers receive the connections of one port in turn, so each one has to accept the token of all others.
-  if (cluster.isWorker && port !== 0 && dir === undefined && options.token === undefined)
-    throw new TypeError(
-      `token is missing: all workers of PM2 or node:cluster serve port ${port}, so give them the same token`,
-    );
   const hosts = [...(checked.hosts ?? []), host.toLowerCase()];
   const serve = async (): Promise<ConsoleServer> => {
-    const token = options.token ?? (await defaultToken(dir));
+    const access = [address, options.writable === true, options.user?.username];
+    const token = options.token ?? (dir === undefined ? randomToken() : await sharedToken(dir, access));
     const newRouter = () => new Router(health, { ...checked, hosts, token, basePath: '' });
-    const shared = dir === undefined ? undefined : SharedPort.open(dir, address);
-    const listening = shared
-      ? listenInTurn(newRouter, address, shared)
-      : listen(newRouter(), address, port === 0);
-    return serverOf(await listening, host, token);
+    // Workers of `node:cluster` would receive the connections of one port in turn, and refuse each other's random tokens.
+    const hasOwnToken = cluster.isWorker && port !== 0 && options.token === undefined;
+    if (dir === undefined && !hasOwnToken)
+      return serverOf(await listen(newRouter(), address, port === 0), host, token);
+    const shared = dir === undefined ? undefined : new SharedPort(dir, address);
+    const hasEnded = () => health.state === 'faulted' || health.state === 'closing';
+    return serverOf(await listenInTurn({ newRouter, address, shared, hasEnded }), host, token);
   };
   return serve();
 }
 
-/** On a full disk the token cannot be stored, but the console is needed all the more. */
-async function defaultToken(sharedDir: string | undefined): Promise<string> {
-  return sharedDir === undefined ? randomToken() : storedToken(sharedDir).catch(randomToken);
+/** Each kind of `access` has its own token, so that the link to a read-only console never opens a writable one. */
+async function sharedToken(dir: string, access: unknown[]): Promise<string> {
+  const name = `${TOKEN_FILE}-${digestOf(access).slice(0, 16)}`;
+  const token = await storedToken(dir, name).catch((error) => {
+    if (shortageOf(error) === undefined) throw error;
+    // On a full disk the token cannot be stored, but the console is needed all the more.
+    const text = `${messageOf(error)}, so the url of this console works only while this process serves the port`;
+    process.emitWarning(text, { code: 'HOLDFAST_CONSOLE' });
+    return randomToken();
+  });
+  if (VALID_TOKEN.test(token)) return token;
+  throw new HoldfastError('IO', `the file ${name} in ${dir} contains no valid token: delete it`);
 }
 
 function serverOf({ port, close }: Listener, listenedOn: string, token: string): ConsoleServer {

@@ -88,6 +88,8 @@ export class Store extends ServerCommands implements AsyncDisposable {
   readonly #resp: RedisClients;
   #tls: readonly TlsSource[] = [];
   #fault: HoldfastError | undefined;
+  /** Keeps the label `process` in the metrics. Without it, a slow reply or a reload would rename every series. */
+  #wasShared = false;
   #closing: Promise<void> | undefined;
 
   static {
@@ -250,7 +252,8 @@ export class Store extends ServerCommands implements AsyncDisposable {
       this.#ownMetrics(),
       this.#engine.cluster?.siblingMetrics(),
     ]);
-    return others.length === 0 ? own : { ...own, otherProcesses: others as StoreMetrics[] };
+    this.#wasShared ||= others.length > 0;
+    return this.#wasShared ? { ...own, otherProcesses: others as StoreMetrics[] } : own;
   }
 
   async #ownMetrics(): Promise<StoreMetrics> {

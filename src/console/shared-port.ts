@@ -9,33 +9,30 @@ import { digestOf } from '../base/digest.js';
 import { openPrivateSync } from '../files/private-files.js';
 import { lockUnlessTaken } from '../native/file-lock.js';
 import type { Address } from '../net/address.js';
+import { OPEN_OR_CREATE } from '../platform/files.js';
 
 /** The right to listen on an address. It is the lock of a file, so the kernel releases it if the process is killed. */
 export class SharedPort {
+  readonly #path: string;
   #fd: number | undefined;
 
-  private constructor(dir: string, address: Address) {
-    const path = join(dir, `console-port-${digestOf(address).slice(0, 8)}`);
-    closeSync(openPrivateSync(path, 'a'));
-    this.#fd = openPrivateSync(path, 'r+');
+  constructor(dir: string, address: Address) {
+    this.#path = join(dir, `console-port-${digestOf(address).slice(0, 8)}`);
   }
 
-  /** Returns undefined if the file cannot be created. A full disk must not prevent the console that would report it. */
-  static open(dir: string, address: Address): SharedPort | undefined {
-    try {
-      return new SharedPort(dir, address);
-    } catch {
-      return undefined;
-    }
-  }
-
-  /** Returns whether this process may listen. It keeps that right until {@link close}. */
+  /** Returns whether this process may listen. It keeps that right until {@link release}. */
   tryAcquire(): boolean {
-    return this.#fd !== undefined && lockUnlessTaken(this.#fd);
+    try {
+      this.#fd ??= openPrivateSync(this.#path, OPEN_OR_CREATE);
+    } catch {
+      // A full disk must not prevent the console that would report it. Only one process can bind the port anyway.
+      return true;
+    }
+    return lockUnlessTaken(this.#fd);
   }
 
   /** Idempotent. */
-  close(): void {
+  release(): void {
     if (this.#fd !== undefined) closeSync(this.#fd);
     this.#fd = undefined;
   }

@@ -18,9 +18,9 @@ export function randomToken(): string {
   return randomBytes(TOKEN_BYTES).toString('base64url');
 }
 
-/** Returns the token that is stored in `dir`, and first creates one if there is none. */
-export async function storedToken(dir: string): Promise<string> {
-  const file = join(dir, TOKEN_FILE);
+/** Returns the token in the file `name` of `dir`, and first creates one if there is none. */
+export async function storedToken(dir: string, name = TOKEN_FILE): Promise<string> {
+  const file = join(dir, name);
   enterDataDirectory(dir);
   hideFromGit(dir);
   // Of two first starts at the same time, the second must not replace the token of the first. The lock of the store would not

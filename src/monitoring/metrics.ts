@@ -49,7 +49,7 @@ export interface StoreMetrics {
   /** Tells the processes of one directory apart: the pid and a random suffix, because pids repeat between containers. */
   readonly process: string;
   /**
-   * The metrics of the other processes that share the directory, such as the workers of PM2. Missing if there are none. A
+   * The metrics of the other processes that share the directory, such as the workers of PM2. Missing until there is one. A
    * process that does not reply within a second is left out.
    */
   readonly otherProcesses?: readonly StoreMetrics[] | undefined;

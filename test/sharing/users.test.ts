@@ -172,7 +172,7 @@ describe('a symbolic link', () => {
     await using store = await open({ dir: dir.path });
     for (const name of ['dump.rdb', 'console-token']) symlinkSync(path, join(dir.path, name));
     await expect(store.save(join(dir.path, 'dump.rdb'))).rejects.toThrow('is a symbolic link');
-    const { storedToken } = await import('../../dist/cli/serve/console.js');
+    const { storedToken } = await import('../../dist/console/token.js');
     await expect(storedToken(dir.path)).rejects.toThrow('is a symbolic link');
     expectIntact();
   });

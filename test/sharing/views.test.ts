@@ -2,9 +2,11 @@
 import { createServer } from 'node:net';
 import { formatPrometheus, open, type StoreStatus } from 'holdfast';
 import { serveConsole } from 'holdfast/console';
-import { expect, test, vi } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { SharedPort } from '../../src/console/shared-port.js';
 import { run } from '../cli/run-cli.js';
-import { consoleOf } from '../console/support.js';
+import { Client, consoleOf } from '../console/support.js';
+import { freeAddress } from '../support/cluster.js';
 import { SOON, threeMembers, Workers } from './workers.js';
 
 vi.setConfig({ testTimeout: 60_000 });
@@ -59,6 +61,8 @@ test('the metrics of any process contain all others, except one that is paused',
   ]);
   second.signal('SIGSTOP');
   expect(await increments()).toEqual([[first.pid, 1]]);
+  first.signal('SIGSTOP');
+  expect(formatPrometheus(await store.metrics())).toContain(`process="${process.pid}-`);
 });
 
 test('status --dir reaches a store that was never shared, and says when none runs', async () => {
@@ -83,4 +87,31 @@ test('serveConsole waits only for a console of the same directory, and fails if 
   const second = await consoleOf(store, { port });
   await first.close();
   await vi.waitFor(() => second.call('session'), SOON);
+});
+
+const freePort = async () => Number((await freeAddress()).split(':')[1]);
+
+test('the link to a read-only console opens no other console of the directory', async () => {
+  await using workers = new Workers();
+  await using store = await open({ dir: workers.dir });
+  const port = await freePort();
+  const viewer = await serveConsole(store, { port });
+  await viewer.close();
+  const { token } = new Client(viewer.url);
+  for (const options of [{ port, writable: true }, { port: await freePort() }]) {
+    const { url } = await consoleOf(store, options);
+    await expect(new Client(`${url}#token=${token}`).call('session')).rejects.toMatchObject({ status: 401 });
+  }
+});
+
+test('a process whose store is closed leaves the port of the console to another one', async () => {
+  await using workers = new Workers();
+  await using store = await open({ dir: workers.dir });
+  const port = await freePort();
+  await consoleOf(store, { port });
+  const standby = new SharedPort(workers.dir, { host: '127.0.0.1', port });
+  onTestFinished(() => standby.release());
+  expect(standby.tryAcquire()).toBe(false);
+  await store.close();
+  await vi.waitFor(() => expect(standby.tryAcquire()).toBe(true), SOON);
 });

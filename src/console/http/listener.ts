@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { messageOf } from '../../base/kinds.js';
+import { codeOf, messageOf } from '../../base/kinds.js';
 import { sleep } from '../../base/timers.js';
 import { HoldfastError } from '../../errors.js';
 import { type Address, formatAddress } from '../../net/address.js';
@@ -12,6 +12,10 @@ import type { Router } from './router.js';
 const CONNECTIONS_MAX = 256;
 /** How often a process checks whether the one that serves the console has exited. */
 const STANDBY_MS = 200;
+/** A process whose store has ended checks less often, so that a healthy process gets the port first. */
+const ENDED_STANDBY_MS = 1_000;
+/** The port stays in use for a moment when its process is killed, or replaced in a reload. */
+const FAILURES_BEFORE_WARNING = 25;
 
 /** An open port, or one that this process will open when another process has closed it. */
 export interface Listener {
@@ -43,34 +47,59 @@ export async function listen(router: Router, address: Address, exclusive: boolea
   return { port: (server.address() as AddressInfo).port, close };
 }
 
+/** Options of {@link listenInTurn}. */
+export interface Turns {
+  readonly address: Address;
+  /** Undefined for workers of `node:cluster` without a common directory. They notice each other only by `EADDRINUSE`. */
+  readonly shared: SharedPort | undefined;
+  newRouter(): Router;
+  /** Whether the store of this process is faulted or closed. */
+  hasEnded(): boolean;
+}
+
 /**
- * Listens now if no other process of the directory does, and otherwise as soon as that process has closed the port.
+ * Listens now if no other process of the application does, and otherwise as soon as that process has closed the port.
  *
- * @throws HoldfastError `IO` if no other process of the directory listens, and the port still cannot be used.
+ * @throws HoldfastError `IO` if no other process of the application listens, and the port still cannot be used.
  */
-export async function listenInTurn(
-  newRouter: () => Router,
-  address: Address,
-  shared: SharedPort,
-): Promise<Listener> {
+export async function listenInTurn({ newRouter, address, shared, hasEnded }: Turns): Promise<Listener> {
   const closing = new AbortController();
-  const tryListen = async () => (shared.tryAcquire() ? listen(newRouter(), address, true) : undefined);
+  const tryListen = async () =>
+    shared?.tryAcquire() === false ? undefined : listen(newRouter(), address, true);
   let listener = await tryListen().catch((error) => {
-    shared.close();
+    if (shared === undefined && codeOf(error.cause) === 'EADDRINUSE') return undefined;
+    shared?.release();
     throw error;
   });
+  const release = async (): Promise<void> => {
+    await listener?.close();
+    listener = undefined;
+    shared?.release();
+  };
+  let failures = 0;
+  const failed = (error: unknown): undefined => {
+    if (++failures !== FAILURES_BEFORE_WARNING) return;
+    const hint = shared ? '' : '. If several workers serve this port, give them the same option token';
+    process.emitWarning(`${messageOf(error)}; this process keeps trying${hint}`, {
+      code: 'HOLDFAST_CONSOLE',
+    });
+  };
   const standBy = async (): Promise<void> => {
-    while (listener === undefined) {
-      await sleep(STANDBY_MS, { signal: closing.signal });
-      listener = await tryListen().catch(() => undefined);
+    for (let hasYielded = false; ; ) {
+      // The page should show a healthy process. If there is none, this process listens again, and shows why it has ended.
+      if (!hasYielded && hasEnded()) {
+        hasYielded = true;
+        await release();
+      }
+      await sleep(hasYielded ? ENDED_STANDBY_MS : STANDBY_MS, { signal: closing.signal });
+      listener ??= await tryListen().catch(failed);
     }
   };
   const standing = standBy().catch(() => {});
   const close = async (): Promise<void> => {
     closing.abort();
     await standing;
-    await listener?.close();
-    shared.close();
+    await release();
   };
   return { port: address.port, close };
 }
