@@ -76,8 +76,11 @@ async function ofSurvivor(peer: RecoverOptions): Promise<string> {
 function salvageLine({ shard, salvage }: RecoveredShard): string[] {
   if (salvage === undefined) return [];
   const { mark, entries, missingBytes, keptIn } = salvage;
-  const size = missingBytes > 0 ? `: at least ${missingBytes} bytes of the log` : '';
-  const missing = `All writes after entry ${mark.index + entries.length} are missing${size}`;
+  const last = mark.index + entries.length;
+  const missing =
+    missingBytes > 0
+      ? `All writes after entry ${last} are missing: at least ${missingBytes} bytes of the log`
+      : `All writes up to entry ${last} are kept, and the files show no later ones`;
   return [
     `The files of shard ${shard} were damaged or incomplete. ${missing}. The previous files are in ${keptIn}.`,
   ];

@@ -12,7 +12,7 @@ import type { VersionRange } from './entry-version.js';
  */
 export type FsyncMode = 'always' | 'everysec';
 
-/** All that a log writer knows when the thread fails. The owner of the thread receives the cause. */
+/** The error of a log writer whose disk thread has exited. The owner of the thread receives the cause. */
 export const DISK_THREAD_ENDED = 'the disk thread has ended';
 
 /** Options of the disk thread. */
@@ -75,6 +75,4 @@ export type DiskReply =
   | { readonly type: 'closed' };
 
 /** Requests of the host: serve another port, or end the thread. */
-export type DiskControl =
-  | { readonly type: 'serve'; readonly port: MessagePort }
-  | { readonly type: 'end' };
+export type DiskControl = { readonly type: 'serve'; readonly port: MessagePort } | { readonly type: 'end' };

@@ -80,7 +80,9 @@ export function fileError(doing: string, path: string, cause: unknown): Holdfast
 }
 
 const GO_ON =
-  'let the other peers continue if they are a majority. Without peers, restore the archive or an RDB file into a new directory, or run `holdfast recover`, which keeps the writes before a damaged or missing part of the log. A copy of a running store is usually incomplete, so use the option backup instead';
+  'let the other peers continue if they are a majority. Without peers, restore the archive or an RDB file into a new directory';
+const SALVAGE =
+  'or run `holdfast recover`, which keeps the writes before a damaged or missing part of the log. A copy of a running store is usually incomplete, so use the option backup instead';
 const ADVICE = `no file was changed. Restore this file, or ${GO_ON}`;
 
 /** Creates the error for a damaged or missing file of a data directory. Acknowledged data may be lost. */
@@ -96,6 +98,11 @@ export function freeBytesOf(dir: string): number {
 
 /** As {@link corrupt}, with a description that contains the path. */
 export function damaged(description: string): HoldfastError {
+  return new HoldfastError('CORRUPT', `${description}; ${ADVICE}, ${SALVAGE}`);
+}
+
+/** As {@link damaged}, for damage that `holdfast recover` cannot repair. */
+export function beyondRepair(description: string): HoldfastError {
   return new HoldfastError('CORRUPT', `${description}; ${ADVICE}`);
 }
 
@@ -198,7 +205,7 @@ export function checkStillThere(file: OpenFile): void {
  * @throws HoldfastError `IO`. The old file is unchanged, unless only the final sync of the directory has
  * failed.
  */
-export function replaceFile(path: string, content: string | Uint8Array | Uint8Array): void {
+export function replaceFile(path: string, content: string | Uint8Array): void {
   const temporary = `${path}.tmp`;
   try {
     const fd = openPrivateSync(temporary, 'w');

@@ -24,6 +24,7 @@ import {
 import type { Timers } from '../raft/types.js';
 import type { ArchiveOrigin } from './archive-origin.js';
 import {
+  beyondRepair,
   corrupt,
   fileError,
   newerFormat,
@@ -90,7 +91,7 @@ export interface IdentityOptions {
   };
   /** The id of this system start. Default: {@link readBootId}. */
   readonly bootId?: string;
-  /** Accepts that acknowledged data is lost. Only for `holdfast recover`, which checks the logs itself. */
+  /** Accepts that acknowledged data is lost. Only for `holdfast recover`, which calls {@link checkLogEnd} itself. */
   readonly isLossy?: boolean;
 }
 
@@ -121,8 +122,8 @@ interface IdentityRecord {
   readonly lost?: string;
   /** See {@link Identity.incomplete}. */
   readonly incomplete?: boolean;
-  /** See {@link Identity.hasFeeds}. */
-  readonly hasFeeds?: true;
+  /** See {@link Identity.feedReadAtMs}. */
+  readonly feedReadAtMs?: number;
 }
 
 const FORMAT = 1;
@@ -269,13 +270,18 @@ export class Identity {
     if (this.incomplete) this.#update({ incomplete: false });
   }
 
-  /** Rule S6: whether any process of the cluster has ever read a change feed. */
-  get hasFeeds(): boolean {
-    return this.#record.hasFeeds === true;
+  /** The end of each log at the last clean shutdown. */
+  get ends(): readonly LogPosition[] {
+    return this.#record.ends;
   }
 
-  noteFeeds(): void {
-    if (!this.hasFeeds) this.#update({ hasFeeds: true });
+  /** Rule S6: the Unix time at which a process of the cluster last had a change feed. */
+  get feedReadAtMs(): number | undefined {
+    return this.#record.feedReadAtMs;
+  }
+
+  setFeedReadAt(feedReadAtMs: number): void {
+    if (feedReadAtMs !== this.feedReadAtMs) this.#update({ feedReadAtMs });
   }
 
   /** Stores a change that may be late. During a shortage, the write is repeated until the identity is closed. */
@@ -413,10 +419,10 @@ function readRecord(path: string): IdentityRecord | undefined {
   try {
     file = JSON.parse(text);
   } catch {
-    throw corrupt(path, 0, 'the identity of the peer is damaged, it is not JSON');
+    throw beyondRepair(`${path}, offset 0: the identity of the peer is damaged, it is not JSON`);
   }
   if (file?.checksum !== checksumOf(file?.format, file?.identity)) {
-    throw corrupt(path, 0, 'the identity of the peer is damaged, its checksum is wrong');
+    throw beyondRepair(`${path}, offset 0: the identity of the peer is damaged, its checksum is wrong`);
   }
   if (file.format !== FORMAT) throw newerFormat(path, Number(file.format));
   return file.identity as IdentityRecord;
@@ -471,7 +477,7 @@ function readableFounding(path: string): FoundingRecord | undefined {
 function refuseLogs(dir: string, reason: string, matters: (log: string) => boolean): void {
   const logs = readdirSync(dir).filter((name) => shardName.test(name) || lostName.test(name));
   const log = logs.map((name) => join(dir, name)).find(matters);
-  if (log !== undefined) throw corrupt(join(dir, fileName), 0, `${reason}, but ${log} exists`);
+  if (log !== undefined) throw beyondRepair(`${join(dir, fileName)}, offset 0: ${reason}, but ${log} exists`);
 }
 
 /**
@@ -509,15 +515,15 @@ function checkLogs(dir: string, { founding, ends, lost }: IdentityRecord, isLoss
     refuseLogs(dir, `${join(dir, fileName)} belongs to no cluster`, (log) => LogFile.isUsed(log));
     return;
   }
-  for (const shard of shardsOf(founding)) {
-    const log = shardDirectory(dir, shard);
-    const { position } = readWatermark(log);
-    const end = ends[shard];
-    if (end !== undefined && !reaches(position, end)) {
-      const text = `the log ended at byte ${end.bytes} of file ${end.sequence} when it was closed, but has changed since`;
-      throw corrupt(log, 0, text);
-    }
-  }
+  for (const shard of shardsOf(founding)) checkLogEnd(shardDirectory(dir, shard), ends[shard]);
+}
+
+/** Throws `CORRUPT` if the log in `dir` is older than `end`, its end at the last clean shutdown. */
+export function checkLogEnd(dir: string, end: LogPosition | undefined): void {
+  const { position } = readWatermark(dir);
+  if (end === undefined || reaches(position, end)) return;
+  const text = `the log ended at byte ${end.bytes} of file ${end.sequence} when it was closed, but has changed since`;
+  throw corrupt(dir, 0, text);
 }
 
 function isOnlyVoter({ incarnation, members }: IdentityRecord): boolean {

@@ -1,4 +1,4 @@
-import { closeSync, ftruncateSync, readdirSync, statSync } from 'node:fs';
+import { closeSync, existsSync, ftruncateSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { shortageOf } from '../base/shortage.js';
 import { HoldfastError } from '../errors.js';
@@ -31,6 +31,7 @@ import {
 } from './log-segment.js';
 import { LogState } from './log-state.js';
 import { type LogPosition, readWatermark, Watermark } from './log-watermark.js';
+import { snapshotPath } from './snapshot-files.js';
 
 /** Options of a {@link LogFile}. */
 export interface LogFileOptions extends Omit<LogLocation, 'dir'> {
@@ -150,16 +151,17 @@ export class LogFile {
    * `FOREIGN` for the log of another cluster or shard. `IO`.
    */
   static open(dir: string, options: LogFileOptions): OpenedLog {
-    const { shard, clusterId, versions } = options;
-    const { position, unsyncedBoot } = readWatermark(dir);
-    const lossy = unsyncedBoot !== undefined && unsyncedBoot !== (options.bootId ?? readBootId());
+    // A missing watermark must be reported as damage, and not as a file that cannot be opened.
+    readWatermark(dir);
     let watermark: Watermark | undefined;
     try {
       // Recovery truncates the log, so the lock of the watermark must come first.
       watermark = new Watermark(dir, options.disk ?? realDisk);
-      const recovered = recoverLog({ dir, shard, clusterId, versions, watermark: position, lossy });
-      const { state, entries, droppedBytes } = recovered;
-      for (const path of recovered.leftovers) removeLeftover(path);
+      const recovered = LogFile.read(dir, options);
+      const { state, entries, droppedBytes, position } = recovered;
+      // Without the snapshot the start fails, and `holdfast recover` needs the old segments to continue an older snapshot.
+      if (state.mark.index === 0 || existsSync(snapshotPath(dir, state.mark)))
+        for (const path of recovered.leftovers) removeLeftover(path);
       // The last run may have ended between the rename of a new segment and the sync of the directory.
       // A power failure would then remove the segment with all later writes.
       if (recovered.segments.at(-1)?.sequence !== position.sequence) syncDirectory(dir);
@@ -169,6 +171,14 @@ export class LogFile {
       watermark?.close();
       throw error instanceof HoldfastError ? error : fileError('open the log in', dir, error);
     }
+  }
+
+  /** Returns the content of the log in `dir` and the position of its watermark. Throws like {@link open}, and changes no file. */
+  static read(dir: string, options: LogFileOptions): RecoveredLog & { readonly position: LogPosition } {
+    const { shard, clusterId, versions } = options;
+    const { position, unsyncedBoot } = readWatermark(dir);
+    const lossy = unsyncedBoot !== undefined && unsyncedBoot !== (options.bootId ?? readBootId());
+    return { ...recoverLog({ dir, shard, clusterId, versions, watermark: position, lossy }), position };
   }
 
   /** Size of all segment files. */

@@ -184,10 +184,11 @@ export function decodeBlock(file: Buffer, offset: number, { shard, salt }: Segme
   return { version, records, crc, previous: file.readUInt32LE(offset + BLOCK_PREVIOUS_OFFSET), end };
 }
 
-/** Returns whether a valid block starts at or after `offset`. */
-export function hasBlockFrom(file: Buffer, offset: number, owner: SegmentKey): boolean {
+/** Returns the first valid block that starts at or after `offset`. */
+export function findBlock(file: Buffer, offset: number, owner: SegmentKey): Block | undefined {
   for (let at = offset; at + blockHeaderBytes <= file.length; at += blockAlignBytes) {
-    if (decodeBlock(file, at, owner) !== undefined) return true;
+    const block = decodeBlock(file, at, owner);
+    if (block !== undefined) return block;
   }
-  return false;
+  return undefined;
 }

@@ -6,7 +6,7 @@ import type { Entry, LogIndex } from '../raft/types.js';
 import type { LogLocation } from './disk-protocol.js';
 import { corrupt, fileError, newerFormat } from './durable-file.js';
 import { checkEntryVersions } from './entry-version.js';
-import { blockVersion, decodeBlock, hasBlockFrom, type RecordVisitor, visitRecords } from './log-records.js';
+import { blockVersion, decodeBlock, findBlock, type RecordVisitor, visitRecords } from './log-records.js';
 import {
   decodeHeader,
   headerCrc,
@@ -241,7 +241,9 @@ class Recovery {
   #dropEnd({ path, bytes }: Segment, file: Buffer, last: boolean): void {
     const { shard, lossy } = this.#options;
     const isDamage =
-      !last || !this.#reachedWatermark || (!lossy && hasBlockFrom(file, bytes, { shard, salt: this.#salt }));
+      !last ||
+      !this.#reachedWatermark ||
+      (!lossy && findBlock(file, bytes, { shard, salt: this.#salt }) !== undefined);
     if (isDamage) throw corrupt(path, bytes, 'the log file is damaged');
     this.#droppedBytes = file.length - bytes;
   }

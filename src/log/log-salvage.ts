@@ -3,9 +3,18 @@
  *
  * A copy of a running store has no damaged byte, but its files are from different moments. The watermark can be ahead of the
  * log, the log can refer to a snapshot that was written after the copy had listed the directory, and older files can have been
- * removed before the copy reached them. So the result is the newest snapshot, and the entries that follow it without a gap.
+ * removed before the copy reached them. So the result is the newest intact snapshot, and the entries that follow it without a gap.
  */
-import { closeSync, existsSync, linkSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import {
+  closeSync,
+  copyFileSync,
+  existsSync,
+  fsyncSync,
+  linkSync,
+  openSync,
+  readdirSync,
+  statSync,
+} from 'node:fs';
 import { basename, join } from 'node:path';
 import type { Entry, HardState, SnapshotMark } from '../raft/types.js';
 import type { LogLocation } from './disk-protocol.js';
@@ -14,11 +23,10 @@ import {
   makeDirectory,
   newerFormat,
   realDisk,
-  replaceFile,
   syncDirectory,
   unlessCorrupt,
 } from './durable-file.js';
-import { blockVersion, decodeBlock, encodeBlock, encodeRecords, visitRecords } from './log-records.js';
+import { blockVersion, encodeBlock, encodeRecords, findBlock, visitRecords } from './log-records.js';
 import {
   createSegment,
   decodeHeader,
@@ -37,7 +45,7 @@ import { SnapshotFiles } from './snapshot-files.js';
 /** The part of a log that can be kept. */
 export interface Salvaged {
   readonly hardState: HardState;
-  /** The newest snapshot that has a file. */
+  /** The newest intact snapshot. */
   readonly mark: SnapshotMark;
   /** The entries after it. */
   readonly entries: readonly Entry[];
@@ -49,24 +57,43 @@ export interface Salvaged {
 interface Run {
   hardState: HardState;
   entries: Entry[];
+  /** The last index of the log at `end`. Infinity while that is unknown, after a damaged block. */
+  lastIndex: number;
   end: LogPosition;
 }
 
 const NO_SNAPSHOT: SnapshotMark = { index: 0, term: 0 };
 
-/** Returns undefined if neither a snapshot nor the start of the log is left. Changes no log file and no snapshot. */
-export function readSalvage(location: LogLocation): Salvaged | undefined {
+/**
+ * Returns undefined if neither a snapshot nor the start of the log is left. Changes no log file and no snapshot.
+ *
+ * @param closedAt - The end of the log at the last clean shutdown.
+ */
+export async function readSalvage(
+  location: LogLocation,
+  closedAt: LogPosition | undefined,
+  isIntact: (snapshotPath: string) => Promise<boolean>,
+): Promise<Salvaged | undefined> {
   const { dir } = location;
   if (!existsSync(dir)) return undefined;
-  const mark = SnapshotFiles.open(dir).list()[0]?.mark ?? NO_SNAPSHOT;
+  const mark = await newestIntact(dir, isIntact);
   const runs = readRuns(location);
   const run = runs.findLast(({ entries }) => continues(entries, mark));
   if (run === undefined && mark === NO_SNAPSHOT) return undefined;
   const entries = run?.entries.filter(({ index }) => index > mark.index) ?? [];
   const newest = runs.at(-1)?.hardState ?? { term: 0, vote: 0 };
-  const hardState = newest.term >= mark.term ? newest : { term: mark.term, vote: 0 };
-  const kept = run ?? runs.findLast((one) => (one.entries.at(-1)?.index ?? 0) <= mark.index);
-  return { hardState, mark, entries, missingBytes: bytesAfter(dir, kept?.end) };
+  const { term } = entries.at(-1) ?? mark;
+  const hardState = newest.term >= term ? newest : { term, vote: 0 };
+  const kept = run ?? runs.findLast(({ lastIndex }) => lastIndex <= mark.index);
+  return { hardState, mark, entries, missingBytes: bytesAfter(dir, kept?.end, closedAt) };
+}
+
+async function newestIntact(
+  dir: string,
+  isIntact: (path: string) => Promise<boolean>,
+): Promise<SnapshotMark> {
+  for (const { path, mark } of SnapshotFiles.open(dir).list()) if (await isIntact(path)) return mark;
+  return NO_SNAPSHOT;
 }
 
 /** Whether `entries` contain the last entry of the snapshot, or begin right after it. */
@@ -93,43 +120,57 @@ function readRuns({ dir, shard, clusterId }: LogLocation): Run[] {
     const before = runs.at(-1);
     const isNext = before?.end.sequence === sequence - 1 && before.end.crc === header.previousCrc;
     const end = { sequence, bytes: segmentHeaderBytes, crc: headerCrc(file) };
-    const run = isNext ? Object.assign(before, { end }) : { hardState: header.hardState, entries: [], end };
+    const { hardState, lastIndex } = header;
+    const run = isNext ? Object.assign(before, { end }) : { hardState, lastIndex, entries: [], end };
     if (!isNext) runs.push(run);
-    readBlocks(run, path, file, header);
+    runs.push(...readBlocks(run, path, file, header));
   }
   return runs;
 }
 
-/** Extends `run` up to the first block that is invalid. Unlike a normal start, it keeps the entries that a mark covers. */
-function readBlocks(run: Run, path: string, file: Buffer, header: SegmentHeader): void {
+/**
+ * Extends `first` with the valid blocks of a segment, and returns the further runs that begin in it. A normal start drops the
+ * entries that a mark covers. They are kept here, because the snapshot of that mark may be missing.
+ */
+function readBlocks(first: Run, path: string, file: Buffer, header: SegmentHeader): Run[] {
+  const further: Run[] = [];
+  let run = first;
+  const beginRun = (lastIndex: number): void => {
+    run = { ...run, entries: [], lastIndex };
+    further.push(run);
+  };
   for (;;) {
-    const block = decodeBlock(file, run.end.bytes, header);
-    if (block === undefined || block.previous !== run.end.crc) return;
+    const block = findBlock(file, run.end.bytes, header);
+    if (block === undefined) return further;
     if (block.version !== blockVersion) throw newerFormat(path, block.version);
+    // A damaged block was skipped. If a snapshot covers its entries, nothing is lost.
+    if (block.previous !== run.end.crc) beginRun(Number.POSITIVE_INFINITY);
     visitRecords(block.records, {
       entry: (index, _term, entry) => {
-        // An earlier index replaces the entries from there on (rule R1). A gap follows a snapshot of the leader (rule S3).
-        const position = index - (run.entries[0]?.index ?? index);
-        run.entries.length = position > run.entries.length ? 0 : Math.max(0, position);
+        // An earlier index replaces the entries from there on (rule R1).
+        run.entries.length = Math.max(0, index - (run.entries[0]?.index ?? index));
         run.entries.push(entry);
+        run.lastIndex = index;
       },
       hardState: (hardState) => {
         run.hardState = hardState;
       },
-      mark: () => {},
+      mark: ({ mark, keepsLog }) => {
+        // A snapshot of the leader has replaced the log, so the later entries do not continue the earlier ones (rule S3).
+        if (!keepsLog) beginRun(mark.index);
+      },
     });
     run.end = { sequence: header.sequence, bytes: block.end, crc: block.crc };
   }
 }
 
-/** Returns the size of the log after `end`, according to the files and the watermark. */
-function bytesAfter(dir: string, end: LogPosition | undefined): number {
+/** Returns the size of the log after `end`, according to the files, the watermark and the last clean shutdown. */
+function bytesAfter(dir: string, end: LogPosition | undefined, closedAt: LogPosition | undefined): number {
   const sizes = new Map(
     sequencesIn(dir).map((sequence) => [sequence, statSync(segmentPath(dir, sequence)).size]),
   );
-  const synced = unlessCorrupt(() => readWatermark(dir).position);
-  if (synced !== undefined)
-    sizes.set(synced.sequence, Math.max(synced.bytes, sizes.get(synced.sequence) ?? 0));
+  for (const known of [unlessCorrupt(() => readWatermark(dir).position), closedAt])
+    if (known !== undefined) sizes.set(known.sequence, Math.max(known.bytes, sizes.get(known.sequence) ?? 0));
   const later = [...sizes].filter(([sequence]) => sequence >= (end?.sequence ?? 0));
   return later.reduce((sum, [, bytes]) => sum + bytes, 0) - (end?.bytes ?? 0);
 }
@@ -161,16 +202,26 @@ export function writeSalvage(location: LogLocation, salvaged: Salvaged, keptIn: 
 
 function keepFiles(dir: string, keptIn: string): void {
   makeDirectory(keptIn);
-  // Snapshots and old log files never change, so a link is enough, and needs no space. A snapshot can be too large to copy,
-  // but it also stays where it is.
-  for (const { path } of SnapshotFiles.open(dir).list()) tryLink(path, join(keptIn, basename(path)));
-  for (const name of readdirSync(dir).filter(
-    (name) => name === 'watermark' || sequenceOf(name) !== undefined,
-  )) {
+  const snapshots = SnapshotFiles.open(dir)
+    .list()
+    .map(({ path }) => basename(path));
+  const logFiles = readdirSync(dir).filter((name) => name === 'watermark' || sequenceOf(name) !== undefined);
+  for (const name of [...snapshots, ...logFiles]) {
     const [from, to] = [join(dir, name), join(keptIn, name)];
-    if (name === 'watermark' || !tryLink(from, to)) replaceFile(to, readFileSync(from));
+    // Only the watermark is changed in place. For the other files a link is enough, and needs no space.
+    if (name === 'watermark' || !tryLink(from, to)) copyDurably(from, to);
   }
   syncDirectory(keptIn);
+}
+
+function copyDurably(from: string, to: string): void {
+  copyFileSync(from, to);
+  const fd = openSync(to, 'r+');
+  try {
+    fsyncSync(fd);
+  } finally {
+    closeSync(fd);
+  }
 }
 
 /** Returns false on a file system without hard links. */

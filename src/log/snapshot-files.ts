@@ -15,6 +15,11 @@ const published = /^snapshot-([0-9]{1,16})-([0-9]{1,16})\.rdb$/;
 /** A draft, or the temporary file that replaces it once it is complete. */
 const leftOver = /^snapshot-[0-9]{1,16}-[0-9]{1,16}\.rdb\.[0-9]+\.tmp(\.[0-9a-zA-Z-]{36}\.tmp)?$/;
 
+/** Returns the path of the published snapshot with this mark, in the directory of a shard. */
+export function snapshotPath(dir: string, { index, term }: SnapshotMark): string {
+  return join(dir, `snapshot-${term}-${index}.rdb`);
+}
+
 /** Returns a unique name for a snapshot or draft that is being removed. The next start takes it for a draft that was left. */
 export function removedPath(path: string): string {
   return join(dirname(path), `snapshot-0-0.rdb.0.tmp.${randomUUID()}.tmp`);
@@ -73,7 +78,7 @@ export class SnapshotFiles {
   }
 
   /** Returns the path of the published snapshot with this mark. */
-  path({ index, term }: SnapshotMark): string {
-    return join(this.#dir, `snapshot-${term}-${index}.rdb`);
+  path(mark: SnapshotMark): string {
+    return snapshotPath(this.#dir, mark);
   }
 }

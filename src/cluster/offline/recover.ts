@@ -6,12 +6,13 @@ import { existsSync } from 'node:fs';
 import { codeOf } from '../../base/kinds.js';
 import { HoldfastError } from '../../errors.js';
 import { DirectoryLock } from '../../log/directory-lock.js';
-import { damaged } from '../../log/durable-file.js';
-import { type FoundingRecord, Identity, shardDirectory } from '../../log/identity.js';
+import { beyondRepair, unlessCorrupt } from '../../log/durable-file.js';
+import { checkLogEnd, type FoundingRecord, Identity, shardDirectory } from '../../log/identity.js';
 import { LogFile } from '../../log/log-file.js';
 import { readSalvage, type Salvaged, writeSalvage } from '../../log/log-salvage.js';
+import type { LogPosition } from '../../log/log-watermark.js';
 import { lostDirectory } from '../../log/lost-files.js';
-import { SnapshotFiles } from '../../log/snapshot-files.js';
+import { snapshotPath } from '../../log/snapshot-files.js';
 import { native } from '../../native/addon.js';
 import { connectClient } from '../../net/status-client.js';
 import type { PeerCredentials } from '../../net/tls.js';
@@ -23,6 +24,7 @@ import {
   withOnlyVoter,
 } from '../../raft/configuration.js';
 import { majority } from '../../raft/quorum.js';
+import { checkRdb } from '../../rdb/check.js';
 import { newestTime } from '../entry-payload.js';
 import { recoveredFounding } from '../members/founding.js';
 import { type ListedEntry, listEntries } from '../members/log-listing.js';
@@ -85,9 +87,11 @@ export async function recoverCluster(options: RecoverOptions): Promise<readonly 
     if (unknown !== undefined)
       throw new HoldfastError('NOT_FOUND', `${dir} has no shard ${unknown}: check --before`);
     const lost = lostDirectory(dir, native.wallMs());
-    const shards = Array.from({ length: founding.shards }, (_, shard) =>
-      readEnd(dir, shard, readLog(dir, shard, founding, lost), options.before?.get(shard)),
-    );
+    const shards: RecoveredShard[] = [];
+    for (let shard = 0; shard < founding.shards; shard++) {
+      const log = await readLog({ dir, shard, founding, closedAt: identity.ends[shard], lost });
+      shards.push(readEnd(dir, shard, log, options.before?.get(shard)));
+    }
     const tables = await tablesOf(options, founding, members, id);
     await options.check?.(founding, shards);
     // The new cluster id is stored first. After a crash in the other order, the peer would start as the only
@@ -144,20 +148,41 @@ export async function refuseMajority(members: readonly Member[], options: Recove
 /** The content of a log, or what is left of it. */
 interface ReadLog extends Pick<Salvaged, 'mark' | 'entries'>, Pick<RecoveredShard, 'salvage'> {}
 
-/** Reads the log of a shard, or its intact part if a normal start would refuse it. `lost` will receive the previous files. */
-function readLog(dir: string, shard: number, { logId, copies }: FoundingRecord, lost: string): ReadLog {
-  const location = { dir: shardDirectory(dir, shard), shard, clusterId: logId };
+interface ReadLogOptions {
+  readonly dir: string;
+  readonly shard: number;
+  readonly founding: FoundingRecord;
+  /** The end of the log at the last clean shutdown. */
+  readonly closedAt: LogPosition | undefined;
+  /** The directory that will receive the previous files. */
+  readonly lost: string;
+}
+
+/** Reads the log of a shard, or its intact part if a normal start would refuse it. Changes no log file and no snapshot. */
+async function readLog({ dir, shard, founding, closedAt, lost }: ReadLogOptions): Promise<ReadLog> {
+  const location = { dir: shardDirectory(dir, shard), shard, clusterId: founding.logId };
+  const log = unlessCorrupt(() => {
+    checkLogEnd(location.dir, closedAt);
+    const { entries, state } = LogFile.read(location.dir, location);
+    return { entries, mark: state.mark };
+  });
+  if (log && (log.mark.index === 0 || (await isIntact(snapshotPath(location.dir, log.mark))))) return log;
+  const refuse = (reason: string) => beyondRepair(`${location.dir} is damaged or incomplete, and ${reason}`);
+  if (founding.copies !== undefined)
+    throw refuse('with the option copies, its missing entries may have moved the shard to another member');
+  const salvaged = await readSalvage(location, closedAt, isIntact);
+  if (salvaged === undefined) throw refuse('has neither an intact snapshot nor the start of its log');
+  return { ...salvaged, salvage: { ...salvaged, keptIn: shardDirectory(lost, shard) } };
+}
+
+async function isIntact(snapshot: string): Promise<boolean> {
+  if (!existsSync(snapshot)) return false;
   try {
-    const { log, entries, mark } = LogFile.open(location.dir, location);
-    log.close();
-    const snapshot = SnapshotFiles.open(location.dir).path(mark);
-    if (mark.index > 0 && !existsSync(snapshot)) throw damaged(`${snapshot} is missing`);
-    return { entries, mark };
+    await checkRdb(snapshot);
+    return true;
   } catch (error) {
-    // With `copies`, the missing entries may have moved the shard to another member, or dropped it.
-    const salvaged = codeOf(error) === 'CORRUPT' && copies === undefined ? readSalvage(location) : undefined;
-    if (salvaged === undefined) throw error;
-    return { ...salvaged, salvage: { ...salvaged, keptIn: shardDirectory(lost, shard) } };
+    if (codeOf(error) === 'CORRUPT') return false;
+    throw error;
   }
 }
 
