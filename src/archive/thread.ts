@@ -19,11 +19,38 @@ export interface OpenArchive {
 
 /** The functions of the thread. */
 export interface ArchiveThread {
+  /** Loads the code of the storage, without a request. */
+  load(): Promise<void>;
   call(name: keyof ArchiveCalls, args: readonly unknown[]): Promise<unknown>;
 }
 
-/** Starts the thread with the first call, and again after it has failed. */
+/** The result of {@link preloadArchive}. Each store has its own shard worker, and thus its own copy of this variable. */
+let preloaded: OpenArchive | undefined;
+
+/**
+ * W3: starts the thread for the next call of {@link openArchive}, because the packages may be missing during a take-over.
+ * Never rejects: after a failure, the first call of the archive starts another thread.
+ */
+export async function preloadArchive(options: CheckedBackupOptions): Promise<void> {
+  const archive = newArchive(options);
+  preloaded = archive;
+  await archive.load().catch(() => {});
+}
+
+/** Ends the thread of {@link preloadArchive} if it was never used. It would keep the shard worker alive. */
+export function closePreloadedArchive(): void {
+  void preloaded?.close();
+}
+
+/** Returns the preloaded archive, or one whose thread starts with the first call. */
 export function openArchive(options: CheckedBackupOptions): OpenArchive {
+  const archive = preloaded ?? newArchive(options);
+  preloaded = undefined;
+  return archive;
+}
+
+/** Starts the thread with the first call, and again after it has failed. */
+function newArchive(options: CheckedBackupOptions): OpenArchive & Pick<ArchiveThread, 'load'> {
   let running: { worker: Worker; link: ThreadLink<object, ArchiveThread> } | undefined;
   let closed: HoldfastError | undefined;
   const start = () => {
@@ -54,5 +81,9 @@ export function openArchive(options: CheckedBackupOptions): OpenArchive {
     running?.link.refuse(closed);
     await running?.worker.terminate();
   };
-  return { calls, close };
+  const load = async (): Promise<void> => {
+    running ??= start();
+    await running.link.call('load');
+  };
+  return { calls, close, load };
 }

@@ -11,17 +11,22 @@ if (parentPort === null) throw new Error('this file is the entry of a worker thr
 const options: CheckedBackupOptions = workerData;
 let opening: Promise<Archive> | undefined;
 
-ThreadLink.over<ArchiveThread, object>(parentPort, {
-  call: async (name, args) => {
-    opening ??= openStorage(options).then((storage) => new Archive(storage, options));
-    const archive = await opening.catch((error: unknown) => {
-      // A thread remembers a failed import, even if a descriptor or the package was missing only for a moment. The next call
-      // gets a new thread.
-      queueMicrotask(() => {
-        throw error;
-      });
+function open(): Promise<Archive> {
+  opening ??= openStorage(options).then((storage) => new Archive(storage, options));
+  return opening.catch((error: unknown) => {
+    // A thread remembers a failed import, even if a descriptor or the package was missing only for a moment. The next call
+    // gets a new thread.
+    queueMicrotask(() => {
       throw error;
     });
+    throw error;
+  });
+}
+
+ThreadLink.over<ArchiveThread, object>(parentPort, {
+  load: async () => void (await open()),
+  call: async (name, args) => {
+    const archive = await open();
     return Reflect.apply(archive[name], archive, args);
   },
 });

@@ -335,5 +335,7 @@ export interface WorkerSetup {
   /** Whether the files in the directory lack data. They are replaced when the cluster works without them. */
   readonly lostData: boolean;
   /** Set while another process has the lock of the directory. `settings` are then those of a replica (rule W1). */
-  readonly joined?: { readonly dir: string; readonly identity: StoredIdentity } | undefined;
+  readonly joined?:
+    | { readonly dir: string; readonly identity: StoredIdentity; readonly backup?: WorkerSettings['backup'] }
+    | undefined;
 }

@@ -22,7 +22,7 @@ export function storeStatusOf(
   return {
     name,
     address: (namesakes.find((peer) => peer.id === id) ?? namesakes[0])?.address ?? '',
-    ...(peers.some((peer) => peer.id === id && peer.isWaiting) && { isWaiting: true }),
+    ...(peers.some((peer) => peer.id === id && peer.isStandby) && { isStandby: true }),
     shards,
     peers: withoutWaiting(peers).map(peerStatusOf),
     version: version ?? { current: 0, available: 0, blockedBy: [] },
@@ -35,7 +35,7 @@ export function storeStatusOf(
 
 /** Returns the processes that the status shows as peers (rule W8). */
 export function withoutWaiting(peers: readonly PeerInfo[]): PeerInfo[] {
-  return peers.filter(({ isWaiting }) => !isWaiting);
+  return peers.filter(({ isStandby }) => !isStandby);
 }
 
 /** Returns the public fields of a process. */

@@ -82,7 +82,7 @@ export interface Network {
   readonly awaitsListing?: boolean;
   /** Whether this process has just started, and may be about to meet a copy of its directory (rule I6). */
   readonly isCheckingForClones?: boolean;
-  /** Whether any process of the cluster has ever read a change feed (rule S6). */
+  /** Whether any process of the cluster has recently had a change feed (rule S6). */
   readonly hasFeeds?: boolean;
   /** The committed members of shard 0, which the other shards follow (rule C7). Undefined if unknown. */
   readonly members: Configuration | undefined;

@@ -5,7 +5,7 @@ import type { Limits } from '../raft/types.js';
 import type { NativeGroupTime } from './addon.js';
 
 /** What does not change while a shard is open. */
-export interface NativeLogOptions extends Omit<Limits, 'replayBytesMax' | 'readsMax'> {
+export interface NativeLogOptions extends Omit<Limits, 'replayBytesMax' | 'joinReplayBytesMin' | 'readsMax'> {
   readonly shard: number;
   /** The state machine. Without one, entries may contain any bytes, and the host finishes each of them. */
   readonly replica?: number;

@@ -8,6 +8,7 @@ export const LIMITS: Limits = {
   inflightMessagesMax: 256,
   uncommittedBytesMax: 64 * 1024 * 1024,
   replayBytesMax: 1024 * 1024,
+  joinReplayBytesMin: 1024 * 1024,
   readsMax: 65_536,
 };
 

@@ -254,6 +254,8 @@ export interface Limits {
   readonly uncommittedBytesMax: number;
   /** G9: bytes of committed entries that wait to be applied. Above this limit, a follower *replays*. */
   readonly replayBytesMax: number;
+  /** S6: a new process always replays entries up to this size, for all shards together, instead of loading a snapshot. */
+  readonly joinReplayBytesMin: number;
   /** Read barriers that wait on one peer, for itself and for others. */
   readonly readsMax: number;
 }

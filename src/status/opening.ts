@@ -19,7 +19,7 @@ export interface PeerInfo extends PeerStatus {
   /** Set for a running process that belongs to no cluster yet, and so has no data. */
   readonly isEmpty?: true;
   /** Set for a process that waits for the lock of a directory. The status lists it among the `processes` of a peer (rule W8). */
-  readonly isWaiting?: true;
+  readonly isStandby?: true;
 }
 
 /** What a process knows while it opens. */

@@ -16,7 +16,7 @@ export interface StoreStatus {
    * Set while another process has the lock of the directory, and so is this peer for the cluster. `shards` then describes the
    * copy in this process, which is always a follower.
    */
-  readonly isWaiting?: true;
+  readonly isStandby?: true;
   /** All shards, ordered by number. Empty early in `open()`. */
   readonly shards: readonly ShardStatus[];
   /** All members and the connected replicas. The processes that share a directory are one peer. */

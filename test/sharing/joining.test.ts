@@ -1,6 +1,7 @@
 /** What it costs a new process to get the data (rule S6). */
 import { open, type Store } from 'holdfast';
 import { expect, test, vi } from 'vitest';
+import { Identity } from '../../dist/log/identity.js';
 import { TestCluster } from '../support/cluster.js';
 import type { PeerProcess } from '../support/processes.js';
 import { firstShard, SOON, Workers } from './workers.js';
@@ -73,4 +74,15 @@ test('a consumer of changes continues at its position in a new process, also aft
   await workers.end(first, 'close');
   await write(await workers.start(), 1);
   expect(await nextChange(position)).toMatchObject({ key: 'k0' });
+});
+
+test('a feed that was read two days ago no longer makes a new process replay the log', async () => {
+  await using workers = new Workers();
+  await (await open({ dir: workers.dir })).close();
+  const identity = Identity.open(workers.dir, { name: 'main' });
+  identity.setFeedReadAt(Date.now() - 48 * 3_600_000);
+  identity.close(true);
+  await write(await workers.start(), 1);
+  await using store = await open({ dir: workers.dir });
+  expect(await replayedBytes(store)).toBeLessThan(VALUE_BYTES);
 });

@@ -51,6 +51,23 @@ test('a process takes over, opens its port, writes a snapshot and closes without
   expect(await (await start()).ask('call', 'GET', 'k')).toBe('v');
 });
 
+test('a process takes over and uploads to the archive without its package', async () => {
+  using archive = temporaryDirectory();
+  const { root, start } = installation({ backup: { to: archive.path } });
+  const [first, second] = [await start(), await start()];
+  await first.ask('call', 'SET', 'k', 'old');
+  await vi.waitFor(async () => expect(await first.ask('status')).toHaveProperty('backup.ageMs'), SOON);
+  renameSync(root, `${root}-removed`);
+  await first.ask('close');
+  await second.ask('call', 'SET', 'k', 'new');
+  await second.ask('close');
+
+  renameSync(`${root}-removed`, root);
+  const restored = await start({ dir: join(root, 'restored') });
+  expect(await restored.ask('call', 'GET', 'k')).toBe('new');
+  await restored.kill();
+});
+
 test('errors name the file that the disk thread could not load, and the take-over follows when it is back', async () => {
   const { root, start } = installation();
   const file = 'dist/log/disk-worker.js';

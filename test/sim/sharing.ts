@@ -35,7 +35,7 @@ export function sharing(
   return {
     peers: random.pick([1, 1, 3, 3, 3]),
     shards: random.pick([1, 1, 2]),
-    limits: {},
+    limits: random.chance(0.5) ? { joinReplayBytesMin: 200 } : {},
     clients: 1,
     thinkMs: random.pick([5, 20]),
     snapshotLogBytes: random.pick([1_500, 5_000, 1e9]),

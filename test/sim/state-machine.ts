@@ -53,6 +53,11 @@ export class VirtualStateMachine extends SpreadMachine {
     this.#options = options;
   }
 
+  /** The real size does not follow from the seed. With 0, the limit of the swarm alone decides rule S6. */
+  override get memoryBytes(): number {
+    return 0;
+  }
+
   override awaitEntry(onEnd: () => void): void {
     if (!this.#options.execute(onEnd)) onEnd();
   }

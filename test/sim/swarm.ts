@@ -165,13 +165,15 @@ function weights(random: Random): Record<FaultKind, number> {
 
 function limits(random: Random): Partial<Limits> {
   if (random.chance(0.5)) return {};
-  return {
+  const drawn = {
     appendBytesMax: random.pick([64, 1_000, 10_000]),
     inflightBytesMax: random.pick([200, 5_000, 50_000]),
     inflightMessagesMax: random.pick([1, 2, 8, 64]),
     uncommittedBytesMax: random.pick([1_000, 20_000]),
     readsMax: random.pick([3, 100]),
   };
+  // S6: a new process gets a snapshot as soon as the log needs more than one frame.
+  return { ...drawn, joinReplayBytesMin: drawn.appendBytesMax };
 }
 
 function timers(random: Random): Timers {

@@ -131,7 +131,7 @@ export class Peer {
     const setup = this.#newSetup(true);
     const failure = await this.worker.callWith(portsOf(setup), 'takeOver', setup);
     if (failure !== undefined) {
-      const cause = await this.threads.withDiskCause(failure);
+      const cause = await this.threads.closeDiskAfter(failure);
       this.worker.tell('declined', cause.message);
       this.#restartDisk();
       return cause;
@@ -304,10 +304,11 @@ export class Peer {
 
   /** Returns what the worker needs to follow `member`, which another process of the directory runs, as a replica. */
   #asReplicaOf(member: StoredIdentity): Pick<WorkerSetup, 'settings' | 'joined'> {
-    const settings = replicaSettingsOf(workerSettingsOf(this.#options), member);
+    const own = workerSettingsOf(this.#options);
+    const settings = replicaSettingsOf(own, member);
     this.#replicaName = settings.self.name;
     this.#event({ event: 'directory', hasLock: false });
-    return { settings, joined: { dir: this.#options.dir ?? '', identity: member } };
+    return { settings, joined: { dir: this.#options.dir ?? '', identity: member, backup: own.backup } };
   }
 
   #directoryUser(): DirectoryUser {

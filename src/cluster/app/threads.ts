@@ -60,7 +60,7 @@ export class Threads {
     this.#link.connect(worker, (notice) => {
       if (notice.type === 'stopped') this.#stopped.resolve();
       else if (notice.type === 'fault' && notice.failure.message.includes(DISK_THREAD_ENDED))
-        void this.withDiskCause(notice.failure).then((failure) => onNotice({ ...notice, failure }));
+        void this.closeDiskAfter(notice.failure).then((failure) => onNotice({ ...notice, failure }));
       else onNotice(notice);
     });
     worker.on('error', (cause: Error) => fault(`a worker failed: ${cause.message}`));
@@ -72,7 +72,7 @@ export class Threads {
   }
 
   /** Closes the disk thread. If it has failed, returns its error instead of `failure`, which is only the consequence. */
-  async withDiskCause(failure: Failure): Promise<Failure> {
+  async closeDiskAfter(failure: Failure): Promise<Failure> {
     const { disk } = this;
     await disk?.close();
     const { code, message } = disk?.failure ?? failure;

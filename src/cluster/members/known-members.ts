@@ -11,7 +11,7 @@ import type { PeerList } from '../discovery/peer-list.js';
 import type { PeerInfo } from '../protocol.js';
 
 /** A running process, and whether it belongs to no cluster yet. */
-export type KnownProcess = Member & Pick<PeerInfo, 'isEmpty' | 'isReplica' | 'isWaiting' | 'processes'>;
+export type KnownProcess = Member & Pick<PeerInfo, 'isEmpty' | 'isReplica' | 'isStandby' | 'processes'>;
 
 /** The sources of the members, from the options to the log. */
 export class KnownMembers {

@@ -45,8 +45,8 @@ export interface Report extends SpreadReport {
   readonly backup?: BackupReport | undefined;
   /** See {@link Roster.processes}. */
   readonly processes?: ConnectedPeer['processes'];
-  /** See {@link Reports.hasFeeds}. */
-  readonly hasFeeds?: boolean;
+  /** See {@link Reports.feedReadAtMs}. */
+  readonly feedReadAtMs?: number | undefined;
 }
 
 /** What {@link Reports} needs of the shards and the application. */
@@ -57,8 +57,8 @@ export interface ReportsOwner {
   reported(shards: readonly ShardReport[]): void;
   backups(): Pick<Backups, 'rollCall' | 'report' | 'heard'>;
   emit(event: HostEvent): void;
-  /** Returns {@link Reports.hasFeeds}, and stores it. `isReported`: whether another process has reported a feed. */
-  noteFeeds?(isReported: boolean): boolean;
+  /** Merges a `reported` time with what this process knows, and returns {@link Reports.feedReadAtMs}. */
+  noteFeeds(reported?: number): number | undefined;
 }
 
 /** The parts of a process that a report is made from, and that learn from the reports of others. */
@@ -81,8 +81,8 @@ export class Reports {
   protected readonly deps: ReportsDeps;
   /** What all connected processes have received. Undefined if the next report must be complete. */
   #sentState: string | undefined;
-  /** Rule S6: whether any process of the cluster has ever read a change feed. Each process passes this on. */
-  hasFeeds = false;
+  /** Rule S6: when a process of the cluster last had a change feed, if that is recent. Each process passes this on. */
+  feedReadAtMs: number | undefined;
 
   constructor(deps: ReportsDeps) {
     this.deps = deps;
@@ -102,9 +102,9 @@ export class Reports {
   send(statuses = this.deps.owner.status()): void {
     const { self, network, connected, owner, membership, known, service, placement, roster } = this.deps;
     const shards = statuses.filter(({ role }) => role === 'leader').map(shardReportOf);
-    this.hasFeeds = owner.noteFeeds?.(this.hasFeeds) ?? false;
+    this.feedReadAtMs = owner.noteFeeds();
     const own = {
-      hasFeeds: this.hasFeeds,
+      feedReadAtMs: this.feedReadAtMs,
       processes: roster.processes,
       reach: placement.reach,
       ...this.ownFields(),
@@ -183,7 +183,7 @@ export class Reports {
     // A process can ignore the members in a report until it belongs to the cluster, so the next report repeats them.
     if (before !== clusterId) this.#sentState = undefined;
     if (!membership.sharesCluster(from)) return;
-    this.hasFeeds ||= report.hasFeeds === true;
+    if (report.feedReadAtMs !== undefined) this.feedReadAtMs = owner.noteFeeds(report.feedReadAtMs);
     service.reports.add(shards);
     owner.reported(shards);
     membership.admit();

@@ -12,7 +12,7 @@ export interface RosterDeps {
   readonly self: () => Member;
   readonly isReplica: boolean;
   /** Whether another process has the lock of the directory. */
-  readonly isWaiting: boolean;
+  readonly isStandby: boolean;
   readonly connected: Network['connected'];
   readonly membership: Pick<Membership, 'clusterId' | 'helloOf'>;
   readonly known: KnownMembers;
@@ -41,19 +41,19 @@ export class Roster {
   }
 
   list(): PeerInfo[] {
-    const { self, isReplica, isWaiting, connected, membership, known, errorOf } = this.#deps;
+    const { self, isReplica, isStandby, connected, membership, known, errorOf } = this.#deps;
     const others = [...connected.values()].map((peer) =>
       marked(memberOf(peer), {
         clusterId: membership.helloOf(peer.id)?.clusterId,
         isReplica: peer.role === 'replica',
-        isWaiting: peer.waiting !== undefined,
+        isStandby: peer.waiting !== undefined,
         processes: peer.processes,
       }),
     );
     const own = marked(self(), {
       clusterId: membership.clusterId,
       isReplica,
-      isWaiting,
+      isStandby,
       processes: this.processes,
     });
     return this.respPorts.addTo(known.describe([own, ...others], errorOf));
@@ -68,16 +68,16 @@ export class Roster {
   }
 }
 
-interface Marks extends Pick<RosterDeps, 'isReplica' | 'isWaiting'>, Pick<PeerInfo, 'processes'> {
+interface Marks extends Pick<RosterDeps, 'isReplica' | 'isStandby'>, Pick<PeerInfo, 'processes'> {
   readonly clusterId: string | undefined;
 }
 
-function marked(member: Member, { clusterId, isReplica, isWaiting, processes }: Marks): KnownProcess {
+function marked(member: Member, { clusterId, isReplica, isStandby, processes }: Marks): KnownProcess {
   return {
     ...member,
     ...(clusterId === zeroId && { isEmpty: true }),
     ...(isReplica && { isReplica }),
-    ...(isWaiting && { isWaiting }),
+    ...(isStandby && { isStandby }),
     ...(processes && { processes }),
   };
 }

@@ -1,13 +1,11 @@
 /** How `holdfast status --dir` reaches the process that has the lock of a directory, without joining its store. */
-import { statSync } from 'node:fs';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { sleep } from '../../base/timers.js';
 import { HoldfastError } from '../../errors.js';
-import { lockPath } from '../../log/directory-lock.js';
+import { checkDataDirectory } from '../../files/ownership.js';
 import { readFounding } from '../../log/identity.js';
 import { native } from '../../native/addon.js';
 import { connectLocal, type StatusClient } from '../../net/status-client.js';
-import { userId } from '../../platform/files.js';
 import { checkSocketPath, socketOf } from './directory-socket.js';
 import { Presence } from './presence.js';
 
@@ -17,7 +15,7 @@ const RETRY_MS = 50;
  * Connects to the socket of `dir`. A store opens that socket only when it finds the file of another process (rule W2), so
  * this process has such a file until it is connected.
  *
- * @throws HoldfastError `NOT_FOUND` without a store. `NOT_SUPPORTED` with `copies`. `NOT_ALLOWED` for another user. `IO`.
+ * @throws HoldfastError `NOT_FOUND` without a store. `NOT_SUPPORTED` with `copies`. `IO`, also for another user.
  */
 export async function connectToDirectory(dir: string, timeoutMs: number): Promise<StatusClient> {
   checkVisit(dir);
@@ -50,10 +48,5 @@ function checkVisit(dir: string): void {
     throw new HoldfastError('NOT_SUPPORTED', `the store in ${dir} has the option copies: use --peer`);
   checkSocketPath(dir);
   // With `sudo`, the folder `processes` would belong to root, and the next worker of the application could not enter it.
-  const owner = statSync(lockPath(dir), { throwIfNoEntry: false })?.uid;
-  if (owner !== undefined && owner !== (userId() ?? owner))
-    throw new HoldfastError(
-      'NOT_ALLOWED',
-      `the store in ${dir} belongs to user ${owner}: run this as that user`,
-    );
+  checkDataDirectory(dir);
 }

@@ -326,8 +326,12 @@ export class Snapshots {
     const indexMin = this.oldestIndexFor(outgoing.to);
     // A peer without a directory compacts its log without a file, so it takes the snapshot only now.
     if (!store.isDurable) return this.#streams.open(outgoing, indexMin);
-    // S6: if a newer snapshot fails, for example on a full disk, the follower can still use the previous one.
-    if (log.mark.index > 0 && logExceedsData(this.#deps, log.mark.index)) await this.#take().catch(() => {});
+    if (log.mark.index > 0 && logExceedsData(this.#deps, log.mark.index)) {
+      // S6: if a newer snapshot fails, for example on a full disk, the follower can still use the previous one.
+      const refreshed = this.#take().then(() => {});
+      this.runReporting(refreshed);
+      await refreshed.catch(() => {});
+    }
     let path = log.mark.index >= indexMin ? store.pathOf(log.mark) : undefined;
     while (path === undefined) path = await this.#take();
     return openFileSource(store.io, path, log.mark);

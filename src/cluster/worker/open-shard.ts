@@ -117,7 +117,7 @@ function withHost(deps: ShardDeps, host: ShardHost, store: SnapshotStore, own: H
     clock: platform.clock,
     isOutdated: (mark) => versions.hasRisenSince(mark.index),
     hasFeeds: () => deps.network.hasFeeds === true,
-    replayBytesMin: (platform.raft.limits.replayBytesMax ?? LIMITS.replayBytesMax) / founding.shards,
+    replayBytesMin: (platform.raft.limits.joinReplayBytesMin ?? LIMITS.joinReplayBytesMin) / founding.shards,
     archivedIndex: () => deps.backups.uploads?.neededAfter(shard),
     failed: (failure) => post({ type: 'event', event: { event: 'snapshotFailed', shard, ...failure } }),
   } satisfies SnapshotsDeps;

@@ -137,7 +137,7 @@ export class Sockets implements Network {
       ...parts,
       self: () => this.#self,
       isReplica: setup.settings.role === 'replica',
-      isWaiting: setup.joined !== undefined,
+      isStandby: setup.joined !== undefined,
       errorOf: (name) => this.#link?.lastErrors().get(name),
       onChange: (peers) => owner.peers(peers),
     });
@@ -227,7 +227,7 @@ export class Sockets implements Network {
   }
 
   get hasFeeds(): boolean {
-    return this.#reports.hasFeeds;
+    return this.#reports.feedReadAtMs !== undefined;
   }
 
   get awaitsListing(): boolean {

@@ -5,6 +5,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
+import { closePreloadedArchive, preloadArchive } from '../../archive/thread.js';
 import { digestOf } from '../../base/digest.js';
 import { queueMicrotask } from '../../base/timers.js';
 import { type Deferred, deferred } from '../../base/wait.js';
@@ -37,6 +38,7 @@ import type {
 } from '../protocol.js';
 import type { Platform } from '../shard/platform.js';
 import { closePorts, type Prepared, prepareTakeOver } from '../sharing/preparation.js';
+import { lastFeedRead } from '../snapshot/feed-use.js';
 import { spreadLayout } from '../spread/worker/spread-worker.js';
 import type { ConnectedPeer } from '../transport.js';
 import { syncsFirst } from './shard-status.js';
@@ -104,8 +106,10 @@ let hasEnded = false;
 let founded: Founded | undefined;
 let peers: readonly PeerInfo[] = [];
 let optionDifferences: readonly string[] = [];
-/** Rule S6. It outlasts the connections, which a take-over replaces. */
-let hasFeeds = false;
+/** Rule S6: when a process of the cluster last had a change feed. It is kept here because a take-over replaces the network. */
+let feedReadAtMs: number | undefined;
+/** W3: resolves when a process that waits for the lock has loaded the code for its uploads. */
+let archiveLoaded: Promise<void> | undefined;
 let { worker, network } = start();
 const stopListening = listenForWakeUps(
   () => worker.driver.logs.listen(),
@@ -126,7 +130,7 @@ const calls: WorkerCalls = {
   setTls: (tls) => network.setTls(tls),
   setResp: (resp) => network.setResp(resp),
   caughtUp: () => identity?.caughtUp(),
-  joined: () => joined(lifeCycle),
+  joined: async () => void (await Promise.all([joined(lifeCycle), archiveLoaded])),
   takeOver,
   handOver,
   setOptionDifferences: (differences) => {
@@ -268,6 +272,7 @@ async function continueAs(next: WorkerSetup, prepared: Prepared | undefined): Pr
 /** The thread ends when no port or timer is left. */
 async function stop(): Promise<void> {
   hasEnded = true;
+  closePreloadedArchive();
   const isClean = await worker.stop();
   await network.close();
   await servedTime?.close();
@@ -325,6 +330,7 @@ function start(previous?: Suspended): { worker: ShardWorker; network: Sockets; b
   };
   const network: Sockets = new Sockets(setup, known, socketsOwner(recover));
   const worker = new ShardWorker(setup, network, post, onFault, previous?.platform ?? layout.platform);
+  if (setup.joined?.backup !== undefined) archiveLoaded = preloadArchive(setup.joined.backup);
   const started = (founding: FoundingRecord): Promise<void> => {
     checkTimers(founding, settings.givenTimers);
     founded = { type: 'founded', founding, self: id, restarted, isSameBoot, incomplete };
@@ -425,13 +431,11 @@ function socketsOwner(recover: SocketsOwner['recover']): SocketsOwner {
   };
 }
 
-function noteFeeds(isReported: boolean): boolean {
-  hasFeeds ||=
-    isReported ||
-    identity?.hasFeeds === true ||
-    setup.shards.some(({ keyspace }) => native.hasChangeReaders(keyspace));
-  if (hasFeeds) identity?.noteFeeds();
-  return hasFeeds;
+function noteFeeds(reported?: number): number | undefined {
+  const hasReaders = setup.shards.some(({ keyspace }) => native.hasChangeReaders(keyspace));
+  feedReadAtMs = lastFeedRead([feedReadAtMs, reported, identity?.feedReadAtMs], hasReaders, native.wallMs());
+  if (feedReadAtMs !== undefined) identity?.setFeedReadAt(feedReadAtMs);
+  return feedReadAtMs;
 }
 
 function storeConfiguration(configuration: Configuration): void {

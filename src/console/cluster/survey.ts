@@ -74,7 +74,7 @@ export class Survey {
 
   /** The metrics of the process that has the lock of the directory, if that is another one. It speaks for this peer (rule W8). */
   get holder(): StoreMetrics | undefined {
-    return this.metrics?.otherProcesses?.find(({ cluster }) => cluster?.shards.length && !cluster.isWaiting);
+    return this.metrics?.otherProcesses?.find(({ cluster }) => cluster?.shards.length && !cluster.isStandby);
   }
 
   /** The peers as this one sees them. A frozen process counts as down, although its connections are still open. */

@@ -14,7 +14,7 @@ export function connectedNames({ peers }: StoreStatus): string[] {
 export function followersWith(indexes: readonly number[], status: StoreStatus): number {
   const counts = status.shards.map(({ shard, leader = status.name, followers, applied }) => {
     const indexOf = (name: string) =>
-      name === status.name && !status.isWaiting ? applied : (followers?.[name] ?? -1);
+      name === status.name && !status.isStandby ? applied : (followers?.[name] ?? -1);
     return connectedNames(status).filter((name) => name !== leader && indexOf(name) >= (indexes[shard] ?? 0))
       .length;
   });

@@ -206,6 +206,7 @@ export class ListedProcess {
       down: ({ id }) => process.worker.down(id),
       refused: () => {},
       backups: () => process.worker.backups,
+      noteFeeds: () => undefined,
       peers: (peers) =>
         process.after(0, 'io', () => {
           this.#peers = peers;
