@@ -5,16 +5,7 @@
  * log, the log can refer to a snapshot that was written after the copy had listed the directory, and older files can have been
  * removed before the copy reached them. So the result is the newest intact snapshot, and the entries that follow it without a gap.
  */
-import {
-  closeSync,
-  copyFileSync,
-  existsSync,
-  fsyncSync,
-  linkSync,
-  openSync,
-  readdirSync,
-  statSync,
-} from 'node:fs';
+import { closeSync, existsSync, linkSync, openSync, readdirSync, readSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import type { Entry, HardState, SnapshotMark } from '../raft/types.js';
 import type { LogLocation } from './disk-protocol.js';
@@ -25,6 +16,7 @@ import {
   realDisk,
   syncDirectory,
   unlessCorrupt,
+  writeAll,
 } from './durable-file.js';
 import { blockVersion, encodeBlock, encodeRecords, findBlock, visitRecords } from './log-records.js';
 import {
@@ -62,6 +54,7 @@ interface Run {
   end: LogPosition;
 }
 
+const COPY_BYTES = 1024 * 1024;
 const NO_SNAPSHOT: SnapshotMark = { index: 0, term: 0 };
 
 /**
@@ -214,13 +207,21 @@ function keepFiles(dir: string, keptIn: string): void {
   syncDirectory(keptIn);
 }
 
+/** Copies in pieces, because a snapshot can be too large for one buffer. */
 function copyDurably(from: string, to: string): void {
-  copyFileSync(from, to);
-  const fd = openSync(to, 'r+');
+  const piece = Buffer.allocUnsafe(COPY_BYTES);
+  const source = openSync(from, 'r');
+  let target: number | undefined;
   try {
-    fsyncSync(fd);
+    target = realDisk.create(to);
+    for (let at = 0, bytes = 1; bytes > 0; at += bytes) {
+      bytes = readSync(source, piece, 0, piece.length, at);
+      writeAll(realDisk, target, [piece.subarray(0, bytes)], at);
+    }
+    realDisk.datasync(target);
   } finally {
-    closeSync(fd);
+    closeSync(source);
+    if (target !== undefined) closeSync(target);
   }
 }
 

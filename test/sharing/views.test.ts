@@ -3,7 +3,7 @@ import { createServer } from 'node:net';
 import { formatPrometheus, open, type StoreStatus } from 'holdfast';
 import { serveConsole } from 'holdfast/console';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { SharedPort } from '../../src/console/shared-port.js';
+import { SharedPort } from '../../dist/console/shared-port.js';
 import { run } from '../cli/run-cli.js';
 import { Client, consoleOf } from '../console/support.js';
 import { freeAddress } from '../support/cluster.js';

@@ -33,7 +33,7 @@ export function spreadFlavours({ brisk, only, lifeCycles, anyFaults }: Parts) {
         membersMax: random.pick([4, 5]),
       },
       timers: TIMERS,
-      limits: {},
+      limits: random.chance(0.5) ? { joinReplayBytesMin: 200 } : {},
       peers: random.pick([3, 4]),
       shards: random.pick([3, 5]),
       snapshotLogBytes: random.pick([3_000, 10_000, 1e9]),

@@ -108,9 +108,8 @@ let peers: readonly PeerInfo[] = [];
 let optionDifferences: readonly string[] = [];
 /** Rule S6: when a process of the cluster last had a change feed. It is kept here because a take-over replaces the network. */
 let feedReadAtMs: number | undefined;
-/** W3: resolves when a process that waits for the lock has loaded the code for its uploads. */
-let archiveLoaded: Promise<void> | undefined;
 let { worker, network } = start();
+const archiveLoaded = prepareUploads();
 const stopListening = listenForWakeUps(
   () => worker.driver.logs.listen(),
   () => worker.driver.wake(),
@@ -259,6 +258,7 @@ async function continueAs(next: WorkerSetup, prepared: Prepared | undefined): Pr
       const kept = previous.kept.map((shard, at) => ({ ...shard, opened: prepared?.logs[at] }));
       const run = start({ ...previous, kept });
       ({ worker, network } = run);
+      void prepareUploads();
       await run.begun;
     }
   } catch (error) {
@@ -330,7 +330,6 @@ function start(previous?: Suspended): { worker: ShardWorker; network: Sockets; b
   };
   const network: Sockets = new Sockets(setup, known, socketsOwner(recover));
   const worker = new ShardWorker(setup, network, post, onFault, previous?.platform ?? layout.platform);
-  if (setup.joined?.backup !== undefined) archiveLoaded = preloadArchive(setup.joined.backup);
   const started = (founding: FoundingRecord): Promise<void> => {
     checkTimers(founding, settings.givenTimers);
     founded = { type: 'founded', founding, self: id, restarted, isSameBoot, incomplete };
@@ -429,6 +428,11 @@ function socketsOwner(recover: SocketsOwner['recover']): SocketsOwner {
     emit: (event) => post({ type: 'event', event }),
     failed: (error) => worker.fault(failureOf(error)),
   };
+}
+
+/** W3: a process that waits for the lock loads the code for its uploads. The run as a replica must have started before. */
+async function prepareUploads(): Promise<void> {
+  if (setup.joined?.backup !== undefined) await preloadArchive(setup.joined.backup);
 }
 
 function noteFeeds(reported?: number): number | undefined {
