@@ -130,7 +130,8 @@ export interface StoreEvents {
   directoryFailed: [{ readonly code: string; readonly message: string }];
   /**
    * Processes that share a directory differ in `options` that describe the store, such as `backup`, `maxMemory` or `resp`. Those
-   * of the process with the lock apply. Emitted in both processes, and when the lock passes to a process that drops an option.
+   * of the process with the lock apply. Emitted in both processes, and when the lock passes to a process with other values.
+   * Also emitted by a restart that drops an option, or whose new value can lose data.
    * Without a listener and without `logger`, the process gets a warning with the code `HOLDFAST_OPTIONS_DIFFER`.
    */
   optionsDiffer: [{ readonly options: readonly string[]; readonly message: string }];

@@ -4,7 +4,16 @@
  * the owner of the directory could use one to make root write anywhere.
  */
 import { randomUUID } from 'node:crypto';
-import { closeSync, fstatSync, lstatSync, readdirSync, rmSync, type Stats, statSync } from 'node:fs';
+import {
+  closeSync,
+  existsSync,
+  fstatSync,
+  lstatSync,
+  readdirSync,
+  rmSync,
+  type Stats,
+  statSync,
+} from 'node:fs';
 import { lstat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { codeOf } from '../base/kinds.js';
@@ -15,8 +24,8 @@ import { openPrivateSync } from './private-files.js';
 const ROOT = 0;
 /** How a file fails while it is being deleted: `EPERM` on Windows, `ESTALE` on NFS. */
 const DELETED_CODES: ReadonlySet<unknown> = new Set(['ENOENT', 'EPERM', 'ESTALE']);
-/** What every start of a store opens. `dir` and its other entries may belong to anyone, as with a bind mount. */
-const STORE_ENTRY = /^(lock|identity|served|processes|shard-\d+)$/;
+/** What every start of a store opens. The other entries of `dir` may belong to anyone, as with a bind mount. */
+const STORE_ENTRY = /^(lock|identity|store-options|served|processes|shard-\d+)$/;
 
 /**
  * Whether the user `writer` may add private files next to a file of the user `owner`. Root can open any file, so its files
@@ -41,13 +50,16 @@ export function linkText(path: string): string {
  * Checks that this process may use the data directory `dir`, which need not exist and may itself be a link. Every program
  * that writes to a data directory calls this first.
  *
- * @throws HoldfastError `IO` if a file of the store is a symbolic link or belongs to another user.
+ * @throws HoldfastError `IO` if a file of the store is a symbolic link or belongs to another user, or if root enters the
+ * private directory of another user.
  */
 export function checkDataDirectory(dir: string): void {
   try {
     const found = statSync(dir, { throwIfNoEntry: false });
     if (!found?.isDirectory()) return;
     const writer = new Writer(dir);
+    // A bind mount also belongs to another user, but only a directory that was made for a service is private.
+    if (userId() === ROOT && (found.mode & 0o077) === 0) writer.check(dir, found);
     for (const name of readdirSync(dir)) if (STORE_ENTRY.test(name)) checkTree(join(dir, name), writer);
   } catch (error) {
     throw error instanceof HoldfastError ? error : accessError(dir, error);
@@ -66,12 +78,39 @@ function checkTree(path: string, writer: Writer): void {
   }
 }
 
-/** A store that root has created is the usual reason for `EACCES`. */
-function accessError(dir: string, cause: unknown): HoldfastError {
+/** Creates the error for a failed access to `dir` or a file in it. A store that root has created is the usual reason for `EACCES`. */
+export function accessError(dir: string, cause: unknown): HoldfastError {
   const error = ioError(cause, dir);
   if (codeOf(cause) !== 'EACCES') return error;
-  const remedy = `Run this process as the owner of ${dir}, or give it to user ${userId()} with chown -R`;
+  const { path = dir } = cause as NodeJS.ErrnoException;
+  const [owner, user] = [ownerOf(path), userId()];
+  const chown = `sudo chown -R ${user} '${dir}'`;
+  const remedy =
+    owner === undefined || owner === user
+      ? `Check the permissions of ${dir} and its parents, or run ${chown}`
+      : `${path} belongs to ${owner === ROOT ? 'root' : `user ${owner}`}. Run this process as that user, or give the store to user ${user}: ${chown}`;
   return new HoldfastError('IO', `${error.message}. ${remedy}`, { cause });
+}
+
+function ownerOf(path: string): number | undefined {
+  try {
+    return statSync(path).uid;
+  } catch {
+    return undefined;
+  }
+}
+
+/**
+ * Warns if root, which has just locked `dir`, is about to create a store in the directory of another user. That is normal for a
+ * bind mount in a container, and a mistake after `sudo`. The lock file shows which owner the file system gives to new files.
+ */
+export function warnIfRootCreatesStore(dir: string): void {
+  if (userId() !== ROOT || existsSync(join(dir, 'shard-0'))) return;
+  const owner = ownerOf(dir) ?? ROOT;
+  if (owner === ROOT || ownerOf(join(dir, 'lock')) !== ROOT) return;
+  const problem = `root is creating a store in ${dir}, which belongs to user ${owner}, who will not be able to open it`;
+  const remedy = `If that user runs the store, close it and run chown -R ${owner} '${dir}'`;
+  process.emitWarning(`${problem}. ${remedy}`, { code: 'HOLDFAST_ROOT_STORE' });
 }
 
 /**

@@ -5,6 +5,7 @@ import { threadId } from 'node:worker_threads';
 import { codeOf } from '../base/kinds.js';
 import { describeErrno } from '../base/system-error.js';
 import { HoldfastError } from '../errors.js';
+import { accessError } from '../files/ownership.js';
 import { openPrivateSync, readPrivateSync } from '../files/private-files.js';
 import { native } from '../native/addon.js';
 import { isLockTaken, lockUnlessTaken } from '../native/file-lock.js';
@@ -45,11 +46,11 @@ export class DirectoryLock {
   #file: OpenFile;
   #state: 'open' | 'held' | 'released' = 'open';
   readonly #messages = new Map<Topic, string>();
-  /** The options that the previous holder has left in the lock file, however long ago it has stopped (rule I7). */
+  /** The options that the previous holder has left in the lock file (rule I7). */
   previousOptions: string | undefined;
 
   private constructor(dir: string) {
-    this.#directory = openFile(dir, () => openSync(dir, 'r'));
+    this.#directory = openFile(dir, dir, () => openSync(dir, 'r'));
     try {
       this.#file = openLockFile(dir);
     } catch (error) {
@@ -143,6 +144,7 @@ export class DirectoryLock {
 
   /** Sets or removes a line of text, which the other processes can read whenever this one has the lock. */
   setMessage(topic: Topic, text: string | undefined): void {
+    if (text === this.#messages.get(topic)) return;
     if (text === undefined) this.#messages.delete(topic);
     else this.#messages.set(topic, text);
     if (this.isHeld) this.#writeNote();
@@ -247,14 +249,14 @@ export function hideFromGit(dir: string): void {
 
 function openLockFile(dir: string): OpenFile {
   const path = lockPath(dir);
-  return openFile(path, () => openPrivateSync(path, OPEN_OR_CREATE));
+  return openFile(dir, path, () => openPrivateSync(path, OPEN_OR_CREATE));
 }
 
-function openFile(path: string, open: () => number): OpenFile {
+function openFile(dir: string, path: string, open: () => number): OpenFile {
   try {
     return { path, fd: open() };
   } catch (error) {
-    throw fileError('open', path, error);
+    throw codeOf(error) === 'EACCES' ? accessError(dir, error) : fileError('open', path, error);
   }
 }
 

@@ -34,7 +34,7 @@ import {
 import { type CheckedRespOptions, checkResp, type RespOptions } from './resp.js';
 import { type Checked, checkValues, isSet, refusedNames } from './rows.js';
 import { expandStatefulSet, type StatefulSetOptions } from './stateful-set.js';
-import { type StoreOptions, storeOptionsOf } from './store-options.js';
+import { type StoreOptions, type StoreSecrets, storeOptionsOf, storeSecretsOf } from './store-options.js';
 import { DEFAULT_NAME, OPTIONS, OPTIONS_EXAMPLE } from './table.js';
 import type { TimerOptions } from './timer-rows.js';
 import { type ClientTlsOptions, checkPeerTls, type PeerTlsOptions } from './tls.js';
@@ -269,6 +269,7 @@ export interface CheckedOptions extends Omit<Values, 'name' | 'peers' | 'statefu
   readonly resp: CheckedRespOptions | undefined;
   /** With `dir`: what the processes of the directory compare. */
   readonly storeOptions: StoreOptions;
+  readonly storeSecrets: StoreSecrets;
 }
 
 /** The options that the shard worker receives. */
@@ -279,8 +280,20 @@ export type WorkerSettings = ReturnType<typeof workerSettingsOf>;
  * to the application's thread, and secrets. `secret` and the certificates are fields of `WorkerSetup`.
  */
 export function workerSettingsOf(options: CheckedOptions) {
-  const { signal, on, logger, health, tls, secret, resp, clock, listPeers, storeOptions, ...settings } =
-    options;
+  const {
+    signal,
+    on,
+    logger,
+    health,
+    tls,
+    secret,
+    resp,
+    clock,
+    listPeers,
+    storeOptions,
+    storeSecrets,
+    ...settings
+  } = options;
   return settings;
 }
 
@@ -334,6 +347,7 @@ export function checkOpenOptions(given: OpenOptions): CheckedOptions {
       values.copies === undefined ? undefined : (values.hold ?? []).map((tag) => native.slotOf(tag)),
     resp: values.resp && checkResp(values.resp, options.resp ?? {}, surroundings),
     storeOptions: values.dir === undefined ? {} : storeOptionsOf(checked),
+    storeSecrets: values.dir === undefined ? {} : storeSecretsOf(checked),
   };
 }
 

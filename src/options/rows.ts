@@ -81,6 +81,8 @@ export interface Scoped {
   readonly scope: 'store' | 'fixed' | 'process';
   /** Any new value can lose data. So the lock is handed over only for the value that was last in force in the directory. */
   readonly mayLoseData?: true;
+  /** A restart with a new value is a normal step of operating the store, so it gets no warning despite `mayLoseData`. */
+  readonly isRoutineChange?: true;
   /**
    * For an option whose lower values delete or refuse more: returns how much the store keeps with these checked options, in
    * any unit. The lock is not handed over to lower this amount. `{}` must give the amount of a store that never had the option.

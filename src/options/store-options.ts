@@ -5,11 +5,14 @@ import { OPTIONS } from './table.js';
 
 /**
  * The store-wide options that do not have their default. `digest` identifies the value. `keeps` is the result of
- * {@link Scoped.keeps}. Both stay in the lock file, so neither depends on the value of a secret.
+ * {@link Scoped.keeps}. Both are written to the directory, so neither depends on the value of a secret.
  */
 export type StoreOptions = Readonly<Record<string, { readonly digest: string; readonly keeps?: number }>>;
 
-/** These count only as set or unset, because even a salted digest would allow a dictionary attack. */
+/** The secrets in each store-wide option that has any, as one string. They must never be written to a file. */
+export type StoreSecrets = Readonly<Record<string, string>>;
+
+/** In a digest, these count only as set or unset, because even a salted one would allow a dictionary attack. */
 const SECRETS: ReadonlySet<string> = new Set(['secret', 'password', 'users']);
 
 const ROWS: Readonly<Record<string, Row<unknown> & Scoped>> = OPTIONS;
@@ -19,21 +22,32 @@ export function storeOptionsOf(checked: Readonly<Record<string, unknown>>): Stor
   const isSet = ([name, row]: [string, Row<unknown> & Scoped]) =>
     row.scope === 'store' && checked[name] !== ('default' in row ? row.default : undefined);
   const entryOf = ([name, { keeps }]: [string, Scoped]) => {
-    const digest = digestOf(canonical(checked[name], name)).slice(0, 12);
+    const digest = digestOf(canonical(checked[name], SECRETS, name)).slice(0, 12);
     return [name, { digest, ...(keeps && { keeps: keeps(checked) }) }];
   };
   return Object.fromEntries(Object.entries(ROWS).filter(isSet).map(entryOf));
 }
 
-/** Removes secrets, and the order of keys and of addresses. Two functions cannot be compared, and count as equal. */
-function canonical(value: unknown, name = ''): unknown {
-  if (SECRETS.has(name)) return value !== undefined;
+/** Returns what {@link storeOptionsOf} leaves out of its digests. */
+export function storeSecretsOf(checked: Readonly<Record<string, unknown>>): StoreSecrets {
+  const entries = Object.keys(storeOptionsOf(checked)).flatMap((name) => {
+    const textWithout = (hidden: ReadonlySet<string>) =>
+      JSON.stringify(canonical(checked[name], hidden, name));
+    const text = textWithout(new Set());
+    return text === textWithout(SECRETS) ? [] : [[name, text]];
+  });
+  return Object.fromEntries(entries);
+}
+
+/** Removes the `hidden` values, and the order of keys and of addresses. Two functions cannot be compared, and count as equal. */
+function canonical(value: unknown, hidden: ReadonlySet<string>, name = ''): unknown {
+  if (hidden.has(name) && value !== undefined) return true;
   if (typeof value === 'function') return 'function';
   if (typeof value !== 'object' || value === null) return value;
-  if (Array.isArray(value)) return value.map((item) => canonical(item)).sort();
+  if (Array.isArray(value)) return value.map((item) => canonical(item, hidden)).sort();
   const keys = Object.keys(value).sort();
   // The keys of `peers` are the names of members, which can be anything.
-  return keys.map((key) => [key, canonical(Reflect.get(value, key), name === 'resp' ? key : '')]);
+  return keys.map((key) => [key, canonical(Reflect.get(value, key), hidden, name === 'resp' ? key : '')]);
 }
 
 /** Returns the names of the options that differ, in the order of the table. */
@@ -52,6 +66,13 @@ export function riskyOptions(next: StoreOptions, inForce: StoreOptions): string[
     if (row?.keeps !== undefined) return (value?.keeps ?? 0) < (before?.keeps ?? row.keeps({}));
     return row?.mayLoseData === true && value?.digest !== before?.digest;
   });
+}
+
+/** Returns the {@link riskyOptions} that deserve a warning at a restart. A limit without eviction deletes nothing. */
+export function destructiveOptions(next: StoreOptions, inForce: StoreOptions): string[] {
+  return riskyOptions(next, inForce).filter(
+    (name) => !ROWS[name]?.isRoutineChange && next[name]?.keeps !== Number.MAX_VALUE,
+  );
 }
 
 /**

@@ -219,6 +219,7 @@ export const OPTIONS = {
     scope: 'store',
     // A store that meets another cluster can be replaced by it (rule C16).
     mayLoseData: true,
+    isRoutineChange: true,
     flag: '--peers',
     help: 'names and addresses of the peers that create the cluster, including this one; or a DNS name with the addresses of all processes',
     details: 'A function returns these addresses, and is called again every few seconds',
@@ -380,7 +381,8 @@ export const OPTIONS = {
     default: '',
     defaultText: 'none',
     stores: DATA_AND_KEYSPACE,
-    scope: 'process',
+    // The leader of a shard decides which events its writes produce.
+    scope: 'store',
     flag: '--notify-keyspace-events',
     help: "letters of the keyspace notifications to publish, as in Redis, such as `'KEA'`",
     details: 'See [Keyspace notifications](../guides/pubsub.md#keyspace-notifications)',

@@ -1,5 +1,5 @@
 /** Processes that share a directory, but not their options (rule I7). */
-import { readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type OpenOptions, open, type StoreEvents, type StoreStatus } from 'holdfast';
@@ -124,12 +124,42 @@ test('a start that drops options warns, and an eviction policy gets the lock bac
   await untilLocked(workers, await workers.start({ ...cache, maxMemory: '128mb' }));
 });
 
-test('a script that turns eviction on in an unused directory warns', async () => {
+test('a restart warns only if it drops an option or can lose data, also after the lock file was deleted', async () => {
   using dir = temporaryDirectory();
-  await (await open({ dir: dir.path })).close();
-  const optionsDiffer = vi.fn();
-  await (await open({ dir: dir.path, maxMemoryPolicy: 'allkeys-lru', on: { optionsDiffer } })).close();
-  expect(optionsDiffer.mock.calls).toMatchObject([[{ options: ['maxMemoryPolicy'] }]]);
+  const restart = async (options: OpenOptions) => {
+    const warnings: StoreEvents['optionsDiffer'][0][] = [];
+    const on = { optionsDiffer: (warning: (typeof warnings)[0]) => warnings.push(warning) };
+    await (await open({ dir: dir.path, ...options, on })).close();
+    return warnings;
+  };
+  const warning = (name: string, text: string) => [
+    { options: [name], message: expect.stringContaining(`since its last run: the store now runs ${text}`) },
+  ];
+  await restart({});
+  expect(await restart({ maxMemory: '64mb' })).toEqual([]);
+  expect(await restart({ maxMemoryPolicy: 'allkeys-lru', maxMemory: '64mb' })).toMatchObject([
+    { options: ['maxMemory', 'maxMemoryPolicy'] },
+  ]);
+  const lower = { ...cache, maxMemory: '4mb' } as const;
+  expect(await restart(lower)).toEqual(warning('maxMemory', 'with a value that can lose data'));
+  expect(await restart({ ...cache, zone: 'z' })).toEqual([]);
+  rmSync(join(dir.path, 'lock'));
+  expect(await restart(cache)).toEqual(warning('zone', 'without zone'));
+  const address = `127.0.0.1:${await freePort()}`;
+  expect(await restart({ ...cache, name: 'main', peers: { main: address }, listen: address })).toEqual([]);
+});
+
+test('running processes report different passwords, and so does the one that takes over', async () => {
+  await using workers = new Workers();
+  const port = await freePort();
+  const withPassword = (password: string) => ({ secret: 'same', resp: { port, password } });
+  const app = await workers.start(withPassword('new'));
+  const worker = await workers.start(withPassword('old'));
+  for (const each of [app, worker])
+    await vi.waitFor(async () => expect(await warningsOf(each)).toMatchObject([{ options: ['resp'] }]), SOON);
+  await workers.end(app, 'kill');
+  const takeOver = { options: ['resp'], message: expect.stringMatching(/has taken over .* differ in resp/) };
+  await vi.waitFor(async () => expect((await warningsOf(worker))[1]).toEqual(takeOver), SOON);
 });
 
 const storeOptions = (options: OpenOptions) => checkOpenOptions({ dir: '/data', ...options }).storeOptions;
@@ -148,12 +178,13 @@ test.each<[string, holder: OpenOptions, before: OpenOptions, waiter: OpenOptions
   ['a higher limit with eviction', {}, cache, { ...cache, maxMemory: '1gb' }, true],
   ['a first eviction policy', {}, { maxMemory: '64mb' }, cache, false],
   ['no rollback window', {}, {}, { rollbackWindowMs: 0 }, false],
-  ['a backup, beside notifications', { notifyKeyspaceEvents: 'Ex' }, {}, { backup }, true],
+  ['notifications', {}, {}, { notifyKeyspaceEvents: 'Ex' }, true],
+  ['a backup without the notifications', { notifyKeyspaceEvents: 'Ex' }, {}, { backup }, false],
 ])('whether the lock is handed over for %s', (_, holder, before, waiter, expected) => {
   expect(shouldReplace(storeOptions(holder), storeOptions(waiter), storeOptions(before))).toBe(expected);
 });
 
-test('what the lock file records does not depend on any secret', () => {
+test('what the directory records does not depend on any secret', () => {
   const recorded = (secret: string) => [
     storeOptions({ secret, resp: { port: 1, password: secret } }),
     storeOptions({ resp: { port: 1, users: { app: `on >${secret} +@all` } } }),

@@ -94,12 +94,25 @@ describe.runIf(process.getuid?.() === 0)('another user (needs root)', () => {
     expect(await (await openAs(SERVICE, { dir })).ask('call', 'GET', 'k')).toBe('v');
   });
 
+  test('root is refused in the empty private directory of the service', async () => {
+    const dir = directoryOf(SERVICE, 0o700);
+    await expect(open({ dir })).rejects.toThrow(refusal);
+    expect(namesIn(dir)).toEqual([]);
+  });
+
   test('root uses a bind mount, which belongs to another user, for its store and its archive', async () => {
     const options = { dir: directoryOf(SERVICE), backup: { to: directoryOf(SERVICE) } };
+    const warned = vi.fn();
+    process.on('warning', warned);
+    onTestFinished(() => void process.off('warning', warned));
     const store = await open(options);
     await store.set('k', 'v');
     await store.close();
     await using again = await open(options);
+    expect(warned.mock.calls.filter(([{ code }]) => code === 'HOLDFAST_ROOT_STORE')).toHaveLength(1);
+    await expect(openAs(SERVICE, { dir: options.dir })).rejects.toThrow(
+      RegExp(`${options.dir}/\\S+ belongs to root.* chown -R ${SERVICE} '${options.dir}'`),
+    );
     await using restored = await open({ backup: { ...options.backup, readOnly: true } });
     expect([await again.get('k'), await restored.get('k')]).toEqual(['v', 'v']);
   });

@@ -8,6 +8,7 @@ import { backoffMs } from '../../base/backoff.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { clearTimeout, setTimeout, sleep } from '../../base/timers.js';
 import { HoldfastError } from '../../errors.js';
+import { warnIfRootCreatesStore } from '../../files/ownership.js';
 import { removeLeftRdbFiles } from '../../files/temporary-files.js';
 import { DirectoryLock } from '../../log/directory-lock.js';
 import {
@@ -109,7 +110,7 @@ export class DirectoryAccess {
     this.#dir = dir;
     this.#options = options;
     this.#user = user;
-    this.#optionWatch = new OptionWatch(dir, options.storeOptions, user);
+    this.#optionWatch = new OptionWatch(dir, options.storeOptions, options.storeSecrets, user);
   }
 
   get isLocked(): boolean {
@@ -125,6 +126,7 @@ export class DirectoryAccess {
   tryEnter(): boolean {
     this.#lock ??= DirectoryLock.open(this.#dir);
     if (!this.#lock.tryAcquire()) return false;
+    warnIfRootCreatesStore(this.#dir);
     this.#optionWatch.tookOver(this.#lock.previousOptions);
     this.#publishOptions();
     // Files of killed processes would make the shard worker open the socket for nobody.
@@ -134,7 +136,9 @@ export class DirectoryAccess {
   }
 
   #publishOptions(): void {
-    if (this.isLocked) this.#lock?.setMessage('options', this.#optionWatch.holderText());
+    if (!this.isLocked) return;
+    this.#optionWatch.record();
+    this.#lock?.setMessage('options', this.#optionWatch.holderText());
   }
 
   /**
@@ -384,8 +388,10 @@ export class DirectoryAccess {
   }
 
   #compareOptions(): void {
-    if (this.isLocked) this.#optionWatch.checkAsHolder();
-    else if (this.#isWatching) this.#optionWatch.checkAsWaiter(this.#lock?.message('options'));
+    if (this.isLocked) {
+      this.#optionWatch.checkAsHolder();
+      this.#lock?.setMessage('options', this.#optionWatch.holderText());
+    } else if (this.#isWatching) this.#optionWatch.checkAsWaiter(this.#lock?.message('options'));
   }
 
   /** W7: leaves the lock to a waiting process that sets more options of the store (rule I7). */

@@ -1,7 +1,7 @@
 /**
  * Rule I7: the store-wide options of the process with the lock apply to all processes of a directory, so a difference is
  * reported, and can move the lock. The holder publishes its options in the lock file, and each waiting process in a file next
- * to its presence file.
+ * to its presence file. The file `store-options` records what the store has run with, because people delete a lock file as stale.
  */
 import { closeSync, existsSync, readdirSync, rmSync, writeSync } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -9,16 +9,21 @@ import { isDeepStrictEqual } from 'node:util';
 import { backoffMs } from '../../base/backoff.js';
 import { openPrivateSync, readPrivateSync } from '../../files/private-files.js';
 import { ownNote } from '../../log/directory-lock.js';
+import { replaceFile } from '../../log/durable-file.js';
 import { native } from '../../native/addon.js';
 import {
+  destructiveOptions,
   differingOptions,
   riskyOptions,
   type StoreOptions,
+  type StoreSecrets,
   shouldReplace,
 } from '../../options/store-options.js';
 import { otherProcesses, ownFile, processesFolder } from './presence.js';
+import { comparable, type SecretProofs, SecretProver } from './secret-comparison.js';
 
 const PREFIX = 'options-';
+const RECORD_FILE = 'store-options';
 /** Each hand-over pauses the writes, so these pauses limit what an application in a crash loop can cause. */
 const HAND_OVER_PAUSES = { minMs: 2_000, maxMs: 60_000 } as const;
 /** How long a process must have been open before the holder hands over to it. Most scripts have exited by then. */
@@ -31,8 +36,15 @@ interface Published {
   readonly options: StoreOptions;
   /** Whether it has the data, so that it can take over. */
   readonly isOpen: boolean;
-  /** In the lock file: the last value with which the store has run, for each option that it has ever had. */
-  readonly inForce?: StoreOptions;
+  readonly proofs?: SecretProofs | undefined;
+}
+
+/** The content of {@link RECORD_FILE}. */
+interface OptionRecord {
+  /** The options of the last process that has run the store. */
+  readonly options: StoreOptions;
+  /** The last value with which the store has run, for each option that it has ever had. */
+  readonly inForce: StoreOptions;
 }
 
 /** Receives the findings of an {@link OptionWatch}. */
@@ -47,6 +59,7 @@ export interface OptionListener {
 export class OptionWatch {
   readonly #dir: string;
   readonly #listener: OptionListener;
+  readonly #prover: SecretProver | undefined;
   #own: Published;
   /** The last other process that had the lock. */
   #holder: Published | undefined;
@@ -62,10 +75,12 @@ export class OptionWatch {
     | { readonly to: StoreOptions; readonly count: number; readonly retryAtMs: number }
     | undefined;
 
-  constructor(dir: string, options: StoreOptions, listener: OptionListener) {
+  constructor(dir: string, options: StoreOptions, secrets: StoreSecrets, listener: OptionListener) {
     this.#dir = dir;
     this.#listener = listener;
     this.#own = { process: ownNote().split('\n')[0] ?? '', options, isOpen: false };
+    if (Object.keys(secrets).length > 0) this.#prover = attempt(() => new SecretProver(secrets));
+    this.#proveTo([]);
   }
 
   /** The differences that were last passed to {@link OptionListener.onDifferences}. */
@@ -78,10 +93,28 @@ export class OptionWatch {
     return riskyOptions(this.#own.options, this.#inForce).length > 0;
   }
 
-  /** Returns the line for the lock file, which this process holds. The options of a failed `open()` were never in force. */
+  /** Returns the line for the lock file, which this process holds. */
   holderText(): string {
-    if (this.#own.isOpen) this.#inForce = { ...this.#inForce, ...this.#own.options };
-    return JSON.stringify({ ...this.#own, inForce: this.#inForce });
+    return JSON.stringify(this.#own);
+  }
+
+  /** Records that the store runs with the options of this process, which has the lock. Those of a failed `open()` never count. */
+  record(): void {
+    if (!this.#own.isOpen) return;
+    const [before, { options }] = [this.#readRecord(), this.#own];
+    this.#inForce = { ...this.#inForce, ...options };
+    const text = JSON.stringify({ options, inForce: this.#inForce } satisfies OptionRecord);
+    if (text !== JSON.stringify(before)) attempt(() => replaceFile(join(this.#dir, RECORD_FILE), text));
+  }
+
+  #readRecord(): OptionRecord | undefined {
+    const record = parse<OptionRecord>(attempt(() => readPrivateSync(join(this.#dir, RECORD_FILE))));
+    this.#inForce = { ...this.#inForce, ...record?.inForce };
+    return record;
+  }
+
+  #proveTo(others: readonly Published[]): void {
+    this.#own = { ...this.#own, proofs: attempt(() => this.#prover?.proofsFor(others)) };
   }
 
   /** `open()` is about to resolve. */
@@ -92,35 +125,56 @@ export class OptionWatch {
   /** Called regularly while this process waits for the lock. `holderText` is the line in the lock file. */
   checkAsWaiter(holderText: string | undefined): void {
     this.#predecessor = undefined;
-    this.#publish();
+    this.#readRecord();
     const holder = this.#noteHolder(holderText);
+    this.#proveTo(holder === undefined ? [] : [holder]);
+    this.#publish();
     if (holder !== undefined) this.#report([[holder, this.#own]]);
   }
 
-  /** Called regularly while this process has the lock. */
+  /** Called regularly while this process has the lock. Can change {@link holderText}. */
   checkAsHolder(): void {
-    this.#report(this.#waiters().map((waiter) => [this.#own, waiter]));
+    const waiters = this.#waiters();
+    this.#proveTo(waiters);
+    this.#report(waiters.map((waiter) => [this.#own, waiter]));
     this.#removeLeftFiles();
   }
 
-  /**
-   * This process has got the lock, and `previousText` was in the lock file. Warns if that changes the options of the store. A
-   * restart is the usual way to change a value, so in an unused directory only a dropped or a new risky option is reported.
-   */
+  /** This process has got the lock, and `previousText` was in the lock file. Warns if that changes the options of the store. */
   tookOver(previousText: string | undefined): void {
-    const hasWaited = this.#holder !== undefined;
-    const [previous, own] = [this.#noteHolder(previousText), this.#own];
-    const before = previous?.options ?? {};
-    const dropsOption = Object.keys(before).some((name) => !(name in own.options));
-    const addsRisk = riskyOptions(own.options, this.#inForce).some((name) => !(name in before));
-    const options = differingOptions(before, own.options);
-    const changesValue = options.some((name) => name in before);
+    const previous = this.#holder && this.#noteHolder(previousText);
+    const record = this.#readRecord();
     this.#holder = undefined;
-    this.#predecessor = hasWaited && dropsOption ? previous : undefined;
+    this.#predecessor = previous && this.#dropped(previous.options).length > 0 ? previous : undefined;
     this.withdraw();
     this.#report([]);
-    if (previous === undefined || !(dropsOption || addsRisk || (hasWaited && changesValue))) return;
+    if (previous !== undefined) this.#warnOfTakeOver(previous);
+    else if (record !== undefined) this.#warnOfRestart(record);
+  }
+
+  #dropped(before: StoreOptions): string[] {
+    return Object.keys(before).filter((name) => !(name in this.#own.options));
+  }
+
+  /** Options that only this process sets are no surprise, unless they are risky. */
+  #warnOfTakeOver(previous: Published): void {
+    const options = differingOptions(...comparable(previous, this.#own));
+    if (!options.some((name) => name in previous.options) && !(this.isRisky && options.length > 0)) return;
     this.#listener.onWarning({ options, message: `${this.#describeTakeOver(previous)}. ${ADVICE}` });
+  }
+
+  /** A restart is the usual way to change a value, so only a dropped option and a change that can lose data are reported. */
+  #warnOfRestart(record: OptionRecord): void {
+    const dropped = this.#dropped(record.options);
+    const destructive = destructiveOptions(this.#own.options, this.#inForce);
+    const changes = listGroups([
+      ['without', dropped],
+      ['with a value that can lose data for', destructive],
+    ]);
+    if (changes.length === 0) return;
+    const text = `the options of ${this.#dir} have changed since its last run: the store now runs ${changes.join(', and ')}`;
+    const message = `${text}. If that is not intended, stop this process and pass the previous options`;
+    this.#listener.onWarning({ options: [...dropped, ...destructive], message });
   }
 
   #describeTakeOver(previous: Published): string {
@@ -129,16 +183,14 @@ export class OptionWatch {
   }
 
   #noteHolder(text: string | undefined): Published | undefined {
-    const parsed = parse(text);
-    this.#inForce = { ...this.#inForce, ...parsed?.inForce };
-    this.#holder = parsed ?? this.#holder;
+    this.#holder = parse(text) ?? this.#holder;
     return this.#holder;
   }
 
   /** Returns the waiting process that should have the lock rather than this one, if there is any. */
   betterHolder(): Published | undefined {
-    const isBetter = ({ isOpen, options }: Published) =>
-      isOpen && shouldReplace(this.#own.options, options, this.#inForce);
+    const isBetter = (waiter: Published) =>
+      waiter.isOpen && shouldReplace(...comparable(this.#own, waiter), this.#inForce);
     return this.#waiters().find(isBetter);
   }
 
@@ -171,7 +223,7 @@ export class OptionWatch {
   #report(pairs: readonly (readonly [holder: Published, waiter: Published])[]): void {
     const before = this.#differences;
     const found = pairs.flatMap(([holder, waiter]) => {
-      const options = differingOptions(holder.options, waiter.options);
+      const options = differingOptions(...comparable(holder, waiter));
       const text = `${describe(holder, waiter)}. The options of ${holder.process} apply until it stops or hands over the lock of ${this.#dir}`;
       return options.length === 0 ? [] : { options, text };
     });
@@ -220,7 +272,7 @@ const ADVICE =
 
 /** Such as `only process 12 on web-1 sets backup, resp`. */
 function describe(one: Published, other: Published): string {
-  const names = differingOptions(one.options, other.options);
+  const names = differingOptions(...comparable(one, other));
   const groups = [
     [`only ${one.process} sets`, names.filter((name) => !(name in other.options))],
     [`only ${other.process} sets`, names.filter((name) => !(name in one.options))],
@@ -229,11 +281,16 @@ function describe(one: Published, other: Published): string {
       names.filter((name) => name in one.options && name in other.options),
     ],
   ] as const;
-  return groups.flatMap(([text, some]) => (some.length === 0 ? [] : `${text} ${some.join(', ')}`)).join('; ');
+  return listGroups(groups).join('; ');
+}
+
+/** Returns `text a, b` for each group that has names. */
+function listGroups(groups: readonly (readonly [text: string, names: readonly string[]])[]): string[] {
+  return groups.flatMap(([text, names]) => (names.length === 0 ? [] : `${text} ${names.join(', ')}`));
 }
 
 /** Returns undefined for a text that is still being written. */
-function parse(text: string | undefined): Published | undefined {
+function parse<T = Published>(text: string | undefined): T | undefined {
   const parsed = attempt(() => JSON.parse(text ?? ''));
   return typeof parsed?.options === 'object' && parsed.options !== null ? parsed : undefined;
 }

@@ -1,0 +1,65 @@
+/**
+ * Lets two running processes find out whether their secrets are equal, through files that allow no offline guess (rule I7).
+ * Each publishes an ephemeral Diffie-Hellman key, and then an HMAC of its secrets under the key that the two share. The private
+ * keys never leave memory, so a copy of the directory is useless for a dictionary attack.
+ */
+import { createECDH, createHmac } from 'node:crypto';
+import type { StoreOptions, StoreSecrets } from '../../options/store-options.js';
+
+/** What a process with secrets publishes. */
+export interface SecretProofs {
+  readonly publicKey: string;
+  /** By the public key of the other process, and then by the name of the option. */
+  readonly macs: Readonly<Record<string, Readonly<Record<string, string>>>>;
+}
+
+interface Party {
+  readonly options: StoreOptions;
+  readonly proofs?: SecretProofs | undefined;
+}
+
+/** Computes the {@link SecretProofs} of this process. */
+export class SecretProver {
+  readonly #secrets: StoreSecrets;
+  readonly #keys = createECDH('prime256v1');
+  #proofs: SecretProofs = { publicKey: this.#keys.generateKeys('base64'), macs: {} };
+
+  constructor(secrets: StoreSecrets) {
+    this.#secrets = secrets;
+  }
+
+  /** Returns the proofs for `others`. Throws if one of their keys is malformed. */
+  proofsFor(others: readonly Party[]): SecretProofs {
+    const { publicKey, macs } = this.#proofs;
+    const keys = others.flatMap(({ proofs }) => proofs?.publicKey ?? []);
+    const entries = keys.map((key) => [key, macs[key] ?? this.#macsFor(key)]);
+    this.#proofs = { publicKey, macs: Object.fromEntries(entries) };
+    return this.#proofs;
+  }
+
+  #macsFor(publicKey: string): Record<string, string> {
+    const shared = this.#keys.computeSecret(publicKey, 'base64');
+    const macOf = (text: string) => createHmac('sha256', shared).update(text).digest('base64').slice(0, 16);
+    return Object.fromEntries(Object.entries(this.#secrets).map(([name, text]) => [name, macOf(text)]));
+  }
+}
+
+/** Returns the options of both processes. Once both have published their proofs, the digests also cover the secrets. */
+export function comparable(one: Party, other: Party): [StoreOptions, StoreOptions] {
+  const [oneMacs, otherMacs] = [macsBetween(one, other), macsBetween(other, one)];
+  if (oneMacs === undefined || otherMacs === undefined) return [one.options, other.options];
+  return [withMacs(one.options, oneMacs), withMacs(other.options, otherMacs)];
+}
+
+function macsBetween(from: Party, to: Party): Readonly<Record<string, string>> | undefined {
+  return to.proofs && from.proofs?.macs?.[to.proofs.publicKey];
+}
+
+function withMacs(options: StoreOptions, macs: Readonly<Record<string, string>>): StoreOptions {
+  return Object.fromEntries(
+    Object.entries(options).map(([name, value]) => [
+      name,
+      { ...value, digest: value.digest + (macs[name] ?? '') },
+    ]),
+  );
+}
