@@ -148,7 +148,7 @@ function upgrade(): Command {
 function recover(): Command {
   const command = withCredentials(new Command('recover'))
     .description(
-      'create a new cluster from one surviving peer or from an RDB file, after a majority of the members is lost; with --peer and the option copies, recover each shard from its newest copy',
+      'create a new cluster from one surviving peer or from an RDB file, after a majority of the members is lost or a log is damaged; with --peer and the option copies, recover each shard from its newest copy',
     )
     .argument('[dir]', 'data directory of the surviving peer, which must be stopped')
     .option('--name <name>', 'name of the peer that owns <dir> (default: the name that <dir> has stored)')

@@ -58,6 +58,8 @@ export interface ConnectedPeer {
   readonly waiting?: Hello['waiting'];
   /** The processes of its directory, as it has reported them. Missing unless it has the lock, and others wait. */
   readonly processes?: PeerStatus['processes'];
+  /** Whether it has reported that it has the data, and any vote that is due to it. */
+  readonly hasJoined?: boolean | undefined;
   /** Whether it may have a vote. */
   readonly role: PeerRole;
   /** Whether it syncs each entry before it acknowledges the entry. */
@@ -78,7 +80,7 @@ export interface Network {
   readonly listing?: Listing | undefined;
   /** Why the last attempt to read the list of peers has failed. Undefined after a success. */
   readonly listProblem?: string | undefined;
-  /** Whether this process still waits to appear in its list, and so cannot get a vote yet (rule C13). */
+  /** Whether this process, or the one with the lock of its directory, may still get a vote after a wait (rule C13). */
   readonly awaitsListing?: boolean;
   /** Whether this process has just started, and may be about to meet a copy of its directory (rule I6). */
   readonly isCheckingForClones?: boolean;

@@ -44,7 +44,7 @@ export const RECOVERY_STAGING = 'recovering';
 /** Limits for the encodings of collections, by name. */
 export type FoundingLimits = Readonly<Record<string, number>>;
 
-/** The founding record: what the peers agreed on when the cluster was founded. It never changes. */
+/** The founding record: what the peers agreed on when the cluster was founded. Only `historyId` is added later. */
 export interface FoundingRecord {
   /** 32 hexadecimal digits. */
   readonly clusterId: string;
@@ -55,6 +55,11 @@ export interface FoundingRecord {
    * choosing keys that collide.
    */
   readonly hashSecret: string;
+  /**
+   * Random, and added when a second process first joins. Copies of a single store have the same cluster id, but each has its
+   * own history. This id keeps the processes that have joined one copy away from the others (rule I6).
+   */
+  readonly historyId?: string;
   /** The first members. Later ones are in the logs (rule C1). */
   readonly members: readonly Member[];
   readonly shards: number;
@@ -552,7 +557,7 @@ function refuseForeign(dir: string, record: IdentityRecord, options: IdentityOpt
   if (name !== options.name && !isSingleStore(record)) {
     const reason = options.isUnnamed
       ? `but the option name is missing; set name (--name) to ${name}`
-      : `not to ${options.name}`;
+      : `not to ${options.name}; start a new peer with an empty directory, and it copies the data`;
     throw new HoldfastError('FOREIGN', `${dir} belongs to peer ${name}, ${reason}`);
   }
   if (founding === null || options.expected === undefined) return;

@@ -24,6 +24,8 @@ import { decodeBye, decodeJson, encodeJson } from './codec/json-body.js';
 export interface Hello {
   /** 32 hexadecimal digits. All are zero before the cluster is founded. */
   readonly clusterId: string;
+  /** See `FoundingRecord.historyId`. */
+  readonly historyId?: string | undefined;
   readonly name: string;
   /** Where others can reach this process. Empty if it accepts no connections. */
   readonly address: string;
@@ -271,6 +273,7 @@ function readHello(value: unknown): Hello {
   const versions = fieldsOf(fields.versions);
   return {
     clusterId: id(fields, 'clusterId'),
+    ...(fields.historyId !== undefined && { historyId: id(fields, 'historyId') }),
     name: text(fields, 'name', NAME_LENGTH_MAX),
     address: address(fields),
     incarnation: id(fields, 'incarnation'),

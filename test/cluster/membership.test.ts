@@ -65,6 +65,7 @@ const peer = (name: string, incarnation: string, options: PeerOptions = {}): Pee
     disconnect: (id) => membership.down(id),
     found: (members, version) => foundingOf(members, { shards: 1, timers: TIMERS, limits, version }),
     store: (record) => stored.push(record),
+    update: (record) => stored.push(record),
     send: (to, record) => {
       expect([...stored, founding]).toContain(record);
       sent.push([to, record]);

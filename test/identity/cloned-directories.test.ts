@@ -6,12 +6,17 @@ import { type OpenOptions, open, type Store } from 'holdfast';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { freeAddress, freePeers, TestCluster, temporaryDirectory } from '../support/cluster.js';
 
+import { PeerProcess } from '../support/processes.js';
+
 vi.setConfig({ testTimeout: 60_000 });
 
-const IS_A_COPY = { code: 'FOREIGN', message: expect.stringMatching(/is a copy of .* has served longer/) };
+const IS_A_COPY = {
+  code: 'FOREIGN',
+  message: expect.stringMatching(/copies of one data directory.* has (served longer|a working)/),
+};
 
 async function start(options: OpenOptions): Promise<Store> {
-  const store = await open({ ...options, on: { refused() {}, fault() {} } });
+  const store = await open({ ...options, on: { refused() {}, fault() {}, optionsDiffer() {} } });
   onTestFinished(() => store.close());
   return store;
 }
@@ -87,26 +92,71 @@ test('a restart does not make the original lose against a copy that is already r
   expect(await after.get('key')).toBe('new');
 });
 
-test('the processes that have joined the losing copy do not bring its data into the cluster of the winner', async () => {
+/** Starts two copies that do not list each other. The first one is alone, and the second one grows to three voters. */
+async function growApart() {
   const [first = '', second = ''] = await bake(2);
-  const [a = '', ...others] = await Promise.all([1, 2, 3, 4].map(freeAddress));
-  // At first, the lists do not show the winner and the others to each other.
-  let [own, theirs] = [[a], others];
-  const winner = await start({ listen: a, peers: () => own, dir: first });
-  const [lost = {}, ...empty] = others.map((listen, at) => {
-    return { listen, peers: () => theirs, listLagMs: 0, dir: at === 0 ? second : `${second}-${at}` };
+  const [address = '', ...others] = await Promise.all([1, 2, 3, 4].map(freeAddress));
+  const lists = { lone: [address], grown: others };
+  const lone = await start({ listen: address, peers: () => lists.lone, dir: first });
+  const options = others.map((listen, at) => {
+    return { listen, peers: () => lists.grown, listLagMs: 0, dir: at === 0 ? second : `${second}-${at}` };
   });
-  const loser = await start(lost);
-  const followers = await Promise.all(empty.map(start));
-  await Promise.all([winner.set('key', 'winner'), loser.set('key', 'loser')]);
-  const stopped = [loser, ...followers];
-  const faults = stopped.map((store) => new Promise((resolve) => store.on('fault', resolve)));
-  own = theirs = [a, ...others];
-  const hasJoinedCopy = { code: 'LOST_STATE', message: expect.stringContaining('a copy') };
-  expect(await Promise.all(faults)).toMatchObject([IS_A_COPY, hasJoinedCopy, hasJoinedCopy]);
-  await Promise.all(stopped.map((store) => store.close()));
-  await expect(start(lost).then(() => 'open')).rejects.toMatchObject(IS_A_COPY);
-  expect(await (await start(empty[0] ?? {})).get('key')).toBe('winner');
+  const original = await start(options[0] ?? {});
+  const followers = await Promise.all(options.slice(1).map(start));
+  await Promise.all([lone.set('key', 'lone'), original.set('key', 'majority')]);
+  const meet = () => Object.assign(lists, { lone: [address, ...others], grown: [address, ...others] });
+  return { lone, original, followers, meet };
+}
+
+test('a lone copy that has served longer does not stop a working majority', async () => {
+  const { lone, original, meet } = await growApart();
+  const fault = new Promise((resolve) => lone.on('fault', resolve));
+  meet();
+  expect(await fault).toMatchObject({
+    code: 'FOREIGN',
+    message: expect.stringContaining('working majority'),
+  });
+  expect(await original.get('key')).toBe('majority');
+});
+
+test('the processes that have joined one copy refuse another one, also while their own is down', async () => {
+  const { original, followers, meet } = await growApart();
+  await original.close();
+  const refusal = new Promise((resolve) => followers.map((store) => store.on('refused', resolve)));
+  meet();
+  expect(await refusal).toMatchObject({
+    message: expect.stringContaining('different copies of one directory'),
+  });
+  for (const store of followers) expect(await store.get('key')).toBe('majority');
+});
+
+test('a worker does not take over a copy that has lost', async () => {
+  const [[first, dir = ''], [one, other]] = [await bake(2), await DEPLOYMENTS.discovered()];
+  let list = [other?.listen ?? ''];
+  await start({ ...one, peers: () => [one?.listen ?? ''], dir: first });
+  await start({ ...other, peers: () => list, dir });
+  const worker = new PeerProcess(dir);
+  onTestFinished(() => worker.kill());
+  await worker.ask('open', { dir });
+  list = [...list, one?.listen ?? ''];
+  await expect.poll(() => worker.ask('fault'), { timeout: 30_000 }).toMatchObject({ code: 'FOREIGN' });
+});
+
+test('a copy that has only waited for a majority does not beat the voter that has served', async () => {
+  await using cluster = await TestCluster.open({ durable: true, on: { refused() {} } });
+  const dir = `${cluster.dir('a')}-copy`;
+  await cluster.stop('a');
+  cpSync(cluster.dir('a'), dir, { recursive: true });
+  await (await cluster.start('a')).set('key', 'new');
+  await sleep(1_200);
+  await Promise.all(cluster.stores.map((store) => store.close()));
+
+  const copy = start({ ...cluster.options('a'), dir, listen: await freeAddress() }).catch((error) => error);
+  await sleep(4_000);
+  const original = cluster.start('a');
+  expect(await Promise.race([copy, original])).toMatchObject(IS_A_COPY);
+  await Promise.all([original, cluster.start('b')]);
+  expect(await cluster.store('a').get('key')).toBe('new');
 });
 
 test('a copy of a member with the same options stops, and does not disturb the cluster', async () => {

@@ -83,6 +83,18 @@ test('named peers do not join another application whose list has one of their ad
   expect(await a?.get('application')).toBe('shop');
 });
 
+test('a single store at one of three listed addresses is not joined', async () => {
+  const addresses = await Promise.all([freeAddress(), freeAddress(), freeAddress()]);
+  const [reused = '', listen = ''] = addresses;
+  await start({ peers: [reused], listen: reused, voters: 1 });
+  const { on, message } = declined();
+  const abort = new AbortController();
+  const opening = start({ peers: addresses, listen, on, signal: abort.signal });
+  expect(await Promise.race([message, opening.then(() => 'it has joined')])).toContain(reused);
+  abort.abort();
+  await expect(opening).rejects.toThrow();
+});
+
 test('a replica joins a cluster that has just started without waiting for listLagMs', async () => {
   const { options } = await startApplication('shop');
   const replica = await start({ ...options, replica: true, listLagMs: 3_600_000 });

@@ -40,6 +40,23 @@ test('a named spare is not ready before it has replaced a member that was given 
   expect((await spare.status()).peers.find(({ name }) => name === 'd')).toMatchObject({ hasVote: true });
 });
 
+test('a worker is not ready before the process with the lock of its directory has the vacant vote', async () => {
+  using parent = temporaryDirectory();
+  const [first, listen] = [await freeAddress(), await freeAddress()];
+  const list = [first];
+  const options = { peers: () => list, listLagMs: 0 };
+  await using founder = await open({ ...options, listen: first, voters: 1, dir: join(parent.path, 'first') });
+  // The new process cannot get a vote until the list has it, and waits for that for five seconds.
+  const dir = join(parent.path, 'second');
+  const order: string[] = [];
+  const joining = open({ ...options, listen, dir, on: { unlisted: () => order.push('holder') } });
+  await expect.poll(async () => (await founder.status()).peers.length).toBe(2);
+  await startProcess(parent.path, { peers: [first], listen, voters: 1, dir });
+  order.push('worker');
+  await (await joining).close();
+  expect(order).toEqual(['holder', 'worker']);
+});
+
 test('a process whose list has shrunk to itself does not overrule the other two', async () => {
   using parent = temporaryDirectory();
   const addresses = await Promise.all([freeAddress(), freeAddress(), freeAddress()]);

@@ -100,7 +100,10 @@ describe('identity', () => {
   it('is not given to another peer or another number of shards', () => {
     const dir = founded();
     expect(() => open(dir, { name: 'b' })).toThrow(
-      expect.objectContaining({ code: 'FOREIGN', message: `${dir} belongs to peer a, not to b` }),
+      expect.objectContaining({
+        code: 'FOREIGN',
+        message: expect.stringContaining(`${dir} belongs to peer a, not to b;`),
+      }),
     );
     expect(() => open(dir, { expected: { shards: 1 } })).toThrow(
       expect.objectContaining({

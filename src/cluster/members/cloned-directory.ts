@@ -13,15 +13,18 @@ const NEVER: Served = { forMs: 0, sinceMs: Number.MAX_SAFE_INTEGER };
 /**
  * Whether `one` continues, and `other` stops.
  *
- * A voter of a larger cluster serves only with a majority. Suppose that a node is partitioned, and the platform attaches its
- * volume to another one. The old process has been running for longer, but has served nothing since, and its log is outdated.
+ * A working majority of several voters comes first (rule I9). Otherwise a forgotten copy that has idled for longer would stop
+ * a cluster, and so would the old process of a partitioned node whose volume the platform has attached to another one.
  */
 export function prevails(one: Hello, other: Hello): boolean {
-  const needMajority = [one, other].every(({ cluster }) => (cluster?.members.length ?? 0) > 1);
-  if (needMajority && one.cluster?.isServing !== other.cluster?.isServing)
-    return one.cluster?.isServing === true;
-  return hasServedLonger(one, other);
+  if (hasMajority(one) !== hasMajority(other)) return hasMajority(one);
+  // While both wait for a majority, their durations stand still, so even a small difference is reliable.
+  const areWaiting = [one, other].every((hello) => hasPeers(hello) && !hasMajority(hello));
+  return hasServedLonger(one, other, areWaiting ? 0 : CLEAR_LEAD_MS);
 }
+
+const hasPeers = ({ cluster }: Hello): boolean => (cluster?.members.length ?? 0) > 1;
+const hasMajority = (hello: Hello): boolean => hasPeers(hello) && hello.cluster?.isServing === true;
 
 /**
  * Whether `one` has served longer than `other`. For two different runs, exactly one order is true.
@@ -29,30 +32,31 @@ export function prevails(one: Hello, other: Hello): boolean {
  * The durations need no synchronized clocks, but they keep growing. If they are almost equal, two concurrent handshakes
  * could order them differently, and both processes would stop. `sinceMs` is constant for a run, so it decides close cases.
  */
-function hasServedLonger(one: Hello, other: Hello): boolean {
+function hasServedLonger(one: Hello, other: Hello, clearLeadMs: number): boolean {
   const [{ served: ours = NEVER }, { served: theirs = NEVER }] = [one, other];
-  if (Math.abs(ours.forMs - theirs.forMs) > CLEAR_LEAD_MS) return ours.forMs > theirs.forMs;
+  if (Math.abs(ours.forMs - theirs.forMs) > clearLeadMs) return ours.forMs > theirs.forMs;
   return ours.sinceMs === theirs.sinceMs ? one.runId < other.runId : ours.sinceMs < theirs.sinceMs;
 }
 
-/** Returns the error with which `own` stops, because `winner` has served longer. */
+/** Returns the error with which `own` stops, because `winner` continues. */
 export function clonedDirectoryError(own: Hello, winner: Hello): HoldfastError {
+  const reason = hasMajority(winner) ? 'has a working majority' : 'has served longer';
   return new HoldfastError(
     'FOREIGN',
-    `the data directory of ${own.name} is a copy of the one that ${describe(winner)} uses, which has served longer. ` +
-      'This process has stopped and kept its files; writes that it has accepted are only in those files. ' +
-      'Start it with an empty directory, and it copies the data from the cluster. ' +
-      'If the directory came from a container image, exclude it in .dockerignore',
+    `${own.name} and ${describe(winner)} run on copies of one data directory, and the other process ${reason}. ` +
+      'This process has stopped and kept its files, which are the only place with the writes that it has accepted. ' +
+      'Move its directory aside, and it copies the data from the cluster at its next start. If this directory has the data ' +
+      'that you need, do that with the other one instead. If the copies came from a container image, exclude the directory in .dockerignore',
   );
 }
 
-/** Returns the error for the processes that have joined a copy which has lost against `winner`. They repair themselves (rule C10). */
-export function joinedCloneError(winner: Hello): HoldfastError {
-  const reason = `it was started from a copy of the directory of ${describe(winner)}, and has stopped`;
-  return new HoldfastError(
-    'LOST_STATE',
-    `${reason}. Open this store again, and it copies the data from ${winner.name}`,
-  );
+/** The code of {@link sharedCloneError} on the connection. The receiver is faulted with `FOREIGN`. */
+export const CLONED = 'CLONED';
+
+/** Returns the error for the processes that wait for the lock of a copy which has lost against `winner`. */
+export function sharedCloneError(winner: Hello): HoldfastError {
+  const reason = `our data directory is a copy of the one that ${describe(winner)} uses, which continues instead`;
+  return new HoldfastError(CLONED, `${reason}. Its files are kept. Start again with an empty directory`);
 }
 
 /** Returns the refusal for a process whose directory is a copy of the one that `owner` uses. */

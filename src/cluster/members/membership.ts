@@ -9,6 +9,7 @@
  * A process that may have lost its data founds no cluster, and keeps its files until it receives the record (rule C10).
  */
 
+import { shortageOf } from '../../base/shortage.js';
 import { HoldfastError } from '../../errors.js';
 import { versionError } from '../../log/entry-version.js';
 import { copiesText, differingLimit, type FoundingLimits, type FoundingRecord } from '../../log/identity.js';
@@ -17,14 +18,17 @@ import type { LinkPeer, Refusal } from '../../net/link.js';
 import { isNew, type Member, memberIdOf } from '../../raft/configuration.js';
 import { majority } from '../../raft/quorum.js';
 import type { MemberId } from '../../raft/types.js';
-import { clonedDirectoryError, cloneRefusal, joinedCloneError, prevails } from './cloned-directory.js';
+import { clonedDirectoryError, cloneRefusal, prevails, sharedCloneError } from './cloned-directory.js';
 import { filledUp } from './diversity.js';
+import { newId } from './founding.js';
 import type { Relation } from './own-cluster.js';
 import { hasListed, leftBehindError, memberDigest, reasonToYield } from './rival-clusters.js';
 
 const SAME_OPTION = 'Start each process with the value that the cluster had at its first start';
 const SAME_STORAGE =
   'Either all processes that may vote have dir, or none. Only one with replica: true can differ';
+const OTHER_HISTORY =
+  'because the two go back to different copies of one directory. Start the one whose data you do not need with an empty directory';
 const LISTED_RIVAL =
   ', but has been in peers for longer than listLagMs. If each lists the other, the newer cluster refuses all calls';
 
@@ -57,6 +61,8 @@ export interface MembershipDeps
   readonly found: (members: readonly Member[], version: number) => FoundingRecord;
   /** Makes the record durable. Throws if it cannot. */
   readonly store: (founding: FoundingRecord) => void;
+  /** Replaces the durable record of the same cluster. Throws if it cannot. */
+  readonly update: (founding: FoundingRecord) => void;
   readonly send: (to: MemberId, founding: FoundingRecord) => void;
   /** Closes the connections to a process, with this reason. */
   readonly disconnect: (id: MemberId, error: HoldfastError) => void;
@@ -79,10 +85,6 @@ export class Membership {
   readonly #foreignMembers = new Set<string>();
   /** C16: each process that was refused for its cluster, and is still listed. */
   readonly #rivals = new Map<MemberId, { readonly hello: Hello; isReported: boolean }>();
-  /** I6: whether this process was the only voter when it first admitted another one. */
-  #hasAdmittedAlone: boolean | undefined;
-  /** I6: whether this process has lost against a copy of its directory. */
-  #hasYielded = false;
   #hasListened = false;
   #founding: FoundingRecord | undefined;
   #version = 0;
@@ -158,6 +160,7 @@ export class Membership {
     const clusterVersion = Math.max(this.#version, this.#founding?.version ?? 0);
     return {
       clusterId,
+      historyId: this.#founding?.historyId,
       ...process,
       versions: this.#deps.versions,
       clusterVersion,
@@ -262,19 +265,18 @@ export class Membership {
 
   /** I6: refuses a process that was started from a copy of a directory. Stops this process if it is that copy. */
   #checkDirectory(hello: Hello): Refusal | undefined {
+    const id = memberIdOf(hello.incarnation);
     if (hello.incarnation === this.#deps.incarnation) {
       const own = this.hello();
       if (prevails(own, hello)) return { ...cloneRefusal(hello, own), isMutual: true };
       this.#deps.fail(clonedDirectoryError(own, hello));
-      // As the only voter, this process has written a history of its own. The processes that it has admitted have that
-      // history under the same cluster id, and would mix it into the cluster of the winner.
-      const followers = this.#hasAdmittedAlone ? [...this.#admitted] : [];
-      this.#admitted.clear();
-      this.#hasYielded = true;
-      for (const id of followers) this.#deps.disconnect(id, joinedCloneError(hello));
+      // The processes that wait for the lock of this directory would otherwise take over, and keep the copy serving.
+      const waiting = [...this.#connected].filter(([, other]) => other.waiting?.holder === id);
+      for (const [other] of waiting) this.#deps.disconnect(other, sharedCloneError(hello));
       return { ...cloneRefusal(own, hello), isMutual: true };
     }
-    const id = memberIdOf(hello.incarnation);
+    if (this.#hasOtherHistory(hello))
+      return foreign(hello, `has other data under the same cluster id, ${OTHER_HISTORY}`);
     // The original may be down, while its copy is started under another name. Only a single store may change its name.
     const members = this.hasRecord ? this.#deps.members() : [];
     const member = members.length > 1 ? members.find((one) => one.id === id) : undefined;
@@ -285,6 +287,16 @@ export class Membership {
     if (connected === undefined || connected.runId === hello.runId) return undefined;
     const reason = `another process with the directory of ${hello.name}, or with a copy of it, is still connected`;
     return { code: 'IO', message: reason };
+  }
+
+  /**
+   * I6: whether a process has our cluster id, but goes back to another copy of the first directory. A process that waits
+   * for a lock may have read its record before the history id was added.
+   */
+  #hasOtherHistory({ clusterId, historyId, waiting }: Hello): boolean {
+    const own = this.#founding?.historyId;
+    if (own === undefined || clusterId !== this.clusterId || historyId === own) return false;
+    return historyId !== undefined || waiting === undefined;
   }
 
   #isForeign({ clusterId }: Hello): boolean {
@@ -376,10 +388,10 @@ export class Membership {
   }
 
   /** A connected process has stated its cluster. */
-  stated(id: MemberId, clusterId: string): void {
+  stated(id: MemberId, { clusterId, historyId }: Pick<Hello, 'clusterId' | 'historyId'>): void {
     const hello = this.#connected.get(id);
-    if (hello === undefined || hello.clusterId === clusterId) return;
-    this.#connected.set(id, { ...hello, clusterId });
+    if (hello === undefined || (hello.clusterId === clusterId && hello.historyId === historyId)) return;
+    this.#connected.set(id, { ...hello, clusterId, historyId });
     this.#disconnectForeign();
   }
 
@@ -400,22 +412,32 @@ export class Membership {
   }
 
   #admit(isAdmitted: (id: MemberId) => boolean): void {
-    const founding = this.#founding;
-    if (founding === undefined) return;
+    if (!this.hasRecord) return;
     for (const [id, hello] of this.#connected) {
       if (hello.clusterId !== zeroId || this.#admitted.has(id) || !isAdmitted(id)) continue;
-      const voters = this.#deps.members().filter((member) => member.id !== 0);
-      this.#hasAdmittedAlone ??= voters.every((voter) => voter.id === memberIdOf(this.#deps.incarnation));
+      const founding = this.#withHistoryId();
+      if (founding === undefined) return;
       this.#admitted.add(id);
       this.#deps.send(id, founding);
     }
   }
 
-  /** A process is no longer connected. `reason` is the error with which either side has closed the connection. */
-  down(peer: MemberId, reason?: HoldfastError): void {
-    // I6: the process that has admitted this one has turned out to run on a copy of a directory.
-    if (reason?.code === 'LOST_STATE' && !this.#hasYielded && this.sharesCluster(peer))
-      this.#deps.fail(reason);
+  /** I6: returns the record for another process. Undefined if its history id cannot be stored; the next call tries again. */
+  #withHistoryId(): FoundingRecord | undefined {
+    if (this.#founding === undefined || this.#founding.historyId !== undefined) return this.#founding;
+    const founding = { ...this.#founding, historyId: newId() };
+    try {
+      this.#deps.update(founding);
+    } catch (error) {
+      if (shortageOf(error) === undefined) this.#deps.fail(error as HoldfastError);
+      return undefined;
+    }
+    this.#founding = founding;
+    return founding;
+  }
+
+  /** A process is no longer connected. */
+  down(peer: MemberId): void {
     this.#connected.delete(peer);
     this.#admitted.delete(peer);
     this.#offers.delete(peer);
@@ -428,7 +450,7 @@ export class Membership {
 
   /** Notes the founding record that another process has offered. {@link join} decides about it. */
   received(from: MemberId, founding: FoundingRecord): void {
-    this.stated(from, founding.clusterId);
+    this.stated(from, founding);
     if (!this.hasRecord && this.#connected.has(from)) this.#offers.set(from, founding);
   }
 
@@ -470,7 +492,8 @@ export class Membership {
    */
   #disconnectForeign(): void {
     for (const [id, hello] of [...this.#connected]) {
-      if (this.#isForeign(hello)) this.#deps.disconnect(id, new HoldfastError('IO', 'the clusters differ'));
+      if (this.#isForeign(hello) || this.#hasOtherHistory(hello))
+        this.#deps.disconnect(id, new HoldfastError('IO', 'the clusters differ'));
     }
   }
 
@@ -481,9 +504,11 @@ export class Membership {
     const { voters = running.length, found } = this.#deps;
     const members = filledUp([], running, voters).toSorted((one, other) => (one.name < other.name ? -1 : 1));
     const hellos = founders.flatMap((id) => this.#connected.get(id) ?? []);
-    this.#setFounding(
-      found(members, Math.min(...[this.#deps, ...hellos].map(({ versions }) => versions.newest))),
+    const founding = found(
+      members,
+      Math.min(...[this.#deps, ...hellos].map(({ versions }) => versions.newest)),
     );
+    this.#setFounding(founders.length > 1 ? { ...founding, historyId: newId() } : founding);
   }
 
   /**

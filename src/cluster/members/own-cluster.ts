@@ -63,7 +63,7 @@ export class Evidence {
   }
 
   get #isOwn(): boolean {
-    if (this.isCurrent) return this.isMutual || this.overlaps;
+    if (this.isCurrent) return this.overlaps || (this.isMutual && (this.hasSamePeers || this.#isAlone));
     // Each listed address of this cluster may be left over from a process of our own that has exited. Waiting for
     // `listLagMs` would settle that, but would delay every rollout that closely follows another. So all other signs must
     // agree instead. A replica is never listed, and has to do without that sign.
@@ -91,9 +91,16 @@ export class Evidence {
 
   /** Whether we list a process of the cluster, and that process lists us. */
   get isMutual(): boolean {
-    // A named process that is alone in `peers` can only be found by its cluster, for example after `holdfast members add`.
-    const isAlone = this.#applicant.list.fixed !== undefined && this.#others.length === 0;
-    return this.#cluster.processes.some((process) => process.listsUs && (isAlone || this.#lists(process)));
+    return this.#cluster.processes.some((process) => {
+      // A discovered cluster lists whoever runs at an address, so only a named one can mean us by name.
+      const isNamed = process.listing !== undefined && process.listing.voters === undefined;
+      return process.listsUs && (this.#isAlone ? isNamed : this.#lists(process));
+    });
+  }
+
+  /** A named process that is alone in `peers` can only be found by its cluster, for example after `holdfast members add`. */
+  get #isAlone(): boolean {
+    return this.#applicant.list.fixed !== undefined && this.#others.length === 0;
   }
 
   /**
@@ -106,10 +113,13 @@ export class Evidence {
     const otherAddresses = list.answer?.addresses.filter((address) => address !== list.ownAddress) ?? [];
     return processes.some(({ members: reported }) => {
       const members = reported?.members.filter(({ address }) => address !== list.ownAddress) ?? [];
-      if (2 * members.filter((member) => this.#lists(member)).length > members.length) return true;
       const known = [...members, ...processes];
       const inCluster = this.#others.filter((target) => known.some((one) => this.#leadsTo(target, one)));
-      return (isReplica || list.fixed !== undefined) && 2 * inCluster.length > otherAddresses.length;
+      const isMostOfList = 2 * inCluster.length > otherAddresses.length;
+      if (isMostOfList && (isReplica || list.fixed !== undefined)) return true;
+      const listed = members.filter((member) => this.#lists(member)).length;
+      // A single reused address is all it takes to list "most members" of a single store.
+      return 2 * listed > members.length && (listed > 1 || isMostOfList || this.isMutual);
     });
   }
 

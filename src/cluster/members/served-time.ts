@@ -1,5 +1,5 @@
 /**
- * Counts how long a data directory has been in use, over all runs (rule I6). The uptime of one run would not do: after a
+ * Counts how long a data directory has served with a majority, over all runs (rule I6). The uptime of one run would not do: after a
  * restart, a store with a month of data would lose against a stale copy that started a minute earlier.
  */
 import { closeSync, readFileSync, write } from 'node:fs';
@@ -28,6 +28,10 @@ export class ServedTime {
   readonly #startedAtWallMs = Math.floor(processClock.wall());
   /** Milliseconds in earlier runs. */
   #beforeMs = 0;
+  /** Milliseconds in this run, until the last sample. */
+  #servedMs = 0;
+  #sample = { atMs: this.#startedAtMs, isServing: false };
+  readonly #isServing: () => boolean;
   /** Undefined until the file has been read. */
   #fd: number | undefined;
   #timer: NodeJS.Timeout | undefined;
@@ -35,7 +39,8 @@ export class ServedTime {
   #closing: Promise<void> | undefined;
 
   /** The caller must hold the lock of `dir`. The count of another incarnation, as before a repair, is ignored. */
-  constructor(dir: string, incarnation: string) {
+  constructor(dir: string, incarnation: string, isServing: () => boolean) {
+    this.#isServing = isServing;
     this.#path = join(dir, SERVED_FILE);
     this.#incarnation = incarnation;
     this.#open();
@@ -45,8 +50,11 @@ export class ServedTime {
   /** What a handshake states about the directory. */
   get served(): Served {
     this.#open();
+    const [before, sample] = [this.#sample, { atMs: processClock.now(), isServing: this.#isServing() }];
+    if (before.isServing || sample.isServing) this.#servedMs += sample.atMs - before.atMs;
+    this.#sample = sample;
     return {
-      forMs: this.#beforeMs + this.#runMs,
+      forMs: this.#beforeMs + Math.floor(this.#servedMs),
       sinceMs: Math.max(0, this.#startedAtWallMs - this.#beforeMs),
     };
   }

@@ -25,6 +25,9 @@ import type { Roster } from './roster.js';
 export interface Report extends SpreadReport {
   /** The cluster that it belongs to now. It may have joined or founded one after the handshake. */
   readonly clusterId: string;
+  readonly historyId?: string | undefined;
+  /** See `ConnectedPeer.hasJoined`. */
+  readonly hasJoined?: boolean;
   /** How many other members it reaches. */
   readonly reach: number;
   /** The shards that it leads. */
@@ -112,12 +115,14 @@ export class Reports {
       backup: owner.backups().report,
       listedEmpty: this.#listedEmpty(),
       givenUp: statuses[0]?.givenUp,
+      hasJoined: statuses.length > 0 && statuses.every(({ standing }) => standing !== 'joining'),
     };
     const state = JSON.stringify(own);
     if (shards.length === 0 && state === this.#sentState) return;
     const frame = encodeJson(FrameKind.report, {
       ...own,
       clusterId: membership.clusterId,
+      historyId: membership.founding?.historyId,
       shards,
       resp: roster.respPorts.of(self),
       ...(this.#sentState === undefined && { members: known.newest, listing: network.listing }),
@@ -152,7 +157,7 @@ export class Reports {
     const report = decodeReport(body);
     const { clusterId, reach, shards, resp, isStopping, members, listing, backup, processes } = report;
     const before = membership.helloOf(from)?.clusterId;
-    membership.stated(from, clusterId);
+    membership.stated(from, report);
     const sender = connected.get(from);
     if (sender === undefined) return;
     const hasNewProcesses = !isDeepStrictEqual(processes, sender.processes);
@@ -162,6 +167,7 @@ export class Reports {
       ...(listing && { address: listing.address, listing }),
       members: members ?? sender.members,
       givenUp: report.givenUp,
+      hasJoined: report.hasJoined === true,
       listsUs: report.listedEmpty?.includes(this.deps.self) === true,
     });
     owner.backups().heard(from, backup);

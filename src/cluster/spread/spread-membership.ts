@@ -39,9 +39,9 @@ export class SpreadMembership extends Membership {
     return this.#deps.now() - this.#unsettledAtMs >= SETTLE_MS;
   }
 
-  override down(peer: MemberId, reason?: HoldfastError): void {
+  override down(peer: MemberId): void {
     if (this.sharesCluster(peer)) this.#unsettledAtMs = this.#deps.now();
-    super.down(peer, reason);
+    super.down(peer);
   }
 
   /** Continues with all data in the cluster that a recovery of shard 0 has created. */

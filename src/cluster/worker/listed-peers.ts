@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { HoldfastError } from '../../errors.js';
 import { limits } from '../../limits.js';
+import type { StoredIdentity } from '../../log/identity.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
 import type { peerListOf } from '../discovery/index.js';
 import { caughtUpByMs, listedByMs, listingOf } from '../members/listing.js';
@@ -29,6 +30,8 @@ export interface ListedPeersDeps
   readonly founding: RollCallFounding & Pick<Membership, 'start' | 'offeredBy' | 'sharesCluster'>;
   /** Closes the connections to a process, and reports the reason on both sides. */
   readonly refuse: (peer: ConnectedPeer, error: HoldfastError) => void;
+  /** Set if this process waits for the lock of a directory: the member of that directory. */
+  readonly holder: StoredIdentity | undefined;
   readonly emit: (event: HostEvent) => void;
 }
 
@@ -96,6 +99,17 @@ export class ListedPeers {
     const { settings } = this.#deps;
     const untilMs = settings.role === 'member' ? listedByMs(this.listing, settings, this.#startedAtMs) : 0;
     return this.#deps.clock.now() < (untilMs ?? 0) ? untilMs : undefined;
+  }
+
+  /**
+   * I9: whether the process with the lock of our directory may be about to get a vote. A platform takes any worker that is
+   * ready for the whole pod, and would stop the next voter.
+   */
+  get awaitsHolder(): boolean {
+    const { holder, network } = this.#deps;
+    if (holder === undefined || holder.members.some(({ id }) => id === holder.id)) return false;
+    // The holder gets a new id if it repairs itself (rule C10).
+    return ![...network.connected.values()].some(({ name, hasJoined }) => name === holder.name && hasJoined);
   }
 
   /** Whether this process waits for news of the list, which should therefore be read more often. */
@@ -209,6 +223,13 @@ export class ListedPeers {
           'a cluster is connected, but the option peers does not show yet that it belongs to this application',
         step: 'this wait ends by itself. Check that peers lists each process even before it is ready',
         untilMs: offerDeadlineMs,
+      };
+    const holderDeadlineMs = caughtUpByMs(settings, this.#startedAtMs);
+    if (this.awaitsHolder && this.#deps.clock.now() < holderDeadlineMs)
+      return {
+        reason: 'the process with the lock of this directory is still joining the cluster',
+        step: 'this wait ends by itself',
+        untilMs: holderDeadlineMs,
       };
     // A process with `dir` begins its first roll call only after a delay, but it needs the list from its start.
     const lacksList = !founding.hasRecord && this.list.answer === undefined;

@@ -13,6 +13,7 @@ import { type Configuration, type Member, memberOf, versionOf } from '../../raft
 import type { Heartbeat, HeartbeatReply, MemberId, Message } from '../../raft/types.js';
 import type { RespPort } from '../../status/status.js';
 import { repeat } from '../clock.js';
+import { CLONED } from '../members/cloned-directory.js';
 import { readFounding } from '../members/founding.js';
 import { KnownMembers } from '../members/known-members.js';
 import type { Membership } from '../members/membership.js';
@@ -50,7 +51,7 @@ export interface SocketsOwner
   transfer(move: Move): void;
   /** Returns the metrics of this process, for another one that shares its directory. */
   metrics?(): Promise<unknown>;
-  /** The founding record could not be stored. */
+  /** Faults the store, for example because the founding record could not be stored. */
   failed(error: unknown): void;
 }
 
@@ -109,6 +110,7 @@ export class Sockets implements Network {
       clock: platform.clock,
       network: this,
       founding: membership,
+      holder: setup.joined?.identity,
       shard: (shard) => owner.rollCallShard(shard),
       archive: () => owner.backups().rollCall,
       keepOnly: (ids) =>
@@ -231,7 +233,7 @@ export class Sockets implements Network {
   }
 
   get awaitsListing(): boolean {
-    return this.listed.listedByMs !== undefined;
+    return this.listed.listedByMs !== undefined || this.listed.awaitsHolder;
   }
 
   /**
@@ -436,7 +438,11 @@ export class Sockets implements Network {
         this.#roster.announce();
         this.listed.tick();
       },
-      onDown: (peer, reason) => this.#disconnect(peer, reason),
+      onDown: (peer, reason) => {
+        this.#disconnect(peer);
+        if (reason?.code === CLONED && setup.joined !== undefined)
+          this.#owner.failed(new HoldfastError('FOREIGN', reason.message));
+      },
       onRefused: (name, error) => {
         this.listed.refused(name, error.message);
         this.#owner.refused(name, error);
@@ -455,7 +461,7 @@ export class Sockets implements Network {
     this.#reports.sendComplete();
   }
 
-  #disconnect(id: MemberId, reason: HoldfastError | undefined): void {
+  #disconnect(id: MemberId): void {
     const peer = this.connected.get(id);
     if (peer === undefined) return;
     this.connected.delete(id);
@@ -467,7 +473,7 @@ export class Sockets implements Network {
     this.service.down(id);
     this.siblings.down(id);
     this.#owner.down(peer);
-    this.#membership.down(id, reason);
+    this.#membership.down(id);
     this.#roster.announce();
   }
 

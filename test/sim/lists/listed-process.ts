@@ -165,6 +165,7 @@ export class ListedProcess {
         this.#identity?.found(founding);
         this.sockets.known.founded(founding.members);
       },
+      update: (founding) => this.#identity?.refound(founding, this.#identity.members),
       disconnect: (id, error) => this.sockets.disconnect(id, error),
       send: (to, founding) => this.sockets.sendFounding(to, founding),
       isServing: () => this.sockets.service.isServing(),
