@@ -75,9 +75,9 @@ function run(text: string, folderName: string, peer: string): Run {
   return { child, done, ended, output: () => output };
 }
 
-/** The addresses of the text, each replaced by a free one of this machine. */
+/** The addresses of the text, each replaced by a free one of this machine. Data directories move into the program's folder. */
 async function onThisMachine(text: string): Promise<string> {
-  let local = text;
+  let local = text.replaceAll("'/var/lib/", "'./");
   for (const address of new Set(text.match(/\b(?:10|127)\.0\.0\.\d+:\d+/g))) {
     local = local.replaceAll(address, await freeAddress());
   }

@@ -127,7 +127,9 @@ class Relay implements SocketServer {
     this.#detach();
     // A resent `XREAD BLOCK` with the id `$` would silently skip the entries that are added during the move.
     const wouldSkipEntries = this.#unanswered.some((request) => blockingOf(request)?.resolveIds);
-    const restoring = wouldSkipEntries ? undefined : this.#session.restoringRequests();
+    // The next peer would answer a `WAIT` for its own position, which can be before the writes that the client waits for.
+    const isWaiting = this.#unanswered.some(({ name }) => /^wait(aof)?$/i.test(name));
+    const restoring = wouldSkipEntries || isWaiting ? undefined : this.#session.restoringRequests();
     const socket = restoring && (await this.#nextSocket());
     if (restoring === undefined || socket === undefined || !this.#isWanted) {
       socket?.destroy();

@@ -142,6 +142,20 @@ test('a worker does not take over a copy that has lost', async () => {
   await expect.poll(() => worker.ask('fault'), { timeout: 30_000 }).toMatchObject({ code: 'FOREIGN' });
 });
 
+test('a single store grows while a worker shares its directory', async () => {
+  const [[dir = ''], peers] = [await bake(1), await freePeers(['a', 'b'])];
+  const refusals: unknown[] = [];
+  const holder = await start({ name: 'a', peers, dir });
+  holder.on('refused', (event) => refusals.push(event));
+  const worker = new PeerProcess(dir);
+  onTestFinished(() => worker.kill());
+  await worker.ask('open', { name: 'a', peers, dir });
+  const added = await start({ name: 'b', peers, dir: `${dir}-b` });
+  await worker.ask('call', 'SET', 'key', 'grown');
+  expect(await added.get('key')).toBe('grown');
+  expect(refusals).toEqual([]);
+});
+
 test('a copy that has only waited for a majority does not beat the voter that has served', async () => {
   await using cluster = await TestCluster.open({ durable: true, on: { refused() {} } });
   const dir = `${cluster.dir('a')}-copy`;

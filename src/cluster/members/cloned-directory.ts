@@ -50,13 +50,16 @@ export function clonedDirectoryError(own: Hello, winner: Hello): HoldfastError {
   );
 }
 
-/** The code of {@link sharedCloneError} on the connection. The receiver is faulted with `FOREIGN`. */
+/** The code of {@link followedCloneError} on the connection. The receiver is faulted with `FOREIGN`. */
 export const CLONED = 'CLONED';
 
-/** Returns the error for the processes that wait for the lock of a copy which has lost against `winner`. */
-export function sharedCloneError(winner: Hello): HoldfastError {
-  const reason = `our data directory is a copy of the one that ${describe(winner)} uses, which continues instead`;
-  return new HoldfastError(CLONED, `${reason}. Its files are kept. Start again with an empty directory`);
+/** Returns the error for the standbys and followers of a copy that has lost against `winner`. */
+export function followedCloneError(winner: Hello): HoldfastError {
+  const reason = `our data goes back to a copy of the directory of ${describe(winner)}, which continues instead`;
+  return new HoldfastError(
+    CLONED,
+    `${reason}. All files are kept. Move the directory aside, and start again`,
+  );
 }
 
 /** Returns the refusal for a process whose directory is a copy of the one that `owner` uses. */

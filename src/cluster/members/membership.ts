@@ -18,7 +18,7 @@ import type { LinkPeer, Refusal } from '../../net/link.js';
 import { isNew, type Member, memberIdOf } from '../../raft/configuration.js';
 import { majority } from '../../raft/quorum.js';
 import type { MemberId } from '../../raft/types.js';
-import { clonedDirectoryError, cloneRefusal, prevails, sharedCloneError } from './cloned-directory.js';
+import { clonedDirectoryError, cloneRefusal, followedCloneError, prevails } from './cloned-directory.js';
 import { filledUp } from './diversity.js';
 import { newId } from './founding.js';
 import type { Relation } from './own-cluster.js';
@@ -61,6 +61,8 @@ export interface MembershipDeps
   readonly found: (members: readonly Member[], version: number) => FoundingRecord;
   /** Makes the record durable. Throws if it cannot. */
   readonly store: (founding: FoundingRecord) => void;
+  /** Returns the process with the lock of our directory, while this process is a standby. */
+  readonly holder?: () => MemberId | undefined;
   /** Replaces the durable record of the same cluster. Throws if it cannot. */
   readonly update: (founding: FoundingRecord) => void;
   readonly send: (to: MemberId, founding: FoundingRecord) => void;
@@ -85,6 +87,7 @@ export class Membership {
   readonly #foreignMembers = new Set<string>();
   /** C16: each process that was refused for its cluster, and is still listed. */
   readonly #rivals = new Map<MemberId, { readonly hello: Hello; isReported: boolean }>();
+  #hasYielded = false;
   #hasListened = false;
   #founding: FoundingRecord | undefined;
   #version = 0;
@@ -139,6 +142,11 @@ export class Membership {
   /** The connected processes whose founding record this process has not accepted. */
   get offeredBy(): MemberId[] {
     return [...this.#offers.keys()];
+  }
+
+  /** I6: whether this process has lost against a copy of its directory. */
+  get hasYielded(): boolean {
+    return this.#hasYielded;
   }
 
   /** The id of the cluster, or {@link zeroId}. */
@@ -270,9 +278,13 @@ export class Membership {
       const own = this.hello();
       if (prevails(own, hello)) return { ...cloneRefusal(hello, own), isMutual: true };
       this.#deps.fail(clonedDirectoryError(own, hello));
-      // The processes that wait for the lock of this directory would otherwise take over, and keep the copy serving.
-      const waiting = [...this.#connected].filter(([, other]) => other.waiting?.holder === id);
-      for (const [other] of waiting) this.#deps.disconnect(other, sharedCloneError(hello));
+      this.#hasYielded = true;
+      // Standbys would take over this directory, and followers of our own history would keep serving it.
+      const isFork = hello.historyId !== own.historyId;
+      const dependent = [...this.#connected].filter(([other, { waiting }]) => {
+        return waiting?.holder === id || (isFork && this.sharesCluster(other));
+      });
+      for (const [other] of dependent) this.#deps.disconnect(other, followedCloneError(hello));
       return { ...cloneRefusal(own, hello), isMutual: true };
     }
     if (this.#hasOtherHistory(hello))
@@ -290,13 +302,19 @@ export class Membership {
   }
 
   /**
-   * I6: whether a process has our cluster id, but goes back to another copy of the first directory. A process that waits
-   * for a lock may have read its record before the history id was added.
+   * I6: whether a process has our cluster id, but goes back to another copy of the first directory. Our own standby
+   * may have read the record before the history id was added, and is about to learn it from us.
    */
   #hasOtherHistory({ clusterId, historyId, waiting }: Hello): boolean {
     const own = this.#founding?.historyId;
     if (own === undefined || clusterId !== this.clusterId || historyId === own) return false;
-    return historyId !== undefined || waiting === undefined;
+    return historyId !== undefined || waiting?.holder !== memberIdOf(this.#deps.incarnation);
+  }
+
+  /** I6: a standby takes the history id from the process with the lock, which has stored it in their directory. */
+  #adoptHistory(from: MemberId, historyId: string | undefined): void {
+    if (this.#founding === undefined || historyId === undefined || from !== this.#deps.holder?.()) return;
+    this.#founding = { ...this.#founding, historyId };
   }
 
   #isForeign({ clusterId }: Hello): boolean {
@@ -382,6 +400,7 @@ export class Membership {
   up(hello: Hello): void {
     const id = memberIdOf(hello.incarnation);
     this.#connected.set(id, hello);
+    this.#adoptHistory(id, hello.historyId);
     if (this.sharesCluster(id)) this.#foreignMembers.delete(hello.name);
     this.#disconnectForeign();
     this.admit();
@@ -392,6 +411,7 @@ export class Membership {
     const hello = this.#connected.get(id);
     if (hello === undefined || (hello.clusterId === clusterId && hello.historyId === historyId)) return;
     this.#connected.set(id, { ...hello, clusterId, historyId });
+    this.#adoptHistory(id, historyId);
     this.#disconnectForeign();
   }
 
@@ -425,6 +445,8 @@ export class Membership {
   /** I6: returns the record for another process. Undefined if its history id cannot be stored; the next call tries again. */
   #withHistoryId(): FoundingRecord | undefined {
     if (this.#founding === undefined || this.#founding.historyId !== undefined) return this.#founding;
+    // Only the process with the lock can store the id. If a standby drew another one, the two would refuse each other.
+    if (this.#deps.holder?.() !== undefined) return undefined;
     const founding = { ...this.#founding, historyId: newId() };
     try {
       this.#deps.update(founding);

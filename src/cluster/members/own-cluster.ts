@@ -118,8 +118,9 @@ export class Evidence {
       const isMostOfList = 2 * inCluster.length > otherAddresses.length;
       if (isMostOfList && (isReplica || list.fixed !== undefined)) return true;
       const listed = members.filter((member) => this.#lists(member)).length;
-      // A single reused address is all it takes to list "most members" of a single store.
-      return 2 * listed > members.length && (listed > 1 || isMostOfList || this.isMutual);
+      // Without names, one reused address is all it takes to list "most members" of a single store.
+      const isEnough = listed > 1 || list.fixed !== undefined || isMostOfList || this.isMutual;
+      return 2 * listed > members.length && isEnough;
     });
   }
 

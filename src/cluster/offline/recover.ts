@@ -3,6 +3,7 @@
  * (section 2.17). It works on the directory of the stopped peer.
  */
 import { existsSync } from 'node:fs';
+import { dirname } from 'node:path';
 import { codeOf } from '../../base/kinds.js';
 import { HoldfastError } from '../../errors.js';
 import { DirectoryLock } from '../../log/directory-lock.js';
@@ -178,7 +179,7 @@ async function readLog({ dir, shard, founding, closedAt, lost }: ReadLogOptions)
 async function isIntact(snapshot: string): Promise<boolean> {
   if (!existsSync(snapshot)) return false;
   try {
-    await checkRdb(snapshot);
+    await checkRdb(snapshot, { tmpDir: dirname(snapshot) });
     return true;
   } catch (error) {
     if (codeOf(error) === 'CORRUPT') return false;

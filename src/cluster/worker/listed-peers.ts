@@ -107,9 +107,10 @@ export class ListedPeers {
    */
   get awaitsHolder(): boolean {
     const { holder, network } = this.#deps;
-    if (holder === undefined || holder.members.some(({ id }) => id === holder.id)) return false;
-    // The holder gets a new id if it repairs itself (rule C10).
-    return ![...network.connected.values()].some(({ name, hasJoined }) => name === holder.name && hasJoined);
+    // The holder is found by its name, because it gets a new id if it repairs itself (rule C10).
+    return [...network.connected.values()].some(({ id, name, hasJoined }) => {
+      return name === holder?.name && !hasJoined && holder.members.every((member) => member.id !== id);
+    });
   }
 
   /** Whether this process waits for news of the list, which should therefore be read more often. */

@@ -224,6 +224,11 @@ export class Sockets implements Network {
     return this.listed.listing;
   }
 
+  /** The process with the lock of our directory, while this process is a standby. */
+  get holder(): MemberId | undefined {
+    return this.#directory?.holder;
+  }
+
   get listProblem(): string | undefined {
     return this.listed.list.problem;
   }
@@ -422,7 +427,7 @@ export class Sockets implements Network {
       },
       random: Math.random,
       hello: () => {
-        const holder = this.#directory?.holder;
+        const { holder } = this;
         const waiting = holder === undefined ? undefined : { holder, pid: process.pid };
         return { ...this.#membership.hello(), listeningMs: this.#listeningMs, waiting };
       },
@@ -440,7 +445,7 @@ export class Sockets implements Network {
       },
       onDown: (peer, reason) => {
         this.#disconnect(peer);
-        if (reason?.code === CLONED && setup.joined !== undefined)
+        if (reason?.code === CLONED && !this.#membership.hasYielded)
           this.#owner.failed(new HoldfastError('FOREIGN', reason.message));
       },
       onRefused: (name, error) => {

@@ -293,7 +293,7 @@ function start(previous?: Suspended): { worker: ShardWorker; network: Sockets; b
   const limits: FoundingLimits = { ...settings.limits };
   if (!setup.lostData) identity ??= openIdentity(limits);
   if (dir !== undefined && identity !== undefined)
-    servedTime = new ServedTime(dir, identity.incarnation, isServing);
+    servedTime = new ServedTime(dir, identity.incarnation, () => deps.isServing());
   const restarted = identity?.founding !== undefined;
   const { isSameBoot = previous !== undefined, incomplete = false } = identity ?? {};
   const incarnation = identity?.incarnation ?? newId();
@@ -316,6 +316,7 @@ function start(previous?: Suspended): { worker: ShardWorker; network: Sockets; b
       storeFounding(founding, incarnation);
       network.known.founded(founding.members);
     },
+    holder: () => network.holder,
     update: (founding) => identity?.refound(founding, identity.members),
     disconnect: (peer, error) => network.disconnect(peer, error),
     send: (to, founding) => network.sendFounding(to, founding),
@@ -394,10 +395,6 @@ function describeProcess() {
 function describePeers(): unknown {
   const { peerSource, peers } = settings;
   return peerSource?.kind === 'addresses' ? peerSource.addresses.toSorted() : (peerSource ?? peers);
-}
-
-function isServing(): boolean {
-  return network.service.isServing();
 }
 
 function foundingDelayMs(): number {
@@ -502,6 +499,6 @@ function storeFounding(founding: FoundingRecord, incarnation: string): void {
   const nowMs = processClock.wall();
   const replaced = Identity.replace(dir, { name: self.name, incarnation, founding, nowMs });
   identity = replaced.identity;
-  servedTime = new ServedTime(dir, incarnation, isServing);
+  servedTime = new ServedTime(dir, incarnation, () => network.service.isServing());
   post({ type: 'event', event: { event: 'repair', path: replaced.lostPath } });
 }
