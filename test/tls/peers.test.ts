@@ -111,11 +111,14 @@ describe('peers with TLS', WITHIN, () => {
 
     // With wrong addresses, c depends on the connections that the others open.
     await cluster.stop('c');
-    const c = await cluster.start('c', {
+    const reached = new Set<string>();
+    const ending = new AbortController();
+    const c = cluster.start('c', {
       peers: { ...(await freePeers(['a', 'b'])), c: cluster.address('c') },
-      recovery: 'manual',
+      on: { peer: ({ name }) => reached.add(name).size === 2 && ending.abort([...reached].sort()) },
+      signal: ending.signal,
     });
-    expect(await c.incr('n')).toBe(1);
+    await expect(c).rejects.toEqual(['a', 'b']);
   });
 
   it('replace peers with a secret in two rolling restarts', async () => {
