@@ -75,7 +75,8 @@ test('announces the long first build unless build/ has an addon', LONG, () => {
 test('a build touches only the files of dist/ that have changed', LONG, () => {
   using clone = newClone();
   const at = (...names: string[]) => join(clone.path, ...names);
-  for (const name of ['src', 'tsconfig.json']) cpSync(join(ROOT, name), at(name), { recursive: true });
+  for (const name of ['src', 'release', 'tsconfig.json'])
+    cpSync(join(ROOT, name), at(name), { recursive: true });
   symlinkSync(join(ROOT, 'node_modules'), at('node_modules'));
   const build = () => {
     execFileSync(process.execPath, [at('tools/bundle.mjs'), '--no-types']);

@@ -8,7 +8,6 @@
  */
 import type { Duplex } from 'node:stream';
 import { backOff } from '../base/backoff.js';
-import { codeOf } from '../base/kinds.js';
 import { setImmediate } from '../base/timers.js';
 import { firstEvent } from '../base/wait.js';
 import { type BlockingRequest, mayBlock, parseBlocking } from '../commands/blocking/blocking-request.js';
@@ -152,8 +151,8 @@ class Relay implements SocketServer {
     for (let failures = 0; this.#isWanted && native.boottimeMs() < deadlineMs; failures++) {
       try {
         return await this.#redial.dial();
-      } catch (error) {
-        if (codeOf(error) === 'CLOSED') break;
+      } catch {
+        // That includes `CLOSED`, with which a peer refuses us if it closes in the meantime.
         await backOff(failures);
       }
     }

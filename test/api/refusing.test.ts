@@ -11,9 +11,9 @@ vi.hoisted(() => {
   process.env.HOLDFAST_TEST_PANICS = '1';
 });
 
-/** Methods that work in each state: they close, observe, or are steps of `open()`. */
+/** Methods that work in each state: they close, observe, or are steps of `open()` and `close()`. */
 const ALWAYS = new Set(
-  'constructor close on off metrics staleness listen watchCertificates services'.split(' '),
+  'constructor close on off metrics staleness listen watchCertificates services inProcessClients'.split(' '),
 );
 /** The properties that have methods of their own. */
 const PARTS = ['bytes', 'local', 'leased', 'members', 'upstream'];

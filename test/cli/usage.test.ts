@@ -120,7 +120,7 @@ describe('wrong usage', () => {
       ['serve', '--backup-interval-ms', '0'],
       'It must be an integer from 100 to 86400000.',
     ],
-    ['nobody to ask', ['status'], "required option '--peer <host:port,...>' not specified"],
+    ['nobody to ask', ['status'], "required option '--peer <host:port,...>' or '--dir <path>' not specified"],
     [
       'nowhere to restore to',
       ['rdb', 'restore', 'x.rdb'],

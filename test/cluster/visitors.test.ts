@@ -4,7 +4,7 @@ import { Peer } from '../../dist/cluster/app/peer.js';
 import { RespPorts } from '../../dist/cluster/reports/resp-ports.js';
 import { HoldfastError } from '../../dist/errors.js';
 import { encodeFrame, FrameKind } from '../../dist/net/codec/frame.js';
-import { zeroId } from '../../dist/net/handshake.js';
+import { type Hello, zeroId } from '../../dist/net/handshake.js';
 import { checkOpenOptions } from '../../dist/options/open.js';
 import { helloOf } from '../net/hello.js';
 import { makePeer, until } from '../net/links.js';
@@ -21,15 +21,16 @@ const peer = new Peer({
   onAbandoned: () => {},
   onFault: ({ message }) => problems.push(message),
 });
-let [clusterId, lastId] = [zeroId, 1];
+let lastId = 1;
+let cluster: Pick<Hello, 'clusterId' | 'historyId'> = { clusterId: zeroId };
 
-/** Connects as a new replica. The first one learns the id of the cluster, so that the peer accepts the frames of later ones. */
+/** Connects as a new replica. The first ones learn the id of the cluster, so that the peer accepts the frames of later ones. */
 async function visit() {
   const id = ++lastId;
   const visitor = makePeer([{ name: 'a', address }], id, {
-    hello: () => helloOf(id, { clusterId, role: 'replica', shards: 2, limits: {} }),
-    onUp: (_, hello) => {
-      clusterId = hello.clusterId;
+    hello: () => helloOf(id, { ...cluster, role: 'replica', shards: 2, limits: {} }),
+    onUp: (_, { clusterId, historyId }) => {
+      cluster = { clusterId, historyId };
     },
   });
   await visitor.link.start();
@@ -39,6 +40,9 @@ async function visit() {
 
 beforeAll(async () => {
   await peer.start();
+  // The peer draws its history id when it admits the first visitor, so only the second one learns it.
+  await visit();
+  cluster = { clusterId: zeroId };
   await visit();
 });
 afterAll(() => peer.close(new HoldfastError('CLOSED', 'the store is closed')));

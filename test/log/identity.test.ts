@@ -63,8 +63,19 @@ function run(dir: string, { fsync, clean }: { fsync: FsyncMode; clean: boolean }
     const entry: Entry = { index: entries.length + 1, term: 0, kind: 'normal', data: Buffer.from('x') };
     log.append([{ type: 'entry', entry }]);
     if (clean) log.close();
+    else abandon(log);
   }
   identity.close(clean);
+}
+
+/** Releases the files of a log as a killed process does, without another write. */
+function abandon(log: LogFile): void {
+  using _ = vi.spyOn(realDisk, 'writev').mockImplementation(() => {
+    throw new Error('the process has been killed');
+  });
+  try {
+    log.close();
+  } catch {}
 }
 
 const readIfFile = (path: string) => (statSync(path).isFile() ? readFileSync(path, 'utf8') : undefined);

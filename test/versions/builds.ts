@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { buildWithCargo, copyAddon } from '../support/cargo.js';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
-const COPIED = ['package.json', 'tsconfig.json', 'src', 'tools', 'test/support', 'test/chaos'];
+const COPIED = ['package.json', 'tsconfig.json', 'src', 'tools', 'release', 'test/support', 'test/chaos'];
 
 /** A file in `src/`, a text in it, and its replacement. `$&` stands for the text. */
 type Patch = readonly [file: string, text: string, replacement: string];

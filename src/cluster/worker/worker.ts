@@ -312,10 +312,7 @@ function start(previous?: Suspended): { worker: ShardWorker; network: Sockets; b
     members: () => network.known.members ?? [],
     fail: (error) => faultSoon(worker, error),
     found: newFounding,
-    store: (founding) => {
-      storeFounding(founding, incarnation);
-      network.known.founded(founding.members);
-    },
+    store: (founding) => storeFounding(founding, incarnation),
     holder: () => network.holder,
     update: (founding) => identity?.refound(founding, identity.members),
     disconnect: (peer, error) => network.disconnect(peer, error),
@@ -494,10 +491,12 @@ function storeFounding(founding: FoundingRecord, incarnation: string): void {
   checkTimers(founding, givenTimers);
   if (dir === undefined || !setup.lostData) {
     identity?.found(founding);
+    network.known.founded(founding.members);
     return;
   }
   const nowMs = processClock.wall();
   const replaced = Identity.replace(dir, { name: self.name, incarnation, founding, nowMs });
+  network.known.founded(founding.members);
   identity = replaced.identity;
   servedTime = new ServedTime(dir, incarnation, () => network.service.isServing());
   post({ type: 'event', event: { event: 'repair', path: replaced.lostPath } });
