@@ -51,8 +51,10 @@ export async function prepare(socket: Socket, argv: readonly string[], what: str
   client.limits = { lineBytesMax: limits.respLineBytesMax, replyBytesMax: limits.respLineBytesMax };
   const [reply] = (await client.tryPipeline([argv])).replies;
   clearTimeout(timer);
-  if (reply === 'OK') return client.detach();
+  if (reply === 'OK' && (await client.detach())) return;
   socket.destroy();
+  // The only message that can follow the reply is the goodbye of a peer that is closing.
+  if (reply === 'OK') throw new HoldfastError('IO', 'the peer said goodbye on a new connection');
   if (reply instanceof HoldfastError)
     throw new HoldfastError(reply.code, `the peer has not accepted ${what}`);
   if (socket.errored) throw socketError(socket, socket.errored);

@@ -50,6 +50,7 @@ class Relay implements SocketServer {
   #socket: Duplex | undefined;
   /** The number of replies to the requests that restore the session. The client must not receive them. */
   #restoringReplies = 0;
+  #hasMoved = false;
   #isEnding = false;
 
   constructor(clientEnd: Duplex, ownEnd: Duplex, socket: Duplex, redial: Redial) {
@@ -97,13 +98,16 @@ class Relay implements SocketServer {
 
   #forwardRequests(piece: Buffer): void {
     if (this.#isEnding) return;
-    const requests = this.#requests.split(piece);
-    for (const resp of requests) {
-      const request = new SentRequest(resp);
+    const requests = this.#requests.split(piece).map((resp) => new SentRequest(resp));
+    const waitAt = this.#hasMoved ? requests.findIndex(isWait) : -1;
+    if (waitAt >= 0) requests.length = waitAt;
+    for (const request of requests) {
       this.#session.recordSent(request);
       this.#unanswered.push(request);
     }
-    if (requests.length > 0 && !this.#socket?.write(joined(requests))) this.#ownEnd.pause();
+    const pieces = requests.map(({ resp }) => resp);
+    if (pieces.length > 0 && !this.#socket?.write(joined(pieces))) this.#ownEnd.pause();
+    if (waitAt >= 0) this.#endRequests();
   }
 
   #forwardReplies(received: Buffer[]): void {
@@ -126,8 +130,7 @@ class Relay implements SocketServer {
     this.#detach();
     // A resent `XREAD BLOCK` with the id `$` would silently skip the entries that are added during the move.
     const wouldSkipEntries = this.#unanswered.some((request) => blockingOf(request)?.resolveIds);
-    // The next peer would answer a `WAIT` for its own position, which can be before the writes that the client waits for.
-    const isWaiting = this.#unanswered.some(({ name }) => /^wait(aof)?$/i.test(name));
+    const isWaiting = this.#unanswered.some(isWait);
     const restoring = wouldSkipEntries || isWaiting ? undefined : this.#session.restoringRequests();
     const socket = restoring && (await this.#nextSocket());
     if (restoring === undefined || socket === undefined || !this.#isWanted) {
@@ -136,6 +139,7 @@ class Relay implements SocketServer {
       return;
     }
     this.#restoringReplies = restoring.length;
+    this.#hasMoved = true;
     this.#attach(socket);
     socket.write(Buffer.concat([...restoring, ...this.#unanswered.map(({ resp }) => resp)]));
     this.#ownEnd.resume();
@@ -152,7 +156,6 @@ class Relay implements SocketServer {
       try {
         return await this.#redial.dial();
       } catch {
-        // That includes `CLOSED`, with which a peer refuses us if it closes in the meantime.
         await backOff(failures);
       }
     }
@@ -187,6 +190,14 @@ class Relay implements SocketServer {
       this.#end(error as Error);
     }
   }
+}
+
+/**
+ * A peer answers `WAIT` and `WAITAOF` for its own position in the log. That can be before the writes that the client has sent to
+ * the previous peer. So these commands close a connection that has moved, instead of confirming writes that they have not checked.
+ */
+function isWait({ name }: SentRequest): boolean {
+  return name === 'WAIT' || name === 'WAITAOF';
 }
 
 function blockingOf(request: SentRequest): BlockingRequest | undefined {

@@ -120,9 +120,13 @@ export class RespClient {
     this.#socket.destroy(reason);
   }
 
-  /** Stops reading, and leaves the socket open for another client. No reply may be pending. */
-  async detach(): Promise<void> {
+  /**
+   * Stops reading, and leaves the socket open for another client. No reply may be pending. Returns whether that client
+   * will receive all further bytes, which is not the case if some arrived together with the last reply.
+   */
+  async detach(): Promise<boolean> {
     await this.#chunks.return?.();
+    return this.#held.length === 0;
   }
 
   #readInTurn(count: number): Promise<PipelineResult> {

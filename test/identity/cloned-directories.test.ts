@@ -105,7 +105,7 @@ async function growApart() {
   const followers = await Promise.all(options.slice(1).map(start));
   await Promise.all([lone.set('key', 'lone'), original.set('key', 'majority')]);
   const meet = () => Object.assign(lists, { lone: [address, ...others], grown: [address, ...others] });
-  return { lone, original, followers, meet };
+  return { lone, original, followers, options, meet };
 }
 
 test('a lone copy that has served longer does not stop a working majority', async () => {
@@ -117,6 +117,19 @@ test('a lone copy that has served longer does not stop a working majority', asyn
     message: expect.stringContaining('working majority'),
   });
   expect(await original.get('key')).toBe('majority');
+});
+
+test('a lone copy does not stop a cluster that is restarting', async () => {
+  const { lone, original, followers, options, meet } = await growApart();
+  await Promise.all([original, ...followers].map((store) => store.close()));
+  const refusal = new Promise((resolve) => lone.on('refused', resolve));
+  const fault = new Promise((resolve) => lone.on('fault', resolve));
+  meet();
+  const restarted = start(options[0] ?? {});
+  await Promise.race([refusal, restarted]);
+  await Promise.all(options.slice(1).map(start));
+  expect(await (await restarted).get('key')).toBe('majority');
+  expect(await fault).toMatchObject(IS_A_COPY);
 });
 
 test('the processes that have joined one copy refuse another one, also while their own is down', async () => {

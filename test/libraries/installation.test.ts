@@ -97,7 +97,7 @@ describe('the installed package', { timeout: TIMEOUT_MS }, () => {
   });
 
   test.for([
-    ...variants(LINES.slice(-1), LINES.slice(0, -1)).map((line) => [`Node.js ${line}`, nodeOf(line)]),
+    ...LINES.map((line) => [`Node.js ${line}`, nodeOf(line)]),
     ['Bun', isInstalled('bun') ? 'bun' : undefined],
   ])('passes the checks of stores on %s', async ([, runtime], { skip }) => {
     if (runtime === undefined) return skip();

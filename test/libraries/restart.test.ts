@@ -8,6 +8,7 @@ import { socketOptions } from 'holdfast/node-redis';
 import { createClient } from 'redis';
 import { createClient as createClient4 } from 'redis-4';
 import { expect, onTestFinished, test } from 'vitest';
+import { GOODBYE_PUSH } from '../../src/resp/connection/waits.js';
 import { freeAddress, temporaryDirectory } from '../support/cluster.js';
 import { closing, serve } from './library.js';
 
@@ -134,6 +135,30 @@ test('a write is not resent if the connection breaks before its reply', async ()
   expect(await client.get('n')).toBe('1');
 });
 
+test('a blocked command continues if the next peer closes right after the handshake', async () => {
+  const peer = closing(await open({ resp: { port: 0 } }));
+  const sockets: Socket[] = [];
+  const goodbyes: string[] = [];
+  const proxy = createServer((socket) => {
+    const upstream = connect(Number(peer.respAddress?.port), '127.0.0.1');
+    sockets.push(socket, upstream);
+    upstream.pipe(socket);
+    socket.on('data', (request) => {
+      // Two peers in a row close before they run BLPOP. The second one's goodbye shares a packet with its first reply.
+      if (goodbyes.length === 0 && request.includes('BLPOP')) goodbyes.push(GOODBYE_PUSH);
+      else if (goodbyes.length === 1 && request.includes('GOODBYE')) goodbyes.push(`+OK\r\n${GOODBYE_PUSH}`);
+      else return void upstream.write(request);
+      socket.end(goodbyes.at(-1) ?? '');
+    });
+  });
+  const { host } = new URL(await serve(proxy as never));
+  onTestFinished(() => void sockets.map((socket) => socket.on('error', () => {}).destroy()));
+  const { client, errors } = await nodeRedis(closing(await open({ connect: host })));
+  await peer.rpush('jobs', 'a');
+  expect(await client.blPop('jobs', 0)).toEqual({ key: 'jobs', element: 'a' });
+  expect([goodbyes.length, errors]).toEqual([2, []]);
+});
+
 test('a write is not resent if the client has turned off replies', async () => {
   const running = await deployment();
   const { client } = await nodeRedis(running.store);
@@ -193,12 +218,19 @@ test('XREAD from the end of a stream fails instead of skipping entries', async (
 });
 
 test('WAIT gets no false timeout reply when the peer closes', async () => {
-  const { peer, store } = await deployment({ timeoutMs: 200 });
-  const { client } = await nodeRedis(store);
+  const { client, first } = await twoPeers();
   const waited = client.sendCommand(['WAIT', '2', '0']).catch(String);
-  await untilReceived(peer, 'wait');
-  await peer.close();
+  await untilReceived(first, 'wait');
+  await first.close();
   expect(await waited).toContain('Socket closed unexpectedly');
+});
+
+test('the next peer does not confirm a WAIT for the writes on the previous one', async () => {
+  const { client, first } = await twoPeers();
+  await first.close();
+  await client.ping();
+  await expect(client.sendCommand(['WAIT', '0', '0'])).rejects.toThrow('Socket closed unexpectedly');
+  expect(await client.sendCommand(['WAIT', '0', '0'])).toBe(0);
 });
 
 test('a write that outlasts close() fails, so that ioredis does not resend it', async () => {

@@ -23,6 +23,17 @@ export function prevails(one: Hello, other: Hello): boolean {
   return hasServedLonger(one, other, areWaiting ? 0 : CLEAR_LEAD_MS);
 }
 
+/**
+ * Whether `loser` must keep running although `winner` prevails for now.
+ *
+ * A copy that has grown into a cluster of its own has no majority during a restart or an election. If it stopped then,
+ * it would take its followers with it, and a forgotten copy would win by lucky timing. It acknowledges no write without a
+ * majority, so it can safely wait. The next handshake after it has a majority again decides.
+ */
+export function awaitsMajority(loser: Hello, winner: Hello): boolean {
+  return loser.historyId !== winner.historyId && hasPeers(loser) && !hasMajority(loser);
+}
+
 const hasPeers = ({ cluster }: Hello): boolean => (cluster?.members.length ?? 0) > 1;
 const hasMajority = (hello: Hello): boolean => hasPeers(hello) && hello.cluster?.isServing === true;
 

@@ -18,7 +18,13 @@ import type { LinkPeer, Refusal } from '../../net/link.js';
 import { isNew, type Member, memberIdOf } from '../../raft/configuration.js';
 import { majority } from '../../raft/quorum.js';
 import type { MemberId } from '../../raft/types.js';
-import { clonedDirectoryError, cloneRefusal, followedCloneError, prevails } from './cloned-directory.js';
+import {
+  awaitsMajority,
+  clonedDirectoryError,
+  cloneRefusal,
+  followedCloneError,
+  prevails,
+} from './cloned-directory.js';
 import { filledUp } from './diversity.js';
 import { newId } from './founding.js';
 import type { Relation } from './own-cluster.js';
@@ -277,6 +283,7 @@ export class Membership {
     if (hello.incarnation === this.#deps.incarnation) {
       const own = this.hello();
       if (prevails(own, hello)) return { ...cloneRefusal(hello, own), isMutual: true };
+      if (awaitsMajority(own, hello)) return { ...cloneRefusal(own, hello), isMutual: true };
       this.#deps.fail(clonedDirectoryError(own, hello));
       this.#hasYielded = true;
       // Standbys would take over this directory, and followers of our own history would keep serving it.
@@ -287,8 +294,11 @@ export class Membership {
       for (const [other] of dependent) this.#deps.disconnect(other, followedCloneError(hello));
       return { ...cloneRefusal(own, hello), isMutual: true };
     }
-    if (this.#hasOtherHistory(hello))
-      return foreign(hello, `has other data under the same cluster id, ${OTHER_HISTORY}`);
+    if (this.#hasOtherHistory(hello)) {
+      const refusal = foreign(hello, `has other data under the same cluster id, ${OTHER_HISTORY}`);
+      // The standby of another member may be about to learn the history id. The code `IO` makes it retry soon.
+      return hello.waiting && hello.historyId === undefined ? { ...refusal, code: 'IO' } : refusal;
+    }
     // The original may be down, while its copy is started under another name. Only a single store may change its name.
     const members = this.hasRecord ? this.#deps.members() : [];
     const member = members.length > 1 ? members.find((one) => one.id === id) : undefined;

@@ -106,11 +106,13 @@ export class ListedPeers {
    * ready for the whole pod, and would stop the next voter.
    */
   get awaitsHolder(): boolean {
-    const { holder, network } = this.#deps;
+    const { holder, network, clock, settings } = this.#deps;
+    if (holder === undefined) return false;
     // The holder is found by its name, because it gets a new id if it repairs itself (rule C10).
-    return [...network.connected.values()].some(({ id, name, hasJoined }) => {
-      return name === holder?.name && !hasJoined && holder.members.every((member) => member.id !== id);
-    });
+    const connected = [...network.connected.values()].find(({ name }) => name === holder.name);
+    if (holder.members.some(({ id }) => id === (connected ?? holder).id)) return false;
+    // We can catch up with the other members before the holder has accepted our connection.
+    return connected ? !connected.hasJoined : clock.now() < caughtUpByMs(settings, this.#startedAtMs);
   }
 
   /** Whether this process waits for news of the list, which should therefore be read more often. */

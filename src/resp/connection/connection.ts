@@ -413,10 +413,13 @@ export class Connection implements ClientConnection {
 
   /**
    * Called after the last reply. Closing the socket at once could discard replies that the client has not read yet. The
-   * timer is for clients that do not close their side.
+   * timer is for clients that do not close their side. A light client gets longer, because a busy application would
+   * otherwise miss the goodbye, and could not resend its requests.
    */
   #finished(): void {
-    this.#linger = setTimeout(() => this.#socket.destroy(), limits.respLingerMs);
+    const hasSaidGoodbye = this.#invitesResend && this.#dispatcher.farewell !== '';
+    const lingerMs = hasSaidGoodbye ? limits.respCloseMs : limits.respLingerMs;
+    this.#linger = setTimeout(() => this.#socket.destroy(), lingerMs);
   }
 
   /** Sends a reply that does not belong to the order of the requests. */
