@@ -1,9 +1,11 @@
 /** Calls that need more memory than there is, or more than a string can have, fail. They do not end the process. */
+
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { Keyspace } from 'holdfast';
 import { describe, expect, test } from 'vitest';
+import { variants } from '../support/effort.js';
 
 const program = fileURLToPath(new URL('./workers/no-memory.mjs', import.meta.url));
 
@@ -29,7 +31,7 @@ async function full(kind: string, env = process.env): Promise<unknown> {
 }
 
 describe.skipIf(process.platform !== 'linux')('when the memory is full', { timeout: 60_000 }, () => {
-  test.each(['hash', 'list', 'set', 'zset', 'stream'])('a %s stays as it is', async (kind) => {
+  test.each(variants(['list', 'set'], ['hash', 'zset', 'stream']))('a %s stays as it is', async (kind) => {
     expect(await full(kind)).toEqual({ code: 'OOM', isUnchanged: true, copy: 'OOM', read: 'v', next: 1 });
   });
 

@@ -34,7 +34,7 @@ async function fill(archive: TestArchive): Promise<string> {
 }
 
 describe('a restore', () => {
-  test.each([false, true])(
+  test.each(variants([true], [false]))(
     'brings a single store back, through several timelines; with dir: %s',
     async (durable) => {
       using archive = new TestArchive();
@@ -55,7 +55,7 @@ describe('a restore', () => {
   );
 
   test.each(
-    variants([{ shards: 3 }, { shards: 4, durable: true, copies: 2 }], [{ shards: 3, durable: true }]),
+    variants([{ shards: 4, durable: true, copies: 2 }], [{ shards: 3 }, { shards: 3, durable: true }]),
   )('brings a cluster back that has closed: %o', async (options) => {
     using archive = new TestArchive();
     let digest: string | undefined;

@@ -14,7 +14,7 @@ import { openStorage } from '../../dist/archive/storage/index.js';
 import { parseLocation } from '../../dist/archive/storage/location.js';
 import type { ObjectStorage, StorageOptions } from '../../dist/archive/storage/storage.js';
 import { temporaryDirectory } from '../support/cluster.js';
-import { IS_LONG } from '../support/effort.js';
+import { IS_LONG, repetitions } from '../support/effort.js';
 import { freePort } from '../support/ports.js';
 import { hasS3, S3_ENV, S3_READER_ENV, S3Server } from '../support/s3.js';
 import { canMount, SmallDisk } from '../support/small-disk.js';
@@ -100,7 +100,7 @@ function contract(newArchive: () => StorageOptions): void {
   test('lets exactly one of several racing puts win', async () => {
     const options = newArchive();
     const storages = await Promise.all(Array.from({ length: 6 }, () => opened(options)));
-    for (let round = 0; round < 4; round++) {
+    for (let round = 0; round < repetitions(1, 4); round++) {
       const name = `race/${round}/owner`;
       const results = await Promise.all(storages.map((storage, n) => storage.put(name, Buffer.from([n]))));
       expect(results.filter(Boolean)).toHaveLength(1);

@@ -145,7 +145,7 @@ test.runIf(IS_LONG)('the questions about the console have figures', async () => 
   expect(run.files()).toEqual([]);
 });
 
-test('the questions about one process have figures for holdfast and for a Map', async () => {
+test.runIf(IS_LONG)('the questions about one process have figures for holdfast and for a Map', async () => {
   const asked = repetitions(processQuestions.slice(1, 3), processQuestions);
   const run = start(SUITE, '--tiny', ...asked.map(({ id }) => id));
   expect(await run.code, run.output.stdout).toBe(0);

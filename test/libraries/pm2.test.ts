@@ -9,7 +9,7 @@ import { open, type StoreStatus } from 'holdfast';
 import { expect, onTestFailed, onTestFinished, test, vi } from 'vitest';
 import { Client } from '../console/support.js';
 import { commandsOf, Guide, visit, WAIT, whileCounting } from '../deploy/guide.js';
-import { repetitions } from '../support/effort.js';
+import { IS_LONG, repetitions } from '../support/effort.js';
 import { ROOT } from '../support/markdown.js';
 import { isAlive } from '../support/processes.js';
 
@@ -230,58 +230,62 @@ async function invoicesOf(customers: readonly Customer[], kills: number): Promis
   return [...invoices.values()];
 }
 
-test(`four workers of the example service survive ${ROUNDS} reloads and ${ROUNDS} kills`, {
-  timeout: 120_000 + ROUNDS * 90_000,
-}, async () => {
-  const { guide, port } = await withPm2();
-  const dir = join(guide.cwd, 'data');
-  // With a short log, snapshots meet the take-overs, and a new worker has few scripts to replay.
-  Object.assign(guide.env, { HOLDFAST_DIR: dir, HOLDFAST_SNAPSHOT_LOG_BYTES: '256kb' });
-  let errors = '';
-  onTestFailed(() => console.log(errors));
-  let started = 0;
-  const untilStarted = async (count: number) => {
-    started += count;
-    await expect
-      .poll(() => outputOf(guide, 'out').match(/^process \d+ is ready/gm)?.length, WAIT)
-      .toBe(started);
-  };
-  const lockedBy = () => Number(/^process (\d+)/.exec(readFileSync(join(dir, 'lock'), 'utf8'))?.[1]);
-  await guide.run(`cd '${join(ROOT, 'examples/service')}' && pm2 start ecosystem.config.cjs`);
-  await untilStarted(WORKERS);
+test.runIf(IS_LONG)(
+  `four workers of the example service survive ${ROUNDS} reloads and ${ROUNDS} kills`,
+  {
+    timeout: 120_000 + ROUNDS * 90_000,
+  },
+  async () => {
+    const { guide, port } = await withPm2();
+    const dir = join(guide.cwd, 'data');
+    // With a short log, snapshots meet the take-overs, and a new worker has few scripts to replay.
+    Object.assign(guide.env, { HOLDFAST_DIR: dir, HOLDFAST_SNAPSHOT_LOG_BYTES: '256kb' });
+    let errors = '';
+    onTestFailed(() => console.log(errors));
+    let started = 0;
+    const untilStarted = async (count: number) => {
+      started += count;
+      await expect
+        .poll(() => outputOf(guide, 'out').match(/^process \d+ is ready/gm)?.length, WAIT)
+        .toBe(started);
+    };
+    const lockedBy = () => Number(/^process (\d+)/.exec(readFileSync(join(dir, 'lock'), 'utf8'))?.[1]);
+    await guide.run(`cd '${join(ROOT, 'examples/service')}' && pm2 start ecosystem.config.cjs`);
+    await untilStarted(WORKERS);
 
-  let kills = 0;
-  let isDone = false;
-  const customers = Array.from({ length: 4 }, () => new Customer(port, () => kills));
-  const loads = customers.map(async (customer) => {
-    for (await customer.send('POST', '/session'); !isDone; await sleep(50)) await customer.order();
-  });
-  const disturb = async () => {
-    for (let round = 0; round < ROUNDS && !isDone; round++) {
-      await guide.run('pm2 reload orders');
-      await untilStarted(WORKERS);
-      await expect.poll(() => isAlive(lockedBy()), WAIT).toBe(true);
-      kills++;
-      process.kill(lockedBy(), 'SIGKILL');
-      await untilStarted(1);
-      kills++;
-    }
-  };
-  await Promise.all(
-    [...loads, disturb()].map((work) =>
-      work.finally(() => {
-        isDone = true;
-        errors = outputOf(guide, 'error');
-      }),
-    ),
-  );
+    let kills = 0;
+    let isDone = false;
+    const customers = Array.from({ length: 4 }, () => new Customer(port, () => kills));
+    const loads = customers.map(async (customer) => {
+      for (await customer.send('POST', '/session'); !isDone; await sleep(50)) await customer.order();
+    });
+    const disturb = async () => {
+      for (let round = 0; round < ROUNDS && !isDone; round++) {
+        await guide.run('pm2 reload orders');
+        await untilStarted(WORKERS);
+        await expect.poll(() => isAlive(lockedBy()), WAIT).toBe(true);
+        kills++;
+        process.kill(lockedBy(), 'SIGKILL');
+        await untilStarted(1);
+        kills++;
+      }
+    };
+    await Promise.all(
+      [...loads, disturb()].map((work) =>
+        work.finally(() => {
+          isDone = true;
+          errors = outputOf(guide, 'error');
+        }),
+      ),
+    );
 
-  const invoices = await invoicesOf(customers, ROUNDS);
-  expect(invoices.length).toBeGreaterThan(ROUNDS);
-  expect(new Set(invoices)).toEqual(new Set(invoices.map((_, index) => index + 1)));
-  // The service logs each failed call of its sessions, its queue and its routes as an error with a stack.
-  expect(outputOf(guide, 'error')).not.toMatch(/Error|holdfast: (fault|unsafeClose)/);
-  await guide.run('pm2 delete orders');
-  await using store = await open({ dir });
-  expect(await store.get('last-invoice')).toBe(String(invoices.length));
-});
+    const invoices = await invoicesOf(customers, ROUNDS);
+    expect(invoices.length).toBeGreaterThan(ROUNDS);
+    expect(new Set(invoices)).toEqual(new Set(invoices.map((_, index) => index + 1)));
+    // The service logs each failed call of its sessions, its queue and its routes as an error with a stack.
+    expect(outputOf(guide, 'error')).not.toMatch(/Error|holdfast: (fault|unsafeClose)/);
+    await guide.run('pm2 delete orders');
+    await using store = await open({ dir });
+    expect(await store.get('last-invoice')).toBe(String(invoices.length));
+  },
+);

@@ -119,7 +119,7 @@ describe('a client that writes a large pipeline before it reads', () => {
 });
 
 describe('a transaction', () => {
-  test.each(repetitions(['with a log'], KINDS))(
+  test.each(repetitions(['in memory'], KINDS))(
     'of 330,000 small commands runs in a store %s',
     async (kind) => {
       const { client, store } = await setUp({}, kind);

@@ -1,4 +1,5 @@
 /** People delete what looks stale beside a running store (rule I8). */
+
 import fs, { appendFileSync, existsSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
@@ -9,17 +10,24 @@ import { DirectoryLock } from '../../dist/log/directory-lock.js';
 import { readFounding } from '../../dist/log/identity.js';
 import { LogFile } from '../../dist/log/log-file.js';
 import { temporaryDirectory } from '../support/cluster.js';
+import { variants } from '../support/effort.js';
 import { expectEachWriteOnce, SOON, startWriting, untilAllWrite, Workers } from './workers.js';
 
 vi.setConfig({ testTimeout: 60_000 });
 
-test.each([
-  ['lock', 'data'],
-  ['identity', 'data'],
-  ['processes/socket', 'data'],
-  ['processes', 'data'],
-  ['processes', 'long'.repeat(40)],
-])('all processes continue with one writer after %s is deleted (%#)', async (name, folder) => {
+test.each(
+  variants(
+    [
+      ['lock', 'data'],
+      ['identity', 'data'],
+      ['processes', 'long'.repeat(40)],
+    ],
+    [
+      ['processes/socket', 'data'],
+      ['processes', 'data'],
+    ],
+  ),
+)('all processes continue with one writer after %s is deleted (%#)', async (name, folder) => {
   await using workers = new Workers({}, folder);
   const first = await workers.start();
   const writers = await Promise.all([workers.start(), workers.start()]);

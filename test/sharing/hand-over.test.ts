@@ -1,7 +1,9 @@
 /** Processes that stop in the middle of a hand-over of the lock (rule W7). */
+
 import { type OpenOptions, open, type StoreStatus } from 'holdfast';
 import { expect, test, vi } from 'vitest';
 import { temporaryDirectory } from '../support/cluster.js';
+import { variants } from '../support/effort.js';
 import type { PeerProcess } from '../support/processes.js';
 import { expectEachWriteOnce, SOON, startWriting, untilAllWrite, Workers } from './workers.js';
 
@@ -20,11 +22,15 @@ async function beginHandOver(
   return heir;
 }
 
-test.each([
-  ['heir', 'kill'],
-  ['holder', 'kill'],
-  ['holder', 'close'],
-] as const)('no write fails or is lost if the %s stops during a hand-over (%s)', async (who, how) => {
+test.each(
+  variants(
+    [
+      ['heir', 'kill'],
+      ['holder', 'kill'],
+    ],
+    [['holder', 'close']],
+  ),
+)('no write fails or is lost if the %s stops during a hand-over (%s)', async (who, how) => {
   await using workers = new Workers();
   const [holder, writer] = [await workers.start(), await workers.start()];
   await startWriting(writer);

@@ -260,9 +260,9 @@ describe('the outage after a crash', UNTIMED, () => {
 
   it('is about 200 ms at default timers when the links close', async () => {
     const outages: number[] = [];
-    for (let seed = 1; seed <= 15; seed++) outages.push(await outage(seed));
+    for (let seed = 1; seed <= repetitions(5, 15); seed++) outages.push(await outage(seed));
     outages.sort((a, b) => a - b);
-    expect(outages[7]).toBeLessThan(200);
-    expect(outages[14]).toBeLessThan(300);
+    expect(outages[outages.length >> 1]).toBeLessThan(200);
+    expect(outages.at(-1)).toBeLessThan(300);
   });
 });
