@@ -12,14 +12,13 @@ import type { SnapshotsDeps } from '../../dist/cluster/snapshot/snapshot-deps.js
 import { SnapshotStore } from '../../dist/cluster/snapshot/snapshot-store.js';
 import { Snapshots } from '../../dist/cluster/snapshot/snapshots.js';
 import { native } from '../../dist/native/addon.js';
-import { FrameKind } from '../../dist/net/codec/frame.js';
+import { FrameKind, frameHeaderBytes } from '../../dist/net/codec/frame.js';
 import { decodeSnapshotChunk } from '../../dist/net/codec/snapshot-codec.js';
 import type { Departure } from '../../dist/raft/configuration.js';
 import { takeSnapshot } from '../../dist/rdb/index.js';
 import { TestClock } from './test-clock.js';
 
 const MIB = 1024 * 1024;
-const HEADER_BYTES = 12;
 const LEADER = 1;
 const time = { groupMs: 0, wallMs: 0, trustedMs: 0, addedMs: 0, outagePending: false };
 const configuration = { members: [], outgoing: [] };
@@ -80,7 +79,7 @@ class Peer {
   }
 
   #receive(from: number, frame: Buffer): void {
-    const body = frame.subarray(HEADER_BYTES);
+    const body = frame.subarray(frameHeaderBytes);
     const kind = frame.readUInt8(5) as FrameKind;
     if (kind === FrameKind.snapshotChunk) this.wasSentLastChunk = decodeSnapshotChunk(body).last;
     const deliver = () => {

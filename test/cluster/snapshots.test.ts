@@ -12,7 +12,7 @@ import { OutgoingTransfer } from '../../src/cluster/snapshot/outgoing-transfer.j
 import type { SnapshotsDeps } from '../../src/cluster/snapshot/snapshot-deps.js';
 import { SnapshotStore } from '../../src/cluster/snapshot/snapshot-store.js';
 import { Snapshots } from '../../src/cluster/snapshot/snapshots.js';
-import { FrameKind } from '../../src/net/codec/frame.js';
+import { FrameKind, frameHeaderBytes } from '../../src/net/codec/frame.js';
 import {
   decodeSnapshotAck,
   decodeSnapshotChunk,
@@ -25,9 +25,8 @@ import {
 import type { SnapshotMark } from '../../src/raft/types.js';
 import { until } from '../net/links.js';
 
-const HEADER_BYTES = 12;
 const time = { groupMs: 0, wallMs: 0, trustedMs: 0, addedMs: 0, outagePending: false };
-const bodyOf = (frame: Uint8Array): Buffer => Buffer.from(frame).subarray(HEADER_BYTES);
+const bodyOf = (frame: Uint8Array): Buffer => Buffer.from(frame).subarray(frameHeaderBytes);
 
 let dir = '';
 /** Ends what a test has set up. What it held up goes on. */

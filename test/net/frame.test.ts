@@ -21,6 +21,8 @@ function decode(chunks: readonly Uint8Array[], frameBytesMax: number = limits.fr
 
 const oneByOne = (bytes: Uint8Array): Uint8Array[] => Array.from(bytes, (byte) => Uint8Array.of(byte));
 const sample = encodeFrame(FrameKind.propose, 3, Buffer.from('requests'));
+const fields = { from: 2, to: 1, term: 1, prevIndex: 0, prevTerm: 0, commit: 0, sentAt: 0 };
+const probe = encodeFullMessage(0, { type: 'append', ...fields, quiet: false, entries: [] });
 
 describe('frames', () => {
   it('come out as they went in, whatever the chunks', () => {
@@ -43,8 +45,6 @@ describe('frames', () => {
   });
 
   it('reach either the native log or the caller, once and in order, wherever the stream is split', () => {
-    const fields = { from: 2, to: 1, term: 1, prevIndex: 0, prevTerm: 0, commit: 0, sentAt: 0 };
-    const probe = encodeFullMessage(0, { type: 'append', ...fields, quiet: false, entries: [] });
     const stream = Buffer.concat([probe, probe, sample, probe, sample, sample, probe]);
     const halves = Array.from(stream, (_, at) => [stream.subarray(0, at), stream.subarray(at)]);
     for (const chunks of [...halves, oneByOne(stream)]) {
@@ -69,12 +69,24 @@ describe('frames', () => {
     expect(seen.map(({ body }) => body.buffer)).toEqual([chunk.buffer, chunk.buffer]);
   });
 
-  it('refuse every flipped bit after the length', () => {
-    for (let bit = 32; bit < sample.length * 8; bit += 1) {
+  it('refuse every flipped bit, without waiting for further bytes', () => {
+    for (let bit = 0; bit < sample.length * 8; bit += 1) {
       const damaged = Buffer.from(sample);
       damaged[bit >> 3] = (damaged[bit >> 3] ?? 0) ^ (1 << (bit & 7));
-      expect(() => decode([damaged]), `bit ${bit}`).toThrow(/^peer b: /);
+      for (const chunks of [[damaged], oneByOne(damaged)])
+        expect(() => decode(chunks), `bit ${bit}`).toThrow(/^peer b: /);
     }
+  });
+
+  it('with a flipped bit in the header are not taken by the native log', () => {
+    const { logs, log } = steppedLog();
+    log.native.follow(1, 2);
+    for (let bit = 0; bit < frameHeaderBytes * 8; bit += 1) {
+      const stream = Buffer.concat([probe, probe]);
+      stream[bit >> 3] = (stream[bit >> 3] ?? 0) ^ (1 << (bit & 7));
+      expect(logs.receive(0, 2, stream, 0, stream.length), `bit ${bit}`).toBe(0);
+    }
+    expect(logs.receive(0, 2, probe, 0, probe.length)).toBe(probe.length);
   });
 
   it.each([
@@ -107,8 +119,9 @@ describe('frames', () => {
   });
 
   it('allocate nothing for a length that is only claimed', () => {
-    const claim = Buffer.alloc(4);
+    const claim = Buffer.from(sample);
     claim.writeUInt32LE(limits.frameBytesMax - 4);
+    claim.writeInt32LE(~(limits.frameBytesMax - 4), frameHeaderBytes - 4);
     const before = process.memoryUsage().arrayBuffers;
     expect(decode([claim, Buffer.alloc(100)])).toEqual([]);
     expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(1024 * 1024);

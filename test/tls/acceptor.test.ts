@@ -6,7 +6,7 @@ import { connect as connectTls } from 'node:tls';
 import fc from 'fast-check';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { Acceptor, type AcceptorLimits, startsTls } from '../../src/net/acceptor.js';
-import { encodeFrame, FrameKind, noShard } from '../../src/net/codec/frame.js';
+import { encodeFrame, FrameKind, frameHeaderBytes, noShard } from '../../src/net/codec/frame.js';
 import { connectTo, socketError } from '../../src/net/tls.js';
 import { DAY_MS, LOCAL_NAMES, pemOf } from '../support/certificates.js';
 import { authorities, WITHIN } from './support.js';
@@ -80,7 +80,7 @@ describe('an acceptor', WITHIN, () => {
   });
 
   it('distinguishes TLS from a frame with the same first two bytes', () => {
-    const frame = encodeFrame(FrameKind.hello, noShard, Buffer.alloc(0x0316 - 8));
+    const frame = encodeFrame(FrameKind.hello, noShard, Buffer.alloc(0x0316 + 4 - frameHeaderBytes));
     expect([frame[0], frame[1], startsTls(frame)]).toEqual([0x16, 3, false]);
   });
 });

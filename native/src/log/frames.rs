@@ -1,7 +1,7 @@
 //! The frames of the log. `src/net/codec/frame.ts` has the header of all frames, and the other kinds.
 //!
 //! ```text
-//! frame:       length of the rest u32, version u8, kind u8, shard u16, crc u32, body
+//! frame:       length of the rest u32, version u8, kind u8, shard u16, crc u32, inverted length u32, body
 //! propose:     (length u32, session run)*
 //! message:     type u8, from u48, to u48, term u64, append | appendReply
 //! append:      prevIndex u64, prevTerm u64, commit u64, sentAt f64, quiet u8, count u32, entry*
@@ -28,7 +28,7 @@ pub const ENTRIES_MAX: u64 = 65_536;
 /// Far above any run of a correct process (rule X6). An entry near the limit of frames could never be sent.
 const RUN_BYTES_MAX: usize = 16 * 1024 * 1024;
 const VERSION: u8 = 1;
-const HEADER_BYTES: usize = 12;
+const HEADER_BYTES: usize = 16;
 const MEMBER_ID_BYTES: usize = 6;
 const APPEND: u8 = 7;
 const APPEND_REPLY: u8 = 8;
@@ -59,14 +59,16 @@ impl<'a> Frame<'a> {
             kind @ (MESSAGE | PROPOSE),
             s0,
             s1,
-            ref crc @ ..,
+            ref checks @ ..,
         ] = bytes.first_chunk::<HEADER_BYTES>()?
         else {
             return None;
         };
-        let (frame, rest) = bytes.split_at_checked(4 + u32::from_le_bytes([l0, l1, l2, l3]) as usize)?;
+        let length = u32::from_le_bytes([l0, l1, l2, l3]);
+        let (frame, rest) = bytes.split_at_checked(4 + length as usize)?;
         let (shard, body) = (u16::from_le_bytes([s0, s1]), frame.get(HEADER_BYTES..)?);
-        (checksum(frame) == *crc).then_some((Frame { kind, shard, body }, rest))
+        let is_intact = checks[..4] == checksum(frame) && checks[4..] == (!length).to_le_bytes();
+        is_intact.then_some((Frame { kind, shard, body }, rest))
     }
 }
 
@@ -81,12 +83,13 @@ fn checksum(frame: &[u8]) -> [u8; 4] {
 /// Appends a frame to `out`, with the body that `write_body` appends.
 pub fn write_frame(out: &mut Vec<u8>, kind: u8, shard: u16, write_body: impl FnOnce(&mut Vec<u8>)) {
     let (start, [s0, s1]) = (out.len(), shard.to_le_bytes());
-    out.extend([0, 0, 0, 0, VERSION, kind, s0, s1, 0, 0, 0, 0]);
+    out.extend([0, 0, 0, 0, VERSION, kind, s0, s1, 0, 0, 0, 0, 0, 0, 0, 0]);
     write_body(out);
     let frame = &mut out[start..];
     let (length, crc) = ((frame.len() - 4) as u32, checksum(frame));
     frame[..4].copy_from_slice(&length.to_le_bytes());
-    frame[8..HEADER_BYTES].copy_from_slice(&crc);
+    frame[8..12].copy_from_slice(&crc);
+    frame[12..HEADER_BYTES].copy_from_slice(&(!length).to_le_bytes());
 }
 
 /// The fields that all Raft messages have.

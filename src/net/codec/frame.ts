@@ -1,9 +1,11 @@
 /**
  * The format of data between two processes:
  *
- *     u32 length of the rest | u8 version | u8 kind | u16 shard | u32 crc | body
+ *     u32 length of the rest | u8 version | u8 kind | u16 shard | u32 crc | u32 inverted length | body
  *
- * Numbers are little-endian. The CRC-32 covers kind, shard and body.
+ * Numbers are little-endian. The CRC-32 covers kind, shard and body. It cannot protect the length, because the receiver
+ * needs the length to find the end of the body: with a damaged one, it would take all later frames for that body. So the
+ * header repeats the length with all bits inverted, like a stored block of DEFLATE (RFC 1951).
  */
 
 import { crc32 } from 'node:zlib';
@@ -90,8 +92,9 @@ export interface Frame {
 
 const LENGTH_BYTES = 4;
 /** Size of a frame before its body. */
-export const frameHeaderBytes = 12;
+export const frameHeaderBytes = 16;
 const CRC_OFFSET = 8;
+const INVERTED_LENGTH_OFFSET = 12;
 const KIND_OFFSET = 5;
 const SHARD_OFFSET = 6;
 
@@ -104,12 +107,14 @@ export function beginFrame(kind: FrameKind, shard: number, bodyBytes: number): B
   if (frameBytes > limits.frameBytesMax) {
     throw new RangeError(`a frame of ${frameBytes} bytes exceeds the limit of ${limits.frameBytesMax}`);
   }
+  const length = frameBytes - LENGTH_BYTES;
   return new ByteWriter(frameBytes, Buffer.allocUnsafe)
-    .u32(frameBytes - LENGTH_BYTES)
+    .u32(length)
     .u8(frameVersion)
     .u8(kind)
     .u16(shard)
-    .u32(0);
+    .u32(0)
+    .u32(~length >>> 0);
 }
 
 /** Writes the checksum and returns the frame. */
@@ -169,8 +174,8 @@ export class FrameDecoder {
   #frameBytesMax: number;
   #chunks: Buffer[] = [];
   #pendingBytes = 0;
-  /** Size of the frame in `#chunks`, or of its length field while the length is unknown. */
-  #neededBytes = LENGTH_BYTES;
+  /** Size of the frame in `#chunks`, or of a header while its own header is incomplete. */
+  #neededBytes = frameHeaderBytes;
 
   /** `peer` describes the sender in errors. */
   constructor(peer: string | (() => string), frameBytesMax: number) {
@@ -199,7 +204,7 @@ export class FrameDecoder {
       at = take?.(chunk, at, chunk.length) ?? at;
       if (at === chunk.length) return;
       const left = chunk.length - at;
-      const needed = left < LENGTH_BYTES ? LENGTH_BYTES : this.#frameBytes(chunk, at);
+      const needed = this.#bytesNeededAt(chunk, at);
       if (left < needed) {
         this.#chunks = [chunk.subarray(at)];
         this.#pendingBytes = left;
@@ -214,9 +219,11 @@ export class FrameDecoder {
   /** Continues the frame that an earlier chunk has begun. Returns the number of bytes of `chunk` that belong to it. */
   #continue(chunk: Buffer, onFrame: (frame: Frame) => void, take: FrameTaker | undefined): number {
     const available = this.#pendingBytes + chunk.length;
-    if (this.#neededBytes === LENGTH_BYTES && available >= LENGTH_BYTES)
-      this.#neededBytes = this.#frameBytes(Buffer.concat([...this.#chunks, chunk], LENGTH_BYTES), 0);
     this.#chunks.push(chunk);
+    if (this.#pendingBytes < frameHeaderBytes) {
+      const header = Buffer.concat(this.#chunks, Math.min(available, frameHeaderBytes));
+      this.#neededBytes = this.#bytesNeededAt(header, 0);
+    }
     if (available < this.#neededBytes) {
       this.#pendingBytes = available;
       return chunk.length;
@@ -229,8 +236,25 @@ export class FrameDecoder {
     return taken;
   }
 
-  /** Returns the size of the frame that starts at `at`. */
-  #frameBytes(bytes: Buffer, at: number): number {
+  /** Returns the size of the frame that starts at `at`, or of a header while `bytes` has only a part of the header. */
+  #bytesNeededAt(bytes: Buffer, at: number): number {
+    if (bytes.length - at < LENGTH_BYTES) return frameHeaderBytes;
+    // Most other protocols fail here, even if their first request is shorter than a header.
+    const frameBytes = this.#announcedBytes(bytes, at);
+    if (bytes.length - at < frameHeaderBytes) return frameHeaderBytes;
+    const version = bytes[at + LENGTH_BYTES];
+    if (version !== frameVersion) {
+      throw protocolError(
+        `frame version ${version} is not supported, expected ${frameVersion}`,
+        this.#peer(),
+      );
+    }
+    if (wordAt(bytes, at + INVERTED_LENGTH_OFFSET) !== ~wordAt(bytes, at) >>> 0)
+      throw protocolError('a frame has a damaged length', this.#peer());
+    return frameBytes;
+  }
+
+  #announcedBytes(bytes: Buffer, at: number): number {
     const frameBytes = wordAt(bytes, at) + LENGTH_BYTES;
     if (frameBytes < frameHeaderBytes)
       throw protocolError(`a frame of ${frameBytes} bytes has no complete header`, this.#peer());
@@ -244,13 +268,6 @@ export class FrameDecoder {
   }
 
   #open(bytes: Buffer, start: number, end: number): Frame {
-    const version = bytes[start + LENGTH_BYTES];
-    if (version !== frameVersion) {
-      throw protocolError(
-        `frame version ${version} is not supported, expected ${frameVersion}`,
-        this.#peer(),
-      );
-    }
     const body = bytes.subarray(start + frameHeaderBytes, end);
     if (wordAt(bytes, start + CRC_OFFSET) !== checksum(bytes, start, body)) {
       throw protocolError('a frame has a wrong checksum', this.#peer());
