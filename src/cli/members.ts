@@ -1,6 +1,7 @@
 /** `holdfast members`: lists and changes the members of a running cluster. */
 
 import { codeOf, messageOf } from '../base/kinds.js';
+import { askPeer } from '../cluster/reports/member-shapes.js';
 import type { MemberReply, MemberRequest } from '../engine/member-requests.js';
 import {
   type RecoveredShard,
@@ -72,7 +73,7 @@ class AnyPeer {
   /** Like {@link status}, but a peer that has ended is only a reason to wait. The next request prefers the next address. */
   async ask(members: MemberRequest): Promise<MemberReply> {
     try {
-      return (await this.status({ members })) as MemberReply;
+      return await askPeer(this, members);
     } catch (error) {
       if (!PEER_IS_AWAY.has(codeOf(error))) throw error;
       await this[Symbol.asyncDispose]();
@@ -147,7 +148,7 @@ export async function upgradeCommand(options: MembersOptions & { without?: strin
 }
 
 function complete(client: StatusClient, request: MemberRequest, { timeoutMs }: MembersOptions) {
-  return untilDone(request, (members) => client.status({ members }) as Promise<MemberReply>, timeoutMs);
+  return untilDone(request, (members) => askPeer(client, members), timeoutMs);
 }
 
 /** Returns what the user must know after Ctrl-C, which cancels nothing. `last` is the last reply that has shown the change. */

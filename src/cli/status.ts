@@ -1,5 +1,6 @@
 import { resolve } from 'node:path';
 import { connectToDirectory } from '../cluster/sharing/visit.js';
+import { askPeer } from '../cluster/reports/member-shapes.js';
 import type { MemberReply } from '../engine/member-requests.js';
 import { untilDone } from '../engine/members.js';
 import { HoldfastError } from '../errors.js';
@@ -203,7 +204,7 @@ async function mayStop(
   try {
     await using client = await connectTyped(address, credentials, timeoutMs);
     const { name } = readStatus(address, await client.status());
-    return (await client.status({ members: { action: 'stop', name } })) as MemberReply;
+    return await askPeer(client, { action: 'stop', name });
   } catch (error) {
     if (error instanceof HoldfastError && error.code !== 'FOREIGN' && error.code !== 'TLS')
       return { done: false, reason: noListenerText([address], [error]) ?? error.message };

@@ -5,7 +5,9 @@
  * of its keys to the leader. A peer that differs from the majority must not be read or copied, so its store
  * is faulted. `native/src/keyspace/comparison.rs` selects the part, and the host sends the reports.
  */
+import { boolean, count, objectOf, optional, string } from '../base/json-shape.js';
 import { HoldfastError } from '../errors.js';
+import { decodeJson } from '../net/codec/json-body.js';
 import { majority } from '../raft/quorum.js';
 import type { LogIndex, MemberId } from '../raft/types.js';
 
@@ -85,14 +87,9 @@ export function encodeDigestReport({ index, digest, differs = false, lost = fals
   return Buffer.from(JSON.stringify({ index, digest, differs, lost }));
 }
 
-/** Decodes a report. Returns undefined if it is malformed. */
-export function decodeDigestReport(body: Buffer): DigestReport | undefined {
-  try {
-    const { index, digest, differs, lost } = JSON.parse(body.toString());
-    const flags = typeof differs === 'boolean' && typeof lost === 'boolean';
-    const valid = typeof index === 'number' && typeof digest === 'string' && flags;
-    return valid ? { index, digest, differs, lost } : undefined;
-  } catch {
-    return undefined;
-  }
+const DIGEST_REPORT = objectOf<DigestReport>({ index: count, digest: string, differs: optional(boolean), lost: optional(boolean) });
+
+/** Decodes a report. Throws `PROTOCOL` if it is malformed. */
+export function decodeDigestReport(body: Buffer): DigestReport {
+  return decodeJson(body, DIGEST_REPORT, 'digest');
 }

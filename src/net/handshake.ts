@@ -13,10 +13,11 @@
  */
 
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
+import { boolean, count, listOf, number, objectOf, oneOf, optional, recordOf, shapeOf, string } from '../base/json-shape.js';
 import { HoldfastError, protocolError } from '../errors.js';
 import type { VersionRange } from '../log/entry-version.js';
 import type { FirstShardRecovery } from '../raft/configuration.js';
-import { isAddress } from './address.js';
+import { ADDRESS, FIRST_SHARD_RECOVERY } from './codec/configuration-shapes.js';
 import { encodeFrame, type Frame, FrameKind, noShard } from './codec/frame.js';
 import { decodeBye, decodeJson, encodeJson } from './codec/json-body.js';
 
@@ -140,16 +141,13 @@ export interface HandshakeStep {
 interface HelloBody {
   readonly role: ConnectionRole;
   readonly secret: boolean;
-  readonly isSecretOptional: boolean;
+  readonly isSecretOptional?: boolean | undefined;
   readonly hello: Hello;
 }
 
 const ROLES = ['control', 'bulk', 'client'] as const;
 const PEER_ROLES = ['member', 'replica'] as const;
 const NONCE_BYTES = 32;
-const NAME_LENGTH_MAX = 255;
-const ADDRESS_LENGTH_MAX = 300;
-const DIGEST_LENGTH_MAX = 128;
 
 /** One side of a handshake. */
 export class Handshake {
@@ -200,7 +198,7 @@ export class Handshake {
   #receiveHello(frame: Frame): HandshakeStep {
     if (frame.kind !== FrameKind.hello)
       throw protocolError(`expected a hello frame, received a frame of kind ${frame.kind}`);
-    const other = readHelloBody(frame.body);
+    const other = decodeJson(frame.body, HELLO_BODY, 'hello');
     if (this.#dialer && other.role !== this.#role)
       throw protocolError(`a hello for the wrong role ${other.role}`);
     this.#other = other;
@@ -252,138 +250,48 @@ function refusalOf(frame: Frame): HoldfastError {
   return new HoldfastError(code, `refuses this peer: ${message}`);
 }
 
-function readHelloBody(body: Uint8Array): HelloBody {
-  const { role, secret, isSecretOptional, nonce, hello } = fieldsOf(decodeJson(body));
-  if (!isRole(role)) throw protocolError('a hello without a known role');
-  if (typeof secret !== 'boolean') throw protocolError('a hello without the field `secret`');
-  if (!isHex(nonce, 2 * NONCE_BYTES)) throw protocolError('a hello without a nonce');
-  return { role, secret, isSecretOptional: isSecretOptional === true, hello: readHello(hello) };
-}
+const ID = shapeOf<string>((value) => typeof value === 'string' && /^[0-9a-f]{32}$/.test(value));
+const SHORT_STRING = shapeOf<string>((value) => typeof value === 'string' && value.length <= 255);
 
-function isRole(value: unknown): value is ConnectionRole {
-  return ROLES.some((role) => role === value);
-}
+const CLUSTER_FACTS = objectOf<ClusterFacts>({
+  foundedAtMs: count,
+  ancestors: optional(listOf(string)),
+  recovery: optional(FIRST_SHARD_RECOVERY),
+  isServing: boolean,
+  isVoter: boolean,
+  members: listOf(string),
+  rivals: optional(listOf(string)),
+});
 
-/**
- * Ignores unknown fields, which a later version may send. A field that is added here needs a default, because
- * earlier versions do not send it.
- */
-function readHello(value: unknown): Hello {
-  const fields = fieldsOf(value);
-  const versions = fieldsOf(fields.versions);
-  return {
-    clusterId: id(fields, 'clusterId'),
-    ...(fields.historyId !== undefined && { historyId: id(fields, 'historyId') }),
-    name: text(fields, 'name', NAME_LENGTH_MAX),
-    address: address(fields),
-    incarnation: id(fields, 'incarnation'),
-    runId: id(fields, 'runId'),
-    versions: { oldest: integer(versions, 'oldest'), newest: integer(versions, 'newest') },
-    clusterVersion: integer(fields, 'clusterVersion'),
-    shards: integer(fields, 'shards'),
-    ...(fields.copies !== undefined && { copies: integer(fields, 'copies') }),
-    ...(fields.zone !== undefined && { zone: text(fields, 'zone', NAME_LENGTH_MAX) }),
-    role: peerRole(fields),
-    ...(fields.isDurable === true && { isDurable: true }),
-    ...(fields.syncsFirst === true && { syncsFirst: true }),
-    ...(fields.waiting !== undefined && { waiting: readWaiting(fieldsOf(fields.waiting)) }),
-    lostData: fields.lostData === true,
-    peersDigest: text(fields, 'peersDigest', DIGEST_LENGTH_MAX),
-    ...(fields.voters !== undefined && { voters: integer(fields, 'voters') }),
-    ...(fields.listeningMs !== undefined && { listeningMs: integer(fields, 'listeningMs') }),
-    ...(fields.served !== undefined && { served: readServed(fieldsOf(fields.served)) }),
-    limits: numbers(fields, 'limits'),
-    ...(fields.cluster !== undefined && { cluster: readClusterFacts(fieldsOf(fields.cluster)) }),
-  };
-}
+/** A field that is added here must be optional, because earlier releases do not send it. */
+const HELLO = objectOf<Hello>({
+  clusterId: ID,
+  historyId: optional(ID),
+  name: SHORT_STRING,
+  address: ADDRESS,
+  incarnation: ID,
+  runId: ID,
+  versions: objectOf({ oldest: count, newest: count }),
+  clusterVersion: count,
+  shards: count,
+  copies: optional(count),
+  zone: optional(SHORT_STRING),
+  role: oneOf(...PEER_ROLES),
+  isDurable: optional(boolean),
+  syncsFirst: optional(boolean),
+  waiting: optional(objectOf({ holder: count, pid: count })),
+  lostData: boolean,
+  peersDigest: SHORT_STRING,
+  voters: optional(count),
+  listeningMs: optional(count),
+  served: optional(objectOf({ forMs: count, sinceMs: count })),
+  limits: recordOf(number),
+  cluster: optional(CLUSTER_FACTS),
+});
 
-function readServed(fields: Record<string, unknown>): Served {
-  return { forMs: integer(fields, 'forMs'), sinceMs: integer(fields, 'sinceMs') };
-}
-
-function readWaiting(fields: Record<string, unknown>): Hello['waiting'] {
-  return { holder: integer(fields, 'holder'), pid: integer(fields, 'pid') };
-}
-
-function readClusterFacts(fields: Record<string, unknown>): ClusterFacts {
-  return {
-    ...(fields.recovery !== undefined && { recovery: readRecovery(fieldsOf(fields.recovery)) }),
-    foundedAtMs: integer(fields, 'foundedAtMs'),
-    ...(fields.ancestors !== undefined && { ancestors: texts(fields, 'ancestors') }),
-    isServing: fields.isServing === true,
-    isVoter: fields.isVoter === true,
-    members: texts(fields, 'members'),
-    ...(fields.rivals !== undefined && { rivals: texts(fields, 'rivals') }),
-  };
-}
-
-function readRecovery(fields: Record<string, unknown>): FirstShardRecovery {
-  const { surveyed } = fields;
-  if (!Array.isArray(surveyed) || !surveyed.every(Number.isSafeInteger))
-    throw protocolError('a hello with an invalid recovery');
-  return {
-    id: integer(fields, 'id'),
-    generation: integer(fields, 'generation'),
-    surveyed,
-    joinable: integer(fields, 'joinable'),
-  };
-}
-
-function texts(fields: Record<string, unknown>, name: string): string[] {
-  const value = fields[name];
-  if (Array.isArray(value) && value.every((item) => typeof item === 'string')) return value;
-  throw protocolError(`a hello with invalid ${name}`);
-}
-
-/** Reads an object of numbers. The size limit of the frame also limits their count. */
-function numbers(fields: Record<string, unknown>, name: string): Record<string, number> {
-  const found = Object.entries(fieldsOf(fields[name]));
-  return Object.fromEntries(
-    found.map(([key, value]) => {
-      if (typeof value !== 'number') throw protocolError(`a hello with an invalid ${name}`);
-      return [key, value];
-    }),
-  );
-}
-
-function fieldsOf(value: unknown): Record<string, unknown> {
-  if (typeof value !== 'object' || value === null) throw protocolError('a hello that is not an object');
-  return value as Record<string, unknown>;
-}
-
-function isHex(value: unknown, length: number): value is string {
-  return typeof value === 'string' && value.length === length && /^[0-9a-f]*$/.test(value);
-}
-
-function id(fields: Record<string, unknown>, name: string): string {
-  const value = fields[name];
-  if (!isHex(value, zeroId.length)) throw protocolError(`a hello with an invalid ${name}`);
-  return value;
-}
-
-function text(fields: Record<string, unknown>, name: string, lengthMax: number): string {
-  const value = fields[name];
-  if (typeof value !== 'string' || value.length > lengthMax)
-    throw protocolError(`a hello with an invalid ${name}`);
-  return value;
-}
-
-function address(fields: Record<string, unknown>): string {
-  const value = text(fields, 'address', ADDRESS_LENGTH_MAX);
-  if (!isAddress(value)) throw protocolError('a hello with an invalid address');
-  return value;
-}
-
-function peerRole({ role }: Record<string, unknown>): PeerRole {
-  const known = PEER_ROLES.find((one) => one === role);
-  if (known === undefined) throw protocolError('a hello with an invalid role');
-  return known;
-}
-
-function integer(fields: Record<string, unknown>, name: string): number {
-  const value = fields[name];
-  if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < 0) {
-    throw protocolError(`a hello with an invalid ${name}`);
-  }
-  return value;
-}
+const HELLO_BODY = objectOf<HelloBody>({
+  role: oneOf(...ROLES),
+  secret: boolean,
+  isSecretOptional: optional(boolean),
+  hello: HELLO,
+});

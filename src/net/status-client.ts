@@ -1,4 +1,5 @@
 import { connect, type LookupFunction, type Socket } from 'node:net';
+import { anything, either, objectOf, oneOf, type Shape, string } from '../base/json-shape.js';
 import { clearInterval, clearTimeout, setInterval, setTimeout } from '../base/timers.js';
 import { type Deferred, deferred } from '../base/wait.js';
 import { HoldfastError } from '../errors.js';
@@ -10,7 +11,14 @@ import { decodeJson, encodeJson } from './codec/json-body.js';
 import type { Connection } from './connection.js';
 import { clientHello, type Hello } from './handshake.js';
 import { performHandshake, type SocketHandshakeOptions, withPortHint } from './socket-handshake.js';
+import type { StatusReply } from './status-server.js';
 import { connectTo, type PeerCredentials } from './tls.js';
+
+/** The caller of {@link StatusClient.status} checks `value`, because its type depends on the request. */
+const REPLY: Shape<StatusReply> = either(
+  objectOf<Extract<StatusReply, { ok: true }>>({ ok: oneOf(true), value: anything }),
+  objectOf<Extract<StatusReply, { ok: false }>>({ ok: oneOf(false), code: string, message: string }),
+);
 
 interface ConnectOptions {
   /** The other side logs this name if it refuses the connection. */
@@ -137,11 +145,9 @@ export class StatusClient {
       return;
     }
     if (frame.kind !== FrameKind.statusReply || this.#pending === undefined) return;
-    const reply = decodeJson(frame.body) as Partial<
-      Record<'ok' | 'value' | 'code' | 'message', unknown>
-    > | null;
-    if (reply?.ok === true) this.#pending.resolve(reply.value);
-    else this.#pending.reject(new HoldfastError(String(reply?.code), `${this.#label}: ${reply?.message}`));
+    const reply = decodeJson(frame.body, REPLY, 'status reply');
+    if (reply.ok) this.#pending.resolve(reply.value);
+    else this.#pending.reject(new HoldfastError(reply.code, `${this.#label}: ${reply.message}`));
     this.#pending = undefined;
   }
 

@@ -1,3 +1,4 @@
+import { anything } from '../base/json-shape.js';
 import { messageOf } from '../base/kinds.js';
 import { HoldfastError, protocolError } from '../errors.js';
 import { type Frame, FrameKind } from './codec/frame.js';
@@ -10,7 +11,7 @@ export type StatusReply =
   | { readonly ok: true; readonly value: unknown }
   | { readonly ok: false; readonly code: string; readonly message: string };
 
-/** The server side of connections for status requests. Each client may send one request at a time. */
+/** The server side of connections for status requests. Each client may send one at a time, which `getStatus` must check. */
 export class StatusServer {
   readonly #limits: LinkLimits;
   readonly #getStatus: (request: unknown) => unknown;
@@ -37,7 +38,7 @@ export class StatusServer {
         throw protocolError('this connection is only for status requests');
       if (busy) throw protocolError('a second status request before the reply to the first one');
       busy = true;
-      const request = decodeJson(received.body);
+      const request = decodeJson(received.body, anything, 'status request');
       void this.#reply(request).then((reply) => {
         busy = false;
         client.send(encodeJson(FrameKind.statusReply, reply));

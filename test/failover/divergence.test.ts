@@ -45,8 +45,8 @@ describe('comparisons', () => {
       ...report,
       differs: true,
     });
-    expect(decodeDigestReport(Buffer.from('{"index":"5"}'))).toBeUndefined();
-    expect(decodeDigestReport(Buffer.from('}'))).toBeUndefined();
+    expect(() => decodeDigestReport(Buffer.from('{"index":"5"}'))).toThrow('invalid index');
+    expect(() => decodeDigestReport(Buffer.from('}'))).toThrow('not valid JSON');
   });
 });
 

@@ -1,9 +1,12 @@
 /** Creates founding records, and checks those that other peers send. */
 import { randomBytes } from 'node:crypto';
 import type { ShardId } from '../../engine/router.js';
-import { HoldfastError, protocolError } from '../../errors.js';
-import type { FoundingLimits, FoundingRecord } from '../../log/identity.js';
-import { isAddress } from '../../net/address.js';
+import { HoldfastError } from '../../errors.js';
+import type { ArchiveOrigin } from '../../log/archive-origin.js';
+import type { FoundingRecord } from '../../log/identity.js';
+import { boolean, count, listOf, number, objectOf, optional, recordOf, string } from '../../base/json-shape.js';
+import { FIRST_SHARD_RECOVERY, MARK, MEMBER } from '../../net/codec/configuration-shapes.js';
+import { decodeJson } from '../../net/codec/json-body.js';
 import { firstConfiguration, type Member, votersOf } from '../../raft/configuration.js';
 import type { MemberId, Timers } from '../../raft/types.js';
 import { processClock } from '../clock.js';
@@ -62,59 +65,32 @@ export function checkTimers({ timers }: FoundingRecord, given: Partial<Timers>):
   throw new HoldfastError('FOREIGN', `${text}, which cannot be changed to ${value}`);
 }
 
-/** Checks a record from another peer, and keeps the fields of later releases. Throws `PROTOCOL` if it is malformed. */
-export function readFounding(value: unknown): FoundingRecord {
-  const { clusterId, logId, hashSecret, members, shards, timers, limits, version } = fields(value);
-  if (typeof clusterId !== 'string' || typeof logId !== 'string') throw malformed();
-  if (typeof hashSecret !== 'string') throw malformed();
-  if (typeof shards !== 'number') throw malformed();
-  const { heartbeatMs, leaseMs, electionTimeoutMs, stepDownMs, drift } = fields(timers);
-  return {
-    ...fields(value),
-    version: number(version),
-    clusterId,
-    logId,
-    hashSecret,
-    members: readMembers(members),
-    shards,
-    limits: readLimits(limits),
-    timers: {
-      ...fields(timers),
-      heartbeatMs: number(heartbeatMs),
-      leaseMs: number(leaseMs),
-      electionTimeoutMs: number(electionTimeoutMs),
-      stepDownMs: number(stepDownMs),
-      drift: number(drift),
-    },
-  };
-}
+const ORIGIN = objectOf<ArchiveOrigin>({
+  archiveId: string,
+  restored: optional(objectOf({ points: listOf(objectOf({ timeline: count, end: MARK, index: count })), term: count })),
+  claim: optional(objectOf({ timeline: count, afterStatus: number })),
+});
 
-/** Checks members from another peer. Throws `PROTOCOL` if they are malformed. */
-export function readMembers(value: unknown): Member[] {
-  if (!Array.isArray(value)) throw malformed();
-  return value.map(readMember);
-}
+const FOUNDING = objectOf<FoundingRecord>({
+  clusterId: string,
+  logId: string,
+  hashSecret: string,
+  historyId: optional(string),
+  members: listOf(MEMBER),
+  shards: count,
+  copies: optional(count),
+  placement: optional(listOf(listOf(string))),
+  timers: objectOf({ heartbeatMs: number, leaseMs: number, electionTimeoutMs: number, stepDownMs: number, drift: number }),
+  limits: recordOf(number),
+  version: count,
+  foundedAtMs: optional(count),
+  isDurable: optional(boolean),
+  ancestors: optional(listOf(string)),
+  origin: optional(ORIGIN),
+  recovery: optional(FIRST_SHARD_RECOVERY),
+});
 
-function readMember(value: unknown): Member {
-  const { id, name, address, ...later } = fields(value);
-  if (typeof name !== 'string' || typeof address !== 'string' || !isAddress(address)) throw malformed();
-  return { ...later, id: number(id), name, address };
-}
-
-function readLimits(value: unknown): FoundingLimits {
-  return Object.fromEntries(Object.entries(fields(value)).map(([name, limit]) => [name, number(limit)]));
-}
-
-function number(value: unknown): number {
-  if (typeof value !== 'number') throw malformed();
-  return value;
-}
-
-function fields(value: unknown): Readonly<Record<string, unknown>> {
-  if (typeof value !== 'object' || value === null) throw malformed();
-  return Object.fromEntries(Object.entries(value));
-}
-
-function malformed(): Error {
-  return protocolError('an invalid description of the cluster');
+/** Decodes a record from another peer, and keeps the fields of later releases. Throws `PROTOCOL` if it is malformed. */
+export function decodeFounding(body: Uint8Array): FoundingRecord {
+  return decodeJson(body, FOUNDING, 'description of the cluster');
 }

@@ -6,8 +6,6 @@
  * only a listed process gets a vote.
  */
 
-import { protocolError } from '../../errors.js';
-import { isAddress } from '../../net/address.js';
 import type { Milliseconds } from '../../raft/types.js';
 import type { PeerList } from '../discovery/peer-list.js';
 import type { Listing, Unlisted } from '../transport.js';
@@ -54,19 +52,6 @@ export function listedByMs(listing: Listing, options: ListOptions, startedAtMs: 
 /** Returns the time by which the list shows what was true at `sinceMs`, and its addresses have been probed. */
 export function caughtUpByMs({ listLagMs }: ListOptions, sinceMs: Milliseconds): Milliseconds {
   return sinceMs + listLagMs + OWN_ADDRESS_MS;
-}
-
-/** Checks the listing of another process. Throws `PROTOCOL` if it is malformed. */
-export function readListing({ address, isTrusted, addresses, voters }: Listing): Listing {
-  const isList = addresses === undefined || Array.isArray(addresses);
-  if (!isList || typeof address !== 'string' || !isAddress(address))
-    throw protocolError('an invalid list of peers');
-  return {
-    address,
-    isTrusted: isTrusted === true,
-    addresses,
-    voters: Number.isInteger(voters) ? voters : undefined,
-  };
 }
 
 /** Returns why `process` cannot vote beside `voters`, or undefined if it can. */

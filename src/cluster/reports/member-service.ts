@@ -3,6 +3,7 @@
  * leaders of all shards report their voters, so that each process knows which peer may stop.
  */
 
+import { count, either, objectOf, string } from '../../base/json-shape.js';
 import { deferred, within } from '../../base/wait.js';
 import type { LeaderlessRequest, MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import type { ShardId } from '../../engine/router.js';
@@ -15,13 +16,23 @@ import type { MemberId, Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 import { failureOf } from '../failure.js';
 import { LeaderReports } from '../leader-reports.js';
-import type { PeerInfo, ShardReport } from '../protocol.js';
+import type { Failure, PeerInfo, ShardReport } from '../protocol.js';
 import type { Network } from '../transport.js';
+import { MEMBER_REPLY, MEMBER_REQUEST } from './member-shapes.js';
 
 /** A report that is older than this does not count. Leaders report twice a second. */
 const REPORT_MS_MAX = 2_000;
 /** The range of the time that the leader may take to reply. After it, the caller repeats its request. */
 const REPLY_MS = { min: 1_000, max: 8_000 } as const;
+
+/** The reply of another process, or the error with which it refuses the request. */
+type Answer = MemberReply | Failure;
+
+const REQUEST = objectOf<{ id: number; request: MemberRequest }>({ id: count, request: MEMBER_REQUEST });
+const REPLY = objectOf<{ id: number; reply: Answer }>({
+  id: count,
+  reply: either(objectOf<Failure>({ code: string, message: string }), MEMBER_REPLY),
+});
 
 /** Dependencies of {@link MemberService}. */
 export interface MemberServiceDeps {
@@ -47,7 +58,7 @@ export class MemberService {
   protected readonly deps: MemberServiceDeps;
   /** What the leaders have reported, including this process. */
   readonly reports: LeaderReports;
-  readonly #pending = new Map<number, { readonly to: MemberId; readonly end: (reply: unknown) => void }>();
+  readonly #pending = new Map<number, { readonly to: MemberId; readonly end: (reply: Answer) => void }>();
   #lastId = 0;
   #replyMs: Milliseconds = REPLY_MS.min;
   /** When the last request was sent. */
@@ -83,18 +94,17 @@ export class MemberService {
     const frame = encodeJson(FrameKind.memberRequest, { id, request });
     if (to === 0 || !network.send(to, 'control', frame)) return noLeader;
     this.#askedAtMs = clock.now();
-    const { promise, resolve: end } = deferred<unknown>();
+    const { promise, resolve: end } = deferred<Answer>();
     this.#pending.set(id, { to, end });
     const reply = await within(promise, this.#replyMs, { clock, onLate: () => noLeader });
     this.#pending.delete(id);
-    const { code, message } = reply as { code?: unknown; message?: unknown };
-    if (code !== undefined) throw new HoldfastError(String(code), String(message));
-    return reply as MemberReply;
+    if ('code' in reply) throw new HoldfastError(reply.code, reply.message);
+    return reply;
   }
 
   /** Handles a request of another process. */
   requested(from: MemberId, body: Buffer): void {
-    const { id, request } = decodeJson(body) as { id: number; request: MemberRequest };
+    const { id, request } = decodeJson(body, REQUEST, 'member request');
     let reply: unknown;
     try {
       reply = this.replyTo(request);
@@ -110,7 +120,7 @@ export class MemberService {
 
   /** Handles the reply to {@link request}. */
   replied(body: Buffer): void {
-    const { id, reply } = decodeJson(body) as { id: number; reply: unknown };
+    const { id, reply } = decodeJson(body, REPLY, 'member reply');
     const pending = this.#pending.get(id);
     // A reply without a waiting request came after the time limit. With the same limit, each repetition would
     // time out as well, so the limit doubles (rule E13).

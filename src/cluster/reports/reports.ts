@@ -7,9 +7,7 @@ import type { Configuration } from '../../raft/configuration.js';
 import type { MemberId } from '../../raft/types.js';
 import type { RespPort } from '../../status/status.js';
 import type { Backups } from '../backup/backups.js';
-import { readMembers } from '../members/founding.js';
 import type { KnownMembers } from '../members/known-members.js';
-import { readListing } from '../members/listing.js';
 import type { Membership } from '../members/membership.js';
 import { refersTo } from '../members/own-cluster.js';
 import type { BackupReport, HostEvent, HostStatus, ShardReport } from '../protocol.js';
@@ -18,7 +16,7 @@ import type { SpreadReport } from '../spread-protocol.js';
 import type { ConnectedPeer, Listing, Network } from '../transport.js';
 import type { MemberService } from './member-service.js';
 import type { Placement } from './placement.js';
-import { readRespPort } from './resp-ports.js';
+import { REPORT } from './report-shape.js';
 import type { Roster } from './roster.js';
 
 /** What a process reports about itself to all connected ones. */
@@ -154,7 +152,7 @@ export class Reports {
   /** Handles the report of another process. Throws `PROTOCOL` if it is malformed. */
   received(from: MemberId, body: Buffer): void {
     const { connected, owner, membership, known, service, placement, roster } = this.deps;
-    const report = decodeReport(body);
+    const report = decodeJson(body, REPORT, 'report');
     const { clusterId, reach, shards, resp, isStopping, members, listing, backup, processes } = report;
     const before = membership.helloOf(from)?.clusterId;
     membership.stated(from, report);
@@ -207,18 +205,4 @@ export class Reports {
 export function shardReportOf(status: HostStatus): ShardReport {
   const fields = Object.fromEntries(REPORTED_FIELDS.map((name) => [name, status[name]]));
   return { ...fields, version: { current: status.version.current } } as ShardReport;
-}
-
-/** Decodes a report. Throws `PROTOCOL` if it is malformed. */
-export function decodeReport(body: Buffer): Report {
-  const report = decodeJson(body) as Report;
-  const members = report.members && { ...report.members, members: readMembers(report.members.members) };
-  return {
-    ...report,
-    members,
-    listing: report.listing && readListing(report.listing),
-    resp: readRespPort(report.resp),
-    givenUp: Array.isArray(report.givenUp) ? report.givenUp : undefined,
-    listedEmpty: Array.isArray(report.listedEmpty) ? report.listedEmpty : undefined,
-  };
 }

@@ -7,17 +7,6 @@ import type { PeerInfo } from '../protocol.js';
 
 type Process = Pick<PeerInfo, 'id' | 'name'>;
 
-/** Reads the port in a report. Returns `undefined` if it is missing or invalid. */
-export function readRespPort(value: unknown): RespPort | undefined {
-  try {
-    const { address, isTls } = value as RespPort;
-    parseAddress(address);
-    return { address, isTls: isTls === true };
-  } catch {
-    return undefined;
-  }
-}
-
 /**
  * A discovered process can open its port before it knows its own address, so it reports a port on all addresses as such.
  * Returns that port at the host of the process, or undefined while the host is unknown.

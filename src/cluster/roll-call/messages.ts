@@ -1,5 +1,6 @@
 /** The messages of a roll call. They are rare, so they are JSON in frames of one kind. */
-import { protocolError } from '../../errors.js';
+import { boolean, count, either, listOf, objectOf, oneOf, optional, string, unionOf } from '../../base/json-shape.js';
+import { MARK } from '../../net/codec/configuration-shapes.js';
 import { FrameKind } from '../../net/codec/frame.js';
 import { decodeJson, encodeJson } from '../../net/codec/json-body.js';
 import type { MemberId, Position, Term } from '../../raft/types.js';
@@ -47,49 +48,29 @@ export function encodeRollCall(message: RollCallMessage): Buffer {
   return encodeJson(FrameKind.rollCall, message);
 }
 
+const POSITION = objectOf<Position>({ term: count, last: MARK });
+const POSITION_OR_NULL = either(oneOf(null), POSITION);
+const SUBJECT = either(oneOf('founding'), count);
+
+const ANSWER = objectOf<Answer>({
+  hasRecord: boolean,
+  isOpen: boolean,
+  mayLead: boolean,
+  founding: POSITION_OR_NULL,
+  shards: listOf(POSITION_OR_NULL),
+  addresses: listOf(string),
+  admittedInTerm: optional(count),
+});
+
+const MESSAGE = unionOf<RollCallMessage, 'type'>('type', {
+  ask: { round: count },
+  answer: { round: count, answer: ANSWER },
+  admission: { term: count },
+  call: { subject: SUBJECT, term: count, position: POSITION, roll: listOf(count) },
+  vote: { subject: SUBJECT, term: count },
+});
+
 /** Decodes the body of a frame. Throws `PROTOCOL` if it is malformed. */
 export function decodeRollCall(body: Uint8Array): RollCallMessage {
-  const message = decodeJson(body) as RollCallMessage | null;
-  if (message === null || !isValid(message)) throw protocolError('a malformed election message');
-  return message;
+  return decodeJson(body, MESSAGE, 'election message');
 }
-
-function isValid(message: RollCallMessage): boolean {
-  switch (message.type) {
-    case 'ask':
-      return isCount(message.round);
-    case 'answer':
-      return isCount(message.round) && isAnswer(message.answer);
-    case 'admission':
-      return isCount(message.term);
-    case 'call':
-      return isBallot(message) && isPosition(message.position) && isListOf(message.roll, isCount);
-    case 'vote':
-      return isBallot(message);
-    default:
-      return false;
-  }
-}
-
-function isAnswer(answer: Answer | undefined): boolean {
-  const isOptionalPosition = (position: Position | null) => position === null || isPosition(position);
-  return (
-    [answer?.hasRecord, answer?.isOpen, answer?.mayLead].every((flag) => typeof flag === 'boolean') &&
-    answer !== undefined &&
-    isOptionalPosition(answer.founding) &&
-    isCount(answer.admittedInTerm ?? 0) &&
-    isListOf(answer.shards, isOptionalPosition) &&
-    isListOf(answer.addresses, (address) => typeof address === 'string')
-  );
-}
-
-const isBallot = ({ subject, term }: Pick<Call, 'subject' | 'term'>): boolean =>
-  (subject === 'founding' || isCount(subject)) && isCount(term);
-
-const isPosition = (position: Position | undefined): boolean =>
-  [position?.term, position?.last?.index, position?.last?.term].every(isCount);
-
-const isListOf = <T>(list: readonly T[], isItem: (item: T) => boolean): boolean =>
-  Array.isArray(list) && list.every(isItem);
-
-const isCount = (value: unknown): boolean => Number.isSafeInteger(value) && (value as number) >= 0;

@@ -4,7 +4,8 @@ import { codeOf, messageOf } from '../../base/kinds.js';
 import { protocolError } from '../../errors.js';
 import { checkEntryVersions, type VersionRange } from '../../log/entry-version.js';
 import type { NativeShardLog } from '../../native/addon-log.js';
-import { decodeConfiguration, electorateOf } from '../../raft/configuration.js';
+import { CONFIGURATION } from '../../net/codec/configuration-shapes.js';
+import { decodeJson } from '../../net/codec/json-body.js';
 import { entryOf, type Log } from '../../raft/log.js';
 import type { Append, AppendReply, Entry, Term } from '../../raft/types.js';
 
@@ -32,15 +33,7 @@ export function checkMessage(
   versions: VersionRange,
 ): void {
   const entries = parsing(() => log.native.inspect(message.body)).map(entryOf);
-  for (const entry of entries) if (entry.kind === 'configuration') checkConfiguration(entry);
+  for (const { kind, index, data } of entries)
+    if (kind === 'configuration') decodeJson(data, CONFIGURATION, `configuration in entry ${index}`);
   if (message.term >= term) checkEntryVersions(entries, versions, 'the log of the leader');
-}
-
-function checkConfiguration({ index, data }: Entry): void {
-  try {
-    if (electorateOf(decodeConfiguration(data)).every(Number.isSafeInteger)) return;
-  } catch {
-    // The data is no JSON, or lacks the lists of voters.
-  }
-  throw protocolError(`entry ${index} has a malformed configuration`);
 }

@@ -2,6 +2,7 @@
  * The other processes of this directory, as the shard worker sees them (rule W8). The waiting processes are not connected to
  * each other, so the process with the lock collects their metrics for whichever one asks.
  */
+import { count, listOf, objectOf, optional } from '../../base/json-shape.js';
 import { deferred, within } from '../../base/wait.js';
 import { FrameKind } from '../../net/codec/frame.js';
 import { decodeJson, encodeJson } from '../../net/codec/json-body.js';
@@ -29,6 +30,8 @@ interface Body {
   readonly metrics?: readonly unknown[];
 }
 
+const BODY = objectOf<Body>({ id: count, metrics: optional(listOf(objectOf<unknown>({}))) });
+
 /** Exchanges metrics among the processes that share a directory. Their content means nothing to this thread. */
 export class Siblings {
   readonly #deps: SiblingsDeps;
@@ -48,9 +51,9 @@ export class Siblings {
 
   /** Handles a request or a reply. */
   received(from: MemberId, body: Buffer): void {
-    const { id, metrics } = Object(decodeJson(body)) as Body;
+    const { id, metrics } = decodeJson(body, BODY, 'metrics message');
     if (!this.#neighbours().includes(from)) return;
-    if (Array.isArray(metrics)) this.#pending.get(id)?.end(metrics);
+    if (metrics !== undefined) this.#pending.get(id)?.end(metrics);
     else void this.#reply(from, id);
   }
 

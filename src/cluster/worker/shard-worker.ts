@@ -241,7 +241,7 @@ export class ShardWorker {
       if (kind === FrameKind.proposeReply) opened.host.refused(from);
       else if (kind === FrameKind.propose) opened.host.proposal(from, body);
       else if (kind === FrameKind.digest)
-        opened.host.compared(from, decodeDigestReport(body) ?? malformed('digest'));
+        opened.host.compared(from, decodeDigestReport(body));
       else opened.snapshots.frame(from, kind, body);
     });
   }
@@ -552,10 +552,6 @@ export class ShardWorker {
   }
 }
 
-function malformed(what: string): never {
-  throw protocolError(`a malformed ${what}`);
-}
-
 function unknownShard(shard: ShardId): never {
-  return malformed(`frame for shard ${shard}, which does not exist`);
+  throw protocolError(`a malformed frame for shard ${shard}, which does not exist`);
 }

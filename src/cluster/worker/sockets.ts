@@ -1,10 +1,11 @@
+import { objectOf, optional } from '../../base/json-shape.js';
 import type { LeaderlessRequest, MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import type { ShardId } from '../../engine/router.js';
 import { HoldfastError, protocolError } from '../../errors.js';
 import { limits } from '../../limits.js';
 import type { FoundingRecord } from '../../log/identity.js';
 import { type Frame, FrameKind } from '../../net/codec/frame.js';
-import { decodeJson, encodeJson } from '../../net/codec/json-body.js';
+import { checkJson, encodeJson } from '../../net/codec/json-body.js';
 import { decodeHeartbeatReplies, decodeHeartbeats, decodeMessage } from '../../net/codec/message-codec.js';
 import type { LinkTarget } from '../../net/link-targets.js';
 import type { PeerConnection } from '../../net/peer-link.js';
@@ -14,11 +15,12 @@ import type { Heartbeat, HeartbeatReply, MemberId, Message } from '../../raft/ty
 import type { RespPort } from '../../status/status.js';
 import { repeat } from '../clock.js';
 import { CLONED } from '../members/cloned-directory.js';
-import { readFounding } from '../members/founding.js';
+import { decodeFounding } from '../members/founding.js';
 import { KnownMembers } from '../members/known-members.js';
 import type { Membership } from '../members/membership.js';
 import type { PeerInfo, WorkerSetup } from '../protocol.js';
 import { MemberService } from '../reports/member-service.js';
+import { MEMBER_REQUEST } from '../reports/member-shapes.js';
 import { type Move, Placement } from '../reports/placement.js';
 import { Reports, type ReportsOwner } from '../reports/reports.js';
 import { Roster } from '../reports/roster.js';
@@ -59,6 +61,7 @@ export interface SocketsOwner
 const MAINTENANCE_EVERY_MS = 500;
 /** I6: how long `open()` waits for a listed address that neither accepts nor refuses a connection. */
 const CLONE_CHECK_MS = 1_000;
+const STATUS_REQUEST = objectOf<{ members?: MemberRequest }>({ members: optional(MEMBER_REQUEST) });
 
 /** The connections of the shard worker to the other peers. Passes each frame and each change to the part that needs it. */
 export class Sockets implements Network {
@@ -484,7 +487,7 @@ export class Sockets implements Network {
 
   /** Replies to the command-line tool. */
   #reply(request: unknown, { settings }: WorkerSetup): unknown {
-    const { members } = (request ?? {}) as { members?: MemberRequest };
+    const { members } = checkJson(request ?? {}, STATUS_REQUEST, 'status request');
     if (members !== undefined) return this.service.request(members);
     const peers = this.#roster.list();
     const opened = this.#owner.openedStatus(peers);
@@ -499,7 +502,7 @@ export class Sockets implements Network {
     } else if (frame.kind === FrameKind.subscribers) this.#subscribers.received(from, frame.body);
     else if (frame.kind === FrameKind.founding) {
       // A malformed frame must throw outside of the guard, so that it only closes its connection.
-      const founding = readFounding(decodeJson(frame.body));
+      const founding = decodeFounding(frame.body);
       this.#membership.received(from, founding);
       this.#join();
     } else if (frame.kind === FrameKind.rollCall) {

@@ -1,22 +1,37 @@
+import { objectOf, type Shape, string } from '../../base/json-shape.js';
 import { protocolError } from '../../errors.js';
 import { encodeFrame, type FrameKind, noShard } from './frame.js';
 
 /** Encodes a frame with a JSON body. */
 export function encodeJson(kind: FrameKind, value: unknown): Buffer {
-  return encodeFrame(kind, noShard, Buffer.from(JSON.stringify(value ?? null)));
+  return encodeFrame(kind, noShard, Buffer.from(JSON.stringify(value ?? null, omitNonFinite)));
+}
+
+/** JSON would turn `Infinity` and `NaN` into `null`, which the receiver refuses in the place of an optional number. */
+function omitNonFinite(_key: string, value: unknown): unknown {
+  return typeof value === 'number' && !Number.isFinite(value) ? undefined : value;
 }
 
 /**
- * Decodes the body of such a frame.
+ * Decodes the body of such a frame. `noun` names the message in errors.
  *
- * @throws HoldfastError `PROTOCOL`
+ * @throws HoldfastError `PROTOCOL` if the body is not valid JSON, or does not have this shape.
  */
-export function decodeJson(body: Uint8Array): unknown {
+export function decodeJson<T>(body: Uint8Array, shape: Shape<T>, noun: string): T {
+  let value: unknown;
   try {
-    return JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(body));
+    value = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(body));
   } catch {
-    throw protocolError('a body is not JSON');
+    throw protocolError(`a malformed ${noun}: it is not valid JSON`);
   }
+  return checkJson(value, shape, noun);
+}
+
+/** Like {@link decodeJson}, for a value that is already parsed. */
+export function checkJson<T>(value: unknown, shape: Shape<T>, noun: string): T {
+  const path = shape(value);
+  if (path === undefined) return value as T;
+  throw protocolError(`a malformed ${noun}: ${path === '' ? 'wrong type' : `invalid ${path.slice(1)}`}`);
 }
 
 /** The body of a `bye` frame: why the connection ends. */
@@ -26,12 +41,9 @@ export interface ByeBody {
   readonly message: string;
 }
 
+const BYE = objectOf<ByeBody>({ code: string, message: string });
+
 /** @throws HoldfastError `PROTOCOL` */
 export function decodeBye(body: Uint8Array): ByeBody {
-  const value = decodeJson(body);
-  if (typeof value === 'object' && value !== null && 'code' in value && 'message' in value) {
-    const { code, message } = value;
-    if (typeof code === 'string' && typeof message === 'string') return { code, message };
-  }
-  throw protocolError('a bye frame without code and message');
+  return decodeJson(body, BYE, 'bye');
 }

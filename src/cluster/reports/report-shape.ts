@@ -1,0 +1,82 @@
+/** The shape of a `Report`. */
+import { boolean, count, listOf, number, objectOf, oneOf, optional, pairOf, type Shape, shapeOf, string } from '../../base/json-shape.js';
+import type { MaxMemoryPolicy } from '../../native/addon.js';
+import { ADDRESS, CONFIGURATION, MARK } from '../../net/codec/configuration-shapes.js';
+import type { BackupReport, ShardBackup, ShardReport } from '../protocol.js';
+import type { Copying } from '../spread-protocol.js';
+import type { Listing } from '../transport.js';
+import type { Report } from './reports.js';
+
+const IDS = listOf(count);
+const NON_EMPTY_ADDRESS = shapeOf<string>((value) => value !== '' && ADDRESS(value) === undefined);
+/** A later release may have further policies. */
+const POLICY = string as Shape<MaxMemoryPolicy>;
+
+const COPYING = objectOf<Copying>({
+  id: count,
+  transfer: optional(number),
+  sentBytes: optional(number),
+  totalBytes: optional(number),
+  lag: optional(number),
+  failure: optional(string),
+});
+
+const SHARD_BACKUP = objectOf<ShardBackup>({
+  target: optional(objectOf({ archiveId: string, timeline: count })),
+  applied: MARK,
+  archived: MARK,
+  ageMs: optional(number),
+  wallMs: number,
+  problem: optional(objectOf({ code: string, message: string })),
+});
+
+const SHARD_REPORT = objectOf<ShardReport>({
+  shard: count,
+  term: count,
+  voters: IDS,
+  joint: optional(pairOf(IDS)),
+  current: IDS,
+  matches: optional(listOf(pairOf(count))),
+  durable: optional(count),
+  revision: count,
+  commit: optional(count),
+  copies: optional(listOf(string)),
+  usedBytes: optional(number),
+  memoryLimit: optional(objectOf({ maxMemory: number, policy: POLICY })),
+  copying: optional(listOf(COPYING)),
+  backup: optional(SHARD_BACKUP),
+  version: objectOf({ current: count }),
+});
+
+const LISTING = objectOf<Listing>({
+  address: ADDRESS,
+  isTrusted: boolean,
+  addresses: optional(listOf(string)),
+  voters: optional(count),
+});
+
+const BACKUP_REPORT = objectOf<BackupReport>({
+  archiveId: optional(string),
+  timeline: optional(count),
+  progress: optional(string),
+  closing: optional(oneOf('begun', 'uploading', 'uploaded')),
+  outdated: optional(objectOf({ code: string, message: string, clusterId: string })),
+});
+
+export const REPORT = objectOf<Report>({
+  clusterId: string,
+  historyId: optional(string),
+  hasJoined: optional(boolean),
+  reach: count,
+  voters: optional(count),
+  shards: listOf(SHARD_REPORT),
+  resp: optional(objectOf({ address: NON_EMPTY_ADDRESS, isTls: boolean })),
+  isStopping: optional(boolean),
+  members: optional(CONFIGURATION),
+  listing: optional(LISTING),
+  listedEmpty: optional(IDS),
+  givenUp: optional(listOf(string)),
+  backup: optional(BACKUP_REPORT),
+  processes: optional(listOf(objectOf({ pid: count, hasLock: boolean }))),
+  feedReadAtMs: optional(number),
+});
