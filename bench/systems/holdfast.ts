@@ -48,6 +48,19 @@ export function holdfast(onDisk: boolean, shards = 1): Contender {
   };
 }
 
+/** Returns holdfast in memory, with a secret, which encrypts the connections between the peers. */
+export function holdfastWithSecret(): Contender {
+  const plain = holdfast(false);
+  return {
+    ...plain,
+    describe(machines) {
+      const { name, setup, ...rest } = plain.describe(machines);
+      return { ...rest, name: `${name}, encrypted`, setup: `${setup} and secret` };
+    },
+    start: (site) => configure(site, false, { secret: 'the secret of the benchmark' }),
+  };
+}
+
 /** Returns holdfast in memory, with a directory as its archive. */
 export function holdfastWithBackup(): Contender {
   const plain = holdfast(false);

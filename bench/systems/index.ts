@@ -1,6 +1,6 @@
 /** The systems that the cluster questions compare. */
 import { etcd } from './etcd.js';
-import { holdfast, holdfastWithBackup } from './holdfast.js';
+import { holdfast, holdfastWithBackup, holdfastWithSecret } from './holdfast.js';
 import { redisCluster } from './redis-cluster.js';
 import { withSentinel } from './sentinel.js';
 
@@ -11,6 +11,7 @@ export const CONTENDERS = {
   holdfastWith4Shards: holdfast(false, 4),
   holdfastWith16Shards: holdfast(false, 16),
   holdfastWithBackup: holdfastWithBackup(),
+  holdfastWithSecret: holdfastWithSecret(),
   redis: withSentinel('Redis', 'primary'),
   redisWithWait: withSentinel('Redis', 'replicas'),
   redisOnDisk: withSentinel('Redis', 'disk'),

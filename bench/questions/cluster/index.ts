@@ -8,7 +8,7 @@ import { readsBesideScripts, writesBesideReaders } from './reads-and-writes.js';
 import { port, queueThroughput } from './redis-clients.js';
 import { sharedDirectory } from './shared-directory.js';
 import { start } from './start.js';
-import { manyWrites, shardedWrites, singleWrite, syncedWrites } from './writes.js';
+import { encryptedWrites, manyWrites, shardedWrites, singleWrite, syncedWrites } from './writes.js';
 
 /** All questions of this folder. */
 export const clusterQuestions: readonly Question[] = [
@@ -20,6 +20,7 @@ export const clusterQuestions: readonly Question[] = [
   singleWrite,
   manyWrites,
   syncedWrites,
+  encryptedWrites,
   shardedWrites,
   writesBesideReaders,
   readsBesideScripts,

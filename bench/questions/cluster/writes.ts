@@ -133,6 +133,17 @@ export const syncedWrites: Question = {
   run: (context) => measureMixes(context, ['holdfastOnDisk', 'redisOnDiskWithoutWait']),
 };
 
+/** The price of the option `secret`. */
+export const encryptedWrites: Question = {
+  id: 'write-encrypted',
+  title: 'How many writes per second remain if a secret encrypts the connections between the peers?',
+  method:
+    `Each of three processes has ${MANY_CALLERS} writes at a time, with the mixes of write-mixed. In all other ` +
+    'questions, no system encrypts its connections.',
+  seconds: { default: 22, full: 35 },
+  run: (context) => measureMixes(context, ['holdfast', 'holdfastWithSecret']),
+};
+
 const SHARDED = {
   '1 shard': 'holdfast',
   '4 shards': 'holdfastWith4Shards',
