@@ -23,8 +23,8 @@ export const limits = {
   /** Size of a frame between peers, including its header. A request with a value of 512 MiB fits. */
   frameBytesMax: 520 * MiB,
   /**
-   * Size of a frame before the sender has proved that it knows the secret. Limits the memory that a stranger
-   * can use.
+   * Size of a frame before the handshake is complete. Limits the memory that a stranger can use on a port without
+   * a secret.
    */
   handshakeFrameBytesMax: 4 * KiB,
   /**

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
-import { connectToDirectory } from '../cluster/sharing/visit.js';
 import { askPeer } from '../cluster/reports/member-shapes.js';
+import { connectToDirectory } from '../cluster/sharing/visit.js';
 import type { MemberReply } from '../engine/member-requests.js';
 import { untilDone } from '../engine/members.js';
 import { HoldfastError } from '../errors.js';

@@ -87,7 +87,12 @@ export function encodeDigestReport({ index, digest, differs = false, lost = fals
   return Buffer.from(JSON.stringify({ index, digest, differs, lost }));
 }
 
-const DIGEST_REPORT = objectOf<DigestReport>({ index: count, digest: string, differs: optional(boolean), lost: optional(boolean) });
+const DIGEST_REPORT = objectOf<DigestReport>({
+  index: count,
+  digest: string,
+  differs: optional(boolean),
+  lost: optional(boolean),
+});
 
 /** Decodes a report. Throws `PROTOCOL` if it is malformed. */
 export function decodeDigestReport(body: Buffer): DigestReport {

@@ -4,15 +4,27 @@
  */
 import { constants, X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
-import { createServer, type Server, type TLSSocket } from 'node:tls';
+import { createServer, type Server, type TLSSocket, type TlsOptions } from 'node:tls';
 import { clearTimeout, setTimeout } from '../base/timers.js';
 import { HoldfastError } from '../errors.js';
 import { withSharedReadBuffer } from './socket-io.js';
-import { peerNameProblem, type TlsMaterial, verificationProblem } from './tls.js';
+import {
+  hasProvedSecret,
+  NEEDS_CERTIFICATES,
+  type PeerCredentials,
+  PSK_ONLY,
+  peerNameProblem,
+  preSharedKeyOf,
+  SECRET_DIFFERS,
+  type TlsMaterial,
+  verificationProblem,
+  WRONG_KEY,
+} from './tls.js';
 
 const PREFIX_BYTES = 3;
 /** A resumed session would skip the verification of the client's certificate. */
 const SECURE_OPTIONS = constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION;
+const UNPROTECTED: Refusal = ['TLS', 'the connection uses a secret or TLS, but the port has none'];
 
 /** Limits for the connections that are not admitted yet. */
 export interface AcceptorLimits {
@@ -24,13 +36,16 @@ export interface AcceptorLimits {
 /** Receives the result for a connection. Neither function is called if it ends or times out before. */
 export interface Admission {
   admit(socket: Socket): void;
-  /** Returns the last bytes for the client. */
+  /** Returns the last bytes for the client. They are not sent if the TLS handshake has failed. */
   refuse(error: HoldfastError): Uint8Array | string;
 }
 
+type Refusal = readonly [code: 'TLS' | 'FOREIGN', message: string];
+
 interface PendingConnection {
   readonly socket: Socket;
-  readonly settle: (socket: Socket, refusal: string | undefined) => void;
+  readonly settle: (socket: Socket, refusal: Refusal | undefined) => void;
+  readonly report: (refusal: Refusal) => ReturnType<Admission['refuse']>;
 }
 
 /** Whether the bytes start a TLS handshake. The third byte of a peer's first frame is 0, because it is short. */
@@ -38,39 +53,64 @@ export function startsTls(bytes: Buffer): boolean {
   return bytes[0] === 0x16 && bytes[1] === 3 && (bytes[2] ?? 0) > 0;
 }
 
+/** How a port with a secret or certificates admits connections. */
+interface Protection {
+  readonly server: Server;
+  /** Why a plain connection is refused. Undefined if it is allowed. */
+  readonly plainRefusal: Refusal | undefined;
+}
+
 /** The incoming connections of one port, until they are admitted or closed. */
 export class Acceptor {
   readonly #limits: AcceptorLimits;
+  readonly #secret: string | undefined;
   /** By their addresses, which are the only public relation between a `TLSSocket` and its TCP socket. */
   readonly #pending = new Map<string, PendingConnection>();
-  #server: Server | undefined;
-  #allowsPlain = true;
+  #protection: Protection | undefined;
+  #localCount = 0;
 
-  constructor(limits: AcceptorLimits, tls: TlsMaterial | undefined) {
+  constructor(limits: AcceptorLimits, { secret, tls }: PeerCredentials) {
     this.#limits = limits;
-    if (tls !== undefined) this.setTls(tls);
+    this.#secret = secret;
+    if (tls !== undefined || secret !== undefined)
+      this.#protection = this.#protect({ secret, tls }, addressesOf);
   }
 
   /** Replaces the certificates for further connections. */
   setTls(tls: TlsMaterial): void {
-    const requestCert = tls.ca !== undefined;
-    const options = { ...tls, requestCert, rejectUnauthorized: false, secureOptions: SECURE_OPTIONS };
-    this.#allowsPlain = tls.optional === true;
-    this.#server = createServer(options, (socket) => {
+    this.#protection = this.#protect({ secret: this.#secret, tls }, addressesOf);
+  }
+
+  #protect(credentials: PeerCredentials, keyOf: (socket: Socket) => string): Protection {
+    const { tls } = credentials;
+    const server = createServer(serverOptionsOf(credentials), (socket) => {
       socket.on('error', () => socket.destroy());
-      const pending = this.#pending.get(addressesOf(socket));
+      const pending = this.#pending.get(keyOf(socket));
+      const isAuthenticated = tls?.ca === undefined || hasProvedSecret(socket);
       if (pending === undefined) socket.destroy();
-      else pending.settle(socket, requestCert ? refusalOf(socket, tls) : undefined);
-    }).on('tlsClientError', (_error, socket) => socket.destroy());
+      else pending.settle(socket, isAuthenticated ? undefined : certificateRefusal(socket, tls));
+    }).on('tlsClientError', (error, socket) => {
+      const refusal = handshakeRefusal(error, credentials);
+      if (refusal !== undefined) this.#pending.get(keyOf(socket))?.report(refusal);
+      socket.destroy();
+    });
+    return { server, plainRefusal: plainRefusalOf(credentials) };
   }
 
   /** Takes a socket of a server with `pauseOnConnect`. */
   accept(socket: Socket, admission: Admission): void {
-    if (this.#server === undefined) this.#acceptPlain(withSharedReadBuffer(socket), admission);
-    else this.#acceptEither(socket, admission);
+    if (this.#protection === undefined) this.#acceptPlain(withSharedReadBuffer(socket), admission);
+    else this.#acceptEither(this.#add(socket, admission), this.#protection);
   }
 
-  /** Without certificates, no TLS socket will take over the handle, so it can use the faster way to read. */
+  /** Like {@link accept}, for a named pipe with a secret of its own. Pipes have no addresses, so each gets its own server. */
+  acceptPipe(socket: Socket, secret: string, admission: Admission): void {
+    const key = `pipe ${++this.#localCount}`;
+    const protection = this.#protect({ secret }, () => key);
+    this.#acceptEither(this.#add(socket, admission, key), protection);
+  }
+
+  /** Without credentials, no TLS socket will take over the handle, so it can use the faster way to read. */
   #acceptPlain(socket: Socket, admission: Admission): void {
     const { settle } = this.#add(socket, admission);
     let prefix = Buffer.alloc(0);
@@ -78,7 +118,7 @@ export class Acceptor {
       prefix = Buffer.concat([prefix, piece]);
       if (prefix.length < PREFIX_BYTES) return;
       socket.off('data', inspect).off('end', drop);
-      settle(socket, startsTls(prefix) ? 'the connection uses TLS, but the port has none' : undefined);
+      settle(socket, startsTls(prefix) ? UNPROTECTED : undefined);
       socket.emit('data', prefix);
     };
     const drop = () => socket.destroy();
@@ -86,15 +126,13 @@ export class Acceptor {
     socket.on('error', drop).on('end', drop).on('data', inspect);
   }
 
-  #acceptEither(socket: Socket, admission: Admission): void {
-    const { settle } = this.#add(socket, admission);
+  #acceptEither({ socket, settle }: PendingConnection, { server, plainRefusal }: Protection): void {
     const inspect = (): void => {
       const prefix: Buffer | null = socket.read(PREFIX_BYTES);
       if (prefix === null) return;
       socket.off('readable', inspect).off('end', drop).unshift(prefix);
-      if (!startsTls(prefix))
-        settle(socket, this.#allowsPlain ? undefined : 'the port requires TLS, but the connection has none');
-      else this.#server?.emit('connection', socket);
+      if (startsTls(prefix)) server.emit('connection', socket);
+      else settle(socket, plainRefusal);
     };
     const drop = () => socket.destroy();
     socket.on('error', drop).on('end', drop).on('readable', inspect);
@@ -106,8 +144,7 @@ export class Acceptor {
   }
 
   /** A refused connection stays pending until it is closed, so the limits apply to it. */
-  #add(socket: Socket, admission: Admission): PendingConnection {
-    const addresses = addressesOf(socket);
+  #add(socket: Socket, admission: Admission, addresses = addressesOf(socket)): PendingConnection {
     this.#drop(addresses);
     const [oldest = ''] = this.#pending.keys();
     if (this.#pending.size >= this.#limits.pendingMax) this.#drop(oldest);
@@ -118,11 +155,12 @@ export class Acceptor {
     };
     const pending: PendingConnection = {
       socket: socket.once('close', release),
+      report: (refusal) => admission.refuse(new HoldfastError(...refusal)),
       settle: (settled, refusal) => {
         if (refusal === undefined) {
           release();
           admission.admit(settled);
-        } else settled.on('data', () => {}).end(admission.refuse(new HoldfastError('TLS', refusal)));
+        } else settled.on('data', () => {}).end(pending.report(refusal));
       },
     };
     this.#pending.set(addresses, pending);
@@ -139,12 +177,39 @@ function addressesOf({ remoteAddress, remotePort, localAddress }: Socket): strin
   return `${remoteAddress} ${remotePort} ${localAddress}`;
 }
 
+function serverOptionsOf({ secret, tls }: PeerCredentials): TlsOptions {
+  const common = { rejectUnauthorized: false, secureOptions: SECURE_OPTIONS };
+  const certificates = tls && { ...tls, requestCert: tls.ca !== undefined };
+  if (secret === undefined || (tls !== undefined && !tls.optional)) return { ...certificates, ...common };
+  const key = preSharedKeyOf(secret);
+  // A port that accepts both leaves TLS 1.3 to the certificates.
+  const psk: TlsOptions = certificates ? { ...PSK_ONLY, ...certificates, maxVersion: 'TLSv1.3' } : PSK_ONLY;
+  return { ...psk, ...common, pskCallback: () => key };
+}
+
+function plainRefusalOf({ secret, tls }: PeerCredentials): Refusal | undefined {
+  if (tls !== undefined && !tls.optional)
+    return ['TLS', 'the port requires TLS, but the connection has none'];
+  return secret === undefined
+    ? undefined
+    : ['FOREIGN', 'the port requires a secret, but the connection has none'];
+}
+
+/** Returns the reason for a failed TLS handshake on the port of the peers, if it shows that the two sides have different options. */
+function handshakeRefusal({ message }: Error, { secret, tls }: PeerCredentials): Refusal | undefined {
+  if (secret !== undefined && WRONG_KEY.test(message)) return ['FOREIGN', SECRET_DIFFERS];
+  if (tls === undefined && /unsupported.protocol/i.test(message))
+    return ['TLS', 'the connection uses TLS certificates, but the port has none'];
+  const needsCertificates = tls?.peerName !== undefined && /no.shared.cipher/i.test(message);
+  return needsCertificates ? ['TLS', NEEDS_CERTIFICATES] : undefined;
+}
+
 /** Returns why the certificate of a client is refused, or `undefined` if it is accepted. */
-function refusalOf(socket: TLSSocket, { peerName }: TlsMaterial): string | undefined {
+function certificateRefusal(socket: TLSSocket, { peerName }: TlsMaterial): Refusal | undefined {
   const raw = socket.getPeerCertificate()?.raw;
-  if (raw === undefined) return 'the port requires a client certificate';
+  if (raw === undefined) return ['TLS', 'the port requires a client certificate'];
   const problem = socket.authorized
     ? peerName && peerNameProblem(new X509Certificate(raw), peerName)
     : verificationProblem(socket);
-  return problem && `the client certificate ${problem}`;
+  return problem ? ['TLS', `the client certificate ${problem}`] : undefined;
 }

@@ -100,3 +100,10 @@ export function noListenerText(addresses: readonly string[], errors: readonly un
   const areRefused = errors.every((error) => messageOf(error).includes('ECONNREFUSED'));
   return areRefused ? `no process listens at ${addresses.join(', ')}` : undefined;
 }
+
+/** Formats one end of a TCP connection, so that both ends get the same string. Returns undefined for a closed socket or a pipe. */
+export function formatEndpoint(ip: string | undefined, port: number | undefined): string | undefined {
+  if (ip === undefined || port === undefined) return undefined;
+  // A socket on `::` reports IPv4 addresses with a prefix, and the zone of a link-local address differs between hosts.
+  return formatAddress({ host: ip.replace(/^::ffff:(?=.*\.)|%.*$/g, ''), port });
+}

@@ -1,4 +1,4 @@
-import { connect, type Socket } from 'node:net';
+import type { Socket } from 'node:net';
 import { backoffMs } from '../base/backoff.js';
 import { clearTimeout, setTimeout } from '../base/timers.js';
 import { HoldfastError } from '../errors.js';
@@ -11,13 +11,15 @@ import { PathProbe } from './path-probe.js';
 import type { PeerConnection, PeerLinkHost } from './peer-link.js';
 import { performHandshake } from './socket-handshake.js';
 import { sharedReading, withKeepAlive } from './socket-io.js';
-import { connectTo, lacksTls } from './tls.js';
+import { connectToPeer, lacksTls } from './tls.js';
 
 /**
  * The code with which a dialer refuses a process that has taken over the address of a discovered peer. That is the normal
  * result of a restart, so neither side reports it. Unlike `IO`, it causes no quick retry, which would meet the same process.
  */
 export const REPLACED = 'REPLACED';
+
+export const REACHED_ITSELF = 'the address leads to this process itself';
 
 /** Receives the results of a {@link Dialer}. */
 export interface DialerOwner {
@@ -91,33 +93,25 @@ export class Dialer {
     const { limits } = this.#host;
     // See `Link.admitLocal`.
     const path = isSocketPath(address.host) ? address.host : undefined;
-    const secret = path === undefined ? this.#host.secret : this.#host.localSecret?.();
-    const tls = triesTls && path === undefined ? this.#host.tls() : undefined;
-    const options = { lookup: this.#lookup, onread: sharedReading(() => socket) };
-    const socket: Socket =
+    const credentials =
       path === undefined
-        ? withKeepAlive(connectTo(address, tls, options), limits.linkPingMs)
-        : connect({ path, onread: options.onread });
+        ? { secret: this.#host.secret, tls: triesTls ? this.#host.tls() : undefined }
+        : { secret: this.#host.localSecret?.() };
+    const options = { lookup: this.#lookup, onread: sharedReading(() => socket) };
+    const socket: Socket = connectToPeer(path === undefined ? address : { path }, credentials, options);
+    if (path === undefined) withKeepAlive(socket, limits.linkPingMs);
     const label = `peer ${this.#name} at ${path ?? formatAddress(address)}`;
     const reached = () => ({ ...address, host: socket.remoteAddress ?? address.host });
     const hello = this.#host.hello();
     const attempt: Connection = performHandshake(socket, {
-      secret,
-      isSecretOptional: tls?.optional,
+      credentials,
+      refusesForwarding: path === undefined && this.#host.refusesForwarding,
       hello,
       dial: role,
       label,
       timeoutMs: limits.linkHandshakeMs,
       leaveMs: limits.linkCloseMs,
-      onHello: (claimed) => {
-        // A copy of our own directory must complete the handshake under any name, so that one of us stops (rule I6).
-        if (claimed.name !== this.#name && claimed.incarnation !== hello.incarnation)
-          return new HoldfastError(this.#host.isDiscovered ? REPLACED : 'FOREIGN', `expected ${label}`);
-        // After the proof, the other side would replace its working connections by this one.
-        if (this.#owner.isTaken(claimed)) return new HoldfastError('IO', 'it is connected already');
-        this.#provedTo = claimed.incarnation;
-        return undefined;
-      },
+      onHello: (claimed) => this.#receiveHello(hello, claimed, label),
       accept: (_role, other) => this.#owner.refusalFor(role, other),
       onReady: (connection, _role, other) => {
         this.#attempt = undefined;
@@ -128,7 +122,7 @@ export class Dialer {
       onFailed: (error) => {
         if (this.#attempt !== attempt) return;
         this.#attempt = undefined;
-        if (tls?.optional && lacksTls(error)) this.#connect(role, address, false);
+        if (credentials.tls?.optional && lacksTls(error)) this.#connect(role, address, false);
         else this.#owner.onFailed(error);
       },
     });
@@ -140,6 +134,22 @@ export class Dialer {
       this.reset();
       attempt.destroy(new HoldfastError('IO', `${label}: the network was cut`));
     });
+  }
+
+  /** Returns why the dialed process is refused before this side sends `auth`. */
+  #receiveHello(own: Hello, claimed: Hello, label: string): HoldfastError | undefined {
+    if (claimed.name !== this.#name) {
+      // The address of another peer leads back here. `Link` must not take that for the result of dialing its own address,
+      // or a stranger who reflects connections could end the search for a copy of our directory.
+      if (claimed.runId === own.runId) return new HoldfastError('IO', REACHED_ITSELF);
+      // A copy of our own directory must complete the handshake under any name, so that one of us stops (rule I6).
+      if (claimed.incarnation !== own.incarnation)
+        return new HoldfastError(this.#host.isDiscovered ? REPLACED : 'FOREIGN', `expected ${label}`);
+    }
+    // After `auth`, the other side would replace its working connections by this one.
+    if (this.#owner.isTaken(claimed)) return new HoldfastError('IO', 'it is connected already');
+    this.#provedTo = claimed.incarnation;
+    return undefined;
   }
 
   #backoffMs(): number {

@@ -1,25 +1,38 @@
 /**
- * Two processes prove to each other that they know the same secret, without sending it. This module does no
- * I/O.
+ * Two processes exchange their identities. This module does no I/O.
  *
- *     dialer:   hello { role, nonce, hello }
- *     acceptor: hello { role, nonce, hello }
- *     dialer:   auth  HMAC-SHA256(secret, 'dialer', both hello frames)
- *     acceptor: auth  HMAC-SHA256(secret, 'acceptor', both hello frames)
+ *     dialer:   hello { role, hello }
+ *     acceptor: hello { role, hello, reachedAt }
+ *     dialer:   auth
+ *     acceptor: auth
  *
- * The proofs cover both nonces, both identities and the role of the connection. So a proof cannot be
- * replayed, reflected or used for another role. Without a secret the key is empty, and the handshake only
- * exchanges identities.
+ * With `auth`, each side accepts the other's hello. Normally that frame is empty, because TLS has authenticated the
+ * connection before (see `tls.ts`). But a process with both `tls` and `secret` requires both, and a TLS handshake with
+ * certificates does not involve the secret. `auth` then contains HMAC-SHA256(secret, side, channel binding), where the
+ * channel binding is that of RFC 9266. It differs for each TLS connection, so a proof is useless on any other one, and a
+ * party that has only a certificate cannot relay it.
  */
 
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
-import { boolean, count, listOf, number, objectOf, oneOf, optional, recordOf, shapeOf, string } from '../base/json-shape.js';
+import {
+  boolean,
+  count,
+  listOf,
+  number,
+  objectOf,
+  oneOf,
+  optional,
+  recordOf,
+  shapeOf,
+  string,
+} from '../base/json-shape.js';
 import { HoldfastError, protocolError } from '../errors.js';
 import type { VersionRange } from '../log/entry-version.js';
 import type { FirstShardRecovery } from '../raft/configuration.js';
 import { ADDRESS, FIRST_SHARD_RECOVERY } from './codec/configuration-shapes.js';
 import { encodeFrame, type Frame, FrameKind, noShard } from './codec/frame.js';
 import { decodeBye, decodeJson, encodeJson } from './codec/json-body.js';
+import { SECRET_DIFFERS } from './tls.js';
 
 /** The identity and configuration of a process (rules I1 to I3). */
 export interface Hello {
@@ -84,7 +97,7 @@ export interface ClusterFacts {
   readonly isServing: boolean;
   /** Whether the process has a vote, as far as it knows. */
   readonly isVoter: boolean;
-  /** A digest of the name and the address of each member that has voted. The hello precedes the proof, so it lists no addresses. */
+  /** A digest of the name and the address of each member that has voted. It is shorter than the addresses. */
   readonly members: readonly string[];
   /** The ids of the other clusters with a process that the option `peers` has returned for longer than `listLagMs`. */
   readonly rivals?: readonly string[];
@@ -94,8 +107,8 @@ export interface ClusterFacts {
 export type PeerRole = (typeof PEER_ROLES)[number];
 
 /**
- * `control`: heartbeats, votes, reads and status. `bulk`: appends, requests and snapshots. `client`: only
- * status requests.
+ * `control`: heartbeats, votes, reads and status. `bulk`: appends, requests and snapshots. `client`: the status, and
+ * requests about members. `probe`: nothing, because the connection closes after the handshake.
  */
 export type ConnectionRole = (typeof ROLES)[number];
 
@@ -122,12 +135,17 @@ export function clientHello(name: string): Hello {
 
 /** Options of one side of a handshake. */
 export interface HandshakeOptions {
+  /** The secret, unless TLS has proved it already. */
   readonly secret: string | undefined;
   /** Whether the other side may have no secret, because its certificate is sufficient. */
   readonly isSecretOptional?: boolean | undefined;
+  /** Returns the bytes that identify the TLS connection. Called only with `secret`. */
+  readonly channelBinding: () => Buffer;
   readonly hello: Hello;
   /** The role of the connection, if this side dials. The acceptor receives it. */
   readonly dial: ConnectionRole | undefined;
+  /** On the acceptor: the local IP address and port of its socket. */
+  readonly reachedAt?: string | undefined;
 }
 
 /** The result of a received frame. */
@@ -140,33 +158,27 @@ export interface HandshakeStep {
 
 interface HelloBody {
   readonly role: ConnectionRole;
+  /** Whether the sender has a secret to prove in `auth`. */
   readonly secret: boolean;
   readonly isSecretOptional?: boolean | undefined;
+  readonly reachedAt?: string | undefined;
   readonly hello: Hello;
 }
 
-const ROLES = ['control', 'bulk', 'client'] as const;
+const ROLES = ['control', 'bulk', 'client', 'probe'] as const;
 const PEER_ROLES = ['member', 'replica'] as const;
-const NONCE_BYTES = 32;
 
 /** One side of a handshake. */
 export class Handshake {
-  #secret: string;
-  readonly #isSecretOptional: boolean;
-  readonly #dialer: boolean;
-  readonly #hello: Hello;
-  readonly #nonce = randomBytes(NONCE_BYTES).toString('hex');
-  #role: ConnectionRole | undefined;
-  #ownHello: Buffer | undefined;
-  #otherHello: Buffer | undefined;
+  readonly #options: HandshakeOptions;
+  readonly #isDialer: boolean;
+  #secret: string | undefined;
   #other: HelloBody | undefined;
 
-  constructor({ secret, isSecretOptional = false, hello, dial }: HandshakeOptions) {
-    this.#isSecretOptional = isSecretOptional;
-    this.#secret = secret ?? '';
-    this.#hello = hello;
-    this.#dialer = dial !== undefined;
-    this.#role = dial;
+  constructor(options: HandshakeOptions) {
+    this.#options = options;
+    this.#isDialer = options.dial !== undefined;
+    this.#secret = options.secret;
   }
 
   /** The identity sent by the other side. It is not proved before {@link HandshakeStep.verified} is set. */
@@ -174,9 +186,14 @@ export class Handshake {
     return this.#other?.hello;
   }
 
+  /** On the dialer: the {@link HandshakeOptions.reachedAt} of the acceptor. */
+  get reachedAt(): string | undefined {
+    return this.#other?.reachedAt;
+  }
+
   /** Returns the first frame of the dialer. */
   start(): Buffer {
-    return this.#encodeHello(this.#role ?? 'client');
+    return this.#encodeHello(this.#options.dial ?? 'probe');
   }
 
   /**
@@ -190,8 +207,10 @@ export class Handshake {
     if (this.#other === undefined) return this.#receiveHello(frame);
     if (frame.kind !== FrameKind.auth)
       throw protocolError(`expected an auth frame, received a frame of kind ${frame.kind}`);
-    this.#verify(frame.body);
-    const reply = this.#dialer ? undefined : this.#proof();
+    const expected = this.#proofOf(this.#isDialer ? 'acceptor' : 'dialer');
+    if (frame.body.length !== expected.length || !timingSafeEqual(frame.body, expected))
+      throw new HoldfastError('FOREIGN', SECRET_DIFFERS);
+    const reply = this.#isDialer ? undefined : this.#encodeAuth();
     return { reply, verified: { role: this.#other.role, hello: this.#other.hello } };
   }
 
@@ -199,44 +218,41 @@ export class Handshake {
     if (frame.kind !== FrameKind.hello)
       throw protocolError(`expected a hello frame, received a frame of kind ${frame.kind}`);
     const other = decodeJson(frame.body, HELLO_BODY, 'hello');
-    if (this.#dialer && other.role !== this.#role)
+    const { dial, hello, isSecretOptional } = this.#options;
+    if (this.#isDialer && other.role !== dial)
       throw protocolError(`a hello for the wrong role ${other.role}`);
     this.#other = other;
-    this.#otherHello = frame.body;
-    if (!other.secret && this.#isSecretOptional) this.#secret = '';
-    if (this.#secret === '' ? other.secret && !other.isSecretOptional : !other.secret) {
-      const names = [this.#hello.name, other.hello.name];
+    if (!other.secret && isSecretOptional) this.#secret = undefined;
+    if (this.#secret === undefined ? other.secret && !other.isSecretOptional : !other.secret) {
+      const names = [hello.name, other.hello.name];
       const [has, lacks] = other.secret ? names.reverse() : names;
       throw new HoldfastError('FOREIGN', `${has} has a secret, ${lacks} has none`);
     }
-    return { reply: this.#dialer ? this.#proof() : this.#encodeHello(other.role), verified: undefined };
+    return {
+      reply: this.#isDialer ? this.#encodeAuth() : this.#encodeHello(other.role),
+      verified: undefined,
+    };
   }
 
   #encodeHello(role: ConnectionRole): Buffer {
-    const secret = { secret: this.#secret !== '', ...(this.#isSecretOptional && { isSecretOptional: true }) };
-    const greeting = { role, ...secret, nonce: this.#nonce, hello: this.#hello };
-    this.#ownHello = Buffer.from(JSON.stringify(greeting));
-    return encodeFrame(FrameKind.hello, noShard, this.#ownHello);
+    const { isSecretOptional, reachedAt, hello } = this.#options;
+    const secret = this.#secret !== undefined;
+    return encodeJson(FrameKind.hello, {
+      role,
+      secret,
+      isSecretOptional,
+      reachedAt,
+      hello,
+    } satisfies HelloBody);
   }
 
-  #proof(): Buffer {
-    return encodeFrame(FrameKind.auth, noShard, this.#mac(this.#dialer ? 'dialer' : 'acceptor'));
+  #encodeAuth(): Buffer {
+    return encodeFrame(FrameKind.auth, noShard, this.#proofOf(this.#isDialer ? 'dialer' : 'acceptor'));
   }
 
-  #verify(proof: Buffer): void {
-    const expected = this.#mac(this.#dialer ? 'acceptor' : 'dialer');
-    if (proof.length === expected.length && timingSafeEqual(proof, expected)) return;
-    throw new HoldfastError('FOREIGN', 'the secret differs');
-  }
-
-  #mac(prover: 'dialer' | 'acceptor'): Buffer {
-    const hmac = createHmac('sha256', this.#secret).update(prover);
-    const hellos = this.#dialer ? [this.#ownHello, this.#otherHello] : [this.#otherHello, this.#ownHello];
-    for (const hello of hellos) {
-      const bytes = hello ?? Buffer.alloc(0);
-      hmac.update(`:${bytes.length}:`).update(bytes);
-    }
-    return hmac.digest();
+  #proofOf(side: 'dialer' | 'acceptor'): Buffer {
+    if (this.#secret === undefined) return Buffer.alloc(0);
+    return createHmac('sha256', this.#secret).update(side).update(this.#options.channelBinding()).digest();
   }
 }
 
@@ -293,5 +309,6 @@ const HELLO_BODY = objectOf<HelloBody>({
   role: oneOf(...ROLES),
   secret: boolean,
   isSecretOptional: optional(boolean),
+  reachedAt: optional(SHORT_STRING),
   hello: HELLO,
 });

@@ -21,18 +21,17 @@
  */
 
 import { createServer, type Server, type Socket } from 'node:net';
-import { TLSSocket } from 'node:tls';
 import { clearInterval, performance, setInterval } from '../base/timers.js';
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import type { Heartbeat, HeartbeatReply, MemberId } from '../raft/types.js';
-import { Acceptor } from './acceptor.js';
+import { Acceptor, type Admission } from './acceptor.js';
 import { type Address, formatAddress, parseAddress, parseAddressOrPath } from './address.js';
 import { listen } from './address-in-use.js';
 import { type Frame, FrameKind } from './codec/frame.js';
 import { encodeJson } from './codec/json-body.js';
 import type { Connection } from './connection.js';
-import { REPLACED } from './dialer.js';
+import { REACHED_ITSELF, REPLACED } from './dialer.js';
 import { type ConnectionRole, encodeRefusal, type Hello, zeroId } from './handshake.js';
 import { type LinkLimits, linkPeersMax } from './limits.js';
 import { assignTargets, type LinkPeer, type LinkTarget, leadsTo } from './link-targets.js';
@@ -40,12 +39,14 @@ import { type PeerConnection, PeerLink, type PeerLinkHost } from './peer-link.js
 import { MutualRefusal, performHandshake } from './socket-handshake.js';
 import { withSharedReadBuffer } from './socket-io.js';
 import { StatusServer } from './status-server.js';
-import type { TlsMaterial } from './tls.js';
+import type { PeerCredentials, TlsMaterial } from './tls.js';
 
 export type { LinkPeer };
 
 const IF_IN_USE =
   'If another process of this application has the port, give both the same dir, so that they share one member. Otherwise set listen to a free address';
+
+const PROBED = encodeJson(FrameKind.bye, { code: 'CLOSING', message: 'a probe can send no requests' });
 
 /** Why a process is refused. */
 export interface Refusal {
@@ -63,10 +64,12 @@ export interface LinkOptions {
   readonly peers: readonly LinkTarget[];
   /** Whether the peers are discovered, so that another name at the address of a peer is no mistake. Default: false. */
   readonly isDiscovered?: boolean;
+  /** Whether each dialed process must be at the dialed address itself (rule I10). Default: false. */
+  readonly refusesForwarding?: boolean;
   /** Replaces the targets each time that they are dialed. Only its result may contain the path of a socket as an address. */
   readonly route?: ((targets: readonly LinkTarget[]) => readonly LinkTarget[]) | undefined;
-  /** Equal on all peers. Without it and `tls`, any process that reaches the port can connect as a peer. */
-  readonly secret?: string;
+  /** Equal on all peers. It encrypts the connections. Without it and `tls`, any process that reaches the port can connect as a peer. */
+  readonly secret?: string | undefined;
   /** Returns the secret for a connection through the socket of a directory. See {@link Link.admitLocal}. Default: none. */
   readonly localSecret?: () => string | undefined;
   /** Certificates for mutual TLS. See {@link Link.setTls}. */
@@ -134,7 +137,7 @@ export class Link {
     this.#listen = options.listen === undefined ? undefined : parseAddress(options.listen);
     this.#targets = dialable(options.peers);
     const { linkHandshakeMs: timeoutMs, linkHandshakesMax: pendingMax } = this.#limits;
-    this.#acceptor = new Acceptor({ timeoutMs, pendingMax }, options.tls);
+    this.#acceptor = new Acceptor({ timeoutMs, pendingMax }, options);
     this.#tls = options.tls;
     this.#host = this.#newHost(options);
     this.#clients = new StatusServer(this.#limits, options.status ?? (() => null));
@@ -346,32 +349,38 @@ export class Link {
       socket.destroy();
       return;
     }
-    this.#accepted += 1;
-    const number = this.#accepted;
     const label = formatAddress({ host: socket.remoteAddress ?? 'unknown', port: socket.remotePort ?? 0 });
-    this.#acceptor.accept(socket, {
-      admit: (admitted) => this.#performHandshake(admitted, label, number),
-      refuse: (error) => {
-        this.#reportRefusal(undefined, new HoldfastError(error.code, `${label}: ${error.message}`));
-        return encodeRefusal(error);
-      },
-    });
+    this.#acceptor.accept(socket, this.#admission(label, { secret: this.#options.secret, tls: this.#tls }));
   }
 
   /**
    * Takes a connection of a Unix domain socket with `pauseOnConnect`. The permissions of that socket are the credential, so
-   * the other process needs neither the secret nor a certificate. A named pipe has no such permissions, and needs `localSecret`.
+   * the other process needs neither the secret nor a certificate. A named pipe has no such permissions, and is encrypted
+   * with `localSecret`.
    */
   admitLocal(socket: Socket): void {
+    const secret = this.#options.localSecret?.();
+    const admission = this.#admission('a local process', { secret });
     if (this.#closing !== undefined) socket.destroy();
-    else this.#performHandshake(withSharedReadBuffer(socket), 'a local process', ++this.#accepted, true);
+    else if (secret === undefined) admission.admit(withSharedReadBuffer(socket));
+    else this.#acceptor.acceptPipe(socket, secret, admission);
   }
 
-  #performHandshake(socket: Socket, label: string, number: number, isLocal = false): void {
+  #admission(label: string, credentials: PeerCredentials): Admission {
+    const number = ++this.#accepted;
+    return {
+      admit: (socket) => this.#performHandshake(socket, credentials, label, number),
+      refuse: (error) => {
+        this.#reportRefusal(undefined, new HoldfastError(error.code, `${label}: ${error.message}`));
+        return encodeRefusal(error);
+      },
+    };
+  }
+
+  #performHandshake(socket: Socket, credentials: PeerCredentials, label: string, number: number): void {
     this.#dropOldestHandshake();
     const pending: Connection = performHandshake(socket, {
-      secret: isLocal ? this.#options.localSecret?.() : this.#options.secret,
-      isSecretOptional: socket instanceof TLSSocket && this.#tls?.optional,
+      credentials,
       hello: this.#options.hello(),
       dial: undefined,
       label,
@@ -380,7 +389,8 @@ export class Link {
       accept: (role, hello) => this.#accept(role, hello, number),
       onReady: (connection, role, hello) => {
         this.#handshakes.delete(connection);
-        if (role === 'client') this.#clients.add(connection);
+        if (role === 'probe') this.#host.onLeaving(connection.closeWith(PROBED, this.#limits.linkCloseMs));
+        else if (role === 'client') this.#clients.add(connection);
         else (this.#linkFor(hello) ?? this.#addPeer(hello.name)).addConnection(role, connection, hello);
       },
       onLeaving: this.#host.onLeaving,
@@ -406,6 +416,7 @@ export class Link {
   }
 
   #accept(role: ConnectionRole, hello: Hello, number: number): HoldfastError | undefined {
+    if (role === 'probe') return undefined;
     if (role === 'client') {
       return this.#clients.full ? new HoldfastError('BUSY', 'too many status clients') : undefined;
     }
@@ -422,7 +433,7 @@ export class Link {
     const own = this.#options.hello();
     if (hello.runId === own.runId) {
       this.#hasReachedItself = true;
-      return new HoldfastError('IO', 'the address leads to this process itself');
+      return new HoldfastError('IO', REACHED_ITSELF);
     }
     const refusal = this.#options.checkPeer(hello);
     if (refusal !== undefined)

@@ -16,13 +16,20 @@ import { RoundRobinQueue } from './round-robin-queue.js';
 import type { TlsMaterial } from './tls.js';
 
 /** The roles of the two connections to a peer. */
-export type PeerConnection = Exclude<ConnectionRole, 'client'>;
+export type PeerConnection = Extract<ConnectionRole, 'control' | 'bulk'>;
 
 /** What a {@link PeerLink} needs from its {@link Link}. */
 export interface PeerLinkHost
   extends Pick<
     LinkOptions,
-    'secret' | 'localSecret' | 'isDiscovered' | 'random' | 'hello' | 'onFrame' | 'onRefused'
+    | 'secret'
+    | 'localSecret'
+    | 'isDiscovered'
+    | 'refusesForwarding'
+    | 'random'
+    | 'hello'
+    | 'onFrame'
+    | 'onRefused'
   > {
   readonly limits: LinkLimits;
   readonly tls: () => TlsMaterial | undefined;

@@ -2,6 +2,7 @@ import type { Socket } from 'node:net';
 import { clearImmediate, clearTimeout, setImmediate, setTimeout } from '../base/timers.js';
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
+import { formatEndpoint } from './address.js';
 import { type Frame, FrameKind } from './codec/frame.js';
 import { Connection } from './connection.js';
 import {
@@ -12,22 +13,27 @@ import {
   type Hello,
   zeroId,
 } from './handshake.js';
+import { channelBindingOf, NO_SECRET, type PeerCredentials, usesPsk } from './tls.js';
 
 /** Options of {@link performHandshake}. */
-export interface SocketHandshakeOptions extends HandshakeOptions {
+export interface SocketHandshakeOptions extends Pick<HandshakeOptions, 'hello' | 'dial'> {
+  /** The credentials with which the socket was opened or admitted. */
+  readonly credentials: PeerCredentials;
+  /** On the dialer: refuses a process that is not at the dialed address itself (rule I10). Default: false. */
+  readonly refusesForwarding?: boolean | undefined;
   /** Describes the other side in errors until its identity is proved. */
   readonly label: string;
-  /** The time for each step: the TCP connection, TLS, and each frame of the other side. */
+  /** The time for each step: the TCP connection, the whole TLS handshake, and each frame of the other side. */
   readonly timeoutMs: number;
   /** Cancels the handshake. */
   readonly signal?: AbortSignal | undefined;
   readonly leaveMs: number;
   /**
-   * Called before this side proves its identity, with the identity that the other side has sent. A returned
+   * Called before this side sends `auth`, with the identity that the other side has sent. A returned
    * error refuses it.
    */
   readonly onHello?: (claimed: Hello) => HoldfastError | undefined;
-  /** Called for a process that knows the secret. A returned error refuses it. */
+  /** Called for an authenticated process. A returned error refuses it. */
   readonly accept: (role: ConnectionRole, hello: Hello) => HoldfastError | undefined;
   /** The handshake succeeded. The callback must set another owner of the connection at once. */
   readonly onReady: (connection: Connection, role: ConnectionRole, hello: Hello) => void;
@@ -50,7 +56,7 @@ export const NO_HANDSHAKE = 'no handshake within';
 /** Runs the handshake on a socket, and then calls either `onReady` or `onFailed`. */
 export function performHandshake(socket: Socket, options: SocketHandshakeOptions): Connection {
   const { label, timeoutMs, signal, onReady, onFailed } = options;
-  const handshake = new Handshake(options);
+  const handshake = handshakeOf(socket, options);
   const onTimeout = (): void =>
     connection.destroy(new HoldfastError('IO', `${label}: ${NO_HANDSHAKE} ${timeoutMs} ms`));
   const onAbort = (): void => connection.destroy(new HoldfastError('ABORTED', `${label}: cancelled`));
@@ -71,10 +77,9 @@ export function performHandshake(socket: Socket, options: SocketHandshakeOptions
   const receive = (frame: Frame): void => {
     timer.restart();
     const { reply, verified } = handshake.receive(frame);
-    const refusal =
-      verified === undefined
-        ? handshake.claimed && options.onHello?.(handshake.claimed)
-        : options.accept(verified.role, verified.hello);
+    const refusal = verified
+      ? options.accept(verified.role, verified.hello)
+      : helloRefusal(socket, handshake, options);
     if (reply !== undefined && allowsReply(refusal)) connection.send(reply);
     if (refusal !== undefined) {
       refuse(refusal);
@@ -108,6 +113,29 @@ export function performHandshake(socket: Socket, options: SocketHandshakeOptions
   return connection;
 }
 
+function handshakeOf(socket: Socket, { credentials, hello, dial }: SocketHandshakeOptions): Handshake {
+  return new Handshake({
+    secret: usesPsk(socket) ? undefined : credentials.secret,
+    isSecretOptional: credentials.tls?.optional,
+    channelBinding: () => channelBindingOf(socket),
+    hello,
+    dial,
+    reachedAt: dial === undefined ? formatEndpoint(socket.localAddress, socket.localPort) : undefined,
+  });
+}
+
+/** Returns why the other side is refused after its hello, or undefined if the handshake continues. */
+function helloRefusal(socket: Socket, { claimed, reachedAt }: Handshake, options: SocketHandshakeOptions) {
+  // Encryption does not stop a stranger from relaying every byte to a peer, which then seems to run at his address.
+  const dialed = formatEndpoint(socket.remoteAddress, socket.remotePort);
+  if (!options.refusesForwarding || reachedAt === dialed) return claimed && options.onHello?.(claimed);
+  return new HoldfastError(
+    'FOREIGN',
+    `${dialed} forwards connections to ${reachedAt}, but a discovered process must be at its listed address itself. ` +
+      'If your own NAT or proxy does that, give the peers names, or set insecure (--insecure) in addition to the secret',
+  );
+}
+
 /**
  * Calls `onTimeout` if one step of a handshake takes longer than `timeoutMs`. A handshake has up to five round
  * trips. With one limit for all of them, peers could not connect on a network that is fast enough for Raft.
@@ -137,7 +165,8 @@ function startStepTimer(socket: Socket, timeoutMs: number, onTimeout: () => void
 
 /** Adds advice for the user of a tool, if the other side has accepted the connection but does not reply like a peer. */
 export function withPortHint(error: HoldfastError, claimed: Hello | undefined): HoldfastError {
-  const isStranger = error.code === 'PROTOCOL' || error.message.includes(NO_HANDSHAKE);
+  const isStranger =
+    error.code === 'PROTOCOL' || [NO_HANDSHAKE, NO_SECRET].some((part) => error.message.includes(part));
   if (claimed !== undefined || !isStranger) return error;
   return new HoldfastError(
     error.code,

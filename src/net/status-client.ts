@@ -1,4 +1,4 @@
-import { connect, type LookupFunction, type Socket } from 'node:net';
+import type { LookupFunction } from 'node:net';
 import { anything, either, objectOf, oneOf, type Shape, string } from '../base/json-shape.js';
 import { clearInterval, clearTimeout, setInterval, setTimeout } from '../base/timers.js';
 import { type Deferred, deferred } from '../base/wait.js';
@@ -12,7 +12,7 @@ import type { Connection } from './connection.js';
 import { clientHello, type Hello } from './handshake.js';
 import { performHandshake, type SocketHandshakeOptions, withPortHint } from './socket-handshake.js';
 import type { StatusReply } from './status-server.js';
-import { connectTo, type PeerCredentials } from './tls.js';
+import { connectToPeer, type PeerCredentials } from './tls.js';
 
 /** The caller of {@link StatusClient.status} checks `value`, because its type depends on the request. */
 const REPLY: Shape<StatusReply> = either(
@@ -20,7 +20,7 @@ const REPLY: Shape<StatusReply> = either(
   objectOf<Extract<StatusReply, { ok: false }>>({ ok: oneOf(false), code: string, message: string }),
 );
 
-interface ConnectOptions {
+interface ConnectOptions extends Pick<SocketHandshakeOptions, 'refusesForwarding'> {
   /** The other side logs this name if it refuses the connection. */
   readonly name?: string;
   /** Only cancels connecting. */
@@ -38,13 +38,19 @@ interface ConnectOptions {
  */
 export async function connectClient(
   address: string,
-  { secret, tls }: PeerCredentials = {},
+  credentials: PeerCredentials = {},
   timeoutMs: number = limits.linkHandshakeMs,
   options: ConnectOptions = {},
 ): Promise<StatusClient> {
-  const { host, port } = parseAddress(address);
-  const socket = connectTo({ host, port }, tls, { lookup: options.lookup });
-  return introduce(socket, { secret, label: formatAddress({ host, port }), timeoutMs }, options);
+  const target = parseAddress(address);
+  const label = formatAddress(target);
+  const dial = { dial: 'client', credentials, label, timeoutMs } as const;
+  return introduce(
+    target,
+    dial,
+    options,
+    (connection, peer) => new StatusClient(connection, peer, label, timeoutMs),
+  );
 }
 
 /** Like {@link connectClient}, for the socket of a data directory. `label` names it in errors. */
@@ -53,25 +59,47 @@ export function connectLocal(
   label: string,
   timeoutMs: number,
 ): Promise<StatusClient> {
-  return introduce(connect({ path }), { secret, label, timeoutMs });
+  const dial = { dial: 'client', credentials: { secret }, label, timeoutMs } as const;
+  return introduce(
+    { path },
+    dial,
+    {},
+    (connection, peer) => new StatusClient(connection, peer, label, timeoutMs),
+  );
 }
 
-function introduce(
-  socket: Socket,
-  { secret, label, timeoutMs }: Pick<SocketHandshakeOptions, 'secret' | 'label' | 'timeoutMs'>,
-  { name = 'status client', signal, explain = (error) => error }: ConnectOptions = {},
-): Promise<StatusClient> {
+/** Resolves to the identity of the process at `address`. The connection can carry no request. Rejects like {@link connectClient}. */
+export async function probePeer(
+  address: string,
+  credentials: PeerCredentials,
+  timeoutMs: number,
+  options: ConnectOptions = {},
+): Promise<Hello> {
+  const target = parseAddress(address);
+  const dial = { dial: 'probe', credentials, label: formatAddress(target), timeoutMs } as const;
+  return introduce(target, dial, options, (connection, peer) => {
+    connection.setOwner({ frame() {}, closed() {} }, dial.label, limits.handshakeFrameBytesMax);
+    connection.destroy();
+    return peer;
+  });
+}
+
+/** Connects, and resolves to the result of `onReady`, which must take over the connection. */
+function introduce<T>(
+  target: Parameters<typeof connectToPeer>[0],
+  dial: Pick<SocketHandshakeOptions, 'dial' | 'credentials' | 'label' | 'timeoutMs'>,
+  { name = 'status client', signal, lookup, refusesForwarding, explain = (error) => error }: ConnectOptions,
+  onReady: (connection: Connection, peer: Hello) => T,
+): Promise<T> {
   return new Promise((resolve, reject) => {
-    performHandshake(socket, {
-      secret,
+    performHandshake(connectToPeer(target, dial.credentials, { lookup }), {
+      ...dial,
       hello: clientHello(name),
-      dial: 'client',
-      label,
-      timeoutMs,
       signal,
+      refusesForwarding,
       leaveMs: limits.linkCloseMs,
       accept: () => undefined,
-      onReady: (connection, _role, peer) => resolve(new StatusClient(connection, peer, label, timeoutMs)),
+      onReady: (connection, _role, peer) => resolve(onReady(connection, peer)),
       onFailed: (error, claimed) => reject(explain(error, claimed)),
     });
   });

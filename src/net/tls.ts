@@ -1,11 +1,23 @@
-/** Outgoing connections with or without TLS, and the reasons for which a certificate is refused. */
-import { X509Certificate } from 'node:crypto';
+/**
+ * Outgoing connections with or without TLS, and the reasons for which a TLS handshake fails.
+ *
+ * On the port of the peers, the credentials of the dialer select the protection. A secret is never used on a plain connection.
+ *
+ * | The dialer has | The connection uses                                                    |
+ * |----------------|------------------------------------------------------------------------|
+ * | `tls`          | TLS 1.3 with certificates; `handshake.ts` then also proves any secret  |
+ * | only `secret`  | TLS 1.2 with a pre-shared key (PSK), which is derived from the secret  |
+ * | neither        | plain TCP                                                              |
+ */
+import { hkdfSync, X509Certificate } from 'node:crypto';
 import { connect, isIP, type Socket, type TcpNetConnectOpts } from 'node:net';
 import {
   connect as connectTls,
   createSecureContext,
+  getCiphers,
   type PeerCertificate,
   type SecureContext,
+  type SecureContextOptions,
   TLSSocket,
 } from 'node:tls';
 import { messageOf } from '../base/kinds.js';
@@ -36,8 +48,16 @@ export interface PeerCredentials {
 }
 
 const NO_TLS = 'it does not use TLS; set the TLS options on both sides, or on neither';
-/** The errors of OpenSSL for a reply that is not a TLS record. */
-const NOT_A_RECORD = /wrong version number|packet length too long/;
+export const NEEDS_CERTIFICATES = 'the port requires TLS certificates, but the connection has only a secret';
+export const NO_SECRET = 'it has no secret, or is not a peer; set the same secret on both sides';
+export const SECRET_DIFFERS = 'the secret differs';
+
+/** The errors of OpenSSL have spaces, and those of BoringSSL underscores. */
+const NOT_A_RECORD = /wrong.version.number|packet.length.too.long/i;
+/** During a handshake with a PSK, this means that the two sides have derived different keys. */
+export const WRONG_KEY = /bad.record.mac/i;
+const NO_COMMON_VERSION = /alert.protocol.version/i;
+const NO_COMMON_CIPHER = /alert.handshake.failure/i;
 const UNKNOWN_ISSUER = /SELF_SIGNED|ISSUER|SIGNATURE/;
 const PROBLEMS: Readonly<Record<string, string>> = {
   CERT_HAS_EXPIRED: 'has expired; renew it, or check the clocks',
@@ -45,11 +65,62 @@ const PROBLEMS: Readonly<Record<string, string>> = {
   INVALID_PURPOSE: 'lacks the extended key usage serverAuth or clientAuth',
 };
 
+/**
+ * RFC 7905. This suite has forward secrecy and no certificates, so a server cannot complete the handshake without the key.
+ * In TLS 1.3, a server may ignore a PSK and present a certificate instead, and Bun supports no PSK there.
+ */
+export const PSK_CIPHER = 'ECDHE-PSK-CHACHA20-POLY1305';
+/** The empty `ca` saves the time for loading the root certificates of Node.js. */
+export const PSK_ONLY: SecureContextOptions = {
+  ciphers: PSK_CIPHER,
+  minVersion: 'TLSv1.2',
+  maxVersion: 'TLSv1.2',
+  ca: [],
+};
+const KEY_BYTES = 32;
+
 const contexts = new WeakMap<TlsMaterial, SecureContext>();
+let pskContext: SecureContext | undefined;
+/** The outgoing sockets with a PSK. A socket whose handshake has failed has no cipher to show that. */
+const pskSockets = new WeakSet<Socket>();
+
+/** Derives the PSK from the secret, with HKDF (RFC 5869). */
+export function preSharedKeyOf(secret: string): Buffer {
+  return Buffer.from(hkdfSync('sha256', secret, '', 'holdfast peer link', KEY_BYTES));
+}
+
+/** Whether the TLS handshake of this socket has proved that both sides have the secret. Call it after that handshake. */
+export function hasProvedSecret(socket: Socket): boolean {
+  return socket instanceof TLSSocket && socket.getCipher()?.name === PSK_CIPHER;
+}
+
+/** Whether this socket uses a PSK, or will use one as soon as it has connected. */
+export function usesPsk(socket: Socket): boolean {
+  return pskSockets.has(socket) || hasProvedSecret(socket);
+}
+
+/** Throws `NOT_SUPPORTED` if the TLS library of this runtime cannot encrypt with a secret, as in FIPS mode. */
+export function checkPskSupport(): void {
+  if (getCiphers().includes(PSK_CIPHER.toLowerCase())) return;
+  throw new HoldfastError(
+    'NOT_SUPPORTED',
+    `secret cannot encrypt the connections between peers, because this runtime does not have the TLS cipher ${PSK_CIPHER}; ` +
+      'set tls (--tls-cert) on all peers, without tls.optional',
+  );
+}
+
+/** Returns bytes that are equal at both ends of a TLS connection, and at no other one (RFC 9266). */
+export function channelBindingOf(socket: Socket): Buffer {
+  if (!(socket instanceof TLSSocket))
+    throw new HoldfastError('TLS', 'a secret needs an encrypted connection');
+  return socket.exportKeyingMaterial(KEY_BYTES, 'EXPORTER-Channel-Binding', Buffer.alloc(0));
+}
 
 /** Returns the context for outgoing connections. It is cached, because parsing a key delays the event loop. */
 export function contextOf(tls: TlsMaterial): SecureContext {
-  const context = contexts.get(tls) ?? createSecureContext(tls);
+  // With earlier versions of TLS, a server can give two connections the same channel binding (RFC 7627).
+  const version: SecureContextOptions = tls.peerName === undefined ? {} : { minVersion: 'TLSv1.3' };
+  const context = contexts.get(tls) ?? createSecureContext({ ...tls, ...version });
   contexts.set(tls, context);
   return context;
 }
@@ -79,6 +150,34 @@ export function connectTo(
   }).setNoDelay();
 }
 
+/**
+ * Opens a connection to a peer, with the best protection that the credentials allow. Written data leaves the process only
+ * after the other side is authenticated.
+ *
+ * @throws HoldfastError `NOT_SUPPORTED`, see {@link checkPskSupport}.
+ */
+export function connectToPeer(
+  target: Address | { readonly path: string },
+  { secret, tls }: PeerCredentials,
+  options: Pick<TcpNetConnectOpts, 'lookup' | 'onread'> = {},
+): Socket {
+  if (tls !== undefined && 'host' in target) return connectTo(target, tls, options);
+  if (secret === undefined) return connect({ ...target, ...options, noDelay: true });
+  if (pskContext === undefined) checkPskSupport();
+  pskContext ??= createSecureContext(PSK_ONLY);
+  const socket = connectTls({
+    ...target,
+    lookup: options.lookup,
+    secureContext: pskContext,
+    pskCallback: () => ({ psk: preSharedKeyOf(secret), identity: 'holdfast' }),
+    rejectUnauthorized: true,
+    // The key authenticates the server. There is no certificate that could contain its name.
+    checkServerIdentity: () => undefined,
+  });
+  pskSockets.add(socket);
+  return socket.setNoDelay();
+}
+
 /** Returns the option for server name indication, which does not allow IP addresses. */
 export function serverNameOf(host: string): { servername?: string } {
   return isIP(host) === 0 ? { servername: host } : {};
@@ -97,7 +196,7 @@ export function verificationProblem({ authorizationError }: TLSSocket, detail?: 
   return PROBLEMS[code] ?? `is refused: ${detail ?? code}`;
 }
 
-/** Converts the error of a socket: `TLS` if its TLS handshake was refused, and otherwise `IO`. */
+/** Converts the error of a socket: `TLS` or `FOREIGN` if its TLS handshake was refused, and otherwise `IO`. */
 export function socketError(socket: Socket, error: Error, label?: string): HoldfastError {
   // If all addresses of a name fail, Node.js reports an `AggregateError` without a message.
   const text = messageOf(error) || ((error as AggregateError).errors ?? []).map(messageOf).join(', ');
@@ -105,10 +204,15 @@ export function socketError(socket: Socket, error: Error, label?: string): Holdf
     new HoldfastError(code, label ? `${label}: ${reason}` : reason);
   if (!(socket instanceof TLSSocket) || socket.authorized) return of('IO', text);
   if (socket.authorizationError) return of('TLS', `its certificate ${verificationProblem(socket, text)}`);
-  return NOT_A_RECORD.test(text) ? of('TLS', NO_TLS) : of('IO', text);
+  if (!pskSockets.has(socket))
+    return NOT_A_RECORD.test(text) || NO_COMMON_VERSION.test(text) ? of('TLS', NO_TLS) : of('IO', text);
+  if (WRONG_KEY.test(text)) return of('FOREIGN', SECRET_DIFFERS);
+  if (NOT_A_RECORD.test(text)) return of('FOREIGN', NO_SECRET);
+  const needsCertificates = NO_COMMON_CIPHER.test(text) || NO_COMMON_VERSION.test(text);
+  return needsCertificates ? of('TLS', NEEDS_CERTIFICATES) : of('IO', text);
 }
 
-/** Whether {@link socketError} has found that the server does not use TLS. */
+/** Whether {@link socketError} has found that the server has no certificate. */
 export function lacksTls({ code, message }: HoldfastError): boolean {
   return code === 'TLS' && message.endsWith(NO_TLS);
 }

@@ -13,6 +13,7 @@ import type { CollectionLimits } from '../native/collection-limits.js';
 import { isLoopback, parseAddress } from '../net/address.js';
 import type { PeerRole } from '../net/handshake.js';
 import type { LinkPeer } from '../net/link.js';
+import { checkPskSupport } from '../net/tls.js';
 import type { TlsSource } from '../net/tls-files.js';
 import { type Duration, object, type Size, unknownNames } from '../option-checks.js';
 import { TIMERS } from '../raft/limits.js';
@@ -116,7 +117,8 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
    */
   dir?: string | URL | undefined;
   /**
-   * Shared secret of the peers. It authenticates them, but encrypts nothing. Default: none.
+   * Shared secret of the peers. It authenticates them and encrypts their connections, with TLS and a pre-shared key. Use a
+   * random one for each application, such as the output of `openssl rand -hex 32`. Default: none.
    */
   secret?: string | undefined;
   /**
@@ -126,7 +128,7 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
   tls?: PeerTlsOptions | ClientTlsOptions | undefined;
   /**
    * Allows listening beyond loopback without authentication. Every process that reaches such a port can read and change
-   * all data. Default: false.
+   * all data. With `secret` or `tls`, which still apply, it allows NAT or a proxy in front of discovered peers. Default: false.
    */
   insecure?: boolean | undefined;
   /**
@@ -378,6 +380,8 @@ function checkSecurity(values: Values, listen: string | undefined): TlsSource | 
   if (values.tls !== undefined && (values.peers ?? listen) === undefined)
     throw new TypeError('tls needs peers; for Redis clients, set resp.tls');
   const tls = checkPeerTls(values.tls, listen !== undefined);
+  const usesPsk = values.secret !== undefined && (tls === undefined || values.tls?.optional === true);
+  if (usesPsk && (values.peers ?? listen) !== undefined) checkPskSupport();
   if (values.secret !== undefined || values.insecure) return tls;
   if (values.tls?.optional) throw new TypeError('tls.optional needs secret or insecure');
   if (tls === undefined && listen !== undefined && !isLoopback(parseAddress(listen).host)) {

@@ -313,9 +313,9 @@ export const OPTIONS = {
     flag: {
       name: '--secret-file',
       secretVariable: SECRET_VARIABLES.peers,
-      help: 'file with the shared secret that authenticates the peers',
+      help: 'file with the shared secret that authenticates and encrypts the connections between peers',
     },
-    help: 'shared secret of the peers; it authenticates them, but encrypts nothing',
+    help: 'shared secret of the peers; it authenticates them and encrypts their connections',
     details: 'See [Security](../operations/security.md)',
   },
   tls: {
@@ -334,7 +334,7 @@ export const OPTIONS = {
     stores: DATA,
     scope: 'store',
     flag: { name: '--insecure', isSwitch: true, hasVariable: false },
-    help: 'allow listening beyond loopback without authentication, which lets anyone on the network read and change all data',
+    help: 'allow listening beyond loopback without authentication, which lets anyone on the network read and change all data; with a secret, allow NAT in front of discovered peers',
   },
   resp: {
     kind: kind.group(RESP_OPTIONS, { example: '{ port: 6379 }' }),

@@ -25,7 +25,7 @@ export interface PeerTlsOptions extends RespTlsOptions {
   peerName?: string | undefined;
   /**
    * Whether either a certificate or `secret` is sufficient, so that a running cluster can move to TLS. Connections to
-   * processes without `tls` are not encrypted. Default: false.
+   * processes without `tls` are encrypted with `secret`. Default: false.
    */
   optional?: boolean | undefined;
 }

@@ -35,7 +35,9 @@ const CHECKED = partial({
   ),
   version: partial({ current: number, blockedBy: listOf(partial({ name: string })) }),
   optionDifferences: optional(listOf(string)),
-  backup: optional(partial({ to: string, intervalMs: number, error: optional(partial({ message: string })) })),
+  backup: optional(
+    partial({ to: string, intervalMs: number, error: optional(partial({ message: string })) }),
+  ),
   spread: optional(
     partial({
       copies: number,

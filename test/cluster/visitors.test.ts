@@ -4,7 +4,9 @@ import { Peer } from '../../dist/cluster/app/peer.js';
 import { RespPorts } from '../../dist/cluster/reports/resp-ports.js';
 import { HoldfastError } from '../../dist/errors.js';
 import { encodeFrame, FrameKind } from '../../dist/net/codec/frame.js';
+import { encodeJson } from '../../dist/net/codec/json-body.js';
 import { type Hello, zeroId } from '../../dist/net/handshake.js';
+import { connectClient } from '../../dist/net/status-client.js';
 import { checkOpenOptions } from '../../dist/options/open.js';
 import { helloOf } from '../net/hello.js';
 import { makePeer, until } from '../net/links.js';
@@ -76,4 +78,61 @@ test.each([
   link.send(peer.id, 'control', encodeFrame(FrameKind[kind], shard, Buffer.of(255)));
   await until(() => events.includes(`down ${peer.id}`) && problems.length > 0);
   expect(problems.splice(0)).toEqual(['PROTOCOL']);
+});
+
+/** Yields each variant of a JSON value in which one part, at any depth, has another type. */
+function* withWrongTypes(value: unknown): Generator<unknown> {
+  yield typeof value === 'string' ? 7 : 'a string';
+  if (typeof value !== 'object' || value === null) return;
+  yield null;
+  for (const [key, part] of Object.entries(value))
+    for (const wrong of withWrongTypes(part))
+      yield Object.assign(Array.isArray(value) ? [...value] : { ...value }, { [key]: wrong });
+}
+
+/** The first frame that the peer sends of a kind. */
+async function sentByPeer(kind: FrameKind): Promise<unknown> {
+  const known = cluster;
+  // Only a process without a cluster receives the founding record.
+  if (kind === FrameKind.founding) cluster = { clusterId: zeroId };
+  const { link, frames } = await visit();
+  cluster = known;
+  const find = () => frames.find(({ frame }) => frame.kind === kind)?.frame.body;
+  await until(() => find() !== undefined);
+  await link.close();
+  return JSON.parse(String(find()));
+}
+
+const leave = { action: 'leave', id: 99, runId: zeroId, isDurable: false, connected: [1] };
+
+test.each([
+  ['report', () => sentByPeer(FrameKind.report)],
+  ['founding', () => sentByPeer(FrameKind.founding)],
+  ['memberRequest', () => ({ id: 1, request: leave })],
+  ['memberReply', () => ({ id: 1, reply: { done: false, reason: 'none', moves: { left: 1 } } })],
+  ['metrics', () => ({ id: 1, metrics: [{}] })],
+  ['rollCall', () => ({ type: 'vote', subject: 0, term: 1 })],
+] as const)(
+  'a wrong JSON type anywhere in a frame only closes its connection: %s',
+  { timeout: 60_000 },
+  async (kind, example) => {
+    for (const wrong of withWrongTypes(await example())) {
+      const { link, events } = await visit();
+      link.send(peer.id, 'control', encodeJson(FrameKind[kind], wrong));
+      await until(
+        () => events.includes(`down ${peer.id}`) && problems.length > 0,
+        JSON.stringify(wrong),
+        5_000,
+      );
+      await link.close();
+      expect(problems.splice(0), JSON.stringify(wrong)).toEqual(['PROTOCOL']);
+    }
+  },
+);
+
+test('a status client with a malformed request about members gets an error', async () => {
+  await using client = await connectClient(address);
+  for (const members of withWrongTypes(leave))
+    await expect(client.status({ members })).rejects.toMatchObject({ code: 'PROTOCOL' });
+  expect(problems).toEqual([]);
 });

@@ -26,6 +26,7 @@ const PACE: Pace = { askMs: 20, urgentAskMs: 20, answerMs: 5_000, probeMs: 5 };
 const DEPS: DiscoveryDeps = {
   runId: 'of no link',
   credentials: () => ({}),
+  refusesForwarding: true,
   isUp: () => false,
   isUrgent: () => false,
   onChange() {},

@@ -10,17 +10,17 @@ function frameOf(bytes: Buffer | undefined): Frame {
   return frames[0] as Frame;
 }
 
+const channel = (name: string) => () => Buffer.from(name);
 const dialer = (secret: string | undefined, dial: ConnectionRole = 'control') =>
-  new Handshake({ secret, hello: helloOf(1), dial });
-const acceptor = (secret: string | undefined) =>
-  new Handshake({ secret, hello: helloOf(2), dial: undefined });
+  new Handshake({ secret, channelBinding: channel('one'), hello: helloOf(1), dial });
+const acceptor = (secret: string | undefined, channelName = 'one') =>
+  new Handshake({ secret, channelBinding: channel(channelName), hello: helloOf(2), dial: undefined });
 
 /** Encodes the first frame of a dialer with other fields in its identity. */
 const encodeHello = (fields: object): Buffer =>
   encodeJson(FrameKind.hello, {
     role: 'bulk',
     secret: true,
-    nonce: '0'.repeat(64),
     hello: { ...helloOf(1), ...fields },
   });
 
@@ -49,53 +49,33 @@ describe('handshake', () => {
     expect(() => b.receive(frameOf(a.start()))).toThrow(/^b has a secret, a has none$/);
   });
 
-  it('refuses a proof that is replayed, reflected, or made for another role', () => {
-    const proofs: Frame[] = [];
-    for (const role of ['control', 'bulk'] as const) {
-      const [a, b] = [dialer('s', role), acceptor('s')];
-      const proof = frameOf(a.receive(frameOf(b.receive(frameOf(a.start())).reply)).reply);
-      proofs.push(proof);
-      const other = acceptor('s');
-      other.receive(frameOf(dialer('s', role).start()));
-      expect(() => other.receive(proof)).toThrow(/secret differs/);
-    }
-    const c = dialer('s');
-    const own = frameOf(c.receive(frameOf(acceptor('s').receive(frameOf(c.start())).reply)).reply);
-    expect(() => c.receive(own)).toThrow(/secret differs/);
-  });
-
-  it('refuses changes on the way to anything in a hello', () => {
-    const [a, b] = [dialer('s'), acceptor('s')];
-    const hello = frameOf(a.start());
-    const changed = JSON.parse(hello.body.toString());
-    changed.hello.clusterId = 'f'.repeat(32);
-    const body = Buffer.from(JSON.stringify(changed));
-    const answer = b.receive({ ...hello, body });
-    const proof = a.receive(frameOf(answer.reply));
-    expect(() => b.receive(frameOf(proof.reply))).toThrow(/secret differs/);
+  it('refuses a proof that is reflected, missing, or made for another TLS connection', () => {
+    const [a, b] = [dialer('s'), acceptor('s', 'another')];
+    const proof = frameOf(a.receive(frameOf(b.receive(frameOf(a.start())).reply)).reply);
+    expect(() => b.receive(proof)).toThrow(/secret differs/);
+    expect(() => b.receive({ ...proof, body: Buffer.alloc(0) })).toThrow(/secret differs/);
+    expect(() => a.receive(proof)).toThrow(/secret differs/);
   });
 
   it.each([
     ['no hello', encodeFrame(FrameKind.heartbeats, noShard, Buffer.alloc(2)), /expected a hello frame/],
-    ['no JSON', encodeFrame(FrameKind.hello, noShard, Buffer.from('{')), /not JSON/],
-    ['null', encodeJson(FrameKind.hello, null), /not an object/],
-    ['no role', encodeJson(FrameKind.hello, { role: 'root' }), /without a known role/],
-    ['no nonce', encodeJson(FrameKind.hello, { role: 'bulk', secret: true, nonce: 'ff' }), /without a nonce/],
-    ['a number below 0', encodeHello({ clusterVersion: -1 }), /invalid clusterVersion/],
-    ['no incarnation', encodeHello({ incarnation: undefined }), /invalid incarnation/],
-    ['a malformed address', encodeHello({ address: 'nowhere' }), /invalid address/],
-    ['an unknown role of the process', encodeHello({ role: 'arbiter' }), /invalid role/],
+    ['no JSON', encodeFrame(FrameKind.hello, noShard, Buffer.from('{')), /not valid JSON/],
+    ['null', encodeJson(FrameKind.hello, null), /malformed hello: wrong type/],
+    ['no role', encodeJson(FrameKind.hello, { role: 'root' }), /invalid role/],
+    ['a number below 0', encodeHello({ clusterVersion: -1 }), /invalid hello.clusterVersion/],
+    ['no incarnation', encodeHello({ incarnation: undefined }), /invalid hello.incarnation/],
+    ['a malformed address', encodeHello({ address: 'nowhere' }), /invalid hello.address/],
+    ['an unknown role of the process', encodeHello({ role: 'arbiter' }), /invalid hello.role/],
   ])('refuses %s', (_what, bytes, reason) => {
     expect(() => acceptor('s').receive(frameOf(bytes))).toThrow(
       expect.objectContaining({ code: 'PROTOCOL', message: expect.stringMatching(reason) }),
     );
   });
 
-  it('ignores unknown fields of an identity', () => {
+  it('accepts unknown fields of an identity', () => {
     const b = acceptor('s');
     b.receive(frameOf(encodeHello({ address: '[::1]:7000', colour: 'red' })));
     expect(b.claimed).toMatchObject({ name: 'a', address: '[::1]:7000', role: 'member' });
-    expect(b.claimed).not.toHaveProperty('colour');
   });
 
   it('hands on the reason of a refusal', () => {

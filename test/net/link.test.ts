@@ -10,6 +10,7 @@ import { connectClient } from '../../src/net/status-client.js';
 import type { Heartbeat } from '../../src/raft/types.js';
 import { helloOf } from './hello.js';
 import { makeCluster, makePeer, members, type Peer, until } from './links.js';
+import { openProxy } from './proxies.js';
 
 const propose = (body: string): Buffer => encodeFrame(FrameKind.propose, 0, Buffer.from(body));
 const heartbeat = (from: number, to: number, term: number): Heartbeat => ({
@@ -172,7 +173,7 @@ describe('link', () => {
 });
 
 describe('link refuses', () => {
-  it('a peer with another secret, on both sides by name, and tries again slowly', async () => {
+  it('a peer with another secret, on both sides, and tries again slowly', async () => {
     const peers = await members(2);
     const a = makePeer(peers, 1, { secret: 'one' });
     const b = makePeer(peers, 2, { secret: 'two', peers: [] });
@@ -180,11 +181,11 @@ describe('link refuses', () => {
     await until(() => a.refused.length >= 2 && b.refused.length >= 2);
     expect(a.refused[0]).toMatchObject({
       peer: 'b',
-      error: { code: 'FOREIGN', message: 'peer b refuses this peer: the secret differs' },
+      error: { code: 'FOREIGN', message: `peer b at ${peers[1]?.address}: the secret differs` },
     });
     expect(b.refused[0]).toMatchObject({
-      peer: 'a',
-      error: { code: 'FOREIGN', message: 'peer a: the secret differs' },
+      peer: undefined,
+      error: { code: 'FOREIGN', message: expect.stringMatching(/^127.0.0.1:\d+: the secret differs$/) },
     });
     expect([...a.events, ...b.events]).toEqual([]);
   });
@@ -196,7 +197,7 @@ describe('link refuses', () => {
     await pairOf(a, b);
     await until(() => a.refused.length > 0 && b.refused.length > 0);
     expect(a.refused[0]?.error.message).toMatch(
-      /^peer b at .* refuses this peer: b has a secret, a has none$/,
+      /^peer b at .* refuses this peer: the port requires a secret, but the connection has none$/,
     );
   });
 
@@ -337,6 +338,23 @@ describe('link survives', () => {
     expect([...a.refused, ...b.refused]).toEqual([]);
   });
 
+  it('a flipped bit in the length of a frame: the pair reports it, and connects again', async () => {
+    const peers = await members(2);
+    const b = makePeer(peers, 2, { peers: [] });
+    const proxy = await openProxy(peers[1]?.address ?? '');
+    const a = makePeer(peers, 1, { peers: [{ name: 'b', address: proxy.address }] });
+    proxy.rewrite = (chunk) => {
+      const at = chunk.indexOf(propose('damaged'));
+      // The frame now claims another megabyte.
+      return at < 0 ? chunk : chunk.fill(0x10, at + 2, at + 3);
+    };
+    await pairOf(b, a);
+    await until(() => a.link.isUp(2));
+    a.link.send(2, 'bulk', propose('damaged'));
+    await until(() => a.events.length === 3 && b.events.length === 3, 'a new connection', 3_000);
+    expect(b.refused).toMatchObject([{ error: { message: 'peer a: a frame has a damaged length' } }]);
+  });
+
   it('nonsense of a known peer: the pair goes down and comes up again', async () => {
     const peers = await members(2);
     const a = makePeer(peers, 1);
@@ -385,7 +403,7 @@ describe('status client', () => {
     await a.link.start();
     await expect(connectClient(address, { secret: 'other' })).rejects.toMatchObject({
       code: 'FOREIGN',
-      message: 'peer a refuses this peer: the secret differs',
+      message: `${address}: the secret differs`,
     });
     await expect(connectClient('nonsense')).rejects.toThrow(TypeError);
     const client = await connectClient(address, { secret: 's' });

@@ -91,9 +91,7 @@ test.each(variants(['secret'], ['dir']))(
     );
     expect(reason).not.toMatch(/remove the address/);
     if (option === 'secret')
-      expect(refusals).toContainEqual(
-        expect.stringMatching(/^discovery probe from 127\.[\d.]+:\d+: the secret differs/),
-      );
+      expect(refusals).toContainEqual(expect.stringMatching(/^127\.[\d.]+:\d+: the secret differs/));
   },
 );
 

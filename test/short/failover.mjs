@@ -87,7 +87,13 @@ export async function checkFailover(launchers) {
   const addresses = await freeAddresses(names);
   const [run, children] = [randomUUID(), []];
   const start = (at) => {
-    const options = { name: names[at], peers: addresses, dir: `suite-${run}-${at}`, ...TIMEOUTS };
+    const options = {
+      name: names[at],
+      peers: addresses,
+      secret: run,
+      dir: `suite-${run}-${at}`,
+      ...TIMEOUTS,
+    };
     return startPeer(launchers[at], options, children);
   };
   try {

@@ -1,4 +1,4 @@
-/** A TCP proxy in front of a link, for tests that delay or cut its connections. */
+/** A TCP proxy in front of a link, for tests that delay, cut, read or change its connections. */
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { parseAddress } from '../../src/net/address.js';
 
@@ -8,12 +8,15 @@ export class TcpProxy {
   chunksMax = Number.POSITIVE_INFINITY;
   /** How long each chunk takes on its way to the target. */
   delayMs = 0;
+  /** Returns what the target receives in the place of a chunk. `index` counts the chunks of each connection from 0. */
+  rewrite: (chunk: Buffer, index: number) => Buffer = (chunk) => chunk;
   readonly #target: string;
   readonly #server: Server;
   readonly #clients = new Set<Socket>();
   readonly #targets = new Set<Socket>();
   /** The first chunk of each client. */
   readonly #greetings = new WeakMap<Socket, Buffer>();
+  #tap: ((chunk: Buffer) => void) | undefined;
   #blocked: string | undefined;
   #held: (() => void)[] = [];
 
@@ -41,6 +44,15 @@ export class TcpProxy {
   /** Whether no connection to the target is open. */
   get isIdle(): boolean {
     return this.#targets.size === 0;
+  }
+
+  /** Starts to record both directions. The result returns all bytes so far, one character for each. */
+  record(): () => string {
+    let wire = '';
+    this.#tap = (chunk) => {
+      wire += chunk.toString('latin1');
+    };
+    return () => wire;
   }
 
   /** Forwards everything that is held back. */
@@ -79,6 +91,7 @@ export class TcpProxy {
     this.#targets.add(target);
     client.on('error', () => {});
     target.on('error', () => {});
+    for (const socket of [client, target]) socket.on('data', (chunk) => this.#tap?.(chunk));
     target.on('data', (chunk) => client.write(chunk));
     target.on('close', () => {
       this.#targets.delete(target);
@@ -93,7 +106,8 @@ export class TcpProxy {
     client.on('data', (chunk) => {
       if (chunks === 0) this.#greetings.set(client, chunk);
       if (chunks === 0 && this.#blocked !== undefined) this.block(this.#blocked);
-      forward(() => target.write(chunk));
+      const rewritten = this.rewrite(chunk, chunks);
+      forward(() => target.write(rewritten));
       chunks += 1;
     });
     client.on('close', () => {

@@ -16,7 +16,7 @@ const pem = pemOf(authority.issue({ names: LOCAL_NAMES }));
 const TLS_START = Buffer.from([0x16, 3, 1]);
 
 async function listen(limits: Partial<AcceptorLimits> = {}, tls = pem) {
-  const acceptor = new Acceptor({ timeoutMs: 600_000, pendingMax: 100, ...limits }, tls);
+  const acceptor = new Acceptor({ timeoutMs: 600_000, pendingMax: 100, ...limits }, { tls });
   const admitted: Socket[] = [];
   const admit = (socket: Socket) => admitted.push(socket.resume().end('admitted'));
   const server = createServer({ allowHalfOpen: true }, (socket) =>

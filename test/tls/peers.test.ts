@@ -1,13 +1,11 @@
 /** Mutual TLS on the port of the peers. */
-import { once } from 'node:events';
-import { connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { inspect } from 'node:util';
 import { open } from 'holdfast';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { parseAddress } from '../../dist/net/address.js';
 import { connectClient } from '../../dist/net/status-client.js';
 import { run, start } from '../cli/run-cli.js';
+import { openProxy } from '../net/proxies.js';
 import { Authority, DAY_MS, type Files, mount, pemOf } from '../support/certificates.js';
 import { freeAddress, freePeers, TestCluster } from '../support/cluster.js';
 import { freePort } from '../support/ports.js';
@@ -31,28 +29,18 @@ describe('peers with TLS', WITHIN, () => {
   });
 
   it.each([
-    [{ secret }, true],
+    [{}, true],
+    [{ secret }, false],
     [{ tls }, false],
     [{ secret, tls: { ...tls, optional: true } }, false],
-  ])('send readable values only without it: case %#', async (options, isReadable) => {
-    const [listen, peers] = [await freeAddress(), await freePeers(['main'])];
-    let wire = '';
-    const tap = createServer((client) => {
-      const server = connect(parseAddress(listen));
-      client.pipe(server).pipe(client);
-      for (const socket of [client, server])
-        socket
-          .on('error', () => {})
-          .on('data', (bytes) => {
-            wire += bytes.toString('latin1');
-          });
-    });
-    onTestFinished(() => void tap.close());
-    await once(tap.listen(parseAddress(peers.main ?? '')), 'listening');
+  ])('send readable values only without it and without a secret: case %#', async (options, isReadable) => {
+    const listen = await freeAddress();
+    const proxy = await openProxy(listen);
+    const [peers, wire] = [{ main: proxy.address }, proxy.record()];
     await using _member = await open({ peers, listen, ...options });
     await using replica = await open({ peers, replica: true, ...options });
     await replica.set('key', 'confidential');
-    expect(wire.includes('confidential')).toBe(isReadable);
+    expect(wire().includes('confidential')).toBe(isReadable);
   });
 
   it('report the reason of a refusal on both sides, and reveal no secret or key', async () => {
@@ -60,7 +48,8 @@ describe('peers with TLS', WITHIN, () => {
     const store = cluster.store('a');
     const seen: unknown[] = [store, store.certificates, await store.status()];
     for (const [expected, credentials] of [
-      [failure('the port requires TLS'), { tls: undefined }],
+      [failure('the port requires TLS'), { tls: undefined, secret: undefined }],
+      [failure('the port requires TLS certificates'), { tls: undefined }],
       [
         failure('requires a client certificate'),
         { tls: { ...showing(tls), cert: undefined, key: undefined } },
@@ -125,7 +114,7 @@ describe('peers with TLS', WITHIN, () => {
     await using cluster = await TestCluster.open({ secret, durable: true });
     const ask = (credentials: object) => connectClient(cluster.address('a'), credentials);
     await expect(ask({ secret, tls: showing(tls) })).rejects.toMatchObject(failure('does not use TLS'));
-    // A replica accepts no connections, so it has to fall back to plain TCP.
+    // A replica accepts no connections, so it has to fall back to the secret.
     const replica = await cluster.start('r', { replica: true, tls: { ...tls, optional: true } });
     let writes = 0;
     for (const step of [{ tls: { ...tls, optional: true } }, { tls, secret: undefined }]) {

@@ -23,6 +23,8 @@ const GOLDEN = join(import.meta.dirname, 'golden');
 const { version } = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8'));
 const OWN = join(GOLDEN, `${version}.json.gz`);
 
+const NO_SECRET = { secret: undefined, channelBinding: () => Buffer.alloc(0) };
+
 /** The content of a golden file. Bytes are in base64. */
 interface Golden {
   readonly files: Record<string, string>;
@@ -66,7 +68,7 @@ function recordFrames(): string {
   const [data, mark] = [Buffer.from('data'), { index: 5, term: 4 }];
   const sample = <T>(values: fc.Arbitrary<T>, numRuns: number) => fc.sample(values, { seed: 1, numRuns });
   return Buffer.concat([
-    new Handshake({ secret: undefined, hello: helloOf(1), dial: 'control' }).start(),
+    new Handshake({ ...NO_SECRET, hello: helloOf(1), dial: 'control' }).start(),
     ...sample(message, 80).map((one) => encodeFullMessage(1, one)),
     messages.encodeHeartbeats(sample(heartbeat, 2).map((one, shard) => ({ shard, message: one }))),
     snapshots.encodeSnapshotOffer(1, { transfer: 2, from: 3, term: 6, mark, sizeBytes: 7 }),
@@ -82,7 +84,7 @@ function decodeFrame(frame: Frame): unknown {
   if (kind === FrameKind.snapshotOffer) return snapshots.decodeSnapshotOffer(body);
   if (kind === FrameKind.snapshotChunk) return snapshots.decodeSnapshotChunk(body);
   if (kind === FrameKind.snapshotAck) return snapshots.decodeSnapshotAck(body);
-  const handshake = new Handshake({ secret: undefined, hello: helloOf(2), dial: undefined });
+  const handshake = new Handshake({ ...NO_SECRET, hello: helloOf(2), dial: undefined });
   handshake.receive(frame);
   return handshake.claimed;
 }

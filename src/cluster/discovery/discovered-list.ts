@@ -1,6 +1,6 @@
 /**
  * The list of peers without names. It reads the addresses again and again, and finds out who runs at each of them by a
- * probe: a handshake as a status client, in which both sides prove the secret. The `Link` then connects to these processes
+ * probe: a handshake that authenticates both sides, and grants no rights. The `Link` then connects to these processes
  * by their names, as it does to those of a fixed list.
  */
 import { isIPv6 } from 'node:net';
@@ -11,7 +11,7 @@ import { parseAddress } from '../../net/address.js';
 import type { Hello } from '../../net/handshake.js';
 import { hostLookup } from '../../net/host-lookup.js';
 import type { LinkTarget } from '../../net/link-targets.js';
-import { connectClient } from '../../net/status-client.js';
+import { probePeer } from '../../net/status-client.js';
 import type { PeerCredentials } from '../../net/tls.js';
 import { memberIdOf } from '../../raft/configuration.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
@@ -25,6 +25,8 @@ export interface DiscoveryDeps {
   readonly runId: string;
   /** Called for each probe, because certificates can change. */
   credentials(): PeerCredentials;
+  /** Whether a process counts only if it is at the listed address itself (rule I10). */
+  readonly refusesForwarding: boolean;
   /** Whether the `Link` is connected to a process. */
   isUp(id: MemberId): boolean;
   /** Whether this process waits for the list, so that it is read and probed more often. */
@@ -242,11 +244,10 @@ export class DiscoveredList implements PeerList {
       this.#changed();
   }
 
-  async #handshake({ address, lookup }: Listed, signal: AbortSignal): Promise<Hello> {
-    const options = { name: 'discovery probe', signal, lookup };
-    const client = await connectClient(address, this.#deps.credentials(), undefined, options);
-    await client.close();
-    return client.hello;
+  #handshake({ address, lookup }: Listed, signal: AbortSignal): Promise<Hello> {
+    const { credentials, refusesForwarding } = this.#deps;
+    const options = { name: 'discovery probe', signal, lookup, refusesForwarding };
+    return probePeer(address, credentials(), limits.linkHandshakeMs, options);
   }
 
   #found(listed: Listed, { name, incarnation, runId, listeningMs = 0 }: Hello): void {

@@ -1,10 +1,19 @@
 /** Creates founding records, and checks those that other peers send. */
 import { randomBytes } from 'node:crypto';
+import {
+  boolean,
+  count,
+  listOf,
+  number,
+  objectOf,
+  optional,
+  recordOf,
+  string,
+} from '../../base/json-shape.js';
 import type { ShardId } from '../../engine/router.js';
 import { HoldfastError } from '../../errors.js';
 import type { ArchiveOrigin } from '../../log/archive-origin.js';
 import type { FoundingRecord } from '../../log/identity.js';
-import { boolean, count, listOf, number, objectOf, optional, recordOf, string } from '../../base/json-shape.js';
 import { FIRST_SHARD_RECOVERY, MARK, MEMBER } from '../../net/codec/configuration-shapes.js';
 import { decodeJson } from '../../net/codec/json-body.js';
 import { firstConfiguration, type Member, votersOf } from '../../raft/configuration.js';
@@ -67,7 +76,9 @@ export function checkTimers({ timers }: FoundingRecord, given: Partial<Timers>):
 
 const ORIGIN = objectOf<ArchiveOrigin>({
   archiveId: string,
-  restored: optional(objectOf({ points: listOf(objectOf({ timeline: count, end: MARK, index: count })), term: count })),
+  restored: optional(
+    objectOf({ points: listOf(objectOf({ timeline: count, end: MARK, index: count })), term: count }),
+  ),
   claim: optional(objectOf({ timeline: count, afterStatus: number })),
 });
 
@@ -80,7 +91,13 @@ const FOUNDING = objectOf<FoundingRecord>({
   shards: count,
   copies: optional(count),
   placement: optional(listOf(listOf(string))),
-  timers: objectOf({ heartbeatMs: number, leaseMs: number, electionTimeoutMs: number, stepDownMs: number, drift: number }),
+  timers: objectOf({
+    heartbeatMs: number,
+    leaseMs: number,
+    electionTimeoutMs: number,
+    stepDownMs: number,
+    drift: number,
+  }),
   limits: recordOf(number),
   version: count,
   foundedAtMs: optional(count),

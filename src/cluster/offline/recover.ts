@@ -15,7 +15,7 @@ import type { LogPosition } from '../../log/log-watermark.js';
 import { lostDirectory } from '../../log/lost-files.js';
 import { snapshotPath } from '../../log/snapshot-files.js';
 import { native } from '../../native/addon.js';
-import { connectClient } from '../../net/status-client.js';
+import { probePeer } from '../../net/status-client.js';
 import type { PeerCredentials } from '../../net/tls.js';
 import {
   type Configuration,
@@ -119,8 +119,7 @@ export async function refuseMajority(members: readonly Member[], options: Recove
   const replies = await Promise.all(
     others.map(async (member) => {
       try {
-        const client = await connectClient(member.address, options, timeoutMs);
-        await client.close();
+        await probePeer(member.address, options, timeoutMs);
         return member.name;
       } catch (error) {
         // Only a failed connection counts as absence. Another error, such as a wrong secret, may come from a

@@ -1,8 +1,25 @@
 /** The shapes of the requests about members, and of their replies. */
-import { boolean, count, either, type Fields, listOf, number, objectOf, oneOf, optional, string, unionOf } from '../../base/json-shape.js';
+import {
+  boolean,
+  count,
+  either,
+  type Fields,
+  listOf,
+  number,
+  objectOf,
+  oneOf,
+  optional,
+  string,
+  unionOf,
+} from '../../base/json-shape.js';
 import type { Done, MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import type { Connections, PlannedRecovery, ShardCopy, Survey } from '../../engine/spread-requests.js';
-import { ADDRESS, DEPARTURE_FIELDS, MARK, SHARD_RECOVERY_FIELDS } from '../../net/codec/configuration-shapes.js';
+import {
+  ADDRESS,
+  DEPARTURE_FIELDS,
+  MARK,
+  SHARD_RECOVERY_FIELDS,
+} from '../../net/codec/configuration-shapes.js';
 import { checkJson } from '../../net/codec/json-body.js';
 import type { StatusClient } from '../../net/status-client.js';
 
@@ -74,6 +91,9 @@ const WAITING = objectOf<Exclude<MemberReply, Done>>({
 export const MEMBER_REPLY = either(WAITING, DONE);
 
 /** Sends a request to a peer as a status client. Rejects with `PROTOCOL` if the reply is malformed. */
-export async function askPeer(client: Pick<StatusClient, 'status'>, members: MemberRequest): Promise<MemberReply> {
+export async function askPeer(
+  client: Pick<StatusClient, 'status'>,
+  members: MemberRequest,
+): Promise<MemberReply> {
   return checkJson(await client.status({ members }), MEMBER_REPLY, 'member reply');
 }

@@ -1,5 +1,17 @@
 /** The shape of a `Report`. */
-import { boolean, count, listOf, number, objectOf, oneOf, optional, pairOf, type Shape, shapeOf, string } from '../../base/json-shape.js';
+import {
+  boolean,
+  count,
+  listOf,
+  number,
+  objectOf,
+  oneOf,
+  optional,
+  pairOf,
+  type Shape,
+  shapeOf,
+  string,
+} from '../../base/json-shape.js';
 import type { MaxMemoryPolicy } from '../../native/addon.js';
 import { ADDRESS, CONFIGURATION, MARK } from '../../net/codec/configuration-shapes.js';
 import type { BackupReport, ShardBackup, ShardReport } from '../protocol.js';

@@ -1,5 +1,15 @@
 /** The messages of a roll call. They are rare, so they are JSON in frames of one kind. */
-import { boolean, count, either, listOf, objectOf, oneOf, optional, string, unionOf } from '../../base/json-shape.js';
+import {
+  boolean,
+  count,
+  either,
+  listOf,
+  objectOf,
+  oneOf,
+  optional,
+  string,
+  unionOf,
+} from '../../base/json-shape.js';
 import { MARK } from '../../net/codec/configuration-shapes.js';
 import { FrameKind } from '../../net/codec/frame.js';
 import { decodeJson, encodeJson } from '../../net/codec/json-body.js';

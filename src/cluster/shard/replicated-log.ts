@@ -7,7 +7,7 @@ import type { NativeShardLog } from '../../native/addon-log.js';
 import { CONFIGURATION } from '../../net/codec/configuration-shapes.js';
 import { decodeJson } from '../../net/codec/json-body.js';
 import { entryOf, type Log } from '../../raft/log.js';
-import type { Append, AppendReply, Entry, Term } from '../../raft/types.js';
+import type { Append, AppendReply, Term } from '../../raft/types.js';
 
 /** The log that the Raft core also has, with the commands about requests, clocks and the state machine. */
 export type ReplicatedLog = Log<NativeShardLog>;

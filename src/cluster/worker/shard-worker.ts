@@ -240,8 +240,7 @@ export class ShardWorker {
       if (opened.host.role.frame(from, kind, body)) return;
       if (kind === FrameKind.proposeReply) opened.host.refused(from);
       else if (kind === FrameKind.propose) opened.host.proposal(from, body);
-      else if (kind === FrameKind.digest)
-        opened.host.compared(from, decodeDigestReport(body));
+      else if (kind === FrameKind.digest) opened.host.compared(from, decodeDigestReport(body));
       else opened.snapshots.frame(from, kind, body);
     });
   }

@@ -100,6 +100,7 @@ export class Sockets implements Network {
     const list = platform.list(setup, {
       runId: setup.runId,
       credentials: () => ({ secret: setup.secret, tls: this.#tls }),
+      refusesForwarding: refusesForwarding(setup),
       isUp: (id) => this.isUp(id),
       isUrgent: () => this.listed.isUrgent,
       onChange: () => this.#listChanged(),
@@ -423,8 +424,9 @@ export class Sockets implements Network {
       localSecret: () => this.#directory?.secret,
       listen: setup.settings.listen,
       isDiscovered: setup.settings.isDiscovered,
+      refusesForwarding: refusesForwarding(setup),
       tls: setup.tls,
-      ...(setup.secret === undefined ? {} : { secret: setup.secret }),
+      secret: setup.secret,
       limits: {
         linkStallMs: Math.max(limits.linkStallMs, 3 * setup.settings.timers.heartbeatMs),
       },
@@ -546,6 +548,11 @@ export class Sockets implements Network {
       this.#owner.failed(error);
     }
   }
+}
+
+/** I10: a named process states its address, but a discovered one learns it, and so must not be fooled by a relay. */
+function refusesForwarding({ settings, secret, tls }: WorkerSetup): boolean {
+  return settings.isDiscovered && !settings.insecure && (secret ?? tls) !== undefined;
 }
 
 /** Returns the message if `from`, the connected member, is its sender (rule I3). Throws a `PROTOCOL` error otherwise. */

@@ -1,6 +1,23 @@
 /** The shapes of the Raft types that several JSON messages contain. */
-import { boolean, count, type Fields, listOf, number, objectOf, oneOf, optional, shapeOf, string } from '../../base/json-shape.js';
-import type { Configuration, Departure, FirstShardRecovery, Member, ShardRecovery } from '../../raft/configuration.js';
+import {
+  boolean,
+  count,
+  type Fields,
+  listOf,
+  number,
+  objectOf,
+  oneOf,
+  optional,
+  shapeOf,
+  string,
+} from '../../base/json-shape.js';
+import type {
+  Configuration,
+  Departure,
+  FirstShardRecovery,
+  Member,
+  ShardRecovery,
+} from '../../raft/configuration.js';
 import type { SnapshotMark } from '../../raft/types.js';
 import { isAddress } from '../address.js';
 

@@ -18,9 +18,9 @@ export const frameVersion = 1;
 
 /** The kinds of frames. Other versions know these numbers, so they are never reused. */
 export const FrameKind = {
-  /** The first frame of each side: its identity and nonce. */
+  /** The first frame of each side: its identity. */
   hello: 1,
-  /** Proof that the sender knows the secret. */
+  /** The sender accepts the hello of the receiver. With certificates, it also proves the secret. */
   auth: 2,
   /** Keeps an idle connection open. */
   ping: 3,

@@ -66,7 +66,7 @@ async function listen(
   { tcp, path, tls }: CheckedRespOptions<TlsMaterial>,
   isTakenOver: boolean,
 ): Promise<RespAddress | undefined> {
-  acceptor ??= tls && new Acceptor(HANDSHAKE_LIMITS, tls);
+  acceptor ??= tls && new Acceptor(HANDSHAKE_LIMITS, { tls });
   if (tcp !== undefined && address === undefined) {
     const listener = await retryWhileInUse(() => listenOnPort(tcp), isTakenOver);
     const { address: host, port } = listener.address() as AddressInfo;
