@@ -22,6 +22,31 @@ spec:
   ports:
     - { name: redis, port: 6379 }
 ---
+# Only the peers may connect to port 7600, so add any replicas with other labels to `from`. The second rule keeps all other
+# ports open. Policies add up, so delete that rule if your namespace denies traffic by default.
+# UNTESTED: no test has a network plugin that enforces this policy.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: holdfast-peer-port
+spec:
+  podSelector:
+    matchLabels: { app: holdfast }
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - podSelector:
+            matchLabels: { app: holdfast }
+        # The Job in recover.yaml must be able to see that the old cluster still runs.
+        - podSelector:
+            matchLabels: { job-name: holdfast-recover }
+      ports:
+        - { port: 7600 }
+    - ports:
+        - { port: 1, endPort: 7599 }
+        - { port: 7601, endPort: 65535 }
+        - { protocol: UDP }
+---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

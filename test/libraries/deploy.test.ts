@@ -7,6 +7,7 @@ import { optionsFromEnv } from 'holdfast';
 import { Deployment, StatefulSet } from 'kubernetes-models/apps/v1';
 import { HorizontalPodAutoscaler } from 'kubernetes-models/autoscaling/v2';
 import { Job } from 'kubernetes-models/batch/v1';
+import { NetworkPolicy } from 'kubernetes-models/networking.k8s.io/v1';
 import { PodDisruptionBudget } from 'kubernetes-models/policy/v1';
 import { Service } from 'kubernetes-models/v1';
 import { expect, test } from 'vitest';
@@ -15,7 +16,15 @@ import { checkOpenOptions } from '../../dist/options/open.js';
 import { temporaryDirectory } from '../support/cluster.js';
 import { ROOT } from '../support/markdown.js';
 
-const MODELS = { StatefulSet, Deployment, HorizontalPodAutoscaler, Job, PodDisruptionBudget, Service };
+const MODELS = {
+  StatefulSet,
+  Deployment,
+  HorizontalPodAutoscaler,
+  Job,
+  NetworkPolicy,
+  PodDisruptionBudget,
+  Service,
+};
 const STATEFUL_SETS = ['deploy/kubernetes/holdfast.yaml', 'examples/service/kubernetes.yaml'];
 const AUTOSCALED = 'deploy/kubernetes/autoscaled.yaml';
 const COMPOSE = ['docker compose', 'docker-compose'].find((tool) => sh(`${tool} version`).status === 0);
