@@ -29,9 +29,9 @@ import {
 import { HoldfastError, protocolError } from '../errors.js';
 import type { VersionRange } from '../log/entry-version.js';
 import type { FirstShardRecovery } from '../raft/configuration.js';
-import { ADDRESS, FIRST_SHARD_RECOVERY } from './codec/configuration-shapes.js';
 import { encodeFrame, type Frame, FrameKind, noShard } from './codec/frame.js';
 import { decodeBye, decodeJson, encodeJson } from './codec/json-body.js';
+import { ADDRESS, FIRST_SHARD_RECOVERY } from './configuration-shapes.js';
 import { SECRET_DIFFERS } from './tls.js';
 
 /** The identity and configuration of a process (rules I1 to I3). */

@@ -13,7 +13,7 @@ import {
   string,
 } from '../../base/json-shape.js';
 import type { MaxMemoryPolicy } from '../../native/addon.js';
-import { ADDRESS, CONFIGURATION, MARK } from '../../net/codec/configuration-shapes.js';
+import { ADDRESS, CONFIGURATION, MARK } from '../../net/configuration-shapes.js';
 import type { BackupReport, ShardBackup, ShardReport } from '../protocol.js';
 import type { Copying } from '../spread-protocol.js';
 import type { Listing } from '../transport.js';

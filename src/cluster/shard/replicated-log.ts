@@ -4,8 +4,8 @@ import { codeOf, messageOf } from '../../base/kinds.js';
 import { protocolError } from '../../errors.js';
 import { checkEntryVersions, type VersionRange } from '../../log/entry-version.js';
 import type { NativeShardLog } from '../../native/addon-log.js';
-import { CONFIGURATION } from '../../net/codec/configuration-shapes.js';
 import { decodeJson } from '../../net/codec/json-body.js';
+import { CONFIGURATION } from '../../net/configuration-shapes.js';
 import { entryOf, type Log } from '../../raft/log.js';
 import type { Append, AppendReply, Term } from '../../raft/types.js';
 

@@ -10,16 +10,16 @@ import {
   optional,
   shapeOf,
   string,
-} from '../../base/json-shape.js';
+} from '../base/json-shape.js';
 import type {
   Configuration,
   Departure,
   FirstShardRecovery,
   Member,
   ShardRecovery,
-} from '../../raft/configuration.js';
-import type { SnapshotMark } from '../../raft/types.js';
-import { isAddress } from '../address.js';
+} from '../raft/configuration.js';
+import type { SnapshotMark } from '../raft/types.js';
+import { isAddress } from './address.js';
 
 /** `host:port`, or empty. */
 export const ADDRESS = shapeOf<string>((value) => typeof value === 'string' && isAddress(value));
