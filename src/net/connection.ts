@@ -53,6 +53,12 @@ export class Connection {
     return this.#queuedBytes;
   }
 
+  /** The IP address of the other side. Undefined for a Unix domain socket. */
+  get remoteHost(): string | undefined {
+    // A listener on `::` reports IPv4 addresses in their IPv6 form.
+    return this.#socket.remoteAddress?.replace(/^::ffff:(?=[\d.]+$)/, '');
+  }
+
   get closed(): boolean {
     return this.#closed;
   }

@@ -38,6 +38,8 @@ export interface DialerOwner {
 export class Dialer {
   /** Where the peer listens. Undefined: {@link dial} and {@link retry} do nothing. */
   address: Address | undefined;
+  /** See `LinkTarget.isLearned`. */
+  isLearned = false;
   readonly #name: string;
   readonly #host: PeerLinkHost;
   readonly #owner: DialerOwner;
@@ -138,6 +140,7 @@ export class Dialer {
 
   /** Returns why the dialed process is refused before this side sends `auth`. */
   #receiveHello(own: Hello, claimed: Hello, label: string): HoldfastError | undefined {
+    if (claimed.name !== this.#name && this.isLearned) return new HoldfastError(REPLACED, `expected ${label}`);
     if (claimed.name !== this.#name) {
       // The address of another peer leads back here. `Link` must not take that for the result of dialing its own address,
       // or a stranger who reflects connections could end the search for a copy of our directory.

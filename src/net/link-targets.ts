@@ -15,6 +15,11 @@ export interface LinkPeer {
 export interface LinkTarget extends LinkPeer {
   /** The process that is expected there. Missing or 0: any process with this name. */
   readonly id?: MemberId;
+  /**
+   * Set if another peer has reported the address (rule C18). Behind NAT it can lead to any process, and the user has not
+   * configured it, so finding another process there is not reported as a mistake.
+   */
+  readonly isLearned?: boolean;
 }
 
 /**

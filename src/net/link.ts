@@ -230,7 +230,7 @@ export class Link {
     for (const peer of [...this.#peers.keys()]) {
       const target = assigned.get(peer);
       this.#peers.set(peer, target);
-      peer.setAddress(target && parseAddressOrPath(target.address));
+      peer.setAddress(target && parseAddressOrPath(target.address), target?.isLearned);
     }
   }
 
@@ -309,11 +309,15 @@ export class Link {
     return this.#connected.has(peer);
   }
 
+  /** Returns the IP address at the other end of the connection to a peer. Undefined for the socket of a directory. */
+  hostOf(peer: MemberId): string | undefined {
+    return this.#connected.get(peer)?.remoteHost;
+  }
+
   /** Returns why the last connection failed, for each name that is connected or in `peers`. Of namesakes, the one in `peers` counts. */
   lastErrors(): Map<string, string | undefined> {
-    const dialedLast = [...this.#peers].sort(
-      ([, a], [, b]) => Number(a !== undefined) - Number(b !== undefined),
-    );
+    const configured = [...this.#peers].filter(([, target]) => !target?.isLearned);
+    const dialedLast = configured.sort(([, a], [, b]) => Number(a !== undefined) - Number(b !== undefined));
     return new Map(dialedLast.map(([peer]) => [peer.name, peer.lastError]));
   }
 

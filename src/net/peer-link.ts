@@ -97,6 +97,11 @@ export class PeerLink {
     return this.#control && this.#hello;
   }
 
+  /** See `Link.hostOf`. */
+  get remoteHost(): string | undefined {
+    return this.#control?.remoteHost;
+  }
+
   /** Whether this link is connected to the process, or has dialed it and waits for its proof. */
   holds({ incarnation }: Hello): boolean {
     return (this.process?.incarnation ?? this.#dialer.provedTo) === incarnation;
@@ -177,7 +182,8 @@ export class PeerLink {
    * Changes where the peer listens. Connects to it at once, unless it is connected. Undefined: this process
    * no longer connects to the peer, but an existing connection stays.
    */
-  setAddress(address: Address | undefined): void {
+  setAddress(address: Address | undefined, isLearned = false): void {
+    this.#dialer.isLearned = isLearned;
     const { address: last } = this.#dialer;
     if (last?.host === address?.host && last?.port === address?.port) return;
     this.#dialer.address = address;
