@@ -70,6 +70,8 @@ export interface StoreEvents {
    * `open()` still waits. `missing`: the members that are not connected. `reason`: what it waits for, and what to do.
    * Emitted every 5 s until the store is open. If `peers` has no names, a process without a listener and without `logger`
    * gets the first one as a warning with the code `HOLDFAST_WAITING`.
+   *
+   * Also emitted once, in the same way, when `close()` begins to wait for a successor for the last copy of the data.
    */
   waiting: [{ readonly missing: readonly PeerStatus[]; readonly reason: string }];
   /**
@@ -78,8 +80,9 @@ export interface StoreEvents {
    */
   voters: [{ readonly voters: readonly string[]; readonly members: readonly string[] }];
   /**
-   * `close()` could not pass on the vote of this peer, so the cluster may lack a majority, or could not send the last writes to
-   * the archive. Without a listener and without `logger`, the process gets a warning with the code `HOLDFAST_UNSAFE_CLOSE`.
+   * `close()` could not pass on the vote of this peer, so the cluster may lack a majority, has discarded the last copy of the
+   * data of discovered peers, or could not send the last writes to the archive. Without a listener and without `logger`, the
+   * process gets a warning with the code `HOLDFAST_UNSAFE_CLOSE`.
    */
   unsafeClose: [{ readonly message: string }];
   /**

@@ -335,8 +335,8 @@ export class Store extends ServerCommands implements AsyncDisposable {
   }
 
   /**
-   * Returns whether every shard would keep a majority if this process were killed now. False if another peer is down or
-   * has not caught up, and true for a store without peers.
+   * Returns whether every shard would keep a majority of voters that are connected to each other if this process were
+   * killed now. False if another peer is down, has not caught up or cannot reach the rest, and true for a store without peers.
    *
    * With `dir` and after `health.drain()`, a call also reports that this process has finished its work. The result is then
    * true as well if all connected peers have reported the same. So peers that all stop do not wait for each other.
@@ -378,8 +378,9 @@ export class Store extends ServerCommands implements AsyncDisposable {
    * timers and files. Further calls reject with `CLOSED`. Never rejects. Can be called several times.
    *
    * A member passes its vote to a second process with its name. Without one, a member with `dir` keeps its vote for its next
-   * start. A member without `dir` returns its vote, so that the others need a smaller majority. If this is not complete
-   * after `closeTimeoutMs`, the store emits `unsafeClose` and closes anyway.
+   * start. A member without `dir` returns its vote, so that the others need a smaller majority. If `peers` has no names, the
+   * last voter without `dir` waits for a new process to take over the data. If this is not complete after
+   * `closeTimeoutMs`, the store emits `unsafeClose` and closes anyway.
    *
    * @example
    * process.once('SIGTERM', () => store.close());

@@ -71,8 +71,8 @@ export function readiestOf(raft: View, ids: readonly MemberId[]): MemberId | und
 }
 
 /** Returns the voter that can take over the leadership soonest. Among equals, it is the one with the longest log. */
-export function heirOf(raft: View): MemberId | undefined {
-  const voters = votersOf(raft.members.configuration);
+export function heirOf(raft: View, isEligible = (_: MemberId) => true): MemberId | undefined {
+  const voters = votersOf(raft.members.configuration).filter(isEligible);
   const candidates = raft
     .followers()
     .filter(({ id, state, lostState }) => state === 'replicate' && voters.includes(id) && !lostState)

@@ -82,7 +82,7 @@ export interface WorkerCalls {
   declined(reason: string): void;
   /** The store closes. Resolves when this peer leads no shard and has no pending request. */
   drain(): Promise<void>;
-  /** C12: waits until the cluster can do without this process. Returns why it ends with a vote that it should have passed on. */
+  /** C12: waits until the cluster can do without this process. Returns why it exits although the cluster needs it. */
   leave(isShared: boolean, timeoutMs: number): Promise<string | undefined>;
   /** B8: makes the last uploads of a process that closes. Returns the reason if some are missing. */
   flush(timeoutMs: number): Promise<string | undefined>;
@@ -265,6 +265,8 @@ export type HostEvent =
   /** What a process without a leader or a vote expects of the listed processes. Undefined when that wait is over. */
   | { readonly event: 'listWait'; readonly wait: ListWait | undefined }
   | { readonly event: 'archiveWait'; readonly wait: ArchiveWait | undefined }
+  /** C19: `close()` has begun to wait for a process that can take over the last copy of the data. */
+  | { readonly event: 'awaitsSuccessor' }
   /** The archive has more than the cluster. A fault follows, but a process that is still opening starts again instead. */
   | { readonly event: 'outdated' };
 

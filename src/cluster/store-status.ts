@@ -39,7 +39,12 @@ export function withoutWaiting(peers: readonly PeerInfo[]): PeerInfo[] {
 }
 
 /** Returns the public fields of a process. */
-export function peerStatusOf({ id: _, isEmpty: __, ...status }: PeerInfo): PeerStatus {
+export function peerStatusOf({
+  id: _,
+  isEmpty: __,
+  isReachedByOthers: ___,
+  ...status
+}: PeerInfo): PeerStatus {
   return status;
 }
 

@@ -34,6 +34,13 @@ export interface Unlisted {
   readonly lacksVoter?: true;
 }
 
+/** A connection of one process to another one that may vote, as the first one reports it. */
+export interface ReportedLink {
+  readonly id: MemberId;
+  /** The IP address at the other end. Missing for the socket of a shared directory. */
+  readonly host?: string | undefined;
+}
+
 /** A connected process. */
 export interface ConnectedPeer {
   readonly id: MemberId;
@@ -42,6 +49,10 @@ export interface ConnectedPeer {
   readonly name: string;
   /** Where it can be reached. Empty if it accepts no connections. */
   readonly address: string;
+  /** The IP address at its end of our connection. Missing for the socket of a shared directory. */
+  readonly host?: string | undefined;
+  /** The connections that it has reported. Missing until its first report. */
+  readonly links?: readonly ReportedLink[] | undefined;
   readonly zone?: string;
   /** What it has reported about its list of peers. Missing until its first report. */
   readonly listing?: Listing | undefined;
@@ -60,6 +71,8 @@ export interface ConnectedPeer {
   readonly processes?: PeerStatus['processes'];
   /** Whether it has reported that it has the data, and any vote that is due to it. */
   readonly hasJoined?: boolean | undefined;
+  /** Whether it has reported that it is closing, or handing its directory over. */
+  readonly isClosing?: boolean | undefined;
   /** Whether it may have a vote. */
   readonly role: PeerRole;
   /** Whether it syncs each entry before it acknowledges the entry. */

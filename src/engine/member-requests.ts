@@ -58,7 +58,7 @@ type MemberAction =
   /** Passes the vote of a member to the replica with another name, in a single step. */
   | { readonly action: 'replace'; readonly name: string; readonly by: string }
   /**
-   * Changes no member: asks whether all shards keep a majority when the peer stops. `isStopping`: the peer itself asks, has
+   * Changes no member: asks whether all shards keep a connected majority when the peer stops. `isStopping`: the peer itself asks, has
    * finished its work, and stays only as long as another process needs its vote.
    */
   | { readonly action: 'stop'; readonly name: string; readonly isStopping?: boolean };

@@ -189,7 +189,8 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
   openTimeoutMs?: Duration;
   /**
    * Time in milliseconds that `close` may take to pass on the vote of this peer. Then it closes anyway, and emits
-   * `unsafeClose`. Default: 10,000.
+   * `unsafeClose`. If `peers` has no names and there is no `dir`, the last voter waits this long for a new process to take
+   * over the data. On a loopback address, it does so only if you set this option. Default: 10,000.
    */
   closeTimeoutMs?: Duration | undefined;
   /**
@@ -257,6 +258,11 @@ export interface CheckedOptions extends Omit<Values, 'name' | 'peers' | 'statefu
   /** The wanted number of votes. Undefined unless `isDiscovered`. */
   readonly voters: number | undefined;
   readonly listLagMs: number;
+  /**
+   * C19: whether the last discovered voter without `dir` waits for a successor in `close()`. A process that listens on a
+   * loopback address belongs to a test or a developer, and no platform replaces it. It waits only if `closeTimeoutMs` is set.
+   */
+  readonly awaitsSuccessor: boolean;
   /** Whether the store has a log. */
   readonly replicated: boolean;
   readonly readLeases: boolean;
@@ -334,6 +340,7 @@ export function checkOpenOptions(given: OpenOptions): CheckedOptions {
     listLagMs: values.listLagMs ?? 0,
     ...discovered,
     isDiscovered,
+    awaitsSuccessor: isSet(options.closeTimeoutMs) || isExposed(listen),
     peerSource,
     listPeers: typeof values.peers === 'function' ? values.peers : undefined,
     self,
@@ -384,11 +391,16 @@ function checkSecurity(values: Values, listen: string | undefined): TlsSource | 
   if (usesPsk && (values.peers ?? listen) !== undefined) checkPskSupport();
   if (values.secret !== undefined || values.insecure) return tls;
   if (values.tls?.optional) throw new TypeError('tls.optional needs secret or insecure');
-  if (tls === undefined && listen !== undefined && !isLoopback(parseAddress(listen).host)) {
+  if (tls === undefined && isExposed(listen)) {
     const choices = 'set secret (--secret-file), tls (--tls-cert) or insecure (--insecure)';
     throw new TypeError(`every process that reaches ${listen} could act as a peer; ${choices}`);
   }
   return tls;
+}
+
+/** Whether other machines can connect to a process that listens on this address. */
+function isExposed(listen: string | undefined): boolean {
+  return listen !== undefined && !isLoopback(parseAddress(listen).host);
 }
 
 /** Refuses the options with which spread data cannot work. `isClustered`: whether `peers` or `dir` is set. */

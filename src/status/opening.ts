@@ -20,6 +20,8 @@ export interface PeerInfo extends PeerStatus {
   readonly isEmpty?: true;
   /** Set for a process that waits for the lock of a directory. The status lists it among the `processes` of a peer (rule W8). */
   readonly isStandby?: true;
+  /** Set for a member that is not connected to this process, but to another one. */
+  readonly isReachedByOthers?: true;
 }
 
 /** What a process knows while it opens. */
@@ -85,6 +87,12 @@ function diagnose(opening: Opening): Diagnosis {
   const step = 'if the peers are just slow, raise openTimeoutMs. `holdfast status` shows their progress';
   if (!hasLeaders)
     return ['a majority of the voters is connected, but not all shards have a leader yet', step];
+  const unreached = namesOf(peers.filter(({ hasVote, isReachedByOthers }) => hasVote && isReachedByOthers));
+  if (hasData && unreached !== '')
+    return [
+      `this peer is not connected to ${unreached}, although other peers are, so stopping one more peer could stop the cluster`,
+      `check the DNS records and the firewall between this peer and ${unreached}`,
+    ];
   const reason = hasData
     ? 'this peer has the data, and waits until the cluster has accepted it as a voter'
     : 'this peer is still copying the data';

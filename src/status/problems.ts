@@ -172,7 +172,8 @@ export const PROBLEMS = {
       const running = peers.filter(({ isMember, up }) => isMember && up);
       for (const peer of running) {
         const cut = running.filter((other) => isConnected(peer, other) === false);
-        const detail = 'Both run, so check the network and the firewall between them.';
+        const detail =
+          'Both run, so check the DNS, the network and the firewall between them, and postpone deployments.';
         if (cut.length > 0) yield [`${peer.name} cannot reach ${namesOf(cut)}`, detail];
       }
     },

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { processClock } from '../../src/cluster/clock.js';
 import { votersStatus } from '../../src/cluster/followers.js';
+import { Mesh } from '../../src/cluster/members/mesh.js';
 import type { PeerInfo, ShardReport } from '../../src/cluster/protocol.js';
 import { MemberService, type MemberServiceDeps } from '../../src/cluster/reports/member-service.js';
 import { frameHeaderBytes } from '../../src/net/codec/frame.js';
@@ -14,6 +15,14 @@ const REPORT: ShardReport = {
   revision: 0,
   version: { current: 1 },
 };
+
+/** Returns what process 2 knows, if the processes 1 and 3 report these connections. */
+function meshOf(ofFirst: readonly number[], ofThird: readonly number[]): Mesh {
+  const peerOf = (id: number, links: readonly number[]) =>
+    [id, { id, role: 'member', links: links.map((other) => ({ id: other })) }] as const;
+  const connected = new Map([peerOf(1, ofFirst), peerOf(3, ofThird)]);
+  return new Mesh({ self: 2, connected, sharesCluster: () => true });
+}
 
 /** The service of a process that is connected to the peers in `up`. */
 function serviceOf(up: readonly string[], deps: Partial<MemberServiceDeps> = {}): MemberService {
@@ -31,6 +40,8 @@ function serviceOf(up: readonly string[], deps: Partial<MemberServiceDeps> = {})
   const service = new MemberService({
     shardCount: 1,
     network: { send: () => true, members: undefined, connected: new Map() },
+    mesh: meshOf([2, 3], [1, 2]),
+    needsSuccessor: false,
     leader: () => 'self',
     change: () => ({ done: true }),
     recover: () => ({ done: true }),
@@ -50,6 +61,16 @@ describe('whether a peer may stop', () => {
   it('is false at once when another member disconnects, before a leader reports it', async () => {
     const reply = await serviceOf(['b', 'c']).request({ action: 'stop', name: 'b' });
     expect(reply).toEqual({ done: false, reason: 'a must be connected and catch up with shard 0 first' });
+  });
+
+  it.each([[[2]], [[2, 3]]])('is false unless the other two report their connection: %j', async (links) => {
+    const service = serviceOf(['a', 'b', 'c'], { mesh: meshOf(links, [2]) });
+    expect(await service.request({ action: 'stop', name: 'b' })).toEqual({
+      done: false,
+      reason: 'the voters a, c are not connected to each other',
+    });
+    // The console also asks for other peers. Without a, the connected b and c remain.
+    expect(await service.request({ action: 'stop', name: 'a' })).toEqual({ done: true });
   });
 
   it('is false while the voters change, because the new voters may need it', async () => {

@@ -46,15 +46,15 @@ test('a worker is not ready before the process with the lock of its directory ha
   const list = [first];
   const options = { peers: () => list, listLagMs: 0 };
   await using founder = await open({ ...options, listen: first, voters: 1, dir: join(parent.path, 'first') });
-  // The new process cannot get a vote until the list has it, and waits for that for five seconds.
+  // The new process cannot get a vote until the list has it.
   const dir = join(parent.path, 'second');
-  const order: string[] = [];
-  const joining = open({ ...options, listen, dir, on: { unlisted: () => order.push('holder') } });
+  const joining = open({ ...options, listen, dir });
   await expect.poll(async () => (await founder.status()).peers.length).toBe(2);
-  await startProcess(parent.path, { peers: [first], listen, voters: 1, dir });
-  order.push('worker');
+  const worker = startProcess(parent.path, { peers: [first], listen, voters: 1, dir });
+  expect(await Promise.race([worker.then(() => 'ready'), sleep(3_000, 'waiting')])).toBe('waiting');
+  list.push(listen);
+  await worker;
   await (await joining).close();
-  expect(order).toEqual(['holder', 'worker']);
 });
 
 test('a process whose list has shrunk to itself does not overrule the other two', async () => {

@@ -1,7 +1,7 @@
-/** Identical processes that a function lists: founding, deployments, and two clusters that meet (rules C8, C13, C16 and L7). */
+/** Identical processes that a function lists: founding, deployments, and two clusters that meet (rules C8, C13, C16, C19 and L7). */
 import { join } from 'node:path';
 import { type OpenOptions, open, type Store } from 'holdfast';
-import { afterEach, expect, test, vi } from 'vitest';
+import { afterEach, describe, expect, test, vi } from 'vitest';
 import { freeAddress, temporaryDirectory } from '../support/cluster.js';
 import { variants } from '../support/effort.js';
 
@@ -93,23 +93,65 @@ test('a listed address without a process prevents the first start, and is named'
   await expect(platform.start({ signal: named.signal, on: { waiting } })).rejects.toThrow(/^named$/);
 });
 
-test('open() waits until the list has the process, and one that is never listed gets no vote', async () => {
+test('open() waits until the list has the process, also after listLagMs', async () => {
   const platform = new Platform({ voters: 1 });
   const founder = await platform.start();
   const [listen, events] = [await freeAddress(), [] as string[]];
   const on = { leader: () => void events.push('joined') };
   const late = platform.start({ listen, listLagMs: 60_000, on }, false).finally(() => events.push('open'));
-  const outsider = await platform.start({}, false);
-  expect(warnings).toEqual([
-    expect.stringContaining(`${outsider.name} has not found its own address in peers`),
-  ]);
+  const overdue = new AbortController();
+  const waiting = ({ reason }: { reason: string }) => {
+    if (reason.includes('should have caught up')) overdue.abort(new Error(reason));
+  };
+  await expect(platform.start({ signal: overdue.signal, on: { waiting } }, false)).rejects.toThrow(
+    /peers does not list it, so it cannot get a vote.*replica: true/,
+  );
   // The founder has just started, so its address could be a leftover until it lists the late process (rule I5).
   expect(events).toEqual([]);
   platform.listed.add(listen);
   const heir = await late;
   await founder.close();
-  await expect.poll(() => votersOf(outsider), SOON).toEqual([heir.name]);
-  await outsider.close();
+  expect(await votersOf(heir)).toEqual([heir.name]);
+});
+
+describe('the last voter without a directory', () => {
+  test('hands the data to a process that starts after all have begun to close', async () => {
+    const platform = new Platform({ shards: 2 });
+    const reasons: string[] = [];
+    const waiting = ({ reason }: { reason: string }) => reason.includes('close()') && reasons.push(reason);
+    const old = await platform.startThree(() => ({ closeTimeoutMs: 30_000, on: { waiting } }));
+    await old[0].set('k', 'kept');
+    const closed = Promise.all(old.map((store) => store.close()));
+    await expect
+      .poll(() => reasons, SOON)
+      .toEqual([expect.stringContaining('for a new process to take over')]);
+    const successor = await platform.start();
+    await closed;
+    expect(await successor.get('k')).toBe('kept');
+    expect(warnings).toEqual([]);
+  });
+
+  test.each([
+    ['after closeTimeoutMs', { closeTimeoutMs: 500 }, 1],
+    ['immediately on a loopback address', {}, 0],
+  ])('is not safe to stop, and warns %s if no successor comes', async (_, options, waits) => {
+    const store = await new Platform({ voters: 1 }).start(options);
+    const waiting = vi.fn();
+    store.on('waiting', waiting);
+    expect(await store.safeToStop()).toBe(false);
+    await store.close();
+    expect(waiting).toHaveBeenCalledTimes(waits);
+    expect(warnings).toEqual([
+      expect.stringMatching(/closes with the last known copy.*data is lost.*set backup/),
+    ]);
+  });
+
+  test('does not warn if the archive has the data', async () => {
+    using archive = temporaryDirectory();
+    const options = { backup: { to: archive.path }, on: { emptyArchive() {} } };
+    await (await new Platform({ voters: 1 }).start(options)).close();
+    expect(warnings).toEqual([]);
+  });
 });
 
 test('a process gets no vote if only its own constant list has it', async () => {

@@ -8,9 +8,11 @@ import { isDeepStrictEqual } from 'node:util';
 import { FixedList } from '../../src/cluster/discovery/peer-list.js';
 import { KnownMembers } from '../../src/cluster/members/known-members.js';
 import { joined, type LifeCycleDeps, leave } from '../../src/cluster/members/life-cycle.js';
+import { Mesh, type MeshDeps } from '../../src/cluster/members/mesh.js';
 import { OWN_ROWS } from '../../src/cluster/spread/vote-rules.js';
 import type { MemberChange, MemberReply, MemberRequest } from '../../src/engine/member-requests.js';
 import { HoldfastError } from '../../src/errors.js';
+import type { MemberId } from '../../src/raft/types.js';
 import { check } from './checkers/violation.js';
 import type { Peer } from './peer.js';
 import { type Process, TIMEOUT_MS } from './process.js';
@@ -217,8 +219,16 @@ export class LifeCycles {
         known.committed = network.members;
         return known.describe([self, ...network.connected.values()], () => undefined);
       },
+      mesh: () => new Mesh({ self: peer.id, connected: this.#linksSeenBy(peer), sharesCluster: () => true }),
       ask: (request) => this.#ask(peer, request),
     };
+  }
+
+  /** These processes exchange no reports, so each one is shown the connections that its neighbours have now. */
+  #linksSeenBy({ process }: Peer): MeshDeps['connected'] {
+    const neighbours = [...(process?.network.connected.values() ?? [])];
+    const linksOf = (id: MemberId) => [...(this.#world.peer(id).process?.network.connected.values() ?? [])];
+    return new Map(neighbours.map((other) => [other.id, { ...other, links: linksOf(other.id) }]));
   }
 
   /** Sends a request to the process that `asker` takes for the leader of shard 0. */

@@ -1,6 +1,7 @@
 /** What `close()` waits for, above all with spread data (rule C12). */
 import { describe, expect, it } from 'vitest';
 import { type LifeCycleDeps, leave } from '../../src/cluster/members/life-cycle.js';
+import { Mesh } from '../../src/cluster/members/mesh.js';
 import type { HostStatus, PeerInfo } from '../../src/cluster/protocol.js';
 import { OWN_ROWS } from '../../src/cluster/spread/vote-rules.js';
 
@@ -19,6 +20,7 @@ function closing(): LifeCycleDeps {
     rules: OWN_ROWS,
     clock: { now: () => nowMs, after },
     peers: () => [1, 2].map((id) => ({ id, name: `p${id}`, up: true }) as PeerInfo),
+    mesh: () => new Mesh({ self: 1, connected: new Map(), sharesCluster: () => true }),
     ask: async () => ({ done: true, revision: 1 }),
     async status() {
       nowMs += STEP_MS;

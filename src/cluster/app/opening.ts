@@ -187,7 +187,7 @@ export class Opening {
       throw new HoldfastError('FOREIGN', `${unlisted.reason}, which has a vote. ${remedy}`);
     }
     const remedy = isDiscovered
-      ? 'Check that peers lists each process even before it is ready. If it should have no vote, set replica: true'
+      ? 'Give all processes the same peers, or set peers to a DNS name or a function. If this one should have no vote, set replica: true'
       : "Give all processes the same peers. If addresses change, set peers to a DNS name or a function, or set recovery: 'manual' on all processes";
     const message = `peer ${self.name} has the data, but cannot get a vote: ${unlisted.reason}. ${remedy}`;
     this.#reporter.warn('unlisted', 'HOLDFAST_UNLISTED', { message });

@@ -13,6 +13,7 @@ import type { PeerCredentials } from '../../net/tls.js';
 import type { CheckedOptions } from '../../options/open.js';
 import type { ClusterMetrics } from '../../status/metrics.js';
 import type { RespPort, StoreStatus } from '../../status/status.js';
+import { LAST_COPY } from '../members/life-cycle.js';
 import { type Attempt, nextAttempt } from '../members/repair.js';
 import type { HostEvent } from '../protocol.js';
 import { decodeText } from './client.js';
@@ -246,15 +247,30 @@ export class PeerEngine implements Engine, Cluster {
   }
 
   #warnOfUnsafeClose(reason: string): void {
-    const { self } = this.options;
+    const message = `peer ${this.options.self.name} closes ${this.#describeUnsafeClose(reason)}`;
+    // A failed open() reports its own error.
+    if (this.opening.isOpen) this.reporter.warn('unsafeClose', 'HOLDFAST_UNSAFE_CLOSE', { message });
+    else this.reporter.deliver('unsafeClose', { message });
+  }
+
+  #describeUnsafeClose(reason: string): string {
+    if (reason.startsWith(LAST_COPY)) {
+      const remedy = `set backup, or stop one process at a time, or set closeTimeoutMs (now ${this.options.closeTimeoutMs}) to the time that a new process needs to start and to appear in peers`;
+      return `with the last known copy, and ${reason}. Without dir, that data is lost. To keep it next time, ${remedy}`;
+    }
     const effect =
       this.dir === undefined
         ? 'Its copy of the data is lost. Keep the other peers running, and check them with `holdfast status`'
         : 'Keep its directory until `holdfast status` shows a leader, and that its replacement (if any) votes, because the others may need it';
-    const message = `peer ${self.name} closes without handing over its vote: ${reason}. ${effect}`;
-    // A failed open() reports its own error.
-    if (this.opening.isOpen) this.reporter.warn('unsafeClose', 'HOLDFAST_UNSAFE_CLOSE', { message });
-    else this.reporter.deliver('unsafeClose', { message });
+    return `without handing over its vote: ${reason}. ${effect}`;
+  }
+
+  /** C19: explains the delay when it begins, because a platform may kill the process before `closeTimeoutMs` has passed. */
+  #reportAwaitedSuccessor(): void {
+    const { self, closeTimeoutMs } = this.options;
+    const reason = `peer ${self.name} is the last voter and has no dir, so close() waits up to ${closeTimeoutMs} ms (closeTimeoutMs) for a new process to take over its data`;
+    if (this.reporter.isUnheard('waiting')) process.emitWarning(reason, { code: 'HOLDFAST_WAITING' });
+    this.reporter.deliver('waiting', { missing: [], reason });
   }
 
   protected emit(event: HostEvent): void {
@@ -275,6 +291,9 @@ export class PeerEngine implements Engine, Cluster {
       case 'listWait':
       case 'archiveWait':
       case 'outdated':
+        break;
+      case 'awaitsSuccessor':
+        this.#reportAwaitedSuccessor();
         break;
       case 'listFailed':
         this.reporter.warn('listFailed', 'HOLDFAST_LIST_FAILED', withoutTag(event));

@@ -17,7 +17,7 @@ import type { MemberId } from '../../raft/types.js';
 import type { StoreStatus } from '../../status/status.js';
 import { serveListPeers } from '../discovery/function-reader.js';
 import { newId } from '../members/founding.js';
-import { hasSuccessor } from '../members/life-cycle.js';
+import { hasSuccessor, LAST_COPY } from '../members/life-cycle.js';
 import type {
   Failure,
   Founded,
@@ -250,7 +250,9 @@ export class Peer {
     await this.#directory?.takingOver;
     const beganAtMs = native.boottimeMs();
     const unsafe = this.hasLock ? await this.#leave() : notTakenOver;
-    if (unsafe !== undefined) this.#deps.onUnsafeClose(unsafe);
+    // With an archive, the last process does not have the last copy. If its final upload fails, that is reported below.
+    const isArchived = unsafe?.startsWith(LAST_COPY) && this.#options.backup?.readOnly === false;
+    if (unsafe !== undefined && !isArchived) this.#deps.onUnsafeClose(unsafe);
     const notUploaded = await this.#flush(this.#options.closeTimeoutMs - (native.boottimeMs() - beganAtMs));
     if (notUploaded !== undefined) this.#deps.onNotUploaded(notUploaded);
     this.#hasEnded = true;
@@ -382,7 +384,7 @@ export class Peer {
     this.#ending.abort(error);
   }
 
-  /** C12: returns why this process ends with a vote that it should have passed on, or undefined. */
+  /** C12: returns why this process exits although the cluster needs it, or undefined. */
   async #leave(): Promise<string | undefined> {
     const { role, isDiscovered, closeTimeoutMs: timeoutMs } = this.#options;
     if (this.#cluster === undefined || role === 'replica') return undefined;

@@ -1,6 +1,6 @@
 /**
- * What `open()` and `close()` wait for, so that a deployment needs no other signal (rules C12 to C14). The shard worker
- * runs both. They only look at the shards and wait, so the simulator runs the same code.
+ * What `open()` and `close()` wait for, so that a deployment needs no other signal (rules C12 to C14, C17 and C19).
+ * The shard worker runs both. They only look at the shards and wait, so the simulator runs the same code.
  */
 
 import { delay, within } from '../../base/wait.js';
@@ -9,9 +9,13 @@ import type { Departure } from '../../raft/configuration.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 import type { PeerInfo, ShardStanding, Standing } from '../protocol.js';
+import { describeSplit, type Mesh } from './mesh.js';
 
 const ASK_EVERY_MS = 10;
 const NO_REPLY: MemberReply = { done: false, reason: 'the leader has not replied' };
+
+/** C19: the result of {@link leave} begins with this if no other process is known to have the data. */
+export const LAST_COPY = 'no successor has taken over the data';
 
 /** The access to the shards of this process. Its promises reject if the store is faulted or has ended. */
 export interface LifeCycleDeps {
@@ -20,6 +24,8 @@ export interface LifeCycleDeps {
   status(): Promise<readonly ShardStanding[]>;
   /** Returns the members and the running processes, including this one. */
   peers(): readonly PeerInfo[];
+  /** Returns the connections among the processes. */
+  mesh(): Pick<Mesh, 'splitAmong' | 'blocksNextStop'>;
   /** Whether the peers have no names, so that any spare can take the vote of this process. Default: false. */
   readonly isDiscovered?: boolean;
   /** Default: {@link ALL_SHARDS}. */
@@ -59,11 +65,13 @@ export interface LeaveLimits {
   readonly timeoutMs: Milliseconds;
   /** How long the process may be cut off from the majority before it stops waiting. */
   readonly isolatedMs: Milliseconds;
+  /** C19: called once when the last voter begins to wait for a successor. Without it, the last voter does not wait. */
+  readonly onAwaitingSuccessor?: (() => void) | undefined;
 }
 
 /**
  * C13: resolves when this process has a committed vote in all shards, or when none is due to it. The data alone is not
- * sufficient: a deployment stops the next peer as soon as this one is open, and the rest must then be a majority.
+ * sufficient: a deployment stops the next peer as soon as this one is open, and the rest must then be a connected majority.
  */
 export async function joined(deps: LifeCycleDeps): Promise<void> {
   for (;;) {
@@ -73,23 +81,86 @@ export async function joined(deps: LifeCycleDeps): Promise<void> {
     // `open()`, and must find its own vote there.
     const isListed = deps.peers().some(({ id, hasVote }) => hasVote && id === shards[0]?.id);
     const isVoter = standings.has('voter') && isListed;
-    if (standings.size === 1 && (standings.has('spare') || isVoter)) return;
+    const hasJoined = standings.size === 1 && (standings.has('spare') || isVoter);
+    if (hasJoined && !shards.some((shard) => deps.mesh().blocksNextStop(shard))) return;
     await delay(deps.clock, ASK_EVERY_MS);
   }
 }
 
 /**
  * C12: waits until the cluster can do without this process. Returns undefined then. Otherwise returns why the process
- * ends with a vote that it should have passed on.
+ * exits although the cluster needs it.
  */
 export async function leave(
   deps: LifeCycleDeps,
   { isShared = false, ...self }: Leaving,
-  { timeoutMs, isolatedMs }: LeaveLimits,
+  limits: LeaveLimits,
 ): Promise<string | undefined> {
   if (isShared) return undefined;
+  const { timeoutMs } = limits;
+  const deadlineMs = deps.clock.now() + timeoutMs;
+  if (self.isDurable) {
+    const unsafe = await passVoteOn(deps, self, limits, deadlineMs);
+    if (unsafe !== undefined) return unsafe;
+    const split = await othersConnected(deps, self, deadlineMs);
+    return split && `${split} after ${timeoutMs} ms`;
+  }
+  // When a voter without a directory departs, the leader also drops the voters that it cannot reach. So this process waits
+  // for their connections first, and keeps half of its time for the departure.
+  await othersConnected(deps, self, deadlineMs - timeoutMs / 2);
+  return (deps.isDiscovered ? passLastVoteOn : passVoteOn)(deps, self, limits, deadlineMs);
+}
+
+/**
+ * C17: waits while the other voters are a majority, but depend on this process because they are not connected to each other.
+ * Returns that reason at the deadline. Voters that are down are not waited for, so a whole cluster can stop one by one.
+ */
+async function othersConnected(
+  deps: LifeCycleDeps,
+  self: Departure,
+  deadlineMs: Milliseconds,
+): Promise<string | undefined> {
+  for (; ; await delay(deps.clock, ASK_EVERY_MS)) {
+    const others = deps.peers().filter(({ id, up }) => up && id !== self.id);
+    if (others.length < 2) return undefined;
+    const shards = (await deps.status()).filter(({ voters }) => voters.includes(self.id));
+    const remains = (voter: MemberId) => others.some(({ id }) => id === voter);
+    const split = shards.flatMap((shard) => deps.mesh().splitAmong(shard, shard.voters.filter(remains)));
+    if (split.length === 0 || deps.clock.now() >= deadlineMs) return describeSplit(split, others);
+  }
+}
+
+/**
+ * C19: repeats {@link passVoteOn} for as long as this process still has a vote, which only the last voter does.
+ * When all pods of a Deployment are deleted together, their replacements start while this one waits.
+ */
+async function passLastVoteOn(
+  deps: LifeCycleDeps,
+  self: Departure,
+  limits: LeaveLimits,
+  deadlineMs: Milliseconds,
+): Promise<string | undefined> {
+  for (let isFirst = true; ; isFirst = false) {
+    const unsafe = await passVoteOn(deps, self, limits, deadlineMs);
+    const own = (await deps.status()).filter(({ voters }) => voters.includes(self.id));
+    if (unsafe !== undefined)
+      return own.some(({ voters }) => voters.length === 1) ? `${LAST_COPY}: ${unsafe}` : unsafe;
+    // A process that still replays the log can find itself in an old configuration.
+    if (!own.some(({ ready }) => ready)) return undefined;
+    if (limits.onAwaitingSuccessor === undefined || deps.clock.now() >= deadlineMs) return LAST_COPY;
+    if (isFirst) limits.onAwaitingSuccessor();
+    await delay(deps.clock, ASK_EVERY_MS);
+  }
+}
+
+/** Logs the departure, and waits until a successor has the vote, if there is one. Returns why that has failed. */
+async function passVoteOn(
+  deps: LifeCycleDeps,
+  self: Departure,
+  { timeoutMs, isolatedMs }: LeaveLimits,
+  deadlineMs: Milliseconds,
+): Promise<string | undefined> {
   const { clock, rules = ALL_SHARDS } = deps;
-  const deadlineMs = clock.now() + timeoutMs;
   let reachedAtMs = clock.now();
   let reply: MemberReply = NO_REPLY;
   for (; ; await delay(deps.clock, ASK_EVERY_MS)) {
@@ -114,13 +185,26 @@ export async function leave(
     // `isolatedMs`, or if no other process is connected.
     if (late.hasMajority || waiting.some(mayAbort)) reachedAtMs = clock.now();
     else if (clock.now() - reachedAtMs >= isolatedMs || peers.every(({ id, up }) => id === self.id || !up))
-      return hasVote && !self.isDurable ? 'no majority of the voters is connected' : undefined;
+      return self.isDurable ? undefined : lossWithoutMajority(deps, late, hasVote);
     if (clock.now() >= deadlineMs) {
       const reason = reply.done ? `shard ${late.shard} is still changing its members` : reply.reason;
       return hasVote ? `${reason} after ${timeoutMs} ms` : undefined;
     }
     if (!reply.done) reply = (await askUntil(deps, self, deadlineMs)) ?? reply;
   }
+}
+
+/**
+ * Returns what is lost with a process without a directory that reaches no majority. If the voters have died, a discovered
+ * spare may have the last copy, with which a roll call would have continued.
+ */
+function lossWithoutMajority(
+  deps: LifeCycleDeps,
+  { ready }: ShardStanding,
+  hasVote: boolean,
+): string | undefined {
+  if (hasVote) return 'no majority of the voters is connected';
+  return deps.isDiscovered && ready ? LAST_COPY : undefined;
 }
 
 /**

@@ -40,15 +40,6 @@ export function listingOf(
   return { address: ownAddress, isTrusted, addresses: dir === undefined ? constant : undefined, voters };
 }
 
-/**
- * Returns until when `open()` waits for this process to appear in its list, or undefined if it does not wait. A platform
- * stops the old processes as soon as the new ones are open. If those could not get a vote yet, the last old one would end
- * with the only vote.
- */
-export function listedByMs(listing: Listing, options: ListOptions, startedAtMs: Milliseconds) {
-  return listing.isTrusted && listing.address === '' ? caughtUpByMs(options, startedAtMs) : undefined;
-}
-
 /** Returns the time by which the list shows what was true at `sinceMs`, and its addresses have been probed. */
 export function caughtUpByMs({ listLagMs }: ListOptions, sinceMs: Milliseconds): Milliseconds {
   return sinceMs + listLagMs + OWN_ADDRESS_MS;

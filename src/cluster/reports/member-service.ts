@@ -16,6 +16,7 @@ import type { MemberId, Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 import { failureOf } from '../failure.js';
 import { LeaderReports } from '../leader-reports.js';
+import { describeSplit, type Mesh } from '../members/mesh.js';
 import type { Failure, PeerInfo, ShardReport } from '../protocol.js';
 import type { Network } from '../transport.js';
 import { MEMBER_REPLY, MEMBER_REQUEST } from './member-shapes.js';
@@ -38,6 +39,9 @@ const REPLY = objectOf<{ id: number; reply: Answer }>({
 export interface MemberServiceDeps {
   readonly shardCount: number;
   readonly network: Pick<Network, 'send' | 'members' | 'connected'>;
+  readonly mesh: Pick<Mesh, 'splitAmong'>;
+  /** Whether the peers are discovered and have no `dir`, so that the last one must hand its data to a successor (rule C19). */
+  readonly needsSuccessor: boolean;
   /** Returns the leader of shard 0. `'self'` is this process, 0 is none. */
   readonly leader: () => MemberId | 'self';
   /** Handles a request on the leader of shard 0. */
@@ -203,34 +207,41 @@ export class MemberService {
     return isStopping && areOthersStopping ? { done: true } : this.#canStop(name);
   }
 
-  /** Whether each shard keeps a majority if this peer stops. */
+  /** C17: whether each shard keeps a connected majority if this peer stops. */
   #canStop(name: string): MemberReply {
     const peers = this.deps.peers();
     if (peers.every((peer) => peer.name !== name))
       throw new HoldfastError('NOT_FOUND', `there is no peer ${name}`);
     // A store without peers has no other process to wait for. Its replicas share its directory, and take over.
     const isAlone = peers[0]?.address === '' && peers.slice(1).every(({ isReplica }) => isReplica);
+    if (peers.length === 1 && this.deps.needsSuccessor)
+      return waiting(`${name} has the only copy of the data`);
     if (peers.length === 1 || isAlone) return { done: true };
     const shards = this.#voters((shard) => this.concerns(shard, [name]));
     if (typeof shards === 'string') return waiting(shards);
+    const reason = shards.map((report) => this.#whyNeeded(name, report, peers)).find(Boolean);
+    return reason === undefined ? { done: true } : waiting(reason);
+  }
+
+  /** Returns why one shard cannot do without the peer `name`, or undefined if it can. */
+  #whyNeeded(name: string, report: ShardReport, peers: readonly PeerInfo[]): string | undefined {
     // A report can be up to two seconds old. A voter that it lists as current may have ended since, so only
     // connected voters count.
     const isUp = (voter: MemberId) => peers.some((peer) => peer.id === voter && peer.up);
     // A process that has just started may know only the previous ids of the members. A voter with an unknown
     // id could be the very peer that is about to stop, so it does not count as another one.
     const isOther = (voter: MemberId) => peers.some((peer) => peer.id === voter && peer.name !== name);
-    for (const report of shards) {
-      const { shard, voters } = report;
-      const current = report.current.filter(isUp);
-      if (voters.every(isOther) || hasQuorum(report, (id) => current.includes(id) && isOther(id))) continue;
-      const absent = peers.filter((peer) => voters.includes(peer.id) && !current.includes(peer.id));
-      const names = absent.map((peer) => peer.name).join(', ');
-      if (names === '')
-        return waiting(`shard ${shard} needs ${majority(voters.length)} of its ${voters.length} members`);
-      const steps = absent.every(({ up }) => up) ? 'catch up' : 'be connected and catch up';
-      return waiting(`${names} must ${steps} with shard ${shard} first`);
-    }
-    return { done: true };
+    const { shard, voters } = report;
+    if (voters.every(isOther)) return undefined;
+    const current = report.current.filter(isUp);
+    const remaining = current.filter(isOther);
+    if (hasQuorum(report, (id) => remaining.includes(id)))
+      return describeSplit(this.deps.mesh.splitAmong(report, remaining), peers);
+    const absent = peers.filter((peer) => voters.includes(peer.id) && !current.includes(peer.id));
+    if (absent.length === 0)
+      return `shard ${shard} needs ${majority(voters.length)} of its ${voters.length} members`;
+    const steps = absent.every(({ up }) => up) ? 'catch up' : 'be connected and catch up';
+    return `${absent.map((peer) => peer.name).join(', ')} must ${steps} with shard ${shard} first`;
   }
 }
 

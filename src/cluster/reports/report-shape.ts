@@ -1,4 +1,5 @@
 /** The shape of a `Report`. */
+import { isIP } from 'node:net';
 import {
   boolean,
   count,
@@ -21,6 +22,7 @@ import type { Report } from './reports.js';
 
 const IDS = listOf(count);
 const NON_EMPTY_ADDRESS = shapeOf<string>((value) => value !== '' && ADDRESS(value) === undefined);
+const IP_ADDRESS = shapeOf<string>((value) => typeof value === 'string' && isIP(value) !== 0);
 /** A later release may have further policies. */
 const POLICY = string as Shape<MaxMemoryPolicy>;
 
@@ -80,6 +82,7 @@ export const REPORT = objectOf<Report>({
   historyId: optional(string),
   hasJoined: optional(boolean),
   reach: count,
+  links: optional(listOf(objectOf({ id: count, host: optional(IP_ADDRESS) }))),
   voters: optional(count),
   shards: listOf(SHARD_REPORT),
   resp: optional(objectOf({ address: NON_EMPTY_ADDRESS, isTls: boolean })),

@@ -9,11 +9,12 @@ import type { RespPort } from '../../status/status.js';
 import type { Backups } from '../backup/backups.js';
 import type { KnownMembers } from '../members/known-members.js';
 import type { Membership } from '../members/membership.js';
+import type { Mesh } from '../members/mesh.js';
 import { refersTo } from '../members/own-cluster.js';
 import type { BackupReport, HostEvent, HostStatus, ShardReport } from '../protocol.js';
 import { REPORTED_FIELDS } from '../protocol.js';
 import type { SpreadReport } from '../spread-protocol.js';
-import type { ConnectedPeer, Listing, Network } from '../transport.js';
+import type { ConnectedPeer, Listing, Network, ReportedLink } from '../transport.js';
 import type { MemberService } from './member-service.js';
 import type { Placement } from './placement.js';
 import { REPORT } from './report-shape.js';
@@ -26,8 +27,10 @@ export interface Report extends SpreadReport {
   readonly historyId?: string | undefined;
   /** See `ConnectedPeer.hasJoined`. */
   readonly hasJoined?: boolean;
-  /** How many other members it reaches. */
+  /** How many other members it reaches. A process that is closing reports 0. */
   readonly reach: number;
+  /** Its connections to the processes that may vote (rules C17 and C18). */
+  readonly links?: readonly ReportedLink[];
   /** The shards that it leads. */
   readonly shards: readonly ShardReport[];
   /** Its port for Redis clients. */
@@ -70,6 +73,7 @@ export interface ReportsDeps {
   readonly owner: ReportsOwner;
   readonly membership: Membership;
   readonly known: KnownMembers;
+  readonly mesh: Mesh;
   readonly service: MemberService;
   readonly placement: Placement;
   readonly roster: Roster;
@@ -108,6 +112,7 @@ export class Reports {
       feedReadAtMs: this.feedReadAtMs,
       processes: roster.processes,
       reach: placement.reach,
+      links: this.deps.mesh.ownLinks,
       ...this.ownFields(),
       isStopping: service.isStopping,
       backup: owner.backups().report,
@@ -159,8 +164,11 @@ export class Reports {
     const sender = connected.get(from);
     if (sender === undefined) return;
     const hasNewProcesses = !isDeepStrictEqual(processes, sender.processes);
+    const hasNewLinks = !isDeepStrictEqual(report.links, sender.links);
     connected.set(from, {
       ...sender,
+      links: report.links,
+      isClosing: reach === 0,
       processes,
       ...(listing && { address: listing.address, listing }),
       members: members ?? sender.members,
@@ -183,6 +191,7 @@ export class Reports {
       known.heard(from, heard);
       this.deps.dialMembers();
     }
+    if (hasNewLinks) this.deps.dialMembers();
     if (hasNewPort || hasNewProcesses || listing !== undefined || before !== clusterId) roster.announce();
     // A process can ignore the members in a report until it belongs to the cluster, so the next report repeats them.
     if (before !== clusterId) this.#sentState = undefined;

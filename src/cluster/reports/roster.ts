@@ -2,6 +2,7 @@ import { zeroId } from '../../net/handshake.js';
 import { type Member, memberOf } from '../../raft/configuration.js';
 import type { KnownMembers, KnownProcess } from '../members/known-members.js';
 import type { Membership } from '../members/membership.js';
+import type { Mesh } from '../members/mesh.js';
 import type { PeerInfo } from '../protocol.js';
 import type { Network } from '../transport.js';
 import { RespPorts } from './resp-ports.js';
@@ -16,6 +17,7 @@ export interface RosterDeps {
   readonly connected: Network['connected'];
   readonly membership: Pick<Membership, 'clusterId' | 'helloOf'>;
   readonly known: KnownMembers;
+  readonly mesh: Pick<Mesh, 'isOnlyReachedByOthers'>;
   /** Returns why the last connection to a name has failed. */
   readonly errorOf: (name: string) => string | undefined;
   readonly onChange: (peers: readonly PeerInfo[]) => void;
@@ -41,7 +43,7 @@ export class Roster {
   }
 
   list(): PeerInfo[] {
-    const { self, isReplica, isStandby, connected, membership, known, errorOf } = this.#deps;
+    const { self, isReplica, isStandby, connected, membership, known, mesh, errorOf } = this.#deps;
     const others = [...connected.values()].map((peer) =>
       marked(memberOf(peer), {
         clusterId: membership.helloOf(peer.id)?.clusterId,
@@ -56,7 +58,10 @@ export class Roster {
       isStandby,
       processes: this.processes,
     });
-    return this.respPorts.addTo(known.describe([own, ...others], errorOf));
+    const described = known.describe([own, ...others], errorOf).map((peer): PeerInfo => {
+      return mesh.isOnlyReachedByOthers(peer.id) ? { ...peer, isReachedByOthers: true } : peer;
+    });
+    return this.respPorts.addTo(described);
   }
 
   /** Calls `onChange` if the list differs from the last announced one. */

@@ -4,7 +4,7 @@ import { limits } from '../../limits.js';
 import type { StoredIdentity } from '../../log/identity.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
 import type { peerListOf } from '../discovery/index.js';
-import { caughtUpByMs, listedByMs, listingOf } from '../members/listing.js';
+import { caughtUpByMs, listingOf } from '../members/listing.js';
 import type { Membership } from '../members/membership.js';
 import { Evidence, type Relation } from '../members/own-cluster.js';
 import type { HostEvent, ListWait, WorkerSetup } from '../protocol.js';
@@ -15,7 +15,7 @@ import {
   type RollCallWait,
 } from '../roll-call/roll-call.js';
 import { describeWait } from '../roll-call/wait-text.js';
-import type { ConnectedPeer, Listing } from '../transport.js';
+import type { ConnectedPeer, Listing, Network } from '../transport.js';
 
 /** How long the list must fail before the application is warned. A single lost query is no reason for that. */
 const LIST_FAILED_MS = 10_000;
@@ -24,7 +24,8 @@ const REFUSAL_MS = 2 * limits.linkRefusedRetryMs;
 
 /** Dependencies of {@link ListedPeers}. */
 export interface ListedPeersDeps
-  extends Pick<RollCallDeps, 'self' | 'clock' | 'network' | 'shard' | 'archive' | 'keepOnly' | 'guard'> {
+  extends Pick<RollCallDeps, 'self' | 'clock' | 'shard' | 'archive' | 'keepOnly' | 'guard'> {
+  readonly network: RollCallDeps['network'] & Pick<Network, 'members'>;
   readonly list: ReturnType<typeof peerListOf>;
   readonly settings: WorkerSetup['settings'];
   readonly founding: RollCallFounding & Pick<Membership, 'start' | 'offeredBy' | 'sharesCluster'>;
@@ -94,11 +95,26 @@ export class ListedPeers {
     return this.list.fixed === undefined || this.listing.isTrusted;
   }
 
-  /** C13: until when `open()` waits for this process to appear in the list. Undefined if it does not wait any more. */
-  get listedByMs(): Milliseconds | undefined {
-    const { settings } = this.#deps;
-    const untilMs = settings.role === 'member' ? listedByMs(this.listing, settings, this.#startedAtMs) : 0;
-    return this.#deps.clock.now() < (untilMs ?? 0) ? untilMs : undefined;
+  /**
+   * C13: whether this process cannot get a vote until it appears in the list. `open()` then never resolves, however long
+   * that takes. Suppose that DNS keeps serving an old list. If each new process turned ready after some time limit, a rollout
+   * would stop one voter after the other, and none of the new processes could take a vote.
+   */
+  get awaitsOwnAddress(): boolean {
+    const { self, network } = this.#deps;
+    return this.#isUnlisted && !network.members?.members.some(({ id }) => id === self);
+  }
+
+  /** Whether this process has to be in the list, and has not found itself there. */
+  get #isUnlisted(): boolean {
+    const { isTrusted, address } = this.listing;
+    return this.#deps.settings.role === 'member' && isTrusted && address === '';
+  }
+
+  /** The time by which a working list must have this process. Undefined after that time. */
+  get #listedByMs(): Milliseconds | undefined {
+    const untilMs = caughtUpByMs(this.#deps.settings, this.#startedAtMs);
+    return this.#deps.clock.now() < untilMs ? untilMs : undefined;
   }
 
   /**
@@ -106,18 +122,24 @@ export class ListedPeers {
    * ready for the whole pod, and would stop the next voter.
    */
   get awaitsHolder(): boolean {
-    const { holder, network, clock, settings } = this.#deps;
+    const { holder } = this.#deps;
     if (holder === undefined) return false;
-    // The holder is found by its name, because it gets a new id if it repairs itself (rule C10).
-    const connected = [...network.connected.values()].find(({ name }) => name === holder.name);
+    const connected = this.#connectedHolder;
     if (holder.members.some(({ id }) => id === (connected ?? holder).id)) return false;
     // We can catch up with the other members before the holder has accepted our connection.
-    return connected ? !connected.hasJoined : clock.now() < caughtUpByMs(settings, this.#startedAtMs);
+    return !connected?.hasJoined;
+  }
+
+  /** The holder is found by its name, because it gets a new id if it repairs itself (rule C10). */
+  get #connectedHolder(): ConnectedPeer | undefined {
+    const { holder, network } = this.#deps;
+    return [...network.connected.values()].find(({ name }) => name === holder?.name);
   }
 
   /** Whether this process waits for news of the list, which should therefore be read more often. */
   get isUrgent(): boolean {
-    const isWaiting = this.rollCall.wait !== undefined || this.listedByMs !== undefined;
+    const isWaiting =
+      this.rollCall.wait !== undefined || (this.#isUnlisted && this.#listedByMs !== undefined);
     return !this.#deps.founding.hasRecord || isWaiting || this.hasEmptyPeer;
   }
 
@@ -146,10 +168,8 @@ export class ListedPeers {
    * Undefined without an offer, after that time, and if the list is fixed or failing.
    */
   get #offerDeadlineMs(): Milliseconds | undefined {
-    const { founding, settings, clock } = this.#deps;
-    const untilMs = caughtUpByMs(settings, this.#startedAtMs);
     const mayCatchUp = this.list.constant === undefined && this.list.problem === undefined;
-    return mayCatchUp && clock.now() < untilMs && founding.offeredBy.length > 0 ? untilMs : undefined;
+    return mayCatchUp && this.#deps.founding.offeredBy.length > 0 ? this.#listedByMs : undefined;
   }
 
   /**
@@ -227,13 +247,15 @@ export class ListedPeers {
         step: 'this wait ends by itself. Check that peers lists each process even before it is ready',
         untilMs: offerDeadlineMs,
       };
-    const holderDeadlineMs = caughtUpByMs(settings, this.#startedAtMs);
-    if (this.awaitsHolder && this.#deps.clock.now() < holderDeadlineMs)
+    const untilMs = this.#listedByMs;
+    if (this.awaitsHolder && untilMs !== undefined)
       return {
         reason: 'the process with the lock of this directory is still joining the cluster',
         step: 'this wait ends by itself',
-        untilMs: holderDeadlineMs,
+        untilMs,
       };
+    const holder = this.awaitsHolder ? this.#connectedHolder : undefined;
+    if (holder?.listing?.isTrusted && holder.address === '') return this.#unlistedWait(undefined);
     // A process with `dir` begins its first roll call only after a delay, but it needs the list from its start.
     const lacksList = !founding.hasRecord && this.list.answer === undefined;
     const wait: RollCallWait | undefined = lacksList ? { for: 'list', isFounding: true } : this.rollCall.wait;
@@ -244,13 +266,19 @@ export class ListedPeers {
       return wait.isFounding && this.list.fixed
         ? undefined
         : describeWait(wait, this.list, settings, (address) => this.#refusalAt(address));
-    const untilMs = founding.hasRecord ? this.listedByMs : undefined;
-    if (untilMs === undefined) return undefined;
+    return founding.hasRecord && this.awaitsOwnAddress ? this.#unlistedWait(untilMs) : undefined;
+  }
+
+  /** `untilMs` is set while the list may just be late. Afterwards the wait counts against `openTimeoutMs`. */
+  #unlistedWait(untilMs: Milliseconds | undefined): ListWait {
+    const reason =
+      'this process has joined the cluster, but the option peers does not list it, so it cannot get a vote';
+    const ifNever = 'If peers will never list this process, set replica: true';
+    if (untilMs !== undefined)
+      return { reason: `${reason} yet`, step: `this wait ends by itself. ${ifNever}`, untilMs };
     return {
-      reason:
-        'this process has joined the cluster, but the option peers does not list it yet, so it cannot get a vote',
-      step: 'this wait ends by itself. If peers will never list this process, set replica: true',
-      untilMs,
+      reason: `${reason}. The list should have caught up by now${this.list.problem ? `, but ${this.list.problem}` : ''}`,
+      step: `check that the DNS name or function in peers is up to date, and lists each process even before it is ready. ${ifNever}`,
     };
   }
 }

@@ -382,13 +382,13 @@ export class ShardWorker {
     const hosts = [...this.#shards.values()].map(({ host }) => host);
     const over = () => this.#faulted || this.#stopping;
     const isBusy = ({ host }: OpenedShard) =>
-      host.hasPending || host.role.hasPending || (host.leads && heirOf(host.raft) !== undefined);
+      host.hasPending || host.role.hasPending || this.#heirOf(host) !== undefined;
     const busy = () => !over() && [...this.#shards.values()].some(isBusy);
     this.#try(() => this.driver.takeRequests());
     this.backups.beginClose();
     this.endReadLeases();
     while (busy()) {
-      for (const host of hosts) if (host.leads) this.#try(() => host.transfer(undefined));
+      for (const host of hosts) this.#transferToHeir(host);
       await delay(this.#platform.clock, DRAIN_POLL_MS);
     }
   }
@@ -398,13 +398,24 @@ export class ShardWorker {
     const { clock } = this.#platform;
     const deadlineMs = clock.now() + timeoutMs;
     while (!this.#faulted && clock.now() < deadlineMs) {
-      const led = [...this.#shards.values()].filter(
-        ({ host }) => host.leads && heirOf(host.raft) !== undefined,
-      );
+      const led = [...this.#shards.values()].filter(({ host }) => this.#heirOf(host) !== undefined);
       if (led.length === 0) return;
-      for (const { host } of led) this.#try(() => host.transfer(undefined));
+      for (const { host } of led) this.#transferToHeir(host);
       await delay(clock, DRAIN_POLL_MS);
     }
+  }
+
+  /**
+   * Returns the voter that should take over a shard that this process leads. A voter that is closing too would hand it right
+   * back, so peers that all get SIGTERM together would hold hundreds of elections until their time is up.
+   */
+  #heirOf(host: ShardHost): MemberId | undefined {
+    return host.leads ? heirOf(host.raft, (id) => !this.#network.connected.get(id)?.isClosing) : undefined;
+  }
+
+  #transferToHeir(host: ShardHost): void {
+    const heir = this.#heirOf(host);
+    if (heir !== undefined) this.#try(() => host.transfer(heir));
   }
 
   /**

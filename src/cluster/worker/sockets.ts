@@ -4,6 +4,7 @@ import type { ShardId } from '../../engine/router.js';
 import { HoldfastError, protocolError } from '../../errors.js';
 import { limits } from '../../limits.js';
 import type { FoundingRecord } from '../../log/identity.js';
+import { splitAddress } from '../../net/address.js';
 import { type Frame, FrameKind } from '../../net/codec/frame.js';
 import { checkJson, encodeJson } from '../../net/codec/json-body.js';
 import { decodeHeartbeatReplies, decodeHeartbeats, decodeMessage } from '../../net/codec/message-codec.js';
@@ -18,6 +19,7 @@ import { CLONED } from '../members/cloned-directory.js';
 import { decodeFounding } from '../members/founding.js';
 import { KnownMembers } from '../members/known-members.js';
 import type { Membership } from '../members/membership.js';
+import { Mesh } from '../members/mesh.js';
 import type { PeerInfo, WorkerSetup } from '../protocol.js';
 import { MemberService } from '../reports/member-service.js';
 import { MEMBER_REQUEST } from '../reports/member-shapes.js';
@@ -68,6 +70,7 @@ export class Sockets implements Network {
   readonly connected = new Map<MemberId, ConnectedPeer>();
   readonly listed: ListedPeers;
   readonly known: KnownMembers;
+  readonly mesh: Mesh;
   readonly service: MemberService;
   readonly siblings: Siblings;
   readonly #roster: Roster;
@@ -127,10 +130,15 @@ export class Sockets implements Network {
       },
     });
     this.#membership = membership;
+    this.#setup = setup;
+    const sharesCluster = (id: MemberId) => membership.sharesCluster(id);
+    this.mesh = new Mesh({ self: self.id, connected: this.connected, sharesCluster });
     const isSpread = setup.settings.copies !== undefined;
     this.service = new (isSpread ? SpreadMemberService : MemberService)({
       shardCount: setup.settings.shards,
       network: this,
+      mesh: this.mesh,
+      needsSuccessor: setup.settings.isDiscovered && setup.settings.dir === undefined,
       leader: () => this.#leader(),
       change: (request) => owner.change(request),
       recover: (request) => owner.recover(request),
@@ -138,7 +146,7 @@ export class Sockets implements Network {
       clock: platform.clock,
     });
     this.#owner = owner;
-    const parts = { connected: this.connected, membership, known: this.known };
+    const parts = { connected: this.connected, membership, known: this.known, mesh: this.mesh };
     this.#roster = new Roster({
       ...parts,
       self: () => this.#self,
@@ -165,7 +173,6 @@ export class Sockets implements Network {
       !setup.settings.isDiscovered &&
       setup.settings.listen === undefined &&
       this.#targets().every(({ address }) => address === '');
-    this.#setup = setup;
     this.#directory = directorySocketOf(setup);
     this.siblings = new Siblings({
       self: self.id,
@@ -194,9 +201,11 @@ export class Sockets implements Network {
     const statuses = this.#owner.status();
     this.#reports.send(statuses);
     // While a member is missing, the error of its last connection attempt changes without an event, so it is
-    // polled here.
-    if (!this.known.members?.every(({ id }) => id === this.#self.id || this.isUp(id)))
+    // polled here. If only our own connection to it has failed, no new report arrives with its address either.
+    if (!this.known.members?.every(({ id }) => id === this.#self.id || this.isUp(id))) {
+      this.#dialMembers();
       this.#roster.announce();
+    }
     if (!this.#placement.isLeaving) {
       this.#reports.tick();
       for (const move of this.#placement.moves(this.#self.id, statuses, this.#platform.clock.now()))
@@ -242,7 +251,7 @@ export class Sockets implements Network {
   }
 
   get awaitsListing(): boolean {
-    return this.listed.listedByMs !== undefined || this.listed.awaitsHolder;
+    return this.listed.awaitsOwnAddress || this.listed.awaitsHolder;
   }
 
   /**
@@ -269,8 +278,12 @@ export class Sockets implements Network {
     return [this.#self, ...this.connected.values()].map(memberOf);
   }
 
+  /** C18: learned addresses are added only here, because `known.targets` is also the evidence of who is listed (rule I5). */
   #targets(): LinkTarget[] {
-    return this.known.targets(this.listed.needsList);
+    const { isDiscovered, listen } = this.#setup.settings;
+    const members = [...(this.known.members ?? []), ...(this.known.expected?.members ?? [])];
+    const sharedPort = isDiscovered && listen !== undefined ? splitAddress(listen).port : undefined;
+    return [...this.known.targets(this.listed.needsList), ...this.mesh.learnedTargets(members, sharedPort)];
   }
 
   #dialMembers(): void {
@@ -443,7 +456,8 @@ export class Sockets implements Network {
       onUp: (id, hello) => {
         const { runId, name, address, zone, role, versions, syncsFirst, waiting } = hello;
         const member = { id, name, address, ...(zone !== undefined && { zone }) };
-        this.#connect({ ...member, runId, role, syncsFirst, waiting, newest: versions.newest });
+        const host = this.#link?.hostOf(id);
+        this.#connect({ ...member, host, runId, role, syncsFirst, waiting, newest: versions.newest });
         this.#guardFounding(() => this.#membership.up(hello));
         this.#roster.announce();
         this.listed.tick();
@@ -485,6 +499,8 @@ export class Sockets implements Network {
     this.#owner.down(peer);
     this.#membership.down(id);
     this.#roster.announce();
+    // C17: until the others know that this connection is gone, they may take a stop for safe that is not.
+    if (peer.role !== 'replica') this.#reports.send();
   }
 
   /** Replies to the command-line tool. */

@@ -160,6 +160,7 @@ const lifeCycle: LifeCycleDeps = {
     return worker.status();
   },
   peers: () => peers,
+  mesh: () => network.mesh,
   ask: changeMembers,
 };
 const application = serve(port, toApplication);
@@ -196,7 +197,12 @@ function changeMembers(request: MemberRequest): Promise<MemberReply> {
 async function leaveCluster(isShared: boolean, timeoutMs: number): Promise<string | undefined> {
   if (founded === undefined) return undefined;
   const self = { id: founded.self, runId: setup.runId, isDurable: settings.dir !== undefined, isShared };
-  return leave(lifeCycle, self, { timeoutMs, isolatedMs: founded.founding.timers.electionTimeoutMs });
+  const announce = () => post({ type: 'event', event: { event: 'awaitsSuccessor' } });
+  return leave(lifeCycle, self, {
+    timeoutMs,
+    isolatedMs: founded.founding.timers.electionTimeoutMs,
+    onAwaitingSuccessor: settings.awaitsSuccessor ? announce : undefined,
+  });
 }
 
 /** A take-over ends the wait of the suspended worker without a reply, and then calls this function again. */

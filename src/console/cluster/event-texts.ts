@@ -26,7 +26,7 @@ const TEXTS: { readonly [E in keyof StoreEvents]: (detail: StoreEvents[E][0]) =>
   move: (move) =>
     `The move of ${moveText(move)} ${move.state === 'cancelled' ? 'is' : 'has'} ${move.state}, with ${move.left} more to follow`,
   tooFewMembers: ({ message }) => message,
-  waiting: ({ reason }) => `open() is waiting: ${reason}`,
+  waiting: ({ reason }) => `the store is waiting: ${reason}`,
   voters: ({ voters, members }) => `${voters.length} of ${members.length} members vote: ${voters.join(', ')}`,
   unsafeClose: ({ message }) => message,
   rollCall: ({ message }) => message,

@@ -1,0 +1,123 @@
+/**
+ * Which processes are connected to each other, according to their reports (rules C17 and C18).
+ *
+ * The connections of one process say nothing about those between the others. In a rolling update, b and c restart at new
+ * IP addresses, and each DNS cache still has the old address of the other one. Both reach a, so to a all looks well. But if a
+ * stops, b and c cannot elect a leader until a cache expires.
+ */
+
+import { isIP } from 'node:net';
+import { formatAddress, splitAddress } from '../../net/address.js';
+import type { LinkTarget } from '../../net/link-targets.js';
+import type { Member } from '../../raft/configuration.js';
+import { type Electorate, hasQuorum } from '../../raft/quorum.js';
+import type { MemberId } from '../../raft/types.js';
+import { namesOf } from '../../status/peers.js';
+import type { PeerInfo } from '../protocol.js';
+import type { ConnectedPeer, ReportedLink } from '../transport.js';
+
+/** Dependencies of a {@link Mesh}. */
+export interface MeshDeps {
+  readonly self: MemberId;
+  readonly connected: ReadonlyMap<MemberId, Pick<ConnectedPeer, 'id' | 'role' | 'host' | 'links'>>;
+  /** Whether a connected process belongs to our cluster. The reports of other processes are ignored. */
+  readonly sharesCluster: (id: MemberId) => boolean;
+}
+
+/** The connections among the processes that may vote, as far as one process knows them. */
+export class Mesh {
+  readonly #deps: MeshDeps;
+
+  constructor(deps: MeshDeps) {
+    this.#deps = deps;
+  }
+
+  /** The connections that this process reports. Replicas are left out, because there can be hundreds of them. */
+  get ownLinks(): ReportedLink[] {
+    return [...this.#deps.connected.values()].flatMap(({ id, role, host }) =>
+      role === 'replica' ? [] : { id, host },
+    );
+  }
+
+  /** Whether two processes are connected. Unless one of them is this process, both must have reported it. */
+  areConnected(one: MemberId, other: MemberId): boolean {
+    const { self, connected } = this.#deps;
+    if (one === other) return true;
+    if (one === self || other === self) return connected.has(one === self ? other : one);
+    return this.#linkOf(one, other) !== undefined && this.#linkOf(other, one) !== undefined;
+  }
+
+  /** Whether a process is not connected to this one, although another process reports a connection to it. */
+  isOnlyReachedByOthers(id: MemberId): boolean {
+    return !this.areConnected(this.#deps.self, id) && this.#linksTo(id).length > 0;
+  }
+
+  /**
+   * C17: returns those of `remaining` that are missing a connection to another one, if that is what keeps them from forming
+   * a connected majority. Returns none if they form one, and also if they are too few for any majority.
+   */
+  splitAmong(electorate: Electorate, remaining: readonly MemberId[]): MemberId[] {
+    const isMajority = (ids: readonly MemberId[]) => hasQuorum(electorate, (id) => ids.includes(id));
+    if (!isMajority(remaining) || isMajority(this.#fullyConnected(remaining))) return [];
+    return remaining.filter((id) => this.#missingLinks(id, remaining) > 0);
+  }
+
+  /** C13: whether a missing connection of this process would leave no connected majority if one more voter stopped. */
+  blocksNextStop(electorate: Electorate): boolean {
+    const { self } = this.#deps;
+    const unreached = electorate.voters.filter((id) => this.isOnlyReachedByOthers(id));
+    if (unreached.length === 0) return false;
+    const running = [...electorate.voters.filter((id) => this.areConnected(self, id)), ...unreached];
+    return running.some((next) => {
+      const remaining = running.filter((id) => id !== next);
+      return this.splitAmong(electorate, remaining).includes(self);
+    });
+  }
+
+  /**
+   * C18: returns the IP addresses at which other processes reach those of `members` that this process does not reach.
+   * An IP address in the log needs no lookup, so only members with a host name or without an address are considered.
+   *
+   * @param sharedPort - The port for a member without an address: a discovered process that is not listed yet.
+   */
+  learnedTargets(members: readonly Member[], sharedPort: number | undefined): LinkTarget[] {
+    const targets = members.flatMap(({ id, name, address }) => {
+      const { host: stated, port } = address === '' ? { host: '', port: sharedPort } : splitAddress(address);
+      if (port === undefined || isIP(stated) !== 0 || !this.isOnlyReachedByOthers(id)) return [];
+      return this.#linksTo(id).flatMap(({ host }) =>
+        host === undefined ? [] : { id, name, address: formatAddress({ host, port }), isLearned: true },
+      );
+    });
+    return [...new Map(targets.map((target) => [`${target.id} ${target.address}`, target])).values()];
+  }
+
+  /**
+   * Returns a subset of `ids` in which all pairs are connected, by dropping the worst-connected process until no connection
+   * is missing. That finds the largest subset among up to four processes. Among more it may find a smaller one, which
+   * only delays a stop, whereas an exact search could take exponential time.
+   */
+  #fullyConnected(ids: readonly MemberId[]): readonly MemberId[] {
+    const missing = ids.map((id) => this.#missingLinks(id, ids));
+    const most = Math.max(0, ...missing);
+    return most === 0 ? ids : this.#fullyConnected(ids.toSpliced(missing.indexOf(most), 1));
+  }
+
+  #missingLinks(id: MemberId, others: readonly MemberId[]): number {
+    return others.filter((other) => !this.areConnected(id, other)).length;
+  }
+
+  #linksTo(id: MemberId): ReportedLink[] {
+    return [...this.#deps.connected.keys()].flatMap((from) => this.#linkOf(from, id) ?? []);
+  }
+
+  #linkOf(from: MemberId, to: MemberId): ReportedLink | undefined {
+    const { connected, sharesCluster } = this.#deps;
+    return sharesCluster(from) ? connected.get(from)?.links?.find(({ id }) => id === to) : undefined;
+  }
+}
+
+/** Returns the result of {@link Mesh.splitAmong} as a reason for users, or undefined if it is empty. */
+export function describeSplit(split: readonly MemberId[], peers: readonly PeerInfo[]): string | undefined {
+  if (split.length === 0) return undefined;
+  return `the voters ${namesOf(peers.filter(({ id }) => split.includes(id)))} are not connected to each other`;
+}
