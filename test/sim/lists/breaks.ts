@@ -1,6 +1,7 @@
 /** Deliberate defects in the roll call, and in the rules that keep the votes on listed processes. */
 
 import { Membership } from '../../../src/cluster/members/membership.js';
+import { Mesh } from '../../../src/cluster/members/mesh.js';
 import { Evidence } from '../../../src/cluster/members/own-cluster.js';
 import { Succession } from '../../../src/cluster/members/succession.js';
 import { MemberService } from '../../../src/cluster/reports/member-service.js';
@@ -20,6 +21,7 @@ import { Deployment } from './deployment.js';
 import { IDENTITY_SCENARIOS } from './identity.js';
 import { VirtualLink } from './link.js';
 import { LIST_SCENARIOS } from './scenarios.js';
+import { STALE_DNS_SCENARIOS } from './stale-dns.js';
 
 const NOTHING = () => () => {};
 const OVERRULED = /no needless roll call|no loss for a survivor/;
@@ -29,6 +31,9 @@ const TWO_LEADERS = /election safety|state machine safety|one lineage/;
 function decides<K extends keyof RollCallRules>(name: K, wrong: RollCallRules[K]) {
   return () => replace(RollCallRules.prototype, name, () => wrong);
 }
+
+/** Each process takes the voters that it reaches for connected to each other. */
+const ignoresSplits = () => replace(Mesh.prototype, 'splitAmong', () => () => []);
 
 /** Returns an `install` that changes what each process states about itself. */
 function changesHello(change: (hello: Hello) => Partial<Hello>) {
@@ -280,5 +285,38 @@ export const LIST_DEFECTS = {
     symptom: /safe close/,
     install: () => replaceGetter(Sockets.prototype, 'awaitsListing', () => false),
     swarm: LIST_SCENARIOS.hastyRollout,
+  },
+  'ready-after-the-lag': {
+    text: 'C13: a process that is still unlisted after listLagMs opens without a vote',
+    symptom: /ready means listed/,
+    install: () =>
+      replaceGetter(Sockets.prototype, 'awaitsListing', (awaits, { listed }) => {
+        return awaits && listed.wait?.untilMs !== undefined;
+      }),
+    swarm: STALE_DNS_SCENARIOS.frozenList,
+  },
+  'ready-while-split': {
+    text: 'C13: a voter opens although it is not connected to another running voter',
+    symptom: /connected majority.*open/,
+    install: () => replace(Mesh.prototype, 'blocksNextStop', () => () => false),
+    swarm: STALE_DNS_SCENARIOS.readyWhileSplit,
+  },
+  'safe-while-split': {
+    text: 'C17: safeToStop() judges the remaining voters only by their connections to the process that stops',
+    symptom: /connected majority.*safeToStop/,
+    install: ignoresSplits,
+    swarm: STALE_DNS_SCENARIOS.askedWhileSplit,
+  },
+  'closed-while-split': {
+    text: 'C17: close() does not wait until the remaining voters are connected to each other',
+    symptom: /connected majority.*close/,
+    install: ignoresSplits,
+    swarm: STALE_DNS_SCENARIOS.closedWhileSplit,
+  },
+  'addresses-not-learned': {
+    text: 'C18: a process dials a member only at the address in its own DNS cache',
+    symptom: /prompt rollout/,
+    install: () => replace(Mesh.prototype, 'learnedTargets', () => () => []),
+    swarm: STALE_DNS_SCENARIOS.learnedAddresses,
   },
 } as const satisfies Readonly<Record<string, Defect>>;

@@ -3,6 +3,8 @@ import type { Failure, WorkerSetup } from '../../../src/cluster/protocol.js';
 import { limits } from '../../../src/limits.js';
 import { splitAddress } from '../../../src/net/address.js';
 import type { PeerRole } from '../../../src/net/handshake.js';
+import type { LinkPeer } from '../../../src/net/link.js';
+import { checkConnectedMajority } from '../checkers/stops.js';
 import { check } from '../checkers/violation.js';
 import type { Death } from '../disk.js';
 import { NEIGHBOUR_IDS, Peer } from '../peer.js';
@@ -23,7 +25,9 @@ export interface Spec {
   readonly listen?: string;
 }
 
-const peerInSlot = (slot: number) => ({ name: `m${slot}`, address: `10.0.1.${slot}:7000` });
+const nameOfSlot = (slot: number) => `m${slot}`;
+/** The address that a gateway gives to all packets that pass it. */
+const GATEWAY = '10.9.9.9';
 
 /** The processes of one schedule with a list of peers. */
 export class Deployment {
@@ -90,11 +94,32 @@ export class Deployment {
     const { isFixed, processes, voters, lagMs } = this.swarm;
     const { role = 'member', slot, slots } = this.specOf(peer);
     const listen = this.#addresses.get(peer);
-    const self = { name: peer.name, address: slot === undefined ? '' : peerInSlot(slot).address };
+    const self = { name: peer.name, address: slot === undefined ? '' : this.#peerInSlot(slot).address };
     const shared = { role, self, listen, zone: this.placeOf(peer).zone };
     if (!isFixed) return { ...shared, isDiscovered: true, peers: [self], voters, listLagMs: lagMs };
     const all = Array.from({ length: processes }, (_, at) => at + 1);
-    return { ...shared, peers: (slots ?? [...new Set([...all, slot ?? 1])]).map(peerInSlot) };
+    return {
+      ...shared,
+      peers: (slots ?? [...new Set([...all, slot ?? 1])]).map((one) => this.#peerInSlot(one)),
+    };
+  }
+
+  #peerInSlot(slot: number): LinkPeer {
+    const name = nameOfSlot(slot);
+    return { name, address: `${this.swarm.hostNames ? `${name}.test` : `10.0.1.${slot}`}:7000` };
+  }
+
+  /** Returns the IP address that others see on their connections to a process. */
+  sourceHostOf(peer: Peer): string | undefined {
+    const address = this.#addresses.get(peer);
+    return address && (this.swarm.hostNames?.hasNat ? GATEWAY : splitAddress(address).host);
+  }
+
+  /** Returns where a process that starts listens. With a host name, each start has a new IP address. */
+  #newAddress({ slot, listen }: Spec): string {
+    if (slot === undefined) return this.names.assign();
+    const { address } = this.#peerInSlot(slot);
+    return listen ?? (this.swarm.hostNames ? this.names.assignTo(address) : address);
   }
 
   /** Starts a process without data. */
@@ -109,7 +134,7 @@ export class Deployment {
     const world = this.#world;
     const hosts = this.#isNeighbour ? world.neighbours : world.peers;
     const id = (this.#isNeighbour ? NEIGHBOUR_IDS : 0) + hosts.length + 1;
-    const name = spec.slot === undefined ? (original?.name ?? `p${id}`) : peerInSlot(spec.slot).name;
+    const name = spec.slot === undefined ? (original?.name ?? `p${id}`) : nameOfSlot(spec.slot);
     const peer = new Peer(world, id, name, undefined, original?.hasDirectory ?? this.swarm.isCloned);
     peer.memberId = original?.memberId ?? id;
     peer.deployment = this;
@@ -134,12 +159,8 @@ export class Deployment {
 
   #start(peer: Peer): void {
     const world = this.#world;
-    const { role, slot, listen } = this.specOf(peer);
-    if (role !== 'replica')
-      this.#addresses.set(
-        peer,
-        slot === undefined ? this.names.assign() : (listen ?? peerInSlot(slot).address),
-      );
+    const { role } = this.specOf(peer);
+    if (role !== 'replica') this.#addresses.set(peer, this.#newAddress(this.specOf(peer)));
     world.trace(() => `${peer.id} starts as ${role ?? 'member'} at ${this.#addresses.get(peer)}`);
     for (const { id } of [...world.peers, ...world.neighbours]) world.network.close(peer.id, id);
     if (!this.#isolated.includes(peer)) for (const other of this.#isolated) this.cut(peer, other);
@@ -172,6 +193,7 @@ export class Deployment {
     const unsafe = await process?.listed?.close();
     if (process?.hasEnded) return;
     check(unsafe === undefined || !this.swarm.isFaultless, 'safe close', () => `${peer.id}: ${unsafe}`);
+    if (this.swarm.isFaultless) checkConnectedMajority(this.#world, peer, 'close()');
     this.#end(peer, 'kill', unsafe !== undefined, () => 2 * this.#world.swarm.network.delayMs);
   }
 

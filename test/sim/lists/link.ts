@@ -12,8 +12,13 @@ import { check } from '../checkers/violation.js';
 import type { Process } from '../process.js';
 import type { World } from '../world.js';
 
-/** Returns the link of the process that listens at an address. */
-export type LinkAt = (address: string) => VirtualLink | undefined;
+/** The network, as one process sees it. */
+export interface Routes {
+  /** Returns the link of the process that listens at an address. A host name is resolved by the DNS cache of the caller. */
+  linkAt(address: string): VirtualLink | undefined;
+  /** Returns the IP address from which the packets of a process arrive. */
+  hostOf(id: MemberId): string | undefined;
+}
 
 /**
  * Dials the targets of its process. As in a real handshake, both sides state their identity first and are connected later,
@@ -25,7 +30,7 @@ export class VirtualLink implements PeerLinks {
   readonly #world: World;
   readonly #process: Process;
   readonly #options: LinkOptions;
-  readonly #linkAt: LinkAt;
+  readonly #routes: Routes;
   readonly #connected = new Map<MemberId, Hello>();
   /** By address: the real time before which it is not dialed again. */
   readonly #retryAt = new Map<string, number>();
@@ -34,12 +39,12 @@ export class VirtualLink implements PeerLinks {
   #fences = 0;
   #isListening = false;
 
-  constructor(world: World, id: MemberId, process: Process, options: LinkOptions, linkAt: LinkAt) {
+  constructor(world: World, id: MemberId, process: Process, options: LinkOptions, routes: Routes) {
     this.id = id;
     this.#world = world;
     this.#process = process;
     this.#options = options;
-    this.#linkAt = linkAt;
+    this.#routes = routes;
     this.#targets = options.peers;
   }
 
@@ -61,6 +66,10 @@ export class VirtualLink implements PeerLinks {
 
   lastErrors(): Map<string, string> {
     return new Map();
+  }
+
+  hostOf(id: MemberId): string | undefined {
+    return this.#routes.hostOf(id);
   }
 
   isUp(id: MemberId): boolean {
@@ -91,7 +100,7 @@ export class VirtualLink implements PeerLinks {
 
   #dial({ name, address }: LinkTarget): void {
     const { network, scheduler } = this.#world;
-    const other = this.#linkAt(address);
+    const other = this.#routes.linkAt(address);
     if (other === undefined || other === this || !this.#reaches(other)) return;
     const [own, theirs] = [this.#options.hello(), other.#options.hello()];
     if (theirs.name !== name && theirs.incarnation !== own.incarnation) return;
@@ -138,7 +147,7 @@ export class VirtualLink implements PeerLinks {
     return new Promise((resolve, reject) => {
       const fail = () => reject(new HoldfastError('IO', `no process replies at ${address}`));
       this.#process.after(this.#roundTripMs(), 'io', () => {
-        const other = this.#linkAt(address);
+        const other = this.#routes.linkAt(address);
         if (other === undefined) fail();
         else if (!this.#reaches(other)) this.#process.after(limits.linkHandshakeMs, 'timers', fail);
         else {

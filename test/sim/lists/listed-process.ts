@@ -23,7 +23,7 @@ import type { Peer } from '../peer.js';
 import { type Process, TIMEOUT_MS } from '../process.js';
 import type { World } from '../world.js';
 import type { Deployment } from './deployment.js';
-import { VirtualLink } from './link.js';
+import { type Routes, VirtualLink } from './link.js';
 
 const FOUND_AFTER_MS = 200;
 const READY_POLL_MS = 20;
@@ -94,9 +94,16 @@ export class ListedProcess {
     if (!this.membership.hasRecord || this.#settings.role === 'replica') return undefined;
     const isolatedMs = this.#world.swarm.timers.electionTimeoutMs;
     const { closeTimeoutMs: timeoutMs = TIMEOUT_MS } = this.#deployment.swarm;
-    const unsafe = await leave(this.#lifeCycle, { id, runId, isDurable }, { timeoutMs, isolatedMs });
+    const onAwaitingSuccessor = () => this.#world.trace(() => `${id} waits for a successor`);
+    const leaveLimits = { timeoutMs, isolatedMs, onAwaitingSuccessor };
+    const unsafe = await leave(this.#lifeCycle, { id, runId, isDurable }, leaveLimits);
     await this.#process.worker.backups.flush(timeoutMs);
     return unsafe;
+  }
+
+  /** Asks as `store.safeToStop()` does. */
+  async safeToStop(): Promise<boolean> {
+    return (await this.sockets.service.request({ action: 'stop', name: this.#peer.name })).done;
   }
 
   #sleep(ms: number): Promise<void> {
@@ -123,6 +130,7 @@ export class ListedProcess {
       isDiscovered: this.#settings.isDiscovered,
       status: async () => this.#process.worker.status(),
       peers: () => this.#peers,
+      mesh: () => this.sockets.mesh,
       ask: (request) => this.sockets.service.request(request),
     };
   }
@@ -251,17 +259,21 @@ export class ListedProcess {
     const { clock } = this.#process;
     const { names } = this.#deployment;
     const { isDiscovered, peers, self } = this.#settings;
+    const cache = names.cacheOf(this.#peer);
     const probe = (address: string) => (this.link as VirtualLink).probe(address);
     return {
       clock,
       link: (options) => {
-        const linkAt = (address: string) => this.#deployment.at(address)?.process?.listed?.link;
-        this.link = new VirtualLink(this.#world, this.#peer.id, this.#process, options, linkAt);
+        const routes: Routes = {
+          linkAt: (address) => this.#deployment.at(cache.resolve(address))?.process?.listed?.link,
+          hostOf: (id) => this.#deployment.sourceHostOf(this.#world.peer(id)),
+        };
+        this.link = new VirtualLink(this.#world, this.#peer.id, this.#process, options, routes);
         return this.link;
       },
       list: (_, deps) =>
         isDiscovered
-          ? new DiscoveredList(names.readerOf(this.#peer, this.#process), { ...deps, clock, probe })
+          ? new DiscoveredList(names.readerOf(this.#peer, this.#process, cache), { ...deps, clock, probe })
           : Object.assign(new FixedList(peers, self, clock), { start() {}, async close() {} }),
       subscribers: () => ({ up() {}, down() {}, send() {}, received() {}, close() {} }),
     };

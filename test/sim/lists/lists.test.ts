@@ -4,6 +4,7 @@ import { runSchedule } from '../schedule.js';
 import { explain, search, UNTIMED } from '../search.js';
 import { IDENTITY_SCENARIOS } from './identity.js';
 import { LIST_SCENARIOS } from './scenarios.js';
+import { STALE_DNS_SCENARIOS } from './stale-dns.js';
 
 describe('simulated deployments with a list of peers', UNTIMED, () => {
   it.each(['fixedList', 'discovery'] as const)('heal by roll calls without dir: %s', async (flavour) => {
@@ -29,7 +30,7 @@ describe('simulated deployments with a list of peers', UNTIMED, () => {
     expect(explain(await search(1, repetitions(2, 15), { flavour: 'rollouts' }), 'rollouts')).toBe('nothing');
   });
 
-  it.each(Object.entries({ ...LIST_SCENARIOS, ...IDENTITY_SCENARIOS }))(
+  it.each(Object.entries({ ...LIST_SCENARIOS, ...IDENTITY_SCENARIOS, ...STALE_DNS_SCENARIOS }))(
     'keep the promise in the scenario %s',
     async (_, swarm) => {
       expect((await search(1, repetitions(1, 5), { swarm }))?.failure).toBeUndefined();

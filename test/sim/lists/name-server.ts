@@ -1,5 +1,6 @@
 /** The addresses that a platform gives to its processes, and the late answers of its DNS. */
 import type { AddressReader } from '../../../src/cluster/discovery/addresses.js';
+import { formatAddress, splitAddress } from '../../../src/net/address.js';
 import type { Peer } from '../peer.js';
 import type { Process } from '../process.js';
 import type { World } from '../world.js';
@@ -11,8 +12,18 @@ const LAG_SHARE = 0.9;
 /** The time for which the platform lists an address. */
 interface Record {
   readonly address: string;
+  /** The host name of a named peer, such as the pod of a StatefulSet. */
+  readonly hostName?: string;
   readonly fromMs: number;
   untilMs: number;
+}
+
+/** The DNS cache of one process. */
+export interface DnsCache {
+  /** Returns the moment whose records the cache has for a name. After the TTL, it fetches the current ones. */
+  fetchedAtMs(name: string): number;
+  /** Replaces the host name in an address by its cached IP address. */
+  resolve(address: string): string;
 }
 
 /** Keeps the promise of a list: each answer has all processes that ran at one moment, at most `listLagMs` ago. */
@@ -54,13 +65,48 @@ export class NameServer {
     return address;
   }
 
+  /** Returns a new IP address for a named process that starts, and points its host name there. */
+  assignTo(named: string): string {
+    const { host: hostName, port } = splitAddress(named);
+    const count = ++this.#pool.ports;
+    const address = formatAddress({ host: `10.1.${count >> 8}.${count & 255}`, port });
+    const fromMs = this.#world.scheduler.now;
+    this.#records.push({ address, hostName, fromMs, untilMs: Number.POSITIVE_INFINITY });
+    return address;
+  }
+
+  /**
+   * Returns the cache of a process that starts. Its first answers come from a shared cache, as that of CoreDNS, so they can
+   * be old already. That is why even a new process can dial the previous address of another one.
+   */
+  cacheOf(peer: Peer): DnsCache {
+    const { scheduler } = this.#world;
+    const ttlMs = this.#swarm.hostNames?.ttlMs ?? LAG_SHARE * this.#swarm.lagMs;
+    const fetched = new Map<string, number>();
+    const fetchedAtMs = (name: string) => {
+      const before = fetched.get(name) ?? Math.max(0, scheduler.now - ttlMs * this.#ageShare(peer));
+      const atMs = scheduler.now - before > ttlMs ? scheduler.now : before;
+      fetched.set(name, atMs);
+      return atMs;
+    };
+    const resolve = (address: string) => {
+      const { host } = splitAddress(address);
+      const records = this.#records.filter(({ hostName }) => hostName === host);
+      if (records.length === 0) return address;
+      const atMs = fetchedAtMs(host);
+      // That a name did not exist yet is not cached.
+      return (records.findLast(({ fromMs }) => fromMs <= atMs) ?? records[0])?.address ?? address;
+    };
+    return { fetchedAtMs, resolve };
+  }
+
   /** The process at an address has ended. The platform takes some time to notice that. */
   release(address: string): void {
     const { random, scheduler } = this.#world;
     const record = this.#records.findLast((one) => one.address === address);
     if (record === undefined) return;
     record.untilMs = scheduler.now + random.between(0, this.#swarm.lingerMs);
-    this.#pool.free.push(record);
+    if (record.hostName === undefined) this.#pool.free.push(record);
   }
 
   /** For `ms`, the questions of a process fail or get an empty answer. */
@@ -69,7 +115,7 @@ export class NameServer {
   }
 
   /** Returns the resolver of a process. */
-  readerOf(peer: Peer, process: Process): AddressReader {
+  readerOf(peer: Peer, process: Process, cache: DnsCache): AddressReader {
     const { random, scheduler, swarm } = this.#world;
     const read = () =>
       new Promise<readonly string[]>((resolve, reject) => {
@@ -77,7 +123,7 @@ export class NameServer {
         const fails = !this.#world.isCalm && scheduler.now < (this.#failsUntil.get(peer) ?? 0);
         const addresses = fails
           ? []
-          : this.visibleTo(peer, this.#addressesAt(scheduler.now - this.#lagMs(peer)));
+          : this.visibleTo(peer, this.#addressesAt(this.#answeredAsOfMs(peer, cache)));
         process.after(this.latencyMs + random.around(swarm.network.delayMs), 'io', () => {
           this.#world.trace(() => `${peer.id} reads the list: ${addresses.join(' ')}`);
           if (fails && random.chance(0.5)) reject(new Error('the name server fails'));
@@ -87,10 +133,17 @@ export class NameServer {
     return { label: 'the simulated name', read };
   }
 
+  /** Returns the moment that the next answer for a process shows. */
+  #answeredAsOfMs(peer: Peer, cache: DnsCache): number {
+    if (this.#swarm.lags === 'cached') return cache.fetchedAtMs('the list');
+    return this.#world.scheduler.now - LAG_SHARE * this.#swarm.lagMs * this.#ageShare(peer);
+  }
+
   /** With `uneven`, some processes see the present while others see the past. */
-  #lagMs(peer: Peer): number {
-    const shares = { longest: 1, random: this.#world.random.next(), uneven: peer.id % 2 };
-    return LAG_SHARE * this.#swarm.lagMs * (this.lagOf?.(peer) ?? shares[this.#swarm.lags]);
+  #ageShare(peer: Peer): number {
+    const random = this.#world.random.next();
+    const shares = { longest: 1, random, uneven: peer.id % 2, cached: random };
+    return this.lagOf?.(peer) ?? shares[this.#swarm.lags];
   }
 
   #addressesAt(ms: number): string[] {

@@ -3,6 +3,15 @@ import type { Play } from './script.js';
 
 const SCALED_UP = 10;
 
+/** The rolling update of a StatefulSet: each named process restarts when the previous one is open, and it is safe to stop. */
+export const restartInTurn: Play = async (script) => {
+  for (const old of script.deployment.listed.toReversed()) {
+    await script.untilSafe(old);
+    await script.opened([await script.restart(old)]);
+  }
+};
+
+/** For discovered processes. */
 export const ROLLOUTS = {
   /** Each old process closes as soon as one new process is open. */
   oneAtATime: async (script) => {

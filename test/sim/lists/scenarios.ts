@@ -343,6 +343,7 @@ export const LIST_SCENARIOS = {
   ),
   /** One voter lags, so that the second one cannot pass its vote on when it closes. Then the leader dies. */
   closeThenCrash: scenario({
+    isFixed: true,
     closeTimeoutMs: 500,
     play: async (script) => {
       const [leader, second, behind] = script.byRole as Three;
@@ -350,8 +351,7 @@ export const LIST_SCENARIOS = {
       await writeAmong(script, [leader]);
       await script.close([second]);
       script.crash(leader);
-      script.deployment.add();
-      script.deployment.add();
+      for (const peer of [leader, second]) script.deployment.replace(peer);
     },
   }),
   /** The founders share one host, and further processes start on others. */

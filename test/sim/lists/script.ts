@@ -1,6 +1,7 @@
 /** The steps of rollouts and scenarios with a list of peers. */
 import { decodeText } from '../../../src/cluster/app/client.js';
 import type { Message } from '../../../src/raft/types.js';
+import { checkConnectedMajority } from '../checkers/stops.js';
 import { check } from '../checkers/violation.js';
 import type { Peer } from '../peer.js';
 import type { World } from '../world.js';
@@ -48,13 +49,36 @@ export class Script {
     return peers;
   }
 
+  /** Waits until a process says that it is safe to stop, as the hook of a StatefulSet does. */
+  async untilSafe(peer: Peer): Promise<void> {
+    let isSafe = false;
+    const ask = async () => {
+      isSafe ||= (await peer.process?.listed?.safeToStop()) === true;
+    };
+    await this.require(() => {
+      peer.process?.after(0, 'io', () => void ask().catch((error) => this.world.failed(error)));
+      return isSafe ? undefined : `${peer.id} is not safe to stop`;
+    });
+    checkConnectedMajority(this.world, peer, 'safeToStop()');
+  }
+
+  /** Closes a process, and starts the next one with its name and its directory. Does not wait until that one is open. */
+  async restart(peer: Peer): Promise<Peer> {
+    await this.#stop([peer]);
+    return this.deployment.replace(peer);
+  }
+
   /** Closes processes together, and waits until all have ended. Their directories never return. */
   async close(peers: readonly Peer[]): Promise<void> {
+    await this.#stop(peers);
+    for (const peer of peers) peer.isGone = true;
+  }
+
+  async #stop(peers: readonly Peer[]): Promise<void> {
     for (const peer of peers) this.deployment.close(peer).catch((error) => this.world.failed(error));
     await this.require(() =>
       peers.map(({ id, isAlive }) => (isAlive ? `${id} does not close` : undefined)).find(Boolean),
     );
-    for (const peer of peers) peer.isGone = true;
   }
 
   /** Kills processes together. */

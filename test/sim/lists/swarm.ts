@@ -2,7 +2,7 @@
 import { TIMERS } from '../../../src/raft/limits.js';
 import type { Random } from '../random.js';
 import type { Flavour, Swarm } from '../swarm.js';
-import { ROLLOUTS } from './rollouts.js';
+import { ROLLOUTS, restartInTurn } from './rollouts.js';
 import type { Play } from './script.js';
 import { TROUBLES, type Trouble } from './troubles.js';
 
@@ -19,8 +19,13 @@ export interface ListSwarm {
   readonly lagMs: number;
   /** The option `closeTimeoutMs`. Default: the time that a call may take. */
   readonly closeTimeoutMs?: number;
-  /** How old the answers of the DNS are. */
-  readonly lags: 'longest' | 'random' | 'uneven';
+  /** How old the answers of the DNS are. With `cached`, each process keeps an answer until it is almost `lagMs` old. */
+  readonly lags: 'longest' | 'random' | 'uneven' | 'cached';
+  /**
+   * With `isFixed`: the peers have host names and get a new IP address at each start, and each process caches an address for
+   * `ttlMs`. With `hasNat`, the address that a process sees on a connection does not lead back to the other side.
+   */
+  readonly hostNames?: { readonly ttlMs: number; readonly hasNat?: boolean } | undefined;
   /** The longest time for which the platform lists the address of a process that has ended. */
   readonly lingerMs: number;
   /** The chance that a process gets the address of one that has ended. */
@@ -60,7 +65,7 @@ export function platform(random: Random, excluded: readonly Trouble[]): ListSwar
     replicas: random.pick([0, 0, 1, 2]),
     voters,
     lagMs: random.pick([0, 500, 2_500]),
-    lags: random.pick(['longest', 'random', 'uneven'] as const),
+    lags: random.pick(['longest', 'random', 'uneven', 'cached'] as const),
     lingerMs: random.pick([0, 300, 2_000]),
     reuse: random.pick([0, 0.5, 1]),
     hosts: random.pick([1, 3, 6]),
@@ -109,12 +114,17 @@ export function cluster(random: Random, lists: ListSwarm): Partial<Swarm> {
   };
 }
 
+function drawHostNames(random: Random): ListSwarm['hostNames'] {
+  return { ttlMs: random.pick([500, 2_500, 6_000]), hasNat: random.chance(0.3) };
+}
+
 export const LIST_FLAVOURS = {
-  /** Named processes without directories crash, and start again at their addresses. */
+  /** Named processes without directories crash, and start again at their addresses or under their host names. */
   fixedList: (random: Random): Partial<Swarm> => {
     const drawn = platform(random, ['failDns', 'grow', 'shrink', 'destroy']);
     const processes = Math.max(2, drawn.voters);
-    return cluster(random, { ...drawn, isFixed: true, processes, voters: processes, lagMs: 0 });
+    const hostNames = random.chance(0.5) ? drawHostNames(random) : undefined;
+    return cluster(random, { ...drawn, isFixed: true, processes, voters: processes, lagMs: 0, hostNames });
   },
   /** Processes without names and directories crash, and others start anywhere. The DNS is late. */
   discovery: (random: Random): Partial<Swarm> => cluster(random, platform(random, ['destroy'])),
@@ -135,14 +145,22 @@ export const LIST_FLAVOURS = {
     const neighbour = { ...platform(random, []), ...copies, dnsName: 'blog', isCloned: true as const };
     return cluster(random, { ...platform(random, ['destroy']), dnsName: 'shop', neighbour });
   },
-  /** Two orderly deployments in a row, with or without directories. */
+  /** Two orderly deployments in a row, with or without directories, of discovered processes or of a StatefulSet. */
   rollouts: (random: Random): Partial<Swarm> => {
-    const voters = random.pick([1, 2, 3, 3, 3]);
-    const plays = [1, 2].map(() => random.pick<Play>(Object.values(ROLLOUTS)));
+    const isFixed = random.chance(0.3);
+    const voters = isFixed ? random.pick([3, 3, 5]) : random.pick([1, 2, 3, 3, 3]);
+    const plays = [1, 2].map(() => (isFixed ? restartInTurn : random.pick<Play>(Object.values(ROLLOUTS))));
+    const named = isFixed && {
+      isFixed,
+      processes: voters,
+      replicas: 0,
+      lagMs: 0,
+      hostNames: drawHostNames(random),
+    };
     const play: Play = async (script) => {
       for (const one of plays) await one(script);
     };
-    const lists = { ...platform(random, []), voters, processes: 3, play, isFaultless: true };
+    const lists = { ...platform(random, []), voters, processes: 3, ...named, play, isFaultless: true };
     return { ...cluster(random, lists), timers: TIMERS, withoutDirectory: random.pick([0, 1]) };
   },
 } as const;
