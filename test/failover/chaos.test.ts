@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { beforeAll, expect, test } from 'vitest';
 import { DEPLOYMENT_KINDS, runDeployments } from '../chaos/deployments.js';
 import { killVoters } from '../chaos/discovery/kills.js';
-import { ROLLOUTS } from '../chaos/discovery/rollouts.js';
+import { ROLLOUTS, restartInTurn } from '../chaos/discovery/rollouts.js';
 import { runDiscoveryRound } from '../chaos/discovery/round.js';
 import type { Fault } from '../chaos/faults.js';
 import { nowMs } from '../chaos/history.js';
@@ -164,5 +164,26 @@ test.skipIf(!Machines.areSupported() || !HAS_DNSMASQ)(
     });
     expect(violations.slice(0, 10)).toEqual([]);
     expect(counts['rollCall events']).toBeGreaterThan(0);
+  },
+);
+
+test.skipIf(!Machines.areSupported() || !HAS_DNSMASQ)(
+  'named peers keep serving through a rolling update, while DNS has only their old addresses',
+  { timeout: 180_000 },
+  async () => {
+    const { violations } = await runDiscoveryRound({
+      seed: 1,
+      isNamed: true,
+      durable: true,
+      async play(cluster) {
+        for (const server of cluster.site.nameServers) server.isFrozen = true;
+        await restartInTurn(cluster, async () => {
+          await cluster.untilWritable();
+          // Nobody knows where the last new process is, so that one needs DNS to find the others.
+          cluster.refreshNameServers();
+        });
+      },
+    });
+    expect(violations.slice(0, 10)).toEqual([]);
   },
 );

@@ -1,11 +1,11 @@
-/** Identical processes that find each other by a DNS name, each on a machine that no recent process has used. */
+/** Processes that find each other by DNS, with or without names, each on a machine that no recent process has used. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { OpenOptions, StoreStatus } from 'holdfast';
 import type { SeededRandom } from '../../support/random.js';
 import { nowMs } from '../history.js';
 import type { Machines } from '../machines.js';
 import type { Application, Platform } from '../platform.js';
-import { DNS_NAME, type LateNameServer } from './late-dns.js';
+import { DNS_NAME, type HostRecord, type LateNameServer } from './late-dns.js';
 import type { MajorityLoss } from './losses.js';
 
 /** The default of the option `voters`. */
@@ -17,10 +17,16 @@ const SECRET = 'the secret of the torture test, which protects nothing';
 /** Keys in different shards, if there are several. */
 const PROBES = ['{a}probe', '{b}probe', '{c}probe', '{d}probe'];
 const POLL_MS = 50;
+/** The names of named peers. */
+const PODS = ['pod-0', 'pod-1', 'pod-2'];
+
+const hostNameOf = (name: string | undefined) => (name === undefined ? DNS_NAME : `${name}.${DNS_NAME}`);
 
 /** A process that the platform has started. */
 export interface Instance extends Application {
   readonly machine: string;
+  /** Undefined unless the peers are named. */
+  readonly name: string | undefined;
   readonly dir: string | undefined;
   state: 'opening' | 'open' | 'closing' | 'closed' | 'killed';
 }
@@ -33,10 +39,19 @@ export interface Site {
   readonly random: SeededRandom;
   /** Whether each process has a directory. */
   readonly durable: boolean;
+  /** Whether `peers` has a host name for each of three names, as in a StatefulSet. */
+  readonly isNamed: boolean;
   /** The options besides `peers`, `secret` and `dir`. */
   readonly options: OpenOptions;
   /** The time in which the cluster must have returned, after the last fault. */
   readonly patienceMs: number;
+}
+
+/** Returns the options with which a process finds its peers. */
+function peersOptionsOf(name: string | undefined): OpenOptions {
+  if (name === undefined) return { peers: `${DNS_NAME}:7600` };
+  const peers = Object.fromEntries(PODS.map((pod) => [pod, `${hostNameOf(pod)}:7600`]));
+  return { name, peers, listen: '0.0.0.0:7600' };
 }
 
 /** The processes of one round, and what has happened to them. */
@@ -72,6 +87,19 @@ export class DiscoveredCluster {
     return this.instances.filter(({ state }) => state === 'open');
   }
 
+  /** The records that DNS would have without any lag. */
+  get records(): HostRecord[] {
+    return this.running.map(({ name, machine }) => ({
+      name: hostNameOf(name),
+      host: this.site.machines.host(machine),
+    }));
+  }
+
+  /** Lets the name servers catch up now. The caches of the running processes stay as they are. */
+  refreshNameServers(): void {
+    for (const server of this.site.nameServers) server.serve(this.records);
+  }
+
   /** Runs a step, and adds its duration to {@link times}. */
   async timed(kind: string, step: () => Promise<unknown>): Promise<void> {
     this.site.platform.note(`--- ${kind}`);
@@ -89,11 +117,14 @@ export class DiscoveredCluster {
       ...machines.plainPrefix(machine),
       ...random.pick(nameServers).prefix,
     ]);
+    const name = this.site.isNamed
+      ? PODS.find((pod) => this.running.every((other) => other.name !== pod))
+      : undefined;
     const dir = durable ? (oldDir ?? platform.newDir(application)) : undefined;
-    const instance: Instance = { ...application, machine, dir, state: 'opening' };
+    const instance: Instance = { ...application, machine, name, dir, state: 'opening' };
     const place = this.instances.push(instance);
     platform.note(`${instance.tag} starts at ${machines.host(machine)}${oldDir ? ` with ${oldDir}` : ''}`);
-    const all = { peers: `${DNS_NAME}:7600`, secret: SECRET, ...options, ...(dir && { dir }) };
+    const all = { ...peersOptionsOf(name), secret: SECRET, ...options, ...(dir && { dir }) };
     await this.#change(instance, 'open', () => platform.open(instance, all, place));
     return instance;
   }

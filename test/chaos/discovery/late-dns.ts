@@ -1,6 +1,7 @@
 /**
  * Name servers whose answers are late, like those of a platform. Each one is dnsmasq on a machine of its own, and gets its
- * records at its own times, so processes that ask different servers disagree about who is running.
+ * records at its own times, so processes that ask different servers disagree about who is running. Each process asks through a
+ * caching dnsmasq of its own, so even processes with the same server disagree.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -16,18 +17,30 @@ import type { Machines } from '../machines.js';
 /** The name that has an A record for each running process. */
 export const DNS_NAME = 'orders.test';
 
-/** How late the answers are. An answer shows the processes of at most `2 * delayMs + ttlMs` ago. */
+/** An A record. */
+export interface HostRecord {
+  readonly name: string;
+  readonly host: string;
+}
+
+/** How late the answers are. An answer shows the processes of at most `2 * delayMs + ttlMs + cacheMs` ago. */
 export interface Lateness {
   /** The longest time that the platform takes to pass its list to a server. */
   readonly delayMs: number;
   /** How long a server then keeps that list, as a cache does. */
   readonly ttlMs: number;
+  /** How long the cache of each process keeps an answer, in whole seconds. */
+  readonly cacheMs: number;
 }
+
+const DNSMASQ = 'setpriv --pdeathsig KILL dnsmasq --no-daemon --conf-file=/dev/null --no-resolv --no-hosts';
 
 /** One name server. */
 export class LateNameServer implements AsyncDisposable {
   /** While this is set, the name has no records. */
   isEmpty = false;
+  /** While this is set, the records change only by {@link serve}. */
+  isFrozen = false;
   /** The greatest age that a list has had when it was replaced. A busy host can make it exceed the planned one. */
   oldestListMs = 0;
   readonly #dir = temporaryDirectory();
@@ -35,15 +48,19 @@ export class LateNameServer implements AsyncDisposable {
   readonly #resolvConf = join(this.#dir.path, 'resolv.conf');
   readonly #child: ChildProcess;
   readonly #ended: Promise<unknown>;
+  readonly #host: string;
+  readonly #lateness: Lateness;
   #isDisposed = false;
 
-  private constructor(machines: Machines, name: string) {
+  private constructor(machines: Machines, name: string, lateness: Lateness) {
+    this.#host = machines.host(name);
+    this.#lateness = lateness;
     writeFileSync(this.#hostsFile, '');
-    writeFileSync(this.#resolvConf, `nameserver ${machines.host(name)}\n`);
+    writeFileSync(this.#resolvConf, 'nameserver 127.0.0.1\n');
     // With `setpriv`, the server also ends if this process is killed.
-    const [program = '', ...args] = [...machines.plainPrefix(name), 'setpriv', '--pdeathsig', 'KILL'];
-    const flags = ['--no-daemon', '--conf-file=/dev/null', '--no-resolv', '--no-hosts', '--local=/test/'];
-    this.#child = spawn(program, [...args, 'dnsmasq', ...flags, `--addn-hosts=${this.#hostsFile}`], {
+    const [program = '', ...args] = [...machines.plainPrefix(name), ...DNSMASQ.split(' ')];
+    const flags = ['--local=/test/', `--local-ttl=${lateness.cacheMs / 1_000}`];
+    this.#child = spawn(program, [...args, ...flags, `--addn-hosts=${this.#hostsFile}`], {
       stdio: ['ignore', 'ignore', 'pipe'],
       // Debian installs dnsmasq in a directory that only root has on its PATH.
       env: { PATH: `${process.env.PATH}:/usr/sbin` },
@@ -52,8 +69,8 @@ export class LateNameServer implements AsyncDisposable {
   }
 
   /** Starts a server on the machine `name`. */
-  static async start(machines: Machines, name: string): Promise<LateNameServer> {
-    const server = new LateNameServer(machines, name);
+  static async start(machines: Machines, name: string, lateness: Lateness): Promise<LateNameServer> {
+    const server = new LateNameServer(machines, name, lateness);
     const lines = createInterface(server.#child.stderr as NodeJS.ReadableStream);
     const [line] = await Promise.race([once(lines, 'line'), once(lines, 'close')]);
     if (String(line).includes('started')) return server;
@@ -61,30 +78,32 @@ export class LateNameServer implements AsyncDisposable {
     throw new Error(`dnsmasq has not started on machine ${name}: ${line}`);
   }
 
-  /** The command that runs a program with this server in its `/etc/resolv.conf`, without the program. */
+  /** The command that runs a program with a cache of this server, without the program. The cache exits with the program. */
   get prefix(): string[] {
-    const script = 'mount --no-mtab --bind "$0" /etc/resolv.conf && exec "$@"';
+    const cache = `PATH=$PATH:/usr/sbin ${DNSMASQ} --no-negcache --server=${this.#host} 2> /dev/null`;
+    const script = `${cache} & mount --no-mtab --bind "$0" /etc/resolv.conf && exec "$@"`;
     return ['unshare', '--mount', 'sh', '-c', script, this.#resolvConf];
   }
 
-  /** Serves the IP addresses that `hosts` has returned some time ago, until the server is disposed. */
-  async follow(hosts: () => readonly string[], lateness: Lateness, random: SeededRandom): Promise<void> {
+  /** Serves what `records` has returned some time ago, until the server is disposed. */
+  async follow(records: () => readonly HostRecord[], random: SeededRandom): Promise<void> {
+    const lateness = this.#lateness;
     // A cache has been filled at some time before the first process starts.
     await sleep(random.below(lateness.ttlMs + 1), undefined, { ref: false });
     for (let servedFromMs = nowMs(); !this.#isDisposed; ) {
-      const [listed, listedAtMs] = [hosts(), nowMs()];
+      const [listed, listedAtMs] = [records(), nowMs()];
       await sleep(random.below(lateness.delayMs + 1), undefined, { ref: false });
       if (this.#isDisposed) return;
-      this.#serve(this.isEmpty ? [] : listed);
+      if (!this.isFrozen) this.serve(this.isEmpty ? [] : listed);
       this.oldestListMs = Math.max(this.oldestListMs, Math.round(nowMs() - servedFromMs));
       servedFromMs = listedAtMs;
       await sleep(lateness.ttlMs, undefined, { ref: false });
     }
   }
 
-  /** The file is renamed, because dnsmasq must never read a part of a list. */
-  #serve(hosts: readonly string[]): void {
-    writeFileSync(`${this.#hostsFile}.new`, hosts.map((host) => `${host} ${DNS_NAME}\n`).join(''));
+  /** Replaces the records now. The file is renamed, because dnsmasq must never read a part of a list. */
+  serve(records: readonly HostRecord[]): void {
+    writeFileSync(`${this.#hostsFile}.new`, records.map(({ host, name }) => `${host} ${name}\n`).join(''));
     renameSync(`${this.#hostsFile}.new`, this.#hostsFile);
     this.#child.kill('SIGHUP');
   }

@@ -4,13 +4,14 @@ import { resolve } from 'node:path';
 import { formatNumber } from '../../../bench/report/format.js';
 import type { DiscoveredCluster } from './cluster.js';
 import { killAndRecover, killVoters } from './kills.js';
-import { ROLLOUTS, scale } from './rollouts.js';
+import { ROLLOUTS, restartInTurn, scale } from './rollouts.js';
 import { type DiscoveryResult, type DiscoveryRound, runDiscoveryRound } from './round.js';
 
 /** A round mostly waits for DNS, so several run at once, each in its own network. */
 const ROUNDS_AT_ONCE = 3;
 
-interface Part extends Pick<DiscoveryRound, 'durable' | 'hasDefaults' | 'killsAll'> {
+interface Part
+  extends Pick<DiscoveryRound, 'durable' | 'hasDefaults' | 'killsAll' | 'isNamed' | 'callMsMax'> {
   /** The default number of steps. */
   readonly steps: number;
   /** After this number of steps, the history is judged and a new cluster begins. */
@@ -40,12 +41,23 @@ async function measure(cluster: DiscoveredCluster): Promise<void> {
   }
 }
 
+/** Named peers restart at new addresses. Writes may pause for at most a second. */
+const STATEFUL_SET: Part = {
+  steps: 2,
+  stepsPerRound: 2,
+  step: (cluster) => cluster.timed('rolling update', () => restartInTurn(cluster)),
+  isNamed: true,
+  callMsMax: 1_000,
+};
+
 /** The parts of the test, by their names on the command line. */
 export const DISCOVERY_PARTS = {
   kills: { steps: 24, stepsPerRound: 8, step: killAndRecover, killsAll: true },
   'kills-with-dir': { steps: 8, stepsPerRound: 8, step: killAndRecover, killsAll: true, durable: true },
   rollouts: { steps: 200, stepsPerRound: 20, step: rollOut },
   'rollouts-with-dir': { steps: 20, stepsPerRound: 10, step: rollOut, durable: true },
+  'stateful-set': { ...STATEFUL_SET, durable: true },
+  'stateful-set-without-dir': STATEFUL_SET,
   scaling: {
     steps: 4,
     stepsPerRound: 4,

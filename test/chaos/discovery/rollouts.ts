@@ -1,4 +1,5 @@
 /** The orderly changes that a platform makes. None of them may fail a call or lose a write. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { DiscoveredCluster, Instance } from './cluster.js';
 
 /** The most processes that an autoscaler starts. */
@@ -36,6 +37,24 @@ export const ROLLOUTS = {
     if (!cluster.hasLostMajority) await Promise.all([cluster.start(), cluster.close(...started)]);
   },
 } satisfies Record<string, Change>;
+
+/**
+ * The rolling update of a StatefulSet. Each named process closes when it is safe to stop, and restarts with its directory on
+ * another machine. Packets to its old address are dropped. `beforeLastStart` runs when only new processes are left.
+ */
+export async function restartInTurn(
+  cluster: DiscoveredCluster,
+  beforeLastStart = async () => {},
+): Promise<void> {
+  const old = cluster.open.toReversed();
+  for (const instance of old) {
+    while (!(await instance.process.ask('safeToStop'))) await sleep(20);
+    await cluster.close(instance);
+    await cluster.site.machines.isolate(instance.machine);
+    if (instance === old.at(-1)) await beforeLastStart();
+    await cluster.start(instance.dir);
+  }
+}
 
 /** Grows to ten processes, and closes random ones until the former number is left: together, or one after the other. */
 export const scale: Change = async (cluster) => {

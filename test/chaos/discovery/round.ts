@@ -11,9 +11,16 @@ import { LateNameServer } from './late-dns.js';
 import { forgetPermittedLosses } from './losses.js';
 
 /** The short lag leaves a second for a busy host, on which the test passes on its lists later than planned. */
-const SHORT = { listLagMs: 2_000, delayMs: 400, ttlMs: 200 } as const;
-/** The TTL is that of CoreDNS in a cluster of kubeadm. */
-const REALISTIC = { listLagMs: DISCOVERY_DEFAULTS.listLagMs, delayMs: 1_000, ttlMs: 30_000 } as const;
+const SHORT = { listLagMs: 3_000, delayMs: 400, ttlMs: 200, cacheMs: 1_000 } as const;
+/** Together, the two caches keep an answer for the TTL of CoreDNS in a cluster of kubeadm. */
+const REALISTIC = {
+  listLagMs: DISCOVERY_DEFAULTS.listLagMs,
+  delayMs: 1_000,
+  ttlMs: 15_000,
+  cacheMs: 15_000,
+} as const;
+/** Named peers do not depend on `listLagMs`, so each cache can have the whole TTL. The lag only sets the patience of the test. */
+const NAMED = { ...REALISTIC, ttlMs: 30_000, cacheMs: 30_000 } as const;
 /** With these options, a new process loads snapshots. Otherwise it applies the whole log of the round. */
 const EVEN_SEED_OPTIONS = { shards: 3, snapshotLogBytes: 100_000 } as const;
 /** The time that a cluster gets to return, beyond twice the lag of its list. */
@@ -29,6 +36,10 @@ export interface DiscoveryRound {
   readonly seed: number;
   /** Whether each process has a directory. */
   readonly durable?: boolean;
+  /** Whether the peers have names and default options, and each process caches their addresses for 30 s. */
+  readonly isNamed?: boolean;
+  /** If it is set, a call that takes longer is a violation. */
+  readonly callMsMax?: number;
   /** Leaves all options at their defaults, and gives the records a TTL of 30 s. */
   readonly hasDefaults?: boolean;
   /** Whether all processes are killed in the end. */
@@ -50,11 +61,11 @@ export interface DiscoveryResult extends Pick<PlatformResult, 'violations'> {
 
 /** Runs a round, and ends all of its processes. */
 export async function runDiscoveryRound(round: DiscoveryRound): Promise<DiscoveryResult> {
-  const { seed, durable = false, hasDefaults = false, signal } = round;
-  const { listLagMs, ...lateness } = hasDefaults ? REALISTIC : SHORT;
+  const { seed, durable = false, isNamed = false, hasDefaults = isNamed, callMsMax, signal } = round;
+  const { listLagMs, ...lateness } = isNamed ? NAMED : hasDefaults ? REALISTIC : SHORT;
   await using machines = await Machines.open([...POOL, ...NAME_SERVERS]);
-  await using first = await LateNameServer.start(machines, NAME_SERVERS[0] ?? '');
-  await using second = await LateNameServer.start(machines, NAME_SERVERS[1] ?? '');
+  await using first = await LateNameServer.start(machines, NAME_SERVERS[0] ?? '', lateness);
+  await using second = await LateNameServer.start(machines, NAME_SERVERS[1] ?? '', lateness);
   await using platform = new Platform(LOAD);
   const nameServers = [first, second];
   const options = hasDefaults ? {} : { listLagMs, ...(seed % 2 === 0 && EVEN_SEED_OPTIONS) };
@@ -65,22 +76,25 @@ export async function runDiscoveryRound(round: DiscoveryRound): Promise<Discover
     nameServers,
     random,
     durable,
+    isNamed,
     options,
     patienceMs,
   });
-  const hosts = () => cluster.running.map(({ machine }) => machines.host(machine));
   const ends = [
     play(cluster, round),
-    ...nameServers.map((server, at) => server.follow(hosts, lateness, new SeededRandom(seed + at + 1))),
+    ...nameServers.map((server, at) => server.follow(() => cluster.records, new SeededRandom(seed + at + 1))),
     ...(signal ? [rejectOnAbort(signal)] : []),
   ];
   await Promise.race(ends).catch((error) =>
     cluster.violations.push(`the round has ended early: ${error.message}`),
   );
   const result = await judgeRound(cluster);
-  const oldestMs = Math.max(first.oldestListMs, second.oldestListMs);
+  const [longestCallMs = 0] = result.times.get('longest call') ?? [];
+  if (longestCallMs > (callMsMax ?? longestCallMs))
+    result.violations.push(`a call has taken ${longestCallMs} ms`);
+  const oldestMs = Math.max(first.oldestListMs, second.oldestListMs) + lateness.cacheMs;
   result.times.set('oldest DNS answer', [oldestMs]);
-  if (oldestMs > listLagMs && result.violations.length > 0)
+  if (!isNamed && oldestMs > listLagMs && result.violations.length > 0)
     result.violations.unshift(`the host was too busy: an answer was ${oldestMs} ms old, which breaks M5`);
   return result;
 }
@@ -91,7 +105,10 @@ async function rejectOnAbort(signal: AbortSignal): Promise<void> {
 }
 
 async function play(cluster: DiscoveredCluster, { play, killsAll }: DiscoveryRound): Promise<void> {
-  await cluster.timed('first start', () => cluster.replenish());
+  const started = cluster.timed('first start', () => cluster.replenish());
+  // The host names have never been looked up, so no name server has cached them yet.
+  if (cluster.site.isNamed) cluster.refreshNameServers();
+  await started;
   await play(cluster);
   await cluster.recover();
   await cluster.site.platform.finish(cluster.open);
