@@ -12,6 +12,7 @@ RUN npm ci --ignore-scripts && npm run package
 RUN npm install --prefix /opt/holdfast --ignore-scripts ./build/npm/*.tgz @aws-sdk/client-s3@3
 
 FROM node:22-bookworm-slim
+RUN apt-get update && apt-get install -y --no-install-recommends tini && rm -rf /var/lib/apt/lists/*
 COPY --from=build /opt/holdfast /opt/holdfast
 # A new Docker volume receives the owner of its directory.
 RUN install -d -o 1000 -g 1000 /data /archive
@@ -29,6 +30,6 @@ ENV PATH=/opt/holdfast/node_modules/.bin:$PATH \
 EXPOSE 6379 7600 9600
 HEALTHCHECK --interval=10s --start-period=1m \
     CMD ["node", "-e", "fetch('http://127.0.0.1:9600/readyz').then(({ ok }) => process.exit(ok ? 0 : 1))"]
-# Without a shell or npx, so that the peer receives SIGTERM.
-ENTRYPOINT ["holdfast"]
+# No shell or npx, which would not pass SIGTERM on. As process 1, Node.js would miss a SIGTERM during its own startup.
+ENTRYPOINT ["tini", "--", "holdfast"]
 CMD ["serve"]

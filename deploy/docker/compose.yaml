@@ -16,7 +16,6 @@ x-environment: &environment
 x-peer: &peer
   image: holdfast:0.1.0
   restart: unless-stopped
-  init: true
   stop_grace_period: 30s
   mem_limit: 3g
   read_only: true

@@ -11,6 +11,7 @@ COPY .npmrc package.json package-lock.json ./
 RUN npm install /packages/*.tgz @aws-sdk/client-s3@3
 
 FROM node:22-bookworm-slim
+RUN apt-get update && apt-get install -y --no-install-recommends tini && rm -rf /var/lib/apt/lists/*
 WORKDIR /app
 COPY --from=dependencies /app .
 COPY *.js ./
@@ -18,5 +19,6 @@ USER 1000:1000
 # The path makes `holdfast status` available in the container.
 ENV NODE_ENV=production PATH=/app/node_modules/.bin:$PATH
 EXPOSE 3000 7600
-# Without a shell or npm, so that the process receives SIGTERM.
+# No shell or npm, which would not pass SIGTERM on. As process 1, Node.js would miss a SIGTERM until main.js has a handler.
+ENTRYPOINT ["tini", "--"]
 CMD ["node", "main.js"]

@@ -20,6 +20,7 @@ const PROBES = [
   'script --version',
   'unshare --version',
   'setpriv --version',
+  'tini --version',
   'ip -V',
   'nft --version',
   'PATH=$PATH:/usr/sbin dnsmasq --version',
