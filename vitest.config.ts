@@ -28,6 +28,8 @@ function project(
 
 // Node.js would parse these certificates at each start, and the tests start thousands of processes.
 delete process.env.NODE_EXTRA_CA_CERTS;
+// Some messages have additional advice in a pod, and a CI runner can be one.
+delete process.env.KUBERNETES_SERVICE_HOST;
 
 export default defineConfig({
   resolve: {

@@ -10,6 +10,9 @@ export const isLinux = process.platform === 'linux';
 export const isMacOs = process.platform === 'darwin';
 export const isWindows = process.platform === 'win32';
 
+/** Whether this process runs in a pod. The kubelet sets this variable even with `enableServiceLinks: false`. */
+export const isKubernetes = (): boolean => Boolean(process.env.KUBERNETES_SERVICE_HOST);
+
 /** Returns the path of a file of Windows. A bare name would also find a program in the working directory. */
 export function windowsFile(name: string): string {
   // The names of variables are case-sensitive in a worker thread, and shells spell this one in both ways.

@@ -5,6 +5,7 @@
 import type { HoldfastError } from '../errors.js';
 import { majority } from '../raft/quorum.js';
 import type { MemberId } from '../raft/types.js';
+import { withDeadNodeAdvice, withNewPodAdvice } from './kubernetes.js';
 import { capitalized, lacksMajority, missingMembers, namesOf } from './peers.js';
 import { type AwaitedShard, diagnoseAwaitedShards, RECOVER_A_SHARD } from './spread.js';
 import type { PeerStatus } from './status.js';
@@ -130,7 +131,7 @@ function diagnoseFounding({ peers, lost, hasArchive }: Opening): Diagnosis {
       'check that they have the same list in peers, and that none is a replica or reports damaged data',
     ];
   const reason = `no peer with data is connected, and ${hasArchive ? 'the archive is read' : 'a new cluster starts'} only when all peers are connected, because a missing one may have data`;
-  return [reason, `start ${missing}, or correct the addresses in the option peers`];
+  return [reason, withNewPodAdvice(`start ${missing}, or correct the addresses in the option peers`)];
 }
 
 /** What the advice for a lost majority depends on. */
@@ -178,10 +179,8 @@ export function diagnoseLostMajority(
   const lacking = needed - (voters.length - absent.length);
   const missing = `${lacking < stopped.length ? `at least ${lacking} of ` : ''}${namesOf(stopped)}`;
   const ofShards = lacksShards ? ' Each shard also needs a majority of its own members.' : '';
-  return [
-    reason,
-    `start ${missing} with the previous data, or repair the network.${ofShards} If the data is lost, ${recover}`,
-  ];
+  const restart = withDeadNodeAdvice(`start ${missing} with the previous data, or repair the network`);
+  return [reason, `${restart}.${ofShards} If the data is lost, ${recover}`];
 }
 
 function stateOf(member: PeerInfo, { name: own, id: ownId, peers, refusal }: Opening): string {

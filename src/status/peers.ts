@@ -1,10 +1,22 @@
 /** Questions about the list of peers in a status. */
+import { majority } from '../raft/quorum.js';
 import type { PeerStatus } from './status.js';
 
 /** Whether the process that has reported `peers` reaches too few voters for a majority. False before a cluster has voters. */
 export function lacksMajority(peers: readonly Pick<PeerStatus, 'hasVote' | 'up'>[]): boolean {
   const voters = peers.filter(({ hasVote }) => hasVote);
   return voters.length > 0 && 2 * voters.filter(({ up }) => up).length <= voters.length;
+}
+
+/**
+ * Given the zone of each voter, returns a zone with several voters whose failure would leave no majority. Five voters in
+ * three zones must share zones, so sharing alone is harmless.
+ */
+export function criticalZoneOf(zones: readonly (string | undefined)[]): string | undefined {
+  return zones.find((zone) => {
+    const count = zones.filter((other) => other === zone).length;
+    return zone !== undefined && count > 1 && zones.length - count < majority(zones.length);
+  });
 }
 
 function awaitedBy(member: PeerStatus, peers: readonly PeerStatus[]): string {

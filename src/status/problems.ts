@@ -4,9 +4,10 @@
  * severities and thresholds, which `test/monitoring/alerts.test.ts` checks.
  */
 import { bestInformed, type ClusterStatus, isConnected, statusesOf } from './cluster.js';
+import { withDeadNodeAdvice, withReschedulingAdvice } from './kubernetes.js';
 import type { ClusterMetrics, KeyspaceMetrics } from './metrics.js';
 import { diagnoseLostMajority } from './opening.js';
-import { capitalized, lacksMajority, missingMembers, namesOf } from './peers.js';
+import { capitalized, criticalZoneOf, lacksMajority, missingMembers, namesOf } from './peers.js';
 import { shardsInOneZone, shardsWithFewCopies, shardsWithoutLeader } from './spread.js';
 import type { CertificateStatus, PeerStatus } from './status.js';
 
@@ -148,20 +149,36 @@ export const PROBLEMS = {
   },
   TooFewCopies: { severity: 'warning', find: shardsWithFewCopies },
   CopiesInOneZone: { severity: 'warning', page: 'docs/guides/spread-data.md#zones', find: shardsInOneZone },
+  VotesInOneZone: {
+    severity: 'warning',
+    page: 'docs/operations/failures.md#most-votes-are-in-one-zone',
+    *find({ peers, spread }) {
+      const voters = peers.filter(({ hasVote }) => hasVote);
+      const zone = criticalZoneOf(voters.map((voter) => voter.zone));
+      // With spread data, each shard has its own voters, which `CopiesInOneZone` checks.
+      if (zone === undefined || spread !== undefined) return;
+      const inZone = voters.filter((voter) => voter.zone === zone);
+      const remedy = withReschedulingAdvice(`Move one of ${namesOf(inZone)} to another zone`);
+      yield [
+        `${inZone.length} of ${voters.length} votes are in zone ${zone}`,
+        `If this zone fails, the cluster loses its majority. ${remedy}.`,
+      ];
+    },
+  },
   MemberDown: {
     severity: 'warning',
-    *find({ self, peers }) {
+    *find(facts) {
+      const { self, peers } = facts;
+      const restart = 'Start it or repair its network, and postpone deployments';
+      // `NoQuorum` has the same advice for a dead node.
+      const advice = hasLostQuorum(facts) ? restart : withDeadNodeAdvice(restart);
       for (const member of missingMembers(peers)) {
         const { name, error = 'it is not connected' } = member;
         // The command line can run on a machine with a worse network than that of the peers.
         if (self === undefined && peers.some((peer) => isConnected(peer, member))) {
           const remedy = 'Check its load and the network between it and this machine, or raise --timeout-ms.';
           yield [`${name} does not reply`, `Other peers are connected to it. ${remedy}`];
-        } else
-          yield [
-            `${name} is down`,
-            `Start it or repair its network, and postpone deployments. Reason: ${error}.`,
-          ];
+        } else yield [`${name} is down`, `${advice}. Reason: ${error}.`];
       }
     },
   },

@@ -1,8 +1,7 @@
 /** The part of the status that exists only with the option `copies`, and the diagnoses of spread data. */
-import { majority } from '../raft/quorum.js';
 import type { ClusterShard } from './cluster.js';
 import type { Diagnosis } from './opening.js';
-import { missingMembers, namesOf, onePerName } from './peers.js';
+import { criticalZoneOf, missingMembers, namesOf, onePerName } from './peers.js';
 import type { Facts, Finding } from './problems.js';
 import type { PeerStatus, StoreStatus } from './status.js';
 
@@ -187,20 +186,17 @@ export function shardsWithFewCopies(facts: Facts): Finding[] {
   });
 }
 
-/** The condition of `CopiesInOneZone`. Five copies in three zones must share zones, so a zone counts only if a shard needs it. */
+/** The condition of `CopiesInOneZone`. */
 export function shardsInOneZone(facts: Facts): Finding[] {
   const members = membersOf(facts);
   return findInShards(facts, ({ shard, voters = [] }, { moves }) => {
     // During a move, the old and the new member both vote for a moment, and they are often in the same zone.
     if (moves.some((move) => move.shard === shard && move.isRunning)) return undefined;
-    const zones = voters.flatMap((name) => members.find((member) => member.name === name)?.zone ?? []);
-    const countIn = (zone: string) => zones.filter((one) => one === zone).length;
-    const zone = zones.find(
-      (one) => countIn(one) > 1 && voters.length - countIn(one) < majority(voters.length),
-    );
+    const zones = voters.map((name) => members.find((member) => member.name === name)?.zone);
+    const zone = criticalZoneOf(zones);
     if (zone === undefined) return undefined;
     return [
-      `${countIn(zone)} of ${voters.length} copies in zone ${zone}`,
+      `${zones.filter((one) => one === zone).length} of ${voters.length} copies in zone ${zone}`,
       'If this zone fails, calls fail, because the other copies are not a majority. Add members in another zone.',
     ];
   });

@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { EmptyListError } from '../../src/cluster/discovery/addresses.js';
 import { dnsReader, type NameService } from '../../src/cluster/discovery/dns-reader.js';
 import { parseAddress } from '../../src/net/address.js';
 import { peerSourceOf } from '../../src/options/discovery.js';
@@ -97,6 +98,7 @@ describe.skipIf(!HAS_DNSMASQ)('a DNS name (needs dnsmasq)', () => {
   test('fails without records, if it is refused, and without a server', async () => {
     await using server = await NameServer.start([]);
     await expect(read('orders.test:1', server)).rejects.toThrow('orders.test has no records');
+    await expect(read('orders.test:1', server)).rejects.toBeInstanceOf(EmptyListError);
     await expect(read('orders.example:1', server)).rejects.toThrow(/E(CONN)?REFUSED orders.example/);
     await server.stop();
     await expect(read('orders.test:1', server)).rejects.toThrow('ECONNREFUSED');

@@ -5,6 +5,9 @@ import { linkPeersMax } from '../../net/limits.js';
 /** Each process that can connect may be listed with an IPv4 and an IPv6 address. */
 export const ADDRESSES_MAX = 2 * linkPeersMax;
 
+/** The source has answered, but lists no process. Caches cause this for a while after the first processes have started. */
+export class EmptyListError extends RangeError {}
+
 /** A source of the addresses of all processes. */
 export interface AddressReader {
   /** Names the source in a sentence, such as `the DNS name orders.internal`. */
@@ -25,7 +28,7 @@ export interface AddressReader {
  */
 export function checkAddresses(answer: unknown): string[] {
   if (!Array.isArray(answer)) throw new TypeError('the result is not an array of host:port');
-  if (answer.length === 0) throw new RangeError('the result has no address');
+  if (answer.length === 0) throw new EmptyListError('the result has no address');
   if (answer.length > ADDRESSES_MAX)
     throw new RangeError(
       `the result has ${answer.length} addresses, but at most ${ADDRESSES_MAX} are allowed`,

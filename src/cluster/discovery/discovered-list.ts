@@ -16,7 +16,7 @@ import type { PeerCredentials } from '../../net/tls.js';
 import { memberIdOf } from '../../raft/configuration.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
 import { type Clock, processClock, repeat } from '../clock.js';
-import { type AddressReader, checkAddresses } from './addresses.js';
+import { type AddressReader, checkAddresses, EmptyListError } from './addresses.js';
 import type { FoundProcess, ListAnswer, PeerList } from './peer-list.js';
 
 /** What a {@link DiscoveredList} needs from its process. */
@@ -89,6 +89,7 @@ export class DiscoveredList implements PeerList {
   readonly fixed = undefined;
   answer: ListAnswer | undefined;
   problem: string | undefined;
+  isEmpty = false;
   ownAddress = '';
   readonly #reader: AddressReader;
   readonly #deps: DiscoveryDeps;
@@ -177,6 +178,7 @@ export class DiscoveredList implements PeerList {
     } catch (error) {
       const reason = question.signal.aborted ? `no answer within ${answerMs} ms` : messageOf(error);
       this.problem = `cannot get the peers from ${this.#reader.label}: ${reason}`;
+      this.isEmpty = error instanceof EmptyListError;
     }
     cancel();
     this.#question = undefined;
@@ -190,6 +192,7 @@ export class DiscoveredList implements PeerList {
     for (const { address, probe } of before.values()) if (!this.#listed.has(address)) probe?.abort();
     this.answer = answer;
     this.problem = undefined;
+    this.isEmpty = false;
     this.#findOwnAddress();
   }
 

@@ -13,7 +13,7 @@ import { codeOf, messageOf } from '../../base/kinds.js';
 import { formatAddress } from '../../net/address.js';
 import type { PeerSource } from '../../options/discovery.js';
 import { NAME_FILES } from '../../platform/system.js';
-import { ADDRESSES_MAX, type AddressReader } from './addresses.js';
+import { ADDRESSES_MAX, type AddressReader, EmptyListError } from './addresses.js';
 
 /** Where names are looked up. */
 export interface NameService {
@@ -144,7 +144,7 @@ class Lookup {
       if (records.length > 0) return records;
       refusal ??= errors[0];
     }
-    throw refusal ?? new Error(`${name.replace(/\.$/, '')} has no records`);
+    throw refusal ?? new EmptyListError(`${name.replace(/\.$/, '')} has no records`);
   }
 
   #fullNames(name: string): string[] {

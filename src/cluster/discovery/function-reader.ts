@@ -9,7 +9,7 @@ import { untilAborted } from '../../base/wait.js';
 import { withoutCredentials } from '../../errors.js';
 import { ThreadLink } from '../../native/thread-link.js';
 import type { ListPeers } from '../../options/discovery.js';
-import { type AddressReader, checkAddresses } from './addresses.js';
+import { type AddressReader, checkAddresses, EmptyListError } from './addresses.js';
 
 type Reply = { readonly addresses: readonly string[] } | { readonly problem: string };
 
@@ -48,6 +48,8 @@ async function replyOf(listPeers: ListPeers, signal: AbortSignal): Promise<Reply
     return { addresses: checkAddresses(await listPeers(signal)) };
   } catch (error) {
     try {
+      // The other thread rejects an empty list, too, and tells it apart from a failure.
+      if (error instanceof EmptyListError) return { addresses: [] };
       return { problem: withoutCredentials(messageOf(error)).slice(0, PROBLEM_LENGTH_MAX) };
     } catch {
       return { problem: 'it threw a value that cannot be printed' };

@@ -25,6 +25,8 @@ export interface PeerList {
   readonly answer: ListAnswer | undefined;
   /** Why the last attempt to read the list has failed, as a sentence for users. Undefined after a success. */
   readonly problem: string | undefined;
+  /** Whether that attempt has failed only because the list has no address. */
+  readonly isEmpty?: boolean;
   /** The address of this process. Empty until the process has found itself in the list. It never changes afterwards. */
   readonly ownAddress: string;
   /** Whether there is an answer, and each of its addresses has been probed at least once. Names need no probe. */

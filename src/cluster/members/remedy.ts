@@ -2,6 +2,7 @@
 import { lockHolder } from '../../log/directory-lock.js';
 import { type Configuration, quorumOf } from '../../raft/configuration.js';
 import type { MemberId } from '../../raft/types.js';
+import { withDeadNodeAdvice } from '../../status/kubernetes.js';
 import type { Network } from '../transport.js';
 
 /**
@@ -22,7 +23,7 @@ export function remedyOf(
   const voters = `Unreachable members: ${names || 'those before the last change'}`;
   const state =
     network.listProblem === undefined
-      ? voters
+      ? withDeadNodeAdvice(voters)
       : `${voters}. Repair the list of peers first, because no process can take their place without it (${network.listProblem})`;
   const recover = 'run `holdfast recover --peer` with the address of a process that has the data';
   const { isTrusted, addresses } = network.listing ?? {};

@@ -1,10 +1,16 @@
 /** Explains to users what a roll call waits for. */
+import { withDeadNodeAdvice } from '../../status/kubernetes.js';
+import { capitalized } from '../../status/peers.js';
 import type { PeerList } from '../discovery/peer-list.js';
 import type { ListWait, WorkerSetup } from '../protocol.js';
 import type { RollCallWait } from './roll-call.js';
 
 /** The most addresses that a text names. */
 const NAMED_MAX = 10;
+
+const RECOVER = 'run `holdfast recover --peer` with the address of a process that has the data';
+
+type Settings = Pick<WorkerSetup['settings'], 'voters' | 'listLagMs' | 'backup'>;
 
 /**
  * Returns the reason and the next step. `refusalAt` returns why the process at an address and this one refuse each other,
@@ -13,7 +19,27 @@ const NAMED_MAX = 10;
 export function describeWait(
   wait: RollCallWait,
   list: PeerList,
-  { voters, listLagMs, backup }: Pick<WorkerSetup['settings'], 'voters' | 'listLagMs' | 'backup'>,
+  settings: Settings,
+  refusalAt: (address: string) => string | undefined,
+): ListWait {
+  const description = describe(wait, list, settings, refusalAt);
+  if (!isNormalAtFirstStart(wait, list) || settings.listLagMs === 0) return description;
+  // The last process appears in the list within `listLagMs`, and rule L2 then waits for the same time again.
+  const seconds = Math.ceil((2 * settings.listLagMs) / 1_000);
+  const normal = `this is normal at the first start of a cluster, which takes up to ${seconds} s (twice listLagMs) once all processes run`;
+  return { ...description, step: `${normal}. ${capitalized(description.step)}` };
+}
+
+/** Whether a correct setup causes this wait, too, because its list is empty at first and then grows. */
+function isNormalAtFirstStart(wait: RollCallWait, list: PeerList): boolean {
+  const isListBroken = list.problem !== undefined && !list.isEmpty;
+  return wait.isFounding && wait.for !== 'answers' && list.constant === undefined && !isListBroken;
+}
+
+function describe(
+  wait: RollCallWait,
+  list: PeerList,
+  { voters, listLagMs, backup }: Settings,
   refusalAt: (address: string) => string | undefined,
 ): ListWait {
   const start = backup === undefined ? 'a new one starts only' : 'the archive is read';
@@ -24,7 +50,7 @@ export function describeWait(
     case 'list':
       return {
         reason: `the addresses of the peers are unknown: ${list.problem ?? 'the first lookup has not finished'}`,
-        step: 'check the option peers',
+        step: 'if this lasts, check the option peers',
       };
     case 'ownAddress':
       return {
@@ -34,13 +60,10 @@ export function describeWait(
     case 'answers': {
       const detailAt = (address: string) =>
         list.fixed?.find((peer) => peer.address === address)?.name ?? list.errorAt(address);
-      // A founding needs `voters` addresses, and `open()` refuses a constant list that has fewer.
-      const left = list.answer?.addresses.filter((address) => !wait.addresses.includes(address)) ?? [];
-      const isTooFew = (wait.isFounding || list.constant !== undefined) && left.length < (voters ?? 0);
       return (
         describeRefusals(wait.addresses, refusalAt) ?? {
           reason: `${goal}, but no answer comes from ${namesOf(wait.addresses, detailAt)}`,
-          step: `start a process at each of these addresses, or remove the address from peers${isTooFew ? ' and lower voters' : ''}${wait.isFounding ? '' : '. If neither helps, run `holdfast recover --peer` with the address of a process that has the data'}`,
+          step: adviceForSilence(wait, list, voters),
         }
       );
     }
@@ -48,14 +71,14 @@ export function describeWait(
       if (!wait.isFounding)
         return {
           reason: `the cluster has no leader, and needs ${wait.needed} processes that may vote to continue, but the option peers has ${wait.count}`,
-          step: 'repair the network or start more processes. If the others are dead for good, run `holdfast recover --peer` with the address of a process that has the data',
+          step: `repair the network or start more processes. If the others are dead for good, ${RECOVER}`,
         };
       return {
         reason: `a new or restored cluster needs ${voters ?? 'all listed'} processes that may vote, but the option peers has ${wait.count}`,
         step:
           voters === undefined
             ? 'check whether a process in peers has replica: true'
-            : 'start more processes, or lower voters. The option peers must give the address of each process, not that of a load balancer',
+            : 'if this lasts, start more processes, or lower voters. The option peers must give the address of each process, not that of a load balancer',
       };
     case 'lag':
       if (listLagMs === 0) {
@@ -68,6 +91,25 @@ export function describeWait(
         untilMs: wait.untilMs,
       };
   }
+}
+
+/** Returns what to do about listed addresses that do not answer. The user can edit only a constant list. */
+function adviceForSilence(
+  wait: Extract<RollCallWait, { for: 'answers' }>,
+  list: PeerList,
+  voters: number | undefined,
+): string {
+  if (list.constant === undefined) {
+    const advice = withDeadNodeAdvice(
+      'this wait ends when each of these processes has started, or the platform no longer lists it. Remove a process from the platform only if it has certainly stopped',
+    );
+    return wait.isFounding ? advice : `${advice}. If the address stays listed, ${RECOVER}`;
+  }
+  // `open()` refuses a constant list with fewer than `voters` addresses.
+  const isTooFew =
+    list.constant.filter((address) => !wait.addresses.includes(address)).length < (voters ?? 0);
+  const advice = `start a process at each of these addresses, or remove the address from peers${isTooFew ? ' and lower voters' : ''}`;
+  return wait.isFounding ? advice : `${advice}. If neither helps, ${RECOVER}`;
 }
 
 /**
