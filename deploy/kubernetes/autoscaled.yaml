@@ -1,5 +1,5 @@
 # Identical peers without volumes, which find each other by DNS. See "A Deployment with an autoscaler" in
-# docs/operations/deployment.md. The data is only in memory, and without an archive it ends when all pods end.
+# docs/operations/deployment.md. The data is only in memory, so only the archive survives the loss of all pods.
 apiVersion: v1
 kind: Service
 metadata:
@@ -91,6 +91,8 @@ spec:
       # A Service such as "holdfast-http" would otherwise set HOLDFAST_HTTP_PORT to a URL.
       enableServiceLinks: false
       automountServiceAccountToken: false
+      # Longer than the hook `preStop` and HOLDFAST_CLOSE_TIMEOUT_MS together.
+      terminationGracePeriodSeconds: 180
       securityContext:
         runAsNonRoot: true
         fsGroup: 1000
@@ -108,6 +110,9 @@ spec:
         - name: holdfast
           image: holdfast:0.1.0
           args: [serve, --json]
+          # The archive: HOLDFAST_BACKUP_TO and its credentials. The pods do not start until this Secret exists.
+          envFrom:
+            - secretRef: { name: holdfast-backup }
           env:
             - name: NAMESPACE
               valueFrom:
@@ -117,6 +122,9 @@ spec:
             # It must cover all DNS caches. CoreDNS usually keeps an answer for 30 seconds.
             - { name: HOLDFAST_LIST_LAG_MS, value: 60s }
             - { name: HOLDFAST_OPEN_TIMEOUT_MS, value: 15m }
+            # If all pods are deleted at once, the last one holds the only copy of the data, and waits for a new pod. This
+            # allows 90 seconds to schedule and start that pod, plus HOLDFAST_LIST_LAG_MS until DNS lists it.
+            - { name: HOLDFAST_CLOSE_TIMEOUT_MS, value: 150s }
             # The votes go to different zones where possible, so that they are not all on one node.
             - name: HOLDFAST_ZONE
               valueFrom:
@@ -126,10 +134,6 @@ spec:
             - { name: HOLDFAST_SECRET_FILE, value: /etc/holdfast/secret }
             - { name: HOLDFAST_RESP_PASSWORD_FILE, value: /etc/holdfast/password }
             - { name: HOLDFAST_MAX_MEMORY, value: 1gb }
-            # Enable the archive before production: see docs/operations/recovery.md. The SDK takes its credentials from
-            # the role of the service account, or from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
-            # - { name: HOLDFAST_BACKUP_TO, value: 's3://holdfast-backups/$(NAMESPACE)' }
-            # - { name: HOLDFAST_BACKUP_REGION, value: eu-west-1 }
           ports:
             - { name: redis, containerPort: 6379 }
             - { name: peers, containerPort: 7600 }

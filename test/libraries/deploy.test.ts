@@ -137,6 +137,12 @@ test('the pods of the Deployment list each other before they are ready, and may 
   expect(autoscaler.scaleTargetRef.name).toBe(metadata.name);
   expect(autoscaler.minReplicas).toBeGreaterThanOrEqual(options.voters ?? Number.NaN);
   expect(1_000 * spec.progressDeadlineSeconds).toBeGreaterThan(options.listLagMs + options.openTimeoutMs);
+  // When all pods are deleted, the last one must outlast the start of a new pod and the time until DNS lists that pod.
+  const preStopMs = 1_000 * Number(container.lifecycle.preStop.exec.command[1]);
+  expect(options.closeTimeoutMs).toBeGreaterThanOrEqual(options.listLagMs + 60_000);
+  expect(1_000 * spec.template.spec.terminationGracePeriodSeconds).toBeGreaterThan(
+    preStopMs + options.closeTimeoutMs,
+  );
   for (const probe of [container.livenessProbe, container.startupProbe ?? container.livenessProbe])
     expect(probe.httpGet.path).toBe('/healthz');
 });
