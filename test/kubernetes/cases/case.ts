@@ -1,0 +1,12 @@
+import type { Installation } from '../installation.js';
+import type { Load } from '../load.js';
+
+/**
+ * Something that happens to an installation under load. Afterwards three pods must become ready, no acknowledged write may
+ * be missing, and no container may have crashed or been killed by its kubelet.
+ */
+export interface Case {
+  /** How long writes may pause. Default: the flag `--max-pause`. */
+  readonly maxPauseSeconds?: number;
+  run(installation: Installation, load: Load): Promise<void>;
+}
