@@ -140,7 +140,8 @@ export class Dialer {
 
   /** Returns why the dialed process is refused before this side sends `auth`. */
   #receiveHello(own: Hello, claimed: Hello, label: string): HoldfastError | undefined {
-    if (claimed.name !== this.#name && this.isLearned) return new HoldfastError(REPLACED, `expected ${label}`);
+    if (claimed.name !== this.#name && this.isLearned)
+      return new HoldfastError(REPLACED, `expected ${label}`);
     if (claimed.name !== this.#name) {
       // The address of another peer leads back here. `Link` must not take that for the result of dialing its own address,
       // or a stranger who reflects connections could end the search for a copy of our directory.

@@ -190,7 +190,7 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
   /**
    * Time in milliseconds that `close` may take to pass on the vote of this peer. Then it closes anyway, and emits
    * `unsafeClose`. If `peers` has no names and there is no `dir`, the last voter waits this long for a new process to take
-   * over the data. On a loopback address, it does so only if you set this option. Default: 10,000.
+   * over the data. With `backup` or on a loopback address, it does so only if you set this option. Default: 10,000.
    */
   closeTimeoutMs?: Duration | undefined;
   /**
@@ -259,8 +259,9 @@ export interface CheckedOptions extends Omit<Values, 'name' | 'peers' | 'statefu
   readonly voters: number | undefined;
   readonly listLagMs: number;
   /**
-   * C19: whether the last discovered voter without `dir` waits for a successor in `close()`. A process that listens on a
-   * loopback address belongs to a test or a developer, and no platform replaces it. It waits only if `closeTimeoutMs` is set.
+   * C19: whether the last discovered voter without `dir` waits for a successor in `close()`. Two kinds of processes wait only
+   * if `closeTimeoutMs` is set. One on a loopback address belongs to a test or a developer, and no platform replaces it.
+   * One with an archive must finish its last upload before the platform kills it, which Docker does after 10 s.
    */
   readonly awaitsSuccessor: boolean;
   /** Whether the store has a log. */
@@ -340,7 +341,8 @@ export function checkOpenOptions(given: OpenOptions): CheckedOptions {
     listLagMs: values.listLagMs ?? 0,
     ...discovered,
     isDiscovered,
-    awaitsSuccessor: isSet(options.closeTimeoutMs) || isExposed(listen),
+    awaitsSuccessor:
+      isSet(options.closeTimeoutMs) || (isExposed(listen) && values.backup?.readOnly !== false),
     peerSource,
     listPeers: typeof values.peers === 'function' ? values.peers : undefined,
     self,

@@ -1,6 +1,8 @@
 /** What a process concludes from the connections that the others report (rules C13, C17 and C18). */
 import { describe, expect, it } from 'vitest';
-import { Mesh, readLinks } from '../../src/cluster/members/mesh.js';
+import { Mesh } from '../../src/cluster/members/mesh.js';
+import { REPORT } from '../../src/cluster/reports/report-shape.js';
+import { decodeJson } from '../../src/net/codec/json-body.js';
 
 const FIVE = { voters: [1, 2, 3, 4, 5] };
 
@@ -53,14 +55,11 @@ describe('a reported address', () => {
     expect(meshWithout([12], () => false).learnedTargets(members, 7600)).toEqual([]);
   });
 
-  it.each([
-    [null],
-    ['2'],
-    [[null]],
-    [[{ id: '2' }]],
-    [[{ id: 2, host: 7 }]],
-    [[{ id: 2, host: 'evil.test' }]],
-  ])('closes the connection if it is malformed: %j', (links) => {
-    expect(() => readLinks(links)).toThrow(expect.objectContaining({ code: 'PROTOCOL' }));
-  });
+  it.each([['2'], [[null]], [[{ id: '2' }]], [[{ id: 2, host: 7 }]], [[{ id: 2, host: 'evil.test' }]]])(
+    'closes the connection if it is malformed: %j',
+    (links) => {
+      const body = Buffer.from(JSON.stringify({ clusterId: '', reach: 0, shards: [], links }));
+      expect(() => decodeJson(body, REPORT, 'report')).toThrow(/invalid links/);
+    },
+  );
 });

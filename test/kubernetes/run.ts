@@ -42,11 +42,13 @@ async function runCase(installation: Installation, load: Load, testCase: Case): 
   });
   const { acknowledged, failures, pauseSeconds, permittedLosses } = result;
   const summary = `${acknowledged} writes acknowledged, ${failures} failed, longest pause ${pauseSeconds.toFixed(1)} s`;
-  const limit = testCase.maxPauseSeconds ?? maxPauseSeconds;
+  const isOrderly = testCase.maxPauseSeconds === undefined;
+  const limit = Math.max(testCase.maxPauseSeconds ?? 0, maxPauseSeconds);
   const problems = [
     ...result.violations.slice(0, 5),
     ...installation.nodes.takeIncidents(),
     ...(pauseSeconds > limit ? [`writes may pause for at most ${limit} s`] : []),
+    ...(isOrderly && failures > 0 ? ['no write may fail'] : []),
   ];
   if (problems.length > 0) throw new Error([summary, ...problems].join('\n      '));
   return permittedLosses === 0 ? summary : `${summary}, ${permittedLosses} lost with the killed majority`;

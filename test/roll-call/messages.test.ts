@@ -142,7 +142,13 @@ test('a peer with a name also says when the archive is read', async () => {
 test('a list without a lag is not blamed for a wait', () => {
   const list = new FixedList([], { name: 'a', address: '127.0.0.1:1' }, { now: () => 0 });
   const settings = { voters: 3, listLagMs: 0, backup: undefined };
-  const wait = describeWait({ for: 'lag', isFounding: true, untilMs: 1 }, list, settings, () => undefined);
+  const wait = describeWait(
+    { for: 'lag', isFounding: true, untilMs: 1 },
+    list,
+    settings,
+    () => undefined,
+    false,
+  );
   expect(`${wait.reason}. ${wait.step}`).not.toMatch(/listed|listLagMs/);
   expect(wait.untilMs).toBe(1);
 });

@@ -204,7 +204,8 @@ function lossWithoutMajority(
   hasVote: boolean,
 ): string | undefined {
   if (hasVote) return 'no majority of the voters is connected';
-  return deps.isDiscovered && ready ? LAST_COPY : undefined;
+  const reason = `${LAST_COPY}: no majority of the voters is connected`;
+  return deps.isDiscovered && ready ? reason : undefined;
 }
 
 /**

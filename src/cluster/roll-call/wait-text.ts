@@ -14,16 +14,18 @@ type Settings = Pick<WorkerSetup['settings'], 'voters' | 'listLagMs' | 'backup'>
 
 /**
  * Returns the reason and the next step. `refusalAt` returns why the process at an address and this one refuse each other,
- * if they do.
+ * if they do. `mayBeLate` is true until a working list must have caught up with the start of this process.
  */
 export function describeWait(
   wait: RollCallWait,
   list: PeerList,
   settings: Settings,
   refusalAt: (address: string) => string | undefined,
+  mayBeLate: boolean,
 ): ListWait {
   const description = describe(wait, list, settings, refusalAt);
-  if (!isNormalAtFirstStart(wait, list) || settings.listLagMs === 0) return description;
+  const isNormal = isNormalAtFirstStart(wait, list) && (mayBeLate || wait.for === 'lag');
+  if (!isNormal || settings.listLagMs === 0) return description;
   // The last process appears in the list within `listLagMs`, and rule L2 then waits for the same time again.
   const seconds = Math.ceil((2 * settings.listLagMs) / 1_000);
   const normal = `this is normal at the first start of a cluster, which takes up to ${seconds} s (twice listLagMs) once all processes run`;

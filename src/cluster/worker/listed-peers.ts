@@ -265,7 +265,13 @@ export class ListedPeers {
     if (wait !== undefined)
       return wait.isFounding && this.list.fixed
         ? undefined
-        : describeWait(wait, this.list, settings, (address) => this.#refusalAt(address));
+        : describeWait(
+            wait,
+            this.list,
+            settings,
+            (address) => this.#refusalAt(address),
+            untilMs !== undefined,
+          );
     return founding.hasRecord && this.awaitsOwnAddress ? this.#unlistedWait(untilMs) : undefined;
   }
 

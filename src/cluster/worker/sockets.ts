@@ -133,12 +133,13 @@ export class Sockets implements Network {
     this.#setup = setup;
     const sharesCluster = (id: MemberId) => membership.sharesCluster(id);
     this.mesh = new Mesh({ self: self.id, connected: this.connected, sharesCluster });
-    const isSpread = setup.settings.copies !== undefined;
+    const { copies, isDiscovered, dir, backup } = setup.settings;
+    const isSpread = copies !== undefined;
     this.service = new (isSpread ? SpreadMemberService : MemberService)({
       shardCount: setup.settings.shards,
       network: this,
       mesh: this.mesh,
-      needsSuccessor: setup.settings.isDiscovered && setup.settings.dir === undefined,
+      needsSuccessor: isDiscovered && dir === undefined && backup?.readOnly !== false,
       leader: () => this.#leader(),
       change: (request) => owner.change(request),
       recover: (request) => owner.recover(request),
@@ -499,8 +500,9 @@ export class Sockets implements Network {
     this.#owner.down(peer);
     this.#membership.down(id);
     this.#roster.announce();
-    // C17: until the others know that this connection is gone, they may take a stop for safe that is not.
-    if (peer.role !== 'replica') this.#reports.send();
+    // C17: until the others know that this connection is gone, they may take a stop for safe that is not. Other changes
+    // wait for the next regular report, or scaling down by 50 spares would make each process send 50 reports to all others.
+    if (this.known.members?.some((member) => member.id === id)) this.#reports.send();
   }
 
   /** Replies to the command-line tool. */

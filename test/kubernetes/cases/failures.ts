@@ -8,7 +8,7 @@ import type { Case } from './case.js';
 import { watchForNewPods } from './maintenance.js';
 
 const DEAD_NODE_ADVICE = /make sure that this machine is off, then run `kubectl delete node/;
-/** Longer than `listLagMs`, after which a pod could take its wait for DNS for finished. */
+/** Longer than `listLagMs`, so that a pod that wrongly turns ready after that time is caught. */
 const STALE_DNS_MS = 100_000;
 
 export const oneDeadNode: Case = {

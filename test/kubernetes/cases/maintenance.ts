@@ -73,7 +73,7 @@ export const sharedNode: Case = {
 
 /** Deletes all pods at once, which bypasses the disruption budget. Writes may pause, but none may be lost. */
 export const deleteAll: Case = {
-  maxPauseSeconds: 120,
+  maxPauseSeconds: 60,
   async run(installation) {
     installation.nodes.startDelayMs = IMAGE_PULL_MS;
     await installation.kubectl(`delete pod -l app=${installation.app.name}`);
