@@ -1,6 +1,6 @@
 /** Messages must make sense to an operator who only has `kubectl`. `npm run test:kubernetes` also follows their advice. */
 import { type OpenOptions, open, type Store } from 'holdfast';
-import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { freeAddress, TestCluster } from '../support/cluster.js';
 
 vi.setConfig({ testTimeout: 60_000 });
@@ -8,8 +8,8 @@ const SOON = { timeout: 30_000 };
 const DEAD_NODE = 'make sure that this machine is off, then run `kubectl delete node NAME`';
 const NORMAL = 'This is normal at the first start of a cluster, which takes up to 120 s';
 
-beforeEach(() => void vi.stubEnv('KUBERNETES_SERVICE_HOST', '10.96.0.1'));
-afterEach(() => void vi.unstubAllEnvs());
+beforeAll(() => void vi.stubEnv('KUBERNETES_SERVICE_HOST', '10.96.0.1'));
+afterAll(() => void vi.unstubAllEnvs());
 
 /** Resolves to the first reason for which `open()` waits, and that contains `part`. */
 function reasonOfWaiting(options: OpenOptions, part: string): Promise<unknown> {
@@ -57,24 +57,10 @@ describe.concurrent('while open() waits', () => {
   });
 });
 
-test('a dead node is named in the status and in failed calls, but only on Kubernetes', async () => {
-  await using cluster = await TestCluster.open({
-    durable: true,
-    timeoutMs: 2_000,
-    closeTimeoutMs: 100,
-    on: { unsafeClose() {} },
-  });
-  const store = cluster.store('a');
-  await cluster.stop('c');
-  await expect.poll(async () => (await problemsOf(store)).MemberDown, SOON).toContain(DEAD_NODE);
-  await cluster.stop('b');
-  await expect.poll(async () => (await problemsOf(store)).NoQuorum, SOON).toContain(DEAD_NODE);
-  await expect(store.set('k', 'v')).rejects.toThrow(DEAD_NODE);
-  vi.stubEnv('KUBERNETES_SERVICE_HOST', '');
-  expect(JSON.stringify(await problemsOf(store))).not.toContain('kubectl');
-});
-
-test('most votes in one zone cause a warning, which affects neither readiness nor safeToStop()', async () => {
+test.concurrent('most votes in one zone cause a warning, which affects neither readiness nor safeToStop()', async ({
+  expect,
+  onTestFinished,
+}) => {
   const listed = [await freeAddress(), await freeAddress(), await freeAddress(), await freeAddress()];
   const started: string[] = [];
   const start = async (zone: string): Promise<Store> => {
@@ -100,4 +86,22 @@ test('most votes in one zone cause a warning, which affects neither readiness no
 
   await start('node-3');
   await expect.poll(() => problemsOf(store), SOON).toEqual({});
+});
+
+// This test runs last and alone, because it changes the environment.
+test('a dead node is named in the status and in failed calls, but only on Kubernetes', async () => {
+  await using cluster = await TestCluster.open({
+    durable: true,
+    timeoutMs: 500,
+    closeTimeoutMs: 100,
+    on: { unsafeClose() {} },
+  });
+  const store = cluster.store('a');
+  await cluster.stop('c');
+  await expect.poll(async () => (await problemsOf(store)).MemberDown, SOON).toContain(DEAD_NODE);
+  await cluster.stop('b');
+  await expect.poll(async () => (await problemsOf(store)).NoQuorum, SOON).toContain(DEAD_NODE);
+  await expect(store.set('k', 'v')).rejects.toThrow(DEAD_NODE);
+  vi.stubEnv('KUBERNETES_SERVICE_HOST', '');
+  expect(JSON.stringify(await problemsOf(store))).not.toContain('kubectl');
 });

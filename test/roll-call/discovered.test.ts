@@ -142,15 +142,26 @@ describe('the last voter without a directory', () => {
     await store.close();
     expect(waiting).toHaveBeenCalledTimes(waits);
     expect(warnings).toEqual([
-      expect.stringMatching(/closes with the last known copy.*data is lost.*set backup/),
+      expect.stringMatching(/closes with the last known copy.*it is lost.*set backup/),
     ]);
   });
 
-  test('does not warn if the archive has the data', async () => {
+  test('neither waits nor warns if the archive has the data', async () => {
     using archive = temporaryDirectory();
-    const options = { backup: { to: archive.path }, on: { emptyArchive() {} } };
-    await (await new Platform({ voters: 1 }).start(options)).close();
-    expect(warnings).toEqual([]);
+    const address = await freeAddress();
+    // Only a process that listens beyond loopback would wait by default.
+    const exposed = {
+      listen: address.replace('127.0.0.1', '0.0.0.0'),
+      peers: () => [address],
+      secret: 'test',
+    };
+    const options = { ...exposed, backup: { to: archive.path }, on: { emptyArchive() {} } };
+    const store = await new Platform({ voters: 1 }).start(options);
+    const waiting = vi.fn();
+    store.on('waiting', waiting);
+    expect(await store.safeToStop()).toBe(true);
+    await store.close();
+    expect([waiting.mock.calls, warnings]).toEqual([[], []]);
   });
 });
 
