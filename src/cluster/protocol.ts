@@ -85,7 +85,7 @@ export interface WorkerCalls {
   /** C12: waits until the cluster can do without this process. Returns why it exits although the cluster needs it. */
   leave(isShared: boolean, timeoutMs: number): Promise<string | undefined>;
   /** B8: makes the last uploads of a process that closes. Returns the reason if some are missing. */
-  flush(timeoutMs: number): Promise<string | undefined>;
+  flush(timeoutMs: number, isLastCopy: boolean): Promise<string | undefined>;
   /** Another thread has failed, so the store is faulted. */
   fault(failure: Failure): void;
   /** Ends the worker, which first sends the notice `stopped`. */

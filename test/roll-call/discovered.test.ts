@@ -159,9 +159,13 @@ describe('the last voter without a directory', () => {
     const store = await new Platform({ voters: 1 }).start(options);
     const waiting = vi.fn();
     store.on('waiting', waiting);
-    expect(await store.safeToStop()).toBe(true);
+    await store.set('k', 'kept');
+    // A kill would skip the last upload.
+    expect(await store.safeToStop()).toBe(false);
     await store.close();
     expect([waiting.mock.calls, warnings]).toEqual([[], []]);
+    await using restored = await open({ backup: options.backup });
+    expect(await restored.get('k')).toBe('kept');
   });
 });
 

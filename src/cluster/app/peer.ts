@@ -251,9 +251,11 @@ export class Peer {
     const beganAtMs = native.boottimeMs();
     const unsafe = this.hasLock ? await this.#leave() : notTakenOver;
     // With an archive, the last process does not have the last copy. If its final upload fails, that is reported below.
-    const isArchived = unsafe?.startsWith(LAST_COPY) && this.#options.backup?.readOnly === false;
+    const isLastCopy = unsafe?.startsWith(LAST_COPY) === true;
+    const isArchived = isLastCopy && this.#options.backup?.readOnly === false;
     if (unsafe !== undefined && !isArchived) this.#deps.onUnsafeClose(unsafe);
-    const notUploaded = await this.#flush(this.#options.closeTimeoutMs - (native.boottimeMs() - beganAtMs));
+    const leftMs = this.#options.closeTimeoutMs - (native.boottimeMs() - beganAtMs);
+    const notUploaded = await this.#flush(leftMs, isLastCopy);
     if (notUploaded !== undefined) this.#deps.onNotUploaded(notUploaded);
     this.#hasEnded = true;
     this.#refuse(error);
@@ -395,10 +397,10 @@ export class Peer {
   }
 
   /** B8: returns why the archive lacks the last writes, or undefined. A slow departure still leaves it some time. */
-  async #flush(leftMs: number): Promise<string | undefined> {
+  async #flush(leftMs: number, isLastCopy: boolean): Promise<string | undefined> {
     const { backup, closeTimeoutMs } = this.#options;
     if (backup === undefined || this.#cluster === undefined) return undefined;
     const timeoutMs = Math.round(Math.max(leftMs, Math.min(closeTimeoutMs, limits.closeDrainMs)));
-    return unlessHung(this.worker.call('flush', timeoutMs), timeoutMs);
+    return unlessHung(this.worker.call('flush', timeoutMs, isLastCopy), timeoutMs);
   }
 }

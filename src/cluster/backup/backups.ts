@@ -205,8 +205,11 @@ export class Backups {
     this.#tick();
   }
 
-  /** B8: uploads what no other process would. Resolves to the reason if that is not done after `timeoutMs`. */
-  async flush(timeoutMs: Milliseconds): Promise<string | undefined> {
+  /**
+   * B8: uploads what no other process would. Resolves to the reason if that is not done after `timeoutMs`.
+   * With `isLastCopy`, an archive that the cluster does not own is such a reason too, because the data is then lost (rule C19).
+   */
+  async flush(timeoutMs: Milliseconds, isLastCopy = false): Promise<string | undefined> {
     const deadlineMs = this.#deps.clock.now() + timeoutMs;
     const peers = this.#peers;
     if (this.#ownership === undefined) return undefined;
@@ -218,6 +221,8 @@ export class Backups {
     }
     this.#closing = 'uploaded';
     this.#tick();
+    const { target, problem } = this.#ownership;
+    if (isLastCopy && target === undefined && problem !== undefined) return problem.message;
     // A successor starts as soon as it reads the last status, so that must not come before the last upload of another peer.
     const isAnyUploading = () => peers.isAnyAt('begun', 'uploading');
     await this.#until(deadlineMs, () => !peers.areAllClosing || !isAnyUploading());

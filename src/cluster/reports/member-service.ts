@@ -40,7 +40,7 @@ export interface MemberServiceDeps {
   readonly shardCount: number;
   readonly network: Pick<Network, 'send' | 'members' | 'connected'>;
   readonly mesh: Pick<Mesh, 'splitAmong'>;
-  /** Whether the peers are discovered and have neither `dir` nor an archive, so that the last one must hand its data to a successor (rule C19). */
+  /** Whether the peers are discovered and have no `dir`, so that the last one must hand its data to a successor (rule C19). */
   readonly needsSuccessor: boolean;
   /** Returns the leader of shard 0. `'self'` is this process, 0 is none. */
   readonly leader: () => MemberId | 'self';

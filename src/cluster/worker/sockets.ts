@@ -133,13 +133,13 @@ export class Sockets implements Network {
     this.#setup = setup;
     const sharesCluster = (id: MemberId) => membership.sharesCluster(id);
     this.mesh = new Mesh({ self: self.id, connected: this.connected, sharesCluster });
-    const { copies, isDiscovered, dir, backup } = setup.settings;
+    const { copies, isDiscovered, dir } = setup.settings;
     const isSpread = copies !== undefined;
     this.service = new (isSpread ? SpreadMemberService : MemberService)({
       shardCount: setup.settings.shards,
       network: this,
       mesh: this.mesh,
-      needsSuccessor: isDiscovered && dir === undefined && backup?.readOnly !== false,
+      needsSuccessor: isDiscovered && dir === undefined,
       leader: () => this.#leader(),
       change: (request) => owner.change(request),
       recover: (request) => owner.recover(request),

@@ -145,7 +145,7 @@ const calls: WorkerCalls = {
     return drained.promise;
   },
   leave: leaveCluster,
-  flush: (timeoutMs) => worker.backups.flush(timeoutMs),
+  flush: (timeoutMs, isLastCopy) => worker.backups.flush(timeoutMs, isLastCopy),
   fault: (failure) => worker.fault(failure),
   stop: () => void stop(),
 };
