@@ -1,4 +1,5 @@
 /** Identical processes that a function lists: founding, deployments, and two clusters that meet (rules C8, C13, C16, C19 and L7). */
+import { cpSync, mkdirSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { type OpenOptions, open, type Store } from 'holdfast';
 import { afterEach, describe, expect, test, vi } from 'vitest';
@@ -166,6 +167,23 @@ describe('the last voter without a directory', () => {
     expect([waiting.mock.calls, warnings]).toEqual([[], []]);
     await using restored = await open({ backup: options.backup });
     expect(await restored.get('k')).toBe('kept');
+  });
+
+  test('warns if another cluster has taken its archive', async () => {
+    using parent = temporaryDirectory();
+    const [own, other] = [join(parent.path, 'own'), join(parent.path, 'other')];
+    for (const path of [own, other]) mkdirSync(path);
+    const on = { emptyArchive() {}, backupFailed() {} };
+    await (await open({ backup: { to: other }, on })).close();
+    const store = await new Platform({ voters: 1 }).start({ backup: { to: own, intervalMs: 100 }, on });
+    await store.set('k', 'archived');
+    renameSync(own, `${own}-moved`);
+    // An upload may have created the folder again.
+    cpSync(other, own, { recursive: true });
+    await expect.poll(async () => (await store.status()).backup?.error?.code, SOON).toBe('ARCHIVE');
+    await store.set('k', 'only in memory');
+    await store.close();
+    expect(warnings).toEqual([expect.stringContaining('archive')]);
   });
 });
 
