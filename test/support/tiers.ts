@@ -27,13 +27,13 @@ export const IS_RECORDING = process.env.HOLDFAST_WRITE_DURATIONS === '1';
 /**
  * The limits for the sum of a tier's durations, in seconds. On two cores, three files run at a time, so a tier takes a
  * little more than a third of its sum. In a fresh clone, `npm test` should finish in 5 minutes, of which installing and
- * building take 3. `.ci/run` should finish in 25 minutes, which would leave 3,300 seconds for the slow tier. The slow tier
- * is not there yet, so its limit is its current sum. Lower the limit whenever the tier shrinks, and never raise it.
+ * building take 4. `.ci/run` aims at 25 minutes, but the slow tier alone takes 35 on two cores of 2 GHz, so its limit is just
+ * its current sum. Lower the limit whenever the tier shrinks, and never raise it.
  */
-export const TIER_SECONDS_MAX = { fast: 220, slow: 6_700 } as const;
+export const TIER_SECONDS_MAX = { fast: 220, slow: 6_300 } as const;
 
 /** Keeps a single file from using up a tier's budget, or from running on while the other workers are idle. */
-export const FILE_SECONDS_MAX = 360;
+export const FILE_SECONDS_MAX = 180;
 
 /** A file that takes longer than this is in the slow tier. */
 const FAST_FILE_SECONDS_MAX = 2;
