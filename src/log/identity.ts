@@ -56,8 +56,8 @@ export interface FoundingRecord {
    */
   readonly hashSecret: string;
   /**
-   * Random, and added when a second process first joins. Copies of a single store have the same cluster id, but each has its
-   * own history. This id keeps the processes that have joined one copy away from the others (rule I6).
+   * The random run id of the process that first admitted a second one. Copies of a single store have the same cluster id, but
+   * each has its own history. This id keeps the processes that have joined one copy away from the others (rule I6).
    */
   readonly historyId?: string;
   /** The first members. Later ones are in the logs (rule C1). */

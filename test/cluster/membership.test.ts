@@ -223,6 +223,18 @@ describe('of two processes with copies of one directory (I6)', () => {
     expect(recovered.failures).toEqual([]);
   });
 
+  it('a hello from before the history id is accepted only from the run that has chosen the id', () => {
+    const { historyId: _, ...single } = { ...founding, members: MEMBERS.slice(0, 1) };
+    const [a, b] = [original(true, single), peer('b', hex('2'))];
+    const early = hello(a);
+    b.membership.up(early);
+    a.membership.up(hello(b));
+    for (const [, record] of a.sent) b.membership.received(memberIdOf(hex('1')), record);
+    expect(b.membership.join()).toBeDefined();
+    expect(b.membership.checkPeer(early)).toBeUndefined();
+    expect(b.membership.checkPeer(copy(0, true, single))?.message).toContain('has other data');
+  });
+
   it('a third process refuses the second one, and one with another name (TR18)', () => {
     const b = peer('b', hex('2'), { founding });
     expect(b.membership.checkPeer({ ...copy(0, true), name: 'd' })?.message).toContain('is a copy');

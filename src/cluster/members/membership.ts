@@ -26,7 +26,6 @@ import {
   prevails,
 } from './cloned-directory.js';
 import { filledUp } from './diversity.js';
-import { newId } from './founding.js';
 import type { Relation } from './own-cluster.js';
 import { hasListed, leftBehindError, memberDigest, reasonToYield } from './rival-clusters.js';
 
@@ -312,12 +311,15 @@ export class Membership {
   }
 
   /**
-   * I6: whether a process has our cluster id, but goes back to another copy of the first directory. Our own standby
-   * may have read the record before the history id was added, and is about to learn it from us.
+   * I6: whether a process has our cluster id, but goes back to another copy of the first directory.
+   *
+   * Two processes of our own history can still omit the history id. The run that chose it may have sent a hello just before,
+   * which arrives after the record on another connection; the history id is its run id. And our own standby may have read
+   * the record before the id was added, and is about to learn it from us.
    */
-  #hasOtherHistory({ clusterId, historyId, waiting }: Hello): boolean {
+  #hasOtherHistory({ clusterId, historyId, runId, waiting }: Hello): boolean {
     const own = this.#founding?.historyId;
-    if (own === undefined || clusterId !== this.clusterId || historyId === own) return false;
+    if (own === undefined || clusterId !== this.clusterId || (historyId ?? runId) === own) return false;
     return historyId !== undefined || waiting?.holder !== memberIdOf(this.#deps.incarnation);
   }
 
@@ -455,9 +457,9 @@ export class Membership {
   /** I6: returns the record for another process. Undefined if its history id cannot be stored; the next call tries again. */
   #withHistoryId(): FoundingRecord | undefined {
     if (this.#founding === undefined || this.#founding.historyId !== undefined) return this.#founding;
-    // Only the process with the lock can store the id. If a standby drew another one, the two would refuse each other.
+    // Only the process with the lock can store the id. If a standby chose another one, the two would refuse each other.
     if (this.#deps.holder?.() !== undefined) return undefined;
-    const founding = { ...this.#founding, historyId: newId() };
+    const founding = { ...this.#founding, historyId: this.#deps.runId };
     try {
       this.#deps.update(founding);
     } catch (error) {
@@ -540,7 +542,7 @@ export class Membership {
       members,
       Math.min(...[this.#deps, ...hellos].map(({ versions }) => versions.newest)),
     );
-    this.#setFounding(founders.length > 1 ? { ...founding, historyId: newId() } : founding);
+    this.#setFounding(founders.length > 1 ? { ...founding, historyId: this.#deps.runId } : founding);
   }
 
   /**
