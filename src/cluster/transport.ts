@@ -69,7 +69,7 @@ export interface ConnectedPeer {
   readonly waiting?: Hello['waiting'];
   /** The processes of its directory, as it has reported them. Missing unless it has the lock, and others wait. */
   readonly processes?: PeerStatus['processes'];
-  /** Whether it has reported that it has the data, and any vote that is due to it. */
+  /** Whether it has reported that it is ready in the sense of rule C13. */
   readonly hasJoined?: boolean | undefined;
   /** Whether it has reported that it is closing, or handing its directory over. */
   readonly isClosing?: boolean | undefined;

@@ -3,10 +3,12 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { open, type StoreStatus } from 'holdfast';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { freeAddress, TestCluster, temporaryDirectory } from '../support/cluster.js';
+import { freeAddress, freePeers, TestCluster, temporaryDirectory } from '../support/cluster.js';
 import { PeerProcess } from '../support/processes.js';
+import { TcpProxy } from '../support/tcp-proxy.js';
 
 vi.setConfig({ testTimeout: 60_000 });
+const SOON = { timeout: 30_000 };
 
 async function startProcess(temporary: string, options: object): Promise<PeerProcess> {
   const peer = new PeerProcess(temporary);
@@ -55,6 +57,32 @@ test('a worker is not ready before the process with the lock of its directory ha
   list.push(listen);
   await worker;
   await (await joining).close();
+});
+
+test('a worker is not ready while the process with the lock is cut off from another voter', async () => {
+  using parent = temporaryDirectory();
+  const { a = '', b = '', c = '' } = await freePeers(['a', 'b', 'c']);
+  const [toA, toB] = await Promise.all([TcpProxy.open(a), TcpProxy.open(b)]);
+  onTestFinished(() => Promise.all([toA.close(), toB.close()]).then(() => {}));
+  const peers = { a: toA.address, b: toB.address, c };
+  const options = (name: string, listen: string) => ({ name, peers, listen, dir: join(parent.path, name) });
+  const starting = [open(options('a', a)), open(options('b', b)), open(options('c', c))] as const;
+  await using _ = await starting[1];
+  await using witness = await starting[2];
+  const isUp = async () => (await witness.members.list())[0]?.up;
+  await (await starting[0]).close();
+  await expect.poll(isUp, SOON).toBe(false);
+
+  toA.block('"name":"b"');
+  toB.block('"name":"a"');
+  const holder = open(options('a', a));
+  await expect.poll(isUp, SOON).toBe(true);
+  const worker = startProcess(parent.path, options('a', a));
+  await expect.poll(async () => (await witness.status()).peers[0]?.processes?.length, SOON).toBe(2);
+  expect(await Promise.race([holder, worker, sleep(2_000, 'waiting')])).toBe('waiting');
+  for (const proxy of [toA, toB]) proxy.unblock();
+  await (await worker).kill();
+  await (await holder).close();
 });
 
 test('a process whose list has shrunk to itself does not overrule the other two', async () => {

@@ -22,8 +22,18 @@ export async function freePeers(names: readonly string[]): Promise<Record<string
 /** Creates a directory for a test. `using` removes it at the end of the block. */
 export function temporaryDirectory(): { path: string; remove(): void } & Disposable {
   const path = mkdtempSync(join(tmpdir(), 'holdfast-test-'));
-  const remove = () => rmSync(path, { recursive: true, force: true });
+  const remove = () => removeTree(path);
   return { path, remove, [Symbol.dispose]: remove };
+}
+
+/** Child processes are killed in `onTestFinished`, which runs after `using`. Until then they can still create files. */
+function removeTree(path: string, attempts = 10): void {
+  try {
+    rmSync(path, { recursive: true, force: true });
+  } catch (error) {
+    if (attempts === 1 || (error as NodeJS.ErrnoException).code !== 'ENOTEMPTY') throw error;
+    removeTree(path, attempts - 1);
+  }
 }
 
 /** How a {@link TestCluster} is opened. */

@@ -118,7 +118,9 @@ export class Reports {
       backup: owner.backups().report,
       listedEmpty: this.#listedEmpty(),
       givenUp: statuses[0]?.givenUp,
-      hasJoined: statuses.length > 0 && statuses.every(({ standing }) => standing !== 'joining'),
+      hasJoined:
+        statuses.length > 0 &&
+        statuses.every((shard) => shard.standing !== 'joining' && !this.deps.mesh.blocksNextStop(shard)),
     };
     const state = JSON.stringify(own);
     if (shards.length === 0 && state === this.#sentState) return;

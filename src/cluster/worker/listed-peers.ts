@@ -118,16 +118,16 @@ export class ListedPeers {
   }
 
   /**
-   * I9: whether the process with the lock of our directory may be about to get a vote. A platform takes any worker that is
-   * ready for the whole pod, and would stop the next voter.
+   * C13, I9: whether the process with the lock of our directory is not ready yet, for example because it is about to get a vote.
+   * A platform takes any worker that is ready for the whole pod, and would stop the next voter.
    */
   get awaitsHolder(): boolean {
     const { holder } = this.#deps;
     if (holder === undefined) return false;
     const connected = this.#connectedHolder;
-    if (holder.members.some(({ id }) => id === (connected ?? holder).id)) return false;
+    if (connected !== undefined) return !connected.hasJoined;
     // We can catch up with the other members before the holder has accepted our connection.
-    return !connected?.hasJoined;
+    return !holder.members.some(({ id }) => id === holder.id);
   }
 
   /** The holder is found by its name, because it gets a new id if it repairs itself (rule C10). */
