@@ -44,10 +44,12 @@ async function runCase(installation: Installation, load: Load, testCase: Case): 
   const summary = `${acknowledged} writes acknowledged, ${failures} failed, longest pause ${pauseSeconds.toFixed(1)} s`;
   const isOrderly = testCase.maxPauseSeconds === undefined;
   const limit = Math.max(testCase.maxPauseSeconds ?? 0, maxPauseSeconds);
+  const failedHooks = installation.nodes.takeFailedHooks();
   const problems = [
     ...result.violations.slice(0, 5),
     ...installation.nodes.takeIncidents(),
     ...(pauseSeconds > limit ? [`writes may pause for at most ${limit} s`] : []),
+    ...(isOrderly ? failedHooks : []),
     ...(isOrderly && failures > 0 ? ['no write may fail'] : []),
   ];
   if (problems.length > 0) throw new Error([summary, ...problems].join('\n      '));

@@ -6,7 +6,7 @@ import type { Load } from '../load.js';
  * be missing, and no container may have crashed or been killed by its kubelet.
  */
 export interface Case {
-  /** How long writes may pause. Default: the flag `--max-pause`. */
+  /** How long writes may pause. Without it, the flag `--max-pause` applies, and no write and no `preStop` hook may fail. */
   readonly maxPauseSeconds?: number;
   run(installation: Installation, load: Load): Promise<void>;
 }

@@ -21,6 +21,7 @@ export class NodePool {
   /** By the UID of the pod. */
   readonly #workers = new Map<string, PodWorker>();
   readonly #incidents: string[] = [];
+  readonly #failedHooks: string[] = [];
   #added = 0;
 
   constructor(namespace: string, nameServer: string) {
@@ -49,6 +50,11 @@ export class NodePool {
   /** Returns what has gone wrong with containers since the last call. */
   takeIncidents(): string[] {
     return this.#incidents.splice(0);
+  }
+
+  /** Returns the `preStop` hooks that have failed since the last call. */
+  takeFailedHooks(): string[] {
+    return this.#failedHooks.splice(0);
   }
 
   /** Registers new nodes until `count` are running. */
@@ -95,6 +101,7 @@ export class NodePool {
       nameServer: this.#nameServer,
       startDelayMs: this.startDelayMs,
       onIncident: (message) => this.#incidents.push(message),
+      onFailedHook: (message) => this.#failedHooks.push(message),
     });
     this.#workers.set(pod.metadata.uid, worker);
     return worker;

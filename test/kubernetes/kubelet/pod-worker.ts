@@ -19,6 +19,8 @@ export interface PodSetup {
   readonly startDelayMs: number;
   /** Reports a crash, a failed liveness probe or an exceeded grace period. Each fails the test, so no container is restarted. */
   readonly onIncident: (message: string) => void;
+  /** Reports a `preStop` hook that has exited with an error. A kubelet stops the container all the same. */
+  readonly onFailedHook: (message: string) => void;
 }
 
 export class PodWorker {
@@ -111,6 +113,8 @@ export class PodWorker {
       this.#note('running preStop');
       const { exitCode, stderr } = await this.exec(hook);
       this.#note(`preStop has exited with ${exitCode} ${stderr}`);
+      if (exitCode !== 0 && !this.#isPoweredOff)
+        this.#setup.onFailedHook(`the preStop hook of ${this.pod.metadata.name} has failed: ${stderr}`);
     }
     this.#note('SIGTERM');
     signalContainer(container, 'SIGTERM');
