@@ -259,6 +259,11 @@ export interface CheckedOptions extends Omit<Values, 'name' | 'peers' | 'statefu
   readonly voters: number | undefined;
   readonly listLagMs: number;
   /**
+   * C19: whether the last voter without `dir` reports in `close()` that its data is lost. Named peers on loopback addresses do
+   * not, because tests stop such clusters all the time.
+   */
+  readonly guardsLastCopy: boolean;
+  /**
    * C19: whether the last discovered voter without `dir` waits for a successor in `close()`. Two kinds of processes wait only
    * if `closeTimeoutMs` is set. One on a loopback address belongs to a test or a developer, and no platform replaces it.
    * One with an archive must finish its last upload before the platform kills it, which Docker does after 10 s.
@@ -341,8 +346,10 @@ export function checkOpenOptions(given: OpenOptions): CheckedOptions {
     listLagMs: values.listLagMs ?? 0,
     ...discovered,
     isDiscovered,
+    guardsLastCopy: isDiscovered || (peers.length > 1 && isExposed(listen)),
     awaitsSuccessor:
-      isSet(options.closeTimeoutMs) || (isExposed(listen) && values.backup?.readOnly !== false),
+      isDiscovered &&
+      (isSet(options.closeTimeoutMs) || (isExposed(listen) && values.backup?.readOnly !== false)),
     peerSource,
     listPeers: typeof values.peers === 'function' ? values.peers : undefined,
     self,

@@ -1,9 +1,9 @@
 /** Identical processes that a function lists: founding, deployments, and two clusters that meet (rules C8, C13, C16, C19 and L7). */
-import { cpSync, mkdirSync, renameSync } from 'node:fs';
+import { mkdirSync, renameSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { type OpenOptions, open, type Store } from 'holdfast';
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import { freeAddress, temporaryDirectory } from '../support/cluster.js';
+import { freeAddress, freePeers, temporaryDirectory } from '../support/cluster.js';
 import { variants } from '../support/effort.js';
 
 vi.setConfig({ testTimeout: 90_000 });
@@ -104,9 +104,13 @@ test('open() waits until the list has the process, also after listLagMs', async 
   const waiting = ({ reason }: { reason: string }) => {
     if (reason.includes('should have caught up')) overdue.abort(new Error(reason));
   };
-  await expect(platform.start({ signal: overdue.signal, on: { waiting } }, false)).rejects.toThrow(
-    /peers does not list it, so it cannot get a vote.*replica: true/,
-  );
+  await Promise.all([
+    expect(platform.start({ signal: overdue.signal, on: { waiting } }, false)).rejects.toThrow(
+      /peers does not list it, so it cannot get a vote.*replica: true/,
+    ),
+    // The wait does not turn into "ready" when it times out.
+    expect(platform.start({ openTimeoutMs: 500 }, false)).rejects.toThrow(/the value of openTimeoutMs/),
+  ]);
   // The founder has just started, so its address could be a leftover until it lists the late process (rule I5).
   expect(events).toEqual([]);
   platform.listed.add(listen);
@@ -171,19 +175,40 @@ describe('the last voter without a directory', () => {
 
   test('warns if another cluster has taken its archive', async () => {
     using parent = temporaryDirectory();
-    const [own, other] = [join(parent.path, 'own'), join(parent.path, 'other')];
+    const [own, other, to] = [join(parent.path, 'own'), join(parent.path, 'other'), join(parent.path, 'to')];
     for (const path of [own, other]) mkdirSync(path);
     const on = { emptyArchive() {}, backupFailed() {} };
     await (await open({ backup: { to: other }, on })).close();
-    const store = await new Platform({ voters: 1 }).start({ backup: { to: own, intervalMs: 100 }, on });
-    await store.set('k', 'archived');
-    renameSync(own, `${own}-moved`);
-    // An upload may have created the folder again.
-    cpSync(other, own, { recursive: true });
-    await expect.poll(async () => (await store.status()).backup?.error?.code, SOON).toBe('ARCHIVE');
+    symlinkSync(own, to);
+    const store = await new Platform({ voters: 1 }).start({ backup: { to, intervalMs: 100 }, on });
+    await expect.poll(async () => (await store.status()).backup?.ageMs, SOON).toBeDefined();
+    // Replacing a link is atomic, so the store never sees a missing or half-copied archive.
+    symlinkSync(other, `${to}-next`);
+    renameSync(`${to}-next`, to);
+    const isForeign = /belongs to another cluster/;
+    await expect
+      .poll(async () => (await store.status()).backup?.error?.message ?? '', SOON)
+      .toMatch(isForeign);
     await store.set('k', 'only in memory');
     await store.close();
-    expect(warnings).toEqual([expect.stringContaining('archive')]);
+    expect(warnings).toEqual([expect.stringMatching(isForeign)]);
+  });
+
+  test('warns only beyond loopback if the peers have names', async () => {
+    for (const host of ['127.0.0.1', '0.0.0.0']) {
+      const peers = await freePeers(['a', 'b']);
+      const [first, last] = await Promise.all(
+        Object.entries(peers).map(([name, address]) => {
+          const listen = address.replace('127.0.0.1', host);
+          const on = { unsafeClose: ({ message }: { message: string }) => void warnings.push(message) };
+          return open({ name, peers, listen, secret: 'the secret of two named peers', on });
+        }),
+      );
+      await first?.close();
+      expect(warnings).toEqual([]);
+      await last?.close();
+    }
+    expect(warnings).toEqual([expect.stringMatching(/^peer b closes with the last known copy.*or set dir$/)]);
   });
 });
 

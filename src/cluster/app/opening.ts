@@ -165,7 +165,7 @@ export class Opening {
   }
 
   #notJoined(): HoldfastError {
-    const text = `${this.reasonOfWaiting()} (open() has waited for ${this.#options.openTimeoutMs} ms)`;
+    const text = `${this.reasonOfWaiting()} (open() has waited for ${this.#options.openTimeoutMs} ms, the value of openTimeoutMs)`;
     if ((this.peer.reasonOfWaiting ?? this.#archiveWait) !== undefined) return new HoldfastError('IO', text);
     return new HoldfastError(this.hasLeaders ? 'TIMEOUT' : 'NO_QUORUM', text);
   }

@@ -28,6 +28,8 @@ export interface LifeCycleDeps {
   mesh(): Pick<Mesh, 'splitAmong' | 'blocksNextStop'>;
   /** Whether the peers have no names, so that any spare can take the vote of this process. Default: false. */
   readonly isDiscovered?: boolean;
+  /** C19: whether {@link leave} reports that the last voter exits without a successor. Default: false. */
+  readonly guardsLastCopy?: boolean;
   /** Default: {@link ALL_SHARDS}. */
   readonly rules?: VoteRules | undefined;
   /** Sends a request to the leader of shard 0. */
@@ -108,7 +110,7 @@ export async function leave(
   // When a voter without a directory departs, the leader also drops the voters that it cannot reach. So this process waits
   // for their connections first, and keeps half of its time for the departure.
   await othersConnected(deps, self, deadlineMs - timeoutMs / 2);
-  return (deps.isDiscovered ? passLastVoteOn : passVoteOn)(deps, self, limits, deadlineMs);
+  return (deps.guardsLastCopy ? passLastVoteOn : passVoteOn)(deps, self, limits, deadlineMs);
 }
 
 /**
@@ -195,7 +197,7 @@ async function passVoteOn(
 }
 
 /**
- * Returns what is lost with a process without a directory that reaches no majority. If the voters have died, a discovered
+ * Returns what is lost with a process without a directory that reaches no majority. If the voters have died, a
  * spare may have the last copy, with which a roll call would have continued.
  */
 function lossWithoutMajority(
@@ -205,7 +207,7 @@ function lossWithoutMajority(
 ): string | undefined {
   if (hasVote) return 'no majority of the voters is connected';
   const reason = `${LAST_COPY}: no majority of the voters is connected`;
-  return deps.isDiscovered && ready ? reason : undefined;
+  return deps.guardsLastCopy && ready ? reason : undefined;
 }
 
 /**

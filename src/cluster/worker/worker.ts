@@ -152,6 +152,7 @@ const calls: WorkerCalls = {
 const lifeCycle: LifeCycleDeps = {
   clock: processClock,
   isDiscovered: settings.isDiscovered,
+  guardsLastCopy: settings.guardsLastCopy,
   rules: layout.voteRules,
   status: async () => {
     if (postponed !== undefined) await new Promise<void>((resolve) => postponed?.push(resolve));

@@ -128,6 +128,7 @@ export class ListedProcess {
     return {
       clock: this.#process.clock,
       isDiscovered: this.#settings.isDiscovered,
+      guardsLastCopy: this.#settings.isDiscovered,
       status: async () => this.#process.worker.status(),
       peers: () => this.#peers,
       mesh: () => this.sockets.mesh,
