@@ -75,3 +75,24 @@ test.each([
   });
   expect(readFileSync(path)).toEqual(before);
 });
+
+test.each([
+  ['holdfast-clock', JSON.stringify({ ...time, groupMs: '5' }), 'invalid groupMs'],
+  ['holdfast-terms', '{}', 'wrong type'],
+  ['holdfast-members', '{"members":[null],"outgoing":[]}', 'invalid members[0]'],
+  ['holdfast-members', '{', 'it is not valid JSON'],
+])('a snapshot with a wrong JSON type in %s is refused: %s', (name, text, reason) => {
+  const store = new SnapshotStore({ clusterId: 'c', shard: 0 }, undefined, systemIo);
+  const fields = {
+    'holdfast-version': '1/1',
+    'holdfast-cluster': 'c',
+    'holdfast-shard': '0',
+    'holdfast-index': `${mark.index}`,
+    'holdfast-clock': JSON.stringify(time),
+    'holdfast-members': '{"members":[],"outgoing":[]}',
+    [name]: text,
+  };
+  expect(() => store.stateOf('the snapshot', Object.entries(fields), mark)).toThrow(
+    expect.objectContaining({ code: 'CORRUPT', message: expect.stringContaining(`${name}: ${reason}`) }),
+  );
+});

@@ -1,11 +1,14 @@
 /** The snapshots of one shard: their fields, and their files in the directory of the peer. */
 import { dirname } from 'node:path';
+import { boolean, listOf, number, objectOf, type Shape } from '../../base/json-shape.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { HoldfastError } from '../../errors.js';
 import { damaged, freeBytesOf } from '../../log/durable-file.js';
 import { SnapshotFiles } from '../../log/snapshot-files.js';
 import { retryDuringShortage } from '../../log/waiting-disk.js';
 import type { NativeSnapshot } from '../../native/addon.js';
+import { decodeJson } from '../../net/codec/json-body.js';
+import { CONFIGURATION, MARK } from '../../net/configuration-shapes.js';
 import type { Configuration } from '../../raft/configuration.js';
 import type { SnapshotMark } from '../../raft/types.js';
 import { takeSnapshot } from '../../rdb/index.js';
@@ -51,6 +54,14 @@ const FIELDS: ReadonlySet<string> = new Set([
  * The sessions are split into fields of this size. With long replies, a single string could not contain them.
  */
 const SESSIONS_FIELD_BYTES = 16 * 1024 * 1024;
+
+const GROUP_TIME = objectOf<MachineState['time']>({
+  groupMs: number,
+  wallMs: number,
+  trustedMs: number,
+  addedMs: number,
+  outagePending: boolean,
+});
 
 /** The snapshots of one shard. Without a directory, they have no files, and exist only as streams. */
 export class SnapshotStore {
@@ -207,14 +218,14 @@ export class SnapshotStore {
     }
     const version = Number.parseInt(fields.get('holdfast-version') ?? '', 10);
     if (Number.isNaN(version)) throw new HoldfastError('CORRUPT', `${source}: holdfast-version is missing`);
-    const time = JSON.parse(fields.get('holdfast-clock') ?? '{}');
-    const configuration = JSON.parse(fields.get(MEMBERS_FIELD) ?? '{}');
+    const json = <T>(name: string, shape: Shape<T>, fallback = '') =>
+      parseField(source, name, fields.get(name) ?? fallback, shape);
     const sessions = aux.filter(([name]) => name === SESSIONS).map(([, text]) => Buffer.from(text, 'base64'));
     return {
       version,
-      time,
-      terms: JSON.parse(fields.get('holdfast-terms') ?? '[]'),
-      configuration,
+      time: json('holdfast-clock', GROUP_TIME),
+      terms: json('holdfast-terms', listOf(MARK), '[]'),
+      configuration: json(MEMBERS_FIELD, CONFIGURATION),
       sessions: Buffer.concat(sessions),
       ...(fields.has(DROPPED_FIELD) && { isDropped: true }),
     };
@@ -241,6 +252,15 @@ export class SnapshotStore {
   /** Removes a draft. */
   remove(path: string): Promise<void> {
     return this.io.remove(path);
+  }
+}
+
+/** Parses the JSON in an AUX field of the snapshot `source`. Throws `CORRUPT` if it does not have this shape. */
+function parseField<T>(source: string, name: string, text: string, shape: Shape<T>): T {
+  try {
+    return decodeJson(Buffer.from(text), shape, `field ${name}`);
+  } catch (error) {
+    throw new HoldfastError('CORRUPT', `${source}: ${messageOf(error)}`);
   }
 }
 
