@@ -1,6 +1,6 @@
 /** The option `resp` of `open`: its interface, and the rules between its parts. `table.ts` has their rows. */
 import { hostname } from 'node:os';
-import { isAnyAddress, isLoopback, parseAddress } from '../net/address.js';
+import { formatAddress, isAddress, isAnyAddress, isLoopback, parseAddress } from '../net/address.js';
 import type { LinkPeer } from '../net/link.js';
 import { TlsSource } from '../net/tls-files.js';
 import type { Size } from '../option-checks.js';
@@ -75,7 +75,7 @@ export interface CheckedRespOptions<Tls = TlsSource> extends Omit<RespValues, 't
 /** How Sentinel and cluster clients find the port. */
 export interface Discovery {
   /**
-   * The announced host. For a port on all addresses, it is empty if the store has no peers. For a discovered process it then
+   * The announced host. For a port on all addresses, it is empty if the store has no peers or no valid host name. For a discovered process it then
    * remains `0.0.0.0` or `::`, which stands for the host of the address at which that process is found.
    */
   readonly host: string;
@@ -115,7 +115,9 @@ export function checkResp(resp: RespValues, given: RespOptions, store: Surroundi
 }
 
 function discoveryOf(resp: RespValues, store: Surroundings): Discovery {
-  const host = resp.announceHost ?? reachableHostOf(resp.host, store);
+  const found = resp.announceHost ?? reachableHostOf(resp.host, store);
+  // The host name of a container can consist of digits only. The other peers would refuse a report with that address.
+  const host = isAddress(formatAddress({ host: found, port: 1 })) ? found : '';
   const addresses = store.isDiscovered ? [store.listen] : store.peers.map(({ address }) => address);
   const isOneMachine = addresses.every((one) => one !== undefined && isLoopback(parseAddress(one).host));
   return {
