@@ -54,7 +54,7 @@ function run(text: string, folderName: string, peer: string): Run {
   // `optionsFromEnv` refuses the variables of a peer without the other peers.
   const ofPeer = text.includes('optionsFromEnv')
     ? {}
-    : { HOLDFAST_NAME: peer, HOLDFAST_SECRET: 'of the test' };
+    : { HOLDFAST_NAME: peer, HOLDFAST_SECRET: 'a secret of the test' };
   const child = spawn(process.execPath, ['program.mjs', peer], {
     cwd: folder,
     env: { ...process.env, ...ofPeer },

@@ -10,7 +10,7 @@ import {
   recoverOn,
   untilDone,
 } from '../engine/members.js';
-import { connectTyped, type StatusClient } from '../net/status-client.js';
+import { connectExactly, connectTyped, type StatusClient } from '../net/status-client.js';
 import type { PeerCredentials } from '../net/tls.js';
 import { memberRows } from '../status/peers.js';
 import { tooFewMembersText } from '../status/spread.js';
@@ -42,11 +42,12 @@ const PEER_IS_AWAY: ReadonlySet<unknown> = new Set(['IO', 'CLOSED', 'TIMEOUT', '
 async function connectAny(
   { peer, timeoutMs }: MembersOptions,
   credentials: PeerCredentials,
+  connect = connectTyped,
 ): Promise<StatusClient> {
   const errors: unknown[] = [];
   for (const address of peer) {
     try {
-      return await connectTyped(address, credentials, timeoutMs);
+      return await connect(address, credentials, timeoutMs);
     } catch (error) {
       errors.push(error);
     }
@@ -113,7 +114,7 @@ function membersTable(peers: readonly PeerStatus[]): string {
 /** `holdfast recover --peer`: makes a running peer the only voter of a new cluster. */
 export async function recoverPeerCommand(options: MembersOptions & RecoverOptions): Promise<void> {
   for (const address of options.peer) await requireOneProcess(address, 'recover');
-  await using client = await connectAny(options, await readCredentials(options));
+  await using client = await connectAny(options, await readCredentials(options), connectExactly);
   const { name } = (await client.status()) as StoreStatus;
   const ask = (request: MemberRequest) => complete(client, request, { ...options, timeoutMs: RECOVER_MS });
   const { stalenessMs, shards } = await recoverOn(name, ask, options);

@@ -5,7 +5,7 @@ import type { MemberReply } from '../engine/member-requests.js';
 import { untilDone } from '../engine/members.js';
 import { HoldfastError } from '../errors.js';
 import { noListenerText } from '../net/address.js';
-import { connectClient, connectTyped } from '../net/status-client.js';
+import { connectClient, connectExactly, connectTyped } from '../net/status-client.js';
 import type { PeerCredentials } from '../net/tls.js';
 import {
   type AskedPeer,
@@ -202,7 +202,7 @@ async function mayStop(
 ): Promise<MemberReply> {
   const [address = ''] = peer;
   try {
-    await using client = await connectTyped(address, credentials, timeoutMs);
+    await using client = await connectExactly(address, credentials, timeoutMs);
     const { name } = readStatus(address, await client.status());
     return await askPeer(client, { action: 'stop', name });
   } catch (error) {

@@ -5,13 +5,14 @@ import { HoldfastError } from '../errors.js';
 import { isSocketPath } from '../platform/local-sockets.js';
 import { type Address, formatAddress } from './address.js';
 import type { Connection } from './connection.js';
+import { refuseForwarding } from './forwarding.js';
 import type { Hello } from './handshake.js';
 import { hostLookup } from './host-lookup.js';
 import { PathProbe } from './path-probe.js';
 import type { PeerConnection, PeerLinkHost } from './peer-link.js';
 import { performHandshake } from './socket-handshake.js';
 import { sharedReading, withKeepAlive } from './socket-io.js';
-import { connectToPeer, lacksTls } from './tls.js';
+import { connectToPeer, fallbackAfter, type PeerCredentials } from './tls.js';
 
 /**
  * The code with which a dialer refuses a process that has taken over the address of a discovered peer. That is the normal
@@ -64,8 +65,11 @@ export class Dialer {
 
   /** Connects now, unless an attempt is in progress. */
   dial(): void {
-    if (this.address !== undefined && this.#attempt === undefined)
-      this.#connect('control', this.address, true);
+    if (this.address === undefined || this.#attempt !== undefined) return;
+    const credentials = isSocketPath(this.address.host)
+      ? { secret: this.#host.localSecret?.() }
+      : { secret: this.#host.secret, tls: this.#host.tls() };
+    this.#connect('control', this.address, credentials);
   }
 
   /** Connects after a delay, which depends on why the last connection or attempt ended. */
@@ -91,14 +95,10 @@ export class Dialer {
     attempt?.destroy();
   }
 
-  #connect(role: PeerConnection, address: Address, triesTls: boolean): void {
+  #connect(role: PeerConnection, address: Address, credentials: PeerCredentials): void {
     const { limits } = this.#host;
     // See `Link.admitLocal`.
     const path = isSocketPath(address.host) ? address.host : undefined;
-    const credentials =
-      path === undefined
-        ? { secret: this.#host.secret, tls: triesTls ? this.#host.tls() : undefined }
-        : { secret: this.#host.localSecret?.() };
     const options = { lookup: this.#lookup, onread: sharedReading(() => socket) };
     const socket: Socket = connectToPeer(path === undefined ? address : { path }, credentials, options);
     if (path === undefined) withKeepAlive(socket, limits.linkPingMs);
@@ -107,7 +107,7 @@ export class Dialer {
     const hello = this.#host.hello();
     const attempt: Connection = performHandshake(socket, {
       credentials,
-      refusesForwarding: path === undefined && this.#host.refusesForwarding,
+      checkForwarding: path === undefined && this.#host.refusesForwarding ? refuseForwarding : undefined,
       hello,
       dial: role,
       label,
@@ -118,14 +118,15 @@ export class Dialer {
       onReady: (connection, _role, other) => {
         this.#attempt = undefined;
         this.#owner.onReady(role, connection, other);
-        if (role === 'control') this.#connect('bulk', reached(), triesTls);
+        if (role === 'control') this.#connect('bulk', reached(), credentials);
       },
       onLeaving: this.#host.onLeaving,
       onFailed: (error) => {
         if (this.#attempt !== attempt) return;
         this.#attempt = undefined;
-        if (credentials.tls?.optional && lacksTls(error)) this.#connect(role, address, false);
-        else this.#owner.onFailed(error);
+        const fallback = fallbackAfter(error, credentials);
+        if (fallback === undefined) this.#owner.onFailed(error);
+        else this.#connect(role, address, fallback);
       },
     });
     this.#attempt = attempt;

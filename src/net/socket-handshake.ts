@@ -5,6 +5,7 @@ import { limits } from '../limits.js';
 import { formatEndpoint } from './address.js';
 import { type Frame, FrameKind } from './codec/frame.js';
 import { Connection } from './connection.js';
+import type { ForwardingCheck } from './forwarding.js';
 import {
   type ConnectionRole,
   encodeRefusal,
@@ -19,8 +20,8 @@ import { channelBindingOf, NO_SECRET, type PeerCredentials, usesPsk } from './tl
 export interface SocketHandshakeOptions extends Pick<HandshakeOptions, 'hello' | 'dial'> {
   /** The credentials with which the socket was opened or admitted. */
   readonly credentials: PeerCredentials;
-  /** On the dialer: refuses a process that is not at the dialed address itself (rule I10). Default: false. */
-  readonly refusesForwarding?: boolean | undefined;
+  /** On the dialer: called if the other side is not at the dialed address itself (rule I10). Default: accepts it. */
+  readonly checkForwarding?: ForwardingCheck | undefined;
   /** Describes the other side in errors until its identity is proved. */
   readonly label: string;
   /** The time for each step: the TCP connection, the whole TLS handshake, and each frame of the other side. */
@@ -126,14 +127,10 @@ function handshakeOf(socket: Socket, { credentials, hello, dial }: SocketHandsha
 
 /** Returns why the other side is refused after its hello, or undefined if the handshake continues. */
 function helloRefusal(socket: Socket, { claimed, reachedAt }: Handshake, options: SocketHandshakeOptions) {
-  // Encryption does not stop a stranger from relaying every byte to a peer, which then seems to run at his address.
+  if (claimed === undefined) return undefined;
   const dialed = formatEndpoint(socket.remoteAddress, socket.remotePort);
-  if (!options.refusesForwarding || reachedAt === dialed) return claimed && options.onHello?.(claimed);
-  return new HoldfastError(
-    'FOREIGN',
-    `${dialed} forwards connections to ${reachedAt}, but a discovered process must be at its listed address itself. ` +
-      'If your own NAT or proxy does that, give the peers names, or set insecure (--insecure) in addition to the secret',
-  );
+  const route = { dialed, reachedAt, announced: claimed.address };
+  return (reachedAt === dialed ? undefined : options.checkForwarding?.(route)) ?? options.onHello?.(claimed);
 }
 
 /**

@@ -9,10 +9,11 @@ import { formatAddress, parseAddress } from './address.js';
 import { type Frame, FrameKind } from './codec/frame.js';
 import { decodeJson, encodeJson } from './codec/json-body.js';
 import type { Connection } from './connection.js';
+import { refuseOtherThan } from './forwarding.js';
 import { clientHello, type Hello } from './handshake.js';
 import { performHandshake, type SocketHandshakeOptions, withPortHint } from './socket-handshake.js';
 import type { StatusReply } from './status-server.js';
-import { connectToPeer, type PeerCredentials } from './tls.js';
+import { connectToPeer, fallbackAfter, type PeerCredentials } from './tls.js';
 
 /** The caller of {@link StatusClient.status} checks `value`, because its type depends on the request. */
 const REPLY: Shape<StatusReply> = either(
@@ -20,7 +21,7 @@ const REPLY: Shape<StatusReply> = either(
   objectOf<Extract<StatusReply, { ok: false }>>({ ok: oneOf(false), code: string, message: string }),
 );
 
-interface ConnectOptions extends Pick<SocketHandshakeOptions, 'refusesForwarding'> {
+interface ConnectOptions extends Pick<SocketHandshakeOptions, 'checkForwarding'> {
   /** The other side logs this name if it refuses the connection. */
   readonly name?: string;
   /** Only cancels connecting. */
@@ -88,19 +89,24 @@ export async function probePeer(
 function introduce<T>(
   target: Parameters<typeof connectToPeer>[0],
   dial: Pick<SocketHandshakeOptions, 'dial' | 'credentials' | 'label' | 'timeoutMs'>,
-  { name = 'status client', signal, lookup, refusesForwarding, explain = (error) => error }: ConnectOptions,
+  options: ConnectOptions,
   onReady: (connection: Connection, peer: Hello) => T,
 ): Promise<T> {
-  return new Promise((resolve, reject) => {
+  const { name = 'status client', signal, lookup, checkForwarding, explain = (error) => error } = options;
+  return new Promise<T>((resolve, reject) => {
     performHandshake(connectToPeer(target, dial.credentials, { lookup }), {
       ...dial,
       hello: clientHello(name),
       signal,
-      refusesForwarding,
+      checkForwarding,
       leaveMs: limits.linkCloseMs,
       accept: () => undefined,
       onReady: (connection, _role, peer) => resolve(onReady(connection, peer)),
-      onFailed: (error, claimed) => reject(explain(error, claimed)),
+      onFailed: (error, claimed) => {
+        const credentials = fallbackAfter(error, dial.credentials);
+        if (credentials === undefined) reject(explain(error, claimed));
+        else resolve(introduce(target, { ...dial, credentials }, options, onReady));
+      },
     });
   });
 }
@@ -112,6 +118,18 @@ export function connectTyped(
   timeoutMs: number,
 ): Promise<StatusClient> {
   return connectClient(address, credentials, timeoutMs, { explain: withPortHint });
+}
+
+/** Like {@link connectTyped}, for a command that acts on the one peer at `address`, which a relay must not choose (rule I10). */
+export function connectExactly(
+  address: string,
+  credentials: PeerCredentials,
+  timeoutMs: number,
+): Promise<StatusClient> {
+  // Without credentials, a relay could also forge the addresses in the handshake.
+  const isProtected = (credentials.secret ?? credentials.tls) !== undefined;
+  const checkForwarding = isProtected ? refuseOtherThan(address) : undefined;
+  return connectClient(address, credentials, timeoutMs, { explain: withPortHint, checkForwarding });
 }
 
 /** A connection for status requests. */

@@ -152,7 +152,7 @@ export function connectTo(
 
 /**
  * Opens a connection to a peer, with the best protection that the credentials allow. Written data leaves the process only
- * after the other side is authenticated.
+ * after the other side is authenticated. After a failed handshake, the caller must consult {@link fallbackAfter}.
  *
  * @throws HoldfastError `NOT_SUPPORTED`, see {@link checkPskSupport}.
  */
@@ -212,7 +212,14 @@ export function socketError(socket: Socket, error: Error, label?: string): Holdf
   return needsCertificates ? of('TLS', NEEDS_CERTIFICATES) : of('IO', text);
 }
 
-/** Whether {@link socketError} has found that the server has no certificate. */
-export function lacksTls({ code, message }: HoldfastError): boolean {
-  return code === 'TLS' && message.endsWith(NO_TLS);
+/**
+ * Returns the credentials for a second attempt after {@link connectToPeer} has failed with `error`, or undefined if there is
+ * none. With `tls.optional`, a peer that has no certificate yet is dialed without one. The secret stays, so an attacker who
+ * fakes that error cannot force a plain connection.
+ */
+export function fallbackAfter(
+  { code, message }: HoldfastError,
+  { secret, tls }: PeerCredentials,
+): PeerCredentials | undefined {
+  return tls?.optional && code === 'TLS' && message.endsWith(NO_TLS) ? { secret } : undefined;
 }

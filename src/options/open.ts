@@ -36,7 +36,8 @@ import { type CheckedRespOptions, checkResp, type RespOptions } from './resp.js'
 import { type Checked, checkValues, isSet, refusedNames } from './rows.js';
 import { expandStatefulSet, type StatefulSetOptions } from './stateful-set.js';
 import { type StoreOptions, type StoreSecrets, storeOptionsOf, storeSecretsOf } from './store-options.js';
-import { DEFAULT_NAME, OPTIONS, OPTIONS_EXAMPLE } from './table.js';
+import { isSrvName } from './syntax.js';
+import { DEFAULT_NAME, OPTIONS, OPTIONS_EXAMPLE, SECRET_LENGTH_MIN } from './table.js';
 import type { TimerOptions } from './timer-rows.js';
 import { type ClientTlsOptions, checkPeerTls, type PeerTlsOptions } from './tls.js';
 
@@ -118,7 +119,8 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
   dir?: string | URL | undefined;
   /**
    * Shared secret of the peers. It authenticates them and encrypts their connections, with TLS and a pre-shared key. Use a
-   * random one for each application, such as the output of `openssl rand -hex 32`. Default: none.
+   * random one for each application, such as the output of `openssl rand -hex 32`. It needs at least 16 characters,
+   * unless `listen` and `peers` contain only loopback addresses. Default: none.
    */
   secret?: string | undefined;
   /**
@@ -128,7 +130,7 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
   tls?: PeerTlsOptions | ClientTlsOptions | undefined;
   /**
    * Allows listening beyond loopback without authentication. Every process that reaches such a port can read and change
-   * all data. With `secret` or `tls`, which still apply, it allows NAT or a proxy in front of discovered peers. Default: false.
+   * all data. It never weakens `secret` or `tls`. Default: false.
    */
   insecure?: boolean | undefined;
   /**
@@ -398,6 +400,7 @@ function checkSecurity(values: Values, listen: string | undefined): TlsSource | 
   const tls = checkPeerTls(values.tls, listen !== undefined);
   const usesPsk = values.secret !== undefined && (tls === undefined || values.tls?.optional === true);
   if (usesPsk && (values.peers ?? listen) !== undefined) checkPskSupport();
+  if (usesPsk && (isExposed(listen) || mayDialOtherMachines(values.peers))) checkSecretLength(values.secret);
   if (values.secret !== undefined || values.insecure) return tls;
   if (values.tls?.optional) throw new TypeError('tls.optional needs secret or insecure');
   if (tls === undefined && isExposed(listen)) {
@@ -405,6 +408,22 @@ function checkSecurity(values: Values, listen: string | undefined): TlsSource | 
     throw new TypeError(`every process that reaches ${listen} could act as a peer; ${choices}`);
   }
   return tls;
+}
+
+function checkSecretLength(secret = ''): void {
+  if (secret.length >= SECRET_LENGTH_MIN) return;
+  throw new RangeError(
+    `secret must have at least ${SECRET_LENGTH_MIN} characters, because anyone who can connect to a peer, or be dialed by one, ` +
+      'can test guesses offline; generate one with `openssl rand -hex 32`, and set it on all peers',
+  );
+}
+
+/** A function or an SRV name can return any address. */
+function mayDialOtherMachines(peers: Values['peers']): boolean {
+  if (peers === undefined) return false;
+  if (typeof peers === 'function') return true;
+  const addresses = hasNames(peers) ? Object.values(peers) : [peers].flat();
+  return addresses.some((address) => isSrvName(address) || isExposed(address));
 }
 
 /** Whether other machines can connect to a process that listens on this address. */

@@ -31,6 +31,9 @@ const HUGE = 2 ** 40;
 /** The name of a store in this process without the option `name`, unless it is a replica. */
 export const DEFAULT_NAME = 'main';
 
+/** The minimum length of a `secret` that is used beyond loopback. One TLS handshake lets an attacker test guesses offline. */
+export const SECRET_LENGTH_MIN = 16;
+
 /** The environment variables that contain the secrets of a store. */
 export const SECRET_VARIABLES = { peers: 'HOLDFAST_SECRET', resp: 'HOLDFAST_RESP_PASSWORD' } as const;
 
@@ -315,7 +318,7 @@ export const OPTIONS = {
       secretVariable: SECRET_VARIABLES.peers,
       help: 'file with the shared secret that authenticates and encrypts the connections between peers',
     },
-    help: 'shared secret of the peers; it authenticates them and encrypts their connections',
+    help: `shared secret of the peers; it authenticates them and encrypts their connections; at least ${SECRET_LENGTH_MIN} characters beyond loopback`,
     details: 'See [Security](../operations/security.md)',
   },
   tls: {
@@ -334,7 +337,7 @@ export const OPTIONS = {
     stores: DATA,
     scope: 'store',
     flag: { name: '--insecure', isSwitch: true, hasVariable: false },
-    help: 'allow listening beyond loopback without authentication, which lets anyone on the network read and change all data; with a secret, allow NAT in front of discovered peers',
+    help: 'allow listening beyond loopback without authentication, which lets anyone on the network read and change all data; it never weakens a secret or TLS',
   },
   resp: {
     kind: kind.group(RESP_OPTIONS, { example: '{ port: 6379 }' }),

@@ -61,7 +61,10 @@ test('a worker that stops takes no connection with it, although the primary is s
 
 test('three machines form a cluster, and continue after SIGTERM for one', LONG, async () => {
   const peers = Object.entries(await freePeers(['a', 'b', 'c']));
-  const shared = { HOLDFAST_PEERS: peers.map((peer) => peer.join('=')).join(), HOLDFAST_SECRET: 'shared' };
+  const shared = {
+    HOLDFAST_PEERS: peers.map((peer) => peer.join('=')).join(),
+    HOLDFAST_SECRET: 'a secret of the test',
+  };
   const machines = await Promise.all(
     peers.map(async ([name]) => {
       const [guide, port] = [new Guide(), await freePort()];

@@ -186,7 +186,8 @@ describe('sizes and durations', () => {
 
 describe('statefulSet', () => {
   const statefulSet = { name: 'shop', service: 'peers.test.svc' };
-  const check = (options: OpenOptions) => checkOpenOptions({ statefulSet, secret: 'secret', ...options });
+  const check = (options: OpenOptions) =>
+    checkOpenOptions({ statefulSet, secret: 'a secret of the test', ...options });
   const PEERS = [0, 1, 2].map((n) => ({ name: `shop-${n}`, address: `shop-${n}.peers.test.svc:7600` }));
 
   test('makes members of the first pods, and replicas of the others', () => {

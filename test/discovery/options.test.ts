@@ -1,9 +1,11 @@
 /** The options of peers without names, and the names that they make up. */
 import { execFile } from 'node:child_process';
 import { existsSync, writeFileSync } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
+import os from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { RespPorts } from '../../src/cluster/reports/resp-ports.js';
 import { Identity } from '../../src/log/identity.js';
 import { optionsFromEnv } from '../../src/options/environment.js';
@@ -17,7 +19,8 @@ import { temporaryDirectory } from '../support/cluster.js';
 import { ROOT } from '../support/markdown.js';
 
 const peers = 'orders.internal:7700';
-const check = (options: OpenOptions) => checkOpenOptions({ peers, secret: 's', ...options });
+const check = (options: OpenOptions) =>
+  checkOpenOptions({ peers, secret: 'a secret of the test', ...options });
 const onAll = (port: number) => expect.stringMatching(new RegExp(`^(\\[::\\]|0\\.0\\.0\\.0):${port}$`));
 
 describe('peers without names', () => {
@@ -123,4 +126,18 @@ describe('a made-up name', () => {
     const [first, ...others] = (await Promise.all([run(), run(), run()])).map(({ stdout }) => stdout);
     expect(others).toEqual([first, first]);
   });
+});
+
+test.each([
+  ['the host name of the machine', { replica: true }, '0.0.0.0'],
+  ['the host name of a named replica', { replica: true, peers: { a: '192.0.2.1:1' } }, '0.0.0.0'],
+  ['resp.host', {}, '10.1'],
+])('a process announces no host to Redis clients if %s has only digits', (_, options, host) => {
+  const hostname = vi.spyOn(os, 'hostname').mockReturnValue('123456789012');
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    hostname.mockRestore();
+    syncBuiltinESMExports();
+  });
+  expect(check({ ...options, resp: { host, port: 1, password: 'p' } }).resp?.discovery.host).toBe('');
 });

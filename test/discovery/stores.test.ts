@@ -20,7 +20,12 @@ async function freeAddresses(count: number): Promise<string[]> {
 }
 
 async function openInTest(options: OpenOptions): Promise<Store> {
-  const store = await open({ secret: 's', listLagMs: 0, on: { unsafeClose() {} }, ...options });
+  const store = await open({
+    secret: 'a secret of the test',
+    listLagMs: 0,
+    on: { unsafeClose() {} },
+    ...options,
+  });
   onTestFinished(() => store.close());
   return store;
 }
@@ -43,7 +48,9 @@ test('a function leads members and a replica to each other, and can fail later',
   const announced = async () =>
     (await replica.status()).peers.flatMap((peer) => peer.resp?.address ?? []).sort();
   await expect.poll(announced).toEqual(members.map((one) => `127.0.0.1:${one.respAddress?.port}`).sort());
-  const { stdout } = await run(['status', '--peer', addresses[0] ?? ''], { HOLDFAST_SECRET: 's' });
+  const { stdout } = await run(['status', '--peer', addresses[0] ?? ''], {
+    HOLDFAST_SECRET: 'a secret of the test',
+  });
   for (const { name } of members) expect(stdout).toMatch(new RegExp(`${name}.*127.0.0.1.*up`));
 });
 

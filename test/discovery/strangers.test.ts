@@ -3,7 +3,10 @@ import { type OpenOptions, open, type Store } from 'holdfast';
 import { expect, onTestFinished, test } from 'vitest';
 import { FrameKind } from '../../dist/net/codec/frame.js';
 import { encodeJson } from '../../dist/net/codec/json-body.js';
+import { refuseOtherThan } from '../../dist/net/forwarding.js';
+import { connectExactly } from '../../dist/net/status-client.js';
 import { memberIdOf } from '../../dist/raft/configuration.js';
+import { run } from '../cli/run-cli.js';
 import { until } from '../net/links.js';
 import { openProxy } from '../net/proxies.js';
 import { freeAddress } from '../support/cluster.js';
@@ -90,14 +93,39 @@ test(
   },
 );
 
-test('with insecure, processes work behind NAT, which still cannot read their data', WITHIN, async () => {
+test('insecure, which opens a port for Redis clients, does not admit him', WITHIN, async () => {
   const listen = await freeAddress();
-  const nat = await openProxy(listen);
-  const wire = nat.record();
-  const options = { peers: [nat.address], voters: 1, insecure: true };
-  const member = await start({ ...options, listen }).opening;
-  await member.set('key', 'confidential');
-  const replica = await start({ ...options, replica: true }).opening;
-  expect(await replica.get('key')).toBe('confidential');
-  expect(wire()).not.toContain('confidential');
+  const relay = await openProxy(listen);
+  const resp = { host: '0.0.0.0', port: 0 };
+  const { refusals } = start({ peers: [relay.address], listen, voters: 1, insecure: true, resp });
+  await expect.poll(() => refusals.join(), POLL).toContain(`forwards connections to ${listen}`);
+});
+
+const runAt = (address: string, ...command: string[]) =>
+  run([...command, '--peer', address], { HOLDFAST_SECRET: COMMON.secret });
+
+test.each(['recover', 'status --wait-safe 0'])('he cannot choose who answers %s', WITHIN, async (command) => {
+  const address = await freeAddress();
+  await start({ name: 'a', peers: { a: address }, listLagMs: undefined }).opening;
+  const relay = await openProxy(address);
+  expect(await runAt(relay.address, ...command.split(' '))).toMatchObject({
+    exitCode: 1,
+    stderr: expect.stringContaining(`${relay.address} forwards connections to ${address}`),
+  });
+});
+
+test.each(['its own NAT', 'a tunnel'])('a command reaches a named peer through %s', WITHIN, async (way) => {
+  const listen = await freeAddress();
+  const { address } = await openProxy(listen);
+  const peers = { a: way === 'a tunnel' ? 'a.invalid:7600' : address };
+  await start({ name: 'a', peers, listen, listLagMs: undefined }).opening;
+  await using client = await connectExactly(address, COMMON, 20_000);
+  expect(client.hello.name).toBe('a');
+});
+
+test.each([
+  ['192.0.2.1:7600', '127.0.0.1:7600'],
+  ['127.0.0.1:7600', '192.0.2.2:7600'],
+])('a connection from %s to %s is not a trusted tunnel', (dialed, reachedAt) => {
+  expect(refuseOtherThan(dialed)({ dialed, reachedAt, announced: '192.0.2.2:7600' })?.code).toBe('FOREIGN');
 });

@@ -7,7 +7,7 @@ vi.setConfig({ testTimeout: 60_000 });
 
 async function start(options: OpenOptions): Promise<Store> {
   const store = await open({
-    secret: 'shared',
+    secret: 'a secret of the test',
     ...options,
     on: { unsafeClose() {}, refused() {}, ...options.on },
   });

@@ -108,7 +108,10 @@ test.each(STATEFUL_SETS)(
       .filter(({ name }) => name.startsWith('HOLDFAST_STATEFUL_SET_'))
       .map(({ name, value }) => [name, value.replace('$(NAMESPACE)', 'shop')]);
     const pods = Array.from({ length: spec.replicas }, (_, i) => `${metadata.name}-${i}`);
-    const options = optionsFromEnv({ name: pods[0], secret: 'of the test' }, Object.fromEntries(env));
+    const options = optionsFromEnv(
+      { name: pods[0], secret: 'a secret of the test' },
+      Object.fromEntries(env),
+    );
     expect(checkOpenOptions(options).peers).toEqual(
       pods.map((name) => ({ name, address: `${name}.${spec.serviceName}.shop.svc:7600` })),
     );
@@ -123,7 +126,7 @@ test('the pods of the Deployment list each other before they are ready, and may 
   const env = variables
     .filter(({ name, value }) => value !== undefined && !name.endsWith('_FILE'))
     .map(({ name, value }) => [name, value?.replace('$(NAMESPACE)', 'shop')]);
-  const image = { dir: '/data/store', secret: 'of the test' };
+  const image = { dir: '/data/store', secret: 'a secret of the test' };
   const options = checkOpenOptions(optionsFromEnv(image, Object.fromEntries(env)));
   const service = manifests.find((manifest) => manifest.spec.clusterIP === 'None');
   expect(service.spec).toMatchObject({

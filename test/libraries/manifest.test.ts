@@ -27,7 +27,7 @@ async function apply(edit = (manifest: string) => manifest): Promise<LocalStatef
   const set = new LocalStatefulSet(
     manifests,
     { command, dir: SERVICE },
-    { orders: { secret: 'of the test' } },
+    { orders: { secret: 'a secret of the test' } },
   );
   onTestFinished(() => set[Symbol.asyncDispose]());
   onTestFailed(() => {

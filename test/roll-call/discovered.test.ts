@@ -158,7 +158,7 @@ describe('the last voter without a directory', () => {
     const exposed = {
       listen: address.replace('127.0.0.1', '0.0.0.0'),
       peers: () => [address],
-      secret: 'test',
+      secret: 'a secret of the test',
     };
     const options = { ...exposed, backup: { to: archive.path }, on: { emptyArchive() {} } };
     const store = await new Platform({ voters: 1 }).start(options);

@@ -209,7 +209,8 @@ test('other spellings of the same options are no difference', () => {
   expect(digests({ maxMemory: '1kb', peers: { a, b }, fsync: 'always', replica: false })).toEqual(
     digests({ maxMemory: 1024, peers: `b=${b},a=${a}`, timeoutMs: 1 }),
   );
-  expect(digests({ peers: () => [], secret: 's' })).toEqual(digests({ peers: async () => [a], secret: 's' }));
+  const secret = 'a secret of the test';
+  expect(digests({ peers: () => [], secret })).toEqual(digests({ peers: async () => [a], secret }));
 });
 
 test('the guide lists the options of the store', () => {

@@ -28,9 +28,27 @@ describe('the port of the peers', () => {
   it.each(['0.0.0.0', '[::]', '192.0.2.1', '127.0.0.1.example.com'])('needs protection on %s', (host) => {
     for (const exposed of [{ peers: { main: `${host}:1` } }, { peers, listen: `${host}:1` }]) {
       expect(checking(exposed)).toThrow('could act as a peer; set secret');
-      for (const choice of [{ secret: 's' }, { tls }, { insecure: true }])
+      for (const choice of [{ secret: 'a secret of the test' }, { tls }, { insecure: true }])
         expect(checking({ ...exposed, ...choice })).not.toThrow();
     }
+  });
+
+  it.each<[string, object]>([
+    ['on an exposed port', { peers, listen: '0.0.0.0:1' }],
+    ['with insecure', { peers, listen: '0.0.0.0:1', insecure: true }],
+    ['with optional certificates', { peers, listen: '0.0.0.0:1', tls: { ...tls, optional: true } }],
+    ['for a peer on another machine', { name: 'main', peers: { ...peers, b: '192.0.2.1:1' } }],
+    ['for a replica with a DNS name', { replica: true, peers: 'orders.test:1' }],
+    ['for a replica with an SRV name', { replica: true, peers: '_peers._tcp.orders.test' }],
+    ['for a replica with a function', { replica: true, peers: () => [] }],
+  ])('refuses a short secret %s', (_, options) => {
+    expect(checking({ ...options, secret: 'x'.repeat(15) })).toThrow(/16 characters.*openssl rand -hex 32/);
+    expect(checking({ ...options, secret: 'x'.repeat(16) })).not.toThrow();
+  });
+
+  it('accepts a short secret on loopback, and behind required certificates', () => {
+    for (const options of [{ peers }, { peers, listen: '0.0.0.0:1', tls }])
+      expect(checking({ ...options, secret: 's' })).not.toThrow();
   });
 
   it.each(['localhost', '127.9.0.1', '[::1]', '[::ffff:127.0.0.1]'])('needs none on %s', (host) => {

@@ -129,6 +129,23 @@ describe('peers with TLS', WITHIN, () => {
     await expect(ask({ secret })).rejects.toMatchObject(failure('requires TLS'));
   });
 
+  it('with tls.optional join discovered peers that have only the secret', async () => {
+    const listen = await freeAddress();
+    const common = { peers: [listen], voters: 1, secret, on: { refused() {}, unsafeClose() {} } };
+    await using member = await open({ ...common, listen });
+    await member.set('key', 'value');
+    const optional = { ...tls, optional: true };
+    await using replica = await open({ ...common, replica: true, tls: optional });
+    expect(await replica.get('key')).toBe('value');
+  });
+
+  it('with tls.optional and a secret never fall back to a plain connection', async () => {
+    const address = await freeAddress();
+    await using _plain = await open({ name: 'a', peers: { a: address }, on: { refused() {} } });
+    const connecting = connectClient(address, { secret, tls: { ...showing(tls), optional: true } });
+    await expect(connecting).rejects.toMatchObject(failure('it has no secret', 'FOREIGN'));
+  });
+
   it('serve the commands of the command line', async () => {
     const [address, respPort, file] = [await freeAddress(), await freePort(), join(dir, 'dump.rdb')];
     const env = { HOLDFAST_SECRET: secret, HOLDFAST_TLS_CA: tls.caFile };

@@ -8,6 +8,7 @@ import { messageOf } from '../../base/kinds.js';
 import type { HoldfastError } from '../../errors.js';
 import { limits } from '../../limits.js';
 import { parseAddress } from '../../net/address.js';
+import { refuseForwarding } from '../../net/forwarding.js';
 import type { Hello } from '../../net/handshake.js';
 import { hostLookup } from '../../net/host-lookup.js';
 import type { LinkTarget } from '../../net/link-targets.js';
@@ -249,7 +250,8 @@ export class DiscoveredList implements PeerList {
 
   #handshake({ address, lookup }: Listed, signal: AbortSignal): Promise<Hello> {
     const { credentials, refusesForwarding } = this.#deps;
-    const options = { name: 'discovery probe', signal, lookup, refusesForwarding };
+    const checkForwarding = refusesForwarding ? refuseForwarding : undefined;
+    const options = { name: 'discovery probe', signal, lookup, checkForwarding };
     return probePeer(address, credentials(), limits.linkHandshakeMs, options);
   }
 

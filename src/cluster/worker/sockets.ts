@@ -570,7 +570,7 @@ export class Sockets implements Network {
 
 /** I10: a named process states its address, but a discovered one learns it, and so must not be fooled by a relay. */
 function refusesForwarding({ settings, secret, tls }: WorkerSetup): boolean {
-  return settings.isDiscovered && !settings.insecure && (secret ?? tls) !== undefined;
+  return settings.isDiscovered && (secret ?? tls) !== undefined;
 }
 
 /** Returns the message if `from`, the connected member, is its sender (rule I3). Throws a `PROTOCOL` error otherwise. */
