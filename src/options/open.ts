@@ -348,7 +348,7 @@ export function checkOpenOptions(given: OpenOptions): CheckedOptions {
     listLagMs: values.listLagMs ?? 0,
     ...discovered,
     isDiscovered,
-    guardsLastCopy: isDiscovered || (peers.length > 1 && isExposed(listen)),
+    guardsLastCopy: isDiscovered || (peers.length > 0 && isExposed(listen)),
     awaitsSuccessor:
       isDiscovered &&
       (isSet(options.closeTimeoutMs) || (isExposed(listen) && values.backup?.readOnly !== false)),

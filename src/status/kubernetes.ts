@@ -20,5 +20,5 @@ export function withNewPodAdvice(advice: string): string {
 /** Appends how to move a voter to another node to `advice`. */
 export function withReschedulingAdvice(advice: string): string {
   if (!isKubernetes()) return advice;
-  return `${advice}: once another node has room, run \`kubectl delete pod\` for one of their pods. A volume keeps its pod in its zone, so delete the pod's PersistentVolumeClaim too, if it has one`;
+  return `${advice}: once another node has room, run \`kubectl delete pod\` for one of their pods. A pod with a zonal volume needs the steps in the runbook instead`;
 }

@@ -41,6 +41,8 @@ export interface Opening {
   /** The option `copies`. */
   readonly copies?: number | undefined;
   readonly hasDirectory: boolean;
+  /** Whether another process has the lock of its directory. */
+  readonly isStandby?: boolean;
   readonly hasArchive?: boolean;
   /** What it expects of the listed processes, with the time that is left of a wait which ends by itself. */
   readonly listWait?:
@@ -93,6 +95,11 @@ function diagnose(opening: Opening): Diagnosis {
     return [
       `this peer is not connected to ${unreached}, although other peers are, so stopping one more peer could stop the cluster`,
       `check the DNS records and the firewall between this peer and ${unreached}`,
+    ];
+  if (hasData && opening.isStandby)
+    return [
+      'this process has the data, and waits until the process with the lock of its directory is ready',
+      'see the log of that process',
     ];
   const reason = hasData
     ? 'this peer has the data, and waits until the cluster has accepted it as a voter'

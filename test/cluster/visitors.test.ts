@@ -42,7 +42,7 @@ async function visit() {
 
 beforeAll(async () => {
   await peer.start();
-  // The peer draws its history id when it admits the first visitor, so only the second one learns it.
+  // The peer chooses its history id when it admits the first visitor, so only the second one learns it.
   await visit();
   cluster = { clusterId: zeroId };
   await visit();

@@ -75,14 +75,18 @@ test('a worker is not ready while the process with the lock is cut off from anot
 
   toA.block('"name":"b"');
   toB.block('"name":"a"');
-  const holder = open(options('a', a));
+  const giveUp = new AbortController();
+  const holder = open({ ...options('a', a), signal: giveUp.signal });
   await expect.poll(isUp, SOON).toBe(true);
   const worker = startProcess(parent.path, options('a', a));
   await expect.poll(async () => (await witness.status()).peers[0]?.processes?.length, SOON).toBe(2);
   expect(await Promise.race([holder, worker, sleep(2_000, 'waiting')])).toBe('waiting');
+  // The worker takes over, and inherits the missing connection.
+  giveUp.abort();
+  await expect(holder).rejects.toThrow();
+  expect(await Promise.race([worker, sleep(1_000, 'waiting')])).toBe('waiting');
   for (const proxy of [toA, toB]) proxy.unblock();
   await (await worker).kill();
-  await (await holder).close();
 });
 
 test('a process whose list has shrunk to itself does not overrule the other two', async () => {

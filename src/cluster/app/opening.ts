@@ -159,6 +159,7 @@ export class Opening {
       awaited: this.awaited,
       copies: this.#options.copies,
       hasDirectory: this.#options.dir !== undefined,
+      isStandby: !this.peer.hasLock,
       refusal: this.#refusal,
       lost: this.#attempt.lost,
     });

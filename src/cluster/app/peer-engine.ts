@@ -256,8 +256,9 @@ export class PeerEngine implements Engine, Cluster {
   #describeUnsafeClose(reason: string): string {
     if (reason.startsWith(LAST_COPY)) {
       const { isDiscovered, closeTimeoutMs } = this.options;
-      const wait = `, or set closeTimeoutMs (now ${closeTimeoutMs}) to the time that a new process needs to start and to appear in peers`;
-      const remedy = `set backup, or stop one process at a time${isDiscovered ? wait : ', or set dir'}`;
+      const remedy = isDiscovered
+        ? `set backup, or stop one process at a time, or set closeTimeoutMs (now ${closeTimeoutMs}) to the time that a new process needs to start and to appear in peers`
+        : 'keep one peer running, or set backup, or set dir';
       return `with the last known copy, and ${reason}. Unless another process still has that data, it is lost, because there is no dir. To keep it next time, ${remedy}`;
     }
     const effect =

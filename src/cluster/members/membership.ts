@@ -313,9 +313,9 @@ export class Membership {
   /**
    * I6: whether a process has our cluster id, but goes back to another copy of the first directory.
    *
-   * Two processes of our own history can still omit the history id. The run that chose it may have sent a hello just before,
-   * which arrives after the record on another connection; the history id is its run id. And our own standby may have read
-   * the record before the id was added, and is about to learn it from us.
+   * A hello from our own history can omit the history id in two cases. First, the run that chose the id may have sent the hello
+   * just before that, on another connection than the record. The history id is the id of that run, so we recognize it.
+   * Second, our own standby may have read the record before the id was added, and is about to learn it from us.
    */
   #hasOtherHistory({ clusterId, historyId, runId, waiting }: Hello): boolean {
     const own = this.#founding?.historyId;

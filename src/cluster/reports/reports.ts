@@ -57,6 +57,8 @@ export interface Report extends SpreadReport {
 export interface ReportsOwner {
   /** Returns the state of all shards. */
   status(): readonly HostStatus[];
+  /** C13: whether `open()` has finished waiting for the cluster. */
+  hasJoined(): boolean;
   /** Another peer has reported the shards that it leads. */
   reported(shards: readonly ShardReport[]): void;
   backups(): Pick<Backups, 'rollCall' | 'report' | 'heard'>;
@@ -118,9 +120,7 @@ export class Reports {
       backup: owner.backups().report,
       listedEmpty: this.#listedEmpty(),
       givenUp: statuses[0]?.givenUp,
-      hasJoined:
-        statuses.length > 0 &&
-        statuses.every((shard) => shard.standing !== 'joining' && !this.deps.mesh.blocksNextStop(shard)),
+      hasJoined: owner.hasJoined(),
     };
     const state = JSON.stringify(own);
     if (shards.length === 0 && state === this.#sentState) return;

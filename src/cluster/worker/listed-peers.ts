@@ -1,7 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { HoldfastError } from '../../errors.js';
 import { limits } from '../../limits.js';
-import type { StoredIdentity } from '../../log/identity.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
 import type { peerListOf } from '../discovery/index.js';
 import { caughtUpByMs, listingOf } from '../members/listing.js';
@@ -25,14 +24,16 @@ const REFUSAL_MS = 2 * limits.linkRefusedRetryMs;
 /** Dependencies of {@link ListedPeers}. */
 export interface ListedPeersDeps
   extends Pick<RollCallDeps, 'self' | 'clock' | 'shard' | 'archive' | 'keepOnly' | 'guard'> {
-  readonly network: RollCallDeps['network'] & Pick<Network, 'members'>;
+  readonly network: RollCallDeps['network'] &
+    Pick<Network, 'members'> & {
+      /** While this process waits for the lock of a directory: the member that has it. */
+      readonly holder: MemberId | undefined;
+    };
   readonly list: ReturnType<typeof peerListOf>;
   readonly settings: WorkerSetup['settings'];
   readonly founding: RollCallFounding & Pick<Membership, 'start' | 'offeredBy' | 'sharesCluster'>;
   /** Closes the connections to a process, and reports the reason on both sides. */
   readonly refuse: (peer: ConnectedPeer, error: HoldfastError) => void;
-  /** Set if this process waits for the lock of a directory: the member of that directory. */
-  readonly holder: StoredIdentity | undefined;
   readonly emit: (event: HostEvent) => void;
 }
 
@@ -122,18 +123,13 @@ export class ListedPeers {
    * A platform takes any worker that is ready for the whole pod, and would stop the next voter.
    */
   get awaitsHolder(): boolean {
-    const { holder } = this.#deps;
-    if (holder === undefined) return false;
-    const connected = this.#connectedHolder;
-    if (connected !== undefined) return !connected.hasJoined;
-    // We can catch up with the other members before the holder has accepted our connection.
-    return !holder.members.some(({ id }) => id === holder.id);
+    // We can catch up with the other members before the holder has accepted our connection, or after it has given up.
+    return this.#deps.network.holder !== undefined && !this.#connectedHolder?.hasJoined;
   }
 
-  /** The holder is found by its name, because it gets a new id if it repairs itself (rule C10). */
   get #connectedHolder(): ConnectedPeer | undefined {
-    const { holder, network } = this.#deps;
-    return [...network.connected.values()].find(({ name }) => name === holder?.name);
+    const { holder, connected } = this.#deps.network;
+    return holder === undefined ? undefined : connected.get(holder);
   }
 
   /** Whether this process waits for news of the list, which should therefore be read more often. */
@@ -248,7 +244,11 @@ export class ListedPeers {
         untilMs: offerDeadlineMs,
       };
     const untilMs = this.#listedByMs;
-    if (this.awaitsHolder && untilMs !== undefined)
+    // A holder with a vote may be waiting for a majority instead, which `open()` explains better.
+    const isHolderVoter = this.#deps.network.members?.members.some(
+      ({ id }) => id === this.#deps.network.holder,
+    );
+    if (this.awaitsHolder && !isHolderVoter && untilMs !== undefined)
       return {
         reason: 'the process with the lock of this directory is still joining the cluster',
         step: 'this wait ends by itself',

@@ -117,7 +117,6 @@ export class Sockets implements Network {
       clock: platform.clock,
       network: this,
       founding: membership,
-      holder: setup.joined?.identity,
       shard: (shard) => owner.rollCallShard(shard),
       archive: () => owner.backups().rollCall,
       keepOnly: (ids) =>

@@ -101,6 +101,7 @@ let postponed: (() => void)[] | undefined;
 /** Set when the application has begun to close the store. */
 let drained: Deferred | undefined;
 /** Set after a fault, and when the worker stops. */
+let hasJoined = false;
 let hasEnded = false;
 /** What the application was last told about this process and the others. */
 let founded: Founded | undefined;
@@ -129,7 +130,7 @@ const calls: WorkerCalls = {
   setTls: (tls) => network.setTls(tls),
   setResp: (resp) => network.setResp(resp),
   caughtUp: () => identity?.caughtUp(),
-  joined: async () => void (await Promise.all([joined(lifeCycle), archiveLoaded])),
+  joined: awaitJoined,
   takeOver,
   handOver,
   setOptionDifferences: (differences) => {
@@ -193,6 +194,13 @@ function changeMembers(request: MemberRequest): Promise<MemberReply> {
     const { code, message } = failureOf(error);
     throw new HoldfastError(code, message);
   });
+}
+
+/** The standbys of this process wait for the report. */
+async function awaitJoined(): Promise<void> {
+  await Promise.all([joined(lifeCycle), archiveLoaded]);
+  hasJoined = true;
+  network.reportVoters();
 }
 
 async function leaveCluster(isShared: boolean, timeoutMs: number): Promise<string | undefined> {
@@ -425,6 +433,7 @@ function socketsOwner(recover: SocketsOwner['recover']): SocketsOwner {
     change: (request) => worker.change(request),
     recover,
     status: () => worker.status(),
+    hasJoined: () => hasJoined,
     openedStatus,
     reported: (shards) => worker.reported(shards),
     transfer: ({ shard, to }) => void worker.transfer(shard, to),

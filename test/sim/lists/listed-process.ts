@@ -217,6 +217,7 @@ export class ListedProcess {
       refused: () => {},
       backups: () => process.worker.backups,
       noteFeeds: () => undefined,
+      hasJoined: () => this.isOpen,
       peers: (peers) =>
         process.after(0, 'io', () => {
           this.#peers = peers;
