@@ -33,8 +33,8 @@ export function refuseOtherThan(address: string): ForwardingCheck {
     if (route.announced === address || isTunnel(route)) return undefined;
     return new HoldfastError(
       'FOREIGN',
-      `${route.dialed} forwards connections to ${route.reachedAt}, so this may not be the peer that you mean. ` +
-        "Set --peer to the peer's own address in peers, or run the command on its machine or in its container",
+      `${route.dialed} forwards connections to ${route.reachedAt}, so this may not be the intended peer. ` +
+        "Set --peer to the peer's own address in peers, or run the command inside its container, or on its machine if it has none",
     );
   };
 }

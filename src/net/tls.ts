@@ -214,8 +214,8 @@ export function socketError(socket: Socket, error: Error, label?: string): Holdf
 
 /**
  * Returns the credentials for a second attempt after {@link connectToPeer} has failed with `error`, or undefined if there is
- * none. With `tls.optional`, a peer that has no certificate yet is dialed without one. The secret stays, so an attacker who
- * fakes that error cannot force a plain connection.
+ * none. With `tls.optional`, a peer that has no certificate yet is dialed without one. If there is a secret, it still
+ * encrypts the connection, so an attacker who fakes that error cannot force a plain one.
  */
 export function fallbackAfter(
   { code, message }: HoldfastError,

@@ -120,7 +120,7 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
   /**
    * Shared secret of the peers. It authenticates them and encrypts their connections, with TLS and a pre-shared key. Use a
    * random one for each application, such as the output of `openssl rand -hex 32`. It needs at least 16 characters,
-   * unless `listen` and `peers` contain only loopback addresses. Default: none.
+   * unless `listen` and `peers` are fixed loopback addresses, or `tls` is set without `optional`. Default: none.
    */
   secret?: string | undefined;
   /**
@@ -130,7 +130,7 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
   tls?: PeerTlsOptions | ClientTlsOptions | undefined;
   /**
    * Allows listening beyond loopback without authentication. Every process that reaches such a port can read and change
-   * all data. It never weakens `secret` or `tls`. Default: false.
+   * all data. It never weakens `secret`. Default: false.
    */
   insecure?: boolean | undefined;
   /**
@@ -413,7 +413,7 @@ function checkSecurity(values: Values, listen: string | undefined): TlsSource | 
 function checkSecretLength(secret = ''): void {
   if (secret.length >= SECRET_LENGTH_MIN) return;
   throw new RangeError(
-    `secret must have at least ${SECRET_LENGTH_MIN} characters, because anyone who can connect to a peer, or be dialed by one, ` +
+    `secret must have at least ${SECRET_LENGTH_MIN} characters, because anyone whom a peer dials ` +
       'can test guesses offline; generate one with `openssl rand -hex 32`, and set it on all peers',
   );
 }

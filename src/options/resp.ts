@@ -75,8 +75,8 @@ export interface CheckedRespOptions<Tls = TlsSource> extends Omit<RespValues, 't
 /** How Sentinel and cluster clients find the port. */
 export interface Discovery {
   /**
-   * The announced host. For a port on all addresses, it is empty if the store has no peers or no valid host name. For a discovered process it then
-   * remains `0.0.0.0` or `::`, which stands for the host of the address at which that process is found.
+   * The announced host. It is empty if it is not a valid host, or if a store without peers listens on all addresses.
+   * A discovered process that listens on all addresses keeps `0.0.0.0` or `::`, which stands for its listed host.
    */
   readonly host: string;
   /** The announced port, if it differs from the open one. */

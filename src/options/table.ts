@@ -337,7 +337,7 @@ export const OPTIONS = {
     stores: DATA,
     scope: 'store',
     flag: { name: '--insecure', isSwitch: true, hasVariable: false },
-    help: 'allow listening beyond loopback without authentication, which lets anyone on the network read and change all data; it never weakens a secret or TLS',
+    help: 'allow listening beyond loopback without authentication, which lets anyone on the network read and change all data; it never weakens a secret',
   },
   resp: {
     kind: kind.group(RESP_OPTIONS, { example: '{ port: 6379 }' }),

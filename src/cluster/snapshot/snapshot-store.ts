@@ -256,7 +256,7 @@ export class SnapshotStore {
 }
 
 /** Parses the JSON in an AUX field of the snapshot `source`. Throws `CORRUPT` if it does not have this shape. */
-function parseField<T>(source: string, name: string, text: string, shape: Shape<T>): T {
+export function parseField<T>(source: string, name: string, text: string, shape: Shape<T>): T {
   try {
     return decodeJson(Buffer.from(text), shape, `field ${name}`);
   } catch (error) {

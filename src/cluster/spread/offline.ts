@@ -1,9 +1,11 @@
 /** What `holdfast recover` does in addition with spread data. */
+
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { damaged } from '../../log/durable-file.js';
 import { type FoundingRecord, shardDirectory } from '../../log/identity.js';
 import { LogFile } from '../../log/log-file.js';
 import { SnapshotFiles } from '../../log/snapshot-files.js';
+import { CONFIGURATION } from '../../net/configuration-shapes.js';
 import {
   type Configuration,
   decodeConfiguration,
@@ -12,7 +14,7 @@ import {
   type Member,
 } from '../../raft/configuration.js';
 import { readAuxFields } from '../../rdb/aux-fields.js';
-import { DROPPED_FIELD, MEMBERS_FIELD } from '../snapshot/snapshot-store.js';
+import { DROPPED_FIELD, MEMBERS_FIELD, parseField } from '../snapshot/snapshot-store.js';
 import { firstPlacement } from './placement-table.js';
 import { missingShardsError } from './recovery-plan.js';
 
@@ -66,7 +68,8 @@ export async function storedConfiguration(
   const entry = entries.findLast(({ kind }) => kind === 'configuration');
   if (entry !== undefined) return decodeConfiguration(entry.data);
   const text = fields?.get(MEMBERS_FIELD);
-  return text === undefined ? firstConfiguration(founding, shard) : JSON.parse(text);
+  if (text === undefined) return firstConfiguration(founding, shard);
+  return parseField(`the snapshot in ${path}`, MEMBERS_FIELD, text, CONFIGURATION);
 }
 
 /** Returns the AUX fields of a snapshot. */
