@@ -64,7 +64,10 @@ export class Mesh {
 
   /** C13: whether a missing connection of this process would leave no connected majority if one more voter stopped. */
   blocksNextStop(electorate: Electorate): boolean {
-    const { self } = this.#deps;
+    const { self, connected } = this.#deps;
+    // A standby that has just taken over has the data already, but must reconnect before it can know.
+    const hasNoReport = [...connected.values()].every(({ role, links }) => role === 'replica' || !links);
+    if (hasNoReport && electorate.voters.length > 1 && electorate.voters.includes(self)) return true;
     const unreached = electorate.voters.filter((id) => this.isOnlyReachedByOthers(id));
     if (unreached.length === 0) return false;
     const running = [...electorate.voters.filter((id) => this.areConnected(self, id)), ...unreached];
