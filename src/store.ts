@@ -340,6 +340,7 @@ export class Store extends ServerCommands implements AsyncDisposable {
    *
    * With `dir` and after `health.drain()`, a call also reports that this process has finished its work. The result is then
    * true as well if all connected peers have reported the same. So peers that all stop do not wait for each other.
+   * Otherwise, of two draining peers that the cluster cannot spare together, only the first one gets true.
    *
    * @throws HoldfastError `CLOSED`, or the error of a faulted store.
    * @example

@@ -204,7 +204,7 @@ async function mayStop(
   try {
     await using client = await connectExactly(address, credentials, timeoutMs);
     const { name } = readStatus(address, await client.status());
-    return await askPeer(client, { action: 'stop', name });
+    return await askPeer(client, { action: 'stop', name, reserves: true });
   } catch (error) {
     if (error instanceof HoldfastError && error.code !== 'FOREIGN' && error.code !== 'TLS')
       return { done: false, reason: noListenerText([address], [error]) ?? error.message };

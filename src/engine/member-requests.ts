@@ -59,9 +59,15 @@ type MemberAction =
   | { readonly action: 'replace'; readonly name: string; readonly by: string }
   /**
    * Changes no member: asks whether all shards keep a connected majority when the peer stops. `isStopping`: the peer itself asks, has
-   * finished its work, and stays only as long as another process needs its vote.
+   * finished its work, and stays only as long as another process needs its vote. `reserves`: the caller stops the peer after
+   * a yes, so no other peer may get one meanwhile.
    */
-  | { readonly action: 'stop'; readonly name: string; readonly isStopping?: boolean };
+  | {
+      readonly action: 'stop';
+      readonly name: string;
+      readonly isStopping?: boolean;
+      readonly reserves?: boolean;
+    };
 
 /** The reply to a request that is complete. */
 export interface Done extends SpreadDone {

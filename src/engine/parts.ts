@@ -64,7 +64,8 @@ export class EngineParts {
   async safeToStop(isDraining: boolean): Promise<boolean> {
     // Without a directory, the data ends with the last process. So that one waits for a successor in any case.
     const isStopping = isDraining && this.#engine.cluster?.dir !== undefined;
-    return (await this.changeMembers({ action: 'stop', name: this.#name, isStopping })).done;
+    const request = { action: 'stop', name: this.#name, isStopping, reserves: isStopping } as const;
+    return (await this.changeMembers(request)).done;
   }
 
   #refuse(feature: Feature): never {

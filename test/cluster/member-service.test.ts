@@ -53,6 +53,15 @@ function serviceOf(up: readonly string[], deps: Partial<MemberServiceDeps> = {})
   return service;
 }
 
+/** Returns a network that passes the body of each frame to `receive`. */
+function networkTo(receive: (body: Buffer) => void): MemberServiceDeps['network'] {
+  const send = (_to: number, _connection: string, frame: Uint8Array) => {
+    queueMicrotask(() => receive(Buffer.from(frame).subarray(frameHeaderBytes)));
+    return true;
+  };
+  return { send, members: undefined, connected: new Map() };
+}
+
 describe('whether a peer may stop', () => {
   it('is true while all members are connected and current', async () => {
     expect(await serviceOf(['a', 'b', 'c']).request({ action: 'stop', name: 'b' })).toEqual({ done: true });
@@ -71,6 +80,28 @@ describe('whether a peer may stop', () => {
     });
     // The console also asks for other peers. Without a, the connected b and c remain.
     expect(await service.request({ action: 'stop', name: 'a' })).toEqual({ done: true });
+  });
+
+  it('is true for only one of two peers that reserve their stop, until it is gone or its time is up', async () => {
+    let nowMs = 0;
+    const leader: MemberService = serviceOf(['a', 'b', 'c'], {
+      clock: { ...processClock, now: () => nowMs },
+      network: networkTo((body) => follower.replied(body)),
+    });
+    const follower: MemberService = serviceOf(['a', 'b', 'c'], {
+      leader: () => 2,
+      network: networkTo((body) => leader.requested(1, body)),
+    });
+    const reserve = (service: MemberService, name: string) =>
+      service.request({ action: 'stop', name, reserves: true });
+    for (const _ of [1, 2]) expect(await reserve(follower, 'a')).toEqual({ done: true });
+    expect(await reserve(leader, 'b')).toEqual({ done: false, reason: 'a must stop and return first' });
+    leader.down(1);
+    expect(await reserve(leader, 'b')).toEqual({ done: true });
+    expect(await reserve(follower, 'a')).toMatchObject({ done: false });
+    nowMs += 10_001;
+    leader.reports.add([REPORT]);
+    expect(await reserve(follower, 'a')).toEqual({ done: true });
   });
 
   it('is false while the voters change, because the new voters may need it', async () => {

@@ -13,6 +13,7 @@ import { decodeJson, encodeJson } from '../../net/codec/json-body.js';
 import { type Configuration, revisionOf, votersOf } from '../../raft/configuration.js';
 import { hasQuorum, majority } from '../../raft/quorum.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
+import { namesOf } from '../../status/peers.js';
 import type { Clock } from '../clock.js';
 import { failureOf } from '../failure.js';
 import { LeaderReports } from '../leader-reports.js';
@@ -25,6 +26,9 @@ import { MEMBER_REPLY, MEMBER_REQUEST } from './member-shapes.js';
 const REPORT_MS_MAX = 2_000;
 /** The range of the time that the leader may take to reply. After it, the caller repeats its request. */
 const REPLY_MS = { min: 1_000, max: 8_000 } as const;
+
+/** For how long a peer that was allowed to stop counts as absent while it still runs. */
+const RESERVED_MS = 10_000;
 
 /** The reply of another process, or the error with which it refuses the request. */
 type Answer = MemberReply | Failure;
@@ -63,6 +67,8 @@ export class MemberService {
   /** What the leaders have reported, including this process. */
   readonly reports: LeaderReports;
   readonly #pending = new Map<number, { readonly to: MemberId; readonly end: (reply: Answer) => void }>();
+  /** On the leader of shard 0: until when the stop of each peer is reserved, by its name. */
+  readonly #reservedUntilMs = new Map<string, Milliseconds>();
   #lastId = 0;
   #replyMs: Milliseconds = REPLY_MS.min;
   /** When the last request was sent. */
@@ -75,7 +81,7 @@ export class MemberService {
 
   /** Requests a change from the leader. Rejects with `NOT_ALLOWED` or `NOT_FOUND` if it can never be made. */
   async request(request: MemberRequest): Promise<MemberReply> {
-    if (request.action === 'stop') return this.#mayStop(request.name, request.isStopping === true);
+    if (request.action === 'stop') return this.#mayStop(request);
     if (request.action === 'recover') return this.deps.recover(request);
     const reply = await this.ask(request);
     // The reply only covers shard 0. The caller may stop a peer next, so it must wait until all shards have
@@ -111,7 +117,7 @@ export class MemberService {
     const { id, request } = decodeJson(body, REQUEST, 'member request');
     let reply: unknown;
     try {
-      reply = this.replyTo(request);
+      reply = request.action === 'stop' ? this.#reserve(request.name) : this.replyTo(request);
     } catch (error) {
       reply = failureOf(error);
     }
@@ -136,6 +142,7 @@ export class MemberService {
   /** A process is no longer connected, so it will not reply. */
   down(peer: MemberId): void {
     this.stopping.delete(peer);
+    for (const { id, name } of this.deps.peers()) if (id === peer) this.#reservedUntilMs.delete(name);
     for (const { to, end } of this.#pending.values()) if (to === peer) end(noLeader);
   }
 
@@ -201,15 +208,40 @@ export class MemberService {
    * Suppose that all three members are stopped together. The first one closes, because the other two are a majority. Each
    * of those would then keep its vote for the other one until its time limit, although neither has any work left.
    */
-  #mayStop(name: string, isStopping: boolean): MemberReply {
+  async #mayStop(request: MemberRequest & { action: 'stop' }): Promise<MemberReply> {
+    const { name, isStopping = false, reserves } = request;
     this.isStopping ||= isStopping;
     const areOthersStopping = [...this.deps.network.connected.keys()].every((id) => this.stopping.has(id));
-    return isStopping && areOthersStopping ? { done: true } : this.#canStop(name);
+    if (isStopping && areOthersStopping) return { done: true };
+    const reply = this.#canStop(name);
+    const voters = this.deps.peers().filter(({ hasVote }) => hasVote);
+    if (!reply.done || !reserves || voters.length < 2 || voters.every((peer) => peer.name !== name))
+      return reply;
+    const leader = this.deps.leader();
+    return leader === 'self' ? this.#reserve(name) : this.askProcess(leader, request);
   }
 
-  /** C17: whether each shard keeps a connected majority if this peer stops. */
-  #canStop(name: string): MemberReply {
-    const peers = this.deps.peers();
+  /**
+   * C17: allows one stop after another. When a StatefulSet's rollout is undone, two pods run their `preStop` hooks at the same
+   * time, and each sees the other one running. A closing peer may be a previous leader, which has reserved its own stop.
+   */
+  #reserve(name: string): MemberReply {
+    const { clock, network, peers, leader } = this.deps;
+    if (leader() !== 'self') return noLeader;
+    const isLeaving = (peer: PeerInfo) =>
+      (this.#reservedUntilMs.get(peer.name) ?? 0) > clock.now() || network.connected.get(peer.id)?.isClosing;
+    const leaving = peers().filter((peer) => peer.up && peer.name !== name && isLeaving(peer));
+    const alone = this.#canStop(name);
+    if (!alone.done) return alone;
+    if (!this.#canStop(name, leaving).done) return waiting(`${namesOf(leaving)} must stop and return first`);
+    this.#reservedUntilMs.set(name, clock.now() + RESERVED_MS);
+    return alone;
+  }
+
+  /** C17: whether each shard keeps a connected majority if this peer stops, together with those in `leaving`. */
+  #canStop(name: string, leaving: readonly PeerInfo[] = []): MemberReply {
+    const isLeaving = ({ id }: PeerInfo) => leaving.some((peer) => peer.id === id);
+    const peers = this.deps.peers().map((peer) => (isLeaving(peer) ? { ...peer, up: false } : peer));
     if (peers.every((peer) => peer.name !== name))
       throw new HoldfastError('NOT_FOUND', `there is no peer ${name}`);
     // A store without peers has no other process to wait for. Its replicas share its directory, and take over.

@@ -37,7 +37,7 @@ export const MEMBER_REQUEST = unionOf<MemberRequest, 'action'>('action', {
   promote: CHANGE_FIELDS,
   remove: CHANGE_FIELDS,
   replace: { ...CHANGE_FIELDS, by: string },
-  stop: { ...CHANGE_FIELDS, isStopping: optional(boolean) },
+  stop: { ...CHANGE_FIELDS, isStopping: optional(boolean), reserves: optional(boolean) },
   leave: { ...DEPARTURE_FIELDS, connected: IDS },
   recover: { ignoreArchive: optional(boolean), emptyShards: optional(IDS), survivors: SURVIVORS },
   survey: {},
