@@ -3,13 +3,12 @@
  * plain data, so that another thread can execute them (`thread.ts`).
  */
 import { randomBytes } from 'node:crypto';
+import { codeOf, messageOf } from '../base/kinds.js';
 import { HoldfastError } from '../errors.js';
 import type { ArchiveOrigin, RestorePoint } from '../log/archive-origin.js';
-import type { FoundingRecord } from '../log/identity.js';
 import type { SnapshotMark } from '../raft/types.js';
 import { ShardHistory, type Step } from './history.js';
 import {
-  compareMarks,
   folders,
   NO_ENTRY,
   names,
@@ -17,13 +16,15 @@ import {
   numbered,
   type OwnerStatus,
   type Place,
+  partsOf,
   type ShardMarks,
   STATUS_INTERVALS,
   type Timeline,
 } from './layout.js';
-import { archiveError, Objects, unlessDamaged } from './objects.js';
+import { archiveError, Objects, PUT_BACK_OR_REWIND, unlessDamaged } from './objects.js';
+import { grantIdOf, type Look } from './one-writer.js';
 import type { CheckedBackupOptions } from './options.js';
-import { newestState, silenceLeftMs } from './restore-plan.js';
+import { newestState } from './restore-plan.js';
 import { prune } from './retention.js';
 import type { ObjectStorage } from './storage/storage.js';
 
@@ -35,28 +36,25 @@ export interface Target {
   readonly timeline: number;
 }
 
-/** The result of {@link Archive.look}. */
-export interface Look {
-  readonly archiveId: string;
-  /** The present timeline. Undefined if the archive is empty. */
-  readonly newest: Timeline | undefined;
-  /** Whether an operator has allowed the cluster to begin the next timeline. */
-  readonly isGranted: boolean;
-  /** Whether the owner is the cluster from which the caller was recovered, and has no leader or is silent. */
-  readonly isInherited: boolean;
+/** The result of {@link Archive.plan}: what a new cluster starts with. */
+export interface Plan {
+  readonly origin: ArchiveOrigin;
+  readonly timeline: Timeline | undefined;
 }
 
-/** The result of {@link Archive.plan}: the origin of a new cluster, or the owner for which it has to wait. */
-export type Plan =
-  | { readonly origin: ArchiveOrigin; readonly timeline: Timeline | undefined }
-  | {
-      readonly owner: string;
-      readonly timeline: Timeline;
-      readonly statusNumber: number;
-      /** Whether that status says that the owner has closed. */
-      readonly isClosed: boolean;
-      readonly leftMs: number;
-    };
+/** The statuses that a new one may follow: those of these runs, and the one with this number. */
+export interface Predecessors {
+  readonly runs: readonly string[];
+  readonly number?: number | undefined;
+}
+
+/** Which objects {@link Archive.chain} downloads to verify their checksums. */
+export interface Sample {
+  /** Selects the first object. */
+  readonly seed: number;
+  readonly objects: number;
+  readonly bytes: number;
+}
 
 /** Where the uploads of a shard continue. */
 export interface Chain {
@@ -72,10 +70,15 @@ export interface Chain {
   readonly logCount: number;
   /** The wall clock in that snapshot or in the first of those objects. Undefined without any. */
   readonly sinceMs: number | undefined;
+  /** The wall clock in the last write. Only known for a chain that was read from the archive. */
+  readonly untilMs?: number | undefined;
 }
 
 /** A status before its field `due` is known. */
 export type NewStatus = Omit<OwnerStatus, 'shards'> & { readonly shards: readonly Omit<ShardMarks, 'due'>[] };
+
+/** `overtaken`: another process has stored a status at the same time. `foreign`: an unknown run has stored the newest one. */
+export type StatusResult = 'stored' | 'overtaken' | 'foreign';
 
 /** The methods of an {@link Archive}, which may run on another thread. */
 export type ArchiveCalls = Omit<Archive, 'open'>;
@@ -132,65 +135,60 @@ export class Archive {
     return new Objects(this.#storage, this.#options.to, archiveId);
   }
 
-  /** Finds out who owns the archive. `caller` is the cluster of the caller, if it has one. */
-  async look(caller: Pick<FoundingRecord, 'clusterId' | 'ancestors'> | undefined): Promise<Look> {
+  /** Reads who owns the archive, and whether `take-over` was run for this cluster. Writes nothing to an existing archive. */
+  async look(clusterId?: string): Promise<Look> {
     const objects = await this.open();
     const found = await objects.newestTimeline();
-    const look = { archiveId: objects.id, newest: found?.timeline, isGranted: false, isInherited: false };
-    if (found === undefined || caller === undefined) return look;
-    const { number, owner } = found.timeline;
-    const isGranted = (await objects.find(names.grant(number + 1, caller.clusterId))) !== undefined;
-    if (isGranted || owner === undefined || !caller.ancestors?.includes(owner.clusterId))
-      return { ...look, isGranted };
-    // A drill can recover the copy of a directory while the original cluster works.
-    const nowMs = await this.#probe();
-    const status = await objects.newestStatus(number);
+    if (found === undefined) return { archiveId: objects.id, newest: undefined, isGranted: false };
+    const { timeline: newest, storedAtMs } = found;
+    let damage: string | undefined;
+    const read = () => objects.newestStatus(newest.number);
+    // A running owner can replace its status between the listing and the download, but not twice in a row.
+    const status = await read()
+      .catch(read)
+      .catch((error) => {
+        damage = messageOf(error).replace(`. ${PUT_BACK_OR_REWIND}`, '');
+        return unlessDamaged(error);
+      });
+    const grant = clusterId && names.grant(newest.number + 1, grantIdOf({ newest }, clusterId));
+    const isGranted = !!grant && (await objects.find(grant)) !== undefined;
     return {
-      ...look,
+      archiveId: objects.id,
+      newest,
+      status,
+      damage,
+      renewedAtMs: status?.storedAtMs ?? storedAtMs,
       isGranted,
-      isInherited: status?.isLed === false || silenceLeftMs(found, status, nowMs) === 0,
     };
   }
 
   /**
-   * B5: returns what a cluster that is founded now starts with. Leaves the archive as it is.
+   * Returns what a cluster that is bootstrapped now starts with. Leaves the archive as it is.
    *
-   * @param expectsRestart - Whether to wait for the silence of an owner that has closed, too.
+   * @param judged - The read that has allowed the restore. If the writer has continued since, the result is undefined.
+   *   Missing with `backup.readOnly`.
    */
-  async plan(expectsRestart = false): Promise<Plan> {
-    const { readOnly } = this.#options;
+  async plan(judged?: Pick<Look, 'newest' | 'status'>): Promise<Plan | undefined> {
     const objects = await this.open();
-    // The clock is read first. After a delay between the two requests, the owner would otherwise seem silent for longer.
-    const nowMs = readOnly ? Number.POSITIVE_INFINITY : await this.#probe();
-    const newest = await objects.newestTimeline();
-    const present = newest?.timeline.number ?? 0;
+    if (judged !== undefined) await this.now().catch(adviseReadOnly);
+    const { timeline } = (await objects.newestTimeline()) ?? {};
+    const present = timeline?.number ?? 0;
     const lost = await objects.lostTimeline(present);
     if (lost !== undefined) throw objects.lostTimelineError(lost, present);
-    if (newest === undefined) {
-      this.#checkMayBeEmpty();
-      return {
-        origin: { archiveId: objects.id, claim: { timeline: 1, afterStatus: 0 } },
-        timeline: undefined,
-      };
-    }
-    const { timeline } = newest;
-    const status = await objects.newestStatus(timeline.number);
-    const statusNumber = status?.number ?? 0;
-    const isClosed = status?.isClosed === true;
-    const leftMs = silenceLeftMs(
-      newest,
-      status && { ...status, isClosed: isClosed && !expectsRestart },
-      nowMs,
-    );
-    if (leftMs > 0)
-      return { owner: status?.name ?? timeline.owner?.name ?? '', timeline, statusNumber, isClosed, leftMs };
-    const restored = await newestState(objects, timeline, status);
-    const claim = { timeline: timeline.number + 1, afterStatus: statusNumber };
-    return { origin: { archiveId: objects.id, restored, ...(!readOnly && { claim }) }, timeline };
+    if (timeline === undefined) this.#checkMayBeEmpty();
+    const status = timeline && (await objects.newestStatus(present));
+    const isSame = present === (judged?.newest?.number ?? 0) && status?.number === judged?.status?.number;
+    if (judged !== undefined && !isSame) return undefined;
+    const restored = timeline && (await newestState(objects, timeline, status));
+    const claim = judged && { timeline: present + 1, afterStatus: status?.number ?? 0 };
+    return {
+      origin: { archiveId: objects.id, ...(restored && { restored }), ...(claim && { claim }) },
+      timeline,
+    };
   }
 
   /** B1: checks that the storage refuses to overwrite an object, and returns the time of its clock. */
-  async #probe(): Promise<number> {
+  async now(): Promise<number> {
     const { to } = this.#options;
     const name = `${folders.probes}${this.#newId()}`;
     await this.#storage.put(name, Buffer.from('first'));
@@ -207,45 +205,61 @@ export class Archive {
   }
 
   /**
-   * B4: begins a timeline, unless another cluster is faster. One that begins with snapshots skips the numbers of lost timelines,
-   * because their objects would mix with its own.
+   * B4: begins a timeline. Resolves to false if another writer was faster. A timeline that begins with snapshots skips the
+   * numbers of lost timelines, because their objects would mix with its own.
    *
-   * @param afterStatus - If the previous owner has stored a later status than this one, it lives and keeps the archive.
+   * @param afterStatus - The newest status of the previous timeline. Its writer may return and store the next one at any
+   *   moment, so this call stores that one first. Only one of the two succeeds.
    */
-  async begin(archiveId: string, timeline: Timeline, afterStatus?: number): Promise<void> {
-    const objects = this.#objects(archiveId);
-    const isVoid = async () => {
-      const status = afterStatus === undefined ? undefined : await objects.newestStatus(timeline.number - 1);
-      return status !== undefined && status.number > (afterStatus ?? 0) && !endsAt(status, timeline.start);
-    };
-    // The caller repeats a void claim at each interval, because the owner may still close without a further write. It must
-    // not write a probe each time. The probe takes some requests, during which the owner can return, so the check follows it, too.
-    if (await isVoid()) return;
-    await this.#probe();
-    // An archive that was emptied since the caller has looked must not get a timeline with its previous id.
-    if ((await this.open()).id !== archiveId) return;
+  async begin(archiveId: string, timeline: Timeline, afterStatus?: number): Promise<boolean> {
+    const objects = await this.open();
+    // An archive that was emptied since the caller has read it must not get a timeline with its previous id.
+    if (objects.id !== archiveId) return false;
+    // A bootstrap has checked the storage in `plan`.
+    if (timeline.start === 'snapshots') await this.now();
+    if (afterStatus !== undefined && !(await this.#fence(objects, timeline, afterStatus))) return false;
     const number =
       timeline.start === 'snapshots' ? await unusedFrom(objects, timeline.number) : timeline.number;
-    if (number !== undefined && !(await isVoid()))
-      await objects.putJson(names.timeline(number), { ...timeline, number });
+    return number !== undefined && objects.putTimeline({ ...timeline, number });
   }
 
-  /** Returns where the uploads of a shard continue. */
-  async chain(archiveId: string, { timeline, shard }: Place): Promise<Chain> {
-    const history = new ShardHistory(this.#objects(archiveId), shard);
+  /** Ends the lease of the previous writer by repeating its last status with the id of the new cluster. */
+  async #fence(objects: Objects, { number, owner }: Timeline, afterStatus: number): Promise<boolean> {
+    if (owner === undefined) return false;
+    const { clusterId: runId, intervalMs } = owner;
+    const previous = await objects.newestStatus(number - 1).catch(unlessDamaged);
+    if (previous?.runId === runId) return true;
+    const { name = owner.name, atMs = 0, isClosed = false, shards = [] } = previous ?? {};
+    const renewedAtMs = previous?.renewedAtMs ?? previous?.storedAtMs;
+    const status = { name, intervalMs, runId, atMs, renewedAtMs, leaderlessMs: 0, isClosed, shards };
+    const stored = await this.#storeStatus(
+      objects,
+      number - 1,
+      { runs: [], number: afterStatus },
+      () => status,
+    );
+    return stored === 'stored';
+  }
+
+  /** Returns where the uploads of a shard continue. With `sample`, a damaged object among those counts as missing. */
+  async chain(archiveId: string, { timeline, shard }: Place, sample?: Sample): Promise<Chain> {
+    const objects = this.#objects(archiveId);
+    const history = new ShardHistory(objects, shard);
     const tip = await history.tip(timeline);
-    const steps = tip && (await history.stepsTo(tip));
+    const steps = tip && (await history.stepsTo(tip).catch(unlessDamaged));
     const logs = steps?.filter((step) => step.kind === 'log') ?? [];
     const snapshot = steps?.find((step) => step.kind === 'snapshot');
     const last = steps?.at(-1);
     return {
       tip: tip?.end ?? NO_ENTRY,
       tipCrc: last !== undefined && 'endCrc' in last ? last.endCrc : 0,
-      isRestorable: steps !== undefined,
+      isRestorable:
+        steps !== undefined && (sample === undefined || (await areIntact(objects, steps, sample))),
       snapshotBytes: snapshot?.sizeBytes ?? 0,
       logBytes: logs.reduce((sum, { bytes }) => sum + bytes, 0),
       logCount: logs.length,
       sinceMs: (snapshot ?? logs[0])?.wallMs,
+      untilMs: (logs.at(-1) ?? snapshot)?.wallMs,
     };
   }
 
@@ -273,28 +287,40 @@ export class Archive {
     throw archiveError(`${this.#options.to}/${name} already exists with different content. ${reason}`);
   }
 
-  /** Returns the newest status of a timeline. */
-  status({ archiveId, timeline }: Target): Promise<OwnerStatus | undefined> {
-    return this.#objects(archiveId).newestStatus(timeline);
+  /** B4: renews the lease by the next status. */
+  putStatus({ archiveId, timeline }: Target, status: NewStatus, after: Predecessors): Promise<StatusResult> {
+    const objects = this.#objects(archiveId);
+    return this.#storeStatus(objects, timeline, after, (previous) => following(previous, status));
   }
 
-  /** B4: stores the next status, and deletes the earlier ones, also a damaged one. Resolves to false if another peer has stored one just now. */
-  async putStatus({ archiveId, timeline }: Target, status: NewStatus): Promise<boolean> {
-    const objects = this.#objects(archiveId);
+  /** Stores the next status unless the newest one is somebody else's, and deletes the earlier ones, also a damaged one. */
+  async #storeStatus(
+    objects: Objects,
+    timeline: number,
+    after: Predecessors,
+    next: (previous: OwnerStatus | undefined) => OwnerStatus,
+  ): Promise<StatusResult> {
+    const listed = async () => numbered(await this.#storage.list(folders.status(timeline)));
     const previous = await objects.newestStatus(timeline).catch(unlessDamaged);
-    const stored = previous ?? numbered(await this.#storage.list(folders.status(timeline))).at(-1);
-    const number = (stored?.number ?? 0) + 1;
-    if (!(await objects.putJson(names.status(timeline, number), following(previous, status)))) return false;
-    const earlier = numbered(await this.#storage.list(folders.status(timeline))).filter(
-      (one) => one.number < number,
-    );
-    await this.#storage.delete(earlier.map(({ name }) => name));
-    return true;
+    if (previous && previous.number !== after.number && !after.runs.includes(previous.runId))
+      return 'foreign';
+    // The status of another archive, which has replaced ours at this location, looks damaged.
+    if (previous === undefined && (await this.open()).id !== objects.id) return 'foreign';
+    const number = ((previous ?? (await listed()).at(-1))?.number ?? 0) + 1;
+    if (!(await objects.putJson(names.status(timeline, number), next(previous)))) return 'overtaken';
+    const all = await listed();
+    await this.#storage.delete(all.filter((one) => one.number < number).map(({ name }) => name));
+    // If this request was delayed, the number can have been used and deleted meanwhile.
+    return all.some((one) => one.number > number) ? 'overtaken' : 'stored';
   }
 
   /** B9: deletes the objects that are no longer needed. */
-  prune({ archiveId, timeline }: Target, retentionMs: number): Promise<void> {
-    return prune(this.#objects(archiveId), timeline, retentionMs);
+  async prune({ archiveId, timeline }: Target, retentionMs: number): Promise<void> {
+    const objects = this.#objects(archiveId);
+    // B6: a restore would be refused, and no snapshot changes that. The owner reports this error.
+    const lost = await objects.lostTimeline(timeline);
+    if (lost !== undefined) throw objects.lostTimelineError(lost, timeline);
+    return prune(objects, timeline, retentionMs);
   }
 }
 
@@ -306,12 +332,25 @@ async function unusedFrom(objects: Objects, next: number): Promise<number | unde
   return ((await objects.newestTimeline())?.timeline.number ?? 0) < next ? next : undefined;
 }
 
-/** Whether a cluster has closed, and `start` has all of its entries. Each of its peers stores such a status, some of them late. */
-function endsAt({ isClosed, shards }: OwnerStatus, start: Timeline['start']): boolean {
-  if (!isClosed || typeof start === 'string') return false;
-  return shards.every(
-    ({ archived }, shard) => compareMarks(archived, start.points[shard]?.end ?? NO_ENTRY) <= 0,
+/** A bucket that refuses writes, for example because it is full, can still be restored. */
+function adviseReadOnly(error: unknown): never {
+  if (!(error instanceof HoldfastError) || codeOf(error) === 'CLOSED') throw error;
+  const advice = 'To restore without writing to the archive, set backup.readOnly';
+  throw new HoldfastError(error.code, `${error.message}. ${advice}`, { cause: error });
+}
+
+/** B6: downloads consecutive objects of `steps` within the limits of `sample`, and returns whether all are readable. */
+async function areIntact(objects: Objects, steps: readonly Step[], sample: Sample): Promise<boolean> {
+  const all = steps.flatMap((step) =>
+    step.kind === 'snapshot' ? partsOf(step) : step.kind === 'log' ? step.name : [],
   );
+  let bytes = 0;
+  for (let at = 0; at < Math.min(all.length, sample.objects) && bytes < sample.bytes; at++) {
+    const content = await objects.get(all[(sample.seed + at) % all.length] as string).catch(unlessDamaged);
+    if (content === undefined) return false;
+    bytes += content.length;
+  }
+  return true;
 }
 
 /**

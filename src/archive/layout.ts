@@ -18,11 +18,20 @@ import { ARCHIVE_ID, type StoredObject } from './storage/storage.js';
 export const OBJECT_BYTES = 8 * 1024 * 1024;
 /** The owner stores a status after this many intervals. */
 export const STATUS_INTERVALS = 3;
-/** The owner counts as dead after this many intervals without a status. */
-export const SILENT_INTERVALS = 6;
 
 /** The mark before the first entry of a log. */
 export const NO_ENTRY: SnapshotMark = { index: 0, term: 0 };
+
+/** The process that has stored a timeline or a status. */
+export interface Writer {
+  /** The name of the peer, and its option `backup.intervalMs`. */
+  readonly name: string;
+  readonly intervalMs: number;
+  /** The random id of its run. The founders of the next timeline all use the id of their new cluster instead. */
+  readonly runId: string;
+  /** Identifies its data directory until its machine restarts. No copy has the same value. Missing without `dir`. */
+  readonly directoryId?: string | undefined;
+}
 
 /** The history that one cluster has written, with the settings on which its replay depends. */
 export interface Timeline
@@ -30,30 +39,30 @@ export interface Timeline
   /** Timelines count from 1. The one with the highest number is the present one. */
   readonly number: number;
   /** The cluster that uploads to it. Missing after `rewind`, so that the next empty cluster need not wait. */
-  readonly owner?: { readonly clusterId: string; readonly name: string; readonly intervalMs: number };
+  readonly owner?: Writer & { readonly clusterId: string };
   /** What precedes the first objects: no keys, a state of an earlier timeline, or data that only snapshots can bring. */
   readonly start: 'empty' | 'snapshots' | RestoredStart;
 }
 
 /** How far a shard had come when a status was stored. */
 export interface ShardMarks {
-  /** The last committed entry. */
-  readonly applied: SnapshotMark;
+  /** The last committed entry. `termCrc` is the CRC-32 of the first entry of its term, which differs between two copies. */
+  readonly applied: SnapshotMark & { readonly termCrc?: number | undefined };
   /** The last entry that was uploaded. */
   readonly archived: SnapshotMark;
   /** The entry that was committed one status earlier. Nothing may continue before it without the consent of an operator. */
   readonly due: SnapshotMark;
 }
 
-/** The sign of life of the owner. */
-export interface OwnerStatus {
-  /** The name of the peer that has stored it, and its wall clock. */
-  readonly name: string;
+/** The heartbeat of the owner. Statuses are numbered and never overwritten, so they also form a lease (rule B4). */
+export interface OwnerStatus extends Writer {
+  /** The wall clock of the writer. */
   readonly atMs: number;
-  readonly intervalMs: number;
-  /** Whether that peer has known a leader of shard 0. */
-  readonly isLed: boolean;
-  /** Whether the whole cluster has closed, so that a successor need not wait, unless it has seen the cluster at work (rule B5). */
+  /** Set if a new cluster has repeated the previous status to end its lease: when that one was stored. */
+  readonly renewedAtMs?: number | undefined;
+  /** For how long the writer has known no leader of shard 0. */
+  readonly leaderlessMs: number;
+  /** Whether the whole cluster has closed, so that a successor need not wait, unless it has seen the cluster at work. */
   readonly isClosed: boolean;
   readonly shards: readonly ShardMarks[];
 }
@@ -171,9 +180,9 @@ export function numbered(listing: readonly StoredObject[]): (StoredObject & { re
   return listing.flatMap((object) => numbersOf(object, 1)?.map((number) => ({ ...object, number })) ?? []);
 }
 
-/** Returns the timelines of the objects in a listing of `history/`. Parts do not count, because nothing reads them by themselves. */
+/** Returns the timelines of the objects in a listing of `history/`. Parts and the status 0 are no evidence of one. */
 export function timelinesIn(listing: readonly StoredObject[]): number[] {
-  const pattern = /^history\/(\d{8})\/(?:status|shard-\d+\/(?:log|snapshots))\/\d/;
+  const pattern = /^history\/(\d{8})\/(?:status\/0*[1-9]|shard-\d+\/(?:log|snapshots)\/\d)/;
   return listing.flatMap(({ name }) => pattern.exec(name)?.slice(1).map(Number) ?? []);
 }
 

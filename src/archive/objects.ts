@@ -107,10 +107,26 @@ export class Objects {
     );
   }
 
-  /** Resolves to undefined if the owner has stored no status yet. */
+  /**
+   * Stores a timeline, and resolves to false if another one has its number. An empty status 0 comes first. So a timeline
+   * without any status has lost objects, while one that only has status 0 has really had no upload (rule B6).
+   */
+  async putTimeline(timeline: Timeline): Promise<boolean> {
+    await this.put(names.status(timeline.number, 0), new Uint8Array());
+    return this.putJson(names.timeline(timeline.number), timeline);
+  }
+
+  /** Resolves to undefined if the owner has stored no status yet. Rejects with `ARCHIVE` if the status is missing or damaged. */
   async newestStatus(timeline: number): Promise<StoredStatus | undefined> {
-    const newest = numbered(await this.storage.list(folders.status(timeline))).at(-1);
-    if (newest === undefined) return undefined;
+    const folder = folders.status(timeline);
+    // A listing of a directory is not atomic, so it can miss both a status and the one that is replacing it.
+    const last = async () => numbered(await this.storage.list(folder)).at(-1);
+    const newest = (await last()) ?? (await last());
+    if (newest === undefined)
+      throw archiveError(
+        `${this.to}/${folder} is missing, so the backups of timeline ${timeline} may be incomplete. ${PUT_BACK_OR_REWIND}`,
+      );
+    if (newest.number === 0) return undefined;
     const status = await this.findJson<OwnerStatus>(newest.name).catch((error) => {
       throw codeOf(error) === 'ARCHIVE' ? archiveError(`${messageOf(error)}. ${PUT_BACK_OR_REWIND}`) : error;
     });

@@ -2,22 +2,8 @@
 import type { RestoredStart, RestorePoint } from '../log/archive-origin.js';
 import { nextRollCallTerm } from '../raft/generation.js';
 import { ShardHistory } from './history.js';
-import { compareMarks, newestMark, type OwnerStatus, SILENT_INTERVALS, type Timeline } from './layout.js';
-import { archiveError, type Objects, PUT_BACK_OR_REWIND, type StoredStatus } from './objects.js';
-
-/** The clock of S3 has whole seconds, so an age can appear this much longer than it is. */
-const CLOCK_STEP_MS = 1_000;
-
-/** Returns how much longer the owner of a timeline has to be silent before another cluster may take the archive. */
-export function silenceLeftMs(
-  { timeline: { owner }, storedAtMs }: { readonly timeline: Timeline; readonly storedAtMs: number },
-  status: StoredStatus | undefined,
-  nowMs: number,
-): number {
-  if (owner === undefined || status?.isClosed) return 0;
-  const silenceMs = SILENT_INTERVALS * (status ?? owner).intervalMs + CLOCK_STEP_MS;
-  return Math.max(0, (status?.storedAtMs ?? storedAtMs) + silenceMs - nowMs);
-}
+import { compareMarks, newestMark, type OwnerStatus, type Timeline } from './layout.js';
+import { archiveError, type Objects, PUT_BACK_OR_REWIND } from './objects.js';
 
 /**
  * Returns the newest state of each shard.

@@ -46,7 +46,8 @@ export class Timelines {
           damage = error;
           return unlessDamaged(error);
         });
-      all.push({ timeline: await objects.timeline(number), storedAtMs, status });
+      const ofOwner = status && { ...status, storedAtMs: status.renewedAtMs ?? status.storedAtMs };
+      all.push({ timeline: await objects.timeline(number), storedAtMs, status: ofOwner });
     }
     const present = all.at(-1)?.timeline.number ?? 0;
     const lost = await objects.lostTimeline(present);
@@ -80,7 +81,7 @@ export class Timelines {
     const number = this.#next;
     const start = startAt(points, status, await this.#highestTerm());
     const next = { number, start, version, shards, limits, hashSecret, logId };
-    if (await this.objects.putJson(names.timeline(number), next)) return next;
+    if (await this.objects.putTimeline(next)) return next;
     throw archiveError(
       `another process has just created timeline ${number} of ${this.objects.to}, so nothing was changed. See \`holdfast backups list\``,
     );

@@ -2,6 +2,7 @@
 
 import type { MessagePort } from 'node:worker_threads';
 import type { Target } from '../archive/archive.js';
+import type { ShardMarks } from '../archive/layout.js';
 import type { MemberReply, MemberRequest } from '../engine/member-requests.js';
 import type { ShardId } from '../engine/router.js';
 import type { StoreEvents } from '../events.js';
@@ -172,7 +173,7 @@ export interface ShardBackup {
   /** Undefined while the cluster owns no timeline. */
   readonly target: Target | undefined;
   /** The last entry that is committed, and the last one that is in the archive. */
-  readonly applied: SnapshotMark;
+  readonly applied: ShardMarks['applied'];
   readonly archived: SnapshotMark;
   /** See `BackupStatus.ageMs`. */
   readonly ageMs: number | undefined;
@@ -185,6 +186,11 @@ export interface ShardBackup {
 export interface BackupReport {
   /** Undefined until it has read its archive. */
   readonly archiveId: string | undefined;
+  /** Its cluster, and its run if it may write to the archive. */
+  readonly clusterId: string | undefined;
+  readonly runId: string | undefined;
+  /** The run that has stored the newest status, if it belongs to that cluster (rule B4). */
+  readonly writer: string | undefined;
   /** The timeline that its cluster owns there. */
   readonly timeline: number | undefined;
   /** Why it waits for the archive, if that makes progress. The others then keep waiting, too. */

@@ -222,8 +222,12 @@ export interface NativeMachineState {
   /** The clocks of the last applied entry. */
   readonly time: NativeGroupTime;
   readonly sessions: Buffer;
-  /** The first entry of each of the newest 1,024 terms, in ascending order (rule P5). */
-  readonly terms: readonly { readonly index: number; readonly term: number }[];
+  /** The first entry of each of the newest 1,024 terms, in ascending order (rule P5), with the CRC-32 of its data (rule B4). */
+  readonly terms: readonly {
+    readonly index: number;
+    readonly term: number;
+    readonly crc?: number | undefined;
+  }[];
 }
 
 /** What `statistics` reports. */
@@ -446,6 +450,8 @@ export interface Native
   replicaReceivedBytes(id: number): number;
   /** What a snapshot contains besides the keys. */
   replicaSave(id: number): NativeMachineState;
+  /** The field `terms` of that state. Does not wait for an entry that another thread executes. */
+  replicaTerms(id: number): NativeMachineState['terms'];
   /** Sets the state after the keys of a snapshot were loaded. */
   replicaRestore(id: number, index: number, state: NativeMachineState): void;
   /**

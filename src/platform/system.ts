@@ -2,8 +2,8 @@
  * Tells the operating systems apart, and reads what only some of them offer. `test/tidy.test.ts` keeps code outside of this
  * folder from asking for the platform.
  */
-import { randomBytes } from 'node:crypto';
-import { readFileSync, readlinkSync } from 'node:fs';
+import { createHash, randomBytes } from 'node:crypto';
+import { readFileSync, readlinkSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 
 export const isLinux = process.platform === 'linux';
@@ -43,6 +43,19 @@ function onLinux(read: () => string): string | undefined {
 export function readBootId(): string {
   const id = onLinux(() => readFileSync('/proc/sys/kernel/random/boot_id', 'utf8'));
   return id?.replaceAll(/[^0-9a-f]/g, '') ?? randomBytes(16).toString('hex');
+}
+
+/**
+ * Returns an id that all processes have in common which open this directory before the operating system restarts. No copy of
+ * the directory has it. Without a boot id, each call returns a new one. Undefined if the directory cannot be read.
+ */
+export function directoryId(dir: string): string | undefined {
+  try {
+    const { dev, ino } = statSync(dir, { bigint: true });
+    return createHash('sha256').update(`${readBootId()}/${dev}/${ino}`).digest('hex').slice(0, 32);
+  } catch {
+    return undefined;
+  }
 }
 
 /** Returns the name of the namespace in which `process.pid` is unique. Only Linux has several. */

@@ -1,5 +1,7 @@
 /** A short run of `npm run torture -- --disasters`, and the proof that its checks can fail. */
+
 import { afterEach, describe, expect, test, vi } from 'vitest';
+import { names } from '../../src/archive/layout.js';
 import type { SeriesArchive } from '../chaos/disasters/archive.js';
 import { Ledger } from '../chaos/disasters/ledger.js';
 import { KINDS } from '../chaos/disasters/run.js';
@@ -38,8 +40,12 @@ test('a cluster comes back with a prefix of each shard, whatever its predecessor
 
 describe('the check', () => {
   test.runIf(IS_LONG)('notices a restore that goes back without a word', LONG, async () => {
-    // Without its statuses, the archive looks like that of a cluster which was killed before its first upload.
-    const sabotage = async (archive: SeriesArchive) => (await archive.storage).delete(await archive.survey());
+    // With only its status 0, the archive looks like that of a cluster which was killed before its first upload.
+    const sabotage = async (archive: SeriesArchive) => {
+      const storage = await archive.storage;
+      await storage.delete(await archive.survey());
+      await storage.put(names.status(1, 0), new Uint8Array());
+    };
     const kind = KINDS['a single store with everysec'];
     const { violations } = await runSeries({ kind, disasters: [PLAIN], seed: 1, s3: undefined, sabotage });
     expect(violations).toEqual([expect.stringMatching(/lacks a1:1, .* a status has reported as archived/)]);

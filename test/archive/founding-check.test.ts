@@ -1,12 +1,11 @@
 /** What a roll call learns from the archive (rule B6). The clock is manual, because these rules are about seconds and hours. */
-import { readdirSync, utimesSync } from 'node:fs';
-import { join } from 'node:path';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { Archive } from '../../src/archive/archive.js';
 import { NO_ENTRY, names } from '../../src/archive/layout.js';
 import { openStorage } from '../../src/archive/storage/index.js';
 import { FoundingCheck } from '../../src/cluster/backup/founding-check.js';
 import { BackupPeers } from '../../src/cluster/backup/peers.js';
+import { WriterWatch } from '../../src/cluster/backup/writer-watch.js';
 import { foundingOf, recoveredFounding } from '../../src/cluster/members/founding.js';
 import { HoldfastError } from '../../src/errors.js';
 import { checkOpenOptions, workerSettingsOf } from '../../src/options/open.js';
@@ -22,8 +21,8 @@ async function survivor(to: string, recoveries = 0) {
   const storage = await openStorage(options);
   const archive = new Archive(storage, options);
   const founding = foundingOf([], { shards: 1, timers: TIMERS, limits: {}, version: 1, isDurable: false });
-  const { archiveId } = await archive.look(undefined);
-  const owner = { clusterId: founding.clusterId, name: 'a', intervalMs: options.intervalMs };
+  const { archiveId } = await archive.look();
+  const owner = { clusterId: founding.clusterId, name: 'a', runId: 'run', intervalMs: options.intervalMs };
   await archive.begin(archiveId, { ...founding, number: 1, owner, start: 'empty' });
   const facts = { from: NO_ENTRY, end: { index: 5, term: 1 }, wallMs: 1, endCrc: 0 };
   await archive.put(archiveId, names.log({ timeline: 1, shard: 0 }, facts), new Uint8Array());
@@ -32,21 +31,29 @@ async function survivor(to: string, recoveries = 0) {
   archive.look = (clusterId) => seen.outage?.() ?? look(clusterId);
   let present = founding;
   for (let i = 0; i < recoveries; i++) present = recoveredFounding(present, []);
+  const clock = { now: () => seen.nowMs };
   const check = new FoundingCheck({
     archive,
     options,
     settings: workerSettingsOf(checkOpenOptions({})),
     versions: { oldest: 1, newest: 1 },
-    clock: { now: () => seen.nowMs },
+    clock,
     network: { founding: present },
-    peers: new BackupPeers({ connected: new Map(), members: undefined }),
-    ownership: { archiveId, failure: undefined },
+    peers: new BackupPeers({ connected: new Map(), members: undefined, founding: present }),
+    ownership: {
+      archiveId,
+      failure: undefined,
+      look: undefined,
+      verdict: undefined,
+      watch: new WriterWatch(clock),
+      invalidate() {},
+    },
     onChange: () => {},
     fail: ({ message }) => {
       seen.failure = message;
     },
   });
-  return { check, seen, archive, archiveId, storage, present };
+  return { check, seen };
 }
 
 describe('a cluster that was recovered twice before it has begun a timeline', () => {
@@ -54,26 +61,6 @@ describe('a cluster that was recovered twice before it has begun a timeline', ()
     using dir = temporaryDirectory();
     const { check } = await survivor(dir.path, 2);
     await expect.poll(() => check.isBehind(0, NO_ENTRY), PATIENT).toBe(true);
-  });
-
-  it('inherits the archive when that ancestor is silent', async () => {
-    using dir = temporaryDirectory();
-    const { archive, present } = await survivor(dir.path, 2);
-    const files = readdirSync(dir.path, { recursive: true, encoding: 'utf8' });
-    for (const file of files) utimesSync(join(dir.path, file), 1, 1);
-    expect(await archive.look(present)).toMatchObject({ isInherited: true });
-  });
-});
-
-describe('a restored cluster whose previous owner has returned', () => {
-  it('writes nothing to the archive when it repeats its claim', async () => {
-    using dir = temporaryDirectory();
-    const { archive, archiveId, storage, present } = await survivor(dir.path);
-    const status = { name: 'a', atMs: 1, intervalMs: 10_000, isLed: true, isClosed: false, shards: [] };
-    await archive.putStatus({ archiveId, timeline: 1 }, status);
-    const put = vi.spyOn(storage, 'put');
-    await archive.begin(archiveId, { ...present, number: 2, start: 'empty' }, 0);
-    expect(put).not.toHaveBeenCalled();
   });
 });
 

@@ -3,13 +3,13 @@ import { execFileSync } from 'node:child_process';
 import {
   closeSync,
   constants,
-  cpSync,
   existsSync,
   openSync,
   renameSync,
   rmSync,
   symlinkSync,
   unlinkSync,
+  writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
 import { type OpenOptions, open, type Store, type StoreStatus } from 'holdfast';
@@ -236,37 +236,6 @@ describe('a cluster that already has data', () => {
     await expect.poll(() => restoredDigest(old), PATIENT).toBe(digest);
   });
 
-  test('on an old copy of its directory says that the archive has more', async () => {
-    using archive = new TestArchive();
-    using root = temporaryDirectory();
-    const [dir, copy] = [join(root.path, 'data'), join(root.path, 'copy')];
-    await (await archive.open({ dir })).close();
-    cpSync(dir, copy, { recursive: true });
-    for (let n = 0; n < 3; n++) await (await archive.open({ dir })).close();
-    const logs = archive.names(/shard/);
-    await using reverted = await archive.open({ dir: copy });
-    await expect
-      .poll(async () => (await backupOf(reverted))?.error?.message, PATIENT)
-      .toContain('has newer writes');
-    expect(archive.names(/shard/)).toEqual(logs);
-  });
-
-  test('on an old copy of its directory never continues the other history, even in the same term', async () => {
-    using archive = new TestArchive();
-    using root = temporaryDirectory();
-    const [dir, copy] = [join(root.path, 'data'), join(root.path, 'copy')];
-    await (await archive.open({ dir })).close();
-    cpSync(dir, copy, { recursive: true });
-    await using lost = await archive.open({ dir });
-    for (let n = 0; n < 5; n++) await lost.incr('lost');
-    await lost.close();
-    await using reverted = await archive.open({ dir: copy });
-    for (let n = 0; n < 20; n++) await reverted.incr('reverted');
-    await archived(reverted);
-    expect(await restoredDigest(archive)).toBe(await reverted.digest());
-    expect(archive.events.backupFailed.at(-1)?.message).toContain('continue without writes');
-  });
-
   test('uploads through its followers while the leader cannot reach the archive', async () => {
     using archive = new TestArchive();
     using links = temporaryDirectory();
@@ -282,6 +251,24 @@ describe('a cluster that already has data', () => {
     await leader.set('k', 'v');
     const digest = await leader.digest();
     await expect.poll(() => restoredDigest(archive), PATIENT).toBe(digest);
+  });
+
+  test.each([
+    ['missing', (path: string) => rmSync(path)],
+    ['damaged', (path: string) => writeFileSync(path, 'x', { flag: 'r+' })],
+  ])('reports an object that is %s while it runs, and repairs that', async (_, damage) => {
+    using archive = new TestArchive();
+    // The check runs eight times within the retention.
+    await using store = await archive.open({}, { retentionMs: 16_000 });
+    await store.set('k', 'v');
+    await archived(store);
+    damage(join(archive.path, archive.names(/\/log\//).at(-1) ?? ''));
+    await expect
+      .poll(() => archive.events.backupFailed[0]?.message, PATIENT)
+      .toContain('could not be restored');
+    await archived(store);
+    expect(await restoredDigest(archive)).toBe(await store.digest());
+    expect((await backupOf(store))?.error).toBeUndefined();
   });
 
   test('replaces a missing object by a snapshot at its next start', async () => {

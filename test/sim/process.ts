@@ -110,6 +110,7 @@ export class Process {
           if (world.archive === undefined) throw new Error('this schedule has no archive');
           return world.archive.open(peer, this);
         },
+        directoryIdOf: () => `${peer.id}/${peer.clocks.bootId}`,
         archiveKeptBytesMax: world.swarm.archive?.keptBytesMax,
         wakeUps: this.events?.wakeUps,
         readsWaitForSyncs: peer.id % 3 !== 0,

@@ -26,7 +26,7 @@ impl Machine for State {
         EntryPayload::is_malformed(payload)
     }
 
-    fn begin_term(&mut self, _: Mark) -> Result<(), Fault> {
+    fn begin_term(&mut self, _: Mark, _: &[u8]) -> Result<(), Fault> {
         Ok(())
     }
 

@@ -354,6 +354,8 @@ pub struct FirstEntry {
     pub index: f64,
     /// The term.
     pub term: f64,
+    /// See [`TermStart::crc`].
+    pub crc: Option<u32>,
 }
 
 /// Returns the bytes of long requests of which parts are missing.
@@ -362,19 +364,27 @@ pub fn replica_received_bytes(id: u32) -> Result<f64, Refused> {
     with_replica(id, |replica| replica.received_bytes() as f64)
 }
 
-/// Returns the cluster version, the clocks, the sessions and the terms.
+/// Returns the first entries of the newest applied terms. Does not wait for an entry that another thread executes.
 #[napi(catch_unwind)]
-pub fn replica_save(id: u32) -> Result<ReplicaState, Refused> {
+pub fn replica_terms(id: u32) -> Result<Vec<FirstEntry>, Refused> {
     let terms = registered(id)?.keyspace.listeners().history.terms();
     let first_entry = |start: &TermStart| FirstEntry {
         index: start.index as f64,
         term: start.term as f64,
+        crc: (start.crc != 0).then_some(start.crc),
     };
+    Ok(terms.starts().iter().map(first_entry).collect())
+}
+
+/// Returns the cluster version, the clocks, the sessions and the terms.
+#[napi(catch_unwind)]
+pub fn replica_save(id: u32) -> Result<ReplicaState, Refused> {
+    let terms = replica_terms(id)?;
     with_replica(id, |replica| ReplicaState {
         version: replica.version().into(),
         time: replica.clocks().into(),
         sessions: replica.save_state().into(),
-        terms: terms.starts().iter().map(first_entry).collect(),
+        terms,
     })
 }
 
@@ -384,6 +394,7 @@ pub fn replica_restore(id: u32, index: f64, state: ReplicaState) -> Result<(), R
     let terms = Terms::new(state.terms.iter().map(|first| TermStart {
         index: first.index as u64,
         term: first.term as u64,
+        crc: first.crc.unwrap_or(0),
     }));
     registered(id)?.keyspace.listeners().history.restore_terms(terms);
     let restored = with_replica(id, |replica| {

@@ -60,7 +60,8 @@ impl<M: Machine> ShardLog<M> {
                 .term(index)
                 .filter(|term| *term > self.applying.reported_term)
             {
-                self.machine.begin_term(Mark { index, term })?;
+                let data = self.entries.get(index).map_or(&[][..], |entry| &entry.data);
+                self.machine.begin_term(Mark { index, term }, data)?;
             }
             let payload = self.entries.get(index).and_then(Entry::payload);
             let outcomes = self.machine.apply(index, payload, session)?;

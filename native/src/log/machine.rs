@@ -23,7 +23,8 @@ pub trait Machine {
     fn is_malformed(&self, payload: &[u8]) -> bool;
 
     /// Called before the entry `first` is applied, if it is the first one of its term or the first since the start.
-    fn begin_term(&mut self, first: Mark) -> Result<(), Fault>;
+    /// `data` is its content.
+    fn begin_term(&mut self, first: Mark, data: &[u8]) -> Result<(), Fault>;
 
     /// Applies the next entry, and returns the outcomes of the session `own`. Without a payload, only the index
     /// advances. Returns `None` if the entry continues elsewhere; the host then calls

@@ -130,12 +130,12 @@ export async function takeOverCommand(
     if (timelines.present.timeline.owner?.clusterId === flags.cluster)
       return [`Cluster ${flags.cluster} already owns the archive.`];
     const number = await timelines.grant(flags.cluster);
-    const { clusterId = flags.cluster } = timelines.present.timeline.owner ?? {};
-    const isDisplaced = clusterId !== flags.cluster && mayRun(timelines.present);
+    const { name } = timelines.present.status ?? timelines.present.timeline.owner ?? {};
+    const displaced = `Peer ${name} may still be running. Its writes will no longer be archived.`;
     return [
       ...damageOf(timelines),
       `Cluster ${flags.cluster} may now upload its data to this archive, as timeline ${number}.`,
-      ...(isDisplaced ? [`Cluster ${clusterId} may still run. Its writes will no longer be archived.`] : []),
+      ...(mayRun(timelines.present) ? [displaced] : []),
       'If it is running, its uploads begin within three upload intervals. Check that with `holdfast backups list`.',
     ];
   });

@@ -1,6 +1,6 @@
 /** Common code of the commands for an archive. */
 import { Archive } from '../../archive/archive.js';
-import { silenceLeftMs } from '../../archive/restore-plan.js';
+import { silenceLeftMs } from '../../archive/one-writer.js';
 import { openStorage } from '../../archive/storage/index.js';
 import type { StorageOptions } from '../../archive/storage/storage.js';
 import { type StoredTimeline, Timelines } from '../../archive/timelines.js';
@@ -58,6 +58,7 @@ export async function withArchive<T>(
 }
 
 /** Whether the owner has stored a status lately. It is judged by the local clock, because reading that of the archive is a write. */
-export function mayRun(stored: StoredTimeline): boolean {
-  return silenceLeftMs(stored, stored.status, native.wallMs()) > 0;
+export function mayRun({ timeline, status, storedAtMs }: StoredTimeline): boolean {
+  const silentMs = native.wallMs() - (status?.storedAtMs ?? storedAtMs);
+  return !status?.isClosed && silenceLeftMs({ newest: timeline, status }, silentMs) > 0;
 }

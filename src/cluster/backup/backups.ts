@@ -3,7 +3,8 @@
  *
  *     before the founding     FoundingCheck    reads the archive, and waits for its previous owner
  *     before a shard opens    Restore          loads the state that the founding record names
- *     from then on            Ownership        begins a timeline, and notices when another cluster has begun one
+ *     before it serves        Admission        waits until the cluster owns its new timeline, and refuses an outdated directory
+ *     from then on            Ownership        becomes the writer, and notices when another store has
  *                             Uploads          sends entries, snapshots and statuses
  */
 
@@ -23,9 +24,10 @@ import { type Clock, repeat } from '../clock.js';
 import type { ArchiveWait, BackupReport, Failure, Founded, HostEvent } from '../protocol.js';
 import type { RollCallArchive } from '../roll-call/roll-call.js';
 import type { Network } from '../transport.js';
+import { Admission, type Decision } from './admission.js';
 import { FoundingCheck } from './founding-check.js';
 import { Ownership } from './ownership.js';
-import { BackupPeers } from './peers.js';
+import { BackupPeers, type KnownRuns } from './peers.js';
 import { Restore } from './restore.js';
 import type { Continues } from './uploader.js';
 import { Uploads } from './uploads.js';
@@ -38,9 +40,15 @@ const FLUSH_POLL_MS = 5;
 /** How long a process that gives its cluster up stays connected, so that its report arrives, and how long it may upload. */
 const GIVE_UP_MS = { min: 200, max: 10_000 } as const;
 
+const PREVIOUS_WRITER =
+  'the previous writer of the archive did not close, and it was too early to rule out that it still runs';
+
 /** Dependencies of {@link Backups}. */
 export interface BackupsDeps {
   readonly settings: WorkerSettings;
+  readonly runId: string;
+  readonly knownRuns?: KnownRuns | undefined;
+  readonly directoryIdOf: (dir: string) => string | undefined;
   readonly clock: Clock;
   readonly versions: VersionRange;
   readonly network: Network;
@@ -65,6 +73,9 @@ export class Backups {
   readonly #ownership: Ownership | undefined;
   /** A replica uses it only for recoveries. */
   readonly #check: FoundingCheck | undefined;
+  /** Set while the loaded shards wait. */
+  #admission: Admission | undefined;
+  #startedAtMs: Milliseconds = 0;
   #cancelTimer: (() => void) | undefined;
   #closing: BackupReport['closing'];
   #outdated: BackupReport['outdated'];
@@ -78,22 +89,23 @@ export class Backups {
     this.#deps = deps;
     // During an outage, each download of a restore waits with this signal. Node would warn of a leak above ten of them.
     setMaxListeners(0, this.#ending.signal);
-    this.#peers = new BackupPeers(network);
+    this.#peers = new BackupPeers(network, deps.knownRuns);
     this.#archive = options && deps.openArchive(options);
     const archive = options && this.#archive && { calls: this.#archive.calls, to: options.to };
     this.restore = new Restore({ archive, clock, emit, onChange, signal: this.#ending.signal });
     if (options === undefined || archive === undefined) return;
+    const directoryId = settings.dir === undefined ? undefined : deps.directoryIdOf(settings.dir);
     const shared = {
       ...deps,
       archive: archive.calls,
       options,
-      name: self.name,
+      writer: { name: self.name, intervalMs: options.intervalMs, runId: deps.runId, directoryId },
       peers: this.#peers,
       onChange,
     };
     const ownership = new Ownership({
       ...shared,
-      isRestored: () => this.uploads?.haveBeenLed ?? false,
+      shards: () => this.uploads,
       onEmpty: () => this.#warnOfEmpty('the cluster begins a new archive there. If you expected backups'),
     });
     if (role === 'member') this.#ownership = ownership;
@@ -107,10 +119,17 @@ export class Backups {
   start(): void {
     const { settings, clock } = this.#deps;
     if (settings.backup === undefined || this.#ending.signal.aborted) return;
+    this.#startedAtMs = clock.now();
     this.#cancelTimer ??= repeat(clock, Math.min(settings.backup.intervalMs / 4, TICK_MS_MAX), () =>
       this.#tick(),
     );
     this.#tick();
+  }
+
+  /** For {@link BackupsDeps.knownRuns} of the next run of this process. */
+  get knownRuns(): KnownRuns {
+    const { runId, network } = this.#deps;
+    return new Map([...this.#peers.known, [runId, network.founding?.clusterId ?? '']]);
   }
 
   /** What a roll call has to ask. Undefined if it needs no archive. */
@@ -159,6 +178,44 @@ export class Backups {
       this.#warnOfEmpty('the cluster starts without data. If this is not its first start');
   }
 
+  /**
+   * B5: all shards are loaded. Resolves to whether they may begin to serve; if not, the store is faulted or has ended.
+   * Returns undefined if there is nothing to wait for.
+   *
+   * @param hasServed - Whether this process has already served the data as a standby.
+   */
+  loaded(founded: Founded, hasServed: boolean): Promise<boolean> | undefined {
+    const { clock, settings } = this.#deps;
+    const [uploads, ownership, archive, options] = [
+      this.uploads,
+      this.#ownership,
+      this.#archive,
+      settings.backup,
+    ];
+    if (uploads === undefined) return undefined;
+    uploads.areLoaded = true;
+    if (ownership === undefined || archive === undefined || options === undefined || hasServed)
+      return undefined;
+    const deps = { archive: archive.calls, options, clock, ownership, founded, shards: uploads.shards };
+    return this.#admit(new Admission({ ...deps, startedAtMs: this.#startedAtMs }));
+  }
+
+  async #admit(admission: Admission): Promise<boolean> {
+    let decision: Decision | undefined;
+    this.#admission = admission;
+    this.#tick();
+    await this.#until(Number.POSITIVE_INFINITY, () => {
+      decision = admission.decide();
+      return decision !== undefined;
+    });
+    this.#admission = undefined;
+    if (decision === undefined || decision === 'serve') return decision === 'serve';
+    const message = await admission.explain(decision);
+    // Without a directory, nothing ties the process to its cluster, so `open()` starts it again and waits for the winner.
+    this.#fail({ code: 'ARCHIVE', message }, decision === 'lost' && this.#deps.settings.dir === undefined);
+    return false;
+  }
+
   #warnOfEmpty(effect: string): void {
     const text = `${this.#deps.settings.backup?.to} contains no backups, so ${effect}`;
     this.#deps.emit({
@@ -175,6 +232,9 @@ export class Backups {
     const progress = wait?.endsByItself ? wait.reason : undefined;
     return {
       archiveId,
+      clusterId: this.#deps.network.founding?.clusterId,
+      runId: this.#ownership && this.#deps.runId,
+      writer: this.#peers.writer,
       timeline: target?.timeline,
       progress,
       closing: this.#closing,
@@ -207,7 +267,8 @@ export class Backups {
 
   /**
    * B8: uploads what no other process would. Resolves to the reason if that is not done after `timeoutMs`.
-   * With `isLastCopy`, an archive that the cluster does not own is such a reason too, because the data is then lost (rule C19).
+   *
+   * @param isLastCopy - Whether no other process has the data, although not all voters have closed (rule C19).
    */
   async flush(timeoutMs: Milliseconds, isLastCopy = false): Promise<string | undefined> {
     const deadlineMs = this.#deps.clock.now() + timeoutMs;
@@ -221,8 +282,12 @@ export class Backups {
     }
     this.#closing = 'uploaded';
     this.#tick();
-    const { target, problem } = this.#ownership;
-    if (isLastCopy && target === undefined && problem !== undefined) return problem.message;
+    const { target, problem, verdict } = this.#ownership;
+    if (target === undefined && this.uploads?.haveBeenLed && (isLastCopy || peers.areAllClosing)) {
+      // A store with a directory loses nothing, and has been reporting its problem all the time.
+      if (problem !== undefined) return this.#deps.settings.dir === undefined ? problem.message : undefined;
+      if (verdict?.kind === 'wait') return PREVIOUS_WRITER;
+    }
     // A successor starts as soon as it reads the last status, so that must not come before the last upload of another peer.
     const isAnyUploading = () => peers.isAnyAt('begun', 'uploading');
     await this.#until(deadlineMs, () => !peers.areAllClosing || !isAnyUploading());
@@ -256,10 +321,9 @@ export class Backups {
     return this.#until(deadlineMs, () => {
       if (ownership === undefined || !uploads?.haveBeenLed) return true;
       ownership.tick();
-      // A cluster that does not own its archive has been reporting that all the time.
-      return (
-        uploads.flush(continues) || (ownership.target === undefined && ownership.problem?.code === 'ARCHIVE')
-      );
+      const { target, problem, verdict } = ownership;
+      const isTooLate = verdict?.kind === 'wait' && this.#deps.clock.now() + verdict.leftMs > deadlineMs;
+      return uploads.flush(continues) || (target === undefined && (problem?.code === 'ARCHIVE' || isTooLate));
     });
   }
 
@@ -320,7 +384,7 @@ export class Backups {
   }
 
   get #ownWait(): ArchiveWait | undefined {
-    return this.restore.wait ?? this.#check?.wait;
+    return this.restore.wait ?? this.#admission?.wait ?? this.#check?.wait;
   }
 
   /** A replica, or a founder that is done with its own restore, has no leader until a majority of the founders is done. */

@@ -2,8 +2,10 @@
 import type { ArchiveCalls, Plan } from '../../archive/archive.js';
 import { compareMarks, newestMark, type Timeline } from '../../archive/layout.js';
 import { archiveError } from '../../archive/objects.js';
+import { hasClosed, type Look, writerOf } from '../../archive/one-writer.js';
 import type { CheckedBackupOptions } from '../../archive/options.js';
 import type { ShardId } from '../../engine/router.js';
+import type { HoldfastError } from '../../errors.js';
 import type { VersionRange } from '../../log/entry-version.js';
 import { differingLimit, type FoundingRecord } from '../../log/identity.js';
 import type { WorkerSettings } from '../../options/open.js';
@@ -18,9 +20,9 @@ import { Task } from './task.js';
 
 /** How long a result of the archive is used. A roll call asks several times a second. */
 const FRESH_MS = 5_000;
-/** How often a founder looks whether the owner has closed. */
-const ASK_OWNER_MS = 1_000;
 const NEVER = Number.NEGATIVE_INFINITY;
+/** Matches no archive with a timeline, so that a plan can only report its damage. */
+const NOTHING_JUDGED = { newest: undefined };
 
 /** The entry that a log has to reach in a roll call. */
 interface Floor {
@@ -41,7 +43,7 @@ export interface FoundingCheckDeps {
   readonly clock: Pick<Clock, 'now'>;
   readonly network: Pick<Network, 'founding'>;
   readonly peers: BackupPeers;
-  readonly ownership: Pick<Ownership, 'archiveId' | 'failure'>;
+  readonly ownership: Pick<Ownership, 'archiveId' | 'failure' | 'look' | 'verdict' | 'watch' | 'invalidate'>;
   readonly onChange: () => void;
   /** Ends this process. With `isOutdated`, a process that is still opening starts again without its cluster. */
   readonly fail: (failure: Failure, isOutdated?: boolean) => void;
@@ -52,13 +54,6 @@ export class FoundingCheck implements RollCallArchive {
   readonly #deps: FoundingCheckDeps;
   readonly #planning: Task;
   #plan: (Plan & { readonly atMs: Milliseconds }) | undefined;
-  /** The status of the owner when this process first waited for it. A later one proves that the owner lives. */
-  #firstStatus: number | undefined;
-  /**
-   * Whether this process has seen the owner at work. It may then be a stray with the options of production, which must not
-   * take the archive in the moment in which production restarts.
-   */
-  #hasSeenOwner = false;
   #askedAtMs: Milliseconds = NEVER;
   /** For each shard in a roll call. An empty log has its own, because more is required of it. */
   readonly #floors = new Map<string, Floor>();
@@ -77,26 +72,27 @@ export class FoundingCheck implements RollCallArchive {
     const { options, clock, network, ownership } = this.#deps;
     if (network.founding !== undefined || clock.now() - this.#askedAtMs > FRESH_MS) return undefined;
     const failure = this.#planning.failure ?? ownership.failure;
-    const plan = this.#plan;
     if (failure !== undefined)
       return {
         reason: `a new cluster must read its archive first, but ${failure.message}`,
         endsByItself: false,
       };
-    if (plan === undefined || 'origin' in plan)
+    const { look, verdict, watch } = ownership;
+    if (look === undefined || verdict?.kind !== 'wait' || options.readOnly)
       return {
         reason: `the new cluster starts when all its peers have read the archive ${options.to}`,
         endsByItself: false,
       };
-    const text = `${options.to} belongs to the cluster of peer ${plan.owner}`;
-    if (plan.isClosed || plan.statusNumber === this.#firstStatus)
+    const text = `${options.to} belongs to the cluster of peer ${writerOf(look)?.name}`;
+    if (watch.isWriterAlive)
       return {
-        reason: `${text}, which ${plan.isClosed ? 'has just closed, and may start again' : 'may still run'}. The restore begins in ${Math.ceil(plan.leftMs / 1000)} s unless that cluster uploads again`,
-        endsByItself: true,
+        reason: `${text}, which still runs. Stop that cluster, use another archive, or set backup.readOnly`,
+        endsByItself: false,
       };
+    const state = hasClosed(look.status) ? 'has just closed, and may start again' : 'may still run';
     return {
-      reason: `${text}, which still runs. Stop that cluster, use another archive, or set backup.readOnly`,
-      endsByItself: false,
+      reason: `${text}, which ${state}. The restore begins in ${Math.ceil(verdict.leftMs / 1000)} s unless that cluster uploads again`,
+      endsByItself: true,
     };
   }
 
@@ -110,30 +106,34 @@ export class FoundingCheck implements RollCallArchive {
   }
 
   mayFound(founders: readonly MemberId[]): boolean {
-    const { clock, ownership, fail } = this.#deps;
+    const { clock, ownership, options, fail } = this.#deps;
     this.#askedAtMs = clock.now();
     if (!this.agrees(founders)) return false;
     if (this.#planning.failure?.code === 'ARCHIVE') fail(this.#planning.failure);
+    const { look, verdict } = ownership;
+    const difference = look?.newest && this.#settingsError(look.newest);
+    if (difference !== undefined) fail(difference);
+    // A damaged status is an error of the restore, which need not wait for any writer.
+    const mayRestore = options.readOnly || verdict?.kind === 'restore' || look?.damage !== undefined;
+    if (look === undefined || difference !== undefined || !mayRestore) return false;
     const plan = this.#plan;
-    const validMs = plan === undefined || 'origin' in plan ? FRESH_MS : Math.min(ASK_OWNER_MS, plan.leftMs);
-    if (plan !== undefined && clock.now() - plan.atMs < validMs)
-      return 'origin' in plan && plan.origin.archiveId === ownership.archiveId;
-    this.#planning.start(() => this.#readPlan());
+    if (plan !== undefined && clock.now() - plan.atMs < FRESH_MS)
+      return plan.origin.archiveId === look.archiveId;
+    this.#planning.start(() => this.#readPlan(verdict?.kind === 'restore' ? look : NOTHING_JUDGED));
     return false;
   }
 
-  async #readPlan(): Promise<void> {
-    const plan = await this.#deps.archive.plan(this.#hasSeenOwner);
-    if (plan.timeline !== undefined) this.#checkSettings(plan.timeline);
-    if ('owner' in plan) {
-      this.#firstStatus ??= plan.statusNumber;
-      this.#hasSeenOwner ||= plan.statusNumber !== this.#firstStatus;
-    }
-    this.#plan = { ...plan, atMs: this.#deps.clock.now() };
+  async #readPlan(judged: Pick<Look, 'newest' | 'status'>): Promise<void> {
+    const { archive, options, ownership, clock } = this.#deps;
+    const plan = await archive.plan(options.readOnly ? undefined : judged);
+    const difference = plan?.timeline && this.#settingsError(plan.timeline);
+    if (difference !== undefined) throw difference;
+    this.#plan = plan && { ...plan, atMs: clock.now() };
+    if (plan === undefined) ownership.invalidate();
   }
 
   /** The entries must be executed by the same rules as at first, or they would have other effects. */
-  #checkSettings({ shards, limits, version }: Timeline): void {
+  #settingsError({ shards, limits, version }: Timeline): HoldfastError | undefined {
     const { settings, versions, options } = this.#deps;
     const limit = differingLimit(limits, { ...settings.limits });
     const differences = [
@@ -142,16 +142,16 @@ export class FoundingCheck implements RollCallArchive {
       version > versions.newest && `cluster version ${version}, which this release does not support`,
     ];
     const difference = differences.find(Boolean);
-    if (!difference) return;
+    if (!difference) return undefined;
     const remedy =
       'Use the same settings, or run `holdfast backups export` and load the file into a store with another archive';
-    throw archiveError(`${options.to} was written with ${difference}. ${remedy}`);
+    return archiveError(`${options.to} was written with ${difference}. ${remedy}`);
   }
 
   /** Returns the record of a new cluster with the result of {@link mayFound}. The replay needs the same order of the keys. */
   complete(founding: FoundingRecord): FoundingRecord {
     const plan = this.#plan;
-    if (plan === undefined || !('origin' in plan))
+    if (plan === undefined)
       throw archiveError(`another cluster has just begun to use ${this.#deps.options.to}`);
     return { ...founding, origin: plan.origin, hashSecret: plan.timeline?.hashSecret ?? founding.hashSecret };
   }
@@ -214,12 +214,12 @@ export class FoundingCheck implements RollCallArchive {
     const { archive, network } = this.#deps;
     const { clusterId, ancestors = [], origin } = network.founding ?? {};
     const start = origin?.restored && { index: 0, term: origin.restored.term };
-    const { archiveId, newest } = await archive.look(undefined);
+    const { archiveId, newest, status, damage } = await archive.look();
     // A recovered cluster begins its timeline only when all shards work. Until then, that of an ancestor has its writes.
     const isOwn = [clusterId, ...ancestors].includes(newest?.owner?.clusterId ?? '');
     if (newest === undefined || !isOwn) return newestMark(start);
     const timeline = newest.number;
-    const status = await archive.status({ archiveId, timeline });
+    if (damage !== undefined) throw archiveError(damage);
     const chain = isEmpty ? await archive.chain(archiveId, { timeline, shard }) : undefined;
     return newestMark(start, status?.shards[shard]?.due, chain?.tip);
   }

@@ -1,63 +1,106 @@
-/** Finds out whether the cluster owns its archive, and begins its timeline (rule B4). */
-import type { ArchiveCalls, Look, Target } from '../../archive/archive.js';
-import { STATUS_INTERVALS, type Timeline } from '../../archive/layout.js';
-import { archiveArguments, type CheckedBackupOptions } from '../../archive/options.js';
+/** Reads who owns the archive, and acts on the verdict of rule B4. */
+import type { ArchiveCalls, Target } from '../../archive/archive.js';
+import { STATUS_INTERVALS, type Timeline, type Writer } from '../../archive/layout.js';
+import {
+  type Claimant,
+  judge,
+  type Look,
+  SILENT_INTERVALS,
+  type Verdict,
+  writerOf,
+} from '../../archive/one-writer.js';
+import type { CheckedBackupOptions } from '../../archive/options.js';
 import type { FoundingRecord } from '../../log/identity.js';
 import { versionOf } from '../../raft/configuration.js';
 import type { Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 import type { Failure } from '../protocol.js';
 import type { Network } from '../transport.js';
-import { type BackupPeers, SAME_ARCHIVE } from './peers.js';
+import { whyNotBegun, whyNotWriter } from './ownership-messages.js';
+import type { BackupPeers } from './peers.js';
 import { Task } from './task.js';
+import { WriterWatch } from './writer-watch.js';
+
+/** A process that is not the writer reads the archive again after this time, and doubles it up to one interval. */
+const FIRST_PAUSE_MS = 500;
+/** With a short interval and a slow archive, each read would otherwise be outdated when it ends. */
+const DOUBT_MS_MIN = 30_000;
+
+/** What an {@link Ownership} needs to know about the shards of its process. */
+export interface OwnShards {
+  /** Whether all shards are loaded. Until then the restore can fail, and must have changed nothing in the archive. */
+  readonly areLoaded: boolean;
+  /** Whether each shard has had a leader. */
+  readonly haveBeenLed: boolean;
+  descendsFrom: Claimant['descendsFrom'];
+  /** Stores the status that follows the one with the number `after`, whoever has written that one. */
+  resume(target: Target, after: number): Promise<unknown>;
+}
 
 /** Dependencies of an {@link Ownership}. */
 export interface OwnershipDeps {
   readonly archive: ArchiveCalls;
   readonly options: CheckedBackupOptions;
-  /** The name of this process. */
-  readonly name: string;
+  /** This process. */
+  readonly writer: Writer;
   readonly clock: Pick<Clock, 'now'>;
   readonly network: Pick<Network, 'founding' | 'members'>;
   readonly peers: BackupPeers;
-  /** Whether each shard has had a leader. Until then the restore can fail, and must have changed nothing in the archive. */
-  readonly isRestored: () => boolean;
+  /** Returns undefined with `backup.readOnly`. */
+  readonly shards: () => OwnShards | undefined;
   /** A cluster with data has begun in an empty archive. A mistyped prefix or an unmounted volume looks like that. */
   readonly onEmpty: () => void;
   readonly onChange: () => void;
 }
 
-/** A timeline that the cluster may begin now. */
-interface Claim {
-  readonly start: Timeline['start'];
-  readonly afterStatus?: number;
-}
-
-/** The id of the archive and its present owner, as this process has read them last. */
+/** The owner of the archive as this process has read it last, and what follows from that. */
 export class Ownership {
+  readonly watch: WriterWatch;
   readonly #deps: OwnershipDeps;
   readonly #task: Task;
   #look: Look | undefined;
+  /** The cluster for which `#look` was read. It has checked the grants of only that one. */
+  #lookedFor: string | undefined;
   #lookedAtMs: Milliseconds = Number.NEGATIVE_INFINITY;
-  /** The value of `#situation` after the last look. */
-  #lookedIn = '';
-  #refusal: Failure | undefined;
-  #owned: { readonly target: Target; readonly clusterId: string } | undefined;
+  #pauseMs: Milliseconds = FIRST_PAUSE_MS;
+  /** When this process last tried to become the writer. */
+  #triedAtMs: Milliseconds = Number.NEGATIVE_INFINITY;
+  #verdict: Verdict | undefined;
+  #target: Target | undefined;
 
   constructor(deps: OwnershipDeps) {
     this.#deps = deps;
     this.#task = new Task(deps.clock, deps.options.intervalMs, deps.onChange);
+    this.watch = new WriterWatch(deps.clock);
+  }
+
+  get look(): Look | undefined {
+    return this.#look;
   }
 
   get archiveId(): string | undefined {
     return this.#look?.archiveId;
   }
 
-  /** The timeline of this cluster. It remains the same object as long as it is the present one. */
+  /** Undefined until the archive has been read for the present cluster of this process. */
+  get verdict(): Verdict | undefined {
+    return this.#lookedFor === this.#deps.network.founding?.clusterId ? this.#verdict : undefined;
+  }
+
+  /** The timeline that this cluster writes to. It remains the same object for as long as that is so. */
   get target(): Target | undefined {
-    return this.#owned?.clusterId === this.#deps.network.founding?.clusterId
-      ? this.#owned?.target
-      : undefined;
+    return this.verdict?.kind === 'write' ? this.#target : undefined;
+  }
+
+  /** The timeline whose expired objects this cluster may delete. A full bucket refuses the status that would resume it. */
+  get prunable(): Target | undefined {
+    return this.verdict?.kind === 'resume' ? this.#target : this.target;
+  }
+
+  /** Whether another store may have become the writer since the last read, so that uploads have to wait for the next one. */
+  get isInDoubt(): boolean {
+    const { clock, options } = this.#deps;
+    return clock.now() - this.#lookedAtMs > Math.max(DOUBT_MS_MIN, SILENT_INTERVALS * options.intervalMs);
   }
 
   /** Why the archive cannot be read. */
@@ -67,123 +110,158 @@ export class Ownership {
 
   /** Why the cluster uploads nothing, or cannot check that it may. */
   get problem(): Failure | undefined {
-    return this.#task.problem ?? this.#refusal;
+    const message = this.#deps.shards()?.haveBeenLed ? this.refusal : undefined;
+    return this.#task.problem ?? (message === undefined ? undefined : { code: 'ARCHIVE', message });
   }
 
-  /** A change of these facts is a reason to look at once. */
-  get #situation(): string {
-    const { network, isRestored } = this.#deps;
-    return [network.founding?.clusterId, isRestored(), this.#claim() !== undefined].join();
+  /** What an operator has to do before this cluster uploads. Undefined while it can still expect to become the writer. */
+  get refusal(): string | undefined {
+    const { options, network, peers } = this.#deps;
+    const [look, verdict, founding] = [this.#look, this.verdict, network.founding];
+    if (look === undefined || verdict === undefined || founding === undefined) return undefined;
+    if (look.newest === undefined) return whyNotBegun(options, peers, look.archiveId);
+    const isWaiting = verdict.kind === 'wait' && this.watch.isWriterAlive;
+    const why = verdict.kind === 'foreign' ? verdict.why : isWaiting && 'rival';
+    // A member without a leader may be cut off from its own cluster, whose new processes it does not know.
+    return !why || (why === 'rival' && !this.#isCurrent)
+      ? undefined
+      : whyNotWriter(options, look, founding.clusterId, why);
   }
 
-  /** Reads the archive again if that is due, and begins a timeline as soon as the cluster may. */
+  get #isCurrent(): boolean {
+    return this.#deps.shards()?.descendsFrom([], false) !== undefined;
+  }
+
+  /** Makes the next tick read the archive, because a write has shown that the last read is outdated. */
+  invalidate(): void {
+    this.#lookedAtMs = Number.NEGATIVE_INFINITY;
+  }
+
+  /** Becomes the writer as soon as this process may, and reads the archive again if that is due. */
   tick(): void {
-    const { clock, options, peers } = this.#deps;
-    const { archiveId, newest } = this.#look ?? {};
+    const { clock, options } = this.#deps;
+    this.#judge();
+    const step = this.#nextStep();
+    // After a lost race, the next read shows the winner. The pause only matters if the archive contradicts itself.
+    if (step !== undefined && clock.now() - this.#triedAtMs >= Math.min(options.intervalMs, FIRST_PAUSE_MS))
+      this.#task.start(async () => {
+        this.#triedAtMs = clock.now();
+        // If the step keeps failing, this process must still notice that another one has succeeded.
+        await step().finally(() => this.#read());
+      });
+    else if (clock.now() - this.#lookedAtMs >= this.#readAfterMs) this.#task.start(() => this.#read());
+  }
+
+  get #readAfterMs(): Milliseconds {
+    const { options, peers } = this.#deps;
+    const { verdict } = this;
+    if (verdict === undefined) return 0;
+    const own = this.target?.timeline ?? (this.#look?.newest?.number ?? 1) - 1;
     const isOutdated = peers.find(
-      (report) => report.archiveId === archiveId && (report.timeline ?? 0) > (newest?.number ?? 0),
+      ({ archiveId, timeline = 0 }) => archiveId === this.archiveId && timeline > own,
     );
-    const periodMs = (this.target === undefined ? 1 : STATUS_INTERVALS) * options.intervalMs;
-    const isDue = clock.now() - this.#lookedAtMs >= (isOutdated ? Math.min(periodMs, 500) : periodMs);
-    if (isDue || this.#situation !== this.#lookedIn) this.#task.start(() => this.#refresh());
+    const periodMs = verdict.kind === 'write' ? STATUS_INTERVALS * options.intervalMs : this.#pauseMs;
+    const leftMs = (verdict.kind === 'wait' && verdict.leftMs) || periodMs;
+    return Math.min(periodMs, leftMs, isOutdated ? FIRST_PAUSE_MS : periodMs);
   }
 
-  async #refresh(): Promise<void> {
-    const look = await this.#read();
-    const claim = this.#claim();
-    const { founding } = this.#deps.network;
-    if (claim !== undefined && founding !== undefined) await this.#begin(look, claim, founding);
-    const message = this.target === undefined ? this.#whyNotOwner() : undefined;
-    this.#refusal = message === undefined ? undefined : { code: 'ARCHIVE', message };
-    this.#lookedIn = this.#situation;
+  async #read(): Promise<void> {
+    const { archive, network, clock, options } = this.#deps;
+    const clusterId = network.founding?.clusterId;
+    const beganAtMs = clock.now();
+    const look = await archive.look(clusterId).catch((error) => {
+      this.watch.interrupt();
+      throw error;
+    });
+    const writer = writerOf(look);
+    this.watch.observe(look, beganAtMs, writer !== undefined && this.#knowsRun(writer.runId));
+    this.#pauseMs = Math.min(
+      clusterId === this.#lookedFor ? 2 * this.#pauseMs : FIRST_PAUSE_MS,
+      options.intervalMs,
+    );
+    [this.#look, this.#lookedFor, this.#lookedAtMs] = [look, clusterId, beganAtMs];
+    this.#judge();
+    const isWaiting = this.#verdict?.kind === 'wait' && this.#verdict.leftMs > 0;
+    // The writer may have been silent for long before this process started. A full bucket refuses the probe.
+    if (!isWaiting || !this.watch.needsClock || options.readOnly) return;
+    this.watch.setClock(await archive.now().catch(() => undefined));
+    this.#judge();
   }
 
-  async #begin(look: Look, claim: Claim, founding: FoundingRecord): Promise<void> {
-    const { archive, network, options, name } = this.#deps;
+  #knowsRun(runId: string): boolean {
+    return runId === this.#deps.writer.runId || this.#deps.peers.runs.includes(runId);
+  }
+
+  #judge(): void {
+    const { network, writer, shards, peers } = this.#deps;
+    const look = this.#look;
+    if (look === undefined || this.#lookedFor !== network.founding?.clusterId) return;
+    const { archiveId, newest, damage } = look;
+    const isSame = this.#target?.archiveId === archiveId && this.#target.timeline === newest?.number;
+    // The writer replaces a damaged status by its next one.
+    if (damage !== undefined && isSame && this.#verdict?.kind === 'write') return;
+    this.#verdict = this.judge(look, {
+      founding: network.founding,
+      directoryId: writer.directoryId,
+      knowsRun: (runId) => this.#knowsRun(runId),
+      descendsFrom: (...args) => shards()?.descendsFrom(...args),
+      silentMs: this.watch.silentMs,
+      renewals: this.watch.renewals,
+    });
+    if (!isSame) this.#target = newest && { archiveId, timeline: newest.number };
+    const isWriter = this.#verdict.kind === 'write';
+    peers.writer = isWriter ? writerOf(look)?.runId : undefined;
+    // The unknown runs were members of this cluster, from which this process was cut off.
+    if (isWriter) this.watch.renewals = 0;
+  }
+
+  /** A method, so that the simulator can break the rule. */
+  judge(look: Look, claimant: Claimant): Verdict {
+    return judge(look, claimant);
+  }
+
+  #nextStep(): (() => Promise<unknown>) | undefined {
+    const [look, verdict, target] = [this.#look, this.verdict, this.#target];
+    const [{ founding }, shards] = [this.#deps.network, this.#deps.shards()];
+    if (look === undefined || founding === undefined || !shards?.areLoaded) return undefined;
+    if (verdict?.kind === 'resume' && target !== undefined)
+      return () => shards.resume(target, look.status?.number ?? 0);
+    if (verdict?.kind !== 'begin') return undefined;
+    const isReady = shards.haveBeenLed && (look.newest !== undefined || this.#doVotersAgree(look.archiveId));
+    return verdict.start !== 'snapshots' || isReady ? () => this.#begin(look, verdict, founding) : undefined;
+  }
+
+  /** B1: a running cluster begins in an empty archive only if all voters have that archive. */
+  #doVotersAgree(archiveId: string): boolean {
+    const { peers } = this.#deps;
+    const voters = peers.otherVoters;
+    return voters !== undefined && peers.agreement(voters, archiveId) === true;
+  }
+
+  async #begin(
+    look: Look,
+    { start, isForced }: Verdict & { kind: 'begin' },
+    founding: FoundingRecord,
+  ): Promise<void> {
+    const { archive, network, writer } = this.#deps;
     const { members } = network;
     const { clusterId, shards, limits, hashSecret, logId } = founding;
     const timeline: Timeline = {
       number: (look.newest?.number ?? 0) + 1,
-      owner: { clusterId, name, intervalMs: options.intervalMs },
-      start: claim.start,
+      owner: { ...writer, clusterId },
+      start,
       version: members === undefined ? founding.version : versionOf(members),
       shards,
       limits,
       hashSecret,
       logId,
     };
-    await archive.begin(look.archiveId, timeline, claim.afterStatus);
-    await this.#read();
-    if (look.newest === undefined && claim.start === 'snapshots') this.#deps.onEmpty();
-  }
-
-  async #read(): Promise<Look> {
-    const { archive, network, clock } = this.#deps;
-    const { founding } = network;
-    const look = await archive.look(
-      founding && { clusterId: founding.clusterId, ancestors: founding.ancestors ?? [] },
+    const hasWriter = !isForced && writerOf(look) !== undefined;
+    const hasBegun = await archive.begin(
+      look.archiveId,
+      timeline,
+      hasWriter ? (look.status?.number ?? 0) : undefined,
     );
-    this.#look = look;
-    this.#lookedAtMs = clock.now();
-    const { archiveId, newest } = look;
-    const isSame =
-      this.#owned?.target.archiveId === archiveId && this.#owned.target.timeline === newest?.number;
-    const clusterId = newest?.owner?.clusterId;
-    if (!isSame)
-      this.#owned =
-        newest && clusterId ? { clusterId, target: { archiveId, timeline: newest.number } } : undefined;
-    return look;
-  }
-
-  /** Returns undefined if the cluster may not begin the next timeline, or need not. */
-  #claim(): Claim | undefined {
-    const { founding } = this.#deps.network;
-    if (this.#look === undefined || founding === undefined || !this.#deps.isRestored()) return undefined;
-    return this.claimOf(this.#look, founding);
-  }
-
-  /** The rule for beginning a timeline. It is a method, so that the simulator can break it. */
-  claimOf(
-    { archiveId, newest, isGranted, isInherited }: Look,
-    { origin }: FoundingRecord,
-  ): Claim | undefined {
-    if (isGranted || isInherited) return { start: 'snapshots' };
-    if (origin?.archiveId === archiveId && origin.claim?.timeline === (newest?.number ?? 0) + 1)
-      return { start: origin.restored ?? 'empty', afterStatus: origin.claim.afterStatus };
-    return newest === undefined && this.#agreement(archiveId) === true ? { start: 'snapshots' } : undefined;
-  }
-
-  #agreement(archiveId: string): boolean | string {
-    const { peers } = this.#deps;
-    const voters = peers.otherVoters;
-    return voters !== undefined && peers.agreement(voters, archiveId);
-  }
-
-  /** A process cannot tell a deployment that changes the option from a lasting difference, so the message has to fit both. */
-  #whyNotBegun(archiveId: string): string | undefined {
-    const { options, peers } = this.#deps;
-    const agreement = this.#agreement(archiveId);
-    if (typeof agreement !== 'string') return undefined;
-    const owner = peers.find(({ timeline }) => timeline !== undefined);
-    const meanwhile =
-      owner === undefined ? '' : ` Until then, peer ${owner.name} keeps uploading to its archive.`;
-    const text = `the uploads to ${options.to} begin when all members use that archive, but ${agreement}.${meanwhile}`;
-    return `${text} This is expected during a deployment that changes backup.to, and ends with it. If none is under way: ${SAME_ARCHIVE}`;
-  }
-
-  /** Returns undefined while the cluster can still expect to get a timeline. */
-  #whyNotOwner(): string | undefined {
-    const { options, network, isRestored } = this.#deps;
-    const clusterId = network.founding?.clusterId;
-    if (this.#look === undefined || clusterId === undefined || !isRestored()) return undefined;
-    const { archiveId, newest } = this.#look;
-    if (newest === undefined) return this.#whyNotBegun(archiveId);
-    const text = `nothing is uploaded to ${options.to}`;
-    if (newest.owner !== undefined && network.founding?.ancestors?.includes(newest.owner.clusterId))
-      return `${text} until the cluster from before the recovery has uploaded nothing for six upload intervals`;
-    const takeOver = `run \`holdfast backups take-over ${archiveArguments(options)} --cluster ${clusterId}\``;
-    return newest.owner === undefined
-      ? `${text}, because it was rewound. To get that state, stop all peers and start them with empty directories. To keep the present data, ${takeOver}`
-      : `${text}, because it belongs to another cluster, that of peer ${newest.owner.name}. If that cluster is not needed, stop it and ${takeOver}`;
+    if (hasBegun && look.newest === undefined && start === 'snapshots') this.#deps.onEmpty();
   }
 }

@@ -4,24 +4,58 @@ import type { MemberId } from '../../raft/types.js';
 import type { BackupReport } from '../protocol.js';
 import type { Network } from '../transport.js';
 
+type PeersNetwork = Pick<Network, 'connected' | 'members' | 'founding'>;
+
+/** Cluster ids by run id. */
+export type KnownRuns = ReadonlyMap<string, string>;
+
+/** A status names one run, so only the most recent ones matter. */
+const RUNS_MAX = 64;
+
 /** The reports of the other processes. */
 export class BackupPeers {
   /** The id of this process, once it belongs to a cluster. */
   self: MemberId = 0;
-  readonly #network: Pick<Network, 'connected' | 'members'>;
+  /** The run that has stored the newest status, if this process knows that it belongs to its cluster. */
+  writer: string | undefined;
+  /** The cluster of each known run, the most recently heard one last. */
+  readonly #runs: Map<string, string>;
+  readonly #network: PeersNetwork;
   /** The value is undefined for a process without the option `backup`. */
   readonly #reports = new Map<MemberId, BackupReport | undefined>();
 
-  constructor(network: Pick<Network, 'connected' | 'members'>) {
+  constructor(network: PeersNetwork, known: KnownRuns = new Map()) {
     this.#network = network;
+    this.#runs = new Map(known);
+  }
+
+  /** B4: the runs that have been connected to this process in its present cluster, and the writers that they have reported. */
+  get runs(): string[] {
+    return [...this.#runs].flatMap(([run, clusterId]) =>
+      clusterId === this.#network.founding?.clusterId ? run : [],
+    );
+  }
+
+  /** What the next run of this process has to know, after a standby has taken over. */
+  get known(): KnownRuns {
+    return this.#runs;
   }
 
   /** Of a process that is gone, only the fact remains that a voter has closed. */
   heard(from: MemberId, report: BackupReport | undefined): void {
     this.#reports.set(from, report);
+    if (report?.clusterId !== undefined)
+      for (const run of [report.runId, report.writer])
+        if (run !== undefined) this.#remember(run, report.clusterId);
     for (const [id, known] of this.#reports)
       if (!this.#network.connected.has(id) && !(known?.closing && this.otherVoters?.includes(id)))
         this.#reports.delete(id);
+  }
+
+  #remember(run: string, clusterId: string): void {
+    this.#runs.delete(run);
+    this.#runs.set(run, clusterId);
+    for (const oldest of this.#runs.keys()) if (this.#runs.size > RUNS_MAX) this.#runs.delete(oldest);
   }
 
   /** Undefined until the members are known. */

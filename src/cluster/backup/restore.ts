@@ -21,8 +21,8 @@ import { bytesOf, Replay } from './replay.js';
 const RETRY_MS = 1_000;
 /** How often the progress is reported. */
 const PROGRESS_MS = 1_000;
-/** How long a founder that cannot restore listens for a leader before it gives up. Leaders report twice a second. */
-const LISTEN_MS = 2_000;
+/** How long a process that cannot start by itself listens for a leader before it gives up. Leaders report twice a second. */
+export const LISTEN_MS = 2_000;
 
 /** Dependencies of a {@link Restore}. */
 export interface RestoreDeps {

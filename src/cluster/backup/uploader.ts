@@ -1,13 +1,22 @@
 /** Sends the committed entries and the snapshots of one shard to the archive (rules B2 and B3). */
 import { crc32 } from 'node:zlib';
-import type { ArchiveCalls, Chain, Target } from '../../archive/archive.js';
-import { compareMarks, NO_ENTRY, names, OBJECT_BYTES, type SnapshotFacts } from '../../archive/layout.js';
+import type { ArchiveCalls, Chain, Sample, Target } from '../../archive/archive.js';
+import {
+  compareMarks,
+  NO_ENTRY,
+  names,
+  OBJECT_BYTES,
+  type ShardMarks,
+  type SnapshotFacts,
+} from '../../archive/layout.js';
+import { descends, type TermStart } from '../../archive/one-writer.js';
 import type { CheckedBackupOptions } from '../../archive/options.js';
 import type { LogIndex, MemberId, Milliseconds, SnapshotMark, Term } from '../../raft/types.js';
 import type { LeaderReports } from '../leader-reports.js';
 import type { Failure, ShardBackup, ShardReport } from '../protocol.js';
 import type { ReplicatedLog } from '../shard/replicated-log.js';
 import type { ShardHost } from '../shard/shard-host.js';
+import type { StateMachine } from '../shard/state-machine.js';
 import type { SnapshotsDeps } from '../snapshot/snapshot-deps.js';
 import type { Snapshots } from '../snapshot/snapshots.js';
 import { SnapshotUpload } from './snapshot-upload.js';
@@ -25,6 +34,7 @@ const LARGE_BYTES = OBJECT_BYTES / 8;
 /** The open shard. */
 export interface UploadedShard extends SnapshotsDeps {
   readonly host: ShardHost;
+  readonly machine: StateMachine;
   readonly replicated: ReplicatedLog;
   readonly snapshots: Pick<Snapshots, 'needsKeyspace' | 'isPostponed'>;
   readonly reports: Pick<LeaderReports, 'get'>;
@@ -42,6 +52,10 @@ export interface UploaderDeps {
   readonly options: CheckedBackupOptions;
   /** Whether the process can afford one more upload of this kind now. */
   readonly hasRoomFor: (kind: Heavy) => boolean;
+  /** Whether the lease of the archive may have passed to another store, so that no upload may begin. */
+  readonly isInDoubt: () => boolean;
+  /** B6: how often the leader checks that its shard can be restored, and how much it downloads for that. */
+  readonly audit: Omit<Sample, 'seed'> & { readonly everyMs: Milliseconds };
   /** The archive has entries that this shard has lost. */
   readonly onFork: (message: string) => void;
   /** An upload has ended, so the next step may be possible. */
@@ -56,7 +70,13 @@ interface OwnChain {
   readonly links: Task;
   /** Stores the parts of a snapshot meanwhile. */
   readonly parts: Task;
+  /** Checks that the chain can be restored. */
+  readonly audits: Task;
   state?: Chain;
+  /** When `state` was last compared with the archive. */
+  auditedAtMs?: Milliseconds;
+  /** Set from the moment in which an object is found missing or damaged, until a snapshot has made up for it. */
+  damage?: Failure | undefined;
   /** Whether a large log object is being stored. */
   isLarge?: boolean;
   snapshot?: SnapshotUpload | undefined;
@@ -91,6 +111,8 @@ export class Uploader {
   /** While this process closes: the entry up to which it uploads. */
   #flushed: SnapshotMark | undefined;
   #isSealed = false;
+  /** The start of the term of the last applied entry. */
+  #term: TermStart | undefined;
 
   constructor(shard: UploadedShard, deps: UploaderDeps) {
     this.#shard = shard;
@@ -102,6 +124,24 @@ export class Uploader {
   get #applied(): SnapshotMark {
     const { machine } = this.#shard;
     return { index: machine.applied, term: machine.appliedTerm };
+  }
+
+  get #appliedWithCrc(): ShardMarks['applied'] {
+    const applied = this.#applied;
+    if (this.#term?.term !== applied.term)
+      this.#term = this.#shard.machine.terms.findLast(({ term }) => term === applied.term) ?? applied;
+    return { ...applied, termCrc: this.#term.crc };
+  }
+
+  /**
+   * B4: whether this shard continues the history in a status. Undefined until it has applied an entry of its leader's term,
+   * and so all that was committed before. True if this process does not hold the shard.
+   */
+  descendsFrom(marks: ShardMarks | undefined, isClosed: boolean): boolean | undefined {
+    const { host, machine } = this.#shard;
+    if (!host.role.hasKeys) return true;
+    if (host.raft.leader === 0 || machine.appliedTerm !== host.raft.term) return undefined;
+    return marks === undefined || descends(machine.terms, this.#applied, marks, isClosed);
   }
 
   /** What the leader has reported, if it uploads to the timeline of this process, or if this process knows of none. */
@@ -140,7 +180,7 @@ export class Uploader {
     const ageMs = this.#completeAtMs && Math.ceil(this.#shard.clock.now() - this.#completeAtMs);
     return {
       target: this.#target ?? ofLeader?.target,
-      applied: ofLeader?.applied ?? this.#applied,
+      applied: ofLeader?.applied ?? this.#appliedWithCrc,
       archived: this.#archived ?? NO_ENTRY,
       ageMs,
       wallMs: this.#shard.clock.wall(),
@@ -178,7 +218,7 @@ export class Uploader {
     return (
       tip !== undefined &&
       compareMarks(tip, this.#flushed) >= 0 &&
-      (isRestorable || this.#flushed.index === 0)
+      ((isRestorable && !this.#chain?.damage) || this.#flushed.index === 0)
     );
   }
 
@@ -216,7 +256,7 @@ export class Uploader {
     if (!isResponsible || this.#chain?.target !== target || this.#chain?.term !== term) void this.stop();
     if (!isResponsible || target === undefined) return;
     const task = () => new Task(clock, this.#deps.options.intervalMs, this.#deps.onChange);
-    this.#chain ??= { target, term, links: task(), parts: task() };
+    this.#chain ??= { target, term, links: task(), parts: task(), audits: task() };
     this.#continue(this.#chain);
   }
 
@@ -265,12 +305,15 @@ export class Uploader {
     const { state, snapshot, stored } = chain;
     if (snapshot?.usesKeyspace && (this.#shard.snapshots.needsKeyspace || snapshot.isTooLarge))
       void snapshot.cancel();
+    if (this.#deps.isInDoubt()) return;
     if (state === undefined) {
       chain.links.start(() => this.#readChain(chain));
       return;
     }
+    if (this.#isAuditDue(chain)) chain.audits.start(() => this.#audit(chain, state));
     const order = compareMarks(this.#applied, state.tip);
-    const continues = state.isRestorable && this.contains(state.tip) && this.#hasSameTip(state);
+    const continues =
+      state.isRestorable && !chain.damage && this.contains(state.tip) && this.#hasSameTip(state);
     if (order === 0 && continues) this.#note(state.tip, this.#currentAtMs);
     if (stored !== undefined && (!continues || state.tip.index >= stored.facts.end.index))
       chain.links.start(() => this.#publish(chain, state, stored));
@@ -332,9 +375,41 @@ export class Uploader {
     const state = await this.#deps.archive.chain(archiveId, { timeline, shard });
     if (chain !== this.#chain) return;
     chain.state = state;
+    chain.auditedAtMs = this.#shard.clock.now();
+    if (!state.isRestorable && state.tip.index > 0) this.#noteDamage(chain);
     // The writes before this term may have waited for almost an interval already.
     this.#cutAtMs = Number.NEGATIVE_INFINITY;
     if (state.isRestorable) this.#note(state.tip, undefined);
+  }
+
+  #isAuditDue({ auditedAtMs = 0, damage, state }: OwnChain): boolean {
+    const { host, clock } = this.#shard;
+    const isIdle = state?.isRestorable === true && damage === undefined && this.#flushed === undefined;
+    return host.leads && isIdle && clock.now() - auditedAtMs >= this.#deps.audit.everyMs;
+  }
+
+  /** B6: reads the chain as a restore would. If that fails, or ends before `expected`, the next upload is a snapshot. */
+  async #audit(chain: OwnChain, expected: Chain): Promise<void> {
+    const { shard, clock } = this.#shard;
+    const { archiveId, timeline } = chain.target;
+    const { objects, bytes } = this.#deps.audit;
+    chain.auditedAtMs = clock.now();
+    const sample = { objects, bytes, seed: clock.random32() };
+    const found = await this.#deps.archive.chain(archiveId, { timeline, shard }, sample);
+    // After a new snapshot, the retention may have deleted the objects that were checked.
+    if (chain !== this.#chain || chain.state?.snapshotBytes !== expected.snapshotBytes) return;
+    if (!found.isRestorable || compareMarks(found.tip, expected.tip) < 0) this.#noteDamage(chain);
+    // Somebody else has uploaded. The next step checks whether those entries are ours.
+    else if (!chain.links.isRunning && compareMarks(found.tip, chain.state.tip) > 0) chain.state = found;
+  }
+
+  #noteDamage(chain: OwnChain): void {
+    const text = `shard ${this.#shard.shard} could not be restored from ${this.#deps.options.to}, because an object is missing or damaged`;
+    chain.damage = {
+      code: 'ARCHIVE',
+      message: `${text}. A new snapshot repairs that. Find the cause, such as a lifecycle rule of the bucket, with \`holdfast backups verify\``,
+    };
+    this.#completeAtMs = undefined;
   }
 
   async #putLog(chain: OwnChain, state: Chain): Promise<void> {
@@ -405,7 +480,7 @@ export class Uploader {
     );
     this.#reportFork(state, facts.end);
     const tip = compareMarks(facts.end, state.tip) > 0 ? facts.end : state.tip;
-    chain.stored = undefined;
+    chain.stored = chain.damage = undefined;
     chain.state = {
       tip,
       tipCrc: 0,
@@ -429,11 +504,11 @@ export class Uploader {
   }
 
   /** A leader has all committed entries, so a newer one in the archive comes from a later leader, or from a lost directory. */
-  #problemOf({ links, parts, state }: OwnChain): Failure | undefined {
+  #problemOf({ links, parts, state, damage }: OwnChain): Failure | undefined {
     const { raft } = this.#shard.host;
     const hasAllEntries = raft.leads && this.#applied.term === raft.term;
     const isBehind = state !== undefined && hasAllEntries && compareMarks(this.#applied, state.tip) < 0;
-    if (!isBehind) return links.problem ?? parts.problem;
+    if (!isBehind) return damage ?? links.problem ?? parts.problem;
     const text = `${this.#deps.options.to} has newer writes in shard ${this.#shard.shard} than this store, which may run on an old copy of its directory`;
     const remedy =
       'Start it with an empty directory to restore them, or give it another archive to keep its present data';

@@ -1,13 +1,15 @@
 /** The uploads of all shards of a process, the statuses of its cluster, and the retention. */
 
-import type { Target } from '../../archive/archive.js';
-import { STATUS_INTERVALS } from '../../archive/layout.js';
+import type { StatusResult, Target } from '../../archive/archive.js';
+import { type ShardMarks, STATUS_INTERVALS, type Writer } from '../../archive/layout.js';
+import { SILENT_INTERVALS } from '../../archive/one-writer.js';
 import type { ShardId } from '../../engine/router.js';
 import type { LogIndex, Milliseconds } from '../../raft/types.js';
 import type { BackupStatus } from '../../status/status.js';
 import type { Clock } from '../clock.js';
 import type { ShardBackup } from '../protocol.js';
-import type { Ownership } from './ownership.js';
+import type { Ownership, OwnShards } from './ownership.js';
+import type { BackupPeers } from './peers.js';
 import { Task } from './task.js';
 import { type Continues, type Heavy, type UploadedShard, Uploader, type UploaderDeps } from './uploader.js';
 
@@ -15,28 +17,31 @@ import { type Continues, type Heavy, type UploadedShard, Uploader, type Uploader
 const KEPT_BYTES_MAX = 256 * 1024 * 1024;
 /** How many shards may run an upload of each kind at once. After an outage, all of them would begin in the same turn. */
 const AT_ONCE: Readonly<Record<Heavy, number>> = { snapshot: 2, largeLog: 4 };
-/** The longest time between two searches for expired objects. */
-const PRUNE_MS_MAX = 3_600_000;
+/** The longest time between two searches for expired objects, and between two checks that a restore would succeed. */
+const UPKEEP_MS_MAX = 3_600_000;
+/** How much of the archive each such check downloads, in all shards together. */
+const SAMPLE = { objects: 64, bytes: 64 * 1024 * 1024 } as const;
 
 /** Dependencies of {@link Uploads}. */
-export interface UploadsDeps extends Omit<UploaderDeps, 'hasRoomFor'> {
-  /** The name of this process. */
-  readonly name: string;
+export interface UploadsDeps extends Omit<UploaderDeps, 'hasRoomFor' | 'isInDoubt' | 'audit'> {
+  /** This process. */
+  readonly writer: Writer;
+  readonly peers: Pick<BackupPeers, 'runs'>;
   readonly shardCount: number;
   readonly clock: Clock;
   /** Replaces {@link KEPT_BYTES_MAX}, so that the simulator has gaps. */
   readonly archiveKeptBytesMax?: number | undefined;
   /** Undefined for a replica, which only repeats what the leaders report. */
-  readonly ownership: Pick<Ownership, 'target' | 'problem'> | undefined;
+  readonly ownership:
+    | Pick<Ownership, 'target' | 'prunable' | 'problem' | 'isInDoubt' | 'invalidate'>
+    | undefined;
 }
 
 /** The work of an owner. Whoever uploads shard 0 also stores the statuses, and its leader deletes the expired objects. */
-export class Uploads {
+export class Uploads implements OwnShards {
+  areLoaded = false;
   readonly #deps: UploadsDeps;
-  readonly #shards = new Map<
-    ShardId,
-    { readonly uploader: Uploader; readonly host: UploadedShard['host'] }
-  >();
+  readonly #shards = new Map<ShardId, UploadedShard & { readonly uploader: Uploader }>();
   /** In the order of the shards. Empty until all are open. */
   #uploaders: readonly Uploader[] = [];
   readonly #status: Task;
@@ -44,9 +49,14 @@ export class Uploads {
   /** The timeline for which this process stores the statuses now, and when the next one and the next deletion are due. */
   #duty: { readonly target: Target; statusAtMs: Milliseconds; pruneAtMs: Milliseconds } | undefined;
   #isClosing = false;
+  /** When this process last knew a leader of shard 0. */
+  #ledAtMs: Milliseconds;
+  /** When shard 0 could first be compared with the archive. */
+  #currentSinceMs: Milliseconds | undefined;
 
   constructor(deps: UploadsDeps) {
     this.#deps = deps;
+    this.#ledAtMs = deps.clock.now();
     this.#status = new Task(deps.clock, deps.options.intervalMs, deps.onChange);
     this.#pruning = new Task(deps.clock, deps.options.intervalMs, deps.onChange);
   }
@@ -56,10 +66,39 @@ export class Uploads {
     const hasRoomFor = (kind: Heavy) =>
       !(kind === 'snapshot' && shard.snapshots.isPostponed) &&
       this.#uploaders.filter((one) => one.runs(kind)).length < AT_ONCE[kind];
-    this.#shards.set(shard.shard, {
-      uploader: new Uploader(shard, { ...this.#deps, hasRoomFor }),
-      host: shard.host,
-    });
+    const { ownership, shardCount } = this.#deps;
+    const isInDoubt = () => ownership?.isInDoubt ?? true;
+    const audit = {
+      everyMs: this.#upkeepMs,
+      objects: Math.ceil(SAMPLE.objects / shardCount),
+      bytes: SAMPLE.bytes / shardCount,
+    };
+    const uploader = new Uploader(shard, { ...this.#deps, hasRoomFor, isInDoubt, audit });
+    this.#shards.set(shard.shard, { ...shard, uploader });
+  }
+
+  get #upkeepMs(): Milliseconds {
+    const { intervalMs, retentionMs } = this.#deps.options;
+    return Math.max(STATUS_INTERVALS * intervalMs, Math.min(retentionMs / 8, UPKEEP_MS_MAX));
+  }
+
+  /** The shards that are open. */
+  get shards(): UploadedShard[] {
+    return [...this.#shards.values()];
+  }
+
+  descendsFrom(shards: readonly ShardMarks[], isClosed: boolean): boolean | undefined {
+    const results = this.#uploaders.map((uploader, shard) => uploader.descendsFrom(shards[shard], isClosed));
+    if (results[0] === undefined) return undefined;
+    // With `copies`, one shard can be without a majority for long. The others must not stay without backups.
+    const { clock, options } = this.#deps;
+    this.#currentSinceMs ??= clock.now();
+    const isOverdue = clock.now() - this.#currentSinceMs >= SILENT_INTERVALS * options.intervalMs;
+    return results.includes(undefined) && !isOverdue ? undefined : !results.includes(false);
+  }
+
+  resume(target: Target, after: number): Promise<StatusResult> {
+    return this.#putStatus(target, false, after);
   }
 
   /** All shards are open. */
@@ -77,43 +116,46 @@ export class Uploads {
 
   tick(): void {
     const { clock, options, ownership } = this.#deps;
-    const target = ownership?.target;
+    const { host } = this.#shards.get(0) ?? {};
+    const now = clock.now();
+    if (host?.raft.leader) this.#ledAtMs = now;
     const uploaders = this.#uploaders;
-    for (const uploader of uploaders) uploader.tick(target);
-    if (target === undefined || !uploaders[0]?.isUploading || this.#isClosing) {
+    for (const uploader of uploaders) uploader.tick(ownership?.target);
+    const target = ownership?.prunable;
+    if (target === undefined || !(uploaders[0]?.isUploading || host?.leads) || this.#isClosing) {
       this.#duty = undefined;
       return;
     }
-    const now = clock.now();
     const periodMs = STATUS_INTERVALS * options.intervalMs;
     if (this.#duty?.target !== target) this.#duty = { target, statusAtMs: now, pruneAtMs: now + periodMs };
     const duty = this.#duty;
-    if (now >= duty.statusAtMs)
+    if (now >= duty.statusAtMs && uploaders[0]?.isUploading)
       this.#status.start(async () => {
-        await this.#putStatus(target, false);
-        duty.statusAtMs = now + periodMs;
+        // An unknown run can be a new member whose report is about to arrive, so the next attempt comes early.
+        const isForeign = (await this.#putStatus(target, false)) === 'foreign';
+        duty.statusAtMs = now + (isForeign ? options.intervalMs : periodMs);
       });
-    if (now >= duty.pruneAtMs && this.#shards.get(0)?.host.leads)
+    if (now >= duty.pruneAtMs && host?.leads)
       this.#pruning.start(async () => {
         duty.pruneAtMs = now + periodMs;
         await this.#deps.archive.prune(target, options.retentionMs);
-        duty.pruneAtMs = now + Math.max(periodMs, Math.min(options.retentionMs / 8, PRUNE_MS_MAX));
+        duty.pruneAtMs = now + this.#upkeepMs;
       });
   }
 
-  #putStatus(target: Target, isClosed: boolean): Promise<boolean> {
-    const { archive, options, name, clock } = this.#deps;
+  async #putStatus(target: Target, isClosed: boolean, after?: number): Promise<StatusResult> {
+    const { archive, writer, peers, clock, ownership } = this.#deps;
     const shards = this.#uploaders
       .map((one) => one.status())
       .map(({ applied, archived }) => ({ applied, archived }));
-    return archive.putStatus(target, {
-      name,
-      atMs: Math.floor(clock.wall()),
-      intervalMs: options.intervalMs,
-      isLed: this.#shards.get(0)?.host.raft.leader !== 0,
-      isClosed,
-      shards,
+    const leaderlessMs = this.#shards.get(0)?.host.raft.leader ? 0 : Math.floor(clock.now() - this.#ledAtMs);
+    const status = { ...writer, atMs: Math.floor(clock.wall()), leaderlessMs, isClosed, shards };
+    const result = await archive.putStatus(target, status, {
+      runs: [writer.runId, ...peers.runs],
+      number: after,
     });
+    if (result === 'foreign') ownership?.invalidate();
+    return result;
   }
 
   /** B8: makes the next step of a process that ends. Returns whether the archive has all that only this process can give it. */
@@ -134,7 +176,8 @@ export class Uploads {
     const target = this.#deps.ownership?.target;
     if (target === undefined) return;
     // Another peer can take the same number, but each one only once.
-    for (let isDone = false; !isDone; ) isDone = await this.#putStatus(target, true).catch(() => true);
+    for (let result: StatusResult | undefined = 'overtaken'; result === 'overtaken'; )
+      result = await this.#putStatus(target, true).catch(() => undefined);
   }
 
   /** Resolves when no snapshot uses a keyspace any more. */

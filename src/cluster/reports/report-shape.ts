@@ -37,7 +37,7 @@ const COPYING = objectOf<Copying>({
 
 const SHARD_BACKUP = objectOf<ShardBackup>({
   target: optional(objectOf({ archiveId: string, timeline: count })),
-  applied: MARK,
+  applied: objectOf({ index: count, term: count, termCrc: optional(count) }),
   archived: MARK,
   ageMs: optional(number),
   wallMs: number,
@@ -71,6 +71,9 @@ const LISTING = objectOf<Listing>({
 
 const BACKUP_REPORT = objectOf<BackupReport>({
   archiveId: optional(string),
+  clusterId: optional(string),
+  runId: optional(string),
+  writer: optional(string),
   timeline: optional(count),
   progress: optional(string),
   closing: optional(oneOf('begun', 'uploading', 'uploaded')),

@@ -8,6 +8,7 @@ import { removedPath } from '../../log/snapshot-files.js';
 import { native } from '../../native/addon.js';
 import type { NativeLogs } from '../../native/addon-log.js';
 import { fsyncDirectory, rename, unlinkOpenFile } from '../../platform/files.js';
+import { directoryId } from '../../platform/system.js';
 import { Rules } from '../../raft/rules.js';
 import type { Limits } from '../../raft/types.js';
 import { loadFile, saveSnapshot } from '../../rdb/index.js';
@@ -64,6 +65,10 @@ export interface Platform {
   readonly readsWaitForSyncs?: boolean;
   /** Returns the archive of the option `backup`. It makes no request before the first call. */
   readonly openArchive: typeof openArchive;
+  /** Returns the `directoryId` of a process with this directory, for the statuses in the archive (rule B4). */
+  readonly directoryIdOf: (dir: string) => string | undefined;
+  /** After a take-over or a hand-over: the runs that the previous worker of this process knew (rule B4). */
+  readonly knownRuns?: ReadonlyMap<string, string>;
   /** The most that the logs of all shards keep for the archive (rule B2). Default: 256 MiB. */
   readonly archiveKeptBytesMax?: number | undefined;
   /** Returns the logs of the store that has `keyspace` as its first shard. */
@@ -96,6 +101,7 @@ export const processPlatform: Platform = {
   versions: native.clusterVersions,
   raft: { rules: new Rules(), limits: {} },
   openArchive,
+  directoryIdOf: directoryId,
   logs: (keyspace) => native.logsOpen(keyspace, false),
   machine: (keyspace) => new StateMachine(keyspace),
 };

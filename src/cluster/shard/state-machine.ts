@@ -126,6 +126,11 @@ export class StateMachine {
     return native.statistics(this.id).memoryBytes;
   }
 
+  /** The first entries of the newest applied terms. */
+  get terms(): MachineState['terms'] {
+    return native.replicaTerms(this.id);
+  }
+
   /** Returns the cluster version, clocks, sessions and terms at {@link applied}. */
   save(): MachineState {
     return native.replicaSave(this.id);

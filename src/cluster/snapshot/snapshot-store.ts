@@ -1,6 +1,6 @@
 /** The snapshots of one shard: their fields, and their files in the directory of the peer. */
 import { dirname } from 'node:path';
-import { boolean, listOf, number, objectOf, type Shape } from '../../base/json-shape.js';
+import { boolean, count, listOf, number, objectOf, optional, type Shape } from '../../base/json-shape.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { HoldfastError } from '../../errors.js';
 import { damaged, freeBytesOf } from '../../log/durable-file.js';
@@ -8,7 +8,7 @@ import { SnapshotFiles } from '../../log/snapshot-files.js';
 import { retryDuringShortage } from '../../log/waiting-disk.js';
 import type { NativeSnapshot } from '../../native/addon.js';
 import { decodeJson } from '../../net/codec/json-body.js';
-import { CONFIGURATION, MARK } from '../../net/configuration-shapes.js';
+import { CONFIGURATION } from '../../net/configuration-shapes.js';
 import type { Configuration } from '../../raft/configuration.js';
 import type { SnapshotMark } from '../../raft/types.js';
 import { takeSnapshot } from '../../rdb/index.js';
@@ -55,6 +55,9 @@ const FIELDS: ReadonlySet<string> = new Set([
  */
 const SESSIONS_FIELD_BYTES = 16 * 1024 * 1024;
 
+const TERM_STARTS = listOf(
+  objectOf<MachineState['terms'][number]>({ index: count, term: count, crc: optional(count) }),
+);
 const GROUP_TIME = objectOf<MachineState['time']>({
   groupMs: number,
   wallMs: number,
@@ -224,7 +227,7 @@ export class SnapshotStore {
     return {
       version,
       time: json('holdfast-clock', GROUP_TIME),
-      terms: json('holdfast-terms', listOf(MARK), '[]'),
+      terms: json('holdfast-terms', TERM_STARTS, '[]'),
       configuration: json(MEMBERS_FIELD, CONFIGURATION),
       sessions: Buffer.concat(sessions),
       ...(fields.has(DROPPED_FIELD) && { isDropped: true }),

@@ -112,6 +112,7 @@ export class ShardWorker {
     this.backups = new Backups({
       ...platform,
       settings: setup.settings,
+      runId: setup.runId,
       network,
       emit: (event) => post({ type: 'event', event }),
       fault: (failure) => this.fault(failure),
@@ -146,6 +147,8 @@ export class ShardWorker {
       if (opened !== undefined) this.#shards.set(shard, opened);
     }
     if (this.#stopping || this.#faulted) return;
+    const admission = this.backups.loaded(founded, kept.length > 0);
+    if (admission !== undefined && (!(await admission) || this.#stopping || this.#faulted)) return;
     // A new Raft core takes all voters for connected, and has missed the events of the connections until now.
     for (const { host } of this.#shards.values()) {
       const voters = electorateOf(host.raft.members.configuration);
@@ -442,7 +445,8 @@ export class ShardWorker {
     }));
     await Promise.all(shards.map((opened) => opened.close()));
     const { logs } = this.driver;
-    return this.#faulted ? undefined : { kept, platform: { ...this.#platform, logs: () => logs } };
+    const { knownRuns } = this.backups;
+    return this.#faulted ? undefined : { kept, platform: { ...this.#platform, knownRuns, logs: () => logs } };
   }
 
   /** Returns the read leases, and requests no further ones. The leader would otherwise wait for them after this run has ended. */

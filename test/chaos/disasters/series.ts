@@ -150,7 +150,7 @@ class Series {
     this.#note('returns of an old cluster');
     old.access.heal();
     await old.until('the old cluster reports its successor', () =>
-      /it belongs to another cluster/.test(old.status?.backup?.error?.message ?? ''),
+      /has restored or recovered this store's data/.test(old.status?.backup?.error?.message ?? ''),
     );
     await old.close();
     old.deleteDirectories();

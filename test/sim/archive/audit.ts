@@ -7,6 +7,7 @@ import {
   type LogObject,
   logsIn,
   NO_ENTRY,
+  names,
   newestMark,
   type OwnerStatus,
   partsOf,
@@ -98,7 +99,11 @@ export class Audit {
   async stored(name: string, clusterId: string | undefined): Promise<void> {
     const [, timeline, shard, kind] = /^history\/(\d+)\/(?:shard-(\d+)\/)?(\w+)\//.exec(name) ?? [];
     if (timeline === undefined && !name.startsWith(folders.timelines)) return;
-    const isOwn = timeline === undefined || this.ownerOf(Number(timeline)) === clusterId;
+    // The status 0 comes before its timeline, and a new cluster stores the last status of the previous one.
+    if (name === names.status(Number(timeline), 0)) return;
+    const status = kind === 'status' ? await (await this.open()).findJson<OwnerStatus>(name) : undefined;
+    const isOwn =
+      timeline === undefined || [this.ownerOf(Number(timeline)), status?.runId].includes(clusterId);
     check(isOwn, 'one owner', () => `cluster ${clusterId?.slice(0, 6)} stores ${name} for another one`);
     const place = { timeline: Number(timeline), shard: Number(shard) };
     const [log] = kind === 'log' ? logsIn([{ name, bytes: 0, storedAtMs: 0 }], place) : [];

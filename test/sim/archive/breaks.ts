@@ -2,6 +2,7 @@
 import { Archive } from '../../../src/archive/archive.js';
 import { ShardHistory } from '../../../src/archive/history.js';
 import { Objects } from '../../../src/archive/objects.js';
+import { Admission } from '../../../src/cluster/backup/admission.js';
 import { FoundingCheck } from '../../../src/cluster/backup/founding-check.js';
 import { Ownership } from '../../../src/cluster/backup/ownership.js';
 import { Restore } from '../../../src/cluster/backup/restore.js';
@@ -84,12 +85,12 @@ export const ARCHIVE_DEFECTS = {
   },
   'claim-without-right': {
     text: 'B4: a cluster that has lost its archive begins the next timeline by itself',
-    symptom: /living owner/,
+    symptom: /living owner|own it first/,
     install: () =>
-      replace(Ownership.prototype, 'claimOf', (original) => {
-        return function (this: Ownership, look, founding) {
-          const isGranted = look.newest?.owner?.clusterId !== founding.clusterId;
-          return original.call(this, { ...look, isGranted }, founding);
+      replace(Ownership.prototype, 'judge', (original) => {
+        return function (this: Ownership, look, claimant) {
+          const isGranted = look.newest?.owner?.clusterId !== claimant.founding?.clusterId;
+          return original.call(this, { ...look, isGranted }, claimant);
         };
       }),
     swarm: RIVALS,
@@ -98,16 +99,24 @@ export const ARCHIVE_DEFECTS = {
     text: 'B4: a restored cluster begins its timeline although the owner has stored a status since the founding',
     symptom: /living owner/,
     install: () =>
-      replace(Archive.prototype, 'begin', (original) => {
-        return function (this: Archive, archiveId, timeline) {
-          return original.call(this, archiveId, timeline);
+      replace(Ownership.prototype, 'judge', (original) => {
+        return function (this: Ownership, look, claimant) {
+          const isNext = claimant.founding?.origin?.claim?.timeline === (look.newest?.number ?? 0) + 1;
+          const start = claimant.founding?.origin?.restored ?? 'empty';
+          return isNext ? { kind: 'begin', start, isForced: true } : original.call(this, look, claimant);
         };
       }),
     // The restore has to take long enough for the owner to return.
     swarm: { ...RIVALS, apply: { slowChance: 1, slowMs: 20 } },
   },
+  'serve-before-claim': {
+    text: 'B5: a restored cluster serves before it owns its timeline',
+    symptom: /own it first/,
+    install: () => replace(Admission.prototype, 'decide', () => () => 'serve'),
+    swarm: LOSSES,
+  },
   'no-wait-for-silence': {
-    text: 'B5: a founding takes each owner for closed',
+    text: 'B4: a founding takes each owner for closed',
     symptom: /living owner/,
     install: () =>
       replace(Objects.prototype, 'newestStatus', (original) => {

@@ -1,4 +1,5 @@
 /** What happens to whole sites and to the archive, and what their operator does about it. */
+import { grantIdOf } from '../../../src/archive/one-writer.js';
 import { Timelines } from '../../../src/archive/timelines.js';
 import type { Failure } from '../../../src/cluster/protocol.js';
 import { check } from '../checkers/violation.js';
@@ -7,7 +8,7 @@ import type { Troubles } from '../lists/troubles.js';
 import type { Peer } from '../peer.js';
 import type { World } from '../world.js';
 import { OUTAGES, type Outage } from './bucket.js';
-import type { ArchiveWatch } from './watch.js';
+import { type ArchiveWatch, clusterOf } from './watch.js';
 
 /** The slots of the fixed list of the second site begin after this number. */
 const SLOTS_PER_SITE = 10;
@@ -88,7 +89,10 @@ export class Disasters {
 
   /** `holdfast backups take-over`. */
   async grant(clusterId: string): Promise<void> {
-    await (await Timelines.read(await this.#watch.audit.open())).grant(clusterId);
+    const timelines = await Timelines.read(await this.#watch.audit.open());
+    const { timeline: newest } = timelines.present;
+    this.#watch.grants.add(clusterId);
+    await timelines.grant(grantIdOf({ newest }, clusterId));
   }
 
   #runningWith(peer: Peer): Peer[] {
@@ -122,7 +126,9 @@ export class Disasters {
     this.#world.trace(() => `${peer.id} is faulted: ${code}: ${message}`);
     const isOutdated = /has newer writes than any surviving process|has just begun to use/.test(message);
     const isRefused = /backups rewind/.test(message) && process?.network.founding === undefined;
-    const isOvertaken = /cannot be restored/.test(message) && this.#isOvertaken(peer);
+    const isOvertaken =
+      (/cannot be restored|has just begun to use/.test(message) && this.#isOvertaken(peer)) ||
+      (/does not start/.test(message) && this.#hasSuccessor(peer));
     const isExpected = code === 'LOST_STATE' || isOutdated || isRefused || isOvertaken;
     check(isExpected, 'no fault', () => `${peer.id}: ${code}: ${message}`);
     this.#world.scheduler.after(0, () => {
@@ -135,6 +141,13 @@ export class Disasters {
       if (isOvertaken || this.#repaired.has(site)) this.lose(site);
       else this.#repaired.add(site);
     });
+  }
+
+  /** B5: whether a later cluster or a rewind has the archive, or the archive has writes that a power failure has removed. */
+  #hasSuccessor(peer: Peer): boolean {
+    const { timeline, tips = [] } = this.#watch.audit.newest ?? {};
+    if (timeline?.owner?.clusterId !== clusterOf(peer)) return true;
+    return tips.some((tip, shard) => tip !== undefined && !peer.holds(shard, tip.end.index, tip.end.term));
   }
 
   /** Whether an owner has continued since the founding. It need not keep the restore point for longer than the retention. */

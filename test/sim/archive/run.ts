@@ -84,6 +84,9 @@ function unarchived(world: World, deployment: Deployment, watch: ArchiveWatch, d
     if (clusterId === undefined && owner && disasters.siteOf(owner) !== disasters.siteOf(peer)) continue;
     if (clusterId === undefined || !process?.listed?.isOpen) return `${id} does not open`;
     const { error, ageMs = Number.POSITIVE_INFINITY } = process.worker.backups.uploads?.status() ?? {};
+    // A power failure or a roll call has removed writes that were due. The operator accepts that loss.
+    if (owners.includes(peer) && /has newer writes than this store, from peer/.test(error?.message ?? ''))
+      disasters.grant(clusterId).catch((error) => world.failed(error));
     if (owners.includes(peer)) {
       // A follower adds the time since the last report of the leader.
       if (error !== undefined || ageMs > 2 * watch.swarm.intervalMs + 500)

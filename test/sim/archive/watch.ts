@@ -3,13 +3,8 @@
  * which know only one cluster with one history.
  */
 import { Archive, type Plan } from '../../../src/archive/archive.js';
-import {
-  compareMarks,
-  names,
-  newestMark,
-  SILENT_INTERVALS,
-  type Timeline,
-} from '../../../src/archive/layout.js';
+import { compareMarks, newestMark, type Timeline } from '../../../src/archive/layout.js';
+import { SILENT_INTERVALS } from '../../../src/archive/one-writer.js';
 import type { OpenArchive } from '../../../src/archive/thread.js';
 import { codeOf, messageOf } from '../../../src/base/kinds.js';
 import type { HostEvent } from '../../../src/cluster/protocol.js';
@@ -44,10 +39,12 @@ export class ArchiveWatch {
   restores = 0;
   /** The number of roll calls that were won, in all shards. */
   rollCalls = 0;
+  /** The clusters for which the operator has run `holdfast backups take-over`. */
+  readonly grants = new Set<string>();
   readonly #world: World;
   /** By cluster id: until when one of its processes was paused, or could not reach the archive. */
   readonly #disturbedUntilMs = new Map<string | undefined, number>();
-  /** Since when each process has been an open voter without a break. */
+  /** Since when each process has been an open voter of the writing cluster without a break. */
   readonly #votesSinceMs = new WeakMap<Process, number>();
   /** By `peer/shard`: the time of the last vote in a roll call, and of the last change of the role. */
   readonly #votedAtMs = new Map<string, number>();
@@ -80,7 +77,7 @@ export class ArchiveWatch {
   }
 
   /** B5 and B6: a founding waits for an owner that lives, and is refused only for writes that have not arrived. */
-  async #checkPlan(peer: Peer, plan: () => Promise<Plan>): Promise<Plan> {
+  async #checkPlan(peer: Peer, plan: () => Promise<Plan | undefined>): Promise<Plan | undefined> {
     const { findings } = this.audit;
     const [seen, owner] = [Math.max(0, findings.length - 1), this.#livingOwner];
     const result = await plan().catch((error) => {
@@ -88,23 +85,32 @@ export class ArchiveWatch {
       this.#check(isRight, 'right refusal', () => `${peer.id}: ${messageOf(error)}`);
       throw error;
     });
-    const isTaken = 'origin' in result && result.timeline?.number === findings[seen]?.timeline.number;
+    const isTaken = result !== undefined && result.timeline?.number === findings[seen]?.timeline.number;
     const text = () => `${peer.id} may found a cluster, while ${owner?.id} has the archive`;
     this.#check(owner === undefined || owner !== this.#livingOwner || !isTaken, 'living owner', text);
     return result;
   }
 
   /** B4: a cluster takes the archive only from an owner that has stayed silent since the founding, or with a grant. */
-  async #checkClaim(peer: Peer, { number }: Timeline, begin: () => Promise<void>): Promise<void> {
+  async #checkClaim(peer: Peer, { number }: Timeline, begin: () => Promise<boolean>): Promise<boolean> {
     const { clusterId = '', origin } = peer.process?.network.founding ?? {};
-    const { timeline, status } = this.audit.newest ?? {};
+    const hasBegun = await begin();
+    const previous = this.audit.findings.findLast(
+      (one) => one.timeline.number < number && one.status?.runId !== clusterId,
+    );
     const { claim } = origin ?? {};
-    const isSilent = claim?.timeline === number && (status?.number ?? 0) <= claim.afterStatus;
-    const isAllowed =
-      isSilent || timeline?.number !== number - 1 || this.bucket.has(names.grant(number, clusterId));
-    await begin();
-    const text = () => `${peer.id} takes the archive from ${status?.name}, and begins timeline ${number}`;
-    this.#check(isAllowed || this.audit.ownerOf(number) !== clusterId, 'living owner', text);
+    const isSilent =
+      claim?.timeline === number &&
+      ((previous?.status?.number ?? 0) <= claim.afterStatus || previous?.status?.isClosed);
+    const isGranted = this.grants.has(clusterId);
+    const text = () =>
+      `${peer.id} takes the archive from ${previous?.status?.name}, and begins timeline ${number}`;
+    this.#check(
+      !hasBegun || previous?.timeline.owner === undefined || isSilent || isGranted,
+      'living owner',
+      text,
+    );
+    return hasBegun;
   }
 
   /** Returns a voter of the owner, if that cluster has been able to store statuses during the whole time of silence. */
@@ -128,7 +134,9 @@ export class ArchiveWatch {
       const { process } = peer;
       if (process === undefined) continue;
       if (process.isPaused) this.#disturbed(peer, scheduler.now + LOOK_MS);
-      if (!process.listed?.isOpen || process.isClosing || !peer.votes(0)) this.#votesSinceMs.delete(process);
+      const isWriting = process.worker.backups.uploads?.status().timeline !== undefined;
+      if (!process.listed?.isOpen || process.isClosing || !peer.votes(0) || !isWriting)
+        this.#votesSinceMs.delete(process);
       else if (!this.#votesSinceMs.has(process)) this.#votesSinceMs.set(process, scheduler.now);
     }
     scheduler.after(LOOK_MS, () => this.#look());
@@ -143,6 +151,13 @@ export class ArchiveWatch {
   }
 
   applied(peer: Peer, shard: number, entry: Entry, replica: VirtualStateMachine): void {
+    const { claim } = peer.process?.network.founding?.origin ?? {};
+    const text = () => `${peer.id} applies ${textOf(entry)} before it owns timeline ${claim?.timeline}`;
+    check(
+      claim === undefined || this.audit.ownerOf(claim.timeline) === clusterOf(peer),
+      'own it first',
+      text,
+    );
     this.audit.historiesOf(clusterOf(peer), shard).applied(replica, entry, this.#world.scheduler.now);
   }
 

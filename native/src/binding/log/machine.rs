@@ -5,6 +5,7 @@ use crate::keyspace::Pressure;
 use crate::keyspace::changes::history::TermStart;
 use crate::log::{Fault, Index, Machine, Mark, Room};
 use crate::replica::{Control, EntryPayload, Outcomes, SessionId, mark_entry};
+use crc_fast::CrcAlgorithm;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -26,9 +27,10 @@ impl Machine for ReplicaMachine {
         self.replica.is_some() && EntryPayload::is_malformed(payload)
     }
 
-    fn begin_term(&mut self, Mark { index, term }: Mark) -> Result<(), Fault> {
+    fn begin_term(&mut self, Mark { index, term }: Mark, data: &[u8]) -> Result<(), Fault> {
         if let Some(id) = self.replica {
-            let start = TermStart { index, term };
+            let crc = crc_fast::checksum(CrcAlgorithm::Crc32IsoHdlc, data) as u32;
+            let start = TermStart { index, term, crc };
             registered(id)?.keyspace.listeners().history.begin_term(start);
         }
         Ok(())

@@ -12,6 +12,9 @@ pub struct TermStart {
     pub index: u64,
     /// Its term.
     pub term: u64,
+    /// The CRC-32 of its data, which has the clocks of its leader, or 0 if unknown. Two copies of one directory use the
+    /// same terms and indexes, but this differs between them (rule B4).
+    pub crc: u32,
 }
 
 /// The starts of the newest terms in a log, in ascending order. Clones share the list.

@@ -1,0 +1,143 @@
+/**
+ * Rule B5: holds back the loaded shards of a process until it may serve. They neither campaign nor accept a call before that,
+ * so no entry point can acknowledge a write.
+ */
+import type { ArchiveCalls } from '../../archive/archive.js';
+import { compareMarks, NO_ENTRY } from '../../archive/layout.js';
+import type { Look } from '../../archive/one-writer.js';
+import type { CheckedBackupOptions } from '../../archive/options.js';
+import { restoredMark } from '../../log/archive-origin.js';
+import type { FoundingRecord } from '../../log/identity.js';
+import { electorateOf } from '../../raft/configuration.js';
+import type { Milliseconds } from '../../raft/types.js';
+import type { Clock } from '../clock.js';
+import { timeOf } from '../entry-payload.js';
+import type { ArchiveWait, Founded } from '../protocol.js';
+import type { Ownership } from './ownership.js';
+import { whyNotStarted } from './ownership-messages.js';
+import { LISTEN_MS } from './restore.js';
+import type { UploadedShard } from './uploader.js';
+
+/** How long after its start a store with data waits for the first reply of the archive. */
+const PROMPT_MS = 5_000;
+
+/** Dependencies of an {@link Admission}. */
+export interface AdmissionDeps {
+  readonly archive: ArchiveCalls;
+  readonly options: CheckedBackupOptions;
+  readonly clock: Pick<Clock, 'now'>;
+  readonly ownership: Ownership;
+  readonly founded: Founded;
+  readonly shards: readonly UploadedShard[];
+  /** When this process began to read the archive. */
+  readonly startedAtMs: Milliseconds;
+}
+
+/** `lost`: another cluster has won the archive from which this one was bootstrapped. */
+export type Decision = 'serve' | 'lost' | 'successor' | 'copy';
+
+/** The decision about one start. */
+export class Admission {
+  readonly #deps: AdmissionDeps;
+  readonly #loadedAtMs: Milliseconds;
+  /** Whether this process has bootstrapped its cluster from the archive, and no leader has written an entry since. */
+  readonly #isUnclaimed: boolean;
+
+  constructor(deps: AdmissionDeps) {
+    this.#deps = deps;
+    this.#loadedAtMs = deps.clock.now();
+    const { founding, self } = deps.founded;
+    const isUntouched = ({ shard, host }: UploadedShard) =>
+      host.raft.status().lastIndex <= firstIndexOf(founding, shard);
+    const isFounder = founding.members.some(({ id }) => id === self);
+    this.#isUnclaimed = isFounder && founding.origin?.claim !== undefined && deps.shards.every(isUntouched);
+  }
+
+  /** Why `open()` waits. */
+  get wait(): ArchiveWait {
+    const { options, ownership } = this.#deps;
+    const action = this.#isUnclaimed ? 'become the owner of' : 'check who owns';
+    const failure = ownership.failure && `, but ${ownership.failure.message}`;
+    return { reason: `this store has to ${action} ${options.to}${failure ?? ''}`, endsByItself: false };
+  }
+
+  /** Returns undefined while the shards have to wait. */
+  decide(): Decision | undefined {
+    const { shards, founded, clock } = this.#deps;
+    // A leader has passed this check itself, and a member of a working cluster keeps serving.
+    if (shards.some(({ shard, reports }) => reports.get(shard) !== undefined)) return 'serve';
+    const decision = this.#isUnclaimed
+      ? this.#decideClaim()
+      : founded.restarted
+        ? this.#decideRestart()
+        : 'serve';
+    const hasListened = this.#isAlone || clock.now() - this.#loadedAtMs >= LISTEN_MS;
+    return decision === 'serve' || hasListened ? decision : undefined;
+  }
+
+  #decideClaim(): Decision | undefined {
+    const { ownership, founded } = this.#deps;
+    const { look, verdict } = ownership;
+    if (look?.newest?.owner?.clusterId === founded.founding.clusterId) return 'serve';
+    // An archive that was emptied meanwhile, and a grant, need snapshots, which only a serving store can take.
+    if (verdict?.kind === 'begin') return verdict.start === 'snapshots' ? 'serve' : undefined;
+    return verdict && 'lost';
+  }
+
+  #decideRestart(): Decision | undefined {
+    const { ownership, clock, startedAtMs } = this.#deps;
+    const { look, verdict, failure } = ownership;
+    if (look === undefined || verdict === undefined)
+      return failure !== undefined || clock.now() - startedAtMs >= PROMPT_MS ? 'serve' : undefined;
+    if (verdict.kind === 'foreign' && verdict.why === 'successor') return 'successor';
+    return verdict.kind === 'wait' && this.#isOldCopy(look) ? 'copy' : 'serve';
+  }
+
+  /** One member of several may simply lag, so only a single store knows before its election that it is missing writes. */
+  #isOldCopy({ newest, status }: Look): boolean {
+    const { founded, shards } = this.#deps;
+    if (!this.#isAlone || status === undefined || newest?.owner?.clusterId !== founded.founding.clusterId)
+      return false;
+    return shards.some(({ shard, host: { raft } }) => {
+      const { applied = NO_ENTRY, due = NO_ENTRY } = status.shards[shard] ?? {};
+      const { lastIndex: index } = raft.status();
+      const isShort =
+        compareMarks({ index, term: raft.termAt(index) ?? 0 }, status.isClosed ? applied : due) < 0;
+      // A power failure can remove all entries of the newest term, but not the term itself.
+      return isShort || applied.term > raft.term;
+    });
+  }
+
+  get #isAlone(): boolean {
+    return this.#deps.shards.every(({ host }) => electorateOf(host.raft.members.configuration).length <= 1);
+  }
+
+  /** Returns the error for a decision other than `serve`. Never rejects. */
+  async explain(decision: Exclude<Decision, 'serve'>): Promise<string> {
+    const { archive, options, ownership, founded, shards } = this.#deps;
+    const { look } = ownership;
+    if (decision === 'lost' || look?.newest === undefined)
+      return `another cluster has just begun to use ${options.to}, so this one has accepted no write. Start it again with an empty directory, and it will wait for that cluster`;
+    const { archiveId, newest } = look;
+    const ownMs = Math.max(...shards.map(lastWriteOf));
+    const chains = Array.from({ length: newest.shards }, (_, shard) =>
+      archive.chain(archiveId, { timeline: newest.number, shard }).catch(() => undefined),
+    );
+    const archivedMs = Math.max(...(await Promise.all(chains)).map((chain) => chain?.untilMs ?? 0));
+    return whyNotStarted(options, look, founded.founding.clusterId, decision, { ownMs, archivedMs });
+  }
+}
+
+function firstIndexOf({ origin }: FoundingRecord, shard: number): number {
+  return origin?.restored === undefined ? 0 : restoredMark(origin.restored, shard).index;
+}
+
+/** Returns the wall clock in the last entry of a shard that has not applied any entry since it was loaded. */
+function lastWriteOf({ host, replicated, machine }: UploadedShard): number {
+  for (let index = host.raft.status().lastIndex; index > host.raft.base.index; index--) {
+    const { kind, data } = replicated.entry(index);
+    const time = kind === 'configuration' ? undefined : timeOf(data);
+    if (time !== undefined) return time.wallMs;
+  }
+  return machine.save().time.wallMs;
+}

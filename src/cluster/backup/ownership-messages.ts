@@ -1,0 +1,72 @@
+/** Tells an operator why a store does not write to its archive, and what to do (rules B1, B4 and B5). */
+import { type Foreign, grantIdOf, type Look, writerOf } from '../../archive/one-writer.js';
+import { archiveArguments, type CheckedBackupOptions } from '../../archive/options.js';
+import { type BackupPeers, SAME_ARCHIVE } from './peers.js';
+
+/** A process cannot tell a rollout that changes the option from a lasting difference, so the message has to fit both. */
+export function whyNotBegun(
+  { to }: CheckedBackupOptions,
+  peers: BackupPeers,
+  archiveId: string,
+): string | undefined {
+  const agreement = peers.agreement(peers.otherVoters ?? [], archiveId);
+  if (typeof agreement !== 'string') return undefined;
+  const owner = peers.find(({ timeline }) => timeline !== undefined);
+  const meanwhile =
+    owner === undefined ? '' : ` Until then, peer ${owner.name} keeps uploading to its archive.`;
+  const text = `the uploads to ${to} begin when all members use that archive, but ${agreement}.${meanwhile}`;
+  return `${text} This is expected during a rollout that changes backup.to, and ends with it. If none is in progress: ${SAME_ARCHIVE}`;
+}
+
+/** Returns the problem of a running store. */
+export function whyNotWriter(
+  options: CheckedBackupOptions,
+  look: Look,
+  clusterId: string,
+  why: Foreign,
+): string {
+  const text = `nothing is uploaded to ${options.to}, because`;
+  const takeOver = takeOverCommand(options, look, clusterId);
+  const { name } = writerOf(look) ?? {};
+  if (why === 'successor' || why === 'copy')
+    return `${text} ${whoHasContinued(look, why)}. ${choice(takeOver)}`;
+  if (why === 'damaged')
+    return `${text} its last writer is unknown: ${look.damage}. If no copy of this store runs, ${takeOver}`;
+  if (why === 'stranger') {
+    const owner =
+      name === undefined ? 'another store, and was rewound' : `another cluster, which includes peer ${name}`;
+    return `${text} it belongs to ${owner}. If that data is not needed, stop its processes and ${takeOver}`;
+  }
+  return `${text} peer ${name} is writing to it. One of the two stores runs on a copy of the other's directory. Give the copy another archive, or backup.readOnly. To make this store the writer, stop the other one and ${takeOver}`;
+}
+
+/** B5: returns why a stopped store does not start. The times are those of each side's last write, if it is known. */
+export function whyNotStarted(
+  options: CheckedBackupOptions,
+  look: Look,
+  clusterId: string,
+  why: 'successor' | 'copy',
+  lastWrites: { readonly ownMs: number | undefined; readonly archivedMs: number | undefined },
+): string {
+  const [own, archived] = [lastWrites.ownMs, lastWrites.archivedMs].map((ms) =>
+    ms ? new Date(ms).toISOString() : 'an unknown time',
+  );
+  const times = `The last write in this directory is from ${own}, and the last one in the archive from ${archived}`;
+  const advice = choice(takeOverCommand(options, look, clusterId));
+  return `this store does not start with ${options.to}, because ${whoHasContinued(look, why)}. ${times}. ${advice}. If this is a copy for a test, give it another archive, or backup.readOnly`;
+}
+
+function whoHasContinued(look: Look, why: 'successor' | 'copy'): string {
+  const { name } = writerOf(look) ?? {};
+  if (name === undefined) return 'it was rewound';
+  return why === 'copy'
+    ? `it has newer writes than this store, from peer ${name} with another copy of this directory`
+    : `peer ${name} has restored or recovered this store's data, and has continued from there`;
+}
+
+const choice = (takeOver: string): string =>
+  `To continue with the data in the archive, stop all peers, move their directories aside, and start them again. To replace the backup with the data of this store, stop the other one if it runs, and ${takeOver}`;
+
+function takeOverCommand(options: CheckedBackupOptions, look: Look, clusterId: string): string {
+  return `run \`holdfast backups take-over ${archiveArguments(options)} --cluster ${grantIdOf(look, clusterId)}\``;
+}

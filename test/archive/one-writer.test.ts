@@ -1,0 +1,200 @@
+/** Who may write to an archive (rule B4), decided from real objects in a directory. */
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { Archive, type NewStatus } from '../../src/archive/archive.js';
+import { folders, NO_ENTRY, type Timeline } from '../../src/archive/layout.js';
+import { type Claimant, descends, grantIdOf, judge } from '../../src/archive/one-writer.js';
+import { openStorage } from '../../src/archive/storage/index.js';
+import { Timelines } from '../../src/archive/timelines.js';
+import { Ownership } from '../../src/cluster/backup/ownership.js';
+import { BackupPeers } from '../../src/cluster/backup/peers.js';
+import { foundingOf, recoveredFounding } from '../../src/cluster/members/founding.js';
+import { HoldfastError } from '../../src/errors.js';
+import { TIMERS } from '../../src/raft/limits.js';
+import { temporaryDirectory } from '../support/cluster.js';
+
+const INTERVAL_MS = 10_000;
+const newFounding = () => foundingOf([], { shards: 1, timers: TIMERS, limits: {}, version: 1 });
+const PRODUCTION = newFounding();
+const RECOVERED = recoveredFounding(recoveredFounding(PRODUCTION, []), []);
+const WRITER = { name: 'a', intervalMs: INTERVAL_MS, runId: 'run', directoryId: 'here' };
+
+function timelineOf(number: number, { clusterId, hashSecret, logId } = PRODUCTION): Timeline {
+  const owner = { ...WRITER, clusterId };
+  return { number, owner, start: 'empty', shards: 1, limits: {}, version: 1, hashSecret, logId };
+}
+
+/** Returns an archive whose first timeline belongs to {@link PRODUCTION}. */
+async function ownedArchive() {
+  const dir = temporaryDirectory();
+  onTestFinished(dir.remove);
+  const options = {
+    to: dir.path,
+    intervalMs: INTERVAL_MS,
+    retentionMs: 1e9,
+    mustExist: false,
+    readOnly: false,
+  };
+  const storage = await openStorage(options);
+  const archive = new Archive(storage, options);
+  const { archiveId } = await archive.look();
+  await archive.begin(archiveId, timelineOf(1));
+  const renew = (status: Partial<NewStatus> = {}) => {
+    const shards = [{ applied: NO_ENTRY, archived: NO_ENTRY }];
+    const usual = { ...WRITER, atMs: 1, leaderlessMs: 0, isClosed: false, shards };
+    return archive.putStatus({ archiveId, timeline: 1 }, { ...usual, ...status }, { runs: [WRITER.runId] });
+  };
+  const verdictFor = async (claimant: Partial<Claimant>) => {
+    const usual = { directoryId: 'elsewhere', knowsRun: () => false, descendsFrom: () => true };
+    const look = await archive.look(claimant.founding?.clusterId);
+    return judge(look, { ...usual, founding: undefined, silentMs: 0, renewals: 0, ...claimant });
+  };
+  return { archive, archiveId, storage, options, renew, verdictFor };
+}
+
+const SILENT = { silentMs: 7 * INTERVAL_MS };
+const CLOSED = { isClosed: true };
+
+describe.each([
+  ['an empty process', undefined, 'restore'],
+  ['a store with the same cluster id', PRODUCTION, 'resume'],
+  ['a recovered store', RECOVERED, 'begin'],
+])('%s', (_, founding, success) => {
+  it.each<[string, Partial<NewStatus>, Partial<Claimant>, boolean]>([
+    ['waits for a writer that may be running', {}, {}, false],
+    ['follows a writer that has closed, unless it may be a drill', CLOSED, {}, founding !== RECOVERED],
+    ['waits after a close if it has seen the writer at work', CLOSED, { renewals: 1 }, false],
+    ['follows a silent writer', {}, { ...SILENT, renewals: 1 }, true],
+    ['follows a writer whose directory it has locked', {}, { directoryId: WRITER.directoryId }, true],
+    ['waits for a writer that is electing a leader', { leaderlessMs: 500 }, {}, false],
+  ])('%s', async (_, status, claimant, succeeds) => {
+    const { renew, verdictFor } = await ownedArchive();
+    await renew(status);
+    expect((await verdictFor({ founding, ...claimant })).kind).toBe(succeeds ? success : 'wait');
+  });
+});
+
+it('only a store with data follows a writer that has long been without a leader', async () => {
+  const { renew, verdictFor } = await ownedArchive();
+  await renew({ leaderlessMs: 6 * INTERVAL_MS });
+  expect((await verdictFor({ founding: RECOVERED })).kind).toBe('begin');
+  expect((await verdictFor({})).kind).toBe('wait');
+});
+
+it('a store that has run beside the writer does not follow it, however long it is silent', async () => {
+  const { verdictFor } = await ownedArchive();
+  for (const founding of [PRODUCTION, RECOVERED])
+    expect(await verdictFor({ founding, ...SILENT, renewals: 2 })).toEqual({ kind: 'foreign', why: 'rival' });
+});
+
+it('an outdated copy needs a grant, which a repeated command does not renew', async () => {
+  const { archive, archiveId, renew, verdictFor } = await ownedArchive();
+  await renew(CLOSED);
+  const copy = { founding: PRODUCTION, descendsFrom: () => false };
+  expect(await verdictFor(copy)).toEqual({ kind: 'foreign', why: 'copy' });
+  const id = grantIdOf(await archive.look(), PRODUCTION.clusterId);
+  const takeOver = async () => (await Timelines.read(await archive.open())).grant(id);
+  await takeOver();
+  expect((await verdictFor(copy)).kind).toBe('begin');
+  await archive.begin(archiveId, timelineOf(2));
+  await takeOver();
+  expect((await verdictFor(copy)).kind).toBe('wait');
+});
+
+it('a successor is told from a stranger', async () => {
+  const { archive, archiveId, verdictFor } = await ownedArchive();
+  await archive.begin(archiveId, timelineOf(2, RECOVERED), 0);
+  expect(await verdictFor({ founding: PRODUCTION })).toEqual({ kind: 'foreign', why: 'successor' });
+  expect(await verdictFor({ founding: newFounding() })).toEqual({ kind: 'foreign', why: 'stranger' });
+});
+
+it.each([true, false])(
+  'of a returning writer and its successor, only the first wins (writer: %s)',
+  async (isWriterFirst) => {
+    const { archive, archiveId, renew } = await ownedArchive();
+    await renew();
+    if (isWriterFirst) await renew();
+    expect(await archive.begin(archiveId, timelineOf(2, newFounding()), 1)).toBe(!isWriterFirst);
+    expect(await renew()).toBe(isWriterFirst ? 'stored' : 'foreign');
+  },
+);
+
+it('a timeline without any upload is restored, but not one whose objects are gone', async () => {
+  const { archive, options, verdictFor } = await ownedArchive();
+  expect(await archive.plan()).toMatchObject({ timeline: { number: 1 } });
+  rmSync(join(options.to, folders.history(1)), { recursive: true });
+  await expect(archive.plan()).rejects.toThrow(/status\/ is missing.*rewind --latest/);
+  expect(await verdictFor({ founding: PRODUCTION, ...SILENT })).toEqual({ kind: 'foreign', why: 'damaged' });
+});
+
+it('a full bucket can be restored with readOnly, and the error says so', async () => {
+  const { archive, storage } = await ownedArchive();
+  vi.spyOn(storage, 'put').mockRejectedValue(new HoldfastError('IO', 'quota exceeded'));
+  await expect(archive.plan(await archive.look())).rejects.toThrow(/quota exceeded.*backup.readOnly/);
+  expect(await archive.plan()).toBeDefined();
+});
+
+it('a process that waits for the writer asks once per interval, and writes one probe', async () => {
+  const { archive, storage, options, renew } = await ownedArchive();
+  let nowMs = 0;
+  let running: Promise<unknown> = Promise.resolve();
+  let ended = () => {};
+  const network = { founding: undefined, members: undefined, connected: new Map() };
+  const ownership = new Ownership({
+    archive,
+    options,
+    writer: { ...WRITER, runId: 'stray', directoryId: undefined },
+    clock: { now: () => nowMs },
+    network,
+    peers: new BackupPeers(network),
+    shards: () => undefined,
+    onEmpty() {},
+    onChange: () => ended(),
+  });
+  const read = archive.look.bind(archive);
+  const look = vi.spyOn(archive, 'look').mockImplementation(() => {
+    running = new Promise<void>((resolve) => {
+      ended = resolve;
+    });
+    return read();
+  });
+  const put = vi.spyOn(storage, 'put');
+  const runUntil = async (endMs: number, isWriterAlive: boolean) => {
+    for (; nowMs < endMs; nowMs += 250) {
+      if (isWriterAlive && nowMs % (3 * INTERVAL_MS) === 0) await renew();
+      ownership.tick();
+      await running;
+    }
+  };
+  await runUntil(30 * INTERVAL_MS, true);
+  expect(look.mock.calls.length).toBeLessThanOrEqual(35);
+  expect(put.mock.calls.filter(([name]) => name.startsWith(folders.probes))).toHaveLength(2);
+  expect([ownership.verdict?.kind, ownership.watch.isWriterAlive]).toEqual(['wait', true]);
+  await runUntil(33 * INTERVAL_MS, false);
+  expect([ownership.verdict?.kind, ownership.watch.isWriterAlive]).toEqual(['wait', false]);
+  await runUntil(35 * INTERVAL_MS, false);
+  expect(ownership.verdict?.kind).toBe('restore');
+});
+
+describe('a shard with entries 1 to 10 in term 1, and 11 to 20 in term 2', () => {
+  const terms = [
+    { index: 1, term: 1, crc: 111 },
+    { index: 11, term: 2, crc: 222 },
+  ];
+  it.each([
+    ['its own past', [10, 1, 111], 5, true, true],
+    ['writes that a power failure has just removed', [14, 1, 111], 9, false, true],
+    ['writes that were due', [14, 1, 111], 12, false, false],
+    ['the last writes before a close', [14, 1, 111], 9, true, false],
+    ['a copy in the same term', [12, 2, 999], 5, false, false],
+    ['a copy in a later term', [12, 3, 333], 5, false, false],
+  ] as const)('compares itself with %s', (_, [index, term, termCrc], dueIndex, isClosed, expected) => {
+    const marks = {
+      applied: { index, term, termCrc },
+      archived: NO_ENTRY,
+      due: { index: dueIndex, term: 1 },
+    };
+    expect(descends(terms, { index: 20, term: 2 }, marks, isClosed)).toBe(expected);
+  });
+});

@@ -1,0 +1,111 @@
+/** Copies, drills and simultaneous starts never replace the backup of a store silently (rules B4 and B5). */
+import { cpSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Store } from 'holdfast';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { run } from '../cli/run-cli.js';
+import { temporaryDirectory } from '../support/cluster.js';
+import { archived, PATIENT, TestArchive } from './support.js';
+
+vi.setConfig({ testTimeout: 90_000 });
+
+const problemOf = async (store: Store) => (await store.status()).backup?.error?.message ?? '';
+
+/** Returns the directory of a closed store that owns `archive`, and a copy of it. */
+async function copiedStore(archive: TestArchive): Promise<{ dir: string; copy: string }> {
+  const root = temporaryDirectory();
+  onTestFinished(root.remove);
+  const [dir, copy] = [join(root.path, 'data'), join(root.path, 'copy')];
+  await using store = await archive.open({ dir, name: 'production' });
+  await store.set('k', 'first');
+  await store.close();
+  cpSync(dir, copy, { recursive: true });
+  return { dir, copy };
+}
+
+async function restoredValue(archive: TestArchive): Promise<unknown> {
+  await using store = await archive.open({}, { readOnly: true });
+  return await store.get('k');
+}
+
+/** Runs the `take-over` command in a message. */
+async function takeOver(message: string): Promise<void> {
+  const [, command = ''] = /`holdfast (backups take-over [^`]*)`/.exec(message) ?? [];
+  expect(await run(command.split(' '))).toMatchObject({ exitCode: 0 });
+}
+
+test('a copy that has run on its own never writes to the archive, and says so', async () => {
+  using archive = new TestArchive();
+  const { dir, copy } = await copiedStore(archive);
+  // Both use the same terms and indexes from here on, and the copy gets further.
+  await using away = await archive.open({ dir: copy, backup: undefined });
+  for (let n = 0; n < 20; n++) await away.set('k', 'copy');
+  await away.close();
+  await using production = await archive.open({ dir, name: 'production' });
+  await archived(production);
+  await using twin = await archive.open({ dir: copy });
+  await expect.poll(() => problemOf(twin), PATIENT).toMatch(/nothing is uploaded .* peer production/);
+  await production.set('k', 'production');
+  await archived(production);
+  expect(await problemOf(production)).toBe('');
+  await production.close();
+  // Not even the silence of the owner lets the copy in.
+  await sleep(2_000);
+  await twin.close();
+  expect(await restoredValue(archive)).toBe('production');
+});
+
+test('a drill that recovers a copy does not take the archive while production restarts', async () => {
+  using archive = new TestArchive();
+  const { dir, copy } = await copiedStore(archive);
+  expect(await run(['recover', copy, '--name', 'production'])).toMatchObject({ exitCode: 0 });
+  const backup = { intervalMs: 1_000 };
+  await using production = await archive.open({ dir }, backup);
+  await archived(production);
+  await using drill = await archive.open({ dir: copy });
+  await expect.poll(() => problemOf(drill), PATIENT).toContain('is writing to it');
+  await production.close();
+  await sleep(500);
+  expect(archive.names(/^timelines/)).toHaveLength(1);
+});
+
+test('of two empty stores that start together, only the owner opens', async () => {
+  using archive = new TestArchive();
+  const backup = { intervalMs: 10_000 };
+  const starts = [1, 2].map(() => archive.open({}, backup));
+  await using first = await Promise.race(starts);
+  await first.incr('k');
+  expect((await first.status()).backup?.error).toBeUndefined();
+  await first.close();
+  await using second = (await Promise.all(starts)).find((store) => store !== first) as Store;
+  expect(await second.incr('k')).toBe(2);
+});
+
+test.each([
+  ['a restore', false, /has restored or recovered this store's data/],
+  ['a copy', true, /has newer writes than this store/],
+])(
+  'a store does not start after %s has continued its archive, until it is told to',
+  async (_, isCopy, reason) => {
+    using archive = new TestArchive();
+    const { dir, copy } = await copiedStore(archive);
+    await using successor = await archive.open(isCopy ? { dir: copy } : {});
+    await successor.set('k', 'second');
+    await successor.close();
+    const content = archive.content();
+    const error = await archive.open({ dir }).then(
+      (store) => store.close(),
+      (error) => error,
+    );
+    expect(error).toMatchObject({ code: 'ARCHIVE', message: expect.stringMatching(reason) });
+    const [own = '', theirs = ''] = error.message.match(/\d{4}-[\d-]+T[\d:.]+Z/g);
+    expect(Date.parse(own)).toBeLessThan(Date.parse(theirs));
+    expect(archive.content()).toEqual(content);
+
+    await takeOver(error.message);
+    await using store = await archive.open({ dir });
+    await archived(store);
+    expect(await restoredValue(archive)).toBe('first');
+  },
+);
