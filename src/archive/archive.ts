@@ -25,7 +25,7 @@ import { archiveError, Objects, PUT_BACK_OR_REWIND, unlessDamaged } from './obje
 import { grantIdOf, type Look } from './one-writer.js';
 import type { CheckedBackupOptions } from './options.js';
 import { newestState } from './restore-plan.js';
-import { prune } from './retention.js';
+import { prune, storageTime } from './retention.js';
 import type { ObjectStorage } from './storage/storage.js';
 
 const FORMAT = 1;
@@ -68,6 +68,8 @@ export interface Chain {
   readonly snapshotBytes: number;
   readonly logBytes: number;
   readonly logCount: number;
+  /** How many starts of timelines that restore would cross. */
+  readonly startCount: number;
   /** The wall clock in that snapshot or in the first of those objects. Undefined without any. */
   readonly sinceMs: number | undefined;
   /** The wall clock in the last write. Only known for a chain that was read from the archive. */
@@ -215,6 +217,8 @@ export class Archive {
     const objects = await this.open();
     // An archive that was emptied since the caller has read it must not get a timeline with its previous id.
     if (objects.id !== archiveId) return false;
+    // The retention may have deleted the timeline with this number, if the caller has been paused for long.
+    if (((await objects.newestTimeline())?.timeline.number ?? 0) >= timeline.number) return false;
     // A bootstrap has checked the storage in `plan`.
     if (timeline.start === 'snapshots') await this.now();
     if (afterStatus !== undefined && !(await this.#fence(objects, timeline, afterStatus))) return false;
@@ -258,6 +262,7 @@ export class Archive {
       snapshotBytes: snapshot?.sizeBytes ?? 0,
       logBytes: logs.reduce((sum, { bytes }) => sum + bytes, 0),
       logCount: logs.length,
+      startCount: steps?.filter((step) => step.kind === 'start').length ?? 0,
       sinceMs: (snapshot ?? logs[0])?.wallMs,
       untilMs: (logs.at(-1) ?? snapshot)?.wallMs,
     };
@@ -314,13 +319,23 @@ export class Archive {
     return all.some((one) => one.number > number) ? 'overtaken' : 'stored';
   }
 
-  /** B9: deletes the objects that are no longer needed. */
-  async prune({ archiveId, timeline }: Target, retentionMs: number): Promise<void> {
+  /** Returns a time that the clock of the storage has reached, without storing anything. */
+  time({ archiveId, timeline }: Target): Promise<number> {
+    return storageTime(this.#objects(archiveId), timeline);
+  }
+
+  /** B9: deletes the objects that are no longer needed at `nowMs`, by the clock of the storage. */
+  async prune({ archiveId, timeline }: Target, retentionMs: number, nowMs: number): Promise<void> {
     const objects = this.#objects(archiveId);
     // B6: a restore would be refused, and no snapshot changes that. The owner reports this error.
     const lost = await objects.lostTimeline(timeline);
     if (lost !== undefined) throw objects.lostTimelineError(lost, timeline);
-    return prune(objects, timeline, retentionMs);
+    return prune(objects, timeline, retentionMs, nowMs);
+  }
+
+  /** B9: deletes the parts of a snapshot that the caller has given up. */
+  discard(parts: readonly string[]): Promise<void> {
+    return this.#storage.delete(parts);
   }
 }
 

@@ -9,6 +9,7 @@
  *                    |       `- log                  a deposed leader has uploaded this one late
  *                 snapshot
  */
+import { codeOf } from '../base/kinds.js';
 import type { RestorePoint } from '../log/archive-origin.js';
 import type { LogIndex, SnapshotMark } from '../raft/types.js';
 import {
@@ -58,7 +59,7 @@ const keyOf = ({ term, index }: SnapshotMark): string => `${term}-${index}`;
 
 /** What has been listed of one timeline. */
 interface Listed {
-  readonly timeline: Timeline;
+  readonly timeline: Pick<Timeline, 'number' | 'start' | 'logId'>;
   /** In the order of their ends. */
   readonly snapshots: readonly SnapshotObject[];
   /** The log objects that end at `logsFrom` or later, in the order of their ends, and by their ends. */
@@ -69,15 +70,40 @@ interface Listed {
   parts?: ReadonlySet<string>;
 }
 
+/** Stands for a timeline that does not exist. It has no parent and no objects, so each chain ends there. */
+function deadEnd(number: number): Listed {
+  const timeline = { number, start: 'snapshots', logId: '' } as const;
+  return { timeline, snapshots: [], logs: [], logsByEnd: new Map(), logsFrom: NO_ENTRY };
+}
+
+/** Resolves to undefined if the timeline does not exist, and rejects if it is damaged. */
+function findTimeline(objects: Objects, number: number): Promise<Timeline | undefined> {
+  return objects.timeline(number).catch(async (error) => {
+    if (codeOf(error) !== 'ARCHIVE' || (await objects.find(names.timeline(number))) !== undefined)
+      throw error;
+    return undefined;
+  });
+}
+
 /** The objects of one shard. It keeps its listings, so it does not see objects that arrive later. */
 export class ShardHistory {
   readonly shard: number;
   readonly #objects: Objects;
   readonly #listed = new Map<number, Listed>();
+  readonly #timelines: Map<number, Promise<Timeline | undefined>>;
+  /** The last timeline that a chain has led to, but that does not exist. The retention may have deleted it. */
+  missingTimeline: number | undefined;
 
-  constructor(objects: Objects, shard: number) {
+  constructor(objects: Objects, shard: number, timelines = new Map<number, Promise<Timeline | undefined>>()) {
     this.#objects = objects;
     this.shard = shard;
+    this.#timelines = timelines;
+  }
+
+  /** Returns a history for each shard. Together, they read each timeline only once. */
+  static ofShards(objects: Objects, shards: number): ShardHistory[] {
+    const timelines = new Map<number, Promise<Timeline | undefined>>();
+    return Array.from({ length: shards }, (_, shard) => new ShardHistory(objects, shard, timelines));
   }
 
   /** Returns the newest state of a timeline, restorable or not. Undefined if it still lacks its first snapshot. */
@@ -140,7 +166,10 @@ export class ShardHistory {
   }
 
   /** Returns the newest state of a timeline that has all of its objects, or undefined if there is none. */
-  newestRestorable(number: number): Promise<RestorePoint | undefined> {
+  async newestRestorable(number: number): Promise<RestorePoint | undefined> {
+    // The tip is usually restorable, and checking it lists only the log after the last snapshot.
+    const tip = await this.tip(number);
+    if (tip === undefined || (await this.stepsTo(tip)) !== undefined) return tip;
     return this.#restorableUpTo(endOf(number));
   }
 
@@ -153,7 +182,7 @@ export class ShardHistory {
     for (let limit: RestorePoint | undefined = endOf(number); limit !== undefined; ) {
       const tip: RestorePoint | undefined = await this.#restorableUpTo(limit);
       if (tip === undefined) {
-        const { start }: Timeline = (await this.#list(limit.timeline)).timeline;
+        const { start }: Listed['timeline'] = (await this.#list(limit.timeline)).timeline;
         limit = typeof start === 'string' ? undefined : start.points[this.shard];
         continue;
       }
@@ -197,9 +226,23 @@ export class ShardHistory {
     const known = this.#listed.get(number);
     if (known !== undefined) return known;
     const place = { timeline: number, shard: this.shard };
-    const timeline = await this.#objects.timeline(number);
-    const snapshots = snapshotsIn(await this.#objects.storage.list(folders.snapshots(place)), place);
-    const listed = { timeline, snapshots, logs: [], logsByEnd: new Map(), logsFrom: undefined };
+    const reading = this.#timelines.get(number) ?? findTimeline(this.#objects, number);
+    this.#timelines.set(number, reading);
+    const [timeline, listing] = await Promise.all([
+      reading,
+      this.#objects.storage.list(folders.snapshots(place)),
+    ]);
+    if (timeline === undefined) this.missingTimeline = number;
+    const listed: Listed =
+      timeline === undefined
+        ? deadEnd(number)
+        : {
+            timeline,
+            snapshots: snapshotsIn(listing, place),
+            logs: [],
+            logsByEnd: new Map(),
+            logsFrom: undefined,
+          };
     this.#listed.set(number, listed);
     return listed;
   }

@@ -122,7 +122,7 @@ export function newestMark(...marks: (SnapshotMark | undefined)[]): SnapshotMark
 }
 
 /** Returns the mark after which the log of a shard can begin in a timeline, or undefined if it needs a snapshot first. */
-export function startOf({ start }: Timeline, shard: number): SnapshotMark | undefined {
+export function startOf({ start }: Pick<Timeline, 'start'>, shard: number): SnapshotMark | undefined {
   if (start === 'snapshots') return undefined;
   return start === 'empty' ? NO_ENTRY : restoredMark(start, shard);
 }
@@ -178,6 +178,16 @@ function numbersOf({ name }: StoredObject, count: number): number[] | undefined 
 /** Returns the timelines or statuses in a listing, each with the number in its name. */
 export function numbered(listing: readonly StoredObject[]): (StoredObject & { readonly number: number })[] {
   return listing.flatMap((object) => numbersOf(object, 1)?.map((number) => ({ ...object, number })) ?? []);
+}
+
+/** Returns the parts in a listing, each with the id of its snapshot. */
+export function partsIn(listing: readonly StoredObject[]): (StoredObject & { readonly id: number })[] {
+  return listing.flatMap(
+    (object) =>
+      numbersOf(object, 2)
+        ?.slice(0, 1)
+        .map((id) => ({ ...object, id })) ?? [],
+  );
 }
 
 /** Returns the timelines of the objects in a listing of `history/`. Parts and the status 0 are no evidence of one. */

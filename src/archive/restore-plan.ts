@@ -2,7 +2,7 @@
 import type { RestoredStart, RestorePoint } from '../log/archive-origin.js';
 import { nextRollCallTerm } from '../raft/generation.js';
 import { ShardHistory } from './history.js';
-import { compareMarks, newestMark, type OwnerStatus, type Timeline } from './layout.js';
+import { compareMarks, names, newestMark, type OwnerStatus, type Timeline } from './layout.js';
 import { archiveError, type Objects, PUT_BACK_OR_REWIND } from './objects.js';
 
 /**
@@ -17,9 +17,10 @@ export async function newestState(
   status: OwnerStatus | undefined,
 ): Promise<RestoredStart> {
   const points: RestorePoint[] = [];
-  for (let shard = 0; shard < timeline.shards; shard++) {
-    const history = new ShardHistory(objects, shard);
-    const tip = await completeTip(history, timeline.number, status);
+  const histories = ShardHistory.ofShards(objects, timeline.shards);
+  const tips = await Promise.all(histories.map((history) => completeTip(history, timeline.number, status)));
+  for (const history of histories) {
+    const tip = tips[history.shard];
     if (tip === undefined) throw await incomplete(objects, history, timeline);
     points.push(tip);
   }
@@ -56,6 +57,10 @@ export function startAt(
 async function incomplete(objects: Objects, history: ShardHistory, { number }: Timeline): Promise<Error> {
   const where = `shard ${history.shard} in timeline ${number} of ${objects.to}`;
   const good = await history.newestRestorable(number);
+  if (good === undefined && history.missingTimeline !== undefined)
+    return archiveError(
+      `${objects.to}/${names.timeline(history.missingTimeline)} is missing, and ${where} needs it. Put it back, or use another archive`,
+    );
   if (good === undefined) {
     const remedy =
       'Choose an earlier timeline with `holdfast backups list` and `holdfast backups rewind`, or use another archive';

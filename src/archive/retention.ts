@@ -1,80 +1,186 @@
-/** Deletes the objects that no moment within the retention needs (rule B9). */
+/** Deletes what no moment within the retention needs, but never the newest restorable state (rule B9). */
 import type { RestorePoint } from '../log/archive-origin.js';
+import { deleteAbandonedParts, type Lifetime } from './abandoned-parts.js';
 import { isBase, ShardHistory } from './history.js';
-import { folders, type LogObject, numbered, partsOf, type SnapshotObject } from './layout.js';
-import type { Objects } from './objects.js';
+import { folders, names, newestMark, numbered, partsIn, partsOf, type Timeline } from './layout.js';
+import { type Objects, unlessDamaged } from './objects.js';
 import type { StoredObject } from './storage/storage.js';
 
-/** A timeline, and when it began by the clock of the storage. */
-interface Begun {
-  readonly number: number;
-  readonly shards: number;
-  readonly storedAtMs: number;
+/** How many timelines are read at the same time. */
+const READS_AT_ONCE = 16;
+
+type Dated = Timeline & Lifetime;
+
+/** Returns a time that the clock of the storage has reached: that of the newest status, or else of the timeline. */
+export async function storageTime(objects: Objects, timeline: number): Promise<number> {
+  const status = numbered(await objects.storage.list(folders.status(timeline))).at(-1);
+  return (status ?? (await objects.newestTimeline()))?.storedAtMs ?? 0;
 }
 
 /**
- * Deletes what is older than `retentionMs`, unless a newer state needs it. Ages count back from the newest status, so the
- * clock of a peer has no effect. Does nothing unless `owned` is the present timeline.
+ * Deletes abandoned parts, and expired objects and timelines. Does nothing unless `owned` is the present timeline. It stores
+ * nothing, so it also works in a full bucket.
+ *
+ * @param nowMs - A time that the clock of the storage has reached.
  */
-export async function prune(objects: Objects, owned: number, retentionMs: number): Promise<void> {
-  const timelines: Begun[] = [];
-  for (const listed of numbered(await objects.storage.list(folders.timelines)))
-    timelines.push({ ...listed, shards: (await objects.timeline(listed.number)).shards });
-  const status = await objects.newestStatus(owned);
-  if (timelines.at(-1)?.number !== owned || status === undefined) return;
-  const cutoffMs = status.storedAtMs - retentionMs;
-  for (let shard = 0; timelines.some(({ shards }) => shard < shards); shard++) {
-    const withShard = timelines.filter(({ shards }) => shard < shards);
-    const expired = await expiredOf(objects, new ShardHistory(objects, shard), withShard, cutoffMs);
-    // The listings have taken time. A successor may have begun meanwhile, and may need an older state.
-    if (expired.length > 0 && (await objects.newestTimeline())?.timeline.number !== owned) return;
-    // A snapshot goes before its parts, so that an interruption never leaves one that looks complete.
-    for (const names of expired) await objects.storage.delete(names);
-  }
-}
-
-/** Returns the names of the expired objects of one shard: first those of snapshots and log objects, and then the parts. */
-async function expiredOf(
+export async function prune(
   objects: Objects,
-  history: ShardHistory,
-  timelines: readonly Begun[],
-  cutoffMs: number,
-): Promise<string[][]> {
-  const all: (SnapshotObject | LogObject)[] = [];
-  const parts: StoredObject[] = [];
-  const roots: RestorePoint[] = [];
-  for (const [at, { number }] of timelines.entries()) {
-    for (const object of await history.all(number)) all.push(object);
-    for (const part of await objects.storage.list(folders.parts({ timeline: number, shard: history.shard })))
-      parts.push(part);
-    // The last state of a timeline has lasted until the next one began, however old its objects are.
-    const isRecent = (timelines[at + 1]?.storedAtMs ?? cutoffMs) >= cutoffMs;
-    const last = isRecent ? await history.newestRestorable(number) : undefined;
-    if (last !== undefined) roots.push(last);
-  }
-  const isOld = ({ storedAtMs }: StoredObject) => storedAtMs < cutoffMs;
-  for (const log of all)
-    if (log.kind === 'log' && !isOld(log)) roots.push({ ...log, end: log.from, index: log.from.index });
-  const needed = await neededBy(history, roots);
-  const isExpired = (object: StoredObject) => isOld(object) && !needed.has(object.name);
-  const snapshots = all.filter((object) => object.kind === 'snapshot');
-  for (const kept of snapshots) if (!isExpired(kept)) for (const name of partsOf(kept)) needed.add(name);
-  // A part without a snapshot is left from a failed upload, unless that upload still runs. A later snapshot proves the former.
-  const settledMs = snapshots.reduce((latest, { storedAtMs }) => Math.max(latest, storedAtMs), 0);
-  const settled = parts.filter(({ storedAtMs }) => storedAtMs <= settledMs);
-  const batches = [all, settled].map((some) => some.filter(isExpired).map(({ name }) => name));
-  return batches.filter((names) => names.length > 0);
+  owned: number,
+  retentionMs: number,
+  nowMs: number,
+): Promise<void> {
+  const lifetimes = numbered(await objects.storage.list(folders.timelines)).map(
+    ({ number, storedAtMs }, at, all): Lifetime => ({
+      number,
+      beganAtMs: storedAtMs,
+      endedAtMs: all[at + 1]?.storedAtMs ?? Number.POSITIVE_INFINITY,
+    }),
+  );
+  if (lifetimes.at(-1)?.number !== owned) return;
+  await deleteAbandonedParts(objects, lifetimes, nowMs);
+  const cutoffMs = nowMs - retentionMs;
+  if (lifetimes.every(({ beganAtMs }) => beganAtMs >= cutoffMs)) return;
+  const timelines: Dated[] = [];
+  const read = async (lifetime: Lifetime) => ({ ...(await objects.timeline(lifetime.number)), ...lifetime });
+  for (let at = 0; at < lifetimes.length; at += READS_AT_ONCE)
+    timelines.push(...(await Promise.all(lifetimes.slice(at, at + READS_AT_ONCE).map(read))));
+  await new Expiry(objects, timelines, cutoffMs).run();
 }
 
-/** Returns the names of the objects that the restore of any of `points` reads. */
-async function neededBy(history: ShardHistory, points: readonly RestorePoint[]): Promise<Set<string>> {
-  const needed = new Set<string>();
-  for (const point of points) {
-    for await (const step of history.backwards(point)) {
-      if ('name' in step && needed.has(step.name)) break;
-      if ('name' in step) needed.add(step.name);
-      if (isBase(step)) break;
+/**
+ * One search for expired objects. It lists only the timelines that began before the cutoff, and deletes each of them once it
+ * is empty. So its cost does not grow with the number of restarts, apart from one read for each younger timeline.
+ */
+export class Expiry {
+  readonly #objects: Objects;
+  readonly #timelines: readonly Dated[];
+  readonly #cutoffMs: number;
+  /** The timelines that began before the cutoff. No other timeline has an old object. */
+  readonly #old: readonly Dated[];
+  /** The timelines that keep an object, or that the restore of a kept state passes through. */
+  readonly #inUse = new Set<number>();
+
+  constructor(objects: Objects, timelines: readonly Dated[], cutoffMs: number) {
+    this.#objects = objects;
+    this.#timelines = timelines;
+    this.#cutoffMs = cutoffMs;
+    this.#old = timelines.filter(({ beganAtMs }) => beganAtMs < cutoffMs);
+  }
+
+  async run(): Promise<void> {
+    const restorable = await this.newestRestorableTimeline();
+    // The last state of a timeline has lasted until the next timeline began, however old its objects are.
+    const ended = this.#old.filter(
+      ({ number, endedAtMs }) => number < restorable && endedAtMs < this.#cutoffMs,
+    );
+    const lasting = this.#old.filter((timeline) => !ended.includes(timeline));
+    for (let shard = 0; this.#old.some(({ shards }) => shard < shards); shard++) {
+      const batches = await this.#expiredOf(new ShardHistory(this.#objects, shard), lasting);
+      if (!(await this.#delete(batches))) return;
+    }
+    await this.#deleteTimelines(ended.filter(({ number }) => !this.#inUse.has(number)));
+  }
+
+  /**
+   * Returns the newest timeline in which all shards can be restored, or else the oldest one. A timeline that begins with
+   * snapshots replaces its predecessor only when the last shard has one. It is public, so that the simulator can break it.
+   */
+  async newestRestorableTimeline(): Promise<number> {
+    const [oldest, ...later] = this.#timelines;
+    for (const { number, shards } of later.reverse()) {
+      const histories = ShardHistory.ofShards(this.#objects, shards);
+      const states = await Promise.all(histories.map((history) => history.newestRestorable(number)));
+      if (!states.includes(undefined)) return number;
+    }
+    return oldest?.number ?? 0;
+  }
+
+  /**
+   * Returns the names of the expired objects of one shard, in two batches. Snapshots go before their parts, so that an
+   * interruption never leaves a snapshot that looks complete.
+   *
+   * @param lasting - The old timelines whose last state is kept.
+   */
+  async #expiredOf(history: ShardHistory, lasting: readonly Dated[]): Promise<string[][]> {
+    const hasShard = ({ shards }: Timeline) => history.shard < shards;
+    const isOld = ({ storedAtMs }: StoredObject) => storedAtMs < this.#cutoffMs;
+    const listings = [];
+    for (const { number } of this.#old.filter(hasShard)) listings.push(await history.all(number));
+    const all = listings.flat();
+    const kept = this.#startsOfYoungTimelines(history.shard);
+    for (const { number } of lasting.filter(hasShard)) {
+      const last = await history.newestRestorable(number);
+      if (last !== undefined) kept.push(last);
+    }
+    for (const log of all)
+      if (log.kind === 'log' && !isOld(log))
+        kept.push({ timeline: log.timeline, end: log.from, index: log.from.index });
+    const needed = await this.#neededBy(history, kept);
+    const isExpired = (object: StoredObject) => isOld(object) && !needed.has(object.name);
+    for (const object of all) if (!isExpired(object)) this.#inUse.add(object.timeline);
+    const expired = all.filter(isExpired);
+    const parts = expired.flatMap((object) => (object.kind === 'snapshot' ? partsOf(object) : []));
+    return [expired.map(({ name }) => name), parts];
+  }
+
+  /** A timeline that began after the cutoff depends on old objects only through the state at its start. */
+  #startsOfYoungTimelines(shard: number): RestorePoint[] {
+    return this.#timelines
+      .filter(({ beganAtMs }) => beganAtMs >= this.#cutoffMs)
+      .flatMap(({ start }) => (typeof start === 'string' ? [] : (start.points[shard] ?? [])))
+      .filter(({ timeline }) => this.#old.some(({ number }) => number === timeline));
+  }
+
+  /** Returns the names of the objects that the restore of any of `points` reads, and marks their timelines as in use. */
+  async #neededBy(history: ShardHistory, points: readonly RestorePoint[]): Promise<Set<string>> {
+    const needed = new Set<string>();
+    for (const point of points) {
+      this.#inUse.add(point.timeline);
+      for await (const step of history.backwards(point)) {
+        this.#inUse.add(step.timeline);
+        if ('name' in step && needed.has(step.name)) break;
+        if ('name' in step) needed.add(step.name);
+        if (isBase(step)) break;
+      }
+    }
+    return needed;
+  }
+
+  /** The present timeline is never among `unused`, so the next timeline still gets a new number. */
+  async #deleteTimelines(unused: readonly Dated[]): Promise<void> {
+    if (unused.length === 0) return;
+    const spared = await this.#withHighestTerm([...unused, ...this.#timelines.slice(-1)]);
+    for (const { number } of unused.filter((timeline) => timeline !== spared)) {
+      const listing = await this.#objects.storage.list(folders.history(number));
+      const rest = [...partsIn(listing), ...numbered(listing)].map(({ name }) => name);
+      // The timeline goes last, because the next search finds the rest only through it.
+      if (!(await this.#delete([rest, [names.timeline(number)]]))) return;
     }
   }
-  return needed;
+
+  /**
+   * `rewind` must begin above every term that the archive has seen (rule P5). That term is usually in the present timeline,
+   * but a cluster that took the archive over can have lower terms than its predecessor.
+   */
+  async #withHighestTerm(timelines: readonly Dated[]): Promise<Dated | undefined> {
+    let highest: { readonly timeline: Dated; readonly term: number } | undefined;
+    for (const timeline of timelines) {
+      const { number, start } = timeline;
+      const status = await this.#objects.newestStatus(number).catch(unlessDamaged);
+      const applied = newestMark(...(status?.shards ?? []).map((marks) => marks.applied));
+      const term = Math.max(applied.term, typeof start === 'string' ? 0 : start.term);
+      if (term >= (highest?.term ?? 0)) highest = { timeline, term };
+    }
+    return highest?.timeline;
+  }
+
+  /** Resolves to false, and deletes nothing, if another timeline has begun since the listings. It may need an older state. */
+  async #delete(batches: readonly string[][]): Promise<boolean> {
+    const { storage } = this.#objects;
+    if (batches.every((batch) => batch.length === 0)) return true;
+    const present = numbered(await storage.list(folders.timelines)).at(-1);
+    if (present?.number !== this.#timelines.at(-1)?.number) return false;
+    for (const batch of batches) if (batch.length > 0) await storage.delete(batch);
+    return true;
+  }
 }

@@ -32,19 +32,20 @@ async function survivor(to: string, recoveries = 0) {
   let present = founding;
   for (let i = 0; i < recoveries; i++) present = recoveredFounding(present, []);
   const clock = { now: () => seen.nowMs };
+  const network: { founding: typeof present | undefined } = { founding: present };
   const check = new FoundingCheck({
     archive,
     options,
     settings: workerSettingsOf(checkOpenOptions({})),
     versions: { oldest: 1, newest: 1 },
     clock,
-    network: { founding: present },
+    network,
     peers: new BackupPeers({ connected: new Map(), members: undefined, founding: present }),
     ownership: {
       archiveId,
       failure: undefined,
-      look: undefined,
-      verdict: undefined,
+      look: await archive.look(),
+      verdict: { kind: 'restore' },
       watch: new WriterWatch(clock),
       invalidate() {},
     },
@@ -53,7 +54,7 @@ async function survivor(to: string, recoveries = 0) {
       seen.failure = message;
     },
   });
-  return { check, seen };
+  return { check, seen, archive, network };
 }
 
 describe('a cluster that was recovered twice before it has begun a timeline', () => {
@@ -65,6 +66,15 @@ describe('a cluster that was recovered twice before it has begun a timeline', ()
 });
 
 describe('a roll call with an archive', () => {
+  it('does not count the time of reading the plan against openTimeoutMs', async () => {
+    using dir = temporaryDirectory();
+    const { check, archive, network } = await survivor(dir.path);
+    network.founding = undefined;
+    archive.plan = () => new Promise(() => {});
+    expect(check.mayFound([])).toBe(false);
+    expect(check.wait).toMatchObject({ endsByItself: true });
+  });
+
   it('asks again although the archive was away during an earlier one', async () => {
     using dir = temporaryDirectory();
     const { check, seen } = await survivor(dir.path);

@@ -190,6 +190,19 @@ test('the retention deletes old objects, also of earlier timelines, but never th
   expect(await restoredDigest(archive, 2)).toBe(digest);
 });
 
+test('a store that only runs for a moment takes snapshots, so that a start crosses few timelines', async () => {
+  using archive = new TestArchive();
+  const backup = { intervalMs: 10_000 };
+  for (let run = 1; run <= 4; run++) {
+    await using store = await archive.open({ shards: 4 }, backup);
+    await store.incr('runs');
+  }
+  expect(archive.names(/^history\/0+4\/.*snapshots/)).toHaveLength(4);
+  await using restored = await archive.open({ shards: 4 }, { readOnly: true });
+  expect(await restored.get('runs')).toBe('4');
+  expect(archive.events.unsafeClose).toEqual([]);
+});
+
 describe('a cluster that already has data', () => {
   test('begins with snapshots when all voters have the option, and continues if one loses it', async () => {
     using archive = new TestArchive();

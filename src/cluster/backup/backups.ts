@@ -305,13 +305,15 @@ export class Backups {
    *
    * A replica can keep writing while this process uploads. So the shards stop acknowledging writes, and a second upload takes
    * the rest. They stop only after the first one has succeeded, because an archive that is away must not hold up any write.
-   * If all voters close, the slower ones first get half of the time to complete their own calls.
+   * If all voters close, the slower ones first get half of the time to complete their own calls, and so do the snapshots
+   * that speed up the next start.
    */
   async #uploadAll(deadlineMs: Milliseconds, continues: Continues): Promise<boolean> {
     const { clock, guard } = this.#deps;
     const peers = this.#peers;
     if (!(await this.#flushUntil(deadlineMs, continues))) return false;
-    await this.#until((clock.now() + deadlineMs) / 2, () => !peers.areAllClosing || !peers.isAnyAt('begun'));
+    const isReady = () => !peers.isAnyAt('begun') && !this.uploads?.isShorteningChain;
+    await this.#until((clock.now() + deadlineMs) / 2, () => !peers.areAllClosing || isReady());
     if (!this.#ending.signal.aborted) guard(() => this.uploads?.seal());
     return this.#flushUntil(deadlineMs, continues);
   }

@@ -81,7 +81,8 @@ export class FoundingCheck implements RollCallArchive {
     if (look === undefined || verdict?.kind !== 'wait' || options.readOnly)
       return {
         reason: `the new cluster starts when all its peers have read the archive ${options.to}`,
-        endsByItself: false,
+        // Each request has a time limit, so a plan that has not failed is making progress.
+        endsByItself: this.#planning.isRunning,
       };
     const text = `${options.to} belongs to the cluster of peer ${writerOf(look)?.name}`;
     if (watch.isWriterAlive)

@@ -1,12 +1,13 @@
 /** Loads the restore point of a new cluster into the shards of a founder, before they are opened (rule B7). */
 
 import type { ArchiveCalls } from '../../archive/archive.js';
+import type { Step } from '../../archive/history.js';
 import { archiveError } from '../../archive/objects.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { deferred, within } from '../../base/wait.js';
 import type { ShardId } from '../../engine/router.js';
 import { HoldfastError } from '../../errors.js';
-import { type RestoredStart, restoredMark } from '../../log/archive-origin.js';
+import { type RestoredStart, type RestorePoint, restoredMark } from '../../log/archive-origin.js';
 import type { FoundingRecord } from '../../log/identity.js';
 import { firstConfiguration, hasVote } from '../../raft/configuration.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
@@ -60,6 +61,8 @@ export class Restore {
   readonly #deps: RestoreDeps;
   /** For each shard that is being restored, why its last request has failed. */
   readonly #running = new Map<ShardId, string | undefined>();
+  /** The steps that were requested in advance. A failed request gives undefined, and its shard asks again. */
+  readonly #stepsAhead = new WeakMap<RestorePoint, Promise<Step[] | undefined>>();
   #doneBytes = 0;
   #totalBytes = 0;
   #reportedAtMs: Milliseconds = Number.NEGATIVE_INFINITY;
@@ -143,7 +146,10 @@ export class Restore {
     const { archive, clock, signal } = this.#deps;
     const [point, archiveId] = [points[shard], founding.origin?.archiveId ?? ''];
     if (archive === undefined || point === undefined) throw archiveError('this process has no backup option');
-    const steps = await this.#persist(empty, () => archive.calls.stepsTo(archiveId, shard, point));
+    this.#listAhead(empty, points, archive.calls);
+    const steps =
+      (await this.#stepsAhead.get(point)) ??
+      (await this.#persist(empty, () => archive.calls.stepsTo(archiveId, shard, point)));
     this.#totalBytes += bytesOf(steps);
     const get = (name: string) => this.#persist(empty, () => archive.calls.get(archiveId, name));
     const onProgress = (bytes: number) => {
@@ -154,6 +160,27 @@ export class Restore {
     const state = await new Replay(steps, { machine, io: store.io, clock, get, onProgress }).run();
     this.#report(shard, point.timeline, true);
     return state;
+  }
+
+  /** Only a few shards load at a time. The later ones follow their chains meanwhile, which takes several round trips. */
+  #listAhead(
+    { shard, founding, self }: EmptyShard,
+    points: readonly RestorePoint[],
+    calls: ArchiveCalls,
+  ): void {
+    for (const [later, point] of points.entries()) {
+      if (
+        later <= shard ||
+        this.#stepsAhead.has(point) ||
+        !hasVote(firstConfiguration(founding, later), self)
+      )
+        continue;
+      const steps = calls.stepsTo(founding.origin?.archiveId ?? '', later, point);
+      this.#stepsAhead.set(
+        point,
+        steps.catch(() => undefined),
+      );
+    }
   }
 
   /** Repeats a request while the archive is away, as long as no leader can help. */

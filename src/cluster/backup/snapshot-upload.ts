@@ -1,9 +1,11 @@
 /** Streams a snapshot of a shard to the archive, without a file and without a second copy in memory (rule B2). */
 
+import { ABANDONED_MS } from '../../archive/abandoned-parts.js';
 import { OBJECT_BYTES, type SnapshotFacts } from '../../archive/layout.js';
 import { codeOf } from '../../base/kinds.js';
 import { delay } from '../../base/wait.js';
-import type { LogIndex, SnapshotMark } from '../../raft/types.js';
+import { HoldfastError } from '../../errors.js';
+import type { LogIndex, Milliseconds, SnapshotMark } from '../../raft/types.js';
 import type { SaveStream } from '../../rdb/streams.js';
 import { ApplyPause } from '../snapshot/apply-pause.js';
 import type { TakenSnapshot } from '../snapshot/shared-stream.js';
@@ -26,10 +28,12 @@ export interface SnapshotUploadDeps extends SnapshotsDeps {
   readonly mayTake: () => boolean;
   /** Returns the CRC-32 of an entry, or 0. */
   readonly crcAt: (index: LogIndex) => number;
+  readonly nameOfPart: (id: number, number: number) => string;
+  readonly put: (name: string, bytes: Uint8Array) => Promise<void>;
+  readonly discard: (names: readonly string[]) => Promise<void>;
 }
 
 type Taken = TakenSnapshot & Pick<SnapshotFacts, 'wallMs' | 'endCrc'>;
-type PutPart = (id: number, number: number, bytes: Uint8Array) => Promise<void>;
 
 /** The parts of one snapshot, from the moment in which it is taken. */
 export class SnapshotUpload {
@@ -37,6 +41,10 @@ export class SnapshotUpload {
   #taken: Taken | undefined;
   #isCancelled = false;
   #isEncoded = false;
+  /** The upload of each part that {@link discard} would delete, by its name. */
+  readonly #puts = new Map<string, Promise<void>>();
+  /** The archive has a part that was stored at this time or later. */
+  #renewedAtMs: Milliseconds | undefined;
 
   constructor(deps: SnapshotUploadDeps) {
     this.#deps = deps;
@@ -57,6 +65,24 @@ export class SnapshotUpload {
     return (this.#taken?.stream.bufferedBytes() ?? 0) > BUFFERED_BYTES_MAX;
   }
 
+  /** B9: whether no part was stored for so long that the retention may soon delete the parts as abandoned. */
+  get isExpired(): boolean {
+    return this.#renewedAtMs !== undefined && this.#deps.clock.now() - this.#renewedAtMs > ABANDONED_MS / 2;
+  }
+
+  /** The snapshot is about to be published. That request can take effect even if it fails, so the parts have to stay. */
+  keep(): void {
+    this.#puts.clear();
+  }
+
+  /** B9: deletes the parts after {@link run} has ended. Never rejects, because the retention deletes what is left. */
+  async discard(): Promise<void> {
+    const puts = new Map(this.#puts);
+    this.#puts.clear();
+    await Promise.allSettled(puts.values());
+    if (puts.size > 0) await this.#deps.discard([...puts.keys()]).catch(() => {});
+  }
+
   /** Frees the snapshot at once, even while the upload of a part hangs. Resolves when no thread works for it. */
   async cancel(): Promise<void> {
     this.#isCancelled = true;
@@ -64,7 +90,7 @@ export class SnapshotUpload {
   }
 
   /** Takes the snapshot and stores its parts. Resolves to undefined after {@link cancel}. */
-  async run(putPart: PutPart): Promise<SnapshotFacts | undefined> {
+  async run(): Promise<SnapshotFacts | undefined> {
     const { clock } = this.#deps;
     const taken = await this.#take();
     if (taken === undefined) return undefined;
@@ -76,9 +102,10 @@ export class SnapshotUpload {
       for (let part = await readPart(taken.stream); part.length > 0; part = await readPart(taken.stream)) {
         if (inFlight.length === PARTS_IN_FLIGHT) await inFlight.shift();
         if (this.#isCancelled) return undefined;
-        const number = parts++;
-        const put = this.#persist(() => putPart(id, number, part));
+        const name = this.#deps.nameOfPart(id, parts++);
+        const put = this.#putPart(name, part);
         put.catch(() => {});
+        this.#puts.set(name, put);
         inFlight.push(put);
         sizeBytes += part.length;
       }
@@ -93,6 +120,17 @@ export class SnapshotUpload {
     } finally {
       await taken.stream.close();
     }
+  }
+
+  async #putPart(name: string, bytes: Uint8Array): Promise<void> {
+    const beganAtMs = this.#deps.clock.now();
+    await this.#persist(() => this.#deps.put(name, bytes));
+    if (this.isExpired)
+      throw new HoldfastError(
+        'IO',
+        `the upload of a snapshot has stalled for too long at ${name}, and starts again`,
+      );
+    this.#renewedAtMs = Math.max(beganAtMs, this.#renewedAtMs ?? 0);
   }
 
   /** Repeats a failed request. Otherwise a large snapshot would never be complete on a link that loses one now and then. */

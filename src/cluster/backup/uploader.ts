@@ -11,6 +11,7 @@ import {
 } from '../../archive/layout.js';
 import { descends, type TermStart } from '../../archive/one-writer.js';
 import type { CheckedBackupOptions } from '../../archive/options.js';
+import { backoffMs } from '../../base/backoff.js';
 import type { LogIndex, MemberId, Milliseconds, SnapshotMark, Term } from '../../raft/types.js';
 import type { LeaderReports } from '../leader-reports.js';
 import type { Failure, ShardBackup, ShardReport } from '../protocol.js';
@@ -27,6 +28,15 @@ import { Task } from './task.js';
  * of objects. So a restore downloads about twice the data at most, and the snapshots at most double the uploads.
  */
 const SNAPSHOT_AFTER = { bytes: 64 * 1024 * 1024, objects: 2_000 } as const;
+
+/**
+ * Each timeline that a restore crosses costs a few round trips, about as much as one part of a snapshot. So a snapshot is also
+ * due when the chain crosses this many timeline starts, and at least as many as the data has parts.
+ */
+const SNAPSHOT_AFTER_STARTS = 3;
+
+/** The pause after a snapshot that failed or gave way begins at one interval, and doubles up to this many. */
+const BACKOFF_INTERVALS_MAX = 12;
 
 /** A log object above this size counts as large. Copying it takes the shard worker some milliseconds. */
 const LARGE_BYTES = OBJECT_BYTES / 8;
@@ -73,6 +83,8 @@ interface OwnChain {
   /** Checks that the chain can be restored. */
   readonly audits: Task;
   state?: Chain;
+  /** The number of snapshots that were published. */
+  snapshots: number;
   /** When `state` was last compared with the archive. */
   auditedAtMs?: Milliseconds;
   /** Set from the moment in which an object is found missing or damaged, until a snapshot has made up for it. */
@@ -81,7 +93,9 @@ interface OwnChain {
   isLarge?: boolean;
   snapshot?: SnapshotUpload | undefined;
   /** A snapshot whose parts are stored, and when it was begun. It is published when the log has reached it. */
-  stored?: { readonly facts: SnapshotFacts; readonly beganAtMs: Milliseconds } | undefined;
+  stored?:
+    | { readonly upload: SnapshotUpload; readonly facts: SnapshotFacts; readonly beganAtMs: Milliseconds }
+    | undefined;
 }
 
 /**
@@ -100,7 +114,8 @@ export class Uploader {
   #ledAtMs: Milliseconds;
   /** When the last log object was cut that had all applied entries. */
   #cutAtMs: Milliseconds = Number.NEGATIVE_INFINITY;
-  /** After a snapshot has given way, the next one waits until this time. */
+  /** How many snapshots in a row have failed or given way, and until when the next one waits. */
+  #failedSnapshots = 0;
   #snapshotAtMs: Milliseconds = Number.NEGATIVE_INFINITY;
   /** The newest entry that is known to be in the archive. */
   #archived: SnapshotMark | undefined;
@@ -166,6 +181,14 @@ export class Uploader {
   /** Whether an upload of this kind runs. */
   runs(kind: Heavy): boolean {
     return kind === 'snapshot' ? this.#chain?.snapshot !== undefined : this.#chain?.isLarge === true;
+  }
+
+  /** Whether a snapshot is due because the chain crosses too many timelines, and can be expected to succeed. */
+  get isShorteningChain(): boolean {
+    const state = this.#chain?.state;
+    return (
+      this.#shard.host.leads && this.#failedSnapshots === 0 && state !== undefined && crossesManyStarts(state)
+    );
   }
 
   /** Whether the shard has had a leader, and so has been restored. */
@@ -256,14 +279,15 @@ export class Uploader {
     if (!isResponsible || this.#chain?.target !== target || this.#chain?.term !== term) void this.stop();
     if (!isResponsible || target === undefined) return;
     const task = () => new Task(clock, this.#deps.options.intervalMs, this.#deps.onChange);
-    this.#chain ??= { target, term, links: task(), parts: task(), audits: task() };
+    this.#chain ??= { target, term, links: task(), parts: task(), audits: task(), snapshots: 0 };
     this.#continue(this.#chain);
   }
 
   /** Ends the uploads. Resolves when no snapshot uses the keyspace any more. */
   async stop(): Promise<void> {
-    const snapshot = this.#chain?.snapshot;
+    const { snapshot, stored } = this.#chain ?? {};
     this.#chain = undefined;
+    void stored?.upload.discard();
     await snapshot?.cancel();
   }
 
@@ -302,6 +326,10 @@ export class Uploader {
   }
 
   #continue(chain: OwnChain): void {
+    if (chain.stored?.upload.isExpired && !chain.links.isRunning) {
+      this.#giveUpSnapshot(chain, chain.stored.upload);
+      chain.stored = undefined;
+    }
     const { state, snapshot, stored } = chain;
     if (snapshot?.usesKeyspace && (this.#shard.snapshots.needsKeyspace || snapshot.isTooLarge))
       void snapshot.cancel();
@@ -354,7 +382,15 @@ export class Uploader {
   }
 
   /** The retention can delete only what precedes a snapshot, so even a few writes get one within half of it. */
-  #isSnapshotDue({ snapshotBytes, logBytes, logCount, sinceMs }: Chain): boolean {
+  #isSnapshotDue(state: Chain): boolean {
+    const { snapshotBytes, logBytes, logCount, sinceMs } = state;
+    // A store that only ever runs for a moment has to take this snapshot while it closes.
+    if (
+      crossesManyStarts(state) &&
+      !this.#isSealed &&
+      (this.#flushed === undefined || this.isShorteningChain)
+    )
+      return true;
     if (logCount === 0 || this.#flushed !== undefined) return false;
     const isOld =
       sinceMs !== undefined && this.#shard.clock.wall() - sinceMs >= this.#deps.options.retentionMs / 2;
@@ -366,7 +402,9 @@ export class Uploader {
   #maySnapshot({ snapshot, stored }: OwnChain): boolean {
     const { clock, snapshots } = this.#shard;
     if (snapshot !== undefined || stored !== undefined || this.#applied.index === 0) return false;
-    return !snapshots.needsKeyspace && clock.now() >= this.#snapshotAtMs && this.#deps.hasRoomFor('snapshot');
+    // A closing process cannot wait for the backoff, because this snapshot may be its only way to save the last writes.
+    const isPaused = clock.now() < this.#snapshotAtMs && this.#flushed === undefined;
+    return !snapshots.needsKeyspace && !isPaused && this.#deps.hasRoomFor('snapshot');
   }
 
   async #readChain(chain: OwnChain): Promise<void> {
@@ -393,11 +431,12 @@ export class Uploader {
     const { shard, clock } = this.#shard;
     const { archiveId, timeline } = chain.target;
     const { objects, bytes } = this.#deps.audit;
+    const { snapshots } = chain;
     chain.auditedAtMs = clock.now();
     const sample = { objects, bytes, seed: clock.random32() };
     const found = await this.#deps.archive.chain(archiveId, { timeline, shard }, sample);
     // After a new snapshot, the retention may have deleted the objects that were checked.
-    if (chain !== this.#chain || chain.state?.snapshotBytes !== expected.snapshotBytes) return;
+    if (chain !== this.#chain || chain.state === undefined || chain.snapshots !== snapshots) return;
     if (!found.isRestorable || compareMarks(found.tip, expected.tip) < 0) this.#noteDamage(chain);
     // Somebody else has uploaded. The next step checks whether those entries are ours.
     else if (!chain.links.isRunning && compareMarks(found.tip, chain.state.tip) > 0) chain.state = found;
@@ -446,33 +485,44 @@ export class Uploader {
   }
 
   async #putParts(chain: OwnChain): Promise<void> {
-    const { shard, clock } = this.#shard;
+    const { shard } = this.#shard;
     const place = { ...chain.target, shard };
     const beganAtMs = this.#currentAtMs ?? 0;
-    chain.snapshot = new SnapshotUpload({
+    const upload = new SnapshotUpload({
       ...this.#shard,
       mayTake: () => !this.#shard.snapshots.needsKeyspace,
       crcAt: (index) => this.#crcAt(index),
+      nameOfPart: (id, number) => names.part(place, id, number),
+      put: (name, bytes) => this.#put(chain, name, bytes),
+      discard: (parts) => this.#deps.archive.discard(parts),
     });
+    chain.snapshot = upload;
     try {
-      const facts = await chain.snapshot.run((id, number, bytes) =>
-        this.#put(chain, names.part(place, id, number), bytes),
-      );
-      chain.stored = facts && { facts, beganAtMs };
-      if (facts === undefined && chain === this.#chain)
-        this.#snapshotAtMs = clock.now() + this.#deps.options.intervalMs;
+      const facts = await upload.run();
+      if (facts !== undefined && chain === this.#chain) chain.stored = { upload, facts, beganAtMs };
     } finally {
       chain.snapshot = undefined;
+      if (chain.stored === undefined) this.#giveUpSnapshot(chain, upload);
     }
+  }
+
+  /** B9: deletes the parts of a snapshot that will not be published, and delays the next attempt. */
+  #giveUpSnapshot(chain: OwnChain, upload: SnapshotUpload): void {
+    void upload.discard();
+    if (chain !== this.#chain) return;
+    const { intervalMs } = this.#deps.options;
+    const pauses = { minMs: intervalMs, maxMs: BACKOFF_INTERVALS_MAX * intervalMs };
+    this.#snapshotAtMs = this.#shard.clock.now() + backoffMs(this.#failedSnapshots++, pauses);
   }
 
   /** Makes a snapshot count, by the object that names its parts. */
   async #publish(
     chain: OwnChain,
     state: Chain,
-    { facts, beganAtMs }: NonNullable<OwnChain['stored']>,
+    { upload, facts, beganAtMs }: NonNullable<OwnChain['stored']>,
   ): Promise<void> {
     const { shard } = this.#shard;
+    upload.keep();
     await this.#put(
       chain,
       names.snapshot({ ...chain.target, shard }, facts),
@@ -481,6 +531,8 @@ export class Uploader {
     this.#reportFork(state, facts.end);
     const tip = compareMarks(facts.end, state.tip) > 0 ? facts.end : state.tip;
     chain.stored = chain.damage = undefined;
+    chain.snapshots++;
+    this.#failedSnapshots = 0;
     chain.state = {
       tip,
       tipCrc: 0,
@@ -488,6 +540,7 @@ export class Uploader {
       snapshotBytes: facts.sizeBytes,
       logBytes: 0,
       logCount: 0,
+      startCount: 0,
       sinceMs: this.#shard.clock.wall(),
     };
     if (chain === this.#chain) this.#note(tip, beganAtMs || undefined);
@@ -518,4 +571,9 @@ export class Uploader {
   #put({ target }: OwnChain, name: string, content: Uint8Array): Promise<void> {
     return this.#deps.archive.put(target.archiveId, name, content);
   }
+}
+
+function crossesManyStarts({ startCount, snapshotBytes, logBytes, logCount }: Chain): boolean {
+  const parts = (snapshotBytes + logBytes) / OBJECT_BYTES;
+  return logCount > 0 && startCount >= Math.max(SNAPSHOT_AFTER_STARTS, parts);
 }

@@ -10,6 +10,7 @@ import type { Clock } from '../clock.js';
 import type { ShardBackup } from '../protocol.js';
 import type { Ownership, OwnShards } from './ownership.js';
 import type { BackupPeers } from './peers.js';
+import { RetentionClock } from './retention-clock.js';
 import { Task } from './task.js';
 import { type Continues, type Heavy, type UploadedShard, Uploader, type UploaderDeps } from './uploader.js';
 
@@ -48,6 +49,8 @@ export class Uploads implements OwnShards {
   readonly #pruning: Task;
   /** The timeline for which this process stores the statuses now, and when the next one and the next deletion are due. */
   #duty: { readonly target: Target; statusAtMs: Milliseconds; pruneAtMs: Milliseconds } | undefined;
+  readonly #retentionClock: RetentionClock;
+  #hasPruned = false;
   #isClosing = false;
   /** When this process last knew a leader of shard 0. */
   #ledAtMs: Milliseconds;
@@ -59,6 +62,7 @@ export class Uploads implements OwnShards {
     this.#ledAtMs = deps.clock.now();
     this.#status = new Task(deps.clock, deps.options.intervalMs, deps.onChange);
     this.#pruning = new Task(deps.clock, deps.options.intervalMs, deps.onChange);
+    this.#retentionClock = new RetentionClock(deps.clock);
   }
 
   /** A shard is open. */
@@ -114,6 +118,11 @@ export class Uploads implements OwnShards {
     return uploaders.length > 0 && uploaders.every((uploader) => uploader.hasBeenLed);
   }
 
+  /** B8: whether a shard still has to upload a snapshot that spares the next start a walk through several timelines. */
+  get isShorteningChain(): boolean {
+    return this.#uploaders.some((uploader) => uploader.isShorteningChain);
+  }
+
   tick(): void {
     const { clock, options, ownership } = this.#deps;
     const { host } = this.#shards.get(0) ?? {};
@@ -135,10 +144,18 @@ export class Uploads implements OwnShards {
         const isForeign = (await this.#putStatus(target, false)) === 'foreign';
         duty.statusAtMs = now + (isForeign ? options.intervalMs : periodMs);
       });
-    if (now >= duty.pruneAtMs && host?.leads)
+    // A process that crashes during each snapshot may never live for a whole period, and its parts would pile up.
+    const isEarly = !this.#hasPruned && uploaders.some((uploader) => uploader.runs('snapshot'));
+    if ((isEarly || now >= duty.pruneAtMs) && host?.leads)
       this.#pruning.start(async () => {
+        this.#hasPruned = true;
         duty.pruneAtMs = now + periodMs;
-        await this.#deps.archive.prune(target, options.retentionMs);
+        const { archive } = this.#deps;
+        await archive.prune(
+          target,
+          options.retentionMs,
+          this.#retentionClock.read(await archive.time(target)),
+        );
         duty.pruneAtMs = now + this.#upkeepMs;
       });
   }

@@ -1,0 +1,52 @@
+/** Deletes the parts of snapshots that will never be completed, such as those of a process that has crashed (rule B9). */
+import { folders, type Place, partsIn, snapshotsIn } from './layout.js';
+import type { Objects } from './objects.js';
+
+/**
+ * An upload counts as abandoned when its newest part is this old. The uploader gives up after half of this time, which leaves
+ * the other half for a request that is still in flight.
+ */
+export const ABANDONED_MS = 20 * 60_000;
+
+/**
+ * Earlier timelines are searched for two hours, so that the hourly search sees each of them, and only a few at a time, so that
+ * a burst of restarts stays cheap. Parts that escape this are deleted with their timeline.
+ */
+const EARLIER = { forMs: 2 * 3_600_000, timelines: 8 } as const;
+
+/** When a timeline began, and when the next one did, by the clock of the storage. The present one ends at infinity. */
+export interface Lifetime {
+  readonly number: number;
+  readonly beganAtMs: number;
+  readonly endedAtMs: number;
+}
+
+/** Searches the present timeline, which is the last of `lifetimes`, and those that have ended recently. */
+export async function deleteAbandonedParts(
+  objects: Objects,
+  lifetimes: readonly Lifetime[],
+  nowMs: number,
+): Promise<void> {
+  const beforeMs = nowMs - ABANDONED_MS;
+  const earlier = lifetimes.filter(
+    ({ endedAtMs }) => endedAtMs < beforeMs && endedAtMs >= beforeMs - EARLIER.forMs,
+  );
+  const present = lifetimes.slice(-1).filter(({ beganAtMs }) => beganAtMs < beforeMs);
+  for (const { number: timeline } of [...present, ...earlier.slice(-EARLIER.timelines).reverse()]) {
+    const { shards } = await objects.timeline(timeline);
+    const places = Array.from({ length: shards }, (_, shard) => ({ timeline, shard }));
+    await Promise.all(places.map((place) => deleteIn(objects, place, beforeMs)));
+  }
+}
+
+async function deleteIn({ storage }: Objects, place: Place, beforeMs: number): Promise<void> {
+  const parts = partsIn(await storage.list(folders.parts(place)));
+  const running = new Set(parts.filter(({ storedAtMs }) => storedAtMs >= beforeMs).map(({ id }) => id));
+  const stopped = parts.filter(({ id }) => !running.has(id));
+  if (stopped.length === 0) return;
+  const complete = new Set(
+    snapshotsIn(await storage.list(folders.snapshots(place)), place).map(({ id }) => id),
+  );
+  const abandoned = stopped.filter(({ id }) => !complete.has(id));
+  if (abandoned.length > 0) await storage.delete(abandoned.map(({ name }) => name));
+}
