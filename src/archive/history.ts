@@ -135,9 +135,8 @@ export class ShardHistory {
       const listed = await this.#list(number);
       const { start, logId } = listed.timeline;
       const isPassed = end.index <= index;
-      const snapshot = listed.snapshots.find((one) => compareMarks(one.end, end) === 0);
-      if (snapshot !== undefined && isPassed && (await this.#hasParts(listed, snapshot)))
-        yield { ...snapshot, logId };
+      const snapshot = isPassed ? await this.#snapshotAt(listed, end) : undefined;
+      if (snapshot !== undefined) yield { ...snapshot, logId };
       const first = startOf(listed.timeline, this.shard);
       if (first === undefined || compareMarks(first, end) !== 0) {
         const log = await this.#logEndingAt(listed, end);
@@ -245,6 +244,14 @@ export class ShardHistory {
           };
     this.#listed.set(number, listed);
     return listed;
+  }
+
+  /** An idle shard repairs a damaged snapshot by another one at the same entry, so the newest complete one counts. */
+  async #snapshotAt(listed: Listed, end: SnapshotMark): Promise<SnapshotObject | undefined> {
+    const candidates = listed.snapshots.filter((one) => compareMarks(one.end, end) === 0);
+    for (const snapshot of candidates.sort((left, right) => right.storedAtMs - left.storedAtMs))
+      if (await this.#hasParts(listed, snapshot)) return snapshot;
+    return undefined;
   }
 
   /** A snapshot that lacks a part does not count, so a restore uses the previous one and the log. */

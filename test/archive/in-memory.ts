@@ -1,7 +1,7 @@
 /** An archive in memory with a manual clock, for rules that are about days or about hundreds of restarts. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { Archive, type Target } from '../../src/archive/archive.js';
-import { NO_ENTRY, names, OBJECT_BYTES, startOf, type Timeline } from '../../src/archive/layout.js';
+import { NO_ENTRY, OBJECT_BYTES, startOf, type Timeline } from '../../src/archive/layout.js';
 import type { Objects } from '../../src/archive/objects.js';
 import { newestState } from '../../src/archive/restore-plan.js';
 import type { ObjectStorage, StoredObject } from '../../src/archive/storage/storage.js';
@@ -127,18 +127,21 @@ export class MemoryArchive {
     const shards = this.#shards;
     const founding = foundingOf([], { shards, timers: TIMERS, limits: {}, version: 1, isDurable: false });
     const { clusterId, limits, version, hashSecret, logId } = founding;
-    const owner = { clusterId, name: 'a', intervalMs: OPTIONS.intervalMs };
+    const writer = { name: 'a', runId: clusterId, intervalMs: OPTIONS.intervalMs };
+    const owner = { ...writer, clusterId };
     const start = own ? 'snapshots' : this.timeline ? await this.newestState() : 'empty';
     const number = (this.timeline?.number ?? 0) + 1;
     this.timeline = { number, owner, start, shards, limits, version, hashSecret, logId };
-    await this.objects.putJson(names.timeline(number), this.timeline);
-    const ownership = { target: this.target, problem: undefined };
+    await this.objects.putTimeline(this.timeline);
+    const { target } = this;
+    const ownership = { target, prunable: target, problem: undefined, isInDoubt: false, invalidate() {} };
     const callbacks = { onFork: () => {}, onChange: () => uploads.tick() };
     const { archive, clock } = this;
     const uploads: Uploads = new Uploads({
       archive,
       options: OPTIONS,
-      name: 'a',
+      writer,
+      peers: { runs: [] },
       shardCount: shards,
       clock,
       ownership,
@@ -188,6 +191,7 @@ export class MemoryArchive {
         return applied[shard]?.index;
       },
       appliedTerm: term,
+      terms: [],
       save: () => ({ time: { wallMs: clock.wall() } }),
     };
     const termAt = (index: number) =>

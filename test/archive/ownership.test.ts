@@ -2,7 +2,7 @@
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Store } from 'holdfast';
+import { open, type Store } from 'holdfast';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { run } from '../cli/run-cli.js';
 import { temporaryDirectory } from '../support/cluster.js';
@@ -39,7 +39,7 @@ test('a copy that has run on its own never writes to the archive, and says so', 
   using archive = new TestArchive();
   const { dir, copy } = await copiedStore(archive);
   // Both use the same terms and indexes from here on, and the copy gets further.
-  await using away = await archive.open({ dir: copy, backup: undefined });
+  await using away = await open({ dir: copy, on: { optionsDiffer() {} } });
   for (let n = 0; n < 20; n++) await away.set('k', 'copy');
   await away.close();
   await using production = await archive.open({ dir, name: 'production' });

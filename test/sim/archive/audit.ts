@@ -9,6 +9,7 @@ import {
   NO_ENTRY,
   names,
   newestMark,
+  numbered,
   type OwnerStatus,
   partsOf,
   type Timeline,
@@ -51,6 +52,8 @@ export class Audit {
   readonly #timelines = new Map<number, Timeline>();
   /** The states that have been the newest one of their shard, and since when. */
   #retained: { readonly atMs: number; readonly shard: number; readonly point: RestorePoint }[] = [];
+  /** The newest restorable state after the last change of the archive. */
+  #restorable: readonly RestorePoint[] = [];
 
   constructor(world: World, bucket: Bucket, options: CheckedBackupOptions) {
     this.#world = world;
@@ -77,6 +80,33 @@ export class Audit {
   /** Returns the cluster that has begun a timeline. */
   ownerOf(timeline: number): string | undefined {
     return this.#timelines.get(timeline)?.owner?.clusterId;
+  }
+
+  /** Returns the state of each shard in the newest timeline in which all shards have one. */
+  async newestRestorable(): Promise<RestorePoint[] | undefined> {
+    const objects = await this.open();
+    for (const { number } of numbered(await objects.storage.list(folders.timelines)).reverse()) {
+      const histories = ShardHistory.ofShards(objects, (await objects.timeline(number)).shards);
+      const points = await Promise.all(histories.map((history) => history.newestRestorable(number)));
+      if (points.every((point) => point !== undefined)) return points;
+    }
+    return undefined;
+  }
+
+  /** B9: no change of the archive makes the newest restorable state older. */
+  async #checkRestorable(): Promise<void> {
+    const points = (await this.newestRestorable()) ?? [];
+    for (const [shard, before] of this.#restorable.entries()) {
+      const { timeline = 0, end = NO_ENTRY } = points[shard] ?? {};
+      const text = () =>
+        `shard ${shard} goes back from ${textOf(before.end)} in timeline ${before.timeline} to ${textOf(end)} in timeline ${timeline}`;
+      check(
+        (timeline - before.timeline || compareMarks(end, before.end)) >= 0,
+        'newest restorable state',
+        text,
+      );
+    }
+    this.#restorable = points;
   }
 
   /** A cluster is founded. Its shards have to begin with the states that its record names. */
@@ -149,6 +179,7 @@ export class Audit {
     const refusal = await newestState(objects, timeline, status).then(() => undefined, String);
     check((refusal !== undefined) === isShort, 'right refusal', () => refusal ?? 'due writes are given up');
     this.findings.push({ atMs: this.#world.scheduler.now, timeline, status, tips, isShort });
+    await this.#checkRestorable();
   }
 
   /** The newest state is complete, never goes back, and has all that the status calls archived. */

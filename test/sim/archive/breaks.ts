@@ -2,10 +2,12 @@
 import { Archive } from '../../../src/archive/archive.js';
 import { ShardHistory } from '../../../src/archive/history.js';
 import { Objects } from '../../../src/archive/objects.js';
+import { Expiry } from '../../../src/archive/retention.js';
 import { Admission } from '../../../src/cluster/backup/admission.js';
 import { FoundingCheck } from '../../../src/cluster/backup/founding-check.js';
 import { Ownership } from '../../../src/cluster/backup/ownership.js';
 import { Restore } from '../../../src/cluster/backup/restore.js';
+import { SnapshotUpload } from '../../../src/cluster/backup/snapshot-upload.js';
 import { Uploader } from '../../../src/cluster/backup/uploader.js';
 import { type Defect, replace, together } from '../defect.js';
 import { Random } from '../random.js';
@@ -37,10 +39,10 @@ const RIVALS = narrowed({ sites: 2, weights: { siteOutage: 1 } }, SINGLE);
 function prunesAll(isAffected: (timeline: number, owned: number) => boolean) {
   return () =>
     replace(Archive.prototype, 'prune', (original) => {
-      return async function (this: Archive, target, retentionMs) {
-        await original.call(this, target, retentionMs);
+      return async function (this: Archive, target, retentionMs, nowMs) {
+        await original.call(this, target, retentionMs, nowMs);
         const objects = await this.open();
-        const cutoffMs = ((await objects.newestStatus(target.timeline))?.storedAtMs ?? 0) - retentionMs;
+        const cutoffMs = nowMs - retentionMs;
         const old = (await objects.storage.list('history/')).filter(({ name, storedAtMs }) => {
           const isChosen =
             name.includes('/shard-') && isAffected(Number(name.split('/')[1]), target.timeline);
@@ -160,5 +162,17 @@ export const ARCHIVE_DEFECTS = {
     symptom: /complete archive/,
     install: prunesAll((timeline, owned) => timeline < owned),
     swarm: narrowed({ retentionMs: 3_000, disasterEveryMs: 5_000, weights: { loseSite: 1 } }, SINGLE),
+  },
+  'retention-trusts-present-timeline': {
+    text: 'B9: the retention deletes the previous timeline although the present one cannot be restored yet',
+    symptom: /newest restorable state/,
+    install: () => replace(Expiry.prototype, 'newestRestorableTimeline', () => async () => Number.MAX_VALUE),
+    swarm: narrowed({ retentionMs: 1_500, weights: { takeOver: 1 } }, SINGLE),
+  },
+  'failed-snapshot-keeps-parts': {
+    text: 'B9: a snapshot that has failed leaves its parts in the archive',
+    symptom: /bounded parts/,
+    install: () => replace(SnapshotUpload.prototype, 'discard', () => async () => {}),
+    swarm: narrowed({ retentionMs: 1_500, weights: { outage: 1 }, outages: ['bodyLimit'] }, SINGLE),
   },
 } as const satisfies Readonly<Record<string, Defect>>;

@@ -20,7 +20,18 @@ export const OUTAGES = {
   slow: ['served', 'served', 'served', 'slow'],
   /** Only the objects of the shards are affected, so the statuses still arrive. */
   full: ['refused', 'late'],
+  /** A proxy limits the size of a request. Some parts arrive although their upload fails. */
+  bodyLimit: ['refused', 'lostReply'],
+  /** Nothing can be stored, not even a status, but reading and deleting work. */
+  quota: ['refused'],
 } as const satisfies Record<string, readonly Fate[]>;
+
+/** The requests that an outage affects, if it does not affect all. */
+const AFFECTED: Partial<Record<keyof typeof OUTAGES, RegExp>> = {
+  full: /^put .*\/shard-/,
+  bodyLimit: /^put .*\/parts\//,
+  quota: /^put /,
+};
 
 /** A time in which the requests of some processes go wrong. */
 export interface Outage {
@@ -115,9 +126,9 @@ export class Bucket {
 
   #fateOf(peer: Peer, action: string): Fate {
     const { random, scheduler, isCalm } = this.#world;
-    const isData = action.startsWith('put') && action.includes('/shard-');
     const outage = this.#outages.find(
-      ({ kind, affects, untilMs }) => scheduler.now < untilMs && affects(peer) && (kind !== 'full' || isData),
+      ({ kind, affects, untilMs }) =>
+        scheduler.now < untilMs && affects(peer) && (AFFECTED[kind]?.test(action) ?? true),
     );
     return isCalm || outage === undefined ? 'served' : random.pick<Fate>(OUTAGES[outage.kind]);
   }
@@ -140,6 +151,6 @@ export class Bucket {
 
   #delete(names: readonly string[]): void {
     for (const name of names) this.#objects.delete(name);
-    if (names.some((name) => name.includes('/shard-'))) this.#observer.deleted();
+    if (names.some((name) => /\/shard-|^timelines\//.test(name))) this.#observer.deleted();
   }
 }

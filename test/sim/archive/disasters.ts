@@ -21,6 +21,7 @@ export const DISASTERS = [
   'loseSite',
   'closeSite',
   'strand',
+  'takeOver',
 ] as const;
 export type Disaster = (typeof DISASTERS)[number];
 
@@ -43,6 +44,7 @@ export class Disasters {
       for (const other of this.#runningWith(peer)) this.#troubles.close(other, true);
     },
     strand: (peer) => this.#strand(peer),
+    takeOver: (peer) => this.#takeOver(peer),
   };
 
   constructor(world: World, deployment: Deployment, watch: ArchiveWatch, troubles: Troubles) {
@@ -101,10 +103,23 @@ export class Disasters {
 
   #disturb(affects: Outage['affects']): void {
     const { random, scheduler } = this.#world;
-    const kind = random.pick(['away', ...Object.keys(OUTAGES)] as Outage['kind'][]);
+    const kind = random.pick(
+      this.#watch.swarm.outages ?? (['away', ...Object.keys(OUTAGES)] as Outage['kind'][]),
+    );
     const ms = random.between(0, random.pick([1_000, 4_000, 10_000]));
     this.#world.trace(() => `the archive is ${kind} for ${Math.round(ms)} ms`);
     this.#watch.bucket.disturb({ kind, affects, untilMs: scheduler.now + ms });
+  }
+
+  /** B9: the owner begins a timeline with snapshots, as after `recover`, while the archive refuses their parts. */
+  #takeOver(peer: Peer): void {
+    const { random, scheduler } = this.#world;
+    const clusterId = clusterOf(peer);
+    const { timeline, isShort } = this.#watch.audit.newest ?? {};
+    if (clusterId === undefined || timeline?.owner?.clusterId !== clusterId || isShort) return;
+    const untilMs = scheduler.now + random.between(0, 8_000);
+    this.#watch.bucket.disturb({ kind: 'bodyLimit', affects: () => true, untilMs });
+    this.grant(clusterId).catch((error) => this.#world.failed(error));
   }
 
   /** B6: the others continue without `survivor` for a while, and then die. */
@@ -157,16 +172,15 @@ export class Disasters {
     return (newest?.timeline.number ?? 0) >= timeline || (newest?.status?.number ?? 0) > afterStatus;
   }
 
-  /** `holdfast backups rewind --latest`. */
+  /** `holdfast backups rewind --latest`, in an earlier timeline if the present one is missing a first snapshot. */
   async #rewind(): Promise<void> {
     const { audit } = this.#watch;
     const { timeline, isShort } = audit.newest ?? {};
     if (timeline === undefined || !isShort) return;
     this.#world.trace(() => `the operator rewinds timeline ${timeline.number}`);
     const timelines = await Timelines.read(await audit.open());
-    const points = timelines
-      .historiesOf(timeline)
-      .map((history) => history.newestRestorable(timeline.number));
-    await timelines.rewind((await Promise.all(points)).filter((point) => point !== undefined));
+    const points = await audit.newestRestorable();
+    check(points !== undefined, 'newest restorable state', () => 'the operator finds nothing to rewind to');
+    await timelines.rewind(points);
   }
 }

@@ -2,6 +2,7 @@
 import { cluster, platform } from '../lists/swarm.js';
 import type { Random } from '../random.js';
 import type { Swarm } from '../swarm.js';
+import type { Outage } from './bucket.js';
 import { DISASTERS, type Disaster } from './disasters.js';
 
 /** What the archive of one schedule is like, and what happens to those who use it. */
@@ -18,6 +19,8 @@ export interface ArchiveSwarm {
   /** The mean time between two disasters, and the weight of each kind. The troubles of `lists/` come on top. */
   readonly disasterEveryMs: number;
   readonly weights: Readonly<Partial<Record<Disaster, number>>>;
+  /** The kinds of the outages. Default: all. */
+  readonly outages?: readonly Outage['kind'][];
 }
 
 function drawShape(random: Random): { readonly hasDirectories: boolean; readonly processes: number } {

@@ -3,7 +3,13 @@
  * which know only one cluster with one history.
  */
 import { Archive, type Plan } from '../../../src/archive/archive.js';
-import { compareMarks, newestMark, type Timeline } from '../../../src/archive/layout.js';
+import {
+  compareMarks,
+  newestMark,
+  partsIn,
+  snapshotsIn,
+  type Timeline,
+} from '../../../src/archive/layout.js';
 import { SILENT_INTERVALS } from '../../../src/archive/one-writer.js';
 import type { OpenArchive } from '../../../src/archive/thread.js';
 import { codeOf, messageOf } from '../../../src/base/kinds.js';
@@ -25,6 +31,8 @@ import type { ArchiveSwarm } from './swarm.js';
 const LOOK_MS = 50;
 /** A roll call may use what it has read from the archive for 5 s. The rest is the time of the requests. */
 const KNOWN_MS = 6_000;
+/** A snapshot from an earlier term is deleted only when its last request has ended, which a slow archive delays. */
+const OPEN_SNAPSHOTS_MAX = 4;
 
 /** Returns the cluster of a running process. */
 export const clusterOf = ({ process }: Peer): string | undefined => process?.network.founding?.clusterId;
@@ -73,7 +81,31 @@ export class ArchiveWatch {
     const [plan, begin] = [calls.plan.bind(calls), calls.begin.bind(calls)];
     calls.plan = (...args) => this.#checkPlan(peer, () => plan(...args));
     calls.begin = (...args) => this.#checkClaim(peer, args[1], () => begin(...args));
+    this.#watchParts(peer, calls);
     return { calls, close: async () => storage.close() };
+  }
+
+  /** B9: a process tries to publish or to delete each snapshot that it begins, so its parts cannot pile up. */
+  #watchParts(peer: Peer, calls: Archive): void {
+    const [put, discard] = [calls.put.bind(calls), calls.discard.bind(calls)];
+    const open = new Map<number, string>();
+    const objectsOf = (some: readonly string[]) => some.map((name) => ({ name, bytes: 0, storedAtMs: 0 }));
+    calls.put = (archiveId, name, content) => {
+      const shard = /shard-\d+/.exec(name)?.[0] ?? '';
+      for (const { id } of partsIn(objectsOf([name]))) open.set(id, shard);
+      for (const { id } of snapshotsIn(objectsOf([name]), { timeline: 0, shard: 0 })) open.delete(id);
+      const count = [...open.values()].filter((other) => other === shard).length;
+      this.#check(
+        count <= OPEN_SNAPSHOTS_MAX,
+        'bounded parts',
+        () => `${peer.id} leaves ${count} snapshots in ${shard}`,
+      );
+      return put(archiveId, name, content);
+    };
+    calls.discard = (parts) => {
+      for (const { id } of partsIn(objectsOf(parts))) open.delete(id);
+      return discard(parts);
+    };
   }
 
   /** B5 and B6: a founding waits for an owner that lives, and is refused only for writes that have not arrived. */
