@@ -18,6 +18,10 @@ export const limits = {
   snapshotLogBytes: 64 * MiB,
   /** The longest delay of Node's timers. A longer one fires at once. */
   timerMsMax: 2 ** 31 - 1,
+  /** The latest time that a `Date` can represent. */
+  dateMsMax: 8.64e15,
+  /** The longest `backup.intervalMs`: a day. */
+  backupIntervalMsMax: 86_400_000,
   /** How long `close()` waits for pending calls, and on a peer also for new leaders. */
   closeDrainMs: 3_000,
   /** Size of a frame between peers, including its header. A request with a value of 512 MiB fits. */

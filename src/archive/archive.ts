@@ -26,6 +26,7 @@ import { grantIdOf, type Look } from './one-writer.js';
 import type { CheckedBackupOptions } from './options.js';
 import { newestState } from './restore-plan.js';
 import { prune, storageTime } from './retention.js';
+import { ARCHIVE_IDENTITY } from './shapes.js';
 import type { ObjectStorage } from './storage/storage.js';
 
 const FORMAT = 1;
@@ -106,7 +107,7 @@ export class Archive {
   async open(): Promise<Objects> {
     const { to } = this.#options;
     const root = this.#objects('');
-    const read = () => root.findJson<{ format: number; id: string }>(names.archive);
+    const read = () => root.findJson(names.archive, ARCHIVE_IDENTITY);
     const found = (await read()) ?? (await this.#create(root).then(read));
     if (found === undefined) throw new HoldfastError('IO', `${to}/${names.archive} has disappeared`);
     if (found.format === FORMAT) return this.#objects(found.id);

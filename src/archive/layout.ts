@@ -9,13 +9,16 @@
  *     history/N/shard-S/snapshots/END-TIME-…       a snapshot at END, stored after its parts
  *     history/N/shard-S/parts/ID-NUMBER            8 MiB of the RDB file of a snapshot
  */
+import { limits } from '../limits.js';
 import { type RestoredStart, restoredMark } from '../log/archive-origin.js';
 import type { FoundingRecord } from '../log/identity.js';
 import type { SnapshotMark } from '../raft/types.js';
-import { ARCHIVE_ID, type StoredObject } from './storage/storage.js';
+import { ARCHIVE_ID, METADATA_BYTES_MAX, type StoredObject } from './storage/storage.js';
 
 /** The size at which a log object or a part of a snapshot ends. */
 export const OBJECT_BYTES = 8 * 1024 * 1024;
+/** The most parts in all snapshots of a shard in one timeline: 8 TiB. The names of the parts are computed from this count. */
+const PARTS_MAX = 2 ** 20;
 /** The owner stores a status after this many intervals. */
 export const STATUS_INTERVALS = 3;
 
@@ -167,27 +170,36 @@ export function partsOf(snapshot: SnapshotObject): string[] {
   return Array.from({ length: snapshot.parts }, (_, number) => names.part(snapshot, snapshot.id, number));
 }
 
-/** Returns the numbers in the last part of a name. Returns undefined for a file that somebody else has put there. */
-function numbersOf({ name }: StoredObject, count: number): number[] | undefined {
-  const fields = name.slice(name.lastIndexOf('/') + 1).split('-');
-  return fields.length === count && fields.every((field) => /^\d{1,16}$/.test(field))
-    ? fields.map(Number)
-    : undefined;
+/** Returns the size limit for the content of an object. A log object ends with the entry that crosses its usual size. */
+export function bytesMaxOf(name: string): number {
+  const [, kind] = /^history\/\d+\/shard-\d+\/(log|parts)\//.exec(name) ?? [];
+  if (kind === undefined) return METADATA_BYTES_MAX;
+  return kind === 'log' ? OBJECT_BYTES + limits.frameBytesMax : OBJECT_BYTES;
 }
 
-/** Returns the timelines or statuses in a listing, each with the number in its name. */
+/** Returns the numbers in the last part of a name, or undefined if it does not consist of `count` safe integers. */
+function numbersOf({ name }: StoredObject, count: number): number[] | undefined {
+  const fields = name.slice(name.lastIndexOf('/') + 1).split('-');
+  const numbers = fields.map((field) => (/^\d+$/.test(field) ? Number(field) : Number.NaN));
+  return numbers.length === count && numbers.every(Number.isSafeInteger) ? numbers : undefined;
+}
+
+/**
+ * Returns the timelines or statuses in a listing, each with the number in its name. Like the other parsers, it accepts only
+ * names exactly as {@link names} writes them. A stray `timelines/1` sorts last, and would otherwise pass for the newest timeline.
+ */
 export function numbered(listing: readonly StoredObject[]): (StoredObject & { readonly number: number })[] {
-  return listing.flatMap((object) => numbersOf(object, 1)?.map((number) => ({ ...object, number })) ?? []);
+  return listing
+    .filter(({ name }) => /^(?:timelines\/\d{8}|history\/\d{8}\/status\/\d{16})$/.test(name))
+    .flatMap((object) => numbersOf(object, 1)?.map((number) => ({ ...object, number })) ?? []);
 }
 
 /** Returns the parts in a listing, each with the id of its snapshot. */
 export function partsIn(listing: readonly StoredObject[]): (StoredObject & { readonly id: number })[] {
-  return listing.flatMap(
-    (object) =>
-      numbersOf(object, 2)
-        ?.slice(0, 1)
-        .map((id) => ({ ...object, id })) ?? [],
-  );
+  return listing.flatMap((object) => {
+    const [id] = (/\/parts\/\d+-\d{8}$/.test(object.name) && numbersOf(object, 2)) || [];
+    return id === undefined ? [] : { ...object, id };
+  });
 }
 
 /** Returns the timelines of the objects in a listing of `history/`. Parts and the status 0 are no evidence of one. */
@@ -196,35 +208,58 @@ export function timelinesIn(listing: readonly StoredObject[]): number[] {
   return listing.flatMap(({ name }) => pattern.exec(name)?.slice(1).map(Number) ?? []);
 }
 
-/** Returns the log objects in a listing. */
+/** Returns the log objects of one shard in a listing. */
 export function logsIn(listing: readonly StoredObject[], { timeline, shard }: Place): LogObject[] {
   return listing.flatMap((object) => {
     const numbers = numbersOf(object, 6);
     const [term = 0, index = 0, fromTerm = 0, fromIndex = 0, wallMs = 0, endCrc = 0] = numbers ?? [];
     // An object without entries would be its own predecessor.
-    if (numbers === undefined || fromIndex >= index) return [];
+    if (numbers === undefined || fromIndex >= index || wallMs > limits.dateMsMax) return [];
     const from = { term: fromTerm, index: fromIndex };
-    return { ...object, kind: 'log', timeline, shard, from, end: { term, index }, wallMs, endCrc };
-  });
-}
-
-/** Returns the snapshots in a listing. */
-export function snapshotsIn(listing: readonly StoredObject[], { timeline, shard }: Place): SnapshotObject[] {
-  return listing.flatMap((object) => {
-    const numbers = numbersOf(object, 7);
-    if (numbers === undefined) return [];
-    const [term = 0, index = 0, wallMs = 0, endCrc = 0, id = 0, parts = 0, sizeBytes = 0] = numbers;
-    return {
+    const log: LogObject = {
       ...object,
-      kind: 'snapshot',
+      kind: 'log',
       timeline,
       shard,
+      from,
       end: { term, index },
       wallMs,
       endCrc,
-      id,
-      parts,
-      sizeBytes,
     };
+    return names.log(log, log) === object.name ? log : [];
+  });
+}
+
+/**
+ * Returns the snapshots of one shard in a listing. Callers build the names of all their parts, so snapshots beyond
+ * {@link PARTS_MAX} are ignored, those with the most parts first.
+ */
+export function snapshotsIn(listing: readonly StoredObject[], place: Place): SnapshotObject[] {
+  const snapshots = listing.flatMap((object) => snapshotOf(object, place) ?? []);
+  const accepted = new Set<SnapshotObject>();
+  let parts = 0;
+  for (const snapshot of snapshots.toSorted((left, right) => left.parts - right.parts)) {
+    parts += snapshot.parts;
+    if (parts <= PARTS_MAX) accepted.add(snapshot);
+  }
+  return snapshots.filter((snapshot) => accepted.has(snapshot));
+}
+
+function snapshotOf(object: StoredObject, { timeline, shard }: Place): SnapshotObject | undefined {
+  const numbers = numbersOf(object, 7);
+  const [term = 0, index = 0, wallMs = 0, endCrc = 0, id = 0, parts = 0, sizeBytes = 0] = numbers ?? [];
+  if (numbers === undefined || wallMs > limits.dateMsMax || sizeBytes > parts * OBJECT_BYTES)
+    return undefined;
+  const facts = { end: { term, index }, wallMs, endCrc, id, parts, sizeBytes };
+  const snapshot: SnapshotObject = { ...object, ...facts, kind: 'snapshot', timeline, shard };
+  return names.snapshot(snapshot, snapshot) === object.name ? snapshot : undefined;
+}
+
+/** Returns the log objects and snapshots of any timeline and shard in a listing. */
+export function objectsIn(listing: readonly StoredObject[]): (LogObject | SnapshotObject)[] {
+  return listing.flatMap((object) => {
+    const [, timeline, shard] = /^history\/(\d{8})\/shard-(\d+)\//.exec(object.name) ?? [];
+    const place = { timeline: Number(timeline), shard: Number(shard) };
+    return [...logsIn([object], place), ...snapshotsIn([object], place)];
   });
 }

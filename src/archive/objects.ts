@@ -1,8 +1,18 @@
 /** Stores and reads the objects of one archive, each with a checksum. */
 import { crc32 } from 'node:zlib';
+import type { Shape } from '../base/json-shape.js';
 import { codeOf, messageOf } from '../base/kinds.js';
 import { HoldfastError } from '../errors.js';
-import { folders, names, numbered, type OwnerStatus, type Timeline, timelinesIn } from './layout.js';
+import {
+  bytesMaxOf,
+  folders,
+  names,
+  numbered,
+  type OwnerStatus,
+  type Timeline,
+  timelinesIn,
+} from './layout.js';
+import { OWNER_STATUS, parseJson, timelineShape } from './shapes.js';
 import type { ObjectStorage } from './storage/storage.js';
 
 /** Each object ends with a line of eight hexadecimal digits, so that the small ones remain readable text. */
@@ -48,13 +58,18 @@ export class Objects {
   }
 
   /** Resolves to false if an object with this name has another content. */
-  put(name: string, content: Uint8Array): Promise<boolean> {
+  async put(name: string, content: Uint8Array): Promise<boolean> {
+    // The upload must fail rather than the restore.
+    if (content.length > bytesMaxOf(name))
+      throw archiveError(
+        `${this.to}/${name} would have ${content.length} bytes, which a restore would refuse`,
+      );
     return this.storage.put(name, Buffer.concat([content, this.#checksum(name, content)]));
   }
 
   /** Resolves to undefined if the object does not exist. Rejects with `ARCHIVE` if it is damaged. */
   async find(name: string): Promise<Buffer | undefined> {
-    const bytes = await this.storage.get(name);
+    const bytes = await this.storage.get(name, bytesMaxOf(name) + CHECKSUM_BYTES);
     if (bytes === undefined) return undefined;
     const content = bytes.subarray(0, Math.max(0, bytes.length - CHECKSUM_BYTES));
     if (this.#checksum(name, content).equals(bytes.subarray(content.length))) return content;
@@ -72,13 +87,20 @@ export class Objects {
     return this.put(name, Buffer.from(JSON.stringify(value)));
   }
 
-  async findJson<T>(name: string): Promise<T | undefined> {
+  /** Like {@link find}. An object that does not have this shape counts as damaged. */
+  async findJson<T>(name: string, shape: Shape<T>): Promise<T | undefined> {
     const content = await this.find(name);
-    return content && JSON.parse(content.toString());
+    if (content === undefined) return undefined;
+    const parsed = parseJson(content, shape);
+    if ('value' in parsed) return parsed.value;
+    throw archiveError(`${this.to}/${name} is damaged: ${parsed.reason}`);
   }
 
+  /** Rejects with `ARCHIVE` if the timeline is missing or damaged. */
   async timeline(number: number): Promise<Timeline> {
-    return JSON.parse((await this.get(names.timeline(number))).toString());
+    const timeline = await this.findJson(names.timeline(number), timelineShape(number));
+    if (timeline === undefined) throw archiveError(`${this.to}/${names.timeline(number)} is missing`);
+    return timeline;
   }
 
   /** Returns the present timeline with the time at which it began, or undefined if the archive is empty. */
@@ -127,7 +149,7 @@ export class Objects {
         `${this.to}/${folder} is missing, so the backups of timeline ${timeline} may be incomplete. ${PUT_BACK_OR_REWIND}`,
       );
     if (newest.number === 0) return undefined;
-    const status = await this.findJson<OwnerStatus>(newest.name).catch((error) => {
+    const status = await this.findJson(newest.name, OWNER_STATUS).catch((error) => {
       throw codeOf(error) === 'ARCHIVE' ? archiveError(`${messageOf(error)}. ${PUT_BACK_OR_REWIND}`) : error;
     });
     // The owner has replaced it by a newer one since the listing.

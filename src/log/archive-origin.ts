@@ -1,5 +1,7 @@
 /** What a founding record says about the archive from which its cluster has started (rules B1 to B9). */
+import { count, listOf, objectOf } from '../base/json-shape.js';
 import type { LogIndex, SnapshotMark, Term } from '../raft/types.js';
+import { MARK } from './mark-shape.js';
 
 /** A state of one shard in an archive. */
 export interface RestorePoint {
@@ -17,6 +19,12 @@ export interface RestoredStart {
   /** The first term of a generation that the archive has not used. */
   readonly term: Term;
 }
+
+/** The shape of a {@link RestoredStart}, in a founding record or in a timeline. */
+export const RESTORED_START = objectOf<RestoredStart>({
+  points: listOf(objectOf<RestorePoint>({ timeline: count, end: MARK, index: count })),
+  term: count,
+});
 
 /** The state of the archive at the founding. */
 export interface ArchiveOrigin {

@@ -18,13 +18,10 @@ import type {
   Member,
   ShardRecovery,
 } from '../raft/configuration.js';
-import type { SnapshotMark } from '../raft/types.js';
 import { isAddress } from './address.js';
 
 /** `host:port`, or empty. */
 export const ADDRESS = shapeOf<string>((value) => typeof value === 'string' && isAddress(value));
-
-export const MARK = objectOf<SnapshotMark>({ index: count, term: count });
 
 export const MEMBER = objectOf<Member>({
   name: string,

@@ -1,5 +1,7 @@
 /** The rows of the option `backup`. */
+
 import type { BackupOptions } from '../archive/options.js';
+import { limits } from '../limits.js';
 import type { RowsOf } from './rows.js';
 import * as kind from './value-kinds.js';
 
@@ -25,7 +27,7 @@ export const BACKUP_OPTIONS = {
     help: 'region of the bucket',
   },
   intervalMs: {
-    kind: kind.milliseconds(100, DAY_MS),
+    kind: kind.milliseconds(100, limits.backupIntervalMsMax),
     default: 10_000,
     flag: '--backup-interval-ms',
     help: 'milliseconds between two uploads of the log; a disaster loses the writes of up to two intervals',

@@ -9,12 +9,12 @@ import {
   type Stats,
   unlinkSync,
 } from 'node:fs';
-import { open, rename as renameOnce, unlink } from 'node:fs/promises';
+import { open, rename as renameOnce, stat, unlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { codeOf } from '../base/kinds.js';
 import { sleep } from '../base/timers.js';
-import { isWindows } from './system.js';
+import { isLinux, isWindows } from './system.js';
 
 /** The flags that open a pipe without waiting for its writer. Windows never waits, and lacks the second flag. */
 export const READ_WITHOUT_WAITING = constants.O_RDONLY | (constants.O_NONBLOCK ?? 0);
@@ -169,6 +169,29 @@ export function openForLocking(dir: string): number {
  */
 export function isSameFile(a: Stats, b: Stats): boolean {
   return a.ino === b.ino && (isWindows || a.dev === b.dev);
+}
+
+/** The result of {@link pinDirectory}. */
+export interface PinnedDirectory {
+  /** Valid until `close()`. */
+  readonly path: string;
+  close(): Promise<void>;
+}
+
+/**
+ * Returns a path that keeps naming the directory at `path`, even if someone replaces it by a symbolic link. Rejects if it is
+ * a link already. Node.js has no `openat`, so this needs `/proc` on Linux. Elsewhere, and under the permission model of
+ * Node.js, the result is `path` itself, and the caller's earlier `lstat` is the only protection.
+ */
+export async function pinDirectory(path: string): Promise<PinnedDirectory> {
+  if (!isLinux || process.permission !== undefined) return { path, close: async () => {} };
+  const directory = await open(path, withoutFollowing(O_RDONLY | constants.O_DIRECTORY));
+  const alias = `/proc/self/fd/${directory.fd}`;
+  // One call at a time, because a hanging mount must not occupy further threads of the pool.
+  const isUsable = await stat(alias)
+    .then(async (byAlias) => isSameFile(byAlias, await directory.stat()))
+    .catch(() => false);
+  return { path: isUsable ? alias : path, close: () => directory.close() };
 }
 
 /** Returns the id of the user of this process. Windows has neither owners nor modes of this kind. */

@@ -4,6 +4,7 @@ import { randomBytes, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import fs from 'node:fs';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import { syncBuiltinESMExports } from 'node:module';
 import type { AddressInfo } from 'node:net';
 import { dirname, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -93,7 +94,9 @@ function contract(newArchive: () => StorageOptions): void {
       expect(await storage.put('a/1', first)).toBe(true);
       expect(await storage.put('a/1', first)).toBe(true);
       expect(await storage.put('a/1', other)).toBe(false);
-      expect((await storage.get('a/1'))?.equals(first)).toBe(true);
+      expect((await storage.get('a/1', size))?.equals(first)).toBe(true);
+      await expect(storage.get('a/1', size - 1)).rejects.toMatchObject(failure('ARCHIVE', /has more than/));
+      expect(await storage.put('a/1', first.subarray(1))).toBe(false);
     },
   );
 
@@ -203,6 +206,16 @@ describe('a directory', () => {
     // Opening a pipe blocks its thread until there is a writer, as any call does on a hanging mount.
     const pipe = join(to, 'pipe');
     execFileSync('mkfifo', [pipe]);
+    // The storage refuses to open a pipe, so its first system call is redirected to this one.
+    const { lstat, readFile } = fs.promises;
+    const redirected = vi
+      .spyOn(fs.promises, 'lstat')
+      .mockImplementation((path) => readFile(pipe).then(() => lstat(path)));
+    syncBuiltinESMExports();
+    onTestFinished(() => {
+      redirected.mockRestore();
+      syncBuiltinESMExports();
+    });
     const storage = await opened({ to }, SHORT_TIMEOUT_MS);
     const read = () => storage.get('pipe').catch((error: unknown) => error);
     try {
@@ -332,6 +345,31 @@ describe('a server of S3', () => {
     const [hasty, patient] = [await opened(options, SHORT_TIMEOUT_MS), await opened(options)];
     await expect(hasty.get('stalls')).rejects.toMatchObject(failure('IO', /no reply within/));
     await expect(patient.get('breaks')).rejects.toMatchObject(failure('IO', /aborted/));
+  });
+
+  test('that sends an endless object or an endless listing fails the call', async () => {
+    const { options, connections } = await serve((response, { url }) => {
+      const page = `<IsTruncated>true</IsTruncated><NextContinuationToken>${randomUUID()}</NextContinuationToken>`;
+      const send = () => response.write(Buffer.alloc(65_536), (error) => error || send());
+      if (url?.includes('endless')) send();
+      else response.end(`<ListBucketResult>${page}</ListBucketResult>`);
+    });
+    const storage = await openStorage(options, undefined, 1_000);
+    onTestFinished(() => storage.close());
+    await expect(storage.get('endless')).rejects.toMatchObject(failure('ARCHIVE', /has more than/));
+    await expect.poll(connections).toBe(0);
+    await expect(storage.list('a/')).rejects.toMatchObject(failure('ARCHIVE', /more than 1000 entries/));
+  });
+
+  test('cannot list keys that lead out of the archive', async () => {
+    const keys = ['production/a/1', 'production/a/../../other/1', 'production/b/1', 'productionXa/2'];
+    const contents = keys.map((key) => `<Contents><Key>${key}</Key></Contents>`).join('');
+    const page = `<ListBucketResult><IsTruncated>false</IsTruncated>${contents}</ListBucketResult>`;
+    const storage = await opened((await serve((response) => response.end(page))).options);
+    expect(await namesIn(storage, 'a/')).toEqual(['a/1']);
+    await expect(storage.delete(['a/../../other/1'])).rejects.toMatchObject(
+      failure('ARCHIVE', /not a valid object name/),
+    );
   });
 
   test('is left at once by close()', async () => {

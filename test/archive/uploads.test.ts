@@ -2,16 +2,18 @@
 import { execFileSync } from 'node:child_process';
 import {
   closeSync,
-  constants,
   existsSync,
   openSync,
+  read,
   renameSync,
   rmSync,
   symlinkSync,
   unlinkSync,
   writeFileSync,
+  writeSync,
 } from 'node:fs';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { type OpenOptions, open, type Store, type StoreStatus } from 'holdfast';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { freePeers, TestCluster, temporaryDirectory } from '../support/cluster.js';
@@ -128,17 +130,23 @@ describe('an archive that is away', () => {
     using dir = temporaryDirectory();
     const store = await archive.open({ dir: dir.path, closeTimeoutMs: 300 });
     await archived(store);
-    // Like a file on a hanging mount, a FIFO blocks its reader. A writer can open it only when there is such a reader.
-    const [fifo, id] = [join(archive.path, '.fifo'), join(archive.path, 'archive-id')];
+    // Readers of a FIFO occupy all four threads of libuv, so each call of the archive waits as it would on a hanging mount.
+    const fifo = join(archive.path, '.fifo');
     execFileSync('mkfifo', [fifo]);
-    renameSync(fifo, id);
-    const writer = await vi.waitFor(() => openSync(id, constants.O_WRONLY | constants.O_NONBLOCK), PATIENT);
-    onTestFinished(() => closeSync(writer));
-    rmSync(id);
-    await store.set('k', 'v');
-    await store.close();
-    await using again = await open({ dir: dir.path });
-    expect(await again.get('k')).toBe('v');
+    const writer = openSync(fifo, 'r+');
+    const readers = Array.from({ length: 4 }, () => promisify(read)(writer, Buffer.alloc(1), 0, 1, null));
+    try {
+      await store.set('k', 'v');
+      await store.close();
+      const other = new PeerProcess(archive.path);
+      onTestFinished(() => other.kill());
+      await other.ask('open', { dir: dir.path });
+      expect(await other.ask('call', 'GET', 'k')).toBe('v');
+    } finally {
+      writeSync(writer, '1234');
+      await Promise.all(readers);
+      closeSync(writer);
+    }
   });
 });
 
@@ -243,7 +251,7 @@ describe('a cluster that already has data', () => {
     const moved = await cluster.start('a', next.options());
     await expect
       .poll(() => next.events.backupFailed.at(-1)?.message, PATIENT)
-      .toMatch(/peer [bc] keeps uploading to its archive. This is expected during a deployment/);
+      .toMatch(/peer [bc] keeps uploading to its archive. This is expected during a rollout/);
     await moved.set('k', 'v');
     const digest = await moved.digest();
     await expect.poll(() => restoredDigest(old), PATIENT).toBe(digest);

@@ -65,7 +65,7 @@ const functions = {
     const handle = await openFile(file, 'w');
     const work = async () => {
       for (let part = parts.pop(); part !== undefined; part = parts.pop()) {
-        const bytes = (await storage.get(part.name)) ?? Buffer.alloc(0);
+        const bytes = (await storage.get(part.name, OBJECT_BYTES)) ?? Buffer.alloc(0);
         await handle.write(bytes, 0, bytes.length, Number(part.name.slice(FILE_FOLDER.length)));
       }
     };

@@ -3,6 +3,7 @@
 import { clearTimeout, setTimeout } from '../../base/timers.js';
 import { untilAborted } from '../../base/wait.js';
 import { HoldfastError } from '../../errors.js';
+import { isObjectName } from './storage.js';
 
 /** A request gets its time limit once more for each of these amounts of data that it transfers. */
 const BYTES_PER_TIMEOUT = 4 * 1024 * 1024;
@@ -59,6 +60,17 @@ export class Calls {
   /** Returns an error that names the action and the archive. */
   error(code: 'IO' | 'ARCHIVE', action: string, reason: string, cause?: unknown): HoldfastError {
     return new HoldfastError(code, `cannot ${action} in the archive ${this.#location}: ${reason}`, { cause });
+  }
+
+  /** Returns the error for an object that is too large to be one of ours. */
+  tooLarge(name: string, bytesMax: number): HoldfastError {
+    return this.error('ARCHIVE', `read ${name}`, `it is damaged, because it has more than ${bytesMax} bytes`);
+  }
+
+  /** @throws HoldfastError `ARCHIVE` if `name` could lead out of the archive. */
+  checkName(name: string): void {
+    if (!isObjectName(name))
+      throw this.error('ARCHIVE', `use ${JSON.stringify(name)}`, 'it is not a valid object name');
   }
 
   /** Rejects the running requests, and all later ones. */

@@ -1,6 +1,7 @@
 /** An archive in a directory, which is usually a volume that all peers have mounted. Each object is a file. */
 import { randomUUID } from 'node:crypto';
-import { link, lstat, readdir, readFile, rmdir, stat, unlink } from 'node:fs/promises';
+import type { Dirent, Stats } from 'node:fs';
+import { link, lstat, opendir, rmdir, stat, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { codeOf, isError, messageOf } from '../../base/kinds.js';
 import { HoldfastError } from '../../errors.js';
@@ -8,7 +9,9 @@ import { linkText, mayWriteBeside, otherOwnerText } from '../../files/ownership.
 import { mkdirPrivate, writePrivate } from '../../files/private-files.js';
 import { fsyncDirectory, NO_LINKS, retryWhileBusy, unlinkOpenFile } from '../../platform/files.js';
 import { type Call, Calls } from './calls.js';
-import { ARCHIVE_ID, type ObjectStorage, type StoredObject } from './storage.js';
+import { readRegularFile, withPinnedPaths } from './directory-files.js';
+import { Listing } from './listing.js';
+import { ARCHIVE_ID, METADATA_BYTES_MAX, type ObjectStorage, type StoredObject } from './storage.js';
 
 /**
  * The most system calls that run at once. A call on a hanging mount keeps its thread until the mount returns, and the
@@ -23,6 +26,9 @@ const TEMPORARY_AGE_MS_MAX = 3_600_000;
 const PUTS_PER_SWEEP = 100;
 /** How often a put starts again because a concurrent delete has removed its folder. */
 const LINK_ATTEMPTS = 10;
+
+/** How many entries of a folder one system call returns. */
+const ENTRIES_PER_READ = 1_024;
 
 const PERMISSION = 'Let the user of this process read and write the directory and all its files';
 const HARD_LINKS = 'Use a file system that supports hard links, such as NFS, or a bucket';
@@ -40,24 +46,29 @@ const REMEDIES: Readonly<Record<string, string>> = {
 /**
  * The storage in a directory. It never creates this directory, and each method fails without it, because a volume that
  * is not mounted would otherwise look like an empty archive.
+ *
+ * Rule I8: the directory itself may be a symbolic link, but each method refuses a link below it.
  */
 export class DirectoryStorage implements ObjectStorage {
   readonly #root: string;
   readonly #calls: Calls;
+  readonly #listedMax: number;
   /** Starts the steps that wait for a thread, the oldest first. */
   readonly #waiting = new Set<() => void>();
   #busyThreads = 0;
   #puts = 0;
 
-  constructor(root: string, timeoutMs: number) {
+  constructor(root: string, timeoutMs: number, listedMax: number) {
+    this.#listedMax = listedMax;
     this.#root = root;
     this.#calls = new Calls(root, timeoutMs);
   }
 
-  put(name: string, bytes: Uint8Array): Promise<boolean> {
+  async put(name: string, bytes: Uint8Array): Promise<boolean> {
+    this.#calls.checkName(name);
     return this.#step(`write ${name}`, async (call) => {
       call.allowTimeFor(bytes.length);
-      await this.#removeLeftFiles();
+      await this.#removeLeftFiles(call.signal);
       const temporary = this.#temporaryPath();
       try {
         await writePrivate(temporary, bytes);
@@ -65,8 +76,7 @@ export class DirectoryStorage implements ObjectStorage {
         // The caller has got its error long ago if the mount has hung, and no longer expects the object to appear.
         call.signal.throwIfAborted();
         const isEqual = await this.#publish(temporary, name, bytes);
-        // Folders and an equal object that exist are synced too: their creator may have been killed before its sync.
-        for (const folder of [...foldersOf(name).reverse(), '']) await syncFolder(join(this.#root, folder));
+        await syncFolder(this.#root);
         return isEqual;
       } finally {
         await unlink(temporary).catch(() => {});
@@ -74,32 +84,39 @@ export class DirectoryStorage implements ObjectStorage {
     });
   }
 
-  get(name: string): Promise<Buffer | undefined> {
-    return this.#step(`read ${name}`, (call) =>
+  async get(name: string, bytesMax = METADATA_BYTES_MAX): Promise<Buffer | undefined> {
+    this.#calls.checkName(name);
+    const action = `read ${name}`;
+    const path = join(this.#root, name);
+    const content = await this.#step(action, (call) =>
       this.#unlessMissing(async () => {
-        const path = join(this.#root, name);
-        call.allowTimeFor((await stat(path)).size);
-        return readFile(path);
+        await this.#refuseLinks(action, name);
+        return readRegularFile(path, bytesMax, call.allowTimeFor);
       }),
     );
+    if (content === 'tooLarge') throw this.#calls.tooLarge(name, bytesMax);
+    if (content === 'link') throw this.#linkError(action, name);
+    if (content === 'special')
+      throw this.#calls.error('ARCHIVE', action, 'it is not a regular file. Remove it');
+    return content;
   }
 
   async list(folder: string, after = ''): Promise<StoredObject[]> {
-    const objects: StoredObject[] = [];
-    await this.#collect(folder, after, objects);
-    return objects.sort((a, b) => (a.name < b.name ? -1 : 1));
+    const listing = new Listing(this.#calls, folder, after, this.#listedMax);
+    await this.#collect(folder, listing);
+    return listing.sorted();
   }
 
   async delete(names: readonly string[]): Promise<void> {
     for (const name of names) {
-      await this.#step(`delete ${name}`, async () => {
-        await this.#unlessMissing(() => unlinkOpenFile(join(this.#root, name), this.#temporaryPath()));
-        try {
-          for (const folder of foldersOf(name).reverse()) await rmdir(join(this.#root, folder));
-        } catch {
-          // The folder has other objects, or another process has removed it.
-        }
-      });
+      this.#calls.checkName(name);
+      const action = `delete ${name}`;
+      await this.#step(action, () =>
+        this.#unlessMissing(async () => {
+          await this.#refuseLinks(action, name);
+          await this.#remove(name);
+        }),
+      );
     }
   }
 
@@ -111,64 +128,100 @@ export class DirectoryStorage implements ObjectStorage {
     return join(this.#root, TEMPORARY + randomUUID());
   }
 
+  #linkError(action: string, name: string): HoldfastError {
+    return this.#calls.error('ARCHIVE', action, linkText(join(this.#root, name)));
+  }
+
+  /** Like `lstat`, but rejects for a symbolic link. */
+  async #statEntry(action: string, name: string): Promise<Stats> {
+    const found = await lstat(join(this.#root, name));
+    if (found.isSymbolicLink()) throw this.#linkError(action, name);
+    return found;
+  }
+
+  /** Rejects if a folder in `name` is a symbolic link, or with `ENOENT` if one is missing. */
+  async #refuseLinks(action: string, name: string): Promise<void> {
+    for (const folder of foldersOf(name)) await this.#statEntry(action, folder);
+  }
+
   /**
    * Rule I8: refuses an object that the owner of the archive could not read, and a path through a symbolic link. The owner of
    * the temporary file counts instead of the user of this process, because a network file system can assign another one.
    */
   async #checkOwners(temporary: string, name: string): Promise<void> {
-    const refuse = (reason: string) => this.#calls.error('ARCHIVE', `write ${name}`, reason);
-    const { uid: writer } = await stat(temporary);
+    const action = `write ${name}`;
+    const { uid: writer } = await lstat(temporary);
     for (const entry of [ARCHIVE_ID, ...foldersOf(name)]) {
-      const path = join(this.#root, entry);
-      const found = await lstat(path).catch((error) =>
+      const found = await this.#statEntry(action, entry).catch((error) =>
         codeOf(error) === 'ENOENT' ? undefined : Promise.reject(error),
       );
-      if (found?.isSymbolicLink()) throw refuse(linkText(path));
-      if (found && !mayWriteBeside(found.uid, writer)) throw refuse(otherOwnerText(path, found.uid));
+      if (found && !mayWriteBeside(found.uid, writer))
+        throw this.#calls.error('ARCHIVE', action, otherOwnerText(join(this.#root, entry), found.uid));
     }
   }
 
   /** Gives the temporary file its name. Unlike `rename`, `link` fails if the name exists, also on NFS. */
   async #publish(temporary: string, name: string, bytes: Uint8Array): Promise<boolean> {
-    const path = join(this.#root, name);
+    const create = (folder: string) => isCreated(mkdirPrivate(folder));
     for (let attempt = 1; ; attempt++) {
       try {
-        for (const folder of foldersOf(name)) await isCreated(mkdirPrivate(join(this.#root, folder)));
-        return (await isCreated(link(temporary, path))) || (await readFile(path)).equals(bytes);
+        return await withPinnedPaths(this.#root, name, create, async (path, folders) => {
+          const isEqual = (await isCreated(link(temporary, path))) || (await hasContent(path, bytes));
+          // Folders and an equal object that exist are synced too: their creator may have been killed before its sync.
+          for (const folder of folders) await syncFolder(folder.path);
+          return isEqual;
+        });
       } catch (error) {
-        if (codeOf(error) !== 'ENOENT' || attempt === LINK_ATTEMPTS) throw error;
+        // Another process has removed an empty folder. On NFS, its open descriptor is then stale.
+        if (!['ENOENT', 'ESTALE'].includes(codeOf(error) ?? '') || attempt === LINK_ATTEMPTS) throw error;
       }
     }
   }
 
-  /** Each system call is a step with its own time limit, so that a long listing of a slow volume succeeds. */
-  async #collect(folder: string, after: string, objects: StoredObject[]): Promise<void> {
-    const step = <T>(work: () => Promise<T>) => this.#step(`list ${folder}`, () => this.#unlessMissing(work));
-    const entries = await step(() => readdir(join(this.#root, folder), { withFileTypes: true }));
+  /** Removes an object, and the folders that become empty. */
+  #remove(name: string): Promise<void> {
+    return withPinnedPaths(this.#root, name, undefined, async (path, folders) => {
+      await unlinkOpenFile(path, this.#temporaryPath());
+      try {
+        for (const { entry } of folders) await rmdir(entry);
+      } catch {
+        // The folder has other objects, or another process has removed it.
+      }
+    });
+  }
+
+  /** Each file is a step with its own time limit, so that a long listing of a slow volume succeeds. */
+  async #collect(folder: string, listing: Listing): Promise<void> {
+    const action = `list ${folder}`;
+    const step = <T>(work: (call: Call) => Promise<T>) =>
+      this.#step(action, (call) => this.#unlessMissing(() => work(call)));
+    const entries = await step(async (call) => {
+      await this.#refuseLinks(action, folder);
+      return readFolder(this.#root, folder, listing, call);
+    });
     for (const entry of entries ?? []) {
-      // Besides temporary files, this skips the `.nfs` files that NFS keeps for deleted files that are still open.
-      if (entry.name.startsWith('.')) continue;
       const name = folder + entry.name;
       if (entry.isDirectory()) {
-        const inner = `${name}/`;
-        if (inner > after || after.startsWith(inner)) await this.#collect(inner, after, objects);
-      } else if (name > after) {
-        const file = await step(() => stat(join(this.#root, name)));
-        if (file?.isFile()) objects.push({ name, bytes: file.size, storedAtMs: Math.floor(file.mtimeMs) });
+        if (listing.includesFolder(name)) await this.#collect(`${name}/`, listing);
+      } else if (listing.includes(name) || (entry.isSymbolicLink() && listing.includesFolder(name))) {
+        // Skipping a link would make the objects behind it look missing, so it fails the listing.
+        const file = await step(() => this.#statEntry(action, name));
+        if (file?.isFile()) listing.add(name, file.size, Math.floor(file.mtimeMs));
       }
     }
   }
 
   /** Removes the old temporary files of killed processes. Only puts do this, so that a reader changes nothing. */
-  async #removeLeftFiles(): Promise<void> {
+  async #removeLeftFiles(signal: AbortSignal): Promise<void> {
     if (this.#puts++ % PUTS_PER_SWEEP !== 0) return;
     // Each put changes the directory, so this is a recent time by the same clock that has dated the files.
     const nowMs = (await stat(this.#root)).mtimeMs;
-    for (const name of await readdir(this.#root)) {
+    for await (const { name } of await opendir(this.#root)) {
+      signal.throwIfAborted();
       if (!name.startsWith(TEMPORARY)) continue;
       const path = join(this.#root, name);
       try {
-        if ((await stat(path)).mtimeMs < nowMs - TEMPORARY_AGE_MS_MAX) await unlink(path);
+        if ((await lstat(path)).mtimeMs < nowMs - TEMPORARY_AGE_MS_MAX) await unlink(path);
       } catch {
         // Another process has removed the file, or it belongs to another user. Neither prevents the put.
       }
@@ -246,6 +299,28 @@ export class DirectoryStorage implements ObjectStorage {
 function foldersOf(name: string): string[] {
   const parts = name.split('/');
   return parts.slice(1).map((_, index) => parts.slice(0, index + 1).join('/'));
+}
+
+/** Unlike `readdir`, this stops reading a folder when the listing reaches its limit. */
+async function readFolder(
+  root: string,
+  folder: string,
+  listing: Listing,
+  { signal }: Call,
+): Promise<Dirent[]> {
+  const entries: Dirent[] = [];
+  for await (const entry of await opendir(join(root, folder), { bufferSize: ENTRIES_PER_READ })) {
+    signal.throwIfAborted();
+    if (entry.isFile() && !listing.includes(folder + entry.name)) continue;
+    listing.count(1);
+    entries.push(entry);
+  }
+  return entries;
+}
+
+async function hasContent(path: string, bytes: Uint8Array): Promise<boolean> {
+  const content = await readRegularFile(path, bytes.length);
+  return typeof content !== 'string' && content.equals(bytes);
 }
 
 /** Resolves to false if `creation` fails because its path exists. */

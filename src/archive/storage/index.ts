@@ -1,4 +1,5 @@
 import { DirectoryStorage } from './directory.js';
+import { LISTED_MAX } from './listing.js';
 import { bucketOf } from './location.js';
 import { openBucket } from './s3.js';
 import type { ObjectStorage, StorageOptions } from './storage.js';
@@ -12,8 +13,12 @@ const TIMEOUT_MS = 20_000;
  *
  * @throws HoldfastError `ARCHIVE` with the command that installs the SDK, if a bucket needs it.
  */
-export async function openStorage(options: StorageOptions, timeoutMs = TIMEOUT_MS): Promise<ObjectStorage> {
+export async function openStorage(
+  options: StorageOptions,
+  timeoutMs = TIMEOUT_MS,
+  listedMax = LISTED_MAX,
+): Promise<ObjectStorage> {
   const location = bucketOf(options.to);
-  if (location === undefined) return new DirectoryStorage(options.to, timeoutMs);
-  return openBucket(location, options, timeoutMs);
+  if (location === undefined) return new DirectoryStorage(options.to, timeoutMs, listedMax);
+  return openBucket(location, options, timeoutMs, listedMax);
 }

@@ -1,14 +1,16 @@
 /** An archive in a bucket of S3, or of a server with the same protocol. */
 import { createHash, getFips } from 'node:crypto';
+import type { Readable } from 'node:stream';
 import type * as Sdk from '@aws-sdk/client-s3';
 import { messageOf } from '../../base/kinds.js';
 import { shortageOf } from '../../base/shortage.js';
 import { HoldfastError, REDACTED } from '../../errors.js';
 import { type Call, Calls } from './calls.js';
+import { Listing } from './listing.js';
 import type { BucketLocation } from './location.js';
 import { CHECK_ENDPOINT, isMissingObject, reasonOf, regionOf, remedyOf, statusOf } from './s3-errors.js';
 import { checkSdk } from './sdk.js';
-import type { ObjectStorage, StorageOptions, StoredObject } from './storage.js';
+import { METADATA_BYTES_MAX, type ObjectStorage, type StorageOptions, type StoredObject } from './storage.js';
 
 /** S3 redirects from this region to that of the bucket. R2, MinIO and SeaweedFS accept it. */
 const DEFAULT_REGION = 'us-east-1';
@@ -17,6 +19,8 @@ const SDK_ATTEMPTS = 2;
 /** How often a put is sent while other requests write or delete the same object. */
 const PUT_ATTEMPTS = 4;
 const DELETES_AT_ONCE = 8;
+/** A page of a listing counts as at least this many entries, so that an endless series of empty pages reaches the limit too. */
+const PAGE_ENTRIES_MIN = 250;
 const VERSION_WARNING_OFF = 'AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED';
 
 /**
@@ -28,6 +32,7 @@ export async function openBucket(
   location: BucketLocation,
   options: StorageOptions,
   timeoutMs: number,
+  listedMax: number,
 ): Promise<ObjectStorage> {
   checkSdk(options.to);
   const sdk = await import('@aws-sdk/client-s3').catch((cause: unknown) => {
@@ -35,22 +40,30 @@ export async function openBucket(
     if (shortageOf(cause) !== undefined) throw new HoldfastError('IO', text, { cause });
     throw new HoldfastError('ARCHIVE', `${text}: npm install @aws-sdk/client-s3`, { cause });
   });
-  return new S3Storage(sdk, location, options, timeoutMs);
+  return new S3Storage(sdk, location, options, timeoutMs, listedMax);
 }
 
 class S3Storage implements ObjectStorage {
   readonly #sdk: typeof Sdk;
   readonly #location: BucketLocation;
   readonly #calls: Calls;
+  readonly #listedMax: number;
   readonly #client: Sdk.S3Client;
   /** The region that the server or the option has named. Without one, the configuration of the SDK applies. */
   #region: string | undefined;
   #hadCredentials = false;
 
-  constructor(sdk: typeof Sdk, location: BucketLocation, options: StorageOptions, timeoutMs: number) {
+  constructor(
+    sdk: typeof Sdk,
+    location: BucketLocation,
+    options: StorageOptions,
+    timeoutMs: number,
+    listedMax: number,
+  ) {
     const { to, endpoint, region } = options;
     this.#sdk = sdk;
     this.#location = location;
+    this.#listedMax = listedMax;
     this.#region = region;
     this.#calls = new Calls(endpoint === undefined ? to : `${to} at ${endpoint}`, timeoutMs);
     let configured: Promise<string> | undefined;
@@ -72,45 +85,41 @@ class S3Storage implements ObjectStorage {
   }
 
   async put(name: string, bytes: Uint8Array): Promise<boolean> {
+    this.#calls.checkName(name);
     for (let attempt = 1; attempt <= PUT_ATTEMPTS; attempt++) {
       if (await this.#create(name, bytes)) return true;
       // The object can be missing: it has been deleted since, or the competing put has failed or is still running.
-      const existing = await this.get(name);
-      if (existing !== undefined) return existing.equals(bytes);
+      const existing = await this.#read(name, bytes.length);
+      if (existing !== undefined) return existing !== 'tooLarge' && existing.equals(bytes);
     }
     throw this.#calls.error('IO', `write ${name}`, 'other requests are changing this object');
   }
 
-  get(name: string): Promise<Buffer | undefined> {
-    return this.#request(`read ${name}`, async (call) => {
-      const command = new this.#sdk.GetObjectCommand(this.#address(name));
-      const reply = await this.#client.send(command, { abortSignal: call.signal }).catch(ignoreMissing);
-      if (reply?.Body === undefined) return undefined;
-      call.allowTimeFor(reply.ContentLength ?? 0);
-      const bytes = await reply.Body.transformToByteArray();
-      return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
-    });
+  async get(name: string, bytesMax = METADATA_BYTES_MAX): Promise<Buffer | undefined> {
+    this.#calls.checkName(name);
+    const content = await this.#read(name, bytesMax);
+    if (content === 'tooLarge') throw this.#calls.tooLarge(name, bytesMax);
+    return content;
   }
 
   async list(folder: string, after = ''): Promise<StoredObject[]> {
-    const objects: StoredObject[] = [];
+    const { prefix } = this.#location;
+    const listing = new Listing(this.#calls, folder, after, this.#listedMax);
     let token: string | undefined;
     do {
       const page = await this.#listPage(folder, after, token);
-      for (const { Key = '', Size = 0, LastModified } of page.Contents ?? []) {
-        const name = Key.slice(this.#location.prefix.length);
-        // Consoles create an empty object that ends with a slash for each folder.
-        if (name > after && !name.endsWith('/'))
-          objects.push({ name, bytes: Size, storedAtMs: LastModified?.getTime() ?? 0 });
-      }
+      listing.count(Math.max(page.Contents?.length ?? 0, PAGE_ENTRIES_MIN));
+      // The listing also drops the empty objects with a final slash, which consoles create for folders.
+      for (const { Key = '', Size = 0, LastModified } of page.Contents ?? [])
+        if (Key.startsWith(prefix)) listing.add(Key.slice(prefix.length), Size, LastModified?.getTime() ?? 0);
       token = page.IsTruncated ? page.NextContinuationToken : undefined;
     } while (token !== undefined);
-    // Servers that keep real folders list `a/b` before `a-b`.
-    return objects.sort((a, b) => (a.name < b.name ? -1 : 1));
+    return listing.sorted();
   }
 
   /** `DeleteObjects` would need fewer requests, but the servers do not agree on the checksum that it requires. */
   async delete(names: readonly string[]): Promise<void> {
+    for (const name of names) this.#calls.checkName(name);
     const deleteOne = (name: string) =>
       this.#request(`delete ${name}`, ({ signal }) => {
         const command = new this.#sdk.DeleteObjectCommand(this.#address(name));
@@ -123,6 +132,30 @@ class S3Storage implements ObjectStorage {
   close(): void {
     this.#calls.close();
     this.#client.destroy();
+  }
+
+  #read(name: string, bytesMax: number): Promise<Buffer | 'tooLarge' | undefined> {
+    return this.#request(`read ${name}`, async (call) => {
+      const command = new this.#sdk.GetObjectCommand(this.#address(name));
+      const reply = await this.#client.send(command, { abortSignal: call.signal }).catch(ignoreMissing);
+      if (reply?.Body === undefined) return undefined;
+      const body = reply.Body as Readable;
+      const { ContentLength: announced = 0 } = reply;
+      if (announced > bytesMax) {
+        body.destroy();
+        return 'tooLarge';
+      }
+      call.allowTimeFor(announced);
+      // A chunked reply announces no length. Leaving the loop closes the connection.
+      const chunks: Buffer[] = [];
+      let bytes = 0;
+      for await (const chunk of body) {
+        bytes += chunk.length;
+        if (bytes > bytesMax) return 'tooLarge';
+        chunks.push(chunk);
+      }
+      return Buffer.concat(chunks);
+    });
   }
 
   /** Resolves to false if the object exists (status 412), or another request is writing it (409). */

@@ -3,6 +3,22 @@
 /** The name of the first object of every archive. In a directory, its owner is the owner of the archive. */
 export const ARCHIVE_ID = 'archive-id';
 
+/** The size limit of an object without user data. The largest one, the status of 64 shards, has about 12 KiB. */
+export const METADATA_BYTES_MAX = 256 * 1024;
+
+/** Our longest name has about 150 characters. The limit also bounds the depth of folders. */
+const NAME_LENGTH_MAX = 200;
+
+/**
+ * Whether `name` stays inside the archive and is safe to print. Some S3 servers and proxies resolve `..` and `//` in a key,
+ * and Windows treats a backslash as a separator. A leading dot also marks our temporary files and the `.nfs` files of NFS.
+ */
+export function isObjectName(name: string): boolean {
+  return (
+    name.length <= NAME_LENGTH_MAX && name.split('/').every((part) => /^(?!\.)[^\\\p{Cc}]+$/u.test(part))
+  );
+}
+
 /** The options that select a storage. They contain no credentials, which the SDK finds by itself. */
 export interface StorageOptions {
   /** `s3://bucket/prefix`, or the absolute path of a directory. */
@@ -34,10 +50,15 @@ export interface ObjectStorage {
    * bytes. So an existing object with equal content counts as success, because a request can be repeated after a lost reply.
    */
   put(name: string, bytes: Uint8Array): Promise<boolean>;
-  /** Resolves to undefined if the object does not exist. */
-  get(name: string): Promise<Buffer | undefined>;
   /**
-   * Returns the objects in `folder` and its subfolders, in the order of their names. `folder` ends with `/`.
+   * Resolves to undefined if the object does not exist.
+   *
+   * @param bytesMax - A larger object is refused with `ARCHIVE` before it is read. Default: {@link METADATA_BYTES_MAX}.
+   */
+  get(name: string, bytesMax?: number): Promise<Buffer | undefined>;
+  /**
+   * Returns the objects in `folder` and its subfolders, in the order of their names. `folder` ends with `/`. It omits
+   * names that could lead out of the archive, and rejects with `ARCHIVE` above a limit (`listing.ts`).
    *
    * @param after - Only objects with a greater name are returned.
    */

@@ -28,7 +28,9 @@ export interface ArchivedEntry {
 /** Yields the entries of a log object that begins after `from`. `native/src/log/excerpt.rs` has the layout. */
 export function* entriesOf(content: Uint8Array, from: SnapshotMark): Generator<ArchivedEntry> {
   const view = viewOf(content);
-  for (let at = 0, index = from.index + 1; at + ENTRY_HEADER_BYTES <= content.length; index++) {
+  // Only the last entry crosses `OBJECT_BYTES`. Without this bound, a forged object could yield 46 million empty entries.
+  const lastStart = Math.min(content.length - ENTRY_HEADER_BYTES, OBJECT_BYTES);
+  for (let at = 0, index = from.index + 1; at <= lastStart; index++) {
     const term = view.getUint32(at + 4, true) * 2 ** 32 + view.getUint32(at, true);
     const start = at + ENTRY_HEADER_BYTES;
     at = start + view.getUint32(at + 8, true);

@@ -12,10 +12,10 @@ import {
 } from '../../base/json-shape.js';
 import type { ShardId } from '../../engine/router.js';
 import { HoldfastError } from '../../errors.js';
-import type { ArchiveOrigin } from '../../log/archive-origin.js';
+import { type ArchiveOrigin, RESTORED_START } from '../../log/archive-origin.js';
 import type { FoundingRecord } from '../../log/identity.js';
 import { decodeJson } from '../../net/codec/json-body.js';
-import { FIRST_SHARD_RECOVERY, MARK, MEMBER } from '../../net/configuration-shapes.js';
+import { FIRST_SHARD_RECOVERY, MEMBER } from '../../net/configuration-shapes.js';
 import { firstConfiguration, type Member, votersOf } from '../../raft/configuration.js';
 import type { MemberId, Timers } from '../../raft/types.js';
 import { processClock } from '../clock.js';
@@ -76,9 +76,7 @@ export function checkTimers({ timers }: FoundingRecord, given: Partial<Timers>):
 
 const ORIGIN = objectOf<ArchiveOrigin>({
   archiveId: string,
-  restored: optional(
-    objectOf({ points: listOf(objectOf({ timeline: count, end: MARK, index: count })), term: count }),
-  ),
+  restored: optional(RESTORED_START),
   claim: optional(objectOf({ timeline: count, afterStatus: number })),
 });
 

@@ -14,8 +14,9 @@ import {
 } from '../../base/json-shape.js';
 import type { Done, MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import type { Connections, PlannedRecovery, ShardCopy, Survey } from '../../engine/spread-requests.js';
+import { MARK } from '../../log/mark-shape.js';
 import { checkJson } from '../../net/codec/json-body.js';
-import { ADDRESS, DEPARTURE_FIELDS, MARK, SHARD_RECOVERY_FIELDS } from '../../net/configuration-shapes.js';
+import { ADDRESS, DEPARTURE_FIELDS, SHARD_RECOVERY_FIELDS } from '../../net/configuration-shapes.js';
 import type { StatusClient } from '../../net/status-client.js';
 
 const IDS = listOf(count);

@@ -1,5 +1,6 @@
 /** The shape of a `Report`. */
 import { isIP } from 'node:net';
+import { APPLIED } from '../../archive/shapes.js';
 import {
   boolean,
   count,
@@ -13,8 +14,9 @@ import {
   shapeOf,
   string,
 } from '../../base/json-shape.js';
+import { MARK } from '../../log/mark-shape.js';
 import type { MaxMemoryPolicy } from '../../native/addon.js';
-import { ADDRESS, CONFIGURATION, MARK } from '../../net/configuration-shapes.js';
+import { ADDRESS, CONFIGURATION } from '../../net/configuration-shapes.js';
 import type { BackupReport, ShardBackup, ShardReport } from '../protocol.js';
 import type { Copying } from '../spread-protocol.js';
 import type { Listing } from '../transport.js';
@@ -37,7 +39,7 @@ const COPYING = objectOf<Copying>({
 
 const SHARD_BACKUP = objectOf<ShardBackup>({
   target: optional(objectOf({ archiveId: string, timeline: count })),
-  applied: objectOf({ index: count, term: count, termCrc: optional(count) }),
+  applied: APPLIED,
   archived: MARK,
   ageMs: optional(number),
   wallMs: number,

@@ -10,9 +10,9 @@ import {
   string,
   unionOf,
 } from '../../base/json-shape.js';
+import { MARK } from '../../log/mark-shape.js';
 import { FrameKind } from '../../net/codec/frame.js';
 import { decodeJson, encodeJson } from '../../net/codec/json-body.js';
-import { MARK } from '../../net/configuration-shapes.js';
 import type { MemberId, Position, Term } from '../../raft/types.js';
 
 /** What a roll call elects: the leader of the shard with this number, or the founder of a cluster. */

@@ -1,0 +1,256 @@
+/** Nothing in an archive leads a process out of it, or makes it use unbounded memory or time. */
+import { execFileSync } from 'node:child_process';
+import fs from 'node:fs';
+import { join } from 'node:path';
+import fc from 'fast-check';
+import { describe, expect, test } from 'vitest';
+import {
+  logsIn,
+  NO_ENTRY,
+  names,
+  numbered,
+  OBJECT_BYTES,
+  partsOf,
+  snapshotsIn,
+} from '../../dist/archive/layout.js';
+import { Objects } from '../../dist/archive/objects.js';
+import { withPinnedPaths } from '../../dist/archive/storage/directory-files.js';
+import { openStorage } from '../../dist/archive/storage/index.js';
+import { entriesOf } from '../../dist/cluster/backup/replay.js';
+import { temporaryDirectory } from '../support/cluster.js';
+import { repetitions } from '../support/effort.js';
+import { forge, statusAt, TIMELINE } from './forged.js';
+
+const PLACE = { timeline: 1, shard: 0 };
+const END = { term: 1, index: 5 };
+const SNAPSHOT = { end: END, wallMs: 1, endCrc: 0, id: 7, parts: 1, sizeBytes: 1 };
+const LOG = { from: NO_ENTRY, end: END, wallMs: 1, endCrc: 0 };
+const BYTES = Buffer.from('x');
+const RUNS = { numRuns: repetitions(300, 30_000) };
+
+const refusal = (text: string) => ({ code: 'ARCHIVE', message: expect.stringContaining(text) });
+const listed = (name: string) => ({ name, bytes: 0, storedAtMs: 0 });
+
+describe('a symbolic link', () => {
+  test.each(['a', 'a/b', 'a/b/c', 'a/b/c/file'])('at %s is not followed', async (link) => {
+    using root = temporaryDirectory();
+    const [to, outside] = [join(root.path, 'archive'), join(root.path, 'outside')];
+    fs.mkdirSync(join(outside, 'a/b/c'), { recursive: true });
+    fs.writeFileSync(join(outside, 'a/b/c/file'), BYTES);
+    fs.mkdirSync(join(to, link, '..'), { recursive: true });
+    fs.symlinkSync(join(outside, link), join(to, link));
+    const storage = await openStorage({ to });
+    await expect(storage.get('a/b/c/file')).rejects.toMatchObject(refusal('is a symbolic link'));
+    for (const folder of ['a/', 'a/b/c/'])
+      await expect(storage.list(folder)).rejects.toMatchObject(refusal('is a symbolic link'));
+    expect(await storage.put('a/b/c/file', BYTES).catch(() => false)).toBe(false);
+    await storage.delete(['a/b/c/file']).catch(() => {});
+    expect(fs.readdirSync(join(outside, 'a/b/c'))).toEqual(['file']);
+  });
+
+  test.runIf(process.platform === 'linux')(
+    'that replaces a folder during a write is not followed',
+    async () => {
+      using root = temporaryDirectory();
+      const at = (name: string) => join(root.path, name);
+      for (const folder of ['archive/a/b', 'outside/b']) fs.mkdirSync(at(folder), { recursive: true });
+      await withPinnedPaths(at('archive'), 'a/b/file', undefined, async (path) => {
+        fs.renameSync(at('archive/a'), at('archive/moved'));
+        fs.symlinkSync(at('outside'), at('archive/a'));
+        fs.writeFileSync(path, BYTES);
+      });
+      expect(fs.readdirSync(at('outside/b'))).toEqual([]);
+      await expect(withPinnedPaths(at('archive'), 'a/b/file', undefined, async () => {})).rejects.toThrow();
+    },
+  );
+
+  test('can be the archive itself', async () => {
+    using root = temporaryDirectory();
+    const { to } = await forge();
+    fs.symlinkSync(to, join(root.path, 'link'));
+    const storage = await openStorage({ to: join(root.path, 'link') });
+    await storage.put('a/1', BYTES);
+    expect(await storage.get('a/1')).toEqual(BYTES);
+    await storage.delete(['a/1']);
+    expect(await storage.list('a/')).toEqual([]);
+  });
+});
+
+describe('a directory', () => {
+  test('refuses a pipe without waiting for its writer', async () => {
+    using root = temporaryDirectory();
+    execFileSync('mkfifo', [join(root.path, 'pipe')]);
+    const storage = await openStorage({ to: root.path }, 5_000);
+    await expect(storage.get('pipe')).rejects.toMatchObject(refusal('not a regular file'));
+    expect(await storage.put('pipe', BYTES)).toBe(false);
+  });
+
+  test.each(['../file', 'a/../../file', '/file', 'a\\..\\file', 'a/\u001b[2J'])(
+    'refuses the name %j',
+    async (name) => {
+      const { storage } = (await forge()).objects;
+      for (const call of [
+        () => storage.get(name),
+        () => storage.delete([name]),
+        () => storage.put(name, BYTES),
+      ])
+        await expect(call()).rejects.toMatchObject(refusal('not a valid object name'));
+    },
+  );
+
+  test('stops a listing at its limit, and counts folders too', async () => {
+    using root = temporaryDirectory();
+    for (const name of ['1', '2', '3', '4']) fs.mkdirSync(join(root.path, 'a', name), { recursive: true });
+    const storage = await openStorage({ to: root.path }, undefined, 3);
+    await expect(storage.list('a/')).rejects.toMatchObject(refusal('more than 3 entries'));
+  });
+});
+
+describe('an object', () => {
+  test.each([
+    [names.archive, 1],
+    [names.timeline(1), 1],
+    [names.status(1, 1), 1],
+    [names.part(PLACE, 7, 0), 9],
+    [names.log(PLACE, LOG), 529],
+  ])('named %s is refused unread at %i MiB', async (name, mebibytes) => {
+    const { to, objects } = await forge();
+    await objects.put(name, BYTES);
+    fs.truncateSync(join(to, name), mebibytes * 1024 * 1024);
+    await expect(objects.get(name)).rejects.toMatchObject(refusal('it has more than'));
+  });
+
+  test('of the log can be larger than a part, but has a limited number of entries', async () => {
+    const { objects } = await forge();
+    const zeros = Buffer.alloc(OBJECT_BYTES + 1_200);
+    await expect(objects.put(names.part(PLACE, 7, 0), zeros)).rejects.toMatchObject(
+      refusal('a restore would refuse'),
+    );
+    await objects.put(names.log(PLACE, LOG), zeros);
+    let count = 0;
+    for (const _ of entriesOf(await objects.get(names.log(PLACE, LOG)), NO_ENTRY)) count++;
+    expect(count).toBe(Math.ceil(OBJECT_BYTES / 12));
+  });
+});
+
+describe('the parser of names', () => {
+  test('ignores snapshots that announce too many parts, alone or together', () => {
+    const listing = [400_000_000, 1_000_000, 1_000_001, 2].map((parts) =>
+      listed(names.snapshot(PLACE, { ...SNAPSHOT, parts })),
+    );
+    expect(snapshotsIn(listing, PLACE).map(({ parts }) => parts)).toEqual([1_000_000, 2]);
+  });
+
+  test('accepts only names that a peer could have written', () => {
+    const valid = [
+      names.timeline(1),
+      names.status(1, 2),
+      names.log(PLACE, LOG),
+      names.snapshot(PLACE, SNAPSHOT),
+    ];
+    const digits = fc.oneof(
+      fc.constantFrom(
+        '',
+        '0',
+        '1',
+        '01',
+        '1e3',
+        '-1',
+        'x/00000001',
+        '400000000',
+        '9000000000000000',
+        '9'.repeat(16),
+      ),
+      fc.stringMatching(/^[\d/.-]{0,18}$/),
+    );
+    const changed = fc.tuple(fc.constantFrom(...valid), fc.nat(), digits).map(([name, at, text]) => {
+      const pieces = name.split(/(\d+)/);
+      return pieces.with(1 + 2 * (at % Math.floor(pieces.length / 2)), text).join('');
+    });
+    const property = fc.property(changed, (name) => {
+      const listing = [listed(name)];
+      for (const { number } of numbered(listing))
+        expect([names.timeline(number), names.status(Number(name.split('/')[1]), number)]).toContain(name);
+      const [logs, snapshots] = [logsIn(listing, PLACE), snapshotsIn(listing, PLACE)];
+      for (const log of logs) expect(names.log(PLACE, log)).toBe(name);
+      for (const snapshot of snapshots) {
+        expect(names.snapshot(PLACE, snapshot)).toBe(name);
+        expect(snapshot.parts).toBeLessThanOrEqual(2 ** 20);
+        if (snapshot.parts < 100)
+          expect(partsOf(snapshot).length * OBJECT_BYTES).toBeGreaterThanOrEqual(snapshot.sizeBytes);
+      }
+      for (const { wallMs } of [...logs, ...snapshots]) expect(new Date(wallMs).getTime()).toBe(wallMs);
+    });
+    fc.assert(property, RUNS);
+  });
+});
+
+describe('JSON with a valid checksum', () => {
+  const point = { timeline: 1, end: END, index: 5 };
+  const restored = { ...TIMELINE, number: 2, start: { points: [point], term: 2 } };
+
+  test.each([
+    ['is its own parent', { start: { points: [{ ...point, timeline: 2 }], term: 2 } }, 'start.points'],
+    ['has no start for a shard', { shards: 2 }, 'start.points'],
+    ['has a billion shards', { shards: 1e9, start: 'empty' }, 'shards'],
+    ['has another number', { number: 1 }, 'number'],
+    ['makes its successor wait for years', { owner: { ...TIMELINE.owner, intervalMs: 1e12 } }, 'intervalMs'],
+    ['is nested deeply', { later: JSON.parse(`${'['.repeat(99)}${']'.repeat(99)}`) }, 'nested too deeply'],
+  ])('is refused if a timeline %s', async (_, fields, text) => {
+    const { archive, objects } = await forge();
+    await objects.putJson(names.timeline(2), { ...restored, ...fields });
+    await expect(archive.stepsTo(objects.id, 0, { timeline: 2, end: END, index: 5 })).rejects.toMatchObject(
+      refusal(text),
+    );
+  });
+
+  test('is refused if the id is not an object', async () => {
+    const { to, archive, objects } = await forge();
+    await objects.storage.delete([names.archive]);
+    await new Objects(objects.storage, to, '').putJson(names.archive, null);
+    await expect(archive.open()).rejects.toMatchObject(refusal('archive-id is damaged'));
+  });
+
+  /** Returns the path of each value inside `value`. */
+  const pathsIn = (value: unknown): string[][] =>
+    Object.entries(typeof value === 'object' ? (value ?? {}) : {}).flatMap(([key, inner]) => [
+      [key],
+      ...pathsIn(inner).map((path) => [key, ...path]),
+    ]);
+  const typeOf = (value: unknown) => (value === null ? 'null' : Array.isArray(value) ? 'list' : typeof value);
+
+  test.each([
+    [names.timeline(2), restored, (objects: Objects) => objects.timeline(2)],
+    [names.status(1, 1), statusAt(0, END), (objects: Objects) => objects.newestStatus(1)],
+  ])('is refused if any field of %s has another type', async (name, valid, read) => {
+    // The fuzzer overwrites one object many times, which the real storages refuse.
+    let stored: Buffer | undefined;
+    const storage = {
+      put: async (_: string, bytes: Uint8Array) => {
+        stored = Buffer.from(bytes);
+        return true;
+      },
+      get: async () => stored,
+      list: async () => [listed(name)],
+      delete: async () => {},
+      close() {},
+    };
+    const objects = new Objects(storage, 'archive', 'id');
+    await objects.putJson(name, valid);
+    await read(objects);
+    const property = fc.asyncProperty(
+      fc.constantFrom(...pathsIn(valid)),
+      fc.jsonValue({ maxDepth: 2 }),
+      async (path, value) => {
+        const changed = structuredClone(valid);
+        const parent = path.slice(0, -1).reduce<object>((outer, key) => Reflect.get(outer, key), changed);
+        const key = path.at(-1) ?? '';
+        fc.pre(typeOf(Reflect.get(parent, key)) !== typeOf(value));
+        Reflect.set(parent, key, value);
+        await objects.putJson(name, changed);
+        await expect(read(objects)).rejects.toMatchObject(refusal('is damaged'));
+      },
+    );
+    await fc.assert(property, RUNS);
+  });
+});
