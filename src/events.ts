@@ -173,7 +173,9 @@ export interface StoreEvents {
   emptyArchive: [{ readonly message: string }];
   /**
    * `open()` restores `shard` from `timeline` of the archive. It is emitted once a second, and with `isDone` at the end of each
-   * shard. The sizes are sums over the shards that have begun.
+   * shard. The sizes are sums over the shards that have begun. With `isDone`, `lastEntryAt` is the time of the shard's last restored
+   * entry in ISO 8601 format, unless it has none. Without a listener and without `logger`, the process gets one warning with the code
+   * `HOLDFAST_RESTORED` and that time.
    */
   restore: [
     {
@@ -182,6 +184,7 @@ export interface StoreEvents {
       readonly doneBytes: number;
       readonly totalBytes: number;
       readonly isDone: boolean;
+      readonly lastEntryAt?: string;
     },
   ];
   /**

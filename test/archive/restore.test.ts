@@ -38,6 +38,7 @@ describe('a restore', () => {
     'brings a single store back, through several timelines; with dir: %s',
     async (durable) => {
       using archive = new TestArchive();
+      const beganAt = new Date(Date.now() - 1_000).toISOString();
       let digest: string | undefined;
       for (let round = 0; round < 3; round++) {
         using dir = temporaryDirectory();
@@ -50,6 +51,7 @@ describe('a restore', () => {
       expect(archive.events.restore.filter(({ isDone }) => isDone).map(({ timeline }) => timeline)).toEqual([
         1, 2,
       ]);
+      expect((archive.events.restore.at(-1)?.lastEntryAt ?? '') > beganAt).toBe(true);
       expect([...archive.events.backupFailed, ...archive.events.unsafeClose]).toEqual([]);
     },
   );
@@ -104,7 +106,13 @@ describe('a restore', () => {
     const { token } = await lost.lock('lock', { ttlMs: 60_000 });
     const lostTerm = (await lost.status()).shards[0]?.term ?? 0;
     await lost.close();
-    await using store = await before.open();
+    // An application without a listener learns of the restore from a warning.
+    const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
+    onTestFinished(() => warn.mockRestore());
+    await using store = await before.open({ on: {} });
+    expect(warn).toHaveBeenCalledWith(expect.stringMatching(/restored from timeline 1 .* until 20\S+Z/), {
+      code: 'HOLDFAST_RESTORED',
+    });
     expect((await store.lock('lock', { ttlMs: 60_000 })).token).toBeGreaterThan(token);
     await using next = await archive.open();
     expect((await next.status()).shards[0]?.term).toBeGreaterThan(lostTerm + 1_000_000);

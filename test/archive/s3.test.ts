@@ -156,7 +156,7 @@ describe.skipIf(!hasS3())('a store with a bucket of SeaweedFS', LONG, () => {
       const before = count();
       const isMore = () => count().some((number, at) => number > before[at]);
       for (let round = 0; round < 2; round++) {
-        const store = await open({ backup: ${JSON.stringify(backup)}, on: { emptyArchive() {}, waiting() {} } });
+        const store = await open({ backup: ${JSON.stringify(backup)}, on: { emptyArchive() {}, restore() {}, waiting() {} } });
         console.log(await store.incr('starts'), isMore());
         await store.close();
       }

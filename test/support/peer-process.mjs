@@ -55,6 +55,7 @@ const answers = {
     on.peer = ({ name, up }) => up || disconnects.push(name);
     on.unsafeClose = ({ message }) => unsafeCloses.push(message);
     on.emptyArchive = () => {};
+    on.restore = () => {};
     on.rollCall = (event) => rollCalls.push(event);
     on.directory = (event) => ({ hasLock } = event);
     on.directoryFailed = (event) => failedTakeOvers.push(event);

@@ -37,6 +37,8 @@ export class Opening {
   #refusal: StoreEvents['refused'][0] | undefined;
   #listWait: ListWait | undefined;
   #archiveWait: ArchiveWait | undefined;
+  /** The final `restore` event of each shard that this process has restored. */
+  readonly #restored: StoreEvents['restore'][0][] = [];
   /** B6: whether the archive has more than the cluster that this process has joined. */
   isOutdated = false;
   /** The shards for which `open()` has waited at the last look, if they have different voters. */
@@ -88,6 +90,19 @@ export class Opening {
     }
     this.isOpen = true;
     this.#quorum.opened();
+    this.#warnIfRestored();
+  }
+
+  /** A restore can lose the last writes, so an application that listens to nothing must still learn which time it has reached. */
+  #warnIfRestored(): void {
+    const [first] = this.#restored;
+    if (first === undefined || !this.#reporter.isUnheard('restore')) return;
+    const times = this.#restored.flatMap(({ lastEntryAt }) => lastEntryAt ?? []).sort();
+    const until = times.length === 0 ? 'which has no writes' : `with the writes until ${times.at(-1)}`;
+    const text = `the store was restored from timeline ${first.timeline} of ${this.#options.backup?.to}, ${until}`;
+    const advice =
+      "Writes that had not been uploaded are lost. Listen to the event 'restore' to silence this warning";
+    process.emitWarning(`${text}. ${advice}`, { code: 'HOLDFAST_RESTORED' });
   }
 
   /** Ends this attempt, so that the next one begins. It has no effect on an open store. */
@@ -98,6 +113,7 @@ export class Opening {
   /** Notes what an event of the worker says about the wait. */
   observe(event: HostEvent): void {
     if (event.event === 'refused') this.#refusal = { ...event, message: `${event.code}: ${event.message}` };
+    else if (event.event === 'restore' && event.isDone) this.#restored.push(event);
     else if (event.event === 'outdated') {
       this.isOutdated = true;
       this.abandon();

@@ -7,6 +7,7 @@ import { codeOf, messageOf } from '../../base/kinds.js';
 import { deferred, within } from '../../base/wait.js';
 import type { ShardId } from '../../engine/router.js';
 import { HoldfastError } from '../../errors.js';
+import { limits } from '../../limits.js';
 import { type RestoredStart, type RestorePoint, restoredMark } from '../../log/archive-origin.js';
 import type { FoundingRecord } from '../../log/identity.js';
 import { firstConfiguration, hasVote } from '../../raft/configuration.js';
@@ -158,7 +159,7 @@ export class Restore {
       if (clock.now() - this.#reportedAtMs >= PROGRESS_MS) this.#report(shard, point.timeline, false);
     };
     const state = await new Replay(steps, { machine, io: store.io, clock, get, onProgress }).run();
-    this.#report(shard, point.timeline, true);
+    this.#report(shard, point.timeline, true, state.time.wallMs);
     return state;
   }
 
@@ -204,7 +205,7 @@ export class Restore {
     this.#deps.onChange();
   }
 
-  #report(shard: ShardId, timeline: number, isDone: boolean): void {
+  #report(shard: ShardId, timeline: number, isDone: boolean, wallMs = 0): void {
     this.#reportedAtMs = this.#deps.clock.now();
     this.#deps.emit({
       event: 'restore',
@@ -213,6 +214,7 @@ export class Restore {
       isDone,
       doneBytes: this.#doneBytes,
       totalBytes: this.#totalBytes,
+      ...(wallMs > 0 && wallMs <= limits.dateMsMax && { lastEntryAt: new Date(wallMs).toISOString() }),
     });
   }
 
