@@ -25,7 +25,7 @@ import {
   startOf,
   type Timeline,
 } from './layout.js';
-import type { Objects } from './objects.js';
+import { type Objects, unlessDamaged } from './objects.js';
 
 /** One step on the way to a state. */
 export type Step =
@@ -186,7 +186,13 @@ export class ShardHistory {
         continue;
       }
       const chain: Step[] = [];
-      for await (const step of this.backwards(tip)) chain.push(step);
+      try {
+        for await (const step of this.backwards(tip)) chain.push(step);
+      } catch (error) {
+        // The walk continues behind the snapshot that `tip` needs, and ends at an earlier timeline that is damaged.
+        if (!chain.some(isBase)) throw error;
+        unlessDamaged(error);
+      }
       const steps = chain.slice(0, chain.findLastIndex(isBase) + 1).reverse();
       yield { steps, tip };
       const [base] = steps;

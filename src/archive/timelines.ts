@@ -1,10 +1,19 @@
 /** The timelines of an archive as an operator sees them, and the two changes that an operator can make (rules B4 and B5). */
+import { messageOf } from '../base/kinds.js';
 import type { RestorePoint } from '../log/archive-origin.js';
 import { nextRollCallTerm } from '../raft/generation.js';
 import { ShardHistory } from './history.js';
-import { folders, logsIn, names, newestMark, numbered, snapshotsIn, type Timeline } from './layout.js';
-import { archiveError, type Objects, type StoredStatus, unlessDamaged } from './objects.js';
+import { folders, names, newestMark, numbered, objectsIn, type Timeline } from './layout.js';
+import {
+  archiveError,
+  type Objects,
+  PUT_BACK_OR_REWIND,
+  type StoredStatus,
+  unlessDamaged,
+} from './objects.js';
 import { startAt } from './restore-plan.js';
+import { timelineShape } from './shapes.js';
+import type { StoredObject } from './storage/storage.js';
 
 /** A timeline with the time at which it began, by the clock of the storage, and the last sign of life of its owner. */
 export interface StoredTimeline {
@@ -16,27 +25,47 @@ export interface StoredTimeline {
 /** All timelines of an archive, as they were when it was read. */
 export class Timelines {
   readonly objects: Objects;
-  /** The oldest first. */
+  /** The readable timelines, the oldest first. */
   readonly all: readonly StoredTimeline[];
   readonly present: StoredTimeline;
-  /** Why nobody can tell whether `present` has the newest state: its status is damaged, or a later timeline is lost. */
+  /** Why nobody can tell whether `present` has the newest state: its status is damaged, or a later timeline is damaged or lost. */
   readonly damage: unknown;
+  /** The errors of the damaged timelines before `present`, by their numbers. They matter only for states that depend on them. */
+  readonly damagedEarlier: ReadonlyMap<number, unknown>;
   /** The number of the next timeline. */
   readonly #next: number;
 
-  private constructor(objects: Objects, all: readonly StoredTimeline[], next: number, damage: unknown) {
+  private constructor(
+    objects: Objects,
+    all: readonly StoredTimeline[],
+    next: number,
+    damage: unknown,
+    damagedEarlier: ReadonlyMap<number, unknown>,
+  ) {
     this.objects = objects;
     this.all = all;
     this.present = all.at(-1) as StoredTimeline;
     this.#next = next;
     this.damage = damage;
+    this.damagedEarlier = damagedEarlier;
   }
 
   /** @throws HoldfastError `ARCHIVE` if the archive has no timeline. */
   static async read(objects: Objects): Promise<Timelines> {
     const all: StoredTimeline[] = [];
+    const damaged = new Map<number, unknown>();
     let damage: unknown;
+    let highest = 0;
     for (const { number, storedAtMs } of numbered(await objects.storage.list(folders.timelines))) {
+      highest = number;
+      const timeline = await objects
+        .findJson(names.timeline(number), timelineShape(number))
+        .catch((error) => {
+          damaged.set(number, error);
+          return unlessDamaged(error);
+        });
+      // A timeline that is not damaged can be gone too, because the retention has deleted it since the listing.
+      if (timeline === undefined) continue;
       damage = undefined;
       // A running owner can replace its status between the listing and the download, but not twice in a row.
       const status = await objects
@@ -47,21 +76,29 @@ export class Timelines {
           return unlessDamaged(error);
         });
       const ofOwner = status && { ...status, storedAtMs: status.renewedAtMs ?? status.storedAtMs };
-      all.push({ timeline: await objects.timeline(number), storedAtMs, status: ofOwner });
+      all.push({ timeline, storedAtMs, status: ofOwner });
     }
     const present = all.at(-1)?.timeline.number ?? 0;
-    const lost = await objects.lostTimeline(present);
+    if (damaged.has(highest))
+      damage = archiveError(
+        `${messageOf(damaged.get(highest))}. ${present > 0 ? PUT_BACK_OR_REWIND : 'Put it back'}`,
+      );
+    const lost = await objects.lostTimeline(highest);
     if (lost !== undefined) damage = objects.lostTimelineError(lost, present);
     if (present === 0)
       throw damage ?? archiveError(`${objects.to} contains no backups yet. Check its spelling`);
-    return new Timelines(objects, all, (lost ?? present) + 1, damage);
+    const earlier = new Map([...damaged].filter(([number]) => number < present));
+    return new Timelines(objects, all, (lost ?? highest) + 1, damage, earlier);
   }
 
   /** Returns the timeline with this number, or the present one for undefined. */
   get(number = this.present.timeline.number): StoredTimeline {
     const found = this.all.find(({ timeline }) => timeline.number === number);
     if (found !== undefined) return found;
-    throw archiveError(`${this.objects.to} has no timeline ${number}. See \`holdfast backups list\``);
+    throw (
+      this.damagedEarlier.get(number) ??
+      archiveError(`${this.objects.to} has no timeline ${number}. See \`holdfast backups list\``)
+    );
   }
 
   /** Returns a new history for each shard of a timeline. */
@@ -96,19 +133,27 @@ export class Timelines {
         highest = newestMark(highest, tip?.end, status?.shards[history.shard]?.applied);
       }
     }
-    if (this.#next === this.present.timeline.number + 1) return highest.term;
-    // A lost timeline has begun with the next generation, and the names of its objects show any later one.
-    const lost = await this.objects.storage.list(
-      folders.histories,
-      names.afterHistory(this.present.timeline.number),
-    );
-    const place = { timeline: 0, shard: 0 };
-    const ends = [...logsIn(lost, place), ...snapshotsIn(lost, place)].map(({ end }) => end);
-    return ends.reduce((term, end) => Math.max(term, end.term), nextRollCallTerm(highest.term));
+    // An unreadable timeline has begun with the next generation at most, and the names of its objects show any later one.
+    const isAllRead = this.#next === this.present.timeline.number + 1;
+    const listings = [await this.laterObjects()];
+    for (const number of this.damagedEarlier.keys())
+      listings.push(await this.objects.storage.list(folders.history(number)));
+    const first = isAllRead ? highest.term : nextRollCallTerm(highest.term);
+    return objectsIn(listings.flat()).reduce((term, { end }) => Math.max(term, end.term), first);
+  }
+
+  /** Lists the objects of the damaged or lost timelines after `present`. */
+  async laterObjects(): Promise<StoredObject[]> {
+    const { number } = this.present.timeline;
+    return this.#next === number + 1
+      ? []
+      : this.objects.storage.list(folders.histories, names.afterHistory(number));
   }
 
   /** Allows a cluster to begin the next timeline with snapshots of its own data. Returns the number of that timeline. */
   async grant(clusterId: string): Promise<number> {
+    // This rejects if the newest timeline is damaged. No cluster could use the grant then.
+    await this.objects.newestTimeline();
     await this.objects.putJson(names.grant(this.present.timeline.number + 1, clusterId), {});
     return this.#next;
   }

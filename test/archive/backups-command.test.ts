@@ -54,7 +54,8 @@ async function step(store: Store, value: string): Promise<void> {
 
 /** Returns the time of each `SET`, the oldest first. */
 async function timesOfSteps(archive: TestArchive): Promise<string[]> {
-  return (await backups(archive, 'list', '--command', 'set', '--count', '99')).match(TIME) ?? [];
+  const listing = await backups(archive, 'list', '--command', 'set', '--count', '99');
+  return listing.slice(0, listing.indexOf('The archive covers')).match(TIME) ?? [];
 }
 
 const shifted = (time = '', ms: number) => new Date(Date.parse(time) + ms).toISOString();

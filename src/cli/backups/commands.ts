@@ -1,9 +1,10 @@
 /** `holdfast backups export`, `verify`, `rewind` and `take-over`. */
-import { PUT_BACK_OR_REWIND } from '../../archive/objects.js';
+import { PUT_BACK_OR_REWIND, unlessDamaged } from '../../archive/objects.js';
 import { archiveArguments } from '../../archive/options.js';
 import type { Timelines } from '../../archive/timelines.js';
 import { messageOf } from '../../base/kinds.js';
 import { ArchivedShard } from '../../cluster/backup/tools/archived-shard.js';
+import { agedText, coverageText, lossText } from '../../cluster/backup/tools/coverage.js';
 import { exportFile } from '../../cluster/backup/tools/export.js';
 import {
   intact,
@@ -12,7 +13,7 @@ import {
   positionsAt,
   timeText,
 } from '../../cluster/backup/tools/moments.js';
-import { Verification } from '../../cluster/backup/tools/verify.js';
+import { Verification, type Verified } from '../../cluster/backup/tools/verify.js';
 import { systemIo } from '../../cluster/shard/platform.js';
 import { EXIT } from '../common/failure.js';
 import { printLine } from '../common/output.js';
@@ -48,6 +49,14 @@ async function positionTable(positions: readonly Position[]): Promise<string> {
   });
 }
 
+/** Describes `positions`, and what they lose compared with the end of the history in `newest`. */
+async function summaryOf(
+  positions: readonly Position[],
+  newest: readonly ArchivedShard[],
+): Promise<string[]> {
+  return [await positionTable(positions), await lossText(positions, newest), await coverageText(newest)];
+}
+
 /** Writes a moment as an RDB file. */
 export async function exportCommand(
   archive: string | undefined,
@@ -55,36 +64,46 @@ export async function exportCommand(
   flags: MomentFlags,
 ): Promise<void> {
   const lines = await withArchive('exporting', archive, flags, async (timelines, watched) => {
-    const positions = await positionsAt(
-      ArchivedShard.allOf(timelines, flags.timeline),
-      momentOf(flags) ?? 'newest',
-    );
-    const table = await positionTable(positions);
+    const shards = ArchivedShard.allOf(timelines, flags.timeline);
+    const positions = await positionsAt(shards, momentOf(flags) ?? 'newest');
+    const summary = await summaryOf(positions, shards);
     const get = (name: string) => timelines.objects.get(name);
     const { keys, bytes, version } = await exportFile(positions, file, { io: systemIo, get }, watched);
     return [
-      table,
+      ...summary,
       `Wrote ${counted(keys, 'key')} to ${file}: ${counted(bytes, 'byte')} of RDB version ${version}.`,
     ];
   });
   printLine(lines.join('\n'));
 }
 
-/** Prints each problem of the archive on a line of its own. Resolves to the exit code. */
+/** Prints each problem of the archive on a line of its own, and then whether a restore would succeed. Resolves to the exit code. */
 export async function verifyCommand(archive: string | undefined, flags: ArchiveFlags): Promise<number> {
-  const { objects, snapshots, problems } = await withArchive(
+  const { lines, isSound } = await withArchive(
     'verifying',
     archive,
-    flags,
-    (timelines, watched) =>
-      new Verification(timelines, systemIo, watched).run(ArchivedShard.allOf(timelines, flags.timeline)),
+    { ...flags, acceptsLoss: true },
+    async (timelines, watched) => {
+      const shards = ArchivedShard.allOf(timelines, flags.timeline);
+      const verified = await new Verification(timelines, systemIo, watched).run(shards);
+      const { refusal, problems } = verified;
+      const detail =
+        refusal === undefined ? await coverageText(shards).catch(unlessDamaged) : `The reason: ${refusal}`;
+      const lines = [...problems, verdictText(verified), ...(detail === undefined ? [] : [detail])];
+      return { lines, isSound: refusal === undefined && problems.length === 0 };
+    },
   );
-  for (const problem of problems) printLine(printable(problem));
-  const verdict = problems.length === 0 ? 'sound' : `damaged, with ${counted(problems.length, 'problem')}`;
-  printLine(
-    `${verdict}: ${counted(objects, 'object')} with a valid checksum, ${counted(snapshots, 'snapshot')} matching the log`,
-  );
-  return problems.length === 0 ? EXIT.fine : EXIT.failed;
+  for (const line of lines) printLine(printable(line));
+  return isSound ? EXIT.fine : EXIT.failed;
+}
+
+function verdictText({ refusal, problems, objects, snapshots }: Verified): string {
+  const matching = snapshots === 0 ? '' : `, ${counted(snapshots, 'snapshot')} matching the log`;
+  const checked = `${counted(objects, 'object')} with a valid checksum${matching}`;
+  const count = problems.length === 0 ? '' : `, with ${counted(problems.length, 'problem')}`;
+  if (refusal !== undefined) return `damaged${count}: a restore would fail (${checked}).`;
+  if (problems.length === 0) return `sound: a restore would succeed (${checked}).`;
+  return `damaged${count}: a restore would succeed, but other moments may be lost (${checked}).`;
 }
 
 /** Returns the line that tells the operator which loss a command has accepted, without the remedy in the error. */
@@ -100,17 +119,30 @@ export async function rewindCommand(archive: string | undefined, flags: MomentFl
     { ...flags, acceptsLoss: momentOf(flags) === undefined },
     async (timelines, { signal }) => {
       const moment = momentOf(flags) ?? 'latest';
+      const shards = ArchivedShard.allOf(timelines, flags.timeline);
       const positions: Position[] = [];
-      for (const position of await positionsAt(ArchivedShard.allOf(timelines, flags.timeline), moment))
+      for (const position of await positionsAt(shards, moment))
         positions.push(await intact(position, moment === 'latest', signal));
-      const table = await positionTable(positions);
+      // The loss is measured against the present timeline. That one may be too damaged for it if --timeline names another.
+      const present = flags.timeline === undefined ? shards : ArchivedShard.allOf(timelines, undefined);
+      const summary =
+        (await summaryOf(positions, present).catch(unlessDamaged)) ?? (await summaryOf(positions, shards));
+      const laterMs = (await timelines.laterObjects()).reduce(
+        (ms, { storedAtMs }) => Math.max(ms, storedAtMs),
+        0,
+      );
       signal.throwIfAborted();
       const { number } = await timelines.rewind(positions.map(({ point }) => point));
       const running =
         'The cluster that wrote this archive may still be running. From now on, its writes are not archived.';
       return [
         ...damageOf(timelines),
-        table,
+        ...summary,
+        ...(laterMs > 0
+          ? [
+              `It also leaves out all writes of the unreadable timeline, whose last upload is from ${agedText(laterMs)}.`,
+            ]
+          : []),
         `Timeline ${number} begins with this state. A restore will not include any later write.`,
         `To undo this before the old backups expire, run: holdfast backups rewind ${archiveArguments({ ...flags, to: timelines.objects.to })} --timeline ${timelines.present.timeline.number} --latest`,
         ...(mayRun(timelines.present) ? [running] : []),

@@ -1,6 +1,9 @@
 import { folders } from '../../archive/layout.js';
+import { unlessDamaged } from '../../archive/objects.js';
 import type { StoredTimeline, Timelines } from '../../archive/timelines.js';
+import { messageOf } from '../../base/kinds.js';
 import { ArchivedShard, type EntrySearch } from '../../cluster/backup/tools/archived-shard.js';
+import { agedText, coverageText } from '../../cluster/backup/tools/coverage.js';
 import { timeText } from '../../cluster/backup/tools/moments.js';
 import type { ListedEntry } from '../../cluster/members/log-listing.js';
 import { printLine } from '../common/output.js';
@@ -37,23 +40,25 @@ async function searchText(shards: readonly ArchivedShard[], search: EntrySearch)
   const byShard: ListedEntry[][] = [];
   for (const shard of shards) byShard.push(await shard.search(search));
   const entries = byShard.flat().sort((left, right) => left.writtenAt.getTime() - right.writtenAt.getTime());
-  if (entries.length === 0) return 'No entry was found. An earlier timeline may have one: see --timeline.';
-  if (search.command === undefined) return entryTable(entries);
+  const coverage = await coverageText(shards);
+  if (entries.length === 0)
+    return `${coverage}\nNo entry was found in that time. An earlier timeline may have one: see --timeline.`;
+  if (search.command === undefined) return `${entryTable(entries)}\n${coverage}`;
   const last = byShard.flatMap((found) => found.slice(-1));
   const newestMs = entries.at(-1)?.writtenAt.getTime() ?? 0;
   const older = last.find(({ writtenAt }) => newestMs - writtenAt.getTime() > SAME_CALL_MS);
   const hint = older
     ? `The last of these entries in shard ${older.shard} belongs to an earlier call. If the newest call has not been uploaded there yet, repeat this.`
-    : `To get the state before the last of these entries in each shard, use: --before ${last.map(({ shard, index }) => `${shard}:${index}`).join(',')}`;
-  return `${entryTable(entries)}\n${hint}`;
+    : `The last match in that time is from ${agedText(newestMs)}. If that is the call you mean, get the state before it with: --before ${last.map(({ shard, index }) => `${shard}:${index}`).join(',')}`;
+  return `${entryTable(entries)}\n${coverage}\n${hint}`;
 }
 
 async function overviewText(timelines: Timelines, shards: readonly ArchivedShard[]): Promise<string> {
   const rows: (string | number)[][] = [];
   for (const stored of timelines.all) {
     const { number, shards: count } = stored.timeline;
-    const objects = await timelines.objects.storage.list(folders.history(number));
-    const bytes = objects.reduce((sum, object) => sum + object.bytes, 0);
+    const objects = await timelines.objects.storage.list(folders.history(number)).catch(unlessDamaged);
+    const bytes = objects?.reduce((sum, object) => sum + object.bytes, 0) ?? 'unknown';
     const owner = ownerText(stored, stored === timelines.present);
     rows.push([number, timeText(stored.storedAtMs), startText(stored), owner, count, bytes]);
   }
@@ -61,8 +66,10 @@ async function overviewText(timelines: Timelines, shards: readonly ArchivedShard
   for (const shard of shards) spans.push(...(await spanRows(shard)));
   return [
     tableOf(rows, { head: ['timeline', 'begun', 'with', 'owner', 'shards', 'bytes'] }),
+    ...[...timelines.damagedEarlier.values()].map((error) => `Ignored: ${printable(messageOf(error))}`),
     `The history of timeline ${shards[0]?.end.timeline.number}:`,
     tableOf(spans, { head: ['shard', 'from', 'until', 'state', 'snapshots'] }),
+    await coverageText(shards),
   ].join('\n');
 }
 

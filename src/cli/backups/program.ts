@@ -52,7 +52,7 @@ function withMoment(command: Command): Command {
     .addOption(
       new Option(
         '--at <time>',
-        'in each shard, the state before the first entry with a later time; written with its time zone, as 2026-03-01T14:30:00Z',
+        'in each shard, the state before its clock passed this time; written with its time zone, as 2026-03-01T14:30:00Z',
       )
         .argParser(time)
         .conflicts('before'),
@@ -106,7 +106,7 @@ function exportFile(): Command {
 
 function verify(): Command {
   const description =
-    'check all checksums, and compare each snapshot with the replay of the log before it; exit with 1 if anything is damaged or missing';
+    'try a restore, check all checksums, and compare each snapshot with the replay of the log before it; exit with 1 if anything is damaged or missing';
   return onTimeline('verify', description)
     .addHelpText('after', examples('holdfast backups verify s3://orders-backups/production'))
     .action(async (archive, options) => {

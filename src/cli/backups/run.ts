@@ -15,7 +15,7 @@ export interface ArchiveFlags {
   endpoint?: string | undefined;
   region?: string | undefined;
   timeline?: number;
-  /** Whether the command gives up the newest state anyway, so that it can do without knowing it. */
+  /** Whether the command works without knowing the newest state, because it gives that up or reports the damage itself. */
   acceptsLoss?: boolean;
 }
 

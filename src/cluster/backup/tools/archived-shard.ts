@@ -1,24 +1,17 @@
 /** Reads the entries of one shard from an archive, without executing them. */
 import type { ShardHistory, Span, Step } from '../../../archive/history.js';
-import { compareMarks, newestMark } from '../../../archive/layout.js';
+import { compareMarks, newestMark, OBJECT_BYTES } from '../../../archive/layout.js';
 import { completeTip } from '../../../archive/restore-plan.js';
 import type { StoredTimeline, Timelines } from '../../../archive/timelines.js';
-import { codeOf } from '../../../base/kinds.js';
+import { codeOf, messageOf } from '../../../base/kinds.js';
 import type { RestorePoint } from '../../../log/archive-origin.js';
 import { timeOf } from '../../entry-payload.js';
 import { type ListedEntry, listEntry } from '../../members/log-listing.js';
-import { type ArchivedEntry, entriesOf } from '../replay.js';
+import { entriesOf } from '../replay.js';
+import { type Crossing, crossingsOf, type LogStep, type TimedEntry } from './crossings.js';
 
-/** The most log objects that a search downloads at the same time. */
+/** The most objects that a tool downloads at the same time. */
 const DOWNLOADS_MAX = 8;
-
-/** A log object as a part of a history. */
-export type LogStep = Step & { readonly kind: 'log' };
-
-/** An entry with the wall clock of its leader, which is 0 for a configuration. */
-export interface TimedEntry extends ArchivedEntry {
-  readonly wallMs: number;
-}
 
 /** A span with the times of its oldest state and of its last entry. Both are undefined if it has no entry. */
 export interface TimedSpan extends Span {
@@ -87,11 +80,19 @@ export class ArchivedShard {
 
   async #readSpans(): Promise<TimedSpan[]> {
     const spans: TimedSpan[] = [];
-    for await (const span of this.history.spans(this.end.timeline.number)) {
-      const untilMs = await this.timeAfter(span.steps);
-      // The empty start of the first timeline remains when the retention has deleted all that followed it.
-      if (untilMs === undefined && spans.length > 0) continue;
-      spans.push({ ...span, fromMs: await this.#timeOfBase(span.steps), untilMs });
+    try {
+      for await (const span of this.history.spans(this.end.timeline.number)) {
+        const untilMs = await this.timeAfter(span.steps);
+        // The empty start of the first timeline remains when the retention has deleted all that followed it.
+        if (untilMs === undefined && spans.length > 0) continue;
+        spans.push({ ...span, fromMs: await this.#timeOfBase(span.steps), untilMs });
+      }
+    } catch (error) {
+      // The history ends at a damaged timeline. The spans that were found until then do not depend on it.
+      const endsAtDamage = [...this.timelines.damagedEarlier.values()]
+        .map(messageOf)
+        .includes(messageOf(error));
+      if (spans.length === 0 || !endsAtDamage) throw error;
     }
     return spans;
   }
@@ -106,8 +107,8 @@ export class ArchivedShard {
   async timeAfter(steps: readonly Step[]): Promise<number | undefined> {
     for (const step of steps.toReversed()) {
       if (!('wallMs' in step)) continue;
-      const isCut = step.kind === 'log' && step.untilIndex < step.end.index;
-      const wallMs = isCut ? (await this.#timesOf(step)).at(-1) : step.wallMs;
+      // A name has the highest time in its object, which is not the last one if the clock was set back.
+      const wallMs = step.kind === 'log' ? (await this.#timesOf(step)).at(-1) : step.wallMs;
       if (wallMs) return wallMs;
     }
     return undefined;
@@ -129,19 +130,29 @@ export class ArchivedShard {
     const entries = [...entriesOf(await this.timelines.objects.get(log.name), log.from)];
     return entries
       .filter(({ index }) => index <= log.untilIndex)
-      .map((entry) => ({ ...entry, wallMs: timeOf(entry.payload)?.wallMs ?? 0 }));
+      .map((entry) => {
+        const { wallMs = 0, groupMs = 0 } = timeOf(entry.payload) ?? {};
+        return { ...entry, wallMs, groupMs };
+      });
+  }
+
+  /** Returns the places in `logs` that the time `atMs` can mean, the oldest first. Undefined stands for the end of the log. */
+  crossingsOf(logs: readonly LogStep[], atMs: number): Promise<(Crossing | undefined)[]> {
+    const read = async (log: LogStep) => (await this.entriesOf(log)).filter(({ wallMs }) => wallMs > 0);
+    return crossingsOf(logs, atMs, read, (log) => read(log).catch(unlessDamaged([])));
   }
 
   /** Returns entries with requests, the oldest first. It downloads the log until it has found enough of them. */
   async search({ command, aroundMs = Number.MAX_VALUE, count }: EntrySearch): Promise<ListedEntry[]> {
     const logs = await this.logs();
-    const later = logs.findIndex(({ wallMs }) => wallMs > aroundMs);
-    const split = later < 0 ? logs.length : later;
-    const before = await this.#collect(logs.slice(0, split + 1).reverse(), count, command, (entries) =>
-      entries.filter(({ wallMs }) => wallMs <= aroundMs).reverse(),
+    const crossing = (await this.crossingsOf(logs, aroundMs)).at(-1);
+    const split = crossing?.at ?? logs.length;
+    const index = crossing?.entry.index ?? 0;
+    const before = await this.#collect(logs.slice(0, split + 1).reverse(), count, command, (entries, log) =>
+      entries.filter((entry) => log !== logs[split] || entry.index < index).reverse(),
     );
-    const after = await this.#collect(logs.slice(split), count, command, (entries) =>
-      entries.filter(({ wallMs }) => wallMs > aroundMs),
+    const after = await this.#collect(logs.slice(split), count, command, (entries, log) =>
+      entries.filter((entry) => log !== logs[split] || entry.index >= index),
     );
     return [...before.reverse(), ...after];
   }
@@ -164,18 +175,37 @@ export class ArchivedShard {
     logs: readonly LogStep[],
     count: number,
     command: string | undefined,
-    select: (entries: TimedEntry[]) => TimedEntry[],
+    select: (entries: TimedEntry[], log: LogStep) => TimedEntry[],
   ): Promise<ListedEntry[]> {
     const found: ListedEntry[] = [];
-    for (let at = 0, width = 1; at < logs.length; at += width, width = Math.min(2 * width, DOWNLOADS_MAX)) {
-      const objects = await Promise.all(logs.slice(at, at + width).map((log) => this.entriesOf(log)));
-      for (const { index, payload } of objects.flatMap(select)) {
+    for (const batch of batchesOf(logs, 1)) {
+      const selected = await Promise.all(batch.map(async (log) => select(await this.entriesOf(log), log)));
+      for (const { index, payload } of selected.flat()) {
         const listed = listEntry(this.shard, index, payload, command);
         if (listed !== undefined && found.push(listed) === count) return found;
       }
     }
     return found;
   }
+}
+
+/**
+ * Splits objects into batches for concurrent downloads. The first batch has up to `width` objects, and that limit then doubles.
+ * Large objects end a batch early, because one log object can have 500 MiB.
+ */
+export function* batchesOf<T extends { readonly bytes: number }>(
+  objects: readonly T[],
+  width = DOWNLOADS_MAX,
+): Generator<T[]> {
+  let batch: T[] = [];
+  let [bytes, countMax] = [0, width];
+  for (const object of objects) {
+    bytes += object.bytes;
+    if (batch.push(object) < countMax && bytes < DOWNLOADS_MAX * OBJECT_BYTES) continue;
+    yield batch;
+    [batch, bytes, countMax] = [[], 0, Math.min(2 * countMax, DOWNLOADS_MAX)];
+  }
+  if (batch.length > 0) yield batch;
 }
 
 /** Returns the log objects among these steps. */

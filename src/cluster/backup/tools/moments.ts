@@ -8,7 +8,8 @@ import { native } from '../../../native/addon.js';
 import type { LogIndex } from '../../../raft/types.js';
 import { listEntry } from '../../members/log-listing.js';
 import { damagedSnapshot, objectsOf } from '../replay.js';
-import { ArchivedShard, type LogStep, logsIn, type TimedSpan } from './archived-shard.js';
+import { ArchivedShard, logsIn, type TimedSpan } from './archived-shard.js';
+import type { LogStep } from './crossings.js';
 
 const SEE_LIST = 'See `holdfast backups list`';
 /** The commands that delete keys in all shards, each by an entry of its own. */
@@ -16,7 +17,7 @@ const IN_EACH_SHARD = ['FLUSHALL', 'FLUSHDB'];
 
 /** A moment in the history of all shards. */
 export type Moment =
-  /** In each shard, the state before the first entry with a later wall clock. */
+  /** In each shard, the state before the wall clock in its entries passes this time. */
   | { readonly atMs: number }
   /** The state before these entries, by shard. The other shards end before the time of the earliest of them. */
   | { readonly before: ReadonlyMap<number, LogIndex> }
@@ -111,7 +112,7 @@ async function newestPoint(shard: ArchivedShard): Promise<RestorePoint> {
 }
 
 /** Describes a shard that is not complete. `newest` is its newest span. */
-export function incompleteText({ where }: ArchivedShard, newest: TimedSpan | undefined): string {
+function incompleteText({ where }: ArchivedShard, newest: TimedSpan | undefined): string {
   const until =
     newest?.untilMs === undefined ? 'is not usable' : `is complete only until ${timeText(newest.untilMs)}`;
   return `${where} is missing writes that the cluster made, and ${until}`;
@@ -203,17 +204,21 @@ function refuseUnknown(shard: ArchivedShard, span: TimedSpan, atMs: number): voi
   throw archiveError(`${shard.where} has backups only until ${timeText(knownMs)}. ${remedy}`);
 }
 
-/** Returns the state before the first entry of `span` that is later than `atMs`, or undefined if there is no such entry. */
+/** Returns the state before the clock in `span` passes `atMs`, or undefined if the span ends earlier. */
 async function pointBeforeLater(
   shard: ArchivedShard,
   { steps }: TimedSpan,
   atMs: number,
 ): Promise<RestorePoint | undefined> {
-  for (const log of logsIn(steps).filter(({ wallMs }) => wallMs > atMs)) {
-    const later = (await shard.entriesOf(log)).find(({ wallMs }) => wallMs > atMs);
-    if (later !== undefined) return pointBefore(log, later.index);
-  }
-  return undefined;
+  const logs = logsIn(steps);
+  const [first, ...others] = await shard.crossingsOf(logs, atMs);
+  if (others.length === 0) return first && pointBefore(logs[first.at] as LogStep, first.entry.index);
+  const places = [first, ...others.slice(-3)].map((one) =>
+    one === undefined ? 'after the last entry' : `before entry ${shard.shard}:${one.entry.index}`,
+  );
+  throw archiveError(
+    `${timeText(atMs)} is ambiguous, because the clock of ${shard.where} was set back. It can mean the state ${places.join(' or ')}. Choose with --before, or use the newest state`,
+  );
 }
 
 /**

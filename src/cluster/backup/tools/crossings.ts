@@ -1,0 +1,87 @@
+/** Finds where the wall clock in a log passes a given time. A clock that was wrong for a while passes it more than once. */
+import type { Step } from '../../../archive/history.js';
+import type { ArchivedEntry } from '../replay.js';
+
+/** A log object as a part of a history. */
+export type LogStep = Step & { readonly kind: 'log' };
+
+/** An entry with the wall clock and the group clock of its leader. Both are 0 for a configuration. */
+export interface TimedEntry extends ArchivedEntry {
+  readonly wallMs: number;
+  readonly groupMs: number;
+}
+
+/** A greater change counts as a step of the clock. Entries are up to a second away from their leader's clock (rule D3). */
+const STEP_MS = 2_000;
+
+/** The place where the clock passes the time: before `entry`, which is in `logs[at]`. */
+export interface Crossing {
+  readonly at: number;
+  readonly entry: TimedEntry;
+}
+
+/** Returns the entries of a log object that have a time. */
+type Read = (log: LogStep) => Promise<TimedEntry[]>;
+
+/**
+ * Returns the places in `logs` that `atMs` can mean, the oldest first. Undefined stands for the end of the log.
+ *
+ * Suppose that the leader's clock is a day ahead for a second at 09:00, and the operator asks for 10:00. The clock passes 10:00
+ * when it jumps ahead, and again an hour later. The group clock does not jump (rule D3), so comparing the two clocks
+ * identifies the jump, which is dropped. Several results remain only if the clock really ran through `atMs` several times.
+ */
+export async function crossingsOf(
+  logs: readonly LogStep[],
+  atMs: number,
+  read: Read,
+  readUnlessDamaged: Read,
+): Promise<(Crossing | undefined)[]> {
+  const crossings: (Crossing | undefined)[] = [];
+  /** The highest time since the last crossing. Undefined while the clock is before `atMs`. */
+  let peakMs: number | undefined;
+  const hasReturned = (wallMs: number) => wallMs <= atMs && wallMs < (peakMs ?? 0) - STEP_MS;
+  for (const [at, log] of logs.entries()) {
+    if (log.wallMs <= atMs) {
+      if (log.wallMs > 0 && hasReturned(log.wallMs)) peakMs = undefined;
+      continue;
+    }
+    if (peakMs !== undefined && !mayStepBack(logs, at)) continue;
+    // Damage after the first crossing must not prevent the restore of the state before it.
+    for (const entry of await (crossings.length === 0 ? read : readUnlessDamaged)(log)) {
+      if (hasReturned(entry.wallMs)) peakMs = undefined;
+      if (entry.wallMs <= atMs) continue;
+      if (peakMs === undefined) crossings.push({ at, entry });
+      peakMs = Math.max(peakMs ?? 0, entry.wallMs);
+    }
+  }
+  if (peakMs === undefined) crossings.push(undefined);
+  if (crossings.length === 1) return crossings;
+  const jumps = await jumpsAmong(crossings, logs, readUnlessDamaged);
+  return jumps.size < crossings.length ? crossings.filter((one) => !jumps.has(one)) : crossings;
+}
+
+/** A name has the highest time in its object. So a clock that steps back leaves two names out of order, unless the log ends first. */
+function mayStepBack(logs: readonly LogStep[], at: number): boolean {
+  const [before = 0, own = 0, after = 0] = [at - 1, at, at + 1].map((one) => logs[one]?.wallMs);
+  return before > own || own > after;
+}
+
+/** Returns the crossings at which the wall clock advanced much further than the group clock. */
+async function jumpsAmong(
+  crossings: readonly (Crossing | undefined)[],
+  logs: readonly LogStep[],
+  read: Read,
+): Promise<Set<Crossing | undefined>> {
+  const jumps = new Set<Crossing | undefined>();
+  let loaded = { at: -1, previous: new Map<number, TimedEntry | undefined>() };
+  for (const crossing of crossings.filter((one) => one !== undefined)) {
+    const { at, entry } = crossing;
+    if (loaded.at !== at) {
+      const entries = (await Promise.all(logs.slice(Math.max(0, at - 1), at + 1).map(read))).flat();
+      loaded = { at, previous: new Map(entries.map(({ index }, place) => [index, entries[place - 1]])) };
+    }
+    const previous = loaded.previous.get(entry.index) ?? entry;
+    if (entry.wallMs - previous.wallMs > entry.groupMs - previous.groupMs + STEP_MS) jumps.add(crossing);
+  }
+  return jumps;
+}

@@ -1,0 +1,205 @@
+/** The commands of `holdfast backups` say how far the archive reaches, what a state loses, and whether a restore would succeed. */
+import { appendFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, test, vi } from 'vitest';
+import { Archive } from '../../dist/archive/archive.js';
+import { names } from '../../dist/archive/layout.js';
+import { Timelines } from '../../dist/archive/timelines.js';
+import { exportCommand, rewindCommand, verifyCommand } from '../../dist/cli/backups/commands.js';
+import { listCommand } from '../../dist/cli/backups/list.js';
+import { ArchivedShard } from '../../dist/cluster/backup/tools/archived-shard.js';
+import { positionsAt } from '../../dist/cluster/backup/tools/moments.js';
+import { type Forged, forge, START_MS, statusAt, TIMELINE, type Write } from './forged.js';
+
+const DAY = 86_400;
+const at = (seconds: number) => START_MS + seconds * 1_000;
+const time = (seconds: number) => new Date(at(seconds)).toISOString();
+
+/** Returns what a command prints, followed by its exit code if it has one. */
+async function output(command: () => Promise<unknown>): Promise<string> {
+  const write = vi.spyOn(process.stdout, 'write').mockReturnValue(true);
+  try {
+    const exitCode = await command();
+    return `${write.mock.calls.map(([text]) => text).join('')}${exitCode === undefined ? '' : `exit ${exitCode}`}`;
+  } finally {
+    write.mockRestore();
+  }
+}
+
+/** Returns an archive with these log objects, whose owner was last seen 100 s after the start. */
+async function archiveOf(...objects: Write[][]): Promise<Forged & { logs: string[] }> {
+  const forged = await forge();
+  const logs = [];
+  for (const writes of objects) logs.push(await forged.log(writes));
+  await forged.objects.putJson(names.status(1, 1), statusAt(100, logs.at(-1)?.end ?? expect.fail()));
+  return { ...forged, logs: logs.map(({ name }) => join(forged.to, name)) };
+}
+
+const threeObjects = () =>
+  archiveOf(
+    [['SET a 1', 10]],
+    [['FLUSHALL', 20]],
+    [
+      ['SET c 1', 30],
+      ['SET d 1', 45],
+    ],
+  );
+
+test('a search says up to which time it has searched, and how old its match is', async () => {
+  const { to } = await threeObjects();
+  const covered = `covers the time until ${time(100)} .*may not have been uploaded`;
+  expect(await output(() => listCommand(to, { command: 'FLUSHALL' }))).toMatch(
+    RegExp(`${covered}.*\\n.*last match in that time is from ${time(20)} \\(.* days ago\\).* --before 0:2`),
+  );
+  expect(await output(() => listCommand(to, { command: 'DEL' }))).toMatch(RegExp(covered));
+});
+
+describe('the loss', () => {
+  test('of an export is printed with the time of its state', async () => {
+    const { to } = await threeObjects();
+    const run = (flags: object) => output(() => exportCommand(to, join(to, '.dump.rdb'), flags));
+    expect(await run({ at: at(25) })).toMatch(
+      RegExp(`state is from ${time(20)}.* up to 25.0 s of writes, in 2 log entries`),
+    );
+    expect(await run({})).toMatch(RegExp(`state is from ${time(45)}.* leaves out no entry`));
+  });
+
+  test.each([
+    ['in the middle', 1, 'up to 35.0 s of writes, in 3 log entries'],
+    ['at the end', 2, 'up to 80.0 s of writes, in 2 log entries'],
+  ])('of rewind --latest is printed if an object is missing %s', async (_, lost, text) => {
+    const { to, logs, archive } = await threeObjects();
+    rmSync(logs[lost] ?? '');
+    expect(await output(() => rewindCommand(to, {}))).toContain(text);
+    // The owner was seen a moment ago, but the next cluster need not wait for it.
+    expect(await archive.plan()).toHaveProperty('origin');
+  });
+});
+
+describe('a time', () => {
+  /** Returns the key of the first write that the state at this time does not have. */
+  async function firstLeftOut({ objects }: Forged, seconds: number): Promise<string | undefined> {
+    const shards = ArchivedShard.allOf(await Timelines.read(objects), undefined);
+    const [{ shard, point } = expect.fail()] = await positionsAt(shards, { atMs: at(seconds) });
+    return (await shard.firstAfter(point))?.examples[0]?.split(' ')[1];
+  }
+  const spike: Write[] = [
+    ['SET a 1', 10],
+    ['SET b 1', 20, DAY],
+    ['SET c 1', 21],
+    ['SET d 1', 30],
+    ['SET e 1', 40],
+  ];
+
+  test.each([
+    ['in one object', [spike]],
+    ['in an object of its own', spike.map((write) => [write])],
+    ['at the start of an object', [spike.slice(0, 1), spike.slice(1, 4), spike.slice(4)]],
+  ])('ignores a clock that was a day ahead %s', async (_, objects) => {
+    const archive = await archiveOf(...objects);
+    expect(await firstLeftOut(archive, 15)).toBe('b');
+    expect(await firstLeftOut(archive, 35)).toBe('e');
+    expect(await firstLeftOut(archive, 50)).toBeUndefined();
+    await expect(firstLeftOut(archive, 200)).rejects.toThrow(`has backups only until ${time(100)}`);
+    const around = await output(() => listCommand(archive.to, { around: at(35), count: 1 }));
+    expect(around.match(/SET \w/g)).toEqual(['SET d', 'SET e']);
+  });
+
+  test('ignores a clock that was a day behind later', async () => {
+    const archive = await archiveOf(
+      [
+        ['SET a 1', 10],
+        ['SET b 1', 20],
+      ],
+      [['SET c 1', 30, -DAY]],
+      [['SET d 1', 31]],
+    );
+    expect(await firstLeftOut(archive, 15)).toBe('b');
+  });
+
+  test('is refused if the clock ran through it twice', async () => {
+    const archive = await archiveOf(
+      [
+        ['SET a 1', 10],
+        ['SET b 1', 20],
+      ],
+      [
+        ['SET c 1', 30, -20],
+        ['SET d 1', 40, -20],
+      ],
+    );
+    await expect(firstLeftOut(archive, 15)).rejects.toThrow(
+      /ambiguous.*before entry 0:2 or before entry 0:4/,
+    );
+  });
+});
+
+describe('verify', () => {
+  test('does not count snapshots if there are none to compare', async () => {
+    const { to } = await threeObjects();
+    expect(await output(() => verifyCommand(to, {}))).toMatch(
+      /^sound: a restore would succeed \(3 objects with a valid checksum\).*exit 0$/s,
+    );
+  });
+
+  test('gives the reason with which a restore is refused', async () => {
+    const { to, objects, logs } = await threeObjects();
+    rmSync(logs[2] ?? '');
+    const restore = new Archive(objects.storage, { to, mustExist: true, readOnly: true }).plan();
+    const reason = await restore.then(
+      () => expect.fail(),
+      ({ message }) => message,
+    );
+    const text = await output(() => verifyCommand(to, {}));
+    expect(text).toContain(reason);
+    expect(text).toMatch(/a restore would fail.*exit 1$/s);
+  });
+
+  test('says that a restore would fail at a damaged object', async () => {
+    const { to, logs } = await threeObjects();
+    appendFileSync(logs[1] ?? '', 'x');
+    expect(await output(() => verifyCommand(to, {}))).toMatch(/a restore would fail.*is damaged.*exit 1$/s);
+  });
+});
+
+describe('a damaged timeline', () => {
+  test('that the newest state does not need stops no command', async () => {
+    const { to, objects, log } = await threeObjects();
+    await objects.putTimeline({ ...TIMELINE, number: 2 });
+    await log([['SET e 1', 200]], 2, { index: 0, term: 0 });
+    appendFileSync(join(to, names.timeline(1)), 'x');
+    expect(await output(() => exportCommand(to, join(to, '.dump.rdb'), {}))).toContain('Wrote');
+    expect(await output(() => verifyCommand(to, {}))).toMatch(
+      /00000001 is damaged.*1 problem: a restore would succeed, but.*exit 1$/s,
+    );
+    await expect(listCommand(to, { timeline: 1 })).rejects.toThrow('00000001 is damaged');
+  });
+
+  test('ends the history of its child at a snapshot', async () => {
+    const { to, objects, log } = await threeObjects();
+    const start = { points: [{ timeline: 1, end: { term: 1, index: 4 }, index: 4 }], term: 2 };
+    await objects.putTimeline({ ...TIMELINE, number: 2, start });
+    const { end } = await log([['SET e 1', 200]], 2, { index: 5, term: 2 });
+    const place = { timeline: 2, shard: 0 };
+    await objects.put(names.part(place, 7, 0), Buffer.from('x'));
+    await objects.putJson(
+      names.snapshot(place, { end, wallMs: at(200), endCrc: 0, id: 7, parts: 1, sizeBytes: 1 }),
+      {},
+    );
+    appendFileSync(join(to, names.timeline(1)), 'x');
+    expect(await output(() => listCommand(to, {}))).toMatch(/00000001 is damaged.*can be restored/s);
+    expect(await output(() => rewindCommand(to, {}))).toContain('Timeline 3 begins');
+  });
+
+  test('that is the newest one is given up only by rewind --latest', async () => {
+    const { to, objects, log, archive } = await threeObjects();
+    await objects.putJson(names.timeline(2), 'not a timeline');
+    await log([['SET e 1', 200]], 2, { index: 5, term: 7e9 });
+    await expect(rewindCommand(to, { at: at(25) })).rejects.toThrow(/00000002 is damaged.*rewind --latest/);
+    expect(await output(() => rewindCommand(to, {}))).toMatch(
+      /all writes of the unreadable timeline.*Timeline 3 begins/s,
+    );
+    const plan = await archive.plan();
+    expect(plan?.origin.restored?.term).toBeGreaterThan(7e9);
+  });
+});
