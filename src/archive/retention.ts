@@ -3,7 +3,7 @@ import type { RestorePoint } from '../log/archive-origin.js';
 import { deleteAbandonedParts, type Lifetime } from './abandoned-parts.js';
 import { isBase, ShardHistory } from './history.js';
 import { folders, names, newestMark, numbered, partsIn, partsOf, type Timeline } from './layout.js';
-import { type Objects, unlessDamaged } from './objects.js';
+import { archiveError, type Objects, unlessDamaged } from './objects.js';
 import type { StoredObject } from './storage/storage.js';
 
 /** How many timelines are read at the same time. */
@@ -111,6 +111,7 @@ export class Expiry {
     for (const { number } of lasting.filter(hasShard)) {
       const last = await history.newestRestorable(number);
       if (last !== undefined) kept.push(last);
+      else if (history.missingTimeline !== undefined) throw this.#lostParent(number, history.missingTimeline);
     }
     for (const log of all)
       if (log.kind === 'log' && !isOld(log))
@@ -121,6 +122,12 @@ export class Expiry {
     const expired = all.filter(isExpired);
     const parts = expired.flatMap((object) => (object.kind === 'snapshot' ? partsOf(object) : []));
     return [expired.map(({ name }) => name), parts];
+  }
+
+  /** The operator may still put the object back, so nothing that it would make restorable may be deleted. */
+  #lostParent(timeline: number, parent: number): Error {
+    const text = `${this.#objects.to}/${names.timeline(parent)} is missing, although timeline ${timeline} needs it`;
+    return archiveError(`${text}. Put it back. No expired backup is deleted meanwhile`);
   }
 
   /** A timeline that began after the cutoff depends on old objects only through the state at its start. */

@@ -223,11 +223,7 @@ export interface NativeMachineState {
   readonly time: NativeGroupTime;
   readonly sessions: Buffer;
   /** The first entry of each of the newest 1,024 terms, in ascending order (rule P5), with the CRC-32 of its data (rule B4). */
-  readonly terms: readonly {
-    readonly index: number;
-    readonly term: number;
-    readonly crc?: number | undefined;
-  }[];
+  readonly terms: readonly Readonly<{ index: number; term: number; crc?: number | undefined }>[];
 }
 
 /** What `statistics` reports. */

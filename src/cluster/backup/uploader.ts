@@ -185,10 +185,17 @@ export class Uploader {
 
   /** Whether a snapshot is due because the chain crosses too many timelines, and can be expected to succeed. */
   get isShorteningChain(): boolean {
-    const state = this.#chain?.state;
-    return (
-      this.#shard.host.leads && this.#failedSnapshots === 0 && state !== undefined && crossesManyStarts(state)
-    );
+    const chain = this.#chain;
+    if (chain?.state === undefined || !crossesManyStarts(chain.state) || !this.#shard.host.leads)
+      return false;
+    const { isPostponed, needsKeyspace } = this.#shard.snapshots;
+    return this.#failedSnapshots === 0 && chain.links.failure === undefined && !isPostponed && !needsKeyspace;
+  }
+
+  /** The archive is reachable again, so the earlier failures say nothing about the next snapshot. */
+  resetBackoff(): void {
+    this.#failedSnapshots = 0;
+    this.#snapshotAtMs = Number.NEGATIVE_INFINITY;
   }
 
   /** Whether the shard has had a leader, and so has been restored. */
@@ -528,6 +535,13 @@ export class Uploader {
       names.snapshot({ ...chain.target, shard }, facts),
       Buffer.from(JSON.stringify(facts)),
     );
+    // If the clock of the storage has jumped, the retention may have taken the parts for abandoned.
+    const { archiveId, timeline } = chain.target;
+    if (!(await this.#deps.archive.chain(archiveId, { timeline, shard })).isRestorable) {
+      chain.stored = undefined;
+      this.#noteDamage(chain);
+      return this.#giveUpSnapshot(chain, upload);
+    }
     this.#reportFork(state, facts.end);
     const tip = compareMarks(facts.end, state.tip) > 0 ? facts.end : state.tip;
     chain.stored = chain.damage = undefined;

@@ -142,6 +142,7 @@ export class Uploads implements OwnShards {
       this.#status.start(async () => {
         // An unknown run can be a new member whose report is about to arrive, so the next attempt comes early.
         const isForeign = (await this.#putStatus(target, false)) === 'foreign';
+        if (this.#status.failure !== undefined) for (const uploader of uploaders) uploader.resetBackoff();
         duty.statusAtMs = now + (isForeign ? options.intervalMs : periodMs);
       });
     // A process that crashes during each snapshot may never live for a whole period, and its parts would pile up.

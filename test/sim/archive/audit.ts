@@ -17,6 +17,7 @@ import {
 import type { Objects, StoredStatus } from '../../../src/archive/objects.js';
 import type { CheckedBackupOptions } from '../../../src/archive/options.js';
 import { newestState } from '../../../src/archive/restore-plan.js';
+import { OWNER_STATUS } from '../../../src/archive/shapes.js';
 import { entriesOf } from '../../../src/cluster/backup/replay.js';
 import type { RestorePoint } from '../../../src/log/archive-origin.js';
 import type { FoundingRecord } from '../../../src/log/identity.js';
@@ -131,7 +132,7 @@ export class Audit {
     if (timeline === undefined && !name.startsWith(folders.timelines)) return;
     // The status 0 comes before its timeline, and a new cluster stores the last status of the previous one.
     if (name === names.status(Number(timeline), 0)) return;
-    const status = kind === 'status' ? await (await this.open()).findJson<OwnerStatus>(name) : undefined;
+    const status = kind === 'status' ? await (await this.open()).findJson(name, OWNER_STATUS) : undefined;
     const isOwn =
       timeline === undefined || [this.ownerOf(Number(timeline)), status?.runId].includes(clusterId);
     check(isOwn, 'one owner', () => `cluster ${clusterId?.slice(0, 6)} stores ${name} for another one`);

@@ -3,13 +3,7 @@
  * which know only one cluster with one history.
  */
 import { Archive, type Plan } from '../../../src/archive/archive.js';
-import {
-  compareMarks,
-  newestMark,
-  partsIn,
-  snapshotsIn,
-  type Timeline,
-} from '../../../src/archive/layout.js';
+import { compareMarks, newestMark, objectsIn, partsIn, type Timeline } from '../../../src/archive/layout.js';
 import { SILENT_INTERVALS } from '../../../src/archive/one-writer.js';
 import type { OpenArchive } from '../../../src/archive/thread.js';
 import { codeOf, messageOf } from '../../../src/base/kinds.js';
@@ -93,7 +87,8 @@ export class ArchiveWatch {
     calls.put = (archiveId, name, content) => {
       const shard = /shard-\d+/.exec(name)?.[0] ?? '';
       for (const { id } of partsIn(objectsOf([name]))) open.set(id, shard);
-      for (const { id } of snapshotsIn(objectsOf([name]), { timeline: 0, shard: 0 })) open.delete(id);
+      for (const object of objectsIn(objectsOf([name])))
+        if (object.kind === 'snapshot') open.delete(object.id);
       const count = [...open.values()].filter((other) => other === shard).length;
       this.#check(
         count <= OPEN_SNAPSHOTS_MAX,
