@@ -10,6 +10,7 @@ const TIMEOUT_MS = 600_000;
 /** Each part returns its checks by their names. */
 const PARTS = {
   stores: async () => (await import('./stores.mjs')).CHECKS,
+  nesting: async () => (await import('./nesting.mjs')).CHECKS,
   programs: async () => (await import('./programs.mjs')).CHECKS,
   windows: async () => (process.platform === 'win32' ? (await import('./windows.mjs')).CHECKS : {}),
   async failover() {
@@ -28,7 +29,8 @@ assertEqual(unknown, [], `the parts are ${Object.keys(PARTS).join(', ')}`);
 
 process.chdir(import.meta.dirname);
 setTimeout(() => {
-  console.error(`the short suite has not ended within ${TIMEOUT_MS / 1000} s`);
+  const resources = process.getActiveResourcesInfo().join(', ');
+  console.error(`the short suite has not exited within ${TIMEOUT_MS / 1000} s; still active: ${resources}`);
   process.exit(1);
 }, TIMEOUT_MS).unref();
 
