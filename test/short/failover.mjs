@@ -31,21 +31,32 @@ export async function freeAddresses(names) {
   return Object.fromEntries(addresses);
 }
 
-/** Starts `peer.mjs`, and resolves when its store is open. `call` runs a method of the store, one at a time. */
-async function startPeer({ command: [program, ...args], cwd, env }, options, children) {
+/**
+ * Starts `peer.mjs`, and resolves when its store is open. `call` runs a method of the store, one at a time. `kill` is also
+ * added to `kills`, so that the caller can clean up after a peer that fails to start.
+ */
+async function startPeer({ command: [program, ...args], cwd, env }, options, kills) {
   const server = createServer().listen(0, '127.0.0.1').unref();
   await once(server, 'listening');
   const name = options.name ?? `of ${options.dir}`;
   const port = String(server.address().port);
   const stdio = ['ignore', 'ignore', 'pipe'];
   const child = spawn(program, [...args, 'peer.mjs', port], { cwd, env, stdio });
-  children.push(child);
   child.stderr.on('data', (text) => process.stderr.write(text));
   const exited = once(child, 'exit');
+  let socket;
+  // The pipe and the socket would keep this process alive until the system reports that the other side has closed them.
+  async function kill() {
+    child.kill('SIGKILL');
+    await exited;
+    child.stderr.destroy();
+    socket?.destroy();
+  }
+  kills.push(kill);
   const ended = exited.then(([code, signal]) => {
     throw new Error(`the process of peer ${name} has ended with ${code ?? signal}`);
   });
-  const [socket] = await Promise.race([once(server, 'connection'), ended]).finally(() => server.close());
+  [socket] = await Promise.race([once(server, 'connection'), ended]).finally(() => server.close());
   const answers = createInterface(socket)
     .on('error', () => {})
     [Symbol.asyncIterator]();
@@ -57,11 +68,6 @@ async function startPeer({ command: [program, ...args], cwd, env }, options, chi
     const { value, error } = JSON.parse(line);
     if (error !== undefined) throw new Error(`${method} has failed on peer ${name}: ${error}`);
     return value;
-  }
-  async function kill() {
-    child.kill('SIGKILL');
-    await exited;
-    socket.destroy();
   }
   await call('open', options);
   return { call, kill };
@@ -85,7 +91,7 @@ const callAll = (peers, ...call) => Promise.all(peers.map((peer) => peer.call(..
 export async function checkFailover(launchers) {
   const names = launchers.map((_, at) => `peer-${at}`);
   const addresses = await freeAddresses(names);
-  const [run, children] = [randomUUID(), []];
+  const [run, kills] = [randomUUID(), []];
   const start = (at) => {
     const options = {
       name: names[at],
@@ -94,7 +100,7 @@ export async function checkFailover(launchers) {
       dir: `suite-${run}-${at}`,
       ...TIMEOUTS,
     };
-    return startPeer(launchers[at], options, children);
+    return startPeer(launchers[at], options, kills);
   };
   try {
     const peers = await Promise.all(names.map((_, at) => start(at)));
@@ -113,20 +119,20 @@ export async function checkFailover(launchers) {
     await until('all digests are equal', async () => new Set(await callAll(peers, 'digest')).size === 1);
     for (const writes of await callAll(peers, 'get', 'writes')) assertEqual(writes, String(2 * peers.length));
   } finally {
-    for (const child of children) child.kill('SIGKILL');
+    await Promise.all(kills.map((kill) => kill()));
   }
 }
 
 /** Opens one directory in two processes, and kills the first. The second one needs the locks and sockets of the system. */
 export async function checkSharedDirectory(launcher) {
-  const [options, children] = [{ dir: `suite-${randomInt(1e6)}`, ...TIMEOUTS }, []];
+  const [options, kills] = [{ dir: `suite-${randomInt(1e6)}`, ...TIMEOUTS }, []];
   try {
-    const first = await startPeer(launcher, options, children);
-    const second = await startPeer(launcher, options, children);
+    const first = await startPeer(launcher, options, kills);
+    const second = await startPeer(launcher, options, kills);
     assertEqual([await first.call('incr', 'n'), await second.call('incr', 'n')], [1, 2]);
     await first.kill();
     assertEqual(await second.call('incr', 'n'), 3);
   } finally {
-    for (const child of children) child.kill('SIGKILL');
+    await Promise.all(kills.map((kill) => kill()));
   }
 }
