@@ -6,21 +6,27 @@
 // These addons are for tests. The release workflow builds those of the packages, for Windows with Microsoft's compiler.
 import { spawnSync } from 'node:child_process';
 import { copyFileSync, existsSync, mkdirSync, realpathSync, writeFileSync } from 'node:fs';
-import { homedir } from 'node:os';
-import { delimiter, join, resolve } from 'node:path';
+import { join, resolve } from 'node:path';
+import { CACHE, install, isInstalled, PATH, requireTool } from '../tools/cache.mjs';
 
 /**
- * `group` is the argument of `.ci/install` that provides `program`. `library` is the file that cargo writes. `prepare`
- * creates what the tools lack, and returns the flags for rustc.
+ * `group` is the argument of `.ci/install` that provides `program`, and `remedy` says how to install it by hand.
+ * `library` is the file that cargo writes. `prepare` creates what the tools lack, and returns the flags for rustc.
  */
 const MINGW = {
   group: 'mingw',
   program: 'x86_64-w64-mingw32-gcc',
+  remedy: 'Run: apt-get install gcc-mingw-w64-x86-64-win32',
   library: 'holdfast.dll',
   prepare: prepareMingw,
 };
-const ZIG = { group: 'zig', program: 'cargo-zigbuild' };
+const ZIG = {
+  group: 'zig',
+  program: 'cargo-zigbuild',
+  remedy: 'Run: pip install cargo-zigbuild',
+};
 const MACOS = { ...ZIG, library: 'libholdfast.dylib', prepare: prepareMacos };
+const GLIBC = { ...ZIG, library: 'libholdfast.so', prepare: () => [] };
 // By default, a target with musl links the C library statically, and then cannot be a shared library.
 const MUSL = { ...ZIG, library: 'libholdfast.so', prepare: () => ['-Ctarget-feature=-crt-static'] };
 
@@ -28,20 +34,17 @@ const PLATFORMS = {
   windows: { ...MINGW, target: 'x86_64-pc-windows-gnu', addon: 'win32-x64-gnu' },
   'macos-arm64': { ...MACOS, target: 'aarch64-apple-darwin', addon: 'darwin-arm64' },
   'macos-x64': { ...MACOS, target: 'x86_64-apple-darwin', addon: 'darwin-x64' },
+  'linux-arm64': { ...GLIBC, target: 'aarch64-unknown-linux-gnu', addon: 'linux-arm64-gnu' },
   'alpine-arm64': { ...MUSL, target: 'aarch64-unknown-linux-musl', addon: 'linux-arm64-musl' },
   'alpine-x64': { ...MUSL, target: 'x86_64-unknown-linux-musl', addon: 'linux-x64-musl' },
 };
 
 const root = resolve(import.meta.dirname, '..');
-/** The directory that `.ci/run` uses. */
-const cache =
-  process.env.HOLDFAST_CI_CACHE ||
-  join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'holdfast-ci');
 /** `RUSTC_BOOTSTRAP` changes how some crates are built, so a shared folder would make other builds start over. */
 const targetFolder = join(root, 'native/target/cross');
 const env = {
   ...process.env,
-  PATH: `${join(cache, 'bin')}${delimiter}${process.env.PATH}`,
+  PATH,
   // Allows `-Zbuild-std` with a stable compiler. Then one source package serves all targets.
   RUSTC_BOOTSTRAP: '1',
 };
@@ -57,13 +60,11 @@ function run(program, args) {
 }
 
 /** Installs what is missing, and returns the folder with the source of Rust's standard library. */
-function installTools({ group, program }) {
-  run('.ci/install', [cache, 'rust_source', group]);
-  const source = join(cache, 'rust-library');
-  if (!existsSync(source))
-    fail("the source of Rust's library is missing; run `rustup component add rust-src`");
-  if (spawnSync(program, ['--version'], { env }).status !== 0)
-    fail(`${program} is missing, and .ci/install could not install it; install it by hand`);
+function installTools({ group, program, remedy }) {
+  install('rust_source', group);
+  const source = join(CACHE, 'rust-library');
+  requireTool("The source of Rust's library", existsSync(source), 'Run: rustup component add rust-src');
+  requireTool(program, isInstalled(program), remedy);
   return realpathSync(source);
 }
 

@@ -1,22 +1,16 @@
 /** Runs the real `node.exe` under Wine. */
-import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readFileSync, rmSync } from 'node:fs';
-import { homedir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
+import { CACHE, install, isInstalled, requireTool } from '../../tools/cache.mjs';
 
-/** The directory that `.ci/run` uses. */
-const CACHE =
-  process.env.HOLDFAST_CI_CACHE ||
-  join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'holdfast-ci');
 const NODE = join(CACHE, 'node-windows', 'node.exe');
 
-function install() {
-  execFileSync(resolve(import.meta.dirname, '../../.ci/install'), [CACHE, 'wine'], { stdio: 'inherit' });
-  if (spawnSync('wineserver', ['--version']).error !== undefined)
-    throw new Error('Wine is missing, and .ci/install could not install it; install it by hand');
-  if (!existsSync(NODE))
-    throw new Error(`${NODE} is missing; install micromamba, or copy that of Node.js 22 for Windows there`);
+function installWine() {
+  install('wine');
+  requireTool('Wine', isInstalled('wineserver'), 'Run: apt-get install wine wine64');
+  requireTool(NODE, existsSync(NODE), 'Install micromamba, or copy the node.exe of Node.js 22 there');
 }
 
 /** A Windows of its own, with its drive `C:` in a folder. */
@@ -27,7 +21,7 @@ export class Wine {
 
   /** Installs what is missing, and creates a new Windows in the folder `dir`. Call {@link close} at the end. */
   constructor(dir) {
-    install();
+    installWine();
     const prefix = join(dir, 'wine');
     rmSync(prefix, { recursive: true, force: true });
     this.#log = join(dir, 'wine.log');
@@ -51,7 +45,7 @@ export class Wine {
     });
   }
 
-  /** Prepares the drive `C:`. Needs the compiler that `native/cross.mjs` installs. */
+  /** Prepares the drive `C:`, and returns a folder on it. Needs the compiler that `native/cross.mjs` installs. */
   boot() {
     const options = { env: this.#env, stdio: 'ignore' };
     // Node.js refuses to start on Windows 7, which is the default of Wine 8.
@@ -60,10 +54,6 @@ export class Wine {
     const source = join(import.meta.dirname, 'process-prng.c');
     if (!existsSync(library))
       execFileSync('x86_64-w64-mingw32-gcc', ['-shared', '-o', library, source], { stdio: 'inherit' });
-  }
-
-  /** The folder that Windows programs see as `C:\`. */
-  get drive() {
     return join(this.#env.WINEPREFIX, 'drive_c');
   }
 
@@ -73,21 +63,8 @@ export class Wine {
     return { command: ['sh', '-c', script, this.#log, NODE], cwd, env: this.#env };
   }
 
-  /** Runs `node.exe` in the folder `cwd`, and then prints its output. Rejects unless it exits with 0. */
-  async node(cwd, ...args) {
-    const {
-      command: [program, ...first],
-      env,
-    } = this.launcher(cwd);
-    const [code, signal] = await once(
-      spawn(program, [...first, ...args], { cwd, env, stdio: 'ignore' }),
-      'exit',
-    );
-    this.#printOutput();
-    if (code !== 0) throw new Error(`node.exe ${args.join(' ')} has ended with ${code ?? signal}`);
-  }
-
-  #printOutput() {
+  /** Prints what `node.exe` has written since the last call. */
+  flush() {
     if (existsSync(this.#log)) process.stdout.write(readFileSync(this.#log));
     rmSync(this.#log, { force: true });
   }
@@ -95,7 +72,7 @@ export class Wine {
   /** Ends all programs of this Windows, and waits for their end. */
   async close() {
     // What the server of Wine prints at its end is only a list of its objects.
-    this.#printOutput();
+    this.flush();
     this.#guard.stdin.end();
     if (this.#guard.exitCode === null) await once(this.#guard, 'exit');
   }

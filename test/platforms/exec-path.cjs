@@ -1,0 +1,2 @@
+// Child processes start `process.execPath`, which this machine cannot run without the loader or emulator in the wrapper.
+process.execPath = process.env.HOLDFAST_TEST_WRAPPER;
