@@ -384,7 +384,10 @@ test('holdfast recover refuses a survivor that is older than the archive, unless
 test('a time after the last sign of life of the owner is refused, and the owner needs no take-over', async () => {
   using archive = new TestArchive();
   await using store = await archive.open({}, { intervalMs: 600_000 });
-  await expect.poll(() => archive.names(/status\/0*[1-9]\d*$|\/log\//).length, PATIENT).toBe(2);
+  // The first status replaces the status 0.
+  await expect
+    .poll(() => archive.names(/status\/\d+$|\/log\//), PATIENT)
+    .toEqual([expect.stringContaining('/log/'), expect.stringMatching(/status\/0*1$/)]);
   await store.set('step', 'not uploaded');
   await sleep(3);
   expect(await refused(archive, 'rewind', '--at', new Date().toISOString())).toContain(
