@@ -1,4 +1,4 @@
-/** Checks what the loader of macOS needs from an addon. Nothing on Linux can run one. */
+/** Checks what the loader of macOS needs from an addon. Linux cannot load one. */
 import { deepStrictEqual as assertEqual, match } from 'node:assert';
 import { execFileSync } from 'node:child_process';
 import headers from 'node-api-headers';
@@ -6,7 +6,7 @@ import { install, isInstalled, requireTool } from '../../tools/cache.mjs';
 
 /** The functions of Node-API 9, which all supported releases of Node.js have. */
 const NODE_API = new Set(Object.values(headers.symbols.v9).flat());
-/** The libraries that are part of each macOS. */
+/** The libraries that ship with every macOS release. */
 const SYSTEM_LIBRARY = /^\/usr\/lib\/lib(System\.B|iconv\.2|charset\.1)\.dylib$/;
 
 const outputOf = (program, ...args) => execFileSync(program, args, { encoding: 'utf8' });

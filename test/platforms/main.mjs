@@ -10,6 +10,7 @@ import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { checkFailover } from '../short/failover.mjs';
 import { installSuite } from '../short/install.mjs';
+import { PARTS } from '../short/parts.mjs';
 import { OtherLinux } from './linux.mjs';
 import { checkLinkage } from './macos.mjs';
 import { Wine } from './wine.mjs';
@@ -18,7 +19,6 @@ const ROOT = resolve(import.meta.dirname, '../..');
 const HOST_ADDON = 'holdfast.linux-x64-gnu.node';
 /** The suite has a shorter limit of its own, but its timer cannot fire if Node.js hangs while it exits. */
 const PART_TIMEOUT_MS = 660_000;
-const PARTS = ['stores', 'nesting', 'programs', 'windows', 'failover'];
 
 /**
  * The names are those of `native/cross.mjs`. `System` runs the Node.js of the platform, and the other fields select
@@ -63,13 +63,13 @@ async function runSuite(name, dir) {
   const { System, ...target } = PLATFORMS[name];
   const system = new System(dir, name, target);
   try {
-    // The names of many users contain a space or a letter outside of ASCII, which a URL has to encode.
+    // Many user names contain a space or a non-ASCII letter, which a URL has to encode.
     const project = join(system.boot(), 'Zoë Doe', 'project');
     const npmFlags = Object.entries(target).map(([flag, value]) => `--${flag}=${value}`);
     await installSuite(project, [pack(dir), ...npmFlags]);
     system.adapt?.(project);
     // Each part gets its own time limit, because Wine and the emulator are slow.
-    for (const part of PARTS) await runOn(system, project, 'main.mjs', part);
+    for (const part of Object.keys(PARTS)) await runOn(system, project, 'main.mjs', part);
     const host = { command: [process.execPath], cwd: project };
     await checkFailover([system.launcher(project), host, host]);
     console.log(`passed: a cluster of one peer on ${name} and two peers on Linux x64 with glibc`);

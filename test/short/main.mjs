@@ -3,25 +3,10 @@
  * runtime that starts it, so that each platform and each runtime can run it against the installed tarball.
  */
 import { deepStrictEqual as assertEqual } from 'node:assert';
+import { PARTS } from './parts.mjs';
 
 /** A check that hangs, or a closed store that keeps the process alive, fails the suite after this time. */
 const TIMEOUT_MS = 600_000;
-
-/** Each part returns its checks by their names. */
-const PARTS = {
-  stores: async () => (await import('./stores.mjs')).CHECKS,
-  nesting: async () => (await import('./nesting.mjs')).CHECKS,
-  programs: async () => (await import('./programs.mjs')).CHECKS,
-  windows: async () => (process.platform === 'win32' ? (await import('./windows.mjs')).CHECKS : {}),
-  async failover() {
-    const { checkFailover, checkSharedDirectory } = await import('./failover.mjs');
-    const here = { command: [process.execPath], cwd: import.meta.dirname };
-    return {
-      'two processes with one directory': () => checkSharedDirectory(here),
-      'the digests, and a failover with killed processes': () => checkFailover([here, here, here]),
-    };
-  },
-};
 
 const asked = process.argv.slice(2);
 const unknown = asked.filter((part) => !Object.hasOwn(PARTS, part));

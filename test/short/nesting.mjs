@@ -1,6 +1,6 @@
 /**
  * Runs scripts at the nesting limits on each kind of thread that executes Lua. A stack overflow kills the process, and
- * both sides of it depend on the platform: the size of the frames, and the size of the stack. musl gives a thread only
+ * both frame size and stack size depend on the platform. musl gives a thread only
  * 128 KB unless its creator asks for more.
  */
 import { deepStrictEqual as assertEqual } from 'node:assert';
