@@ -2,7 +2,17 @@
 import type { RestorePoint } from '../log/archive-origin.js';
 import { deleteAbandonedParts, type Lifetime } from './abandoned-parts.js';
 import { isBase, ShardHistory } from './history.js';
-import { folders, names, newestMark, numbered, partsIn, partsOf, type Timeline } from './layout.js';
+import {
+  folders,
+  type LogObject,
+  names,
+  newestMark,
+  numbered,
+  partsIn,
+  partsOf,
+  type SnapshotObject,
+  type Timeline,
+} from './layout.js';
 import { archiveError, type Objects, unlessDamaged } from './objects.js';
 import type { StoredObject } from './storage/storage.js';
 
@@ -116,12 +126,23 @@ export class Expiry {
     for (const log of all)
       if (log.kind === 'log' && !isOld(log))
         kept.push({ timeline: log.timeline, end: log.from, index: log.from.index });
+    kept.push(...this.#uploadersTips(all));
     const needed = await this.#neededBy(history, kept);
     const isExpired = (object: StoredObject) => isOld(object) && !needed.has(object.name);
     for (const object of all) if (!isExpired(object)) this.#inUse.add(object.timeline);
     const expired = all.filter(isExpired);
     const parts = expired.flatMap((object) => (object.kind === 'snapshot' ? partsOf(object) : []));
     return [expired.map(({ name }) => name), parts];
+  }
+
+  /**
+   * A failed upload can take effect late, and then ends the newest chain, while the uploader continues from an object of its own
+   * on another branch. So each log object of the present timeline stays until a snapshot has passed it.
+   */
+  #uploadersTips(all: readonly (LogObject | SnapshotObject)[]): RestorePoint[] {
+    const present = all.filter(({ timeline }) => timeline === this.#timelines.at(-1)?.number);
+    const after = present.slice(present.findLastIndex(({ kind }) => kind === 'snapshot') + 1);
+    return after.map(({ timeline, end }) => ({ timeline, end, index: end.index }));
   }
 
   /** The operator may still put the object back, so nothing that it would make restorable may be deleted. */

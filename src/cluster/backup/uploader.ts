@@ -1,18 +1,12 @@
 /** Sends the committed entries and the snapshots of one shard to the archive (rules B2 and B3). */
+import { isDeepStrictEqual } from 'node:util';
 import { crc32 } from 'node:zlib';
 import type { ArchiveCalls, Chain, Sample, Target } from '../../archive/archive.js';
-import {
-  compareMarks,
-  NO_ENTRY,
-  names,
-  OBJECT_BYTES,
-  type ShardMarks,
-  type SnapshotFacts,
-} from '../../archive/layout.js';
+import { compareMarks, NO_ENTRY, names, OBJECT_BYTES, type ShardMarks } from '../../archive/layout.js';
 import { descends, type TermStart } from '../../archive/one-writer.js';
 import type { CheckedBackupOptions } from '../../archive/options.js';
 import { backoffMs } from '../../base/backoff.js';
-import type { LogIndex, MemberId, Milliseconds, SnapshotMark, Term } from '../../raft/types.js';
+import type { LogIndex, MemberId, Milliseconds, SnapshotMark } from '../../raft/types.js';
 import type { LeaderReports } from '../leader-reports.js';
 import type { Failure, ShardBackup, ShardReport } from '../protocol.js';
 import type { ReplicatedLog } from '../shard/replicated-log.js';
@@ -20,6 +14,7 @@ import type { ShardHost } from '../shard/shard-host.js';
 import type { StateMachine } from '../shard/state-machine.js';
 import type { SnapshotsDeps } from '../snapshot/snapshot-deps.js';
 import type { Snapshots } from '../snapshot/snapshots.js';
+import type { OwnChain } from './own-chain.js';
 import { SnapshotUpload } from './snapshot-upload.js';
 import { Task } from './task.js';
 
@@ -72,32 +67,6 @@ export interface UploaderDeps {
   readonly onChange: () => void;
 }
 
-/** The chain that this process continues. It is read again in each term, because others may have uploaded meanwhile. */
-interface OwnChain {
-  readonly target: Target;
-  readonly term: Term;
-  /** Reads the chain, stores log objects and publishes snapshots, one at a time. So no object lacks its predecessor. */
-  readonly links: Task;
-  /** Stores the parts of a snapshot meanwhile. */
-  readonly parts: Task;
-  /** Checks that the chain can be restored. */
-  readonly audits: Task;
-  state?: Chain;
-  /** The number of snapshots that were published. */
-  snapshots: number;
-  /** When `state` was last compared with the archive. */
-  auditedAtMs?: Milliseconds;
-  /** Set from the moment in which an object is found missing or damaged, until a snapshot has made up for it. */
-  damage?: Failure | undefined;
-  /** Whether a large log object is being stored. */
-  isLarge?: boolean;
-  snapshot?: SnapshotUpload | undefined;
-  /** A snapshot whose parts are stored, and when it was begun. It is published when the log has reached it. */
-  stored?:
-    | { readonly upload: SnapshotUpload; readonly facts: SnapshotFacts; readonly beganAtMs: Milliseconds }
-    | undefined;
-}
-
 /**
  * The uploads of one shard in one process.
  *
@@ -117,8 +86,9 @@ export class Uploader {
   /** How many snapshots in a row have failed or given way, and until when the next one waits. */
   #failedSnapshots = 0;
   #snapshotAtMs: Milliseconds = Number.NEGATIVE_INFINITY;
-  /** The newest entry that is known to be in the archive. */
+  /** The newest entry that is known to be in the archive, and in which timeline. */
   #archived: SnapshotMark | undefined;
+  #archivedIn: Target | undefined;
   /** The archive has all writes that were acknowledged before this time of the lease clock. */
   #completeAtMs: Milliseconds | undefined;
   /** The log began after this index when the shard was opened. */
@@ -274,8 +244,7 @@ export class Uploader {
   /** Makes the next step. `target` is the timeline that the cluster owns. */
   tick(target: Target | undefined): void {
     const { host, clock } = this.#shard;
-    if (this.#target !== undefined && target !== this.#target)
-      this.#archived = this.#completeAtMs = undefined;
+    if (target !== this.#target) this.#forgetUnlessIn(target);
     this.#target = target;
     this.#hear();
     if (this.#isLed) this.#ledAtMs = clock.now();
@@ -314,11 +283,18 @@ export class Uploader {
   #hear(): void {
     const report = this.#ofLeader;
     if (report === undefined || report.archived.index === 0) return;
-    const { archived, ageMs, wallMs, atMs } = report;
+    const { target, archived, ageMs, wallMs, atMs } = report;
+    this.#forgetUnlessIn(target);
     const { clock } = this.#shard;
     const byWallMs = clock.now() - (clock.wall() - wallMs);
     const sentAtMs = Math.max(Math.min(byWallMs, atMs), atMs - this.#deps.options.intervalMs / 2);
     this.#note(archived, ageMs === undefined ? undefined : sentAtMs - ageMs);
+  }
+
+  /** A process without a timeline of its own repeats what the leader reports, and that can be about an earlier timeline. */
+  #forgetUnlessIn(target: Target | undefined): void {
+    if (!isDeepStrictEqual(target, this.#archivedIn)) this.#archived = this.#completeAtMs = undefined;
+    this.#archivedIn = target;
   }
 
   #note(archived: SnapshotMark, completeAtMs: Milliseconds | undefined): void {
