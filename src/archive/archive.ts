@@ -334,9 +334,9 @@ export class Archive {
     return prune(objects, timeline, retentionMs, nowMs);
   }
 
-  /** B9: deletes the parts of a snapshot that the caller has given up. */
-  discard(parts: readonly string[]): Promise<void> {
-    return this.#storage.delete(parts);
+  /** Deletes the parts of a snapshot that the caller has given up (rule B9), or a grant that it does not need. */
+  discard(objects: readonly string[]): Promise<void> {
+    return this.#storage.delete(objects);
   }
 }
 

@@ -120,8 +120,11 @@ export class Expiry {
     const kept = this.#startsOfYoungTimelines(history.shard);
     for (const { number } of lasting.filter(hasShard)) {
       const last = await history.newestRestorable(number);
-      if (last !== undefined) kept.push(last);
-      else if (history.missingTimeline !== undefined) throw this.#lostParent(number, history.missingTimeline);
+      if (last === undefined && history.missingTimeline !== undefined)
+        throw this.#lostParent(number, history.missingTimeline);
+      // The parents of a damaged timeline stay too, because the operator may put the missing object back.
+      const point = last ?? (await history.tip(number));
+      if (point !== undefined) kept.push(point);
     }
     for (const log of all)
       if (log.kind === 'log' && !isOld(log))

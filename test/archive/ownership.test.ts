@@ -4,6 +4,10 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { open, type Store } from 'holdfast';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { Archive } from '../../src/archive/archive.js';
+import { grantIdOf } from '../../src/archive/one-writer.js';
+import { openStorage } from '../../src/archive/storage/index.js';
+import { Timelines } from '../../src/archive/timelines.js';
 import { run } from '../cli/run-cli.js';
 import { temporaryDirectory } from '../support/cluster.js';
 import { archived, PATIENT, TestArchive } from './support.js';
@@ -72,7 +76,7 @@ test('a drill that recovers a copy does not take the archive while production re
 
 test('of two empty stores that start together, only the owner opens', async () => {
   using archive = new TestArchive();
-  const backup = { intervalMs: 10_000 };
+  const backup = { intervalMs: 2_000 };
   const starts = [1, 2].map(() => archive.open({}, backup));
   await using first = await Promise.race(starts);
   await first.incr('k');
@@ -109,3 +113,15 @@ test.each([
     expect(await restoredValue(archive)).toBe('first');
   },
 );
+
+test('the writer deletes a grant that it does not need, so that no later copy can use it', async () => {
+  using archive = new TestArchive();
+  await using store = await archive.open();
+  await archived(store);
+  const options = { to: archive.path, mustExist: true, readOnly: false };
+  const timelines = await Timelines.read(await new Archive(await openStorage(options), options).open());
+  const { timeline: newest } = timelines.present;
+  await timelines.grant(grantIdOf({ newest }, newest.owner?.clusterId ?? ''));
+  await expect.poll(() => archive.names(/^grants/), PATIENT).toEqual([]);
+  expect((await store.status()).backup).toMatchObject({ timeline: 1, error: undefined });
+});

@@ -108,8 +108,12 @@ export class Admission {
     });
   }
 
+  /** Whether this process is the only voter of each shard. A spare of a single voter is not. */
   get #isAlone(): boolean {
-    return this.#deps.shards.every(({ host }) => electorateOf(host.raft.members.configuration).length <= 1);
+    const { shards, founded } = this.#deps;
+    return shards.every(({ host }) =>
+      electorateOf(host.raft.members.configuration).every((id) => id === founded.self),
+    );
   }
 
   /** Returns the error for a decision other than `serve`. Never rejects. */

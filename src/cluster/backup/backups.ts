@@ -325,7 +325,10 @@ export class Backups {
       ownership.tick();
       const { target, problem, verdict } = ownership;
       const isTooLate = verdict?.kind === 'wait' && this.#deps.clock.now() + verdict.leftMs > deadlineMs;
-      return uploads.flush(continues) || (target === undefined && (problem?.code === 'ARCHIVE' || isTooLate));
+      return (
+        uploads.flush(continues) ||
+        (target === undefined && (problem?.code === 'ARCHIVE' || verdict?.kind === 'foreign' || isTooLate))
+      );
     });
   }
 

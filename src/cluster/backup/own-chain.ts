@@ -18,8 +18,6 @@ export interface OwnChain {
   state?: Chain;
   /** The number of snapshots that were published. */
   snapshots: number;
-  /** When `state` was last compared with the archive. */
-  auditedAtMs?: Milliseconds;
   /** Set from the moment in which an object is found missing or damaged, until a snapshot has made up for it. */
   damage?: Failure | undefined;
   /** Whether a large log object is being stored. */

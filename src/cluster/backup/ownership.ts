@@ -1,8 +1,9 @@
 /** Reads who owns the archive, and acts on the verdict of rule B4. */
 import type { ArchiveCalls, Target } from '../../archive/archive.js';
-import { STATUS_INTERVALS, type Timeline, type Writer } from '../../archive/layout.js';
+import { names, STATUS_INTERVALS, type Timeline, type Writer } from '../../archive/layout.js';
 import {
   type Claimant,
+  grantIdOf,
   judge,
   type Look,
   SILENT_INTERVALS,
@@ -226,6 +227,11 @@ export class Ownership {
     if (look === undefined || founding === undefined || !shards?.areLoaded) return undefined;
     if (verdict?.kind === 'resume' && target !== undefined)
       return () => shards.resume(target, look.status?.number ?? 0);
+    // The writer needs no grant, and a copy could use it weeks later.
+    if (verdict?.kind === 'write' && look.isGranted && target !== undefined) {
+      const grant = names.grant(target.timeline + 1, grantIdOf(look, founding.clusterId));
+      return () => this.#deps.archive.discard([grant]);
+    }
     if (verdict?.kind !== 'begin') return undefined;
     const isReady = shards.haveBeenLed && (look.newest !== undefined || this.#doVotersAgree(look.archiveId));
     return verdict.start !== 'snapshots' || isReady ? () => this.#begin(look, verdict, founding) : undefined;

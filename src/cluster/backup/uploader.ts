@@ -2,7 +2,15 @@
 import { isDeepStrictEqual } from 'node:util';
 import { crc32 } from 'node:zlib';
 import type { ArchiveCalls, Chain, Sample, Target } from '../../archive/archive.js';
-import { compareMarks, NO_ENTRY, names, OBJECT_BYTES, type ShardMarks } from '../../archive/layout.js';
+import {
+  compareMarks,
+  NO_ENTRY,
+  names,
+  OBJECT_BYTES,
+  type ShardMarks,
+  STATUS_INTERVALS,
+} from '../../archive/layout.js';
+import { unlessDamaged } from '../../archive/objects.js';
 import { descends, type TermStart } from '../../archive/one-writer.js';
 import type { CheckedBackupOptions } from '../../archive/options.js';
 import { backoffMs } from '../../base/backoff.js';
@@ -96,6 +104,7 @@ export class Uploader {
   /** While this process closes: the entry up to which it uploads. */
   #flushed: SnapshotMark | undefined;
   #isSealed = false;
+  #auditAtMs: Milliseconds;
   /** The start of the term of the last applied entry. */
   #term: TermStart | undefined;
 
@@ -103,6 +112,7 @@ export class Uploader {
     this.#shard = shard;
     this.#deps = deps;
     this.#ledAtMs = shard.clock.now();
+    this.#auditAtMs = shard.clock.now() + deps.audit.everyMs;
     this.#openedAfter = shard.host.raft.base.index;
   }
 
@@ -396,17 +406,16 @@ export class Uploader {
     const state = await this.#deps.archive.chain(archiveId, { timeline, shard });
     if (chain !== this.#chain) return;
     chain.state = state;
-    chain.auditedAtMs = this.#shard.clock.now();
     if (!state.isRestorable && state.tip.index > 0) this.#noteDamage(chain);
     // The writes before this term may have waited for almost an interval already.
     this.#cutAtMs = Number.NEGATIVE_INFINITY;
     if (state.isRestorable) this.#note(state.tip, undefined);
   }
 
-  #isAuditDue({ auditedAtMs = 0, damage, state }: OwnChain): boolean {
+  #isAuditDue({ damage, state }: OwnChain): boolean {
     const { host, clock } = this.#shard;
     const isIdle = state?.isRestorable === true && damage === undefined && this.#flushed === undefined;
-    return host.leads && isIdle && clock.now() - auditedAtMs >= this.#deps.audit.everyMs;
+    return host.leads && isIdle && clock.now() >= this.#auditAtMs;
   }
 
   /** B6: reads the chain as a restore would. If that fails, or ends before `expected`, the next upload is a snapshot. */
@@ -415,9 +424,11 @@ export class Uploader {
     const { archiveId, timeline } = chain.target;
     const { objects, bytes } = this.#deps.audit;
     const { snapshots } = chain;
-    chain.auditedAtMs = clock.now();
+    // A check that fails is retried soon.
+    this.#auditAtMs = clock.now() + STATUS_INTERVALS * this.#deps.options.intervalMs;
     const sample = { objects, bytes, seed: clock.random32() };
     const found = await this.#deps.archive.chain(archiveId, { timeline, shard }, sample);
+    this.#auditAtMs = clock.now() + this.#deps.audit.everyMs;
     // After a new snapshot, the retention may have deleted the objects that were checked.
     if (chain !== this.#chain || chain.state === undefined || chain.snapshots !== snapshots) return;
     if (!found.isRestorable || compareMarks(found.tip, expected.tip) < 0) this.#noteDamage(chain);
@@ -513,7 +524,9 @@ export class Uploader {
     );
     // If the clock of the storage has jumped, the retention may have taken the parts for abandoned.
     const { archiveId, timeline } = chain.target;
-    if (!(await this.#deps.archive.chain(archiveId, { timeline, shard })).isRestorable) {
+    const point = { timeline, end: facts.end, index: facts.end.index };
+    const steps = await this.#deps.archive.stepsTo(archiveId, shard, point).catch(unlessDamaged);
+    if (steps?.at(-1)?.kind !== 'snapshot') {
       chain.stored = undefined;
       this.#noteDamage(chain);
       return this.#giveUpSnapshot(chain, upload);
@@ -547,11 +560,11 @@ export class Uploader {
   }
 
   /** A leader has all committed entries, so a newer one in the archive comes from a later leader, or from a lost directory. */
-  #problemOf({ links, parts, state, damage }: OwnChain): Failure | undefined {
+  #problemOf({ links, parts, audits, state, damage }: OwnChain): Failure | undefined {
     const { raft } = this.#shard.host;
     const hasAllEntries = raft.leads && this.#applied.term === raft.term;
     const isBehind = state !== undefined && hasAllEntries && compareMarks(this.#applied, state.tip) < 0;
-    if (!isBehind) return damage ?? links.problem ?? parts.problem;
+    if (!isBehind) return damage ?? links.problem ?? parts.problem ?? audits.problem;
     const text = `${this.#deps.options.to} has newer writes in shard ${this.#shard.shard} than this store, which may run on an old copy of its directory`;
     const remedy =
       'Start it with an empty directory to restore them, or give it another archive to keep its present data';

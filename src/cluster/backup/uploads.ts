@@ -1,7 +1,8 @@
 /** The uploads of all shards of a process, the statuses of its cluster, and the retention. */
 
+import { isDeepStrictEqual } from 'node:util';
 import type { StatusResult, Target } from '../../archive/archive.js';
-import { type ShardMarks, STATUS_INTERVALS, type Writer } from '../../archive/layout.js';
+import { NO_ENTRY, type ShardMarks, STATUS_INTERVALS, type Writer } from '../../archive/layout.js';
 import { SILENT_INTERVALS } from '../../archive/one-writer.js';
 import type { ShardId } from '../../engine/router.js';
 import type { LogIndex, Milliseconds } from '../../raft/types.js';
@@ -165,7 +166,11 @@ export class Uploads implements OwnShards {
     const { archive, writer, peers, clock, ownership } = this.#deps;
     const shards = this.#uploaders
       .map((one) => one.status())
-      .map(({ applied, archived }) => ({ applied, archived }));
+      // Before a resume, this process repeats the marks of its leader, which may upload to another archive.
+      .map((shard) => ({
+        applied: shard.applied,
+        archived: isDeepStrictEqual(shard.target, target) ? shard.archived : NO_ENTRY,
+      }));
     const leaderlessMs = this.#shards.get(0)?.host.raft.leader ? 0 : Math.floor(clock.now() - this.#ledAtMs);
     const status = { ...writer, atMs: Math.floor(clock.wall()), leaderlessMs, isClosed, shards };
     const result = await archive.putStatus(target, status, {

@@ -100,8 +100,9 @@ let reportedVoters: StoreEvents['voters'][0] | undefined;
 let postponed: (() => void)[] | undefined;
 /** Set when the application has begun to close the store. */
 let drained: Deferred | undefined;
-/** Set after a fault, and when the worker stops. */
+/** Set when `open()` has finished waiting for the cluster. */
 let hasJoined = false;
+/** Set after a fault, and when the worker stops. */
 let hasEnded = false;
 /** What the application was last told about this process and the others. */
 let founded: Founded | undefined;

@@ -119,6 +119,8 @@ export class Disasters {
     if (clusterId === undefined || timeline?.owner?.clusterId !== clusterId || isShort) return;
     const untilMs = scheduler.now + random.between(0, 8_000);
     this.#watch.bucket.disturb({ kind: 'bodyLimit', affects: () => true, untilMs });
+    // A running writer would only delete the grant.
+    this.#troubles.crash(this.#runningWith(peer), 'powerFailure');
     this.grant(clusterId).catch((error) => this.#world.failed(error));
   }
 
