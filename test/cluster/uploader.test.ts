@@ -18,6 +18,7 @@ it.each([
     host: { leads: false, raft: { base: mark } },
     reports: { get: () => ({ backup, atMs: NOW_MS }) },
   } as unknown as UploadedShard;
-  const uploader = new Uploader(shard, { options: { intervalMs: INTERVAL_MS } } as UploaderDeps);
+  const deps = { options: { intervalMs: INTERVAL_MS }, audit: { everyMs: 3_600_000 } } as UploaderDeps;
+  const uploader = new Uploader(shard, deps);
   expect(uploader.status().ageMs).toBe(ageMs);
 });
