@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type OpenOptions, open, type StoreEvents, type StoreStatus } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
 import { expect, test, vi } from 'vitest';
+import { OptionWatch } from '../../dist/cluster/sharing/option-watch.js';
 import { checkOpenOptions } from '../../dist/options/open.js';
 import { shouldReplace } from '../../dist/options/store-options.js';
 import { OPTIONS } from '../../dist/options/table.js';
@@ -109,6 +110,18 @@ test('both processes report a difference while it lasts, and a script that evict
   await workers.end(script, 'kill');
   await vi.waitFor(async () => expect([await problemsOf(app), published()]).toEqual([[], []]), SOON);
   expect(await warningsOf(app)).toHaveLength(1);
+});
+
+test('a process reports the options of an heir that has exited right after the hand-over', () => {
+  using dir = temporaryDirectory();
+  const watchOf = (options: OpenOptions) => {
+    const { storeOptions } = checkOpenOptions({ dir: dir.path, ...options });
+    return new OptionWatch(dir.path, storeOptions, {}, { onDifferences() {}, onWarning() {} });
+  };
+  const worker = watchOf({});
+  worker.tookOver(undefined);
+  worker.tookOver(watchOf({ maxMemory: '4mb' }).holderText());
+  expect(worker.differences).toEqual([expect.stringMatching(/has taken over .* sets maxMemory$/)]);
 });
 
 test('a start that drops options warns, and an eviction policy gets the lock back after all have restarted', async () => {

@@ -61,7 +61,7 @@ export class OptionWatch {
   readonly #listener: OptionListener;
   readonly #prover: SecretProver | undefined;
   #own: Published;
-  /** The last other process that had the lock. */
+  /** The last process that was seen with the lock. Undefined at a start, when the lock file is from an earlier run. */
   #holder: Published | undefined;
   #inForce: StoreOptions = {};
   /** The process from which this one has inherited the lock, if the store has lost options by that. */
@@ -144,7 +144,8 @@ export class OptionWatch {
   tookOver(previousText: string | undefined): void {
     const previous = this.#holder && this.#noteHolder(previousText);
     const record = this.#readRecord();
-    this.#holder = undefined;
+    // After a later hand-over, the heir may exit before this process has read its options once.
+    this.#holder = this.#own;
     this.#predecessor = previous && this.#dropped(previous.options).length > 0 ? previous : undefined;
     this.withdraw();
     this.#report([]);
