@@ -37,6 +37,7 @@ function checkImports(addon) {
   console.log(`passed: ${resolved.length} imports from macOS, and ${unresolved.length} from Node-API`);
 }
 
+/** Zig's linker ignores the list of exports that rustc passes, so this addon exports more than one from Apple's linker. */
 function checkExports(addon, linuxAddon) {
   // Each name gets one leading underscore on macOS. Those with more are the linker's own.
   const names = findAll(
@@ -44,8 +45,10 @@ function checkExports(addon, linuxAddon) {
     /^0x\w+ +_(?!_)(\S+)/gm,
   );
   match(names.join(), /\bnapi_register_module_v1\b/);
-  assertEqual(names, findAll(outputOf('llvm-nm', '--dynamic', '--defined-only', linuxAddon), / (\S+)$/gm));
-  console.log(`passed: the same ${names.length} exports as on Linux, including the entry point`);
+  const onLinux = findAll(outputOf('llvm-nm', '--dynamic', '--defined-only', linuxAddon), / (\S+)$/gm);
+  const missing = onLinux.filter((name) => !names.includes(name));
+  assertEqual(missing, [], `the addon does not export these symbols: ${missing}`);
+  console.log(`passed: all ${onLinux.length} exports of the Linux addon, including the entry point`);
 }
 
 /** Throws unless `addon` is a library for macOS on `cpu`, whose imports all exist, with the exports of `linuxAddon`. */

@@ -45,7 +45,8 @@ async function startPeer({ command: [program, ...args], cwd, env }, options, kil
   child.stderr.on('data', (text) => process.stderr.write(text));
   const exited = once(child, 'exit');
   let socket;
-  // The pipe and the socket would keep this process alive until the system reports that the other side has closed them.
+  // Wine sometimes keeps the socket of a killed process open, because its server still has a pending operation on it.
+  // This end of the connection would then never close, and would keep the suite from exiting.
   async function kill() {
     child.kill('SIGKILL');
     await exited;
