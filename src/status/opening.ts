@@ -110,6 +110,7 @@ function diagnose(opening: Opening): Diagnosis {
 /** No connected process knows the voters of a cluster. */
 function diagnoseFounding({ peers, lost, hasArchive }: Opening): Diagnosis {
   const missing = namesOf(missingMembers(peers));
+  const refusing = missingMembers(peers).filter(hasOtherSecret);
   if (lost !== undefined) {
     const reason = 'it must copy the data from a majority of the members, but too few others run and have it';
     return [reason, `start the other peers. If they have lost their data, too, ${GUIDE}`];
@@ -138,7 +139,17 @@ function diagnoseFounding({ peers, lost, hasArchive }: Opening): Diagnosis {
       'check that they have the same list in peers, and that none is a replica or reports damaged data',
     ];
   const reason = `no peer with data is connected, and ${hasArchive ? 'the archive is read' : 'a new cluster starts'} only when all peers are connected, because a missing one may have data`;
+  if (refusing.length > 0) return [reason, secretAdvice(refusing)];
   return [reason, withNewPodAdvice(`start ${missing}, or correct the addresses in the option peers`)];
+}
+
+/** Whether the last connection with a member has failed because the secrets differ, or only one side has a secret. */
+function hasOtherSecret({ error = '' }: PeerStatus): boolean {
+  return /the secret differs|has no secret|requires a secret/.test(error);
+}
+
+function secretAdvice(refusing: readonly PeerStatus[]): string {
+  return `set the same secret on this peer and on ${namesOf(refusing)}, or correct the addresses in the option peers. A process reads its secret only when it starts`;
 }
 
 /** What the advice for a lost majority depends on. */
@@ -184,6 +195,9 @@ export function diagnoseLostMajority(
   const reason = `the cluster needs ${needed} of its ${voters.length} voters, and ${voters.length - absent.length} can be reached`;
   const stopped = absent.filter((voter) => !restarted.includes(voter));
   const lacking = needed - (voters.length - absent.length);
+  // These voters run and have their data, so neither starting them nor a recovery would help.
+  const refusing = stopped.filter(hasOtherSecret);
+  if (refusing.length >= lacking) return [reason, secretAdvice(refusing)];
   const missing = `${lacking < stopped.length ? `at least ${lacking} of ` : ''}${namesOf(stopped)}`;
   const ofShards = lacksShards ? ' Each shard also needs a majority of its own members.' : '';
   const restart = withDeadNodeAdvice(`start ${missing} with the previous data, or repair the network`);

@@ -55,6 +55,25 @@ describe.concurrent('while open() waits', () => {
     const peers = { a: await freeAddress(), b: await freeAddress() };
     expect(await reasonOfWaiting({ name: 'a', peers }, 'ECONN')).toContain('until DNS has their names');
   });
+
+  test('a peer with a wrong or missing secret is told to correct it, and not to recover', async () => {
+    const quiet = { closeTimeoutMs: 100, on: { unsafeClose() {} } };
+    await using cluster = await TestCluster.open({
+      names: ['a', 'b'],
+      durable: true,
+      secret: 'old',
+      ...quiet,
+    });
+    await cluster.stop('b');
+    const reasons = await Promise.all([
+      reasonOfWaiting({ ...cluster.options('b'), secret: 'new' }, 'the secret differs;'),
+      reasonOfWaiting({ name: 'c', peers: { a: cluster.address('a'), c: await freeAddress() } }, 'has none;'),
+    ]);
+    for (const reason of reasons) {
+      expect(reason).toContain('Set the same secret on this peer and on a,');
+      expect(reason).not.toMatch(/recover|delete node|is normal/);
+    }
+  });
 });
 
 test.concurrent('most votes in one zone cause a warning, which affects neither readiness nor safeToStop()', async ({
