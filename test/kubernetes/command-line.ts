@@ -18,18 +18,24 @@ export interface Selection {
   readonly maxPauseSeconds: number;
 }
 
+function refuse(problem: string): never {
+  console.error(`${problem}\n\n${USAGE}`);
+  process.exit(2);
+}
+
 /** Prints the usage and exits if an argument is invalid. */
 export function parseCommandLine(): Selection {
-  const { values, positionals: words } = parseArgs({
-    options: { 'max-pause': { type: 'string', default: '1' }, help: { type: 'boolean' } },
-    allowPositionals: true,
-  });
-  const maxPauseSeconds = Number(values['max-pause']);
-  const isKnown = (word: string) => word === 'admission' || suitesFor([word]).length > 0;
-  if (values.help || !words.every(isKnown) || !(maxPauseSeconds > 0)) {
-    console.error(USAGE);
-    process.exit(values.help ? 0 : 2);
+  const options = { 'max-pause': { type: 'string', default: '1' }, help: { type: 'boolean' } } as const;
+  const { values, positionals: words } = parseArgs({ options, allowPositionals: true, strict: false });
+  if (values.help) {
+    console.log(USAGE);
+    process.exit(0);
   }
+  for (const flag of Object.keys(values)) if (!(flag in options)) refuse(`Unknown flag: ${flag}`);
+  for (const word of words)
+    if (word !== 'admission' && suitesFor([word]).length === 0) refuse(`Unknown suite or case: ${word}`);
+  const maxPauseSeconds = values['max-pause'] === true ? Number.NaN : Number(values['max-pause']);
+  if (!(maxPauseSeconds > 0)) refuse('--max-pause needs a positive number of seconds');
   if (words.length === 0) return { hasAdmission: true, suites: SUITES, maxPauseSeconds };
   return { hasAdmission: words.includes('admission'), suites: suitesFor(words), maxPauseSeconds };
 }

@@ -78,12 +78,11 @@ async function runSuite(name, dir) {
   }
 }
 
-const { values: flags, positionals } = parseArgs({
-  options: { 'no-build': { type: 'boolean' } },
-  allowPositionals: true,
-});
+// A strict parser would answer --help or an unknown flag with a stack trace.
+const { values: flags, positionals } = parseArgs({ strict: false });
 const [name] = positionals;
-if (positionals.length !== 1 || !Object.hasOwn(PLATFORMS, name)) {
+const hasUnknownFlag = Object.keys(flags).some((flag) => flag !== 'no-build');
+if (hasUnknownFlag || positionals.length !== 1 || !Object.hasOwn(PLATFORMS, name)) {
   console.error(`usage: npm run test:platform -- ${Object.keys(PLATFORMS).join('|')} [--no-build]`);
   process.exit(1);
 }
