@@ -7,7 +7,7 @@ metadata:
 spec:
   # The name must have the address of each pod, and not that of a load balancer.
   clusterIP: None
-  # A pod that the name lacks counts as dead. Without this, pods that are cut off could form a second cluster.
+  # A pod that DNS does not list counts as dead. Without this, partitioned pods could form a second cluster.
   publishNotReadyAddresses: true
   selector: { app: holdfast }
   ports:
@@ -139,7 +139,7 @@ spec:
             - { name: peers, containerPort: 7600 }
             - { name: http, containerPort: 9600 }
           # It also succeeds while the peer waits for HOLDFAST_LIST_LAG_MS. A probe that restarts pods which are not
-          # ready would end the last copies of the data during a recovery.
+          # ready would destroy the last copies of the data during a recovery.
           livenessProbe:
             httpGet: { path: /healthz, port: http }
             periodSeconds: 10
@@ -150,7 +150,7 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 2
           lifecycle:
-            # The Service still sends new connections to a pod for a moment after its end has begun.
+            # The Service still sends new connections to a pod for a moment after it starts terminating.
             preStop:
               exec:
                 command: [sleep, '5']

@@ -1,4 +1,4 @@
-# Makes a new cluster of the volume of holdfast-0. See "Recover from a survivor" in docs/operations/recovery.md.
+# Creates a new cluster from the volume of holdfast-0. The commands are under "Kubernetes" in docs/operations/deployment.md.
 # For another survivor, change the name in `args` and in `claimName`.
 apiVersion: batch/v1
 kind: Job
