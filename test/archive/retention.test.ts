@@ -187,3 +187,12 @@ describe('after many restarts with 16 shards', () => {
     expect(old.requests).toBeLessThanOrEqual(firstPrune.requests + 16);
   });
 });
+
+it('a store that restarts twice an hour still finds a damaged object, and repairs that', async () => {
+  const memory = await started(1);
+  const [name = ''] = memory.storage.names(/\/log\//);
+  await memory.storage.delete([name]);
+  await memory.storage.put(name, Buffer.from('damaged'));
+  await memory.work(HOUR_MS / 2, HOUR_MS / 12);
+  expect(memory.storage.names(/\/snapshots\//)).toHaveLength(1);
+});

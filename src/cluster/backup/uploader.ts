@@ -41,6 +41,9 @@ const SNAPSHOT_AFTER_STARTS = 3;
 /** The pause after a snapshot that failed or gave way begins at one interval, and doubles up to this many. */
 const BACKOFF_INTERVALS_MAX = 12;
 
+/** B6: the first check comes early, because a store that restarts more often than hourly would otherwise never make one. */
+const FIRST_AUDIT_MS = 5 * 60_000;
+
 /** A log object above this size counts as large. Copying it takes the shard worker some milliseconds. */
 const LARGE_BYTES = OBJECT_BYTES / 8;
 
@@ -112,7 +115,7 @@ export class Uploader {
     this.#shard = shard;
     this.#deps = deps;
     this.#ledAtMs = shard.clock.now();
-    this.#auditAtMs = shard.clock.now() + deps.audit.everyMs;
+    this.#auditAtMs = shard.clock.now() + Math.min(deps.audit.everyMs, FIRST_AUDIT_MS);
     this.#openedAfter = shard.host.raft.base.index;
   }
 
