@@ -193,6 +193,8 @@ export interface BackupReport {
   readonly writer: string | undefined;
   /** The timeline that its cluster owns there. */
   readonly timeline: number | undefined;
+  /** The number of the newest status that it has read in that timeline. A copy of the archive falls behind it (rule B1). */
+  readonly statusNumber: number | undefined;
   /** Why it waits for the archive, if that makes progress. The others then keep waiting, too. */
   readonly progress: string | undefined;
   /**

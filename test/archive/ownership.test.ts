@@ -9,7 +9,7 @@ import { grantIdOf } from '../../dist/archive/one-writer.js';
 import { openStorage } from '../../dist/archive/storage/index.js';
 import { Timelines } from '../../dist/archive/timelines.js';
 import { run } from '../cli/run-cli.js';
-import { temporaryDirectory } from '../support/cluster.js';
+import { TestCluster, temporaryDirectory } from '../support/cluster.js';
 import { archived, PATIENT, TestArchive } from './support.js';
 
 vi.setConfig({ testTimeout: 90_000 });
@@ -33,10 +33,12 @@ async function restoredValue(archive: TestArchive): Promise<unknown> {
   return await store.get('k');
 }
 
-/** Runs the `take-over` command in a message. */
-async function takeOver(message: string): Promise<void> {
+/** Runs the `take-over` command in a message, and returns its output. */
+async function takeOver(message: string): Promise<string> {
   const [, command = ''] = /`holdfast (backups take-over [^`]*)`/.exec(message) ?? [];
-  expect(await run(command.split(' '))).toMatchObject({ exitCode: 0 });
+  const result = await run(command.split(' '));
+  expect(result).toMatchObject({ exitCode: 0 });
+  return result.stdout;
 }
 
 test('a copy that has run on its own never writes to the archive, and says so', async () => {
@@ -106,6 +108,11 @@ test.each([
     const [own = '', theirs = ''] = error.message.match(/\d{4}-[\d-]+T[\d:.]+Z/g);
     expect(Date.parse(own)).toBeLessThan(Date.parse(theirs));
     expect(archive.content()).toEqual(content);
+    if (!isCopy)
+      expect(await run(['recover', dir, '--backup-to', archive.path])).toMatchObject({
+        exitCode: 1,
+        stderr: expect.stringMatching(reason),
+      });
 
     await takeOver(error.message);
     await using store = await archive.open({ dir });
@@ -124,4 +131,26 @@ test('the writer deletes a grant that it does not need, so that no later copy ca
   await timelines.grant(grantIdOf({ newest }, newest.owner?.clusterId ?? ''));
   await expect.poll(() => archive.names(/^grants/), PATIENT).toEqual([]);
   expect((await store.status()).backup).toMatchObject({ timeline: 1, error: undefined });
+});
+
+test('take-over for a copy warns that the running writer can cancel the permission', async () => {
+  using archive = new TestArchive();
+  const { dir, copy } = await copiedStore(archive);
+  await using production = await archive.open({ dir }, { intervalMs: 600_000 });
+  await expect.poll(() => archive.events.backup.length, PATIENT).toBe(2);
+  const { message } = await archive.open({ dir: copy }).catch((error) => error);
+  expect(await takeOver(message)).toContain('it can cancel this permission');
+  expect(await problemOf(production)).toBe('');
+});
+
+test('peers that use different copies of one archive report that', async () => {
+  using archive = new TestArchive();
+  await using cluster = await TestCluster.open({ names: ['a', 'b'], durable: true, ...archive.options() });
+  await Promise.all(cluster.stores.map(archived));
+  await Promise.all(cluster.names.map((name) => cluster.stop(name)));
+  using copy = archive.copy();
+  await Promise.all([cluster.start('a'), cluster.start('b', copy.options())]);
+  const problems = async () => (await Promise.all(cluster.stores.map(problemOf))).join();
+  await expect.poll(problems, PATIENT).toContain('use different copies of one archive');
+  await Promise.all(cluster.names.map((name) => cluster.stop(name)));
 });

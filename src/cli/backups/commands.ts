@@ -1,5 +1,6 @@
 /** `holdfast backups export`, `verify`, `rewind` and `take-over`. */
 import { PUT_BACK_OR_REWIND, unlessDamaged } from '../../archive/objects.js';
+import { grantIdOf } from '../../archive/one-writer.js';
 import { archiveArguments } from '../../archive/options.js';
 import type { Timelines } from '../../archive/timelines.js';
 import { messageOf } from '../../base/kinds.js';
@@ -163,7 +164,13 @@ export async function takeOverCommand(
       return [`Cluster ${flags.cluster} already owns the archive.`];
     const number = await timelines.grant(flags.cluster);
     const { name } = timelines.present.status ?? timelines.present.timeline.owner ?? {};
-    const displaced = `Peer ${name} may still be running. Its writes will no longer be archived.`;
+    const { timeline: newest } = timelines.present;
+    // Two copies of a directory share one permission, and the writer deletes it because it does not need it.
+    const isForCopy = flags.cluster === grantIdOf({ newest }, newest.owner?.clusterId ?? '');
+    const effect = isForCopy
+      ? 'If so, it can cancel this permission: stop it, and repeat this command'
+      : 'Its writes will no longer be archived';
+    const displaced = `Peer ${name} may still be running. ${effect}.`;
     return [
       ...damageOf(timelines),
       `Cluster ${flags.cluster} may now upload its data to this archive, as timeline ${number}.`,

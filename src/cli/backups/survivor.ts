@@ -1,6 +1,8 @@
 /** Keeps `holdfast recover` from silently going back behind the archive (rule B6). */
 import { compareMarks } from '../../archive/layout.js';
+import { judge } from '../../archive/one-writer.js';
 import type { Timelines } from '../../archive/timelines.js';
+import { whoHasContinued } from '../../cluster/backup/ownership-messages.js';
 import { ArchivedShard } from '../../cluster/backup/tools/archived-shard.js';
 import { timeText } from '../../cluster/backup/tools/moments.js';
 import type { RecoveredShard, RecoverOptions } from '../../cluster/offline/recover.js';
@@ -21,13 +23,31 @@ export function survivorCheck(flags: SurvivorArchiveFlags): RecoverOptions['chec
   const { backupTo, backupEndpoint: endpoint, backupRegion: region } = flags;
   if (!backupTo || flags.ignoreArchive) return undefined;
   return (founding, shards) =>
-    withArchive('reading', backupTo, { endpoint, region }, (timelines) =>
-      refuseOlder(timelines, founding, shards),
-    ).catch((error) => {
+    withArchive('reading', backupTo, { endpoint, region }, (timelines) => {
+      refuseSuperseded(timelines, founding);
+      return refuseOlder(timelines, founding, shards);
+    }).catch((error) => {
       if (!(error instanceof HoldfastError)) throw error;
       const remedy = 'To recover this peer regardless of the archive, repeat with --ignore-archive';
       throw new HoldfastError(error.code, `${error.message}. ${remedy}`, { cause: error });
     });
+}
+
+/** B5: the recovered peer would refuse to start, so the operator has to learn that before the directory changes. */
+function refuseSuperseded({ objects, present }: Timelines, founding: FoundingRecord): void {
+  const look = { archiveId: objects.id, newest: present.timeline, status: present.status, isGranted: false };
+  const verdict = judge(look, {
+    founding,
+    directoryId: undefined,
+    knowsRun: () => false,
+    descendsFrom: () => undefined,
+    silentMs: 0,
+    renewals: 0,
+  });
+  if (verdict.kind !== 'foreign' || verdict.why !== 'successor') return;
+  const text = `${objects.to} no longer continues the data in this directory, because ${whoHasContinued(look, 'successor')}`;
+  const remedy = 'To continue with the data in the archive, start all peers with empty directories';
+  throw new HoldfastError('ARCHIVE', `${text}. See \`holdfast backups list\`. ${remedy}`);
 }
 
 async function refuseOlder(

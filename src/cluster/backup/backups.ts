@@ -80,7 +80,7 @@ export class Backups {
   #closing: BackupReport['closing'];
   #outdated: BackupReport['outdated'];
   /** What the application and the other processes have been told. */
-  readonly #told: { wait?: ArchiveWait | undefined; report?: BackupReport | undefined; state?: string } = {};
+  readonly #told: { wait?: ArchiveWait | undefined; report?: object | undefined; state?: string } = {};
 
   constructor(deps: BackupsDeps) {
     const { settings, clock, network, emit } = deps;
@@ -227,7 +227,7 @@ export class Backups {
   /** What this process tells the others. Undefined without the option. */
   get report(): BackupReport | undefined {
     if (this.#archive === undefined) return undefined;
-    const { archiveId, target } = this.#ownership ?? {};
+    const { archiveId, target, statusNumber } = this.#ownership ?? {};
     const wait = this.#ownWait;
     const progress = wait?.endsByItself ? wait.reason : undefined;
     return {
@@ -236,6 +236,7 @@ export class Backups {
       runId: this.#ownership && this.#deps.runId,
       writer: this.#peers.writer,
       timeline: target?.timeline,
+      statusNumber,
       progress,
       closing: this.#closing,
       outdated: this.#outdated,
@@ -381,7 +382,8 @@ export class Backups {
       this.uploads?.tick();
       this.#tellWait();
       this.#tellState();
-      const { report } = this;
+      // A new status can wait for the next regular report.
+      const report = this.#archive && { ...this.report, statusNumber: undefined };
       if (isDeepStrictEqual(report, this.#told.report)) return;
       this.#told.report = report;
       network.reportVoters?.();

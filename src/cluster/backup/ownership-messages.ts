@@ -18,6 +18,12 @@ export function whyNotBegun(
   return `${text} This is expected during a rollout that changes backup.to, and ends with it. If none is in progress: ${SAME_ARCHIVE}`;
 }
 
+/** Returns the problem of a process whose archive has the same id as that of `peer`, but not its newest status. */
+export function whyNotShared({ to }: CheckedBackupOptions, peer: string): string {
+  const text = `${to} is missing uploads that peer ${peer} finds at its backup.to, so the two use different copies of one archive`;
+  return `${text}. This is expected during a rollout that changes backup.to, and ends with it. If none is in progress: ${SAME_ARCHIVE}`;
+}
+
 /** Returns the problem of a running store. */
 export function whyNotWriter(
   options: CheckedBackupOptions,
@@ -56,7 +62,8 @@ export function whyNotStarted(
   return `this store does not start with ${options.to}, because ${whoHasContinued(look, why)}. ${times}. ${advice}. If this is a copy for a test, give it another archive, or backup.readOnly`;
 }
 
-function whoHasContinued(look: Look, why: 'successor' | 'copy'): string {
+/** Returns the clause that says what has replaced the data of a store in its archive. */
+export function whoHasContinued(look: Look, why: 'successor' | 'copy'): string {
   const { name } = writerOf(look) ?? {};
   if (name === undefined) return 'it was rewound';
   return why === 'copy'

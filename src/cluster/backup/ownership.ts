@@ -17,7 +17,7 @@ import type { Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 import type { Failure } from '../protocol.js';
 import type { Network } from '../transport.js';
-import { whyNotBegun, whyNotWriter } from './ownership-messages.js';
+import { whyNotBegun, whyNotShared, whyNotWriter } from './ownership-messages.js';
 import type { BackupPeers } from './peers.js';
 import { Task } from './task.js';
 import { WriterWatch } from './writer-watch.js';
@@ -68,6 +68,8 @@ export class Ownership {
   #triedAtMs: Milliseconds = Number.NEGATIVE_INFINITY;
   #verdict: Verdict | undefined;
   #target: Target | undefined;
+  /** Whether the last read has missed a status that a peer had seen before that read began. */
+  #hasMissedStatus = false;
 
   constructor(deps: OwnershipDeps) {
     this.#deps = deps;
@@ -91,6 +93,12 @@ export class Ownership {
   /** The timeline that this cluster writes to. It remains the same object for as long as that is so. */
   get target(): Target | undefined {
     return this.verdict?.kind === 'write' ? this.#target : undefined;
+  }
+
+  /** The number of the newest status in {@link target}. Undefined if that status is damaged. */
+  get statusNumber(): number | undefined {
+    const { status, damage } = this.#look ?? {};
+    return this.target === undefined || damage !== undefined ? undefined : (status?.number ?? 0);
   }
 
   /** The timeline whose expired objects this cluster may delete. A full bucket refuses the status that would resume it. */
@@ -121,6 +129,8 @@ export class Ownership {
     const [look, verdict, founding] = [this.#look, this.verdict, network.founding];
     if (look === undefined || verdict === undefined || founding === undefined) return undefined;
     if (look.newest === undefined) return whyNotBegun(options, peers, look.archiveId);
+    const ahead = this.#hasMissedStatus && peers.aheadOf(this.target, this.statusNumber);
+    if (ahead) return whyNotShared(options, ahead.name);
     const isWaiting = verdict.kind === 'wait' && this.watch.isWriterAlive;
     const why = verdict.kind === 'foreign' ? verdict.why : isWaiting && 'rival';
     // A member without a leader may be cut off from its own cluster, whose new processes it does not know.
@@ -167,9 +177,11 @@ export class Ownership {
   }
 
   async #read(): Promise<void> {
-    const { archive, network, clock, options } = this.#deps;
+    const { archive, network, clock, options, peers } = this.#deps;
     const clusterId = network.founding?.clusterId;
     const beganAtMs = clock.now();
+    const { target } = this;
+    const { statusNumber: seenByPeer = 0 } = peers.aheadOf(target, this.statusNumber) ?? {};
     const look = await archive.look(clusterId).catch((error) => {
       this.watch.interrupt();
       throw error;
@@ -182,6 +194,9 @@ export class Ownership {
     );
     [this.#look, this.#lookedFor, this.#lookedAtMs] = [look, clusterId, beganAtMs];
     this.#judge();
+    // B1: a copy of an archive has the same id, so only the statuses show that two peers use different locations. Without
+    // this check, each leader would upload its shards to its own copy, and no copy could be restored.
+    this.#hasMissedStatus = this.target === target && (this.statusNumber ?? seenByPeer) < seenByPeer;
     const isWaiting = this.#verdict?.kind === 'wait' && this.#verdict.leftMs > 0;
     // The writer may have been silent for long before this process started. A full bucket refuses the probe.
     if (!isWaiting || !this.watch.needsClock || options.readOnly) return;

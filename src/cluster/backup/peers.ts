@@ -1,4 +1,5 @@
 /** What the processes tell each other about their archives. */
+import type { Target } from '../../archive/archive.js';
 import { votersOf } from '../../raft/configuration.js';
 import type { MemberId } from '../../raft/types.js';
 import type { BackupReport } from '../protocol.js';
@@ -87,6 +88,15 @@ export class BackupPeers {
       if (peer !== undefined && report !== undefined && test(report)) return { ...report, name: peer.name };
     }
     return undefined;
+  }
+
+  /** B1: returns a connected process that has read a later status of this timeline than the one with `number`. */
+  aheadOf(target: Target | undefined, number: number | undefined): ReturnType<BackupPeers['find']> {
+    if (target === undefined || number === undefined) return undefined;
+    return this.find(
+      ({ archiveId, timeline, statusNumber = 0 }) =>
+        archiveId === target.archiveId && timeline === target.timeline && statusNumber > number,
+    );
   }
 
   /**

@@ -77,6 +77,7 @@ const BACKUP_REPORT = objectOf<BackupReport>({
   runId: optional(string),
   writer: optional(string),
   timeline: optional(count),
+  statusNumber: optional(count),
   progress: optional(string),
   closing: optional(oneOf('begun', 'uploading', 'uploaded')),
   outdated: optional(objectOf({ code: string, message: string, clusterId: string })),
