@@ -198,9 +198,10 @@ export type TermStart = SnapshotMark & { readonly crc?: number | undefined };
 export function descends(
   terms: readonly TermStart[],
   last: SnapshotMark,
-  { applied, due }: ShardMarks,
+  marks: ShardMarks,
   isClosed: boolean,
 ): boolean {
+  const { applied } = marks;
   const { crc } = terms.find(({ term }) => term === applied.term) ?? {};
   if (applied.term > last.term || (crc && applied.termCrc && crc !== applied.termCrc)) return false;
   const later = terms.findIndex(({ term }) => term > applied.term);
@@ -208,5 +209,10 @@ export function descends(
   if (later === 0) return true;
   const [before, after] = [terms[later - 1], terms[later]];
   const common = before && after ? { term: before.term, index: after.index - 1 } : last;
-  return compareMarks(common, isClosed ? applied : due) >= 0;
+  return compareMarks(common, requiredMark(marks, isClosed)) >= 0;
+}
+
+/** Returns the last entry that a store must have to continue after a status. Only a crash excuses the loss of the last writes. */
+export function requiredMark({ applied, due }: ShardMarks, isClosed: boolean): SnapshotMark {
+  return isClosed ? applied : due;
 }

@@ -108,11 +108,10 @@ test.each([
     const [own = '', theirs = ''] = error.message.match(/\d{4}-[\d-]+T[\d:.]+Z/g);
     expect(Date.parse(own)).toBeLessThan(Date.parse(theirs));
     expect(archive.content()).toEqual(content);
-    if (!isCopy)
-      expect(await run(['recover', dir, '--backup-to', archive.path])).toMatchObject({
-        exitCode: 1,
-        stderr: expect.stringMatching(reason),
-      });
+    expect(await run(['recover', dir, '--backup-to', archive.path])).toMatchObject({
+      exitCode: 1,
+      stderr: expect.stringMatching(isCopy ? /but its cluster has committed entry/ : reason),
+    });
 
     await takeOver(error.message);
     await using store = await archive.open({ dir });

@@ -1,6 +1,6 @@
 /** Keeps `holdfast recover` from silently going back behind the archive (rule B6). */
 import { compareMarks } from '../../archive/layout.js';
-import { judge } from '../../archive/one-writer.js';
+import { judge, requiredMark } from '../../archive/one-writer.js';
 import type { Timelines } from '../../archive/timelines.js';
 import { whoHasContinued } from '../../cluster/backup/ownership-messages.js';
 import { ArchivedShard } from '../../cluster/backup/tools/archived-shard.js';
@@ -58,7 +58,8 @@ async function refuseOlder(
   const { timeline, status } = timelines.present;
   if (![clusterId, ...ancestors].includes(timeline.owner?.clusterId ?? '')) return;
   for (const { shard, lastIndex: index, lastTerm: term } of ends) {
-    const due = status?.shards[shard]?.due;
+    const marks = status?.shards[shard];
+    const due = marks && requiredMark(marks, status.isClosed);
     if (due === undefined || compareMarks({ index, term }, due) >= 0) continue;
     const [newest] = (await ArchivedShard.allOf(timelines, undefined)[shard]?.spans()) ?? [];
     const text = `the log of shard ${shard} ends at entry ${index}, but its cluster has committed entry ${due.index}`;

@@ -3,8 +3,8 @@
  * so no entry point can acknowledge a write.
  */
 import type { ArchiveCalls } from '../../archive/archive.js';
-import { compareMarks, NO_ENTRY } from '../../archive/layout.js';
-import type { Look } from '../../archive/one-writer.js';
+import { compareMarks } from '../../archive/layout.js';
+import { type Look, requiredMark } from '../../archive/one-writer.js';
 import type { CheckedBackupOptions } from '../../archive/options.js';
 import { restoredMark } from '../../log/archive-origin.js';
 import type { FoundingRecord } from '../../log/identity.js';
@@ -18,7 +18,7 @@ import { whyNotStarted } from './ownership-messages.js';
 import { LISTEN_MS } from './restore.js';
 import type { UploadedShard } from './uploader.js';
 
-/** How long after its start a store with data waits for the first reply of the archive. */
+/** How long a store waits for the first reply of the archive after it has loaded its data, which can starve that request. */
 const PROMPT_MS = 5_000;
 
 /** Dependencies of an {@link Admission}. */
@@ -29,8 +29,6 @@ export interface AdmissionDeps {
   readonly ownership: Ownership;
   readonly founded: Founded;
   readonly shards: readonly UploadedShard[];
-  /** When this process began to read the archive. */
-  readonly startedAtMs: Milliseconds;
 }
 
 /** `lost`: another cluster has won the archive from which this one was bootstrapped. */
@@ -85,10 +83,10 @@ export class Admission {
   }
 
   #decideRestart(): Decision | undefined {
-    const { ownership, clock, startedAtMs } = this.#deps;
+    const { ownership, clock } = this.#deps;
     const { look, verdict, failure } = ownership;
     if (look === undefined || verdict === undefined)
-      return failure !== undefined || clock.now() - startedAtMs >= PROMPT_MS ? 'serve' : undefined;
+      return failure !== undefined || clock.now() - this.#loadedAtMs >= PROMPT_MS ? 'serve' : undefined;
     if (verdict.kind === 'foreign' && verdict.why === 'successor') return 'successor';
     return verdict.kind === 'wait' && this.#isOldCopy(look) ? 'copy' : 'serve';
   }
@@ -99,12 +97,13 @@ export class Admission {
     if (!this.#isAlone || status === undefined || newest?.owner?.clusterId !== founded.founding.clusterId)
       return false;
     return shards.some(({ shard, host: { raft } }) => {
-      const { applied = NO_ENTRY, due = NO_ENTRY } = status.shards[shard] ?? {};
+      const marks = status.shards[shard];
+      if (marks === undefined) return false;
       const { lastIndex: index } = raft.status();
       const isShort =
-        compareMarks({ index, term: raft.termAt(index) ?? 0 }, status.isClosed ? applied : due) < 0;
+        compareMarks({ index, term: raft.termAt(index) ?? 0 }, requiredMark(marks, status.isClosed)) < 0;
       // A power failure can remove all entries of the newest term, but not the term itself.
-      return isShort || applied.term > raft.term;
+      return isShort || marks.applied.term > raft.term;
     });
   }
 

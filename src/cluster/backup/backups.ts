@@ -75,7 +75,6 @@ export class Backups {
   readonly #check: FoundingCheck | undefined;
   /** Set while the loaded shards wait. */
   #admission: Admission | undefined;
-  #startedAtMs: Milliseconds = 0;
   #cancelTimer: (() => void) | undefined;
   #closing: BackupReport['closing'];
   #outdated: BackupReport['outdated'];
@@ -119,7 +118,6 @@ export class Backups {
   start(): void {
     const { settings, clock } = this.#deps;
     if (settings.backup === undefined || this.#ending.signal.aborted) return;
-    this.#startedAtMs = clock.now();
     this.#cancelTimer ??= repeat(clock, Math.min(settings.backup.intervalMs / 4, TICK_MS_MAX), () =>
       this.#tick(),
     );
@@ -197,7 +195,7 @@ export class Backups {
     if (ownership === undefined || archive === undefined || options === undefined || hasServed)
       return undefined;
     const deps = { archive: archive.calls, options, clock, ownership, founded, shards: uploads.shards };
-    return this.#admit(new Admission({ ...deps, startedAtMs: this.#startedAtMs }));
+    return this.#admit(new Admission(deps));
   }
 
   async #admit(admission: Admission): Promise<boolean> {
