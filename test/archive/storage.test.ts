@@ -361,6 +361,17 @@ describe('a server of S3', () => {
     await expect(storage.list('a/')).rejects.toMatchObject(failure('ARCHIVE', /more than 1000 entries/));
   });
 
+  test.each([200, 403])('that sends an endless reply with the status %i fails the call', async (status) => {
+    const { options, connections } = await serve((response) => {
+      const send = () => response.write(Buffer.alloc(65_536, ' '), (error) => error || send());
+      response.writeHead(status);
+      send();
+    });
+    const storage = await opened(options);
+    await expectAllToFail(storage, expect.stringMatching(/^(IO|ARCHIVE)$/), /has more than \d+ bytes/);
+    await expect.poll(connections).toBe(0);
+  });
+
   test('cannot list keys that lead out of the archive', async () => {
     const keys = ['production/a/1', 'production/a/../../other/1', 'production/b/1', 'productionXa/2'];
     const contents = keys.map((key) => `<Contents><Key>${key}</Key></Contents>`).join('');

@@ -98,6 +98,15 @@ describe('a directory', () => {
     },
   );
 
+  test('names the real path in a system error', async () => {
+    using root = temporaryDirectory();
+    const storage = await openStorage({ to: root.path });
+    await storage.put('a/file', BYTES);
+    await expect(storage.put('a/file/1', BYTES)).rejects.toThrow(`'${join(root.path, 'a/file')}`);
+    fs.mkdirSync(join(root.path, 'a/folder'));
+    await expect(storage.delete(['a/folder'])).rejects.toThrow(`'${join(root.path, 'a/folder')}'`);
+  });
+
   test('stops a listing at its limit, and counts folders too', async () => {
     using root = temporaryDirectory();
     for (const name of ['1', '2', '3', '4']) fs.mkdirSync(join(root.path, 'a', name), { recursive: true });

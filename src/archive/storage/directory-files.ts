@@ -1,6 +1,7 @@
 /** File operations for a directory in which someone else may have placed links, pipes, devices or huge files. */
 import { lstat, open } from 'node:fs/promises';
 import { join } from 'node:path';
+import { isError } from '../../base/kinds.js';
 import {
   type PinnedDirectory,
   pinDirectory,
@@ -57,17 +58,39 @@ export async function withPinnedPaths<T>(
 ): Promise<T> {
   const parts = name.split('/');
   const folders: PinnedFolder[] = [];
-  const inLast = (part = '') => join(folders.at(-1)?.path ?? root, part);
+  const realPaths = new Map<string, string>();
+  const inLast = (part = '') => {
+    const path = join(folders.at(-1)?.path ?? root, part);
+    realPaths.set(path, join(root, ...parts.slice(0, folders.length + 1)));
+    return path;
+  };
   try {
     for (const part of parts.slice(0, -1)) {
       const entry = inLast(part);
       await prepare?.(entry);
-      folders.push({ entry, ...(await pinDirectory(entry)) });
+      const pinned = await pinDirectory(entry);
+      realPaths.set(pinned.path, realPaths.get(entry) ?? entry);
+      folders.push({ entry, ...pinned });
     }
     return await work(inLast(parts.at(-1)), folders.toReversed());
+  } catch (error) {
+    throw withRealPaths(error, realPaths);
   } finally {
     for (const folder of folders) await folder.close();
   }
+}
+
+/** A pinned path contains the number of a descriptor, which tells an operator nothing. This replaces it in a system error. */
+function withRealPaths(error: unknown, realPaths: ReadonlyMap<string, string>): unknown {
+  if (!isError(error)) return error;
+  for (const field of ['path', 'dest']) {
+    const pinned = Reflect.get(error, field);
+    const real = realPaths.get(pinned);
+    if (real === undefined) continue;
+    const correct = (text = '') => text.replace(`'${pinned}'`, () => `'${real}'`);
+    Object.assign(error, { [field]: real, message: correct(error.message), stack: correct(error.stack) });
+  }
+  return error;
 }
 
 /** An open folder. `entry` is its name in its parent, which `rmdir` needs. */

@@ -21,6 +21,8 @@ const PUT_ATTEMPTS = 4;
 const DELETES_AT_ONCE = 8;
 /** A page of a listing counts as at least this many entries, so that an endless series of empty pages reaches the limit too. */
 const PAGE_ENTRIES_MIN = 250;
+/** The size limit of a listing or an error. A page has 1,000 keys of at most 1,024 bytes, which XML can make six times as long. */
+const XML_BYTES_MAX = 8 * 1024 * 1024;
 const VERSION_WARNING_OFF = 'AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED';
 
 /**
@@ -75,6 +77,7 @@ class S3Storage implements ObjectStorage {
         return configured;
       },
       maxAttempts: SDK_ATTEMPTS,
+      streamCollector: readXml,
       // Many other servers refuse the CRC headers that the SDK sends by default. `put` sends an MD5 digest instead.
       requestChecksumCalculation: 'WHEN_REQUIRED',
       responseChecksumValidation: 'WHEN_REQUIRED',
@@ -146,15 +149,8 @@ class S3Storage implements ObjectStorage {
         return 'tooLarge';
       }
       call.allowTimeFor(announced);
-      // A chunked reply announces no length. Leaving the loop closes the connection.
-      const chunks: Buffer[] = [];
-      let bytes = 0;
-      for await (const chunk of body) {
-        bytes += chunk.length;
-        if (bytes > bytesMax) return 'tooLarge';
-        chunks.push(chunk);
-      }
-      return Buffer.concat(chunks);
+      // A chunked reply announces no length.
+      return readBody(body, bytesMax);
     });
   }
 
@@ -234,6 +230,25 @@ class S3Storage implements ObjectStorage {
       return send();
     }
   }
+}
+
+/** Reads the body of a reply. Above `bytesMax`, leaving the loop closes the connection. */
+async function readBody(body: Readable, bytesMax: number): Promise<Buffer | 'tooLarge'> {
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  for await (const chunk of body) {
+    bytes += chunk.length;
+    if (bytes > bytesMax) return 'tooLarge';
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks);
+}
+
+/** The SDK calls this for each reply that it parses. Its own function would read a body of any size into memory. */
+async function readXml(body: Readable): Promise<Uint8Array> {
+  const content = await readBody(body, XML_BYTES_MAX);
+  if (content === 'tooLarge') throw new Error(`the reply has more than ${XML_BYTES_MAX} bytes`);
+  return new Uint8Array(content);
 }
 
 /**
