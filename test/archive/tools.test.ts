@@ -1,6 +1,6 @@
 /** The commands of `holdfast backups` say how far the archive reaches, what a state loses, and whether a restore would succeed. */
 import { appendFileSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, relative } from 'node:path';
 import { describe, expect, test, vi } from 'vitest';
 import { Archive } from '../../dist/archive/archive.js';
 import { names } from '../../dist/archive/layout.js';
@@ -54,6 +54,32 @@ test('a search says up to which time it has searched, and how old its match is',
   expect(await output(() => listCommand(to, { command: 'DEL' }))).toMatch(RegExp(covered));
 });
 
+test('an archive covers no time after its last upload, even if the last entry claims to', async () => {
+  const { to } = await archiveOf([['SET a 1', 10, 36_500 * DAY]]);
+  const [, until = ''] = /covers the time until (\S+)/.exec(await output(() => listCommand(to, {}))) ?? [];
+  expect(Date.parse(until)).toBeLessThan(Date.now() + 5_000);
+});
+
+test.each([
+  ['term', 4],
+  ['wall clock', 28],
+  ['number of requests', 84],
+  ['request', 93],
+])('an entry with a valid checksum and an invalid %s counts as damage', async (_, offset) => {
+  const { to, objects, logs } = await threeObjects();
+  const name = relative(to, logs[1] ?? '').replaceAll('\\', '/');
+  const content = await objects.get(name);
+  content.writeUInt32LE(0x7fff_ffff, offset);
+  await objects.storage.delete([name]);
+  await objects.put(name, content);
+  const damage = { code: 'ARCHIVE', message: expect.stringContaining(`${name} is damaged at entry 0:2`) };
+  await expect(listCommand(to, { command: 'DEL' })).rejects.toMatchObject(damage);
+  // An export executes the entries with the same code as a restore.
+  await expect(exportCommand(to, join(to, '.dump.rdb'), {})).rejects.toMatchObject(damage);
+  expect(await output(() => rewindCommand(to, {}))).toContain('in 3 log entries');
+  expect(await output(() => verifyCommand(to, {}))).toContain('a restore would succeed');
+});
+
 describe('the loss', () => {
   test('of an export is printed with the time of its state', async () => {
     const { to } = await threeObjects();
@@ -62,6 +88,21 @@ describe('the loss', () => {
       RegExp(`state is from ${time(20)}.* up to 25.0 s of writes, in 2 log entries`),
     );
     expect(await run({})).toMatch(RegExp(`state is from ${time(45)}.* leaves out no entry`));
+  });
+
+  test.each([
+    ['during the last object', [0, DAY, 0], 'up to 20.0 s of writes, in 2 log entries: those between'],
+    ['in the last entry', [0, 0, DAY], "up to 20.0 s of writes, in 2 log entries. The leader's clock"],
+    ['in the last entry that is kept', [DAY, 0, 0], 'up to 20.0 s of writes'],
+  ])('ignores a clock that was a day ahead %s', async (_, [a = 0, b = 0, c = 0], text) => {
+    const { to } = await archiveOf(
+      [['SET a 1', 10, a]],
+      [
+        ['SET b 1', 20, b],
+        ['SET c 1', 30, c],
+      ],
+    );
+    expect(await output(() => rewindCommand(to, { before: new Map([[0, 2]]) }))).toContain(text);
   });
 
   test.each([

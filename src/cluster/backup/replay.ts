@@ -1,11 +1,13 @@
 /** Rebuilds the state of one shard from the objects of an archive: a snapshot, and the entries after it. */
 import type { Step } from '../../archive/history.js';
-import { NO_ENTRY, OBJECT_BYTES, partsOf } from '../../archive/layout.js';
+import { type LogObject, NO_ENTRY, OBJECT_BYTES, partsOf } from '../../archive/layout.js';
 import { archiveError } from '../../archive/objects.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
+import { limits } from '../../limits.js';
 import { viewOf } from '../../log/byte-cursor.js';
 import type { LogIndex, SnapshotMark, Term } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
+import { timeOf } from '../entry-payload.js';
 import type { SnapshotIo } from '../shard/platform.js';
 import type { MachineState, StateMachine } from '../shard/state-machine.js';
 import { SnapshotStore } from '../snapshot/snapshot-store.js';
@@ -36,6 +38,19 @@ export function* entriesOf(content: Uint8Array, from: SnapshotMark): Generator<A
     at = start + view.getUint32(at + 8, true);
     yield { index, term, payload: content.subarray(start, at) };
   }
+}
+
+/** Returns the error for an entry that no peer can have written, although its object has a valid checksum. */
+export function damagedEntry({ name, shard }: LogObject, index: LogIndex, reason: string): Error {
+  return archiveError(`${name} is damaged at entry ${shard}:${index}: ${reason}`);
+}
+
+/** Throws `ARCHIVE` if the term or a clock of an entry is out of range. Its requests are checked by whoever decodes them. */
+export function checkEntry(log: LogObject, { index, term, payload }: ArchivedEntry): void {
+  const { groupMs = 0, wallMs = 0, trustedMs = 0, addedMs = 0 } = timeOf(payload) ?? {};
+  if (term > log.end.term) throw damagedEntry(log, index, 'its term is higher than that of the last entry');
+  if (Math.max(groupMs, wallMs, trustedMs, addedMs) > limits.dateMsMax)
+    throw damagedEntry(log, index, 'its time is not a valid date');
 }
 
 /** Dependencies of a {@link Replay}. */
@@ -95,7 +110,7 @@ export class Replay {
   async run(): Promise<MachineState> {
     for (const step of this.#steps) {
       if (step.kind === 'snapshot') await this.#load(step);
-      else if (step.kind === 'log') await this.#execute(step, await this.#next());
+      else if (step.kind === 'log') await this.#replayLog(step, await this.#next());
       else if (step.kind === 'start') this.#continueAt(step.end, this.#state());
     }
     return this.#state();
@@ -148,11 +163,20 @@ export class Replay {
     }
   }
 
+  async #replayLog(log: Step & { kind: 'log' }, content: Uint8Array): Promise<void> {
+    await this.#execute(log, content).catch((error) => {
+      // `FAULTED` would blame this process, and would not lead the operator to `rewind`.
+      throw codeOf(error) === 'FAULTED' ? damagedEntry(log, this.#last.index, messageOf(error)) : error;
+    });
+  }
+
   async #execute(log: Step & { kind: 'log' }, content: Uint8Array): Promise<void> {
     const { machine, clock } = this.#deps;
     let sliceEndsAtMs = clock.now() + SLICE_MS;
-    for (const { index, term, payload } of entriesOf(content, log.from)) {
+    for (const entry of entriesOf(content, log.from)) {
+      const { index, term, payload } = entry;
       if (index > log.untilIndex) break;
+      checkEntry(log, entry);
       if (term > this.#last.term) this.#terms.push({ index, term });
       this.#last = { index, term };
       const running = machine.replay(index, payload);

@@ -1,13 +1,13 @@
 /** Reads the entries of one shard from an archive, without executing them. */
 import type { ShardHistory, Span, Step } from '../../../archive/history.js';
-import { compareMarks, newestMark, OBJECT_BYTES } from '../../../archive/layout.js';
+import { compareMarks, newestMark, OBJECT_BYTES, type SnapshotObject } from '../../../archive/layout.js';
 import { completeTip } from '../../../archive/restore-plan.js';
 import type { StoredTimeline, Timelines } from '../../../archive/timelines.js';
 import { codeOf, messageOf } from '../../../base/kinds.js';
 import type { RestorePoint } from '../../../log/archive-origin.js';
 import { timeOf } from '../../entry-payload.js';
 import { type ListedEntry, listEntry } from '../../members/log-listing.js';
-import { entriesOf } from '../replay.js';
+import { checkEntry, damagedEntry, entriesOf } from '../replay.js';
 import { type Crossing, crossingsOf, type LogStep, type TimedEntry } from './crossings.js';
 
 /** The most objects that a tool downloads at the same time. */
@@ -17,6 +17,12 @@ const DOWNLOADS_MAX = 8;
 export interface TimedSpan extends Span {
   readonly fromMs: number | undefined;
   readonly untilMs: number | undefined;
+}
+
+/** The clocks of an entry. The name of an object has no group clock. */
+export interface Clocks {
+  readonly wallMs: number;
+  readonly groupMs?: number;
 }
 
 /** Which entries {@link ArchivedShard.search} returns. */
@@ -100,24 +106,29 @@ export class ArchivedShard {
   async #timeOfBase(steps: readonly Step[]): Promise<number | undefined> {
     const first = steps.filter((step) => 'wallMs' in step).find(({ wallMs }) => wallMs > 0);
     if (first?.kind !== 'log') return first?.wallMs;
-    return (await this.#timesOf(first)).at(0);
+    return (await this.#clocksOf(first)).at(0)?.wallMs;
   }
 
   /** Returns the time of the last entry that these steps apply, or undefined if there is none. */
   async timeAfter(steps: readonly Step[]): Promise<number | undefined> {
+    return (await this.clocksAfter(steps))?.wallMs;
+  }
+
+  /** Like {@link timeAfter}, but returns both clocks. */
+  async clocksAfter(steps: readonly (Step | SnapshotObject)[]): Promise<Clocks | undefined> {
     for (const step of steps.toReversed()) {
       if (!('wallMs' in step)) continue;
       // A name has the highest time in its object, which is not the last one if the clock was set back.
-      const wallMs = step.kind === 'log' ? (await this.#timesOf(step)).at(-1) : step.wallMs;
-      if (wallMs) return wallMs;
+      const clocks = step.kind === 'log' ? (await this.#clocksOf(step)).at(-1) : step;
+      if (clocks?.wallMs) return clocks;
     }
     return undefined;
   }
 
   /** A damaged object must not hide the rest of the history, so the time in its name stands for its entries. */
-  async #timesOf(log: LogStep): Promise<number[]> {
+  async #clocksOf(log: LogStep): Promise<Clocks[]> {
     const entries = await this.entriesOf(log).catch(unlessDamaged([log]));
-    return entries.map(({ wallMs }) => wallMs).filter((wallMs) => wallMs > 0);
+    return entries.filter(({ wallMs }) => wallMs > 0);
   }
 
   /** Returns the log objects of all spans, the oldest first. */
@@ -131,9 +142,19 @@ export class ArchivedShard {
     return entries
       .filter(({ index }) => index <= log.untilIndex)
       .map((entry) => {
+        checkEntry(log, entry);
         const { wallMs = 0, groupMs = 0 } = timeOf(entry.payload) ?? {};
         return { ...entry, wallMs, groupMs };
       });
+  }
+
+  /** Like {@link listEntry}, but throws `ARCHIVE` if the requests of the entry cannot be decoded. */
+  describe(log: LogStep, { index, payload }: TimedEntry, command?: string): ListedEntry | undefined {
+    try {
+      return listEntry(this.shard, index, payload, command);
+    } catch {
+      throw damagedEntry(log, index, 'its requests cannot be decoded');
+    }
   }
 
   /** Returns the places in `logs` that the time `atMs` can mean, the oldest first. Undefined stands for the end of the log. */
@@ -179,10 +200,12 @@ export class ArchivedShard {
   ): Promise<ListedEntry[]> {
     const found: ListedEntry[] = [];
     for (const batch of batchesOf(logs, 1)) {
-      const selected = await Promise.all(batch.map(async (log) => select(await this.entriesOf(log), log)));
-      for (const { index, payload } of selected.flat()) {
-        const listed = listEntry(this.shard, index, payload, command);
-        if (listed !== undefined && found.push(listed) === count) return found;
+      const read = async (log: LogStep) => ({ log, entries: select(await this.entriesOf(log), log) });
+      for (const { log, entries } of await Promise.all(batch.map(read))) {
+        for (const entry of entries) {
+          const listed = this.describe(log, entry, command);
+          if (listed !== undefined && found.push(listed) === count) return found;
+        }
       }
     }
     return found;

@@ -1,7 +1,8 @@
 /** Tells the operator how far an archive reaches, which time a state has, and which writes that state leaves out. */
 import { newestMark } from '../../../archive/layout.js';
 import { native } from '../../../native/addon.js';
-import type { ArchivedShard } from './archived-shard.js';
+import type { ArchivedShard, Clocks, TimedSpan } from './archived-shard.js';
+import { STEP_MS } from './crossings.js';
 import { type Position, timeText } from './moments.js';
 
 const UNITS = [
@@ -29,7 +30,7 @@ export async function coverageText(shards: readonly ArchivedShard[]): Promise<st
   let [untilMs, isComplete] = [Number.POSITIVE_INFINITY, true];
   for (const shard of shards) {
     const [newest] = await shard.spans();
-    untilMs = Math.min(untilMs, (newest && shard.knownUntilMs(newest)) || storedAtMs);
+    untilMs = Math.min(untilMs, (newest && coveredUntilMs(shard, newest)) || storedAtMs);
     isComplete &&= await shard.isComplete();
   }
   const text = `The archive covers the time until ${agedText(untilMs)}`;
@@ -37,6 +38,15 @@ export async function coverageText(shards: readonly ArchivedShard[]): Promise<st
   if (status?.isClosed) return `${text}, when the cluster closed.`;
   const intervalMs = (status ?? timeline.owner).intervalMs;
   return `${text}. Later writes may not have been uploaded: a running cluster uploads every ${durationText(intervalMs)}.`;
+}
+
+/** The leader's clock may have been ahead in its last upload, but no object contains writes from after it was stored. */
+function coveredUntilMs(shard: ArchivedShard, newest: TimedSpan): number {
+  const knownMs = shard.knownUntilMs(newest);
+  const { storedAtMs, status } = shard.end;
+  const object = newest.steps.findLast((step) => 'storedAtMs' in step);
+  const uploadedMs = Math.max(storedAtMs, status?.storedAtMs ?? 0, object?.storedAtMs ?? 0);
+  return knownMs > uploadedMs + STEP_MS ? uploadedMs : knownMs;
 }
 
 /** Says which time `positions` have, and how much they lose compared with the end of the history in `newest`. */
@@ -54,11 +64,10 @@ export async function lossText(
   }
   if (losses.length === 0)
     return `${state} It leaves out no entry of timeline ${newest[0]?.end.timeline.number}.`;
-  const fromMs = Math.min(...losses.map((loss) => loss.fromMs));
-  const untilMs = Math.max(fromMs, ...losses.map((loss) => loss.untilMs));
+  const { durationMs, when } = extentOf(losses);
   const entries = losses.reduce((sum, loss) => sum + loss.entries, 0);
   const count = entries > 0 ? `, in ${entries} log ${entries === 1 ? 'entry' : 'entries'}` : '';
-  return `${state} It leaves out up to ${durationText(untilMs - fromMs)} of writes${count}: those between ${timeText(fromMs)} and ${timeText(untilMs)}.`;
+  return `${state} It leaves out up to ${durationText(durationMs)} of writes${count}${when}.`;
 }
 
 /** What one shard leaves out. `entries` is 0 if the two states are in different timelines, whose indexes cannot be compared. */
@@ -66,18 +75,45 @@ interface Loss {
   readonly fromMs: number;
   readonly untilMs: number;
   readonly entries: number;
+  /** The time between the two by the group clock, which does not jump (rule D3). Undefined unless both entries are readable. */
+  readonly elapsedMs?: number;
+}
+
+/** A wall clock that has jumped would make a loss of seconds look like a day, or a loss of hours like nothing. */
+function extentOf(losses: readonly Loss[]): { readonly durationMs: number; readonly when: string } {
+  const durationOf = ({ fromMs, untilMs, elapsedMs = untilMs - fromMs }: Loss) => elapsedMs;
+  if (losses.some((loss) => Math.abs(loss.untilMs - loss.fromMs - durationOf(loss)) > STEP_MS)) {
+    const when = ". The leader's clock was changed meanwhile, so the times of the entries may be wrong";
+    return { durationMs: Math.max(...losses.map(durationOf)), when };
+  }
+  const fromMs = Math.min(...losses.map((loss) => loss.fromMs));
+  const untilMs = Math.max(fromMs, ...losses.map((loss) => loss.untilMs));
+  return {
+    durationMs: untilMs - fromMs,
+    when: `: those between ${timeText(fromMs)} and ${timeText(untilMs)}`,
+  };
 }
 
 async function lossOf(position: Position | undefined, shard: ArchivedShard): Promise<Loss | undefined> {
   const { timeline, status, storedAtMs } = shard.end;
   const tip = newestMark((await shard.history.tip(timeline.number))?.end);
   const known = newestMark(tip, status?.shards[shard.shard]?.applied);
-  // The names also show the objects behind a missing one. For entries that are in no object, only the status has a time.
-  const storedMs = (await shard.history.all(timeline.number)).at(-1)?.wallMs;
-  const lastMs = known.index > tip.index ? status?.atMs : storedMs || (await shard.spans())[0]?.untilMs;
+  // For entries that are in no object, only the status has a time.
+  const last: Clocks | undefined =
+    known.index > tip.index ? status && { wallMs: status.atMs } : await lastClocksOf(shard);
   const fromMs = position?.wallMs ?? storedAtMs;
-  const loss = { fromMs, untilMs: lastMs ?? fromMs, entries: 0 };
+  const loss = { fromMs, untilMs: last?.wallMs ?? fromMs, entries: 0 };
   if (position?.point.timeline !== timeline.number) return loss.untilMs > fromMs ? loss : undefined;
   const entries = known.index - position.point.index;
-  return entries > 0 ? { ...loss, entries } : undefined;
+  if (entries <= 0) return undefined;
+  const first = await shard.clocksAfter(position.steps);
+  if (first?.groupMs === undefined || last?.groupMs === undefined) return { ...loss, entries };
+  return { ...loss, entries, elapsedMs: last.groupMs - first.groupMs };
+}
+
+/** Returns the clocks of the last stored entry, even if an object before it is missing. */
+async function lastClocksOf(shard: ArchivedShard): Promise<Clocks | undefined> {
+  const all = await shard.history.all(shard.end.timeline.number);
+  const stored = all.map((one) => (one.kind === 'log' ? { ...one, untilIndex: one.end.index } : one));
+  return (await shard.clocksAfter(stored)) ?? shard.clocksAfter((await shard.spans())[0]?.steps ?? []);
 }

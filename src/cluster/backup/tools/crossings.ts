@@ -12,7 +12,7 @@ export interface TimedEntry extends ArchivedEntry {
 }
 
 /** A greater change counts as a step of the clock. Entries are up to a second away from their leader's clock (rule D3). */
-const STEP_MS = 2_000;
+export const STEP_MS = 2_000;
 
 /** The place where the clock passes the time: before `entry`, which is in `logs[at]`. */
 export interface Crossing {

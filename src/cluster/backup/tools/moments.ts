@@ -6,7 +6,6 @@ import { HoldfastError } from '../../../errors.js';
 import type { RestorePoint } from '../../../log/archive-origin.js';
 import { native } from '../../../native/addon.js';
 import type { LogIndex } from '../../../raft/types.js';
-import { listEntry } from '../../members/log-listing.js';
 import { damagedSnapshot, objectsOf } from '../replay.js';
 import { ArchivedShard, logsIn, type TimedSpan } from './archived-shard.js';
 import type { LogStep } from './crossings.js';
@@ -68,7 +67,8 @@ export async function intact(position: Position, mayGoBack: boolean, signal: Abo
     try {
       for (const { name } of objectsOf([step])) {
         signal.throwIfAborted();
-        await shard.timelines.objects.get(name);
+        if (step.kind !== 'log') await shard.timelines.objects.get(name);
+        else for (const entry of await shard.entriesOf(step)) shard.describe(step, entry);
       }
     } catch (error) {
       if (codeOf(error) !== 'ARCHIVE') throw error;
@@ -152,7 +152,7 @@ async function timeForOthers(shard: ArchivedShard, log: LogStep, index: LogIndex
   const entry = (await shard.entriesOf(log)).find((one) => one.index === index && one.wallMs > 0);
   if (entry === undefined)
     throw new HoldfastError('NOT_ALLOWED', `${name} has no time for the other shards. Choose a write`);
-  const command = IN_EACH_SHARD.find((one) => listEntry(shard.shard, index, entry.payload, one));
+  const command = IN_EACH_SHARD.find((one) => shard.describe(log, entry, one));
   if (command === undefined) return entry.wallMs;
   const remedy = `Name all of them, as \`holdfast backups list --command ${command}\` prints them, or use --at`;
   throw new HoldfastError(
