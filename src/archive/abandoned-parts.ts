@@ -1,6 +1,6 @@
 /** Deletes the parts of snapshots that will never be completed, such as those of a process that has crashed (rule B9). */
 import { folders, type Place, partsIn, snapshotsIn } from './layout.js';
-import type { Objects } from './objects.js';
+import { type Objects, unlessDamaged } from './objects.js';
 
 /**
  * An upload counts as abandoned when its newest part is this old. The uploader gives up after half of this time, which leaves
@@ -33,7 +33,8 @@ export async function deleteAbandonedParts(
   );
   const present = lifetimes.slice(-1).filter(({ beganAtMs }) => beganAtMs < beforeMs);
   for (const { number: timeline } of [...present, ...earlier.slice(-EARLIER.timelines).reverse()]) {
-    const { shards } = await objects.timeline(timeline);
+    // The expiry reports a damaged timeline.
+    const { shards = 0 } = (await objects.timeline(timeline).catch(unlessDamaged)) ?? {};
     const places = Array.from({ length: shards }, (_, shard) => ({ timeline, shard }));
     await Promise.all(places.map((place) => deleteIn(objects, place, beforeMs)));
   }

@@ -10,6 +10,8 @@ import type { SnapshotMark } from '../raft/types.js';
 import { ShardHistory, type Step } from './history.js';
 import {
   folders,
+  type LogObject,
+  logsIn,
   NO_ENTRY,
   names,
   newestMark,
@@ -267,6 +269,11 @@ export class Archive {
       sinceMs: (snapshot ?? logs[0])?.wallMs,
       untilMs: (logs.at(-1) ?? snapshot)?.wallMs,
     };
+  }
+
+  /** Returns the log objects that end at `mark` or later, on any branch. */
+  async logsFrom(place: Place, mark: SnapshotMark): Promise<LogObject[]> {
+    return logsIn(await this.#storage.list(folders.log(place), names.beforeLog(place, mark)), place);
   }
 
   /** Returns the steps that lead to the state of a shard at `point`. */

@@ -1,4 +1,5 @@
 /** Deletes what no moment within the retention needs, but never the newest restorable state (rule B9). */
+import { codeOf, messageOf } from '../base/kinds.js';
 import type { RestorePoint } from '../log/archive-origin.js';
 import { deleteAbandonedParts, type Lifetime } from './abandoned-parts.js';
 import { isBase, ShardHistory } from './history.js';
@@ -50,11 +51,41 @@ export async function prune(
   await deleteAbandonedParts(objects, lifetimes, nowMs);
   const cutoffMs = nowMs - retentionMs;
   if (lifetimes.every(({ beganAtMs }) => beganAtMs >= cutoffMs)) return;
-  const timelines: Dated[] = [];
-  const read = async (lifetime: Lifetime) => ({ ...(await objects.timeline(lifetime.number)), ...lifetime });
+  const timelines = await readTimelines(objects, lifetimes);
+  // A damaged timeline may depend on any earlier one, and the operator may put it back. A parent always has a lower number
+  // than its child, so the later timelines can expire regardless.
+  const damage = timelines.findLast((one) => 'error' in one);
+  const later = timelines.filter((one): one is Dated => one.number > (damage?.number ?? 0));
+  await new Expiry(objects, later, cutoffMs).run();
+  if (damage !== undefined) throw damageError(damage);
+}
+
+/** Stands for a timeline that cannot be read until an operator acts. */
+interface Damaged {
+  readonly number: number;
+  readonly error: unknown;
+}
+
+async function readTimelines(objects: Objects, lifetimes: readonly Lifetime[]): Promise<(Dated | Damaged)[]> {
+  const read = async (lifetime: Lifetime): Promise<Dated | Damaged> => {
+    try {
+      return { ...(await objects.timeline(lifetime.number)), ...lifetime };
+    } catch (error) {
+      if (codeOf(error) !== 'ARCHIVE') throw error;
+      return { number: lifetime.number, error };
+    }
+  };
+  const timelines = [];
   for (let at = 0; at < lifetimes.length; at += READS_AT_ONCE)
     timelines.push(...(await Promise.all(lifetimes.slice(at, at + READS_AT_ONCE).map(read))));
-  await new Expiry(objects, timelines, cutoffMs).run();
+  return timelines;
+}
+
+function damageError({ number, error }: Damaged): Error {
+  const remedy = `Put it back. Or, if \`holdfast backups verify\` says that a restore would succeed, delete it and ${folders.history(number)}`;
+  return archiveError(
+    `${messageOf(error)}, so the backups up to timeline ${number} do not expire. ${remedy}`,
+  );
 }
 
 /**

@@ -215,7 +215,7 @@ export class MemoryArchive {
       shard,
       clock,
       machine,
-      host: { leads: true, raft, role },
+      host: { leads: true, raft, role, holdApply() {} },
       replicated: { native: { excerpt, entry: () => null } },
       snapshots: {},
       store: {

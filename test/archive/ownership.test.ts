@@ -62,6 +62,40 @@ test('a copy that has run on its own never writes to the archive, and says so', 
   expect(await restoredValue(archive)).toBe('production');
 });
 
+test.each([
+  ['an earlier term', 1],
+  ['the same term', 0],
+])(
+  'a store reports the late uploads of a copy from %s, and the archive keeps its own',
+  async (_, restarts) => {
+    using archive = new TestArchive();
+    const { dir, copy } = await copiedStore(archive);
+    using delayed = archive.copy();
+    await using displaced = await delayed.open({ dir: copy });
+    await displaced.set('k', 'displaced');
+    await displaced.close();
+    for (let run = 0; run < restarts; run++) await (await open({ dir, on: { optionsDiffer() {} } })).close();
+    await using store = await archive.open({ dir });
+    await store.set('k', 'resumed');
+    await archived(store);
+    expect(archive.events.backupFailed).toEqual([]);
+    for (const name of delayed.names(/\/log\//))
+      cpSync(join(delayed.path, name), join(archive.path, name), { force: false });
+    const reported = () => archive.events.backupFailed[0]?.message ?? '';
+    await expect
+      .poll(reported, PATIENT)
+      .toContain('another process has uploaded writes that shard 0 does not have');
+    await expect.poll(() => restoredValue(archive), PATIENT).toBe('resumed');
+  },
+);
+
+test('a directory that was not emptied after a rewind does not start, and names the rewind', async () => {
+  using archive = new TestArchive();
+  const { dir } = await copiedStore(archive);
+  expect(await run(['backups', 'rewind', archive.path, '--latest'])).toMatchObject({ exitCode: 0 });
+  await expect(archive.open({ dir })).rejects.toThrow('because it was rewound');
+});
+
 test('a drill that recovers a copy does not take the archive while production restarts', async () => {
   using archive = new TestArchive();
   const { dir, copy } = await copiedStore(archive);

@@ -1,9 +1,11 @@
 /** What the retention deletes and keeps (rule B9), and what a long history costs. */
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { ABANDONED_MS } from '../../src/archive/abandoned-parts.js';
 import { ShardHistory } from '../../src/archive/history.js';
 import { names, OBJECT_BYTES } from '../../src/archive/layout.js';
 import { Timelines } from '../../src/archive/timelines.js';
+import { Backups, type BackupsDeps } from '../../src/cluster/backup/backups.js';
 import { repetitions } from '../support/effort.js';
 import { DAY_MS, HOUR_MS, MemoryArchive, OPTIONS } from './in-memory.js';
 
@@ -84,6 +86,25 @@ describe('the retention', () => {
     expect(rewound).toMatchObject({ number: 5, start: { term } });
   });
 
+  it('reports a damaged timeline, keeps all up to it, and lets the later ones expire', async () => {
+    const memory = await started(1);
+    const { storage } = memory;
+    await memory.start();
+    await memory.start();
+    await storage.delete([names.timeline(2)]);
+    await storage.put(names.timeline(2), Buffer.from('damaged'));
+    const earlier = storage.names(/^(history|timelines)\/0+[12]\b/);
+    await memory.work(20 * DAY_MS);
+    expect(await historyMs(memory)).toBeLessThan(12 * DAY_MS);
+    expect(storage.names(/^(history|timelines)\/0+[12]\b/).sort()).toEqual(earlier.sort());
+    expect(memory.uploads.status().error?.message).toMatch(/is damaged.*up to timeline 2 do not expire/);
+    await memory.newestState();
+    await storage.delete(storage.names(/^(history|timelines)\/0+2\b/));
+    await memory.work(DAY_MS);
+    expect(memory.uploads.status().error).toBeUndefined();
+    await memory.newestState();
+  });
+
   it('leaves a history that ends at a deleted timeline readable', async () => {
     const memory = await started(1);
     await memory.start();
@@ -103,6 +124,28 @@ describe('a snapshot that fails', () => {
     await memory.start(OWN_DATA);
     expect(memory.snapshotsAtMs).toHaveLength(1);
     expect(memory.storage.names(/\/parts\//)).toEqual([]);
+  });
+
+  it('because the store closes has its parts deleted before the archive is closed', async () => {
+    const memory = await started(1);
+    const { archive, storage, uploads, clock } = memory;
+    const backups = new Backups({
+      settings: { backup: OPTIONS, role: 'member', shards: 1, self: { name: 'a' } },
+      clock,
+      network: { connected: new Map() },
+      openArchive: () => ({ calls: archive, close: async () => {} }),
+      emit() {},
+      guard: (work: () => void) => work(),
+    } as unknown as BackupsDeps);
+    Object.assign(backups, { uploads });
+    memory.snapshotBytes = 40 * OBJECT_BYTES;
+    storage.nowMs += 4 * DAY_MS;
+    uploads.tick();
+    while (storage.names(/\/parts\//).length === 0) await nextTurn();
+    expect(await backups.flush(10_000)).toBeUndefined();
+    const left = storage.names(/\/parts\//);
+    await backups.close();
+    expect(left).toEqual([]);
   });
 
   it('backs off up to a limit, while the log is retried quickly', async () => {

@@ -37,6 +37,9 @@ const TICK_MS_MAX = 250;
 /** How often a process that closes checks whether its uploads are complete. */
 const FLUSH_POLL_MS = 5;
 
+/** How long a process that closes waits for the deletion of an unfinished snapshot. The retention deletes what is left. */
+const DISCARD_MS_MAX = 2_000;
+
 /** How long a process that gives its cluster up stays connected, so that its report arrives, and how long it may upload. */
 const GIVE_UP_MS = { min: 200, max: 10_000 } as const;
 
@@ -270,6 +273,15 @@ export class Backups {
    * @param isLastCopy - Whether no other process has the data, although not all voters have closed (rule C19).
    */
   async flush(timeoutMs: Milliseconds, isLastCopy = false): Promise<string | undefined> {
+    const { clock } = this.#deps;
+    const deadlineMs = clock.now() + timeoutMs;
+    const reason = await this.#uploadLastWrites(timeoutMs, isLastCopy);
+    const untilMs = Math.min(deadlineMs, clock.now() + DISCARD_MS_MAX);
+    await this.#until(untilMs, () => this.uploads?.abandonSnapshots() ?? true);
+    return reason;
+  }
+
+  async #uploadLastWrites(timeoutMs: Milliseconds, isLastCopy: boolean): Promise<string | undefined> {
     const deadlineMs = this.#deps.clock.now() + timeoutMs;
     const peers = this.#peers;
     if (this.#ownership === undefined) return undefined;

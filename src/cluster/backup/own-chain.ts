@@ -2,6 +2,7 @@ import type { Chain, Target } from '../../archive/archive.js';
 import type { SnapshotFacts } from '../../archive/layout.js';
 import type { Milliseconds, Term } from '../../raft/types.js';
 import type { Failure } from '../protocol.js';
+import type { LateObjects } from './late-objects.js';
 import type { SnapshotUpload } from './snapshot-upload.js';
 import type { Task } from './task.js';
 
@@ -16,9 +17,10 @@ export interface OwnChain {
   /** Checks that the chain can be restored. */
   readonly audits: Task;
   state?: Chain;
+  lateObjects?: LateObjects;
   /** The number of snapshots that were published. */
   snapshots: number;
-  /** Set from the moment in which an object is found missing or damaged, until a snapshot has made up for it. */
+  /** Set from the moment in which an object is found missing, damaged or foreign, until a snapshot has made up for it. */
   damage?: Failure | undefined;
   /** Whether a large log object is being stored. */
   isLarge?: boolean;

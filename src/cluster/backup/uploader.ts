@@ -4,6 +4,7 @@ import { crc32 } from 'node:zlib';
 import type { ArchiveCalls, Chain, Sample, Target } from '../../archive/archive.js';
 import {
   compareMarks,
+  type LogObject,
   NO_ENTRY,
   names,
   OBJECT_BYTES,
@@ -22,6 +23,7 @@ import type { ShardHost } from '../shard/shard-host.js';
 import type { StateMachine } from '../shard/state-machine.js';
 import type { SnapshotsDeps } from '../snapshot/snapshot-deps.js';
 import type { Snapshots } from '../snapshot/snapshots.js';
+import { LateObjects } from './late-objects.js';
 import type { OwnChain } from './own-chain.js';
 import { SnapshotUpload } from './snapshot-upload.js';
 import { Task } from './task.js';
@@ -110,6 +112,8 @@ export class Uploader {
   #auditAtMs: Milliseconds;
   /** The start of the term of the last applied entry. */
   #term: TermStart | undefined;
+  /** The snapshots whose parts are neither published nor deleted. */
+  readonly #unfinished = new Set<SnapshotUpload>();
 
   constructor(shard: UploadedShard, deps: UploaderDeps) {
     this.#shard = shard;
@@ -276,8 +280,18 @@ export class Uploader {
   async stop(): Promise<void> {
     const { snapshot, stored } = this.#chain ?? {};
     this.#chain = undefined;
-    void stored?.upload.discard();
+    if (stored !== undefined) this.#discard(stored.upload);
     await snapshot?.cancel();
+  }
+
+  /** B9: gives up a running snapshot. Returns whether all parts of this process have been published or deleted. */
+  abandonSnapshot(): boolean {
+    void this.#chain?.snapshot?.cancel();
+    return this.#unfinished.size === 0;
+  }
+
+  #discard(upload: SnapshotUpload): void {
+    void upload.discard().then(() => this.#unfinished.delete(upload));
   }
 
   /** Whether the shard has a leader that uploads. A new leader counts until its first report says otherwise. */
@@ -335,6 +349,8 @@ export class Uploader {
       return;
     }
     if (this.#isAuditDue(chain)) chain.audits.start(() => this.#audit(chain, state));
+    else if (chain.lateObjects?.isDue && this.#hasAllEntries)
+      chain.audits.start(() => this.#findLateObject(chain));
     const order = compareMarks(this.#applied, state.tip);
     const continues =
       state.isRestorable && !chain.damage && this.contains(state.tip) && this.#hasSameTip(state);
@@ -356,7 +372,7 @@ export class Uploader {
    * Index and term identify an entry only as long as no directory goes back. A single store that starts on an old copy of its
    * volume uses the same terms and indexes again, and would append its entries to those of the other history.
    */
-  #hasSameTip({ tip, tipCrc }: Chain): boolean {
+  #hasSameTip({ tip, tipCrc }: Pick<Chain, 'tip' | 'tipCrc'>): boolean {
     const own = tipCrc === 0 ? 0 : this.#crcAt(tip.index);
     return own === 0 || own === tipCrc;
   }
@@ -409,6 +425,9 @@ export class Uploader {
     const state = await this.#deps.archive.chain(archiveId, { timeline, shard });
     if (chain !== this.#chain) return;
     chain.state = state;
+    const { archive, options } = this.#deps;
+    const start = { timeline, shard, tip: state.tip };
+    chain.lateObjects = new LateObjects(archive, this.#shard.clock, options.intervalMs, start);
     if (!state.isRestorable && state.tip.index > 0) this.#noteDamage(chain);
     // The writes before this term may have waited for almost an interval already.
     this.#cutAtMs = Number.NEGATIVE_INFINITY;
@@ -437,6 +456,31 @@ export class Uploader {
     if (!found.isRestorable || compareMarks(found.tip, expected.tip) < 0) this.#noteDamage(chain);
     // Somebody else has uploaded. The next step checks whether those entries are ours.
     else if (!chain.links.isRunning && compareMarks(found.tip, chain.state.tip) > 0) chain.state = found;
+  }
+
+  /** B4: reports an object of another store. A restore could prefer it to ours, so a snapshot and an audit follow. */
+  async #findLateObject(chain: OwnChain): Promise<void> {
+    const late = await chain.lateObjects?.search((log) => chain === this.#chain && this.#isForeign(log));
+    if (late === undefined) return;
+    this.#auditAtMs = this.#shard.clock.now();
+    const text = `another process has uploaded writes that shard ${late.shard} does not have, in ${this.#deps.options.to}/${late.name}`;
+    const remedy = 'Check whether a copy of this store is running, and stop one of the two';
+    chain.damage = { code: 'ARCHIVE', message: `${text}. ${remedy}` };
+  }
+
+  /** Whether an object ends with an entry that this leader has never had. A higher term may belong to its successor. */
+  #isForeign({ end, endCrc }: LogObject): boolean {
+    if (!this.#hasAllEntries || end.term > this.#applied.term) return false;
+    const marks = { applied: end, archived: end, due: end };
+    return (
+      !descends(this.#shard.machine.terms, this.#applied, marks, true) ||
+      !this.#hasSameTip({ tip: end, tipCrc: endCrc })
+    );
+  }
+
+  get #hasAllEntries(): boolean {
+    const { raft } = this.#shard.host;
+    return raft.leads && this.#applied.term === raft.term;
   }
 
   #noteDamage(chain: OwnChain): void {
@@ -494,6 +538,7 @@ export class Uploader {
       discard: (parts) => this.#deps.archive.discard(parts),
     });
     chain.snapshot = upload;
+    this.#unfinished.add(upload);
     try {
       const facts = await upload.run();
       if (facts !== undefined && chain === this.#chain) chain.stored = { upload, facts, beganAtMs };
@@ -505,7 +550,7 @@ export class Uploader {
 
   /** B9: deletes the parts of a snapshot that will not be published, and delays the next attempt. */
   #giveUpSnapshot(chain: OwnChain, upload: SnapshotUpload): void {
-    void upload.discard();
+    this.#discard(upload);
     if (chain !== this.#chain) return;
     const { intervalMs } = this.#deps.options;
     const pauses = { minMs: intervalMs, maxMs: BACKOFF_INTERVALS_MAX * intervalMs };
@@ -537,6 +582,7 @@ export class Uploader {
     this.#reportFork(state, facts.end);
     const tip = compareMarks(facts.end, state.tip) > 0 ? facts.end : state.tip;
     chain.stored = chain.damage = undefined;
+    this.#unfinished.delete(upload);
     chain.snapshots++;
     this.#failedSnapshots = 0;
     chain.state = {
@@ -564,9 +610,7 @@ export class Uploader {
 
   /** A leader has all committed entries, so a newer one in the archive comes from a later leader, or from a lost directory. */
   #problemOf({ links, parts, audits, state, damage }: OwnChain): Failure | undefined {
-    const { raft } = this.#shard.host;
-    const hasAllEntries = raft.leads && this.#applied.term === raft.term;
-    const isBehind = state !== undefined && hasAllEntries && compareMarks(this.#applied, state.tip) < 0;
+    const isBehind = state !== undefined && this.#hasAllEntries && compareMarks(this.#applied, state.tip) < 0;
     if (!isBehind) return damage ?? links.problem ?? parts.problem ?? audits.problem;
     const text = `${this.#deps.options.to} has newer writes in shard ${this.#shard.shard} than this store, which may run on an old copy of its directory`;
     const remedy =

@@ -194,6 +194,11 @@ export class Uploads implements OwnShards {
     for (const uploader of this.#uploaders) uploader.seal();
   }
 
+  /** B9: gives up the running snapshots. Returns whether all their parts have been deleted. */
+  abandonSnapshots(): boolean {
+    return this.#uploaders.map((uploader) => uploader.abandonSnapshot()).every(Boolean);
+  }
+
   /** Stores the status that tells a successor that it need not wait. Without it, a successor only starts later. Never rejects. */
   async putLastStatus(): Promise<void> {
     const target = this.#deps.ownership?.target;
