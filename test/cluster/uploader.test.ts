@@ -1,6 +1,7 @@
 /** What a process that does not upload a shard makes of the reports of its leader. */
 import { expect, it } from 'vitest';
-import { type UploadedShard, Uploader, type UploaderDeps } from '../../src/cluster/backup/uploader.js';
+import { type UploadedShard, Uploader } from '../../src/cluster/backup/uploader.js';
+import type { UploaderDeps } from '../../src/cluster/backup/uploader-deps.js';
 
 const INTERVAL_MS = 1_000;
 const NOW_MS = 50_000;

@@ -247,7 +247,7 @@ async function readBody(body: Readable, bytesMax: number): Promise<Buffer | 'too
 /** The SDK calls this for each reply that it parses. Its own function would read a body of any size into memory. */
 async function readXml(body: Readable): Promise<Uint8Array> {
   const content = await readBody(body, XML_BYTES_MAX);
-  if (content === 'tooLarge') throw new Error(`the reply has more than ${XML_BYTES_MAX} bytes`);
+  if (content === 'tooLarge') throw new HoldfastError('IO', `the reply has more than ${XML_BYTES_MAX} bytes`);
   return new Uint8Array(content);
 }
 

@@ -1,7 +1,7 @@
 /** Sends the committed entries and the snapshots of one shard to the archive (rules B2 and B3). */
 import { isDeepStrictEqual } from 'node:util';
 import { crc32 } from 'node:zlib';
-import type { ArchiveCalls, Chain, Sample, Target } from '../../archive/archive.js';
+import type { Chain, Target } from '../../archive/archive.js';
 import {
   compareMarks,
   type LogObject,
@@ -13,7 +13,6 @@ import {
 } from '../../archive/layout.js';
 import { unlessDamaged } from '../../archive/objects.js';
 import { descends, type TermStart } from '../../archive/one-writer.js';
-import type { CheckedBackupOptions } from '../../archive/options.js';
 import { backoffMs } from '../../base/backoff.js';
 import type { LogIndex, MemberId, Milliseconds, SnapshotMark } from '../../raft/types.js';
 import type { LeaderReports } from '../leader-reports.js';
@@ -25,20 +24,10 @@ import type { SnapshotsDeps } from '../snapshot/snapshot-deps.js';
 import type { Snapshots } from '../snapshot/snapshots.js';
 import { LateObjects } from './late-objects.js';
 import type { OwnChain } from './own-chain.js';
+import { crossesManyStarts, SNAPSHOT_AFTER } from './snapshot-due.js';
 import { SnapshotUpload } from './snapshot-upload.js';
 import { Task } from './task.js';
-
-/**
- * A snapshot is due when the log after the previous one is larger than both that snapshot and this size, or has this number
- * of objects. So a restore downloads about twice the data at most, and the snapshots at most double the uploads.
- */
-const SNAPSHOT_AFTER = { bytes: 64 * 1024 * 1024, objects: 2_000 } as const;
-
-/**
- * Each timeline that a restore crosses costs a few round trips, about as much as one part of a snapshot. So a snapshot is also
- * due when the chain crosses this many timeline starts, and at least as many as the data has parts.
- */
-const SNAPSHOT_AFTER_STARTS = 3;
+import type { Heavy, UploaderDeps } from './uploader-deps.js';
 
 /** The pause after a snapshot that failed or gave way begins at one interval, and doubles up to this many. */
 const BACKOFF_INTERVALS_MAX = 12;
@@ -58,27 +47,8 @@ export interface UploadedShard extends SnapshotsDeps {
   readonly reports: Pick<LeaderReports, 'get'>;
 }
 
-/** The uploads that need much memory or time, so that a process runs only a few of them at once. */
-export type Heavy = 'snapshot' | 'largeLog';
-
 /** Returns whether another process keeps running after this one has ended. */
 export type Continues = (id: MemberId) => boolean;
-
-/** What all shards of a process share. */
-export interface UploaderDeps {
-  readonly archive: ArchiveCalls;
-  readonly options: CheckedBackupOptions;
-  /** Whether the process can afford one more upload of this kind now. */
-  readonly hasRoomFor: (kind: Heavy) => boolean;
-  /** Whether the lease of the archive may have passed to another store, so that no upload may begin. */
-  readonly isInDoubt: () => boolean;
-  /** B6: how often the leader checks that its shard can be restored, and how much it downloads for that. */
-  readonly audit: Omit<Sample, 'seed'> & { readonly everyMs: Milliseconds };
-  /** The archive has entries that this shard has lost. */
-  readonly onFork: (message: string) => void;
-  /** An upload has ended, so the next step may be possible. */
-  readonly onChange: () => void;
-}
 
 /**
  * The uploads of one shard in one process.
@@ -621,9 +591,4 @@ export class Uploader {
   #put({ target }: OwnChain, name: string, content: Uint8Array): Promise<void> {
     return this.#deps.archive.put(target.archiveId, name, content);
   }
-}
-
-function crossesManyStarts({ startCount, snapshotBytes, logBytes, logCount }: Chain): boolean {
-  const parts = (snapshotBytes + logBytes) / OBJECT_BYTES;
-  return logCount > 0 && startCount >= Math.max(SNAPSHOT_AFTER_STARTS, parts);
 }

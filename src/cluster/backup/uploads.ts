@@ -13,7 +13,8 @@ import type { Ownership, OwnShards } from './ownership.js';
 import type { BackupPeers } from './peers.js';
 import { RetentionClock } from './retention-clock.js';
 import { Task } from './task.js';
-import { type Continues, type Heavy, type UploadedShard, Uploader, type UploaderDeps } from './uploader.js';
+import { type Continues, type UploadedShard, Uploader } from './uploader.js';
+import type { Heavy, UploaderDeps } from './uploader-deps.js';
 
 /** The most that the logs of all shards keep for the archive. After a longer outage, the next upload is a snapshot. */
 const KEPT_BYTES_MAX = 256 * 1024 * 1024;
