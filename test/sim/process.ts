@@ -84,7 +84,7 @@ export class Process {
     this.#mailbox = new VirtualMailbox(
       this,
       this.replicas.map(({ id }) => id),
-      world.swarm.spread !== undefined,
+      this.#copies !== undefined,
     );
     this.clients = this.#mailbox.clients;
     this.closing = new Promise((resolve) => {
@@ -125,6 +125,11 @@ export class Process {
   /** Lease clock. */
   get now(): number {
     return this.#peer.clocks.lease(this.#world.scheduler.now);
+  }
+
+  get #copies(): number | undefined {
+    const { spread, lists } = this.#world.swarm;
+    return (spread ?? lists)?.copies;
   }
 
   get hasEnded(): boolean {
@@ -283,7 +288,10 @@ export class Process {
         this.#world.checked(() => this.#world.archive?.restored(this.#peer, shard, mark, replica));
         this.#world.onRare(this.#peer);
       },
-      onDropped: () => this.#world.spread?.dropped(this.#peer, shard),
+      onDropped: (replica) => {
+        this.#world.spread?.dropped(this.#peer, shard);
+        this.#world.archive?.dropped(this.#peer, shard, replica);
+      },
       memory: () => memoryOf(this.#world, shard),
       onLease: (untilMs, begins) => {
         if (this.#peer.isNeighbour) return;
@@ -353,7 +361,7 @@ export class Process {
         peers: [],
         timers: swarm.timers,
         shards: swarm.shards,
-        copies: swarm.spread?.copies,
+        copies: this.#copies,
         ...this.#world.zoneOf(self.name),
         timeoutMs: TIMEOUT_MS,
         dir: this.#peer.hasDirectory ? this.#peer.disk.dir : undefined,

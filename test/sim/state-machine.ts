@@ -13,7 +13,7 @@ export interface MachineOptions {
   /** Called when the keys of a snapshot are in the keyspace. */
   readonly onRestored: (mark: SnapshotMark, replica: VirtualStateMachine) => void;
   /** Called when the process frees the keys of the shard. */
-  readonly onDropped: () => void;
+  readonly onDropped: (replica: VirtualStateMachine) => void;
   /** Returns the size and the limit of the shard. */
   readonly memory: () => ShardMemory | null;
   /** Called when the lease of a leader is published. `begins`: there was none before. */
@@ -91,7 +91,7 @@ export class VirtualStateMachine extends SpreadMachine {
 
   override drop(): void {
     super.drop();
-    this.#options.onDropped();
+    this.#options.onDropped(this);
   }
 
   override memory(): ShardMemory | null {

@@ -155,7 +155,9 @@ export class Disasters {
       if (!peer.hasDirectory || process?.network.founding === undefined) return;
       // The repair of C10 is not simulated, but an empty directory has the same effect. A second one could cost the majority.
       peer.isGone = true;
-      if (isOvertaken || this.#repaired.has(site)) this.lose(site);
+      // With fewer than three `copies`, already the first one does.
+      const { copies = 3 } = this.#deployment.swarm;
+      if (isOvertaken || copies < 3 || this.#repaired.has(site)) this.lose(site);
       else this.#repaired.add(site);
     });
   }

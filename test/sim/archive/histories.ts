@@ -70,6 +70,11 @@ export class Histories {
     );
   }
 
+  /** A replica has freed its keys, so it begins again with a snapshot or with the first entry. */
+  dropped(replica: VirtualStateMachine): void {
+    this.#positions.delete(replica);
+  }
+
   /** A replica has applied an entry. */
   applied(replica: VirtualStateMachine, { index, term, kind, data }: Entry, nowMs: number): void {
     const mark = { index, term };

@@ -23,18 +23,29 @@ export interface ArchiveSwarm {
   readonly outages?: readonly Outage['kind'][];
 }
 
-function drawShape(random: Random): { readonly hasDirectories: boolean; readonly processes: number } {
-  const hasDirectories = random.chance(0.5);
-  return { hasDirectories, processes: random.pick(hasDirectories ? [1, 3, 3] : [1, 2, 3, 3, 3]) };
+/** The processes of each site. */
+interface Shape {
+  readonly hasDirectories: boolean;
+  readonly processes: number;
+  readonly copies?: number;
+}
+
+function drawShape(random: Random): Shape {
+  const hasDirectories = random.chance(0.65);
+  const processes = random.pick(hasDirectories ? [1, 1, 3, 3, 3] : [1, 2, 3, 3, 3]);
+  if (!hasDirectories || processes === 1 || random.chance(0.6)) return { hasDirectories, processes };
+  const copies = random.int(1, 3);
+  return { hasDirectories, processes: Math.max(processes, copies + 1), copies };
 }
 
 /** Named processes, without directories or with `fsync: 'everysec'`, so that both kinds of lossy recovery occur. */
-export function archive(random: Random, { hasDirectories, processes } = drawShape(random)): Partial<Swarm> {
+export function archive(random: Random, { hasDirectories, processes, copies } = drawShape(random)): Partial<Swarm> {
   const drawn = platform(random, ['failDns', 'grow', 'shrink', 'destroy']);
   const lists = { ...drawn, isFixed: true, processes, voters: processes, replicas: 0, lagMs: 0 };
   const weights = DISASTERS.map((kind) => [kind, random.chance(0.7) ? random.next() : 0]);
   return {
-    ...cluster(random, { ...lists, closeTimeoutMs: 3_000 }),
+    ...cluster(random, { ...lists, copies, closeTimeoutMs: 3_000 }),
+    ...(copies !== undefined && { shards: random.int(2, 3) }),
     archive: {
       intervalMs: random.pick([200, 300, 500]),
       retentionMs: random.pick([1_500, 4_000, 4_000, 1e9]),

@@ -192,6 +192,10 @@ export class ArchiveWatch {
     this.audit.historiesOf(clusterOf(peer), shard).restored(replica, mark);
   }
 
+  dropped(peer: Peer, shard: number, replica: VirtualStateMachine): void {
+    this.audit.historiesOf(clusterOf(peer), shard).dropped(replica);
+  }
+
   event(peer: Peer, event: HostEvent): void {
     this.#world.trace(() => `${peer.id} reports ${JSON.stringify(event)}`);
     if (event.event === 'role') this.#roleSinceMs.set(`${peer.id}/${event.shard}`, this.#world.scheduler.now);

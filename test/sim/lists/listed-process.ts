@@ -8,12 +8,15 @@ import { FixedList } from '../../../src/cluster/discovery/peer-list.js';
 import { failureOf } from '../../../src/cluster/failure.js';
 import { foundingOf } from '../../../src/cluster/members/founding.js';
 import { joined, type LifeCycleDeps, leave } from '../../../src/cluster/members/life-cycle.js';
-import { Membership } from '../../../src/cluster/members/membership.js';
+import { Membership, type MembershipDeps } from '../../../src/cluster/members/membership.js';
 import type { PeerInfo, WorkerSetup } from '../../../src/cluster/protocol.js';
 import type { RollCallShard } from '../../../src/cluster/roll-call/roll-call.js';
+import { withPlacement } from '../../../src/cluster/spread/founding.js';
+import { OWN_ROWS } from '../../../src/cluster/spread/vote-rules.js';
+import { recoverableMembership } from '../../../src/cluster/spread/worker/recovery.js';
+import { recoverSurvivor, type Survivor } from '../../../src/cluster/worker/survivor.js';
 import { Sockets, type SocketsOwner } from '../../../src/cluster/worker/sockets.js';
 import type { SocketsPlatform } from '../../../src/cluster/worker/sockets-platform.js';
-import { HoldfastError } from '../../../src/errors.js';
 import { limits } from '../../../src/limits.js';
 import { type FoundingRecord, Identity, readName } from '../../../src/log/identity.js';
 import type { Served } from '../../../src/net/handshake.js';
@@ -59,10 +62,11 @@ export class ListedProcess {
     this.#identity = peer.hasDirectory ? Identity.open(peer.disk.dir, options) : undefined;
     this.#isRestarted = this.#identity?.founding !== undefined;
     this.#servedSinceMs = Math.floor(process.clock.wall() - peer.servedMs);
-    this.membership = this.#newMembership(setup);
     const self = memberOf({ ...settings.self, id: peer.memberId, zone: settings.zone });
-    const known = { self, membership: this.membership, members: this.#identity?.members ?? [] };
-    this.sockets = new Sockets(setup, known, this.#owner(), this.#platform());
+    const { membership, recover } = this.#newMembership(setup, self);
+    this.membership = membership;
+    const known = { self, membership, members: this.#identity?.members ?? [] };
+    this.sockets = new Sockets(setup, known, this.#owner(recover), this.#platform());
   }
 
   /** Whether messages of the shards are accepted from a process (rule I3). */
@@ -129,6 +133,7 @@ export class ListedProcess {
       clock: this.#process.clock,
       isDiscovered: this.#settings.isDiscovered,
       guardsLastCopy: this.#settings.isDiscovered,
+      rules: this.#settings.copies === undefined ? undefined : OWN_ROWS,
       status: async () => this.#process.worker.status(),
       peers: () => this.#peers,
       mesh: () => this.sockets.mesh,
@@ -145,9 +150,25 @@ export class ListedProcess {
     this.#process.start({ type: 'founded', founding, self, restarted, isSameBoot, incomplete });
   }
 
-  #newMembership({ settings, runId }: WorkerSetup): Membership {
-    const { self, role, voters, shards, zone, peers } = settings;
-    return new Membership({
+  /** Returns the membership, and what handles the requests of a recovery. */
+  #newMembership(setup: WorkerSetup, self: Member): Pick<Survivor, 'membership'> & Pick<SocketsOwner, 'recover'> {
+    const deps = this.#membershipDeps(setup);
+    const parts = (): Survivor => ({
+      setup,
+      self,
+      identity: this.#identity,
+      membership: this.membership,
+      network: this.sockets,
+      worker: this.#process.worker,
+    });
+    if (setup.settings.copies !== undefined) return recoverableMembership(deps, parts, this.#process.clock);
+    return { membership: new Membership(deps), recover: (request) => recoverSurvivor(parts(), request) };
+  }
+
+  #membershipDeps({ settings, runId }: WorkerSetup): MembershipDeps {
+    const { self, role, voters, shards, copies, zone, peers } = settings;
+    return {
+      copies,
       role,
       voters,
       shards,
@@ -179,7 +200,7 @@ export class ListedProcess {
       send: (to, founding) => this.sockets.sendFounding(to, founding),
       isServing: () => this.sockets.service.isServing(),
       founded: (founding) => this.#begin(founding),
-    });
+    };
   }
 
   #served(): Served | undefined {
@@ -195,18 +216,21 @@ export class ListedProcess {
     if (archive === undefined && !this.#peer.isNeighbour)
       this.#world.checked(() => this.#deployment.lineage.founds(this.#peer, clusterId));
     this.#deployment.onRare(this.#peer);
-    const founding = this.#process.worker.backups.completeFounding({
+    const { copies } = this.#settings;
+    const record = {
       ...foundingOf(members, { shards, timers, limits: {}, version, isDurable: this.#peer.hasDirectory }),
       clusterId,
       logId: clusterId,
       hashSecret: random.hex32(),
       foundedAtMs: Math.floor(this.#process.clock.wall()),
-    });
+    };
+    const placed = copies === undefined ? record : withPlacement(record, copies);
+    const founding = this.#process.worker.backups.completeFounding(placed);
     this.#world.checked(() => archive?.founds(this.#peer, founding));
     return founding;
   }
 
-  #owner(): SocketsOwner {
+  #owner(recover: SocketsOwner['recover']): SocketsOwner {
     const process = this.#process;
     return {
       offer: (from, bytes, start, end) => process.worker.driver.receive(from, bytes, start, end),
@@ -224,9 +248,7 @@ export class ListedProcess {
         }),
       members: ({ members }) => this.#identity?.setMembers(members),
       change: (request) => process.worker.change(request),
-      recover: () => {
-        throw new HoldfastError('NOT_ALLOWED', 'no operator recovers a cluster in these schedules');
-      },
+      recover,
       status: () => process.worker.status(),
       openedStatus: (peers) => process.worker.openedStatus(peers),
       reported: (shards) => process.worker.reported(shards),

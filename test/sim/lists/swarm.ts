@@ -15,6 +15,8 @@ export interface ListSwarm {
   readonly replicas: number;
   /** The wanted number of votes. With a fixed list, it equals `processes`. */
   readonly voters: number;
+  /** The option `copies`. Only the checkers of the archive support it. */
+  readonly copies?: number | undefined;
   /** The option `listLagMs`. */
   readonly lagMs: number;
   /** The option `closeTimeoutMs`. Default: the time that a call may take. */

@@ -13,7 +13,7 @@ import { type Configuration, type Member, revisionOf } from '../../../raft/confi
 import { generationOf, startOf } from '../../../raft/spread/generation.js';
 import type { MemberId } from '../../../raft/types.js';
 import type { Backups } from '../../backup/backups.js';
-import { processClock } from '../../clock.js';
+import { type Clock, processClock } from '../../clock.js';
 import { READING_ARCHIVE, waiting } from '../../members/member-changes.js';
 import type { MembershipDeps } from '../../members/membership.js';
 import type { HostStatus, WorkerSetup } from '../../protocol.js';
@@ -49,13 +49,13 @@ interface Survivor {
 }
 
 /** Returns the membership of a process, and the handler for an operator's request or for the survey of a process that has one. */
-export function recoverableMembership(deps: MembershipDeps, parts: () => Omit<Survivor, 'membership'>) {
+export function recoverableMembership(deps: MembershipDeps, parts: () => Omit<Survivor, 'membership'>, clock: Pick<Clock, 'now'> = processClock) {
   const survivor = (): Survivor => ({ ...parts(), membership });
   const membership = new SpreadMembership({
     ...deps,
     storeContinued: (founding) => storeContinued(survivor(), founding),
     generations: () => generationsOf(survivor()),
-    now: () => processClock.now(),
+    now: () => clock.now(),
   });
   const handle = (request: LeaderlessRequest): MemberReply | Promise<MemberReply> =>
     request.action === 'survey' ? { done: true, survey: surveyOf(survivor()) } : recover(survivor(), request);
