@@ -169,7 +169,7 @@ export class Peer {
   /** Whether this peer has a vote in a shard, as far as it knows. */
   votes(shard: number): boolean {
     const members = this.members(shard);
-    return members !== undefined && electorateOf(members.configuration).includes(this.id);
+    return members !== undefined && electorateOf(members.configuration).includes(this.memberId);
   }
 
   /** Whether an entry is as durable as this peer can make it. Without a directory, that is in its memory. */

@@ -1,11 +1,11 @@
 /** Looks into the archive after each change, and checks what a restore would give at that moment (rules B3, B6 and B9). */
 import { Archive } from '../../../src/archive/archive.js';
-import { isBase, ShardHistory } from '../../../src/archive/history.js';
+import { isBase, ShardHistory, type Step } from '../../../src/archive/history.js';
 import {
   compareMarks,
   folders,
   type LogObject,
-  logsIn,
+  objectsIn,
   NO_ENTRY,
   names,
   newestMark,
@@ -21,20 +21,25 @@ import { OWNER_STATUS } from '../../../src/archive/shapes.js';
 import { entriesOf } from '../../../src/cluster/backup/replay.js';
 import type { RestorePoint } from '../../../src/log/archive-origin.js';
 import type { FoundingRecord } from '../../../src/log/identity.js';
-import type { SnapshotMark } from '../../../src/raft/types.js';
+import type { SnapshotMark, Term } from '../../../src/raft/types.js';
 import { check } from '../checkers/violation.js';
 import type { World } from '../world.js';
-import type { Bucket } from './bucket.js';
+import type { Bucket, Sender } from './bucket.js';
 import { Histories, textOf } from './histories.js';
+import { type Store, storeOf } from './stores.js';
 
 /** The clock of the storage has whole seconds, so the retention can end this much earlier. */
 const CLOCK_STEP_MS = 1_000;
+
+const endKey = (shard: number, { timeline, end }: Pick<RestorePoint, 'timeline' | 'end'>) => `${timeline}/${shard}/${end.term}/${end.index}`;
 
 /** The present timeline at one moment. */
 export interface Finding {
   readonly atMs: number;
   readonly timeline: Timeline;
   readonly status: StoredStatus | undefined;
+  /** The store that has begun the timeline, or has resumed it last. Undefined after a rewind. */
+  readonly writer: Store | undefined;
   /** By shard: the newest state. Undefined while a timeline lacks its first snapshot. */
   readonly tips: readonly (RestorePoint | undefined)[];
   /** B6: whether a founding has to be refused, because committed writes have not arrived. */
@@ -48,8 +53,12 @@ export class Audit {
   readonly #world: World;
   readonly #bucket: Bucket;
   readonly #options: CheckedBackupOptions;
-  /** By cluster id and shard. */
-  readonly #histories = new Map<string, readonly Histories[]>();
+  /** By store and shard. */
+  readonly #histories = new Map<Store | undefined, readonly Histories[]>();
+  /** By timeline: the stores that have been its writer, in their order. */
+  readonly #writers = new Map<number, Store[]>();
+  /** Who has stored each log object and snapshot, by its name and by {@link endKey}. */
+  readonly #authors = new Map<string, Store | undefined>();
   readonly #timelines = new Map<number, Timeline>();
   /** The states that have been the newest one of their shard, and since when. */
   #retained: { readonly atMs: number; readonly shard: number; readonly point: RestorePoint }[] = [];
@@ -72,9 +81,9 @@ export class Audit {
     return new Archive(this.#bucket.direct, this.#options).open();
   }
 
-  historiesOf(clusterId: string | undefined, shard: number): Histories {
-    const histories = this.#histories.get(clusterId ?? '')?.[shard];
-    if (histories === undefined) throw new RangeError(`no shard ${shard} of cluster ${clusterId}`);
+  historiesOf(store: Store | undefined, shard: number): Histories {
+    const histories = this.#histories.get(store)?.[shard];
+    if (histories === undefined) throw new RangeError(`no shard ${shard} of store ${store}`);
     return histories;
   }
 
@@ -119,27 +128,62 @@ export class Audit {
     this.#histories.set(founding.clusterId, histories);
   }
 
+  /** `store` continues with the data that `original` has, whose shards are in these terms. */
+  forked(original: Store | undefined, store: Store | undefined, terms: readonly Term[]): void {
+    this.#histories.set(store, terms.map((term, shard) => this.historiesOf(original, shard).forkAfter(term)));
+  }
+
   /** A rewound timeline has no owner, and no other state than its start. */
   #digestAt(shard: number, { timeline, end }: RestorePoint): string {
     const { owner, start } = this.#timelines.get(timeline) as Timeline;
     const parent = owner === undefined && typeof start !== 'string' ? start.points[shard] : undefined;
-    return parent ? this.#digestAt(shard, parent) : this.historiesOf(owner?.clusterId, shard).digestAt(end);
+    if (parent !== undefined) return this.#digestAt(shard, parent);
+    const author = this.#authors.get(endKey(shard, { timeline, end })) ?? this.#writers.get(timeline)?.[0];
+    return this.historiesOf(author, shard).digestAt(end);
   }
 
-  /** A process of the cluster `clusterId` has stored an object. */
-  async stored(name: string, clusterId: string | undefined): Promise<void> {
-    const [, timeline, shard, kind] = /^history\/(\d+)\/(?:shard-(\d+)\/)?(\w+)\//.exec(name) ?? [];
-    if (timeline === undefined && !name.startsWith(folders.timelines)) return;
-    // The status 0 comes before its timeline, and a new cluster stores the last status of the previous one.
-    if (name === names.status(Number(timeline), 0)) return;
-    const status = kind === 'status' ? await (await this.open()).findJson(name, OWNER_STATUS) : undefined;
-    const isOwn =
-      timeline === undefined || [this.ownerOf(Number(timeline)), status?.runId].includes(clusterId);
-    check(isOwn, 'one owner', () => `cluster ${clusterId?.slice(0, 6)} stores ${name} for another one`);
-    const place = { timeline: Number(timeline), shard: Number(shard) };
-    const [log] = kind === 'log' ? logsIn([{ name, bytes: 0, storedAtMs: 0 }], place) : [];
-    if (log !== undefined) await this.#checkEntries(log);
+  /** A new object exists. */
+  async stored(name: string, sender: Sender | undefined): Promise<void> {
+    const [, number, kind] = /^history\/(\d+)\/(?:shard-\d+\/)?(\w+)\//.exec(name) ?? [];
+    const timeline = Number(number);
+    // The status 0 comes before its timeline.
+    if (name === names.status(timeline, 0) || (kind === undefined && !name.startsWith(folders.timelines))) return;
+    if (sender !== undefined) {
+      if (kind === undefined) await this.#begun(Number(name.slice(folders.timelines.length)), sender);
+      else if (kind === 'status') await this.#renewed(name, timeline, sender);
+      else await this.#uploaded(name, timeline, sender);
+    }
     if (kind !== 'parts') await this.#inspect();
+  }
+
+  async #begun(number: number, { peer }: Sender): Promise<void> {
+    const { owner } = await (await this.open()).timeline(number);
+    this.#writers.set(number, [storeOf(peer, owner?.clusterId) as Store]);
+  }
+
+  /** B4: a store becomes the writer of its cluster's timeline by storing the newest status. */
+  async #renewed(name: string, timeline: number, { peer, founding }: Sender): Promise<void> {
+    const objects = await this.open();
+    const owner = this.ownerOf(timeline);
+    if (founding?.clusterId !== owner) {
+      // A new cluster stores the last status of the previous one.
+      const { runId } = (await objects.findJson(name, OWNER_STATUS)) ?? {};
+      return check(runId === founding?.clusterId, 'one owner', () => `${peer.id} stores ${name} for another cluster`);
+    }
+    const [writers = [], store] = [this.#writers.get(timeline), storeOf(peer, owner) as Store];
+    if (writers.at(-1) !== store && numbered(await objects.storage.list(folders.status(timeline))).at(-1)?.name === name)
+      writers.push(store);
+  }
+
+  /** B4: only a writer uploads. The requests of a previous one can still arrive. */
+  async #uploaded(name: string, timeline: number, { peer, founding }: Sender): Promise<void> {
+    const store = storeOf(peer, founding?.clusterId) as Store;
+    const isWriter = this.#writers.get(timeline)?.includes(store) === true;
+    check(isWriter, 'one owner', () => `${peer.id} stores ${name} for another store`);
+    for (const object of objectsIn([{ name, bytes: 0, storedAtMs: 0 }])) {
+      this.#authors.set(name, store).set(endKey(object.shard, object), store);
+      if (object.kind === 'log') await this.#checkEntries(object);
+    }
   }
 
   /** B9: objects were deleted. Each state that was reached within the retention must still have all of its objects. */
@@ -154,8 +198,8 @@ export class Audit {
   }
 
   /** B3: a log object is a piece of one history. So any objects that are linked by their marks are one, too. */
-  async #checkEntries({ name, timeline, shard, from, end }: LogObject): Promise<void> {
-    const histories = this.historiesOf(this.ownerOf(timeline), shard);
+  async #checkEntries({ name, shard, from, end }: LogObject): Promise<void> {
+    const histories = this.historiesOf(this.#authors.get(name), shard);
     let last = from;
     for (const entry of entriesOf(await (await this.open()).get(name), from)) {
       const text = () => `${name} has ${textOf(entry)} after ${textOf(last)}, which no process has applied`;
@@ -179,7 +223,8 @@ export class Audit {
     );
     const refusal = await newestState(objects, timeline, status).then(() => undefined, String);
     check((refusal !== undefined) === isShort, 'right refusal', () => refusal ?? 'due writes are given up');
-    this.findings.push({ atMs: this.#world.scheduler.now, timeline, status, tips, isShort });
+    const writer = this.#writers.get(timeline.number)?.at(-1);
+    this.findings.push({ atMs: this.#world.scheduler.now, timeline, status, writer, tips, isShort });
     await this.#checkRestorable();
   }
 
@@ -207,15 +252,17 @@ export class Audit {
     const parts = steps.flatMap((step) => (step.kind === 'snapshot' ? partsOf(step) : []));
     const isComplete = steps.length > 0 && parts.every((name) => this.#bucket.has(name));
     check(isComplete, 'complete archive', () => `an object is missing before ${where}`);
-    const digestAt = (timeline: number, end: SnapshotMark) =>
-      this.#digestAt(shard, { timeline, end, index: end.index });
+    const digestAt = (step: Step, end: SnapshotMark) =>
+      'name' in step
+        ? this.historiesOf(this.#authors.get(step.name), shard).digestAt(end)
+        : this.#digestAt(shard, { timeline: step.timeline, end, index: end.index });
     let digest: string | undefined;
     for (const step of steps) {
       const end = step.kind === 'empty' ? NO_ENTRY : step.end;
       const from = step.kind === 'log' ? step.from : end;
-      const fits = isBase(step) || digest === digestAt(step.timeline, from);
+      const fits = isBase(step) || digest === digestAt(step, from);
       check(fits, 'real history', () => `the steps to ${where} do not fit at ${textOf(from)}`);
-      digest = digestAt(step.timeline, end);
+      digest = digestAt(step, end);
     }
     check(digest === this.#digestAt(shard, point), 'real history', () => `no steps lead to ${where}`);
   }

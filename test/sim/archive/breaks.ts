@@ -33,6 +33,7 @@ const SINGLE = { hasDirectories: true, processes: 1 } as const;
 const VOLATILE = { hasDirectories: false, processes: 3 } as const;
 const BLACKOUTS = narrowed({ intervalMs: 200, weights: { blackout: 1, outage: 1 } }, SINGLE);
 const LOSSES = narrowed({ disasterEveryMs: 5_000, weights: { loseSite: 1 } }, VOLATILE);
+const COPIES = narrowed({ disasterEveryMs: 3_000, weights: { copyDirectory: 1 } }, SINGLE);
 const RIVALS = narrowed({ sites: 2, weights: { siteOutage: 1 } }, SINGLE);
 
 /** Returns an `install` with which the retention also deletes the old objects in some timelines, whoever needs them. */
@@ -110,6 +111,50 @@ export const ARCHIVE_DEFECTS = {
       }),
     // The restore has to take long enough for the owner to return.
     swarm: { ...RIVALS, apply: { slowChance: 1, slowMs: 20 } },
+  },
+  'cluster-id-is-proof': {
+    text: 'B4: a copy of a directory resumes the timeline of its cluster without waiting for the writer',
+    symptom: /living owner/,
+    install: () =>
+      replace(Ownership.prototype, 'judge', (original) => {
+        return function (this: Ownership, look, claimant) {
+          const verdict = original.call(this, look, claimant);
+          const isOwn = look.newest?.owner?.clusterId === claimant.founding?.clusterId;
+          return isOwn && verdict.kind === 'wait' && claimant.descendsFrom([], false) ? { kind: 'resume' } : verdict;
+        };
+      }),
+    swarm: COPIES,
+  },
+  'old-copy-resumes': {
+    text: 'B4: a copy of a directory resumes the timeline of a silent writer, whatever writes it is missing',
+    symptom: /descent/,
+    install: () =>
+      together(
+        replace(Admission.prototype, 'decide', (original) => {
+          return function (this: Admission) {
+            const decision = original.call(this);
+            return decision === 'copy' ? 'serve' : decision;
+          };
+        }),
+        replace(Uploader.prototype, 'descendsFrom', (original) => {
+          return function (this: Uploader, _, isClosed) {
+            return original.call(this, undefined, isClosed);
+          };
+        }),
+      ),
+    swarm: narrowed({ weights: { copyDirectory: 1, closeSite: 1, loseSite: 0.5 } }, SINGLE),
+  },
+  'start-despite-successor': {
+    text: 'B5: a stopped store starts although another cluster has restored its data',
+    symptom: /successor/,
+    install: () =>
+      replace(Admission.prototype, 'decide', (original) => {
+        return function (this: Admission) {
+          const decision = original.call(this);
+          return decision === 'successor' ? 'serve' : decision;
+        };
+      }),
+    swarm: narrowed({ sites: 2, weights: { siteOutage: 1, blackout: 1 }, outages: ['away'] }, SINGLE),
   },
   'serve-before-claim': {
     text: 'B5: a restored cluster serves before it owns its timeline',

@@ -1,6 +1,7 @@
 /** The storage of an archive in virtual time, with its outages. */
 import type { ObjectStorage, StoredObject } from '../../../src/archive/storage/storage.js';
 import { HoldfastError } from '../../../src/errors.js';
+import type { FoundingRecord } from '../../../src/log/identity.js';
 import type { Peer } from '../peer.js';
 import type { Process } from '../process.js';
 import type { World } from '../world.js';
@@ -40,10 +41,16 @@ export interface Outage {
   readonly untilMs: number;
 }
 
+/** The process that has sent an object, with its cluster at that time. */
+export interface Sender {
+  readonly peer: Peer;
+  readonly founding: FoundingRecord | undefined;
+}
+
 /** What a {@link Bucket} reports to the checkers. */
 export interface BucketObserver {
-  /** A new object exists. `clusterId` is that of the process which has sent it. */
-  stored(name: string, clusterId: string | undefined): void;
+  /** A new object exists. Without a sender, it comes from the operator. */
+  stored(name: string, sender: Sender | undefined): void;
   deleted(): void;
   /** A request of this peer goes wrong, and its caller waits until `untilMs`. */
   disturbed(peer: Peer, untilMs: number): void;
@@ -91,8 +98,8 @@ export class Bucket {
         : this.#request(peer, process, action, effect);
     return {
       put: (name, bytes) => {
-        const clusterId = process.network.founding?.clusterId;
-        return request(`put ${name}`, () => this.#put(name, bytes, clusterId));
+        const sender = { peer, founding: process.network.founding };
+        return request(`put ${name}`, () => this.#put(name, bytes, sender));
       },
       get: (name) => request(`get ${name}`, () => this.#objects.get(name)?.content),
       list: (folder, after) => request(`list ${folder}`, () => this.#list(folder, after)),
@@ -133,12 +140,12 @@ export class Bucket {
     return isCalm || outage === undefined ? 'served' : random.pick<Fate>(OUTAGES[outage.kind]);
   }
 
-  #put(name: string, bytes: Uint8Array, clusterId: string | undefined): boolean {
+  #put(name: string, bytes: Uint8Array, sender: Sender | undefined): boolean {
     const existing = this.#objects.get(name);
     if (existing !== undefined) return existing.content.equals(bytes);
     const storedAtMs = Math.floor((CLOCK_MS + this.#world.scheduler.now) / 1_000) * 1_000;
     this.#objects.set(name, { name, bytes: bytes.length, storedAtMs, content: Buffer.from(bytes) });
-    this.#observer.stored(name, clusterId);
+    this.#observer.stored(name, sender);
     return true;
   }
 

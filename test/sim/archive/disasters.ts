@@ -8,10 +8,13 @@ import type { Troubles } from '../lists/troubles.js';
 import type { Peer } from '../peer.js';
 import type { World } from '../world.js';
 import { OUTAGES, type Outage } from './bucket.js';
-import { type ArchiveWatch, clusterOf } from './watch.js';
+import { clusterOf, storeOf } from './stores.js';
+import type { ArchiveWatch } from './watch.js';
 
 /** The slots of the fixed list of the second site begin after this number. */
 const SLOTS_PER_SITE = 10;
+/** The most copies of directories in one schedule. Each is a further site. */
+const CLONES_MAX = 2;
 
 export const DISASTERS = [
   'outage',
@@ -22,11 +25,15 @@ export const DISASTERS = [
   'closeSite',
   'strand',
   'takeOver',
+  'copyDirectory',
 ] as const;
 export type Disaster = (typeof DISASTERS)[number];
 
 /** The faults that only matter with an archive. `Troubles` replaces the processes that they end. */
 export class Disasters {
+  /** The number of actions that the operator has begun and not finished. */
+  pending = 0;
+  #clones = 0;
   readonly #world: World;
   readonly #deployment: Deployment;
   readonly #watch: ArchiveWatch;
@@ -45,6 +52,7 @@ export class Disasters {
     },
     strand: (peer) => this.#strand(peer),
     takeOver: (peer) => this.#takeOver(peer),
+    copyDirectory: (peer) => this.#copyDirectory(peer),
   };
 
   constructor(world: World, deployment: Deployment, watch: ArchiveWatch, troubles: Troubles) {
@@ -124,6 +132,27 @@ export class Disasters {
     this.grant(clusterId).catch((error) => this.#world.failed(error));
   }
 
+  /**
+   * B4: somebody copies the directory of a single store, and starts the copy with the same options. The original keeps running,
+   * or stops for a while, as in a move. A copy of one member of several could never have a leader.
+   */
+  #copyDirectory(original: Peer): void {
+    const { random, scheduler } = this.#world;
+    const isSingle = this.#deployment.swarm.processes === 1 && original.hasDirectory;
+    if (!isSingle || !original.process?.listed?.isOpen || this.#clones === CLONES_MAX) return;
+    const slot = (this.#watch.swarm.sites + this.#clones++) * SLOTS_PER_SITE + 1;
+    const copy = this.#deployment.clone(original, { slot, slots: [slot] });
+    this.#watch.copied(original, copy);
+    if (random.chance(0.3)) this.#troubles.crash([original]);
+    else if (random.chance(0.3)) this.#troubles.close(original, true);
+    else if (random.chance(0.5)) this.#disturb((peer) => peer === original);
+    this.pending++;
+    scheduler.after(random.between(0, random.pick([20, 1_000, 6_000])), () => {
+      this.pending--;
+      this.#deployment.replace(copy);
+    });
+  }
+
   /** B6: the others continue without `survivor` for a while, and then die. */
   #strand(survivor: Peer): void {
     const { random, scheduler } = this.#world;
@@ -162,10 +191,10 @@ export class Disasters {
     });
   }
 
-  /** B5: whether a later cluster or a rewind has the archive, or the archive has writes that a power failure has removed. */
+  /** B5: whether a later cluster, a copy or a rewind has the archive, or the archive has writes that a power failure has removed. */
   #hasSuccessor(peer: Peer): boolean {
-    const { timeline, tips = [] } = this.#watch.audit.newest ?? {};
-    if (timeline?.owner?.clusterId !== clusterOf(peer)) return true;
+    const { writer, tips = [] } = this.#watch.audit.newest ?? {};
+    if (writer !== storeOf(peer)) return true;
     return tips.some((tip, shard) => tip !== undefined && !peer.holds(shard, tip.end.index, tip.end.term));
   }
 

@@ -30,21 +30,39 @@ function emptyDigest(): string {
   return digest;
 }
 
-/** The states of one shard of one cluster. */
+/** The states of one shard of one store. */
 export class Histories {
   readonly #name: string;
   readonly #first: SnapshotMark;
+  readonly #founding: FoundingRecord;
+  readonly #shard: number;
   readonly #states = new Map<string, State>();
   /** The last entry of each replica. */
-  readonly #positions = new WeakMap<VirtualStateMachine, SnapshotMark>();
+  #positions = new WeakMap<VirtualStateMachine, SnapshotMark>();
   /** When each entry was applied first. No write is acknowledged earlier. */
   readonly #times: { readonly atMs: number; readonly mark: SnapshotMark }[] = [];
 
   /** @param digest - Of the state that the founding record names. Undefined if the cluster starts without data. */
-  constructor({ clusterId, origin }: FoundingRecord, shard: number, digest = emptyDigest()) {
+  constructor(founding: FoundingRecord, shard: number, digest = emptyDigest()) {
+    const { clusterId, origin } = founding;
+    this.#founding = founding;
+    this.#shard = shard;
     this.#name = `shard ${shard} of cluster ${clusterId.slice(0, 6)}`;
     this.#first = origin?.restored === undefined ? NO_ENTRY : restoredMark(origin.restored, shard);
     this.#states.set(keyOf(this.#first), { digest });
+  }
+
+  /** Returns the histories of a store that continues on its own after `term`. It uses the later terms and indexes again. */
+  forkAfter(term: Term): Histories {
+    const fork = new Histories(this.#founding, this.#shard, this.digestAt(this.#first));
+    fork.#positions = this.#positions;
+    for (const [key, state] of this.#states) if (Number.parseInt(key, 10) <= term) fork.#states.set(key, state);
+    return fork;
+  }
+
+  /** Returns the digest of the keys after an entry, or undefined if no process has had that state. */
+  find(mark: SnapshotMark): string | undefined {
+    return this.#states.get(keyOf(mark))?.digest;
   }
 
   /** Returns the digest of the keys after an entry. It is a violation if no process has had that state. */

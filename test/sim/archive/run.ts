@@ -10,7 +10,8 @@ import type { Peer } from '../peer.js';
 import type { World } from '../world.js';
 import { Disasters } from './disasters.js';
 import { textOf } from './histories.js';
-import { type ArchiveWatch, clusterOf } from './watch.js';
+import { clusterOf, storeOf } from './stores.js';
+import type { ArchiveWatch } from './watch.js';
 
 /** The list shows each lost or repeated entry in the digest. The effect of the others depends on the time of their entry. */
 const WRITES: readonly ((value: string) => Argument[])[] = [
@@ -38,10 +39,10 @@ export async function runArchived(world: World, deployment: Deployment, watch: A
   world.isCalm = true;
   deployment.heal();
   const unsettled = () =>
-    troubles.missing > 0 ? 'a process does not close' : unarchived(world, deployment, watch, disasters);
+    troubles.missing + disasters.pending > 0 ? 'a process does not close, or the operator is not done' : unarchived(world, deployment, watch, disasters);
   await script.require(unsettled);
   const tips = watch.audit.newest?.tips ?? [];
-  for (const site of sites) disasters.lose(site);
+  for (const site of new Set(world.peers.map((peer) => disasters.siteOf(peer)))) disasters.lose(site);
   await script.require(unsettled);
   const { points = [] } = ownersOf(deployment, watch)[0]?.process?.network.founding?.origin?.restored ?? {};
   for (const [shard, tip] of tips.entries()) {
@@ -64,10 +65,10 @@ function write(world: World, deployment: Deployment): void {
   });
 }
 
-/** Returns the running processes of the cluster that owns the archive. */
+/** Returns the running processes of the store that owns the archive. */
 function ownersOf(deployment: Deployment, { audit }: ArchiveWatch): Peer[] {
-  const clusterId = audit.newest?.timeline.owner?.clusterId;
-  return deployment.running.filter((peer) => clusterId !== undefined && clusterOf(peer) === clusterId);
+  const store = audit.newest?.writer;
+  return deployment.running.filter((peer) => store !== undefined && storeOf(peer) === store);
 }
 
 /**

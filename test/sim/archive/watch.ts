@@ -10,15 +10,16 @@ import { codeOf, messageOf } from '../../../src/base/kinds.js';
 import type { HostEvent } from '../../../src/cluster/protocol.js';
 import type { FoundingRecord } from '../../../src/log/identity.js';
 import type { WorkerSettings } from '../../../src/options/open.js';
-import type { Entry, SnapshotMark } from '../../../src/raft/types.js';
+import type { Entry, SnapshotMark, Term } from '../../../src/raft/types.js';
 import { check } from '../checkers/violation.js';
 import type { Peer } from '../peer.js';
 import type { Process } from '../process.js';
 import type { VirtualStateMachine } from '../state-machine.js';
 import type { World } from '../world.js';
-import { Audit } from './audit.js';
-import { Bucket } from './bucket.js';
-import { textOf } from './histories.js';
+import { Audit, type Finding } from './audit.js';
+import { Bucket, type Sender } from './bucket.js';
+import { type Histories, textOf } from './histories.js';
+import { clusterOf, type Store, storeOf } from './stores.js';
 import type { ArchiveSwarm } from './swarm.js';
 
 /** How often the processes are looked at. */
@@ -27,9 +28,6 @@ const LOOK_MS = 50;
 const KNOWN_MS = 6_000;
 /** A snapshot from an earlier term is deleted only when its last request has ended, which a slow archive delays. */
 const OPEN_SNAPSHOTS_MAX = 4;
-
-/** Returns the cluster of a running process. */
-export const clusterOf = ({ process }: Peer): string | undefined => process?.network.founding?.clusterId;
 
 /** The archive of one schedule, with its checkers. */
 export class ArchiveWatch {
@@ -44,8 +42,8 @@ export class ArchiveWatch {
   /** The clusters for which the operator has run `holdfast backups take-over`. */
   readonly grants = new Set<string>();
   readonly #world: World;
-  /** By cluster id: until when one of its processes was paused, or could not reach the archive. */
-  readonly #disturbedUntilMs = new Map<string | undefined, number>();
+  /** By store: until when one of its processes was paused, or could not reach the archive. */
+  readonly #disturbedUntilMs = new Map<Store | undefined, number>();
   /** Since when each process has been an open voter of the writing cluster without a break. */
   readonly #votesSinceMs = new WeakMap<Process, number>();
   /** By `peer/shard`: the time of the last vote in a roll call, and of the last change of the role. */
@@ -60,7 +58,7 @@ export class ArchiveWatch {
     const location = { to: 's3://simulated', endpoint: undefined, region: undefined };
     this.options = { ...location, intervalMs, retentionMs, mustExist: false, readOnly: false };
     this.bucket = new Bucket(world, swarm.latencyMs, {
-      stored: (name, clusterId) => void this.audit.stored(name, clusterId).catch(failed),
+      stored: (name, sender) => void this.#stored(name, sender).catch(failed),
       deleted: () => void this.audit.deleted().catch(failed),
       disturbed: (peer, untilMs) => this.#disturbed(peer, untilMs),
     });
@@ -77,6 +75,39 @@ export class ArchiveWatch {
     calls.begin = (...args) => this.#checkClaim(peer, args[1], () => begin(...args));
     this.#watchParts(peer, calls);
     return { calls, close: async () => storage.close() };
+  }
+
+  /** B4: a copy of a directory resumes a timeline only after the writer has stopped, and only with all writes that were due. */
+  async #stored(name: string, sender: Sender | undefined): Promise<void> {
+    const { audit } = this;
+    const [before, living] = [audit.newest, this.#livingOwner];
+    await audit.stored(name, sender);
+    const { timeline, writer } = audit.newest ?? {};
+    if (before === undefined || before.timeline.number !== timeline?.number || before.writer === writer) return;
+    const text = `${sender?.peer.id} resumes timeline ${timeline.number}`;
+    this.#world.trace(() => text);
+    check(living === undefined, 'living owner', () => `${text}, while ${living?.id} has the archive`);
+    for (const [shard, { applied, due }] of before.status?.shards.entries() ?? []) {
+      const mark = before.status?.isClosed ? applied : due;
+      // A status repeats the marks of its predecessor, so even the previous writer may never have had this state.
+      const digest = audit.historiesOf(before.writer, shard).find(mark);
+      const descends = digest === undefined || digest === audit.historiesOf(writer, shard).find(mark);
+      check(descends, 'descent', () => `${text} without ${textOf(mark)} of shard ${shard}`);
+    }
+  }
+
+  /** The directory of a running process has been copied. */
+  copied(original: Peer, copy: Peer): void {
+    this.#world.trace(() => `the directory of ${original.id} is copied to ${copy.id}`);
+    this.audit.forked(storeOf(original), storeOf(copy, clusterOf(original)), this.#termsOf(original));
+  }
+
+  #termsOf(peer: Peer): Term[] {
+    return this.#world.truths.map((_, shard) => peer.host(shard)?.raft.term ?? 0);
+  }
+
+  #historiesOf(peer: Peer, shard: number): Histories {
+    return this.audit.historiesOf(storeOf(peer), shard);
   }
 
   /** B9: a process tries to publish or to delete each snapshot that it begins, so its parts cannot pile up. */
@@ -142,17 +173,21 @@ export class ArchiveWatch {
 
   /** Returns a voter of the owner, if that cluster has been able to store statuses during the whole time of silence. */
   get #livingOwner(): Peer | undefined {
-    const clusterId = this.audit.newest?.timeline.owner?.clusterId;
+    const store = this.audit.newest?.writer;
     const sinceMs = this.#world.scheduler.now - SILENT_INTERVALS * this.swarm.intervalMs;
-    if (clusterId === undefined || (this.#disturbedUntilMs.get(clusterId) ?? 0) > sinceMs) return undefined;
+    if (store === undefined || this.#wasDisturbed(store, sinceMs)) return undefined;
     const votedThen = ({ process }: Peer) =>
       process && (this.#votesSinceMs.get(process) ?? sinceMs) < sinceMs;
-    return this.#world.peers.find((peer) => clusterOf(peer) === clusterId && votedThen(peer));
+    return this.#world.peers.find((peer) => storeOf(peer) === store && votedThen(peer));
   }
 
   #disturbed(peer: Peer, untilMs: number): void {
-    const clusterId = clusterOf(peer);
-    this.#disturbedUntilMs.set(clusterId, Math.max(untilMs, this.#disturbedUntilMs.get(clusterId) ?? 0));
+    const store = storeOf(peer);
+    this.#disturbedUntilMs.set(store, Math.max(untilMs, this.#disturbedUntilMs.get(store) ?? 0));
+  }
+
+  #wasDisturbed(store: Store | undefined, sinceMs: number): boolean {
+    return (this.#disturbedUntilMs.get(store) ?? 0) > sinceMs;
   }
 
   #look(): void {
@@ -185,20 +220,34 @@ export class ArchiveWatch {
       'own it first',
       text,
     );
-    this.audit.historiesOf(clusterOf(peer), shard).applied(replica, entry, this.#world.scheduler.now);
+    this.#historiesOf(peer, shard).applied(replica, entry, this.#world.scheduler.now);
   }
 
   restored(peer: Peer, shard: number, mark: SnapshotMark, replica: VirtualStateMachine): void {
-    this.audit.historiesOf(clusterOf(peer), shard).restored(replica, mark);
+    this.#historiesOf(peer, shard).restored(replica, mark);
   }
 
   dropped(peer: Peer, shard: number, replica: VirtualStateMachine): void {
-    this.audit.historiesOf(clusterOf(peer), shard).dropped(replica);
+    this.#historiesOf(peer, shard).dropped(replica);
   }
 
   event(peer: Peer, event: HostEvent): void {
     this.#world.trace(() => `${peer.id} reports ${JSON.stringify(event)}`);
     if (event.event === 'role') this.#roleSinceMs.set(`${peer.id}/${event.shard}`, this.#world.scheduler.now);
+    if (event.event === 'role' && event.role === 'leader') this.#checkStart(peer);
+  }
+
+  /** B5: a single store does not serve if the archive has shown a restore or a rewind of its data since before its start. */
+  #checkStart(peer: Peer): void {
+    const { startedAt = 0, network } = peer.process ?? {};
+    const { clusterId = '', hashSecret, origin } = network?.founding ?? {};
+    const { findings } = this.audit;
+    if (this.#world.swarm.lists?.processes !== 1 || this.grants.has(clusterId) || this.#wasDisturbed(storeOf(peer), startedAt)) return;
+    const atStart = findings.findLastIndex(({ atMs }) => atMs < startedAt);
+    const isSuccessor = ({ timeline }: Finding) =>
+      timeline.owner?.clusterId !== clusterId && timeline.hashSecret === hashSecret && timeline.number > (origin?.claim?.timeline ?? 0);
+    const text = () => `${peer.id} serves, although timeline ${findings[atStart]?.timeline.number} has succeeded it`;
+    this.#check(atStart < 0 || !findings.slice(atStart).every(isSuccessor), 'successor', text);
   }
 
   /** A process is about to vote in a roll call. The candidate does so right after it has asked the archive. */
@@ -218,7 +267,7 @@ export class ArchiveWatch {
     const isOwner = [timeline, this.audit.newest?.timeline].every(
       (one) => one?.owner?.clusterId === clusterId,
     );
-    if (!isOwner || (this.#disturbedUntilMs.get(clusterId) ?? 0) > knownAtMs) return;
+    if (!isOwner || this.#wasDisturbed(storeOf(winner), knownAtMs)) return;
     const floor = newestMark(status?.shards[shard]?.due, index === 0 ? tips?.[shard]?.end : undefined);
     const text = () => `${winner.id} continues shard ${shard} after ${textOf(last)}, not ${textOf(floor)}`;
     check(compareMarks(last, floor) >= 0, 'never back', text);
@@ -242,7 +291,7 @@ export class ArchiveWatch {
       // Any other process repeats the age in a report, and needs a correct wall clock to know how long that has travelled.
       const completeAtMs = this.#world.scheduler.now - (ageMs ?? Number.POSITIVE_INFINITY) - 1;
       if (!peer.host(shard)?.leads || completeAtMs < (this.#roleSinceMs.get(who) ?? 0)) continue;
-      const promised = this.audit.historiesOf(clusterOf(peer), shard).newestAt(completeAtMs);
+      const promised = this.#historiesOf(peer, shard).newestAt(completeAtMs);
       const text = () => `${who} reports ${ageMs} ms, but the archive lacks ${textOf(promised)}`;
       this.#check(has(promised), 'age of the archive', text);
     }

@@ -1,4 +1,5 @@
 /** A platform that runs identical processes: it starts, closes and replaces them, and publishes their addresses. */
+import { cpSync } from 'node:fs';
 import type { Failure, WorkerSetup } from '../../../src/cluster/protocol.js';
 import { limits } from '../../../src/limits.js';
 import { splitAddress } from '../../../src/net/address.js';
@@ -124,13 +125,21 @@ export class Deployment {
 
   /** Starts a process without data. */
   add(spec: Spec = {}): Peer {
-    const peer = this.create(spec);
+    const peer = this.#create(spec);
     this.#start(peer);
     return peer;
   }
 
+  /** Returns a host with a copy of the directory of `original`. Its process is not started. */
+  clone(original: Peer, spec: Spec = {}): Peer {
+    const clone = this.#create(spec, original);
+    cpSync(original.disk.dir, clone.disk.dir, { recursive: true });
+    clone.servedMs = original.servedMs;
+    return clone;
+  }
+
   /** Returns a further host. With `original`, its directory is going to be a copy of that peer's. */
-  protected create(spec: Spec, original?: Peer): Peer {
+  #create(spec: Spec, original?: Peer): Peer {
     const world = this.#world;
     const hosts = this.#isNeighbour ? world.neighbours : world.peers;
     const id = (this.#isNeighbour ? NEIGHBOUR_IDS : 0) + hosts.length + 1;

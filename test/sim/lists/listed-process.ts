@@ -91,7 +91,7 @@ export class ListedProcess {
 
   /** Resolves to the reason if the process ends with a vote that it should have passed on. */
   async close(): Promise<string | undefined> {
-    const { id, runId, hasDirectory: isDurable } = this.#peer;
+    const { memberId: id, runId, hasDirectory: isDurable } = this.#peer;
     this.#process.close();
     this.sockets.leave();
     await Promise.race([this.#process.worker.drain(), this.#sleep(limits.closeDrainMs)]);
@@ -119,7 +119,7 @@ export class ListedProcess {
     for (let orphanedMs = 0; orphanedMs < ORPHANED_MS; await this.#sleep(READY_POLL_MS)) {
       const ready = this.#process.replicas.map((_, shard) => this.#peer.host(shard)?.ready === true);
       if (!ready.includes(false)) return true;
-      const voters = this.#peers.filter(({ id, hasVote }) => hasVote && id !== this.#peer.id);
+      const voters = this.#peers.filter(({ id, hasVote }) => hasVote && id !== this.#peer.memberId);
       const isAlone = this.membership.hasRecord && voters.length > 0 && voters.every(({ up }) => !up);
       const isOrphaned =
         isAlone && this.#settings.role === 'replica' && !this.#peer.hasDirectory && !ready.includes(true);

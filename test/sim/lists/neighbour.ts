@@ -2,7 +2,6 @@
  * A second application on the same platform. It has the same secret, and takes addresses from the same pool. Its data is
  * not checked, only which cluster its processes join (rule I5), and which copy of a directory continues (rule I6).
  */
-import { cpSync } from 'node:fs';
 import type { Failure } from '../../../src/cluster/protocol.js';
 import { check } from '../checkers/violation.js';
 import type { Peer } from '../peer.js';
@@ -52,11 +51,8 @@ export class Neighbour extends Deployment {
     return this.swarm.isFixed ? { slot, slots } : {};
   }
 
-  /** Returns a host with a copy of the directory of `original`. Its process is not started. */
-  clone(original: Peer, spec: Spec = {}): Peer {
-    const clone = this.create(spec, original);
-    cpSync(original.disk.dir, clone.disk.dir, { recursive: true });
-    clone.servedMs = original.servedMs;
+  override clone(original: Peer, spec?: Spec): Peer {
+    const clone = super.clone(original, spec);
     this.#clones.push(clone);
     return clone;
   }
