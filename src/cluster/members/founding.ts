@@ -39,9 +39,9 @@ export function foundingOf(
 }
 
 /** Returns the record of the cluster that continues with the logs of a survivor (section 2.17). */
-export function recoveredFounding(previous: FoundingRecord, members: readonly Member[]): FoundingRecord {
+export function recoveredFounding(previous: FoundingRecord, members: readonly Member[], clusterId = newId()): FoundingRecord {
   const { recovery: _, ...kept } = previous;
-  return { ...kept, clusterId: newId(), ancestors: ancestorsAfter(previous), members };
+  return { ...kept, clusterId, ancestors: ancestorsAfter(previous), members };
 }
 
 /** Returns the ancestors of the cluster that follows a recovery. */

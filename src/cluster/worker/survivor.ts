@@ -26,6 +26,8 @@ export interface Survivor {
   readonly membership: Membership;
   readonly network: Sockets;
   readonly worker: ShardWorker;
+  /** Replaces the random id of the new cluster, so that the simulator can repeat a schedule. */
+  readonly newClusterId?: () => string;
 }
 
 /**
@@ -90,7 +92,7 @@ export function recoverSurvivor(survivor: Survivor, request: LeaderlessRequest):
   });
   if (!request.ignoreArchive && !worker.backups.allowsRecovery(ends)) return READING_ARCHIVE;
   const members = withOnlyVoter(previous.members, self);
-  const recovered = recoveredFounding(founding, members);
+  const recovered = recoveredFounding(founding, members, survivor.newClusterId?.());
   // The new cluster id is stored first. After a crash in the other order, this peer would restart as the only
   // voter of the previous cluster, beside its other members.
   identity?.refound(recovered, members);

@@ -133,6 +133,13 @@ export class Audit {
     this.#histories.set(store, terms.map((term, shard) => this.historiesOf(original, shard).forkAfter(term)));
   }
 
+  /** H13: a recovery with `copies` continues the logs of its ancestor in a new generation, so they can share their histories. */
+  continued({ clusterId, ancestors = [], recovery }: FoundingRecord): void {
+    if (recovery === undefined || this.#histories.has(clusterId)) return;
+    const known = ancestors.map((id) => this.#histories.get(id)).find(Boolean);
+    this.#histories.set(clusterId, known ?? []);
+  }
+
   /** A rewound timeline has no owner, and no other state than its start. */
   #digestAt(shard: number, { timeline, end }: RestorePoint): string {
     const { owner, start } = this.#timelines.get(timeline) as Timeline;
@@ -166,9 +173,10 @@ export class Audit {
     const objects = await this.open();
     const owner = this.ownerOf(timeline);
     if (founding?.clusterId !== owner) {
-      // A new cluster stores the last status of the previous one.
+      // A new cluster stores the last status of the previous one. A survivor may complete a status from before its recovery.
       const { runId } = (await objects.findJson(name, OWNER_STATUS)) ?? {};
-      return check(runId === founding?.clusterId, 'one owner', () => `${peer.id} stores ${name} for another cluster`);
+      const isSurvivor = founding?.ancestors?.includes(owner ?? '') === true && runId === peer.runId;
+      return check(runId === founding?.clusterId || isSurvivor, 'one owner', () => `${peer.id} stores ${name} for another cluster`);
     }
     const [writers = [], store] = [this.#writers.get(timeline), storeOf(peer, owner) as Store];
     if (writers.at(-1) !== store && numbered(await objects.storage.list(folders.status(timeline))).at(-1)?.name === name)
@@ -178,7 +186,10 @@ export class Audit {
   /** B4: only a writer uploads. The requests of a previous one can still arrive. */
   async #uploaded(name: string, timeline: number, { peer, founding }: Sender): Promise<void> {
     const store = storeOf(peer, founding?.clusterId) as Store;
-    const isWriter = this.#writers.get(timeline)?.includes(store) === true;
+    // A snapshot from before a recovery stores parts until the next tick cancels it.
+    const stores = name.includes('/parts/') ? [store, ...(founding?.ancestors ?? [])] : [store];
+    const isWriter = stores.some((one) => this.#writers.get(timeline)?.includes(one));
+    if (founding !== undefined) this.continued(founding);
     check(isWriter, 'one owner', () => `${peer.id} stores ${name} for another store`);
     for (const object of objectsIn([{ name, bytes: 0, storedAtMs: 0 }])) {
       this.#authors.set(name, store).set(endKey(object.shard, object), store);

@@ -4,6 +4,7 @@ import { ShardHistory } from '../../../src/archive/history.js';
 import { Objects } from '../../../src/archive/objects.js';
 import { Expiry } from '../../../src/archive/retention.js';
 import { Admission } from '../../../src/cluster/backup/admission.js';
+import { Backups } from '../../../src/cluster/backup/backups.js';
 import { FoundingCheck } from '../../../src/cluster/backup/founding-check.js';
 import { Ownership } from '../../../src/cluster/backup/ownership.js';
 import { Restore } from '../../../src/cluster/backup/restore.js';
@@ -179,6 +180,12 @@ export const ARCHIVE_DEFECTS = {
     symptom: /never back/,
     install: () => replace(FoundingCheck.prototype, 'mayContinue', () => () => true),
     swarm: narrowed({ disasterEveryMs: 6_000, weights: { strand: 1 } }, VOLATILE),
+  },
+  'recovery-ignores-archive': {
+    text: 'B6: a recovery continues with any log',
+    symptom: /never back/,
+    install: () => replace(Backups.prototype, 'allowsRecovery', () => () => true),
+    swarm: narrowed({ weights: { recover: 1 } }, { hasDirectories: true, processes: 3 }),
   },
   'restore-without-fence': {
     text: 'B7: the processes of a restored cluster do not enter a new generation',

@@ -8,6 +8,7 @@ import type { Troubles } from '../lists/troubles.js';
 import type { Peer } from '../peer.js';
 import type { World } from '../world.js';
 import { OUTAGES, type Outage } from './bucket.js';
+import { Recovery } from './recovery.js';
 import { clusterOf, storeOf } from './stores.js';
 import type { ArchiveWatch } from './watch.js';
 
@@ -26,6 +27,7 @@ export const DISASTERS = [
   'strand',
   'takeOver',
   'copyDirectory',
+  'recover',
 ] as const;
 export type Disaster = (typeof DISASTERS)[number];
 
@@ -53,6 +55,7 @@ export class Disasters {
     strand: (peer) => this.#strand(peer),
     takeOver: (peer) => this.#takeOver(peer),
     copyDirectory: (peer) => this.#copyDirectory(peer),
+    recover: (peer) => this.#loseMajority(peer),
   };
 
   constructor(world: World, deployment: Deployment, watch: ArchiveWatch, troubles: Troubles) {
@@ -92,8 +95,7 @@ export class Disasters {
   lose(site: number): void {
     const peers = this.#world.peers.filter((peer) => this.siteOf(peer) === site);
     this.#world.trace(() => `site ${site} is lost`);
-    this.#troubles.crash(peers, 'kill');
-    for (const peer of peers) peer.isGone = true;
+    this.#destroy(peers);
     this.#repaired.delete(site);
   }
 
@@ -165,6 +167,36 @@ export class Disasters {
     });
   }
 
+  /**
+   * The others continue without `survivor` for a while, and the operator recovers it. Usually, they are lost with their directories
+   * by then. Otherwise the operator is wrong, and two clusters have a claim to the archive.
+   */
+  #loseMajority(survivor: Peer): void {
+    const { random, scheduler } = this.#world;
+    const { processes, copies } = this.#deployment.swarm;
+    if (processes === 1 || this.pending > 0 || !survivor.process?.listed?.isOpen) return;
+    const site = this.siteOf(survivor);
+    this.#deployment.isolate(survivor);
+    this.pending++;
+    scheduler.after(random.pick([0, 500, 3_000, 9_000]), () => {
+      if (this.#world.isCalm || !survivor.isAlive) return void this.pending--;
+      // With `copies`, a second survivor may have the shards that the first one does not hold.
+      const others = random.shuffle(this.#runningWith(survivor).filter((peer) => peer !== survivor));
+      if (copies !== undefined || random.chance(0.7)) this.#destroy(others.slice(copies === undefined ? 0 : 1));
+      if (copies !== undefined) this.#deployment.heal();
+      new Recovery(this.#world, this.#watch, survivor, (isRecovered) => {
+        this.pending--;
+        // `holdfast recover` on a stopped directory is not simulated, so only the archive is left.
+        if (!isRecovered) this.lose(site);
+      });
+    });
+  }
+
+  #destroy(peers: readonly Peer[]): void {
+    this.#troubles.crash(peers, 'kill');
+    for (const peer of peers) peer.isGone = true;
+  }
+
   /** The application exits after a fault, and the operator follows the advice of the error. Any other fault is a violation. */
   #faulted(peer: Peer, { code, message }: Failure): void {
     const { process } = peer;
@@ -184,6 +216,7 @@ export class Disasters {
       if (!peer.hasDirectory || process?.network.founding === undefined) return;
       // The repair of C10 is not simulated, but an empty directory has the same effect. A second one could cost the majority.
       peer.isGone = true;
+      if (/recovered without this peer/.test(message)) return;
       // With fewer than three `copies`, already the first one does.
       const { copies = 3 } = this.#deployment.swarm;
       if (isOvertaken || copies < 3 || this.#repaired.has(site)) this.lose(site);

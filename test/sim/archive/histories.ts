@@ -5,6 +5,7 @@ import type { ArchivedEntry } from '../../../src/cluster/backup/replay.js';
 import { restoredMark } from '../../../src/log/archive-origin.js';
 import type { FoundingRecord } from '../../../src/log/identity.js';
 import { native } from '../../../src/native/addon.js';
+import { generationOf, startOf } from '../../../src/raft/spread/generation.js';
 import type { Entry, SnapshotMark, Term } from '../../../src/raft/types.js';
 import { check } from '../checkers/violation.js';
 import type { VirtualStateMachine } from '../state-machine.js';
@@ -80,6 +81,11 @@ export class Histories {
   /** A replica has loaded a snapshot or the archive. The marks of earlier clusters are steps of a restore. */
   restored(replica: VirtualStateMachine, mark: SnapshotMark): void {
     if (mark.term < this.#first.term) return;
+    // H11: the survivor of a shard begins a generation with the keys that it has.
+    if (mark.index === startOf(generationOf(mark.term)).index && this.find(mark) === undefined) {
+      const previous = this.#positions.get(replica);
+      this.#states.set(keyOf(mark), { digest: previous ? this.digestAt(previous) : native.digest(replica.id) });
+    }
     this.#positions.set(replica, mark);
     check(
       native.digest(replica.id) === this.digestAt(mark),

@@ -4,7 +4,7 @@
  */
 import { Archive, type Plan } from '../../../src/archive/archive.js';
 import { compareMarks, newestMark, objectsIn, partsIn, type Timeline } from '../../../src/archive/layout.js';
-import { SILENT_INTERVALS } from '../../../src/archive/one-writer.js';
+import { SILENT_INTERVALS, writerOf } from '../../../src/archive/one-writer.js';
 import type { OpenArchive } from '../../../src/archive/thread.js';
 import { codeOf, messageOf } from '../../../src/base/kinds.js';
 import type { HostEvent } from '../../../src/cluster/protocol.js';
@@ -41,6 +41,8 @@ export class ArchiveWatch {
   rollCalls = 0;
   /** The clusters for which the operator has run `holdfast backups take-over`. */
   readonly grants = new Set<string>();
+  /** The processes that the operator has asked to recover with `ignoreArchive`. */
+  readonly ignoresArchive = new WeakSet<Process>();
   readonly #world: World;
   /** By store: until when one of its processes was paused, or could not reach the archive. */
   readonly #disturbedUntilMs = new Map<Store | undefined, number>();
@@ -102,11 +104,20 @@ export class ArchiveWatch {
     this.audit.forked(storeOf(original), storeOf(copy, clusterOf(original)), this.#termsOf(original));
   }
 
+  /** A survivor is about to become the only voter of the cluster `clusterId`. */
+  recovers(survivor: Peer, clusterId: string): void {
+    this.audit.forked(storeOf(survivor), clusterId, this.#termsOf(survivor));
+    if (this.ignoresArchive.has(survivor.process as Process)) return;
+    for (const shard of this.#world.truths.keys()) this.#checkFloor(survivor, shard, this.#world.scheduler.now);
+  }
+
   #termsOf(peer: Peer): Term[] {
     return this.#world.truths.map((_, shard) => peer.host(shard)?.raft.term ?? 0);
   }
 
   #historiesOf(peer: Peer, shard: number): Histories {
+    const { founding } = peer.process?.network ?? {};
+    if (founding !== undefined) this.audit.continued(founding);
     return this.audit.historiesOf(storeOf(peer), shard);
   }
 
@@ -149,9 +160,12 @@ export class ArchiveWatch {
     return result;
   }
 
-  /** B4: a cluster takes the archive only from an owner that has stayed silent since the founding, or with a grant. */
+  /**
+   * B4: a cluster takes the archive only from an owner that has stayed silent since the founding, from an ancestor that
+   * has stopped, or with a grant. */
   async #checkClaim(peer: Peer, { number }: Timeline, begin: () => Promise<boolean>): Promise<boolean> {
-    const { clusterId = '', origin } = peer.process?.network.founding ?? {};
+    const { clusterId = '', origin, ancestors = [] } = peer.process?.network.founding ?? {};
+    const [living, { runId }] = [this.#livingOwner, peer];
     const hasBegun = await begin();
     const previous = this.audit.findings.findLast(
       (one) => one.timeline.number < number && one.status?.runId !== clusterId,
@@ -161,10 +175,16 @@ export class ArchiveWatch {
       claim?.timeline === number &&
       ((previous?.status?.number ?? 0) <= claim.afterStatus || previous?.status?.isClosed);
     const isGranted = this.grants.has(clusterId);
+    const { timeline, status } = previous ?? {};
+    const hasStopped =
+      living === undefined ||
+      (status?.leaderlessMs ?? 0) >= SILENT_INTERVALS * this.swarm.intervalMs ||
+      writerOf({ newest: timeline, status })?.runId === runId;
+    const isRecovered = ancestors.includes(timeline?.owner?.clusterId ?? '') && hasStopped;
     const text = () =>
       `${peer.id} takes the archive from ${previous?.status?.name}, and begins timeline ${number}`;
     this.#check(
-      !hasBegun || previous?.timeline.owner === undefined || isSilent || isGranted,
+      !hasBegun || timeline?.owner === undefined || isSilent || isRecovered || isGranted,
       'living owner',
       text,
     );
@@ -213,7 +233,9 @@ export class ArchiveWatch {
   }
 
   applied(peer: Peer, shard: number, entry: Entry, replica: VirtualStateMachine): void {
-    const { claim } = peer.process?.network.founding?.origin ?? {};
+    const { origin, ancestors } = peer.process?.network.founding ?? {};
+    // A recovered cluster keeps the claim of its ancestor, which had to own that timeline before it could have a survivor.
+    const claim = ancestors === undefined ? origin?.claim : undefined;
     const text = () => `${peer.id} applies ${textOf(entry)} before it owns timeline ${claim?.timeline}`;
     check(
       claim === undefined || this.audit.ownerOf(claim.timeline) === clusterOf(peer),
@@ -255,13 +277,18 @@ export class ArchiveWatch {
     this.#votedAtMs.set(`${voter.id}/${shard}`, this.#world.scheduler.now);
   }
 
-  /** B6: the log that has won a roll call does not end before what is due, unless the archive was away. */
+  /** A process has won a roll call. */
   continues(winner: Peer, shard: number): void {
     this.rollCalls++;
+    this.#checkFloor(winner, shard, this.#votedAtMs.get(`${winner.id}/${shard}`) ?? 0);
+  }
+
+  /** B6: the log with which a shard continues does not end before what is due, unless the archive was away. */
+  #checkFloor(winner: Peer, shard: number, decidedAtMs: number): void {
     const raft = winner.host(shard)?.raft;
     const index = raft?.status().lastIndex ?? 0;
     const last = { index, term: raft?.termAt(index) ?? 0 };
-    const knownAtMs = (this.#votedAtMs.get(`${winner.id}/${shard}`) ?? 0) - KNOWN_MS;
+    const knownAtMs = decidedAtMs - KNOWN_MS;
     const { timeline, status, tips } = this.audit.findings.findLast(({ atMs }) => atMs <= knownAtMs) ?? {};
     const clusterId = clusterOf(winner);
     const isOwner = [timeline, this.audit.newest?.timeline].every(
@@ -270,7 +297,7 @@ export class ArchiveWatch {
     if (!isOwner || this.#wasDisturbed(storeOf(winner), knownAtMs)) return;
     const floor = newestMark(status?.shards[shard]?.due, index === 0 ? tips?.[shard]?.end : undefined);
     const text = () => `${winner.id} continues shard ${shard} after ${textOf(last)}, not ${textOf(floor)}`;
-    check(compareMarks(last, floor) >= 0, 'never back', text);
+    this.#check(compareMarks(last, floor) >= 0, 'never back', text);
   }
 
   /** Checks the status of a process after each of its steps, because the application can ask for it at any time. */

@@ -160,6 +160,11 @@ export class ListedProcess {
       membership: this.membership,
       network: this.sockets,
       worker: this.#process.worker,
+      newClusterId: () => {
+        const clusterId = this.#world.random.hex32();
+        this.#world.archive?.recovers(this.#peer, clusterId);
+        return clusterId;
+      },
     });
     if (setup.settings.copies !== undefined) return recoverableMembership(deps, parts, this.#process.clock);
     return { membership: new Membership(deps), recover: (request) => recoverSurvivor(parts(), request) };
