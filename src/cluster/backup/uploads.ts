@@ -20,10 +20,14 @@ import type { Heavy, UploaderDeps } from './uploader-deps.js';
 const KEPT_BYTES_MAX = 256 * 1024 * 1024;
 /** How many shards may run an upload of each kind at once. After an outage, all of them would begin in the same turn. */
 const AT_ONCE: Readonly<Record<Heavy, number>> = { snapshot: 2, largeLog: 4 };
-/** The longest time between two searches for expired objects, and between two checks that a restore would succeed. */
 const UPKEEP_MS_MAX = 3_600_000;
 /** How much of the archive each such check downloads, in all shards together. */
 const SAMPLE = { objects: 64, bytes: 64 * 1024 * 1024 } as const;
+
+/** Returns the time between two searches for expired objects, and between two checks that a restore would succeed. */
+export function upkeepMsOf({ intervalMs, retentionMs }: Pick<UploaderDeps['options'], 'intervalMs' | 'retentionMs'>): Milliseconds {
+  return Math.max(STATUS_INTERVALS * intervalMs, Math.min(retentionMs / 8, UPKEEP_MS_MAX));
+}
 
 /** Dependencies of {@link Uploads}. */
 export interface UploadsDeps extends Omit<UploaderDeps, 'hasRoomFor' | 'isInDoubt' | 'audit'> {
@@ -75,17 +79,12 @@ export class Uploads implements OwnShards {
     const { ownership, shardCount } = this.#deps;
     const isInDoubt = () => ownership?.isInDoubt ?? true;
     const audit = {
-      everyMs: this.#upkeepMs,
+      everyMs: upkeepMsOf(this.#deps.options),
       objects: Math.ceil(SAMPLE.objects / shardCount),
       bytes: SAMPLE.bytes / shardCount,
     };
     const uploader = new Uploader(shard, { ...this.#deps, hasRoomFor, isInDoubt, audit });
     this.#shards.set(shard.shard, { ...shard, uploader });
-  }
-
-  get #upkeepMs(): Milliseconds {
-    const { intervalMs, retentionMs } = this.#deps.options;
-    return Math.max(STATUS_INTERVALS * intervalMs, Math.min(retentionMs / 8, UPKEEP_MS_MAX));
   }
 
   /** The shards that are open. */
@@ -159,7 +158,7 @@ export class Uploads implements OwnShards {
           options.retentionMs,
           this.#retentionClock.read(await archive.time(target)),
         );
-        duty.pruneAtMs = now + this.#upkeepMs;
+        duty.pruneAtMs = now + upkeepMsOf(options);
       });
   }
 

@@ -26,6 +26,7 @@ import { check } from '../checkers/violation.js';
 import type { World } from '../world.js';
 import type { Bucket, Sender } from './bucket.js';
 import { Histories, textOf } from './histories.js';
+import { Losses, objectsOf } from './losses.js';
 import { type Store, storeOf } from './stores.js';
 
 /** The clock of the storage has whole seconds, so the retention can end this much earlier. */
@@ -42,8 +43,10 @@ export interface Finding {
   readonly writer: Store | undefined;
   /** By shard: the newest state. Undefined while a timeline lacks its first snapshot. */
   readonly tips: readonly (RestorePoint | undefined)[];
-  /** B6: whether a founding has to be refused, because committed writes have not arrived. */
+  /** B6: whether a founding has to be refused, because committed writes have not arrived or are lost. */
   readonly isShort: boolean;
+  /** By shard: whether a lost object keeps a restore from reaching the newest state, or what the status calls archived. */
+  readonly isDamaged: readonly boolean[];
 }
 
 /** What the checkers know of the archive, and of the clusters that write to it. */
@@ -60,6 +63,9 @@ export class Audit {
   /** Who has stored each log object and snapshot, by its name and by {@link endKey}. */
   readonly #authors = new Map<string, Store | undefined>();
   readonly #timelines = new Map<number, Timeline>();
+  readonly losses = new Losses(this.#timelines);
+  /** For each loss: puts the chain back that the object belonged to. */
+  readonly #putBacks: (() => void)[] = [];
   /** The states that have been the newest one of their shard, and since when. */
   #retained: { readonly atMs: number; readonly shard: number; readonly point: RestorePoint }[] = [];
   /** The newest restorable state after the last change of the archive. */
@@ -197,6 +203,28 @@ export class Audit {
     }
   }
 
+  /** Loses a random object that the newest state of a shard needs. */
+  async lose(shard: number): Promise<void> {
+    const { random, scheduler } = this.#world;
+    const tip = this.newest?.tips[shard];
+    const chain = objectsOf((tip && (await new ShardHistory(await this.open(), shard).stepsTo(tip))) ?? []);
+    // The last object is the only one whose loss leaves no hole in the chain.
+    const loss = random.chance(0.3) ? chain.at(-1) : random.shuffle(chain)[0];
+    if (loss === undefined) return;
+    this.#world.trace(() => `the archive loses ${loss.name}`);
+    this.#putBacks.push(this.#bucket.save(chain.map(({ name }) => name)));
+    this.#bucket.lose(loss.name);
+    this.losses.add(loss, scheduler.now);
+    this.#restorable = [];
+    await this.#inspect();
+  }
+
+  /** The operator puts all lost objects back. */
+  async putBack(): Promise<void> {
+    for (const putBack of this.#putBacks.splice(0)) putBack();
+    await this.#inspect();
+  }
+
   /** B9: objects were deleted. Each state that was reached within the retention must still have all of its objects. */
   async deleted(): Promise<void> {
     await this.#inspect();
@@ -227,19 +255,25 @@ export class Audit {
     this.#timelines.set(timeline.number, timeline);
     const status = await objects.newestStatus(timeline.number);
     const tips: (RestorePoint | undefined)[] = [];
-    for (let shard = 0; shard < timeline.shards; shard++)
-      tips.push(await this.#checkTip(new ShardHistory(objects, shard), timeline, status));
-    const isShort = tips.some(
+    const isDamaged: boolean[] = [];
+    for (const history of ShardHistory.ofShards(objects, timeline.shards)) {
+      const tip = await this.#checkTip(history, timeline, status);
+      const isComplete = tip === undefined || (await this.#checkChain(history, tip));
+      const archived = newestMark(status?.shards[history.shard]?.archived);
+      tips.push(tip);
+      isDamaged.push(!isComplete || compareMarks(newestMark(tip?.end), archived) < 0);
+    }
+    const isShort = isDamaged.includes(true) || tips.some(
       (tip, shard) => tip === undefined || compareMarks(tip.end, newestMark(status?.shards[shard]?.due)) < 0,
     );
     const refusal = await newestState(objects, timeline, status).then(() => undefined, String);
     check((refusal !== undefined) === isShort, 'right refusal', () => refusal ?? 'due writes are given up');
     const writer = this.#writers.get(timeline.number)?.at(-1);
-    this.findings.push({ atMs: this.#world.scheduler.now, timeline, status, writer, tips, isShort });
+    this.findings.push({ atMs: this.#world.scheduler.now, timeline, status, writer, tips, isShort, isDamaged });
     await this.#checkRestorable();
   }
 
-  /** The newest state is complete, never goes back, and has all that the status calls archived. */
+  /** Unless its object is lost, the newest state never goes back, and has all that the status calls archived. */
   async #checkTip(history: ShardHistory, { number }: Timeline, status: OwnerStatus | undefined) {
     const { shard } = history;
     const tip = await history.tip(number);
@@ -247,21 +281,24 @@ export class Audit {
     const [end, promised] = [tip?.end ?? NO_ENTRY, newestMark(before?.end, status?.shards[shard]?.archived)];
     const text = () =>
       `shard ${shard} of timeline ${number} ends with ${textOf(end)}, not ${textOf(promised)}`;
-    check(compareMarks(end, promised) >= 0, 'archived writes', text);
+    check(compareMarks(newestMark(end, this.losses.newestIn(number, shard)), promised) >= 0, 'archived writes', text);
     if (tip === undefined) return undefined;
-    await this.#checkChain(history, tip);
     if (before === undefined || compareMarks(end, before.end) > 0)
       this.#retained.push({ atMs: this.#world.scheduler.now, shard, point: tip });
     return tip;
   }
 
-  /** Follows the steps of a restore, and requires that each begins with the keys with which the previous one has ended. */
-  async #checkChain(history: ShardHistory, point: RestorePoint): Promise<void> {
+  /**
+   * Follows the steps of a restore, and requires that each begins with the keys with which the previous one has ended.
+   * Returns false if the restore needs a lost object.
+   */
+  async #checkChain(history: ShardHistory, point: RestorePoint): Promise<boolean> {
     const { shard } = history;
     const where = `${textOf(point.end)} in shard ${shard} of timeline ${point.timeline}`;
     const steps = (await history.stepsTo(point)) ?? [];
     const parts = steps.flatMap((step) => (step.kind === 'snapshot' ? partsOf(step) : []));
     const isComplete = steps.length > 0 && parts.every((name) => this.#bucket.has(name));
+    if (steps.length === 0 && (await this.losses.explain(history, point))) return false;
     check(isComplete, 'complete archive', () => `an object is missing before ${where}`);
     const digestAt = (step: Step, end: SnapshotMark) =>
       'name' in step
@@ -276,5 +313,6 @@ export class Audit {
       digest = digestAt(step, end);
     }
     check(digest === this.#digestAt(shard, point), 'real history', () => `no steps lead to ${where}`);
+    return true;
   }
 }

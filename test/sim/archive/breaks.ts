@@ -1,7 +1,8 @@
 /** Deliberate defects in the uploads, the ownership, the restore and the retention. */
-import { Archive } from '../../../src/archive/archive.js';
+import { Archive, type Plan } from '../../../src/archive/archive.js';
 import { ShardHistory } from '../../../src/archive/history.js';
-import { Objects } from '../../../src/archive/objects.js';
+import { Objects, unlessDamaged } from '../../../src/archive/objects.js';
+import { startAt } from '../../../src/archive/restore-plan.js';
 import { Expiry } from '../../../src/archive/retention.js';
 import { Admission } from '../../../src/cluster/backup/admission.js';
 import { Backups } from '../../../src/cluster/backup/backups.js';
@@ -53,6 +54,15 @@ function prunesAll(isAffected: (timeline: number, owned: number) => boolean) {
         await objects.storage.delete(old.map(({ name }) => name));
       };
     });
+}
+
+/** Plans a restore of whatever is left of the only shard. */
+async function planOfRest(archive: Archive): Promise<Plan | undefined> {
+  const { archiveId, newest: timeline, status } = await archive.look();
+  const point = timeline && (await new ShardHistory(await archive.open(), 0).newestRestorable(timeline.number));
+  if (timeline === undefined || point === undefined) return undefined;
+  const claim = { timeline: timeline.number + 1, afterStatus: status?.number ?? 0 };
+  return { origin: { archiveId, restored: startAt([point], status), claim }, timeline };
 }
 
 export const ARCHIVE_DEFECTS = {
@@ -186,6 +196,29 @@ export const ARCHIVE_DEFECTS = {
     symptom: /never back/,
     install: () => replace(Backups.prototype, 'allowsRecovery', () => () => true),
     swarm: narrowed({ weights: { recover: 1 } }, { hasDirectories: true, processes: 3 }),
+  },
+  'check-trusts-chain': {
+    text: 'B6: the regular check of the owner takes each chain for restorable',
+    symptom: /honest status/,
+    install: () =>
+      replace(Archive.prototype, 'chain', (original) => {
+        return async function (this: Archive, archiveId, place, sample) {
+          const chain = await original.call(this, archiveId, place, sample);
+          return sample === undefined ? chain : { ...chain, isRestorable: true };
+        };
+      }),
+    swarm: narrowed({ retentionMs: 24_000, latencyMs: 2, disasterEveryMs: 4_000, weights: { loseObject: 1 } }, SINGLE),
+  },
+  'restore-stops-at-hole': {
+    text: 'B6: a restore that is missing an object silently continues with the state before it',
+    symptom: /no silent rollback/,
+    install: () =>
+      replace(Archive.prototype, 'plan', (original) => {
+        return function (this: Archive, judged) {
+          return original.call(this, judged).catch((error) => unlessDamaged(error) ?? planOfRest(this));
+        };
+      }),
+    swarm: narrowed({ retentionMs: 64_000, weights: { loseObject: 1, loseSite: 0.4 } }, SINGLE),
   },
   'restore-without-fence': {
     text: 'B7: the processes of a restored cluster do not enter a new generation',

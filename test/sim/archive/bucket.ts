@@ -83,6 +83,19 @@ export class Bucket {
     return this.#objects.has(name);
   }
 
+  /** Returns a function that puts these objects back, as an operator does from a replica of the bucket. */
+  save(names: readonly string[]): () => void {
+    const saved = [...this.#objects].filter(([name]) => names.includes(name));
+    return () => {
+      for (const [name, object] of saved) this.#objects.set(name, object);
+    };
+  }
+
+  /** An object disappears, although no process has deleted it. */
+  lose(name: string): void {
+    this.#objects.delete(name);
+  }
+
   /** Adds an outage. All of them end when the world is calm. */
   disturb(outage: Outage): void {
     const { now } = this.#world.scheduler;

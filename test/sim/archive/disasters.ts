@@ -1,6 +1,8 @@
 /** What happens to whole sites and to the archive, and what their operator does about it. */
+import { newestMark } from '../../../src/archive/layout.js';
 import { grantIdOf } from '../../../src/archive/one-writer.js';
 import { Timelines } from '../../../src/archive/timelines.js';
+import { upkeepMsOf } from '../../../src/cluster/backup/uploads.js';
 import type { Failure } from '../../../src/cluster/protocol.js';
 import { check } from '../checkers/violation.js';
 import type { Deployment } from '../lists/deployment.js';
@@ -10,7 +12,7 @@ import type { World } from '../world.js';
 import { OUTAGES, type Outage } from './bucket.js';
 import { Recovery } from './recovery.js';
 import { clusterOf, storeOf } from './stores.js';
-import type { ArchiveWatch } from './watch.js';
+import { type ArchiveWatch, KNOWN_MS } from './watch.js';
 
 /** The slots of the fixed list of the second site begin after this number. */
 const SLOTS_PER_SITE = 10;
@@ -28,6 +30,7 @@ export const DISASTERS = [
   'takeOver',
   'copyDirectory',
   'recover',
+  'loseObject',
 ] as const;
 export type Disaster = (typeof DISASTERS)[number];
 
@@ -56,6 +59,7 @@ export class Disasters {
     takeOver: (peer) => this.#takeOver(peer),
     copyDirectory: (peer) => this.#copyDirectory(peer),
     recover: (peer) => this.#loseMajority(peer),
+    loseObject: () => this.#loseObject(),
   };
 
   constructor(world: World, deployment: Deployment, watch: ArchiveWatch, troubles: Troubles) {
@@ -155,6 +159,13 @@ export class Disasters {
     });
   }
 
+  /** B6: the bucket loses an object. With a long retention, the next check of the owner would come after the end of the schedule. */
+  #loseObject(): void {
+    const { random, swarm } = this.#world;
+    if (upkeepMsOf(this.#watch.swarm) > 10_000) return;
+    this.#watch.audit.lose(random.int(0, swarm.shards - 1)).catch((error) => this.#world.failed(error));
+  }
+
   /** B6: the others continue without `survivor` for a while, and then die. */
   #strand(survivor: Peer): void {
     const { random, scheduler } = this.#world;
@@ -206,6 +217,7 @@ export class Disasters {
     const isRefused = /backups rewind/.test(message) && process?.network.founding === undefined;
     const isOvertaken =
       (/cannot be restored|has just begun to use/.test(message) && this.#isOvertaken(peer)) ||
+      (/cannot be restored/.test(message) && this.#hasLostRestorePoint(peer)) ||
       (/does not start/.test(message) && this.#hasSuccessor(peer));
     const isExpected = code === 'LOST_STATE' || isOutdated || isRefused || isOvertaken;
     check(isExpected, 'no fault', () => `${peer.id}: ${code}: ${message}`);
@@ -226,9 +238,17 @@ export class Disasters {
 
   /** B5: whether a later cluster, a copy or a rewind has the archive, or the archive has writes that a power failure has removed. */
   #hasSuccessor(peer: Peer): boolean {
-    const { writer, tips = [] } = this.#watch.audit.newest ?? {};
-    if (writer !== storeOf(peer)) return true;
-    return tips.some((tip, shard) => tip !== undefined && !peer.holds(shard, tip.end.index, tip.end.term));
+    const { newest, losses } = this.#watch.audit;
+    if (newest === undefined || newest.writer !== storeOf(peer)) return true;
+    return newest.tips.some((tip, shard) => {
+      const { index, term } = newestMark(tip?.end, losses.newestIn(newest.timeline.number, shard));
+      return !peer.holds(shard, index, term);
+    });
+  }
+
+  /** Whether the archive has lost an object since the plan of a restore, which is at most 5 s older than the founding. */
+  #hasLostRestorePoint(peer: Peer): boolean {
+    return this.#watch.audit.losses.lastAtMs >= this.#watch.foundedAtMs(clusterOf(peer)) - KNOWN_MS;
   }
 
   /** Whether an owner has continued since the founding. It need not keep the restore point for longer than the retention. */
@@ -238,9 +258,13 @@ export class Disasters {
     return (newest?.timeline.number ?? 0) >= timeline || (newest?.status?.number ?? 0) > afterStatus;
   }
 
-  /** `holdfast backups rewind --latest`, in an earlier timeline if the present one is missing a first snapshot. */
+  /**
+   * `holdfast backups rewind --latest`, in an earlier timeline if the present one is missing a first snapshot. If lost objects
+   * have left nothing to rewind to, the operator puts them back.
+   */
   async #rewind(): Promise<void> {
     const { audit } = this.#watch;
+    if (audit.newest?.isShort && (await audit.newestRestorable()) === undefined) await audit.putBack();
     const { timeline, isShort } = audit.newest ?? {};
     if (timeline === undefined || !isShort) return;
     this.#world.trace(() => `the operator rewinds timeline ${timeline.number}`);

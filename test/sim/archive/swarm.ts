@@ -48,7 +48,7 @@ export function archive(random: Random, { hasDirectories, processes, copies } = 
     ...(copies !== undefined && { shards: random.int(2, 3) }),
     archive: {
       intervalMs: random.pick([200, 300, 500]),
-      retentionMs: random.pick([1_500, 4_000, 4_000, 1e9]),
+      retentionMs: random.pick([1_500, 4_000, 4_000, 16_000, 1e9]),
       keptBytesMax: random.pick([500, 3_000, 1e9]),
       latencyMs: random.pick([2, 10, 30]),
       sites: random.pick([1, 1, 2]),

@@ -7,6 +7,7 @@ import { compareMarks, newestMark, objectsIn, partsIn, type Timeline } from '../
 import { SILENT_INTERVALS, writerOf } from '../../../src/archive/one-writer.js';
 import type { OpenArchive } from '../../../src/archive/thread.js';
 import { codeOf, messageOf } from '../../../src/base/kinds.js';
+import { upkeepMsOf } from '../../../src/cluster/backup/uploads.js';
 import type { HostEvent } from '../../../src/cluster/protocol.js';
 import type { FoundingRecord } from '../../../src/log/identity.js';
 import type { WorkerSettings } from '../../../src/options/open.js';
@@ -25,9 +26,13 @@ import type { ArchiveSwarm } from './swarm.js';
 /** How often the processes are looked at. */
 const LOOK_MS = 50;
 /** A roll call may use what it has read from the archive for 5 s. The rest is the time of the requests. */
-const KNOWN_MS = 6_000;
+export const KNOWN_MS = 6_000;
 /** A snapshot from an earlier term is deleted only when its last request has ended, which a slow archive delays. */
 const OPEN_SNAPSHOTS_MAX = 4;
+/** A check of the chain makes up to 64 downloads and some listings, one after the other. A repair needs fewer requests. */
+const CHECK_REQUESTS = 100;
+/** B2: the longest pause after a failed snapshot, in intervals. */
+const BACKOFF_INTERVALS = 12;
 
 /** The archive of one schedule, with its checkers. */
 export class ArchiveWatch {
@@ -44,6 +49,7 @@ export class ArchiveWatch {
   /** The processes that the operator has asked to recover with `ignoreArchive`. */
   readonly ignoresArchive = new WeakSet<Process>();
   readonly #world: World;
+  readonly #foundedAtMs = new Map<string | undefined, number>();
   /** By store: until when one of its processes was paused, or could not reach the archive. */
   readonly #disturbedUntilMs = new Map<Store | undefined, number>();
   /** Since when each process has been an open voter of the writing cluster without a break. */
@@ -51,6 +57,8 @@ export class ArchiveWatch {
   /** By `peer/shard`: the time of the last vote in a roll call, and of the last change of the role. */
   readonly #votedAtMs = new Map<string, number>();
   readonly #roleSinceMs = new Map<string, number>();
+  /** By `peer/shard`: since when the process has led the shard as the writer of the present timeline. */
+  readonly #ledSinceMs = new Map<string, number>();
 
   constructor(world: World, swarm: ArchiveSwarm) {
     const { intervalMs, retentionMs } = swarm;
@@ -154,10 +162,43 @@ export class ArchiveWatch {
       this.#check(isRight, 'right refusal', () => `${peer.id}: ${messageOf(error)}`);
       throw error;
     });
+    if (result !== undefined) this.#checkPromise(peer, result, findings[seen]);
     const isTaken = result !== undefined && result.timeline?.number === findings[seen]?.timeline.number;
     const text = () => `${peer.id} may found a cluster, while ${owner?.id} has the archive`;
     this.#check(owner === undefined || owner !== this.#livingOwner || !isTaken, 'living owner', text);
     return result;
+  }
+
+  /** B6: a restore reaches all that the status had promised before the restore was planned. */
+  #checkPromise(peer: Peer, { origin, timeline }: Plan, before: Finding | undefined): void {
+    if (before?.status === undefined || before.timeline.number !== timeline?.number) return;
+    for (const [shard, { archived, due }] of before.status.shards.entries()) {
+      const [end, promised] = [newestMark(origin.restored?.points[shard]?.end), newestMark(archived, due)];
+      const text = () => `${peer.id} restores shard ${shard} up to ${textOf(end)}, not ${textOf(promised)}`;
+      this.#check(compareMarks(end, promised) >= 0, 'no silent rollback', text);
+    }
+  }
+
+  /** B6: a leader that keeps reaching the archive reports a lost object after its next check, and then repairs the chain. */
+  #checkDamage(leader: Peer, shard: number): void {
+    const { findings, newest, losses } = this.audit;
+    const { target, problem } = leader.process?.worker.backups.uploads?.statusOf(shard) ?? {};
+    const who = `${leader.id}/${shard}`;
+    const { now } = this.#world.scheduler;
+    const isWriter = storeOf(leader) === newest?.writer && target?.timeline === newest?.timeline.number;
+    if (!isWriter || leader.process?.isClosing) this.#ledSinceMs.delete(who);
+    else if (!this.#ledSinceMs.has(who)) this.#ledSinceMs.set(who, now);
+    if (!this.#ledSinceMs.has(who) || !newest?.isDamaged[shard]) return;
+    const damagedAtMs = findings[findings.findLastIndex(({ isDamaged }) => !isDamaged[shard]) + 1]?.atMs;
+    const times = [damagedAtMs, losses.lastAtMs, this.#ledSinceMs.get(who), this.#disturbedUntilMs.get(newest.writer)];
+    const forMs = now - Math.max(...times.map((ms) => ms ?? 0));
+    const { intervalMs, latencyMs } = this.swarm;
+    // The check that was running at the loss may have listed the objects already.
+    const checkMs = upkeepMsOf(this.swarm) + intervalMs + CHECK_REQUESTS * 2 * latencyMs;
+    const text = `a lost object of shard ${shard} for ${Math.round(forMs)} ms`;
+    this.#check(problem !== undefined || forMs <= checkMs, 'honest status', () => `${leader.id} has not reported ${text}`);
+    const repairMs = checkMs + (BACKOFF_INTERVALS + 1) * intervalMs;
+    this.#check(forMs <= repairMs, 'repair', () => `${leader.id} has not repaired ${text}: ${problem?.message}`);
   }
 
   /**
@@ -216,6 +257,7 @@ export class ArchiveWatch {
       const { process } = peer;
       if (process === undefined) continue;
       if (process.isPaused) this.#disturbed(peer, scheduler.now + LOOK_MS);
+      for (const shard of this.#world.truths.keys()) if (peer.host(shard)?.leads) this.#checkDamage(peer, shard);
       const isWriting = process.worker.backups.uploads?.status().timeline !== undefined;
       if (!process.listed?.isOpen || process.isClosing || !peer.votes(0) || !isWriting)
         this.#votesSinceMs.delete(process);
@@ -224,11 +266,16 @@ export class ArchiveWatch {
     scheduler.after(LOOK_MS, () => this.#look());
   }
 
+  foundedAtMs(clusterId: string | undefined): number {
+    return this.#foundedAtMs.get(clusterId) ?? Number.POSITIVE_INFINITY;
+  }
+
   /** A process creates a founding record. */
   founds(founder: Peer, founding: FoundingRecord): void {
     const { clusterId, origin } = founding;
     this.#world.trace(() => `${founder.id} founds ${clusterId.slice(0, 6)} from ${JSON.stringify(origin)}`);
     this.audit.founded(founding);
+    this.#foundedAtMs.set(clusterId, this.#world.scheduler.now);
     if (origin?.restored !== undefined) this.restores++;
   }
 
@@ -255,8 +302,11 @@ export class ArchiveWatch {
 
   event(peer: Peer, event: HostEvent): void {
     this.#world.trace(() => `${peer.id} reports ${JSON.stringify(event)}`);
-    if (event.event === 'role') this.#roleSinceMs.set(`${peer.id}/${event.shard}`, this.#world.scheduler.now);
-    if (event.event === 'role' && event.role === 'leader') this.#checkStart(peer);
+    if (event.event !== 'role') return;
+    const who = `${peer.id}/${event.shard}`;
+    this.#roleSinceMs.set(who, this.#world.scheduler.now);
+    this.#ledSinceMs.delete(who);
+    if (event.role === 'leader') this.#checkStart(peer);
   }
 
   /** B5: a single store does not serve if the archive has shown a restore or a rewind of its data since before its start. */
@@ -295,7 +345,9 @@ export class ArchiveWatch {
       (one) => one?.owner?.clusterId === clusterId,
     );
     if (!isOwner || this.#wasDisturbed(storeOf(winner), knownAtMs)) return;
-    const floor = newestMark(status?.shards[shard]?.due, index === 0 ? tips?.[shard]?.end : undefined);
+    // An empty log must not continue if the shard has any entry in the archive, unless that object is lost by now.
+    const tip = index === 0 && this.audit.newest?.tips[shard]?.index ? tips?.[shard]?.end : undefined;
+    const floor = newestMark(status?.shards[shard]?.due, tip);
     const text = () => `${winner.id} continues shard ${shard} after ${textOf(last)}, not ${textOf(floor)}`;
     this.#check(compareMarks(last, floor) >= 0, 'never back', text);
   }
@@ -313,7 +365,8 @@ export class ArchiveWatch {
         'one owner',
         () => `${who} reports timeline ${timeline.number} of another cluster`,
       );
-      const has = (mark?: SnapshotMark) => compareMarks(newestMark(tip?.end), newestMark(mark)) >= 0;
+      const uploaded = newestMark(tip?.end, this.audit.losses.newestIn(timeline.number, shard));
+      const has = (mark?: SnapshotMark) => compareMarks(uploaded, newestMark(mark)) >= 0;
       this.#check(has(archived), 'archived writes', () => `${who} reports ${textOf(newestMark(archived))}`);
       // Any other process repeats the age in a report, and needs a correct wall clock to know how long that has travelled.
       const completeAtMs = this.#world.scheduler.now - (ageMs ?? Number.POSITIVE_INFINITY) - 1;
