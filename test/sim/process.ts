@@ -45,6 +45,8 @@ export class Process {
   readonly closing: Promise<void>;
   close = (): void => {};
   isClosing = false;
+  /** The shards for which `open()` no longer waits. With `copies`, these include the ones that the process does not hold. */
+  readonly readyShards = new Set<number>();
   readonly clients: readonly ShardClient[];
   readonly replicas: readonly VirtualStateMachine[];
   readonly reads: readonly NativeHandle<string>[];
@@ -426,6 +428,11 @@ export class Process {
     };
   }
 
+  #ready(shard: number): void {
+    this.readyShards.add(shard);
+    this.events?.ready(shard);
+  }
+
   /** What `src/cluster/app/peer.ts` does with the messages of a worker. */
   #receive(message: FromWorker): void {
     const world = this.#world;
@@ -433,7 +440,7 @@ export class Process {
     if ('shard' in message && message.type !== 'holds' && this.clients[message.shard]?.receive(message))
       return;
     if (message.type === 'fault') world.faulted(this.#peer, message.failure);
-    else if (message.type === 'ready') this.events?.ready(message.shard);
+    else if (message.type === 'ready') this.#ready(message.shard);
     else if (message.type === 'event') world.event(this.#peer, message.event);
   }
 }

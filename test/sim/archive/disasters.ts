@@ -147,7 +147,7 @@ export class Disasters {
     const isSingle = this.#deployment.swarm.processes === 1 && original.hasDirectory;
     if (!isSingle || !original.process?.listed?.isOpen || this.#clones === CLONES_MAX) return;
     const slot = (this.#watch.swarm.sites + this.#clones++) * SLOTS_PER_SITE + 1;
-    const copy = this.#deployment.clone(original, { slot, slots: [slot] });
+    const copy = this.#deployment.clone(original, { slot, slots: [slot], isRemote: true });
     this.#watch.copied(original, copy);
     if (random.chance(0.3)) this.#troubles.crash([original]);
     else if (random.chance(0.3)) this.#troubles.close(original, true);

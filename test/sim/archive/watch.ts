@@ -359,7 +359,11 @@ export class ArchiveWatch {
       const { target, archived, ageMs } = process.worker.backups.uploads?.statusOf(shard) ?? {};
       if (target === undefined || target.timeline !== timeline?.number) continue;
       const who = `${peer.id}/${shard}`;
-      const isOwner = timeline.owner?.clusterId === clusterOf(peer);
+      const { clusterId = '' } = timeline.owner ?? {};
+      // After a recovery, the shards keep their target until the next tick. The application already sees that there is none.
+      const isRecovered = process.network.founding?.ancestors?.includes(clusterId);
+      if (isRecovered && process.worker.backups.uploads?.status().timeline === undefined) continue;
+      const isOwner = clusterId === clusterOf(peer);
       this.#check(
         isOwner,
         'one owner',

@@ -24,6 +24,8 @@ export interface Spec {
   readonly slots?: readonly number[];
   /** Where a process with a slot listens, if not at the address of the slot. */
   readonly listen?: string;
+  /** Whether it runs in another network, so that it cannot dial the members that its directory names. */
+  readonly isRemote?: true;
 }
 
 const nameOfSlot = (slot: number) => `m${slot}`;

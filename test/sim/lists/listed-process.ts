@@ -117,7 +117,7 @@ export class ListedProcess {
   /** Resolves to false if the process is orphaned before it has the data of all shards. */
   async #ready(): Promise<boolean> {
     for (let orphanedMs = 0; orphanedMs < ORPHANED_MS; await this.#sleep(READY_POLL_MS)) {
-      const ready = this.#process.replicas.map((_, shard) => this.#peer.host(shard)?.ready === true);
+      const ready = this.#process.replicas.map((_, shard) => this.#process.readyShards.has(shard));
       if (!ready.includes(false)) return true;
       const voters = this.#peers.filter(({ id, hasVote }) => hasVote && id !== this.#peer.memberId);
       const isAlone = this.membership.hasRecord && voters.length > 0 && voters.every(({ up }) => !up);
@@ -288,13 +288,14 @@ export class ListedProcess {
     const { clock } = this.#process;
     const { names } = this.#deployment;
     const { isDiscovered, peers, self } = this.#settings;
+    const { isRemote } = this.#deployment.specOf(this.#peer);
     const cache = names.cacheOf(this.#peer);
     const probe = (address: string) => (this.link as VirtualLink).probe(address);
     return {
       clock,
       link: (options) => {
         const routes: Routes = {
-          linkAt: (address) => this.#deployment.at(cache.resolve(address))?.process?.listed?.link,
+          linkAt: (address) => isRemote ? undefined : this.#deployment.at(cache.resolve(address))?.process?.listed?.link,
           hostOf: (id) => this.#deployment.sourceHostOf(this.#world.peer(id)),
         };
         this.link = new VirtualLink(this.#world, this.#peer.id, this.#process, options, routes);
