@@ -67,6 +67,7 @@ export class Process {
   /** During a take-over: the messages of the application for the next worker. */
   #postponed: ToShard[] | undefined;
   #hasBegun = false;
+  #isFaulted = false;
   #hasEnded = false;
   #waiting: Record<Phase, (() => void)[]> | undefined;
 
@@ -104,7 +105,9 @@ export class Process {
       setup,
       this.network,
       (message) => this.after(0, 'io', () => this.#receive(message)),
-      () => {},
+      () => {
+        this.#isFaulted = true;
+      },
       {
         clock: this.clock,
         io: this.#files,
@@ -237,9 +240,9 @@ export class Process {
     if (frame === undefined || !this.takes(message.from, frame)) this.worker.message(shard, message);
   }
 
-  /** No shard sleeps beyond one of its timers. */
+  /** No shard sleeps beyond one of its timers. A fault stops them all. */
   #checkAlarm(): void {
-    if (this.#hasEnded || !this.#hasBegun || this.#world.violation !== undefined) return;
+    if (this.#hasEnded || this.#isFaulted || !this.#hasBegun || this.#world.violation !== undefined) return;
     const { atMs } = this.worker.alarm;
     for (const shard of this.clients.keys()) {
       const wakeAt = this.worker.host(shard)?.wakeAt ?? atMs;
