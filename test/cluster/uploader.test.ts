@@ -1,11 +1,23 @@
 /** What a process that does not upload a shard makes of the reports of its leader. */
 import { expect, it } from 'vitest';
+import { NO_ENTRY } from '../../src/archive/layout.js';
 import { type UploadedShard, Uploader } from '../../src/cluster/backup/uploader.js';
 import type { UploaderDeps } from '../../src/cluster/backup/uploader-deps.js';
+import type { ShardBackup } from '../../src/cluster/protocol.js';
 
 const INTERVAL_MS = 1_000;
 const NOW_MS = 50_000;
 const WALL_MS = 1_700_000_000_000;
+
+function followerOf(backup: () => ShardBackup): Uploader {
+  const shard = {
+    clock: { now: () => NOW_MS, wall: () => WALL_MS },
+    host: { leads: false, raft: { base: NO_ENTRY } },
+    reports: { get: () => ({ backup: backup(), atMs: NOW_MS }) },
+  } as unknown as UploadedShard;
+  const deps = { options: { intervalMs: INTERVAL_MS }, audit: { everyMs: 3_600_000 } } as UploaderDeps;
+  return new Uploader(shard, deps);
+}
 
 it.each([
   ['adds the time that the report has travelled', 200, 300],
@@ -14,12 +26,15 @@ it.each([
 ])('the age of the archive %s', (_, travelMs, ageMs) => {
   const mark = { index: 7, term: 1 };
   const backup = { applied: mark, archived: mark, ageMs: 100, wallMs: WALL_MS - travelMs };
-  const shard = {
-    clock: { now: () => NOW_MS, wall: () => WALL_MS },
-    host: { leads: false, raft: { base: mark } },
-    reports: { get: () => ({ backup, atMs: NOW_MS }) },
-  } as unknown as UploadedShard;
-  const deps = { options: { intervalMs: INTERVAL_MS }, audit: { everyMs: 3_600_000 } } as UploaderDeps;
-  const uploader = new Uploader(shard, deps);
-  expect(uploader.status().ageMs).toBe(ageMs);
+  expect(followerOf(() => backup).status().ageMs).toBe(ageMs);
+});
+
+it('forgets the previous timeline when the leader reports a new one without any upload', () => {
+  const mark = { index: 7, term: 1 };
+  const reportOf = (timeline: number) => ({ target: { archiveId: 'a', timeline }, applied: mark, wallMs: WALL_MS });
+  let backup: ShardBackup = { ...reportOf(1), archived: mark, ageMs: 100 };
+  const uploader = followerOf(() => backup);
+  expect(uploader.status()).toMatchObject({ archived: mark, ageMs: 100 });
+  backup = { ...reportOf(2), archived: NO_ENTRY, ageMs: undefined };
+  expect(uploader.status()).toMatchObject({ target: { timeline: 2 }, archived: NO_ENTRY, ageMs: undefined });
 });

@@ -279,9 +279,11 @@ export class Uploader {
    */
   #hear(): void {
     const report = this.#ofLeader;
-    if (report === undefined || report.archived.index === 0) return;
+    if (report === undefined) return;
     const { target, archived, ageMs, wallMs, atMs } = report;
-    this.#forgetUnlessIn(target);
+    // A new timeline has no entry at first, and the marks of the previous one must not pass for its own.
+    if (target !== undefined || archived.index > 0) this.#forgetUnlessIn(target);
+    if (archived.index === 0) return;
     const { clock } = this.#shard;
     const byWallMs = clock.now() - (clock.wall() - wallMs);
     const sentAtMs = Math.max(Math.min(byWallMs, atMs), atMs - this.#deps.options.intervalMs / 2);
