@@ -195,7 +195,7 @@ export const ARCHIVE_DEFECTS = {
     text: 'B6: a recovery continues with any log',
     symptom: /never back/,
     install: () => replace(Backups.prototype, 'allowsRecovery', () => () => true),
-    swarm: narrowed({ weights: { recover: 1 } }, { hasDirectories: true, processes: 3 }),
+    swarm: narrowed({ cutOffMs: 9_000, weights: { recover: 1 } }, { hasDirectories: true, processes: 3 }),
   },
   'check-trusts-chain': {
     text: 'B6: the regular check of the owner takes each chain for restorable',

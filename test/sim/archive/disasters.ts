@@ -189,7 +189,7 @@ export class Disasters {
     const site = this.siteOf(survivor);
     this.#deployment.isolate(survivor);
     this.pending++;
-    scheduler.after(random.pick([0, 500, 3_000, 9_000]), () => {
+    scheduler.after(this.#watch.swarm.cutOffMs ?? random.pick([0, 500, 3_000, 9_000]), () => {
       if (this.#world.isCalm || !survivor.isAlive) return void this.pending--;
       // With `copies`, a second survivor may have the shards that the first one does not hold.
       const others = random.shuffle(this.#runningWith(survivor).filter((peer) => peer !== survivor));

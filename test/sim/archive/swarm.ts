@@ -21,6 +21,8 @@ export interface ArchiveSwarm {
   readonly weights: Readonly<Partial<Record<Disaster, number>>>;
   /** The kinds of the outages. Default: all. */
   readonly outages?: readonly Outage['kind'][];
+  /** For how long a survivor is cut off before its recovery. Default: up to 9 s. */
+  readonly cutOffMs?: number;
 }
 
 /** The processes of each site. */
