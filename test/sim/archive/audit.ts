@@ -226,7 +226,9 @@ export class Audit {
   }
 
   /** B9: objects were deleted. Each state that was reached within the retention must still have all of its objects. */
-  async deleted(): Promise<void> {
+  async deleted(plannedAtMs: number): Promise<void> {
+    // The retention may have listed a snapshot just before its loss, and then rightly deletes the previous one.
+    if (plannedAtMs <= this.losses.lastAtMs) this.#restorable = [];
     await this.#inspect();
     const objects = await this.open();
     const sinceMs = this.#world.scheduler.now - this.#options.retentionMs + CLOCK_STEP_MS;

@@ -51,7 +51,8 @@ export interface Sender {
 export interface BucketObserver {
   /** A new object exists. Without a sender, it comes from the operator. */
   stored(name: string, sender: Sender | undefined): void;
-  deleted(): void;
+  /** A process sends a deletion. The result is called when that has removed a timeline or an object of a shard. */
+  deletes(process: Process): () => void;
   /** A request of this peer goes wrong, and its caller waits until `untilMs`. */
   disturbed(peer: Peer, untilMs: number): void;
 }
@@ -69,7 +70,7 @@ export class Bucket {
     put: async (name, bytes) => this.#put(name, bytes, undefined),
     get: async (name) => this.#objects.get(name)?.content,
     list: async (folder, after) => this.#list(folder, after),
-    delete: async (names) => this.#delete(names),
+    delete: async (names) => this.#delete(names, () => {}),
     close: () => {},
   };
 
@@ -116,7 +117,10 @@ export class Bucket {
       },
       get: (name) => request(`get ${name}`, () => this.#objects.get(name)?.content),
       list: (folder, after) => request(`list ${folder}`, () => this.#list(folder, after)),
-      delete: (names) => request(`delete ${names.join(' ')}`, () => this.#delete(names)),
+      delete: (names) => {
+        const onDeleted = this.#observer.deletes(process);
+        return request(`delete ${names.join(' ')}`, () => this.#delete(names, onDeleted));
+      },
       close: () => {
         isClosed = true;
       },
@@ -169,8 +173,8 @@ export class Bucket {
     return found.sort((left, right) => (left.name < right.name ? -1 : 1));
   }
 
-  #delete(names: readonly string[]): void {
+  #delete(names: readonly string[], onDeleted: () => void): void {
     for (const name of names) this.#objects.delete(name);
-    if (names.some((name) => /\/shard-|^timelines\//.test(name))) this.#observer.deleted();
+    if (names.some((name) => /\/shard-|^timelines\//.test(name))) onDeleted();
   }
 }

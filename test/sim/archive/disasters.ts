@@ -197,7 +197,7 @@ export class Disasters {
       if (copies !== undefined) this.#deployment.heal();
       new Recovery(this.#world, this.#watch, survivor, (isRecovered) => {
         this.pending--;
-        // `holdfast recover` on a stopped directory is not simulated, so only the archive is left.
+        // The site may be stuck now. `holdfast recover` on a stopped directory is not simulated, so the operator uses the archive.
         if (!isRecovered) this.lose(site);
       });
     });
@@ -214,7 +214,9 @@ export class Disasters {
     const site = this.siteOf(peer);
     this.#world.trace(() => `${peer.id} is faulted: ${code}: ${message}`);
     const isOutdated = /has newer writes than any surviving process|has just begun to use/.test(message);
-    const isRefused = /backups rewind/.test(message) && process?.network.founding === undefined;
+    // Without its snapshot, a chain can lead into a timeline that the retention has deleted, and the error then names that one.
+    const isLost = /is missing, and .* needs it/.test(message) && this.#watch.audit.losses.lastAtMs > 0;
+    const isRefused = (/backups rewind/.test(message) || isLost) && process?.network.founding === undefined;
     const isOvertaken =
       (/cannot be restored|has just begun to use/.test(message) && this.#isOvertaken(peer)) ||
       (/cannot be restored/.test(message) && this.#hasLostRestorePoint(peer)) ||

@@ -50,6 +50,8 @@ export class ArchiveWatch {
   readonly ignoresArchive = new WeakSet<Process>();
   readonly #world: World;
   readonly #foundedAtMs = new Map<string | undefined, number>();
+  /** When each process has begun its last search for expired objects. */
+  readonly #prunedAtMs = new WeakMap<Process, number>();
   /** By store: until when one of its processes was paused, or could not reach the archive. */
   readonly #disturbedUntilMs = new Map<Store | undefined, number>();
   /** Since when each process has been an open voter of the writing cluster without a break. */
@@ -69,7 +71,10 @@ export class ArchiveWatch {
     this.options = { ...location, intervalMs, retentionMs, mustExist: false, readOnly: false };
     this.bucket = new Bucket(world, swarm.latencyMs, {
       stored: (name, sender) => void this.#stored(name, sender).catch(failed),
-      deleted: () => void this.audit.deleted().catch(failed),
+      deletes: (process) => {
+        const plannedAtMs = this.#prunedAtMs.get(process) ?? world.scheduler.now;
+        return () => void this.audit.deleted(plannedAtMs).catch(failed);
+      },
       disturbed: (peer, untilMs) => this.#disturbed(peer, untilMs),
     });
     this.audit = new Audit(world, this.bucket, this.options);
@@ -80,7 +85,11 @@ export class ArchiveWatch {
   open(peer: Peer, process: Process): OpenArchive {
     const storage = this.bucket.connect(peer, process);
     const calls = new Archive(storage, this.options, () => this.#world.random.hex32());
-    const [plan, begin] = [calls.plan.bind(calls), calls.begin.bind(calls)];
+    const [plan, begin, prune] = [calls.plan.bind(calls), calls.begin.bind(calls), calls.prune.bind(calls)];
+    calls.prune = (...args) => {
+      this.#prunedAtMs.set(process, this.#world.scheduler.now);
+      return prune(...args);
+    };
     calls.plan = (...args) => this.#checkPlan(peer, () => plan(...args));
     calls.begin = (...args) => this.#checkClaim(peer, args[1], () => begin(...args));
     this.#watchParts(peer, calls);
