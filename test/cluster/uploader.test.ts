@@ -9,7 +9,7 @@ const INTERVAL_MS = 1_000;
 const NOW_MS = 50_000;
 const WALL_MS = 1_700_000_000_000;
 
-function followerOf(backup: () => ShardBackup): Uploader {
+function followerOf(backup: () => Partial<ShardBackup>): Uploader {
   const shard = {
     clock: { now: () => NOW_MS, wall: () => WALL_MS },
     host: { leads: false, raft: { base: NO_ENTRY } },
@@ -31,8 +31,12 @@ it.each([
 
 it('forgets the previous timeline when the leader reports a new one without any upload', () => {
   const mark = { index: 7, term: 1 };
-  const reportOf = (timeline: number) => ({ target: { archiveId: 'a', timeline }, applied: mark, wallMs: WALL_MS });
-  let backup: ShardBackup = { ...reportOf(1), archived: mark, ageMs: 100 };
+  const reportOf = (timeline: number) => ({
+    target: { archiveId: 'a', timeline },
+    applied: mark,
+    wallMs: WALL_MS,
+  });
+  let backup: Partial<ShardBackup> = { ...reportOf(1), archived: mark, ageMs: 100 };
   const uploader = followerOf(() => backup);
   expect(uploader.status()).toMatchObject({ archived: mark, ageMs: 100 });
   backup = { ...reportOf(2), archived: NO_ENTRY, ageMs: undefined };

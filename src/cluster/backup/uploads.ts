@@ -25,7 +25,10 @@ const UPKEEP_MS_MAX = 3_600_000;
 const SAMPLE = { objects: 64, bytes: 64 * 1024 * 1024 } as const;
 
 /** Returns the time between two searches for expired objects, and between two checks that a restore would succeed. */
-export function upkeepMsOf({ intervalMs, retentionMs }: Pick<UploaderDeps['options'], 'intervalMs' | 'retentionMs'>): Milliseconds {
+export function upkeepMsOf({
+  intervalMs,
+  retentionMs,
+}: Pick<UploaderDeps['options'], 'intervalMs' | 'retentionMs'>): Milliseconds {
   return Math.max(STATUS_INTERVALS * intervalMs, Math.min(retentionMs / 8, UPKEEP_MS_MAX));
 }
 

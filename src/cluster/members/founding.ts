@@ -39,7 +39,11 @@ export function foundingOf(
 }
 
 /** Returns the record of the cluster that continues with the logs of a survivor (section 2.17). */
-export function recoveredFounding(previous: FoundingRecord, members: readonly Member[], clusterId = newId()): FoundingRecord {
+export function recoveredFounding(
+  previous: FoundingRecord,
+  members: readonly Member[],
+  clusterId = newId(),
+): FoundingRecord {
   const { recovery: _, ...kept } = previous;
   return { ...kept, clusterId, ancestors: ancestorsAfter(previous), members };
 }

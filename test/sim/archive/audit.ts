@@ -5,12 +5,12 @@ import {
   compareMarks,
   folders,
   type LogObject,
-  objectsIn,
   NO_ENTRY,
   names,
   newestMark,
   numbered,
   type OwnerStatus,
+  objectsIn,
   partsOf,
   type Timeline,
 } from '../../../src/archive/layout.js';
@@ -32,7 +32,8 @@ import { type Store, storeOf } from './stores.js';
 /** The clock of the storage has whole seconds, so the retention can end this much earlier. */
 const CLOCK_STEP_MS = 1_000;
 
-const endKey = (shard: number, { timeline, end }: Pick<RestorePoint, 'timeline' | 'end'>) => `${timeline}/${shard}/${end.term}/${end.index}`;
+const endKey = (shard: number, { timeline, end }: Pick<RestorePoint, 'timeline' | 'end'>) =>
+  `${timeline}/${shard}/${end.term}/${end.index}`;
 
 /** The present timeline at one moment. */
 export interface Finding {
@@ -136,7 +137,10 @@ export class Audit {
 
   /** `store` continues with the data that `original` has, whose shards are in these terms. */
   forked(original: Store | undefined, store: Store | undefined, terms: readonly Term[]): void {
-    this.#histories.set(store, terms.map((term, shard) => this.historiesOf(original, shard).forkAfter(term)));
+    this.#histories.set(
+      store,
+      terms.map((term, shard) => this.historiesOf(original, shard).forkAfter(term)),
+    );
   }
 
   /** H13: a recovery with `copies` continues the logs of its ancestor in a new generation, so they can share their histories. */
@@ -160,7 +164,8 @@ export class Audit {
     const [, number, kind] = /^history\/(\d+)\/(?:shard-\d+\/)?(\w+)\//.exec(name) ?? [];
     const timeline = Number(number);
     // The status 0 comes before its timeline.
-    if (name === names.status(timeline, 0) || (kind === undefined && !name.startsWith(folders.timelines))) return;
+    if (name === names.status(timeline, 0) || (kind === undefined && !name.startsWith(folders.timelines)))
+      return;
     if (sender !== undefined) {
       if (kind === undefined) await this.#begun(Number(name.slice(folders.timelines.length)), sender);
       else if (kind === 'status') await this.#renewed(name, timeline, sender);
@@ -182,10 +187,17 @@ export class Audit {
       // A new cluster stores the last status of the previous one. A survivor may complete a status from before its recovery.
       const { runId } = (await objects.findJson(name, OWNER_STATUS)) ?? {};
       const isSurvivor = founding?.ancestors?.includes(owner ?? '') === true && runId === peer.runId;
-      return check(runId === founding?.clusterId || isSurvivor, 'one owner', () => `${peer.id} stores ${name} for another cluster`);
+      return check(
+        runId === founding?.clusterId || isSurvivor,
+        'one owner',
+        () => `${peer.id} stores ${name} for another cluster`,
+      );
     }
     const [writers = [], store] = [this.#writers.get(timeline), storeOf(peer, owner) as Store];
-    if (writers.at(-1) !== store && numbered(await objects.storage.list(folders.status(timeline))).at(-1)?.name === name)
+    if (
+      writers.at(-1) !== store &&
+      numbered(await objects.storage.list(folders.status(timeline))).at(-1)?.name === name
+    )
       writers.push(store);
   }
 
@@ -265,13 +277,24 @@ export class Audit {
       tips.push(tip);
       isDamaged.push(!isComplete || compareMarks(newestMark(tip?.end), archived) < 0);
     }
-    const isShort = isDamaged.includes(true) || tips.some(
-      (tip, shard) => tip === undefined || compareMarks(tip.end, newestMark(status?.shards[shard]?.due)) < 0,
-    );
+    const isShort =
+      isDamaged.includes(true) ||
+      tips.some(
+        (tip, shard) =>
+          tip === undefined || compareMarks(tip.end, newestMark(status?.shards[shard]?.due)) < 0,
+      );
     const refusal = await newestState(objects, timeline, status).then(() => undefined, String);
     check((refusal !== undefined) === isShort, 'right refusal', () => refusal ?? 'due writes are given up');
     const writer = this.#writers.get(timeline.number)?.at(-1);
-    this.findings.push({ atMs: this.#world.scheduler.now, timeline, status, writer, tips, isShort, isDamaged });
+    this.findings.push({
+      atMs: this.#world.scheduler.now,
+      timeline,
+      status,
+      writer,
+      tips,
+      isShort,
+      isDamaged,
+    });
     await this.#checkRestorable();
   }
 
@@ -283,7 +306,11 @@ export class Audit {
     const [end, promised] = [tip?.end ?? NO_ENTRY, newestMark(before?.end, status?.shards[shard]?.archived)];
     const text = () =>
       `shard ${shard} of timeline ${number} ends with ${textOf(end)}, not ${textOf(promised)}`;
-    check(compareMarks(newestMark(end, this.losses.newestIn(number, shard)), promised) >= 0, 'archived writes', text);
+    check(
+      compareMarks(newestMark(end, this.losses.newestIn(number, shard)), promised) >= 0,
+      'archived writes',
+      text,
+    );
     if (tip === undefined) return undefined;
     if (before === undefined || compareMarks(end, before.end) > 0)
       this.#retained.push({ atMs: this.#world.scheduler.now, shard, point: tip });

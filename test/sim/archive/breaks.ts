@@ -59,7 +59,8 @@ function prunesAll(isAffected: (timeline: number, owned: number) => boolean) {
 /** Plans a restore of whatever is left of the only shard. */
 async function planOfRest(archive: Archive): Promise<Plan | undefined> {
   const { archiveId, newest: timeline, status } = await archive.look();
-  const point = timeline && (await new ShardHistory(await archive.open(), 0).newestRestorable(timeline.number));
+  const point =
+    timeline && (await new ShardHistory(await archive.open(), 0).newestRestorable(timeline.number));
   if (timeline === undefined || point === undefined) return undefined;
   const claim = { timeline: timeline.number + 1, afterStatus: status?.number ?? 0 };
   return { origin: { archiveId, restored: startAt([point], status), claim }, timeline };
@@ -131,7 +132,9 @@ export const ARCHIVE_DEFECTS = {
         return function (this: Ownership, look, claimant) {
           const verdict = original.call(this, look, claimant);
           const isOwn = look.newest?.owner?.clusterId === claimant.founding?.clusterId;
-          return isOwn && verdict.kind === 'wait' && claimant.descendsFrom([], false) ? { kind: 'resume' } : verdict;
+          return isOwn && verdict.kind === 'wait' && claimant.descendsFrom([], false)
+            ? { kind: 'resume' }
+            : verdict;
         };
       }),
     swarm: COPIES,
@@ -207,7 +210,10 @@ export const ARCHIVE_DEFECTS = {
           return sample === undefined ? chain : { ...chain, isRestorable: true };
         };
       }),
-    swarm: narrowed({ retentionMs: 24_000, latencyMs: 2, disasterEveryMs: 4_000, weights: { loseObject: 1 } }, SINGLE),
+    swarm: narrowed(
+      { retentionMs: 24_000, latencyMs: 2, disasterEveryMs: 4_000, weights: { loseObject: 1 } },
+      SINGLE,
+    ),
   },
   'restore-stops-at-hole': {
     text: 'B6: a restore that is missing an object silently continues with the state before it',

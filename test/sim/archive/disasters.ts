@@ -149,9 +149,10 @@ export class Disasters {
     const slot = (this.#watch.swarm.sites + this.#clones++) * SLOTS_PER_SITE + 1;
     const copy = this.#deployment.clone(original, { slot, slots: [slot], isRemote: true });
     this.#watch.copied(original, copy);
-    if (random.chance(0.3)) this.#troubles.crash([original]);
-    else if (random.chance(0.3)) this.#troubles.close(original, true);
-    else if (random.chance(0.5)) this.#disturb((peer) => peer === original);
+    const fate = random.pick(['runs', 'crashes', 'closes', 'losesArchive'] as const);
+    if (fate === 'crashes') this.#troubles.crash([original]);
+    else if (fate === 'closes') this.#troubles.close(original, true);
+    else if (fate === 'losesArchive') this.#disturb((peer) => peer === original);
     this.pending++;
     scheduler.after(random.between(0, random.pick([20, 1_000, 6_000])), () => {
       this.pending--;
@@ -193,7 +194,8 @@ export class Disasters {
       if (this.#world.isCalm || !survivor.isAlive) return void this.pending--;
       // With `copies`, a second survivor may have the shards that the first one does not hold.
       const others = random.shuffle(this.#runningWith(survivor).filter((peer) => peer !== survivor));
-      if (copies !== undefined || random.chance(0.7)) this.#destroy(others.slice(copies === undefined ? 0 : 1));
+      if (copies !== undefined || random.chance(0.7))
+        this.#destroy(others.slice(copies === undefined ? 0 : 1));
       if (copies !== undefined) this.#deployment.heal();
       new Recovery(this.#world, this.#watch, survivor, (isRecovered) => {
         this.pending--;

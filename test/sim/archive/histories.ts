@@ -57,7 +57,8 @@ export class Histories {
   forkAfter(term: Term): Histories {
     const fork = new Histories(this.#founding, this.#shard, this.digestAt(this.#first));
     fork.#positions = this.#positions;
-    for (const [key, state] of this.#states) if (Number.parseInt(key, 10) <= term) fork.#states.set(key, state);
+    for (const [key, state] of this.#states)
+      if (Number.parseInt(key, 10) <= term) fork.#states.set(key, state);
     return fork;
   }
 
@@ -84,7 +85,9 @@ export class Histories {
     // H11: the survivor of a shard begins a generation with the keys that it has.
     if (mark.index === startOf(generationOf(mark.term)).index && this.find(mark) === undefined) {
       const previous = this.#positions.get(replica);
-      this.#states.set(keyOf(mark), { digest: previous ? this.digestAt(previous) : native.digest(replica.id) });
+      this.#states.set(keyOf(mark), {
+        digest: previous ? this.digestAt(previous) : native.digest(replica.id),
+      });
     }
     this.#positions.set(replica, mark);
     check(

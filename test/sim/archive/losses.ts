@@ -56,7 +56,8 @@ export class Losses {
     };
     if (isLost(point.timeline, point.end)) return true;
     for await (const step of history.backwards(point))
-      if (step.kind !== 'empty' && isLost(step.timeline, step.kind === 'log' ? step.from : step.end)) return true;
+      if (step.kind !== 'empty' && isLost(step.timeline, step.kind === 'log' ? step.from : step.end))
+        return true;
     return false;
   }
 

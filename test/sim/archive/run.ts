@@ -39,7 +39,9 @@ export async function runArchived(world: World, deployment: Deployment, watch: A
   world.isCalm = true;
   deployment.heal();
   const unsettled = () =>
-    troubles.missing + disasters.pending > 0 ? 'a process does not close, or the operator is not done' : unarchived(world, deployment, watch, disasters);
+    troubles.missing + disasters.pending > 0
+      ? 'a process does not close, or the operator is not done'
+      : unarchived(world, deployment, watch, disasters);
   await script.require(unsettled);
   const tips = watch.audit.newest?.tips ?? [];
   for (const site of new Set(world.peers.map((peer) => disasters.siteOf(peer)))) disasters.lose(site);

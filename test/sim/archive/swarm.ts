@@ -41,7 +41,10 @@ function drawShape(random: Random): Shape {
 }
 
 /** Named processes, without directories or with `fsync: 'everysec'`, so that both kinds of lossy recovery occur. */
-export function archive(random: Random, { hasDirectories, processes, copies } = drawShape(random)): Partial<Swarm> {
+export function archive(
+  random: Random,
+  { hasDirectories, processes, copies } = drawShape(random),
+): Partial<Swarm> {
   const drawn = platform(random, ['failDns', 'grow', 'shrink', 'destroy']);
   const lists = { ...drawn, isFixed: true, processes, voters: processes, replicas: 0, lagMs: 0 };
   const weights = DISASTERS.map((kind) => [kind, random.chance(0.7) ? random.next() : 0]);

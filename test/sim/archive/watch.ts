@@ -102,7 +102,8 @@ export class ArchiveWatch {
     const [before, living] = [audit.newest, this.#livingOwner];
     await audit.stored(name, sender);
     const { timeline, writer } = audit.newest ?? {};
-    if (before === undefined || before.timeline.number !== timeline?.number || before.writer === writer) return;
+    if (before === undefined || before.timeline.number !== timeline?.number || before.writer === writer)
+      return;
     const text = `${sender?.peer.id} resumes timeline ${timeline.number}`;
     this.#world.trace(() => text);
     check(living === undefined, 'living owner', () => `${text}, while ${living?.id} has the archive`);
@@ -125,7 +126,8 @@ export class ArchiveWatch {
   recovers(survivor: Peer, clusterId: string): void {
     this.audit.forked(storeOf(survivor), clusterId, this.#termsOf(survivor));
     if (this.ignoresArchive.has(survivor.process as Process)) return;
-    for (const shard of this.#world.truths.keys()) this.#checkFloor(survivor, shard, this.#world.scheduler.now);
+    for (const shard of this.#world.truths.keys())
+      this.#checkFloor(survivor, shard, this.#world.scheduler.now);
   }
 
   #termsOf(peer: Peer): Term[] {
@@ -199,15 +201,28 @@ export class ArchiveWatch {
     else if (!this.#ledSinceMs.has(who)) this.#ledSinceMs.set(who, now);
     if (!this.#ledSinceMs.has(who) || !newest?.isDamaged[shard]) return;
     const damagedAtMs = findings[findings.findLastIndex(({ isDamaged }) => !isDamaged[shard]) + 1]?.atMs;
-    const times = [damagedAtMs, losses.lastAtMs, this.#ledSinceMs.get(who), this.#disturbedUntilMs.get(newest.writer)];
+    const times = [
+      damagedAtMs,
+      losses.lastAtMs,
+      this.#ledSinceMs.get(who),
+      this.#disturbedUntilMs.get(newest.writer),
+    ];
     const forMs = now - Math.max(...times.map((ms) => ms ?? 0));
     const { intervalMs, latencyMs } = this.swarm;
     // The check that was running at the loss may have listed the objects already.
     const checkMs = upkeepMsOf(this.swarm) + intervalMs + CHECK_REQUESTS * 2 * latencyMs;
     const text = `a lost object of shard ${shard} for ${Math.round(forMs)} ms`;
-    this.#check(problem !== undefined || forMs <= checkMs, 'honest status', () => `${leader.id} has not reported ${text}`);
+    this.#check(
+      problem !== undefined || forMs <= checkMs,
+      'honest status',
+      () => `${leader.id} has not reported ${text}`,
+    );
     const repairMs = checkMs + (BACKOFF_INTERVALS + 1) * intervalMs;
-    this.#check(forMs <= repairMs, 'repair', () => `${leader.id} has not repaired ${text}: ${problem?.message}`);
+    this.#check(
+      forMs <= repairMs,
+      'repair',
+      () => `${leader.id} has not repaired ${text}: ${problem?.message}`,
+    );
   }
 
   /**
@@ -266,7 +281,8 @@ export class ArchiveWatch {
       const { process } = peer;
       if (process === undefined) continue;
       if (process.isPaused) this.#disturbed(peer, scheduler.now + LOOK_MS);
-      for (const shard of this.#world.truths.keys()) if (peer.host(shard)?.leads) this.#checkDamage(peer, shard);
+      for (const shard of this.#world.truths.keys())
+        if (peer.host(shard)?.leads) this.#checkDamage(peer, shard);
       const isWriting = process.worker.backups.uploads?.status().timeline !== undefined;
       if (!process.listed?.isOpen || process.isClosing || !peer.votes(0) || !isWriting)
         this.#votesSinceMs.delete(process);
@@ -323,11 +339,19 @@ export class ArchiveWatch {
     const { startedAt = 0, network } = peer.process ?? {};
     const { clusterId = '', hashSecret, origin } = network?.founding ?? {};
     const { findings } = this.audit;
-    if (this.#world.swarm.lists?.processes !== 1 || this.grants.has(clusterId) || this.#wasDisturbed(storeOf(peer), startedAt)) return;
+    if (
+      this.#world.swarm.lists?.processes !== 1 ||
+      this.grants.has(clusterId) ||
+      this.#wasDisturbed(storeOf(peer), startedAt)
+    )
+      return;
     const atStart = findings.findLastIndex(({ atMs }) => atMs < startedAt);
     const isSuccessor = ({ timeline }: Finding) =>
-      timeline.owner?.clusterId !== clusterId && timeline.hashSecret === hashSecret && timeline.number > (origin?.claim?.timeline ?? 0);
-    const text = () => `${peer.id} serves, although timeline ${findings[atStart]?.timeline.number} has succeeded it`;
+      timeline.owner?.clusterId !== clusterId &&
+      timeline.hashSecret === hashSecret &&
+      timeline.number > (origin?.claim?.timeline ?? 0);
+    const text = () =>
+      `${peer.id} serves, although timeline ${findings[atStart]?.timeline.number} has succeeded it`;
     this.#check(atStart < 0 || !findings.slice(atStart).every(isSuccessor), 'successor', text);
   }
 

@@ -14,9 +14,9 @@ import type { RollCallShard } from '../../../src/cluster/roll-call/roll-call.js'
 import { withPlacement } from '../../../src/cluster/spread/founding.js';
 import { OWN_ROWS } from '../../../src/cluster/spread/vote-rules.js';
 import { recoverableMembership } from '../../../src/cluster/spread/worker/recovery.js';
-import { recoverSurvivor, type Survivor } from '../../../src/cluster/worker/survivor.js';
 import { Sockets, type SocketsOwner } from '../../../src/cluster/worker/sockets.js';
 import type { SocketsPlatform } from '../../../src/cluster/worker/sockets-platform.js';
+import { recoverSurvivor, type Survivor } from '../../../src/cluster/worker/survivor.js';
 import { limits } from '../../../src/limits.js';
 import { type FoundingRecord, Identity, readName } from '../../../src/log/identity.js';
 import type { Served } from '../../../src/net/handshake.js';
@@ -151,7 +151,10 @@ export class ListedProcess {
   }
 
   /** Returns the membership, and what handles the requests of a recovery. */
-  #newMembership(setup: WorkerSetup, self: Member): Pick<Survivor, 'membership'> & Pick<SocketsOwner, 'recover'> {
+  #newMembership(
+    setup: WorkerSetup,
+    self: Member,
+  ): Pick<Survivor, 'membership'> & Pick<SocketsOwner, 'recover'> {
     const deps = this.#membershipDeps(setup);
     const parts = (): Survivor => ({
       setup,
@@ -295,7 +298,8 @@ export class ListedProcess {
       clock,
       link: (options) => {
         const routes: Routes = {
-          linkAt: (address) => isRemote ? undefined : this.#deployment.at(cache.resolve(address))?.process?.listed?.link,
+          linkAt: (address) =>
+            isRemote ? undefined : this.#deployment.at(cache.resolve(address))?.process?.listed?.link,
           hostOf: (id) => this.#deployment.sourceHostOf(this.#world.peer(id)),
         };
         this.link = new VirtualLink(this.#world, this.#peer.id, this.#process, options, routes);

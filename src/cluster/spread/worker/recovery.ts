@@ -49,7 +49,11 @@ interface Survivor {
 }
 
 /** Returns the membership of a process, and the handler for an operator's request or for the survey of a process that has one. */
-export function recoverableMembership(deps: MembershipDeps, parts: () => Omit<Survivor, 'membership'>, clock: Pick<Clock, 'now'> = processClock) {
+export function recoverableMembership(
+  deps: MembershipDeps,
+  parts: () => Omit<Survivor, 'membership'>,
+  clock: Pick<Clock, 'now'> = processClock,
+) {
   const survivor = (): Survivor => ({ ...parts(), membership });
   const membership = new SpreadMembership({
     ...deps,
