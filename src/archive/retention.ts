@@ -60,7 +60,7 @@ export async function prune(
   if (damage !== undefined) throw damageError(damage);
 }
 
-/** Stands for a timeline that cannot be read until an operator acts. */
+/** Placeholder for a timeline that cannot be read until an operator acts. */
 interface Damaged {
   readonly number: number;
   readonly error: unknown;

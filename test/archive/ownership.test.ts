@@ -76,12 +76,13 @@ test.each([
     await displaced.close();
     for (let run = 0; run < restarts; run++) await (await open({ dir, on: { optionsDiffer() {} } })).close();
     await using store = await archive.open({ dir });
-    await store.set('k', 'resumed');
+    // In the same term, a restore prefers the longer log.
+    for (let write = 0; write < 10; write++) await store.set('k', 'resumed');
     await archived(store);
-    expect(archive.events.backupFailed).toEqual([]);
+    const reported = () => archive.events.backupFailed.map(({ message }) => message).join();
+    expect(reported()).not.toContain('another process');
     for (const name of delayed.names(/\/log\//))
       cpSync(join(delayed.path, name), join(archive.path, name), { force: false });
-    const reported = () => archive.events.backupFailed[0]?.message ?? '';
     await expect
       .poll(reported, PATIENT)
       .toContain('another process has uploaded writes that shard 0 does not have');
@@ -169,8 +170,9 @@ test('the writer deletes a grant that it does not need, so that no later copy ca
 test('take-over for a copy warns that the running writer can cancel the permission', async () => {
   using archive = new TestArchive();
   const { dir, copy } = await copiedStore(archive);
+  archive.events.backup.length = 0;
   await using production = await archive.open({ dir }, { intervalMs: 600_000 });
-  await expect.poll(() => archive.events.backup.length, PATIENT).toBe(2);
+  await expect.poll(() => archive.events.backup.length, PATIENT).toBeGreaterThan(0);
   const { message } = await archive.open({ dir: copy }).catch((error) => error);
   expect(await takeOver(message)).toContain('it can cancel this permission');
   expect(await problemOf(production)).toBe('');

@@ -231,7 +231,7 @@ describe('after many restarts with 16 shards', () => {
   });
 });
 
-it('a store that restarts twice an hour still finds a damaged object, and repairs that', async () => {
+it('a store finds and repairs a damaged object within its first half hour', async () => {
   const memory = await started(1);
   const [name = ''] = memory.storage.names(/\/log\//);
   await memory.storage.delete([name]);

@@ -275,13 +275,14 @@ export class Backups {
   async flush(timeoutMs: Milliseconds, isLastCopy = false): Promise<string | undefined> {
     const { clock } = this.#deps;
     const deadlineMs = clock.now() + timeoutMs;
-    const reason = await this.#uploadLastWrites(timeoutMs, isLastCopy);
+    const reason = await this.uploadLastWrites(timeoutMs, isLastCopy);
     const untilMs = Math.min(deadlineMs, clock.now() + DISCARD_MS_MAX);
     await this.#until(untilMs, () => this.uploads?.abandonSnapshots() ?? true);
     return reason;
   }
 
-  async #uploadLastWrites(timeoutMs: Milliseconds, isLastCopy: boolean): Promise<string | undefined> {
+  /** Like {@link flush}, but does not wait for the deletion of an unfinished snapshot. */
+  async uploadLastWrites(timeoutMs: Milliseconds, isLastCopy = false): Promise<string | undefined> {
     const deadlineMs = this.#deps.clock.now() + timeoutMs;
     const peers = this.#peers;
     if (this.#ownership === undefined) return undefined;

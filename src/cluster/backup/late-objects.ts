@@ -26,6 +26,8 @@ export class LateObjects {
   readonly #beganAtMs: Milliseconds;
   readonly #lastAfterMs: Milliseconds;
   #nextAfterMs: Milliseconds;
+  /** The names that the last search has found. The other store can keep uploading after its first object was reported. */
+  #found: ReadonlySet<string> = new Set();
 
   constructor(
     archive: ArchiveCalls,
@@ -46,13 +48,14 @@ export class LateObjects {
     return this.#clock.now() - this.#beganAtMs >= this.#nextAfterMs;
   }
 
-  /** Returns the first new object for which `isForeign` holds. No further search is due after it has found one. */
+  /** Returns the first new object for which `isForeign` holds, and which no earlier search has found. */
   async search(isForeign: (log: LogObject) => boolean): Promise<LogObject | undefined> {
     const afterMs = this.#clock.now() - this.#beganAtMs;
     const logs = await this.#archive.logsFrom(this.#place, this.#tip);
-    const found = logs.find((log) => compareMarks(log.end, this.#tip) > 0 && isForeign(log));
-    const isLast = found !== undefined || afterMs >= this.#lastAfterMs;
-    this.#nextAfterMs = isLast ? Number.POSITIVE_INFINITY : 2 * afterMs;
+    const foreign = logs.filter((log) => compareMarks(log.end, this.#tip) > 0 && isForeign(log));
+    const found = foreign.find(({ name }) => !this.#found.has(name));
+    this.#found = new Set(foreign.map(({ name }) => name));
+    this.#nextAfterMs = afterMs >= this.#lastAfterMs ? Number.POSITIVE_INFINITY : 2 * afterMs;
     return found;
   }
 }

@@ -20,7 +20,7 @@ export interface OwnChain {
   lateObjects?: LateObjects;
   /** The number of snapshots that were published. */
   snapshots: number;
-  /** Set from the moment in which an object is found missing, damaged or foreign, until a snapshot has made up for it. */
+  /** Set from when an object is found missing, damaged or foreign, until a snapshot repairs the chain. */
   damage?: Failure | undefined;
   /** Whether a large log object is being stored. */
   isLarge?: boolean;

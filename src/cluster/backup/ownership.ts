@@ -180,7 +180,7 @@ export class Ownership {
     const { archive, network, clock, options, peers } = this.#deps;
     const clusterId = network.founding?.clusterId;
     const beganAtMs = clock.now();
-    const { target } = this;
+    const { target, statusNumber: before = 0 } = this;
     const { statusNumber: seenByPeer = 0 } = peers.aheadOf(target, this.statusNumber) ?? {};
     const look = await archive.look(clusterId).catch((error) => {
       this.watch.interrupt();
@@ -196,7 +196,9 @@ export class Ownership {
     this.#judge();
     // B1: a copy of an archive has the same id, so only the statuses show that two peers use different locations. Without
     // this check, each leader would upload its shards to its own copy, and no copy could be restored.
-    this.#hasMissedStatus = this.target === target && (this.statusNumber ?? seenByPeer) < seenByPeer;
+    // A number that goes down means that the archive has lost its statuses, and the peer will notice that too.
+    const after = this.statusNumber ?? seenByPeer;
+    this.#hasMissedStatus = this.target === target && after >= before && after < seenByPeer;
     const isWaiting = this.#verdict?.kind === 'wait' && this.#verdict.leftMs > 0;
     // The writer may have been silent for long before this process started. A full bucket refuses the probe.
     if (!isWaiting || !this.watch.needsClock || options.readOnly) return;

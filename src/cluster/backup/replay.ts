@@ -165,8 +165,10 @@ export class Replay {
 
   async #replayLog(log: Step & { kind: 'log' }, content: Uint8Array): Promise<void> {
     await this.#execute(log, content).catch((error) => {
-      // `FAULTED` would blame this process, and would not lead the operator to `rewind`.
-      throw codeOf(error) === 'FAULTED' ? damagedEntry(log, this.#last.index, messageOf(error)) : error;
+      // The addon reports an entry that it cannot decode as `FAULTED`. A panic has that code too, but is no damage of the archive.
+      const isMalformed =
+        codeOf(error) === 'FAULTED' && messageOf(error).includes('an entry cannot be applied');
+      throw isMalformed ? damagedEntry(log, this.#last.index, messageOf(error)) : error;
     });
   }
 

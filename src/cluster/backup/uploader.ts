@@ -84,6 +84,7 @@ export class Uploader {
   #term: TermStart | undefined;
   /** The snapshots whose parts are neither published nor deleted. */
   readonly #unfinished = new Set<SnapshotUpload>();
+  #hasAbandoned = false;
 
   constructor(shard: UploadedShard, deps: UploaderDeps) {
     this.#shard = shard;
@@ -254,8 +255,9 @@ export class Uploader {
     await snapshot?.cancel();
   }
 
-  /** B9: gives up a running snapshot. Returns whether all parts of this process have been published or deleted. */
+  /** B9: cancels a running snapshot, and starts no other. Returns whether all parts of this process have been published or deleted. */
   abandonSnapshot(): boolean {
+    this.#hasAbandoned = true;
     void this.#chain?.snapshot?.cancel();
     return this.#unfinished.size === 0;
   }
@@ -281,7 +283,7 @@ export class Uploader {
     const report = this.#ofLeader;
     if (report === undefined) return;
     const { target, archived, ageMs, wallMs, atMs } = report;
-    // A new timeline has no entry at first, and the marks of the previous one must not pass for its own.
+    // A new timeline has no entry at first, and the marks of the previous one must not be reported for it.
     if (target !== undefined || archived.index > 0) this.#forgetUnlessIn(target);
     if (archived.index === 0) return;
     const { clock } = this.#shard;
@@ -388,7 +390,7 @@ export class Uploader {
     if (snapshot !== undefined || stored !== undefined || this.#applied.index === 0) return false;
     // A closing process cannot wait for the backoff, because this snapshot may be its only way to save the last writes.
     const isPaused = clock.now() < this.#snapshotAtMs && this.#flushed === undefined;
-    return !snapshots.needsKeyspace && !isPaused && this.#deps.hasRoomFor('snapshot');
+    return !snapshots.needsKeyspace && !isPaused && !this.#hasAbandoned && this.#deps.hasRoomFor('snapshot');
   }
 
   async #readChain(chain: OwnChain): Promise<void> {

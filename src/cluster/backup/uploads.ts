@@ -197,7 +197,7 @@ export class Uploads implements OwnShards {
     for (const uploader of this.#uploaders) uploader.seal();
   }
 
-  /** B9: gives up the running snapshots. Returns whether all their parts have been deleted. */
+  /** B9: cancels the running snapshots. Returns whether all their parts have been deleted. */
   abandonSnapshots(): boolean {
     return this.#uploaders.map((uploader) => uploader.abandonSnapshot()).every(Boolean);
   }

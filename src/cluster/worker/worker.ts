@@ -248,7 +248,7 @@ async function takeOver(next: WorkerSetup): Promise<Failure | undefined> {
 async function handOver(next: WorkerSetup): Promise<void> {
   network.leave();
   await worker.transferAll(HAND_OVER_STEP_MS);
-  await worker.backups.flush(HAND_OVER_STEP_MS);
+  await worker.backups.uploadLastWrites(HAND_OVER_STEP_MS);
   await continueAs(next, undefined);
 }
 

@@ -201,7 +201,7 @@ export const ARCHIVE_DEFECTS = {
     swarm: narrowed({ cutOffMs: 9_000, weights: { recover: 1 } }, { hasDirectories: true, processes: 3 }),
   },
   'check-trusts-chain': {
-    text: 'B6: the regular check of the owner takes each chain for restorable',
+    text: 'B6: the regular check of the owner treats every chain as restorable',
     symptom: /honest status/,
     install: () =>
       replace(Archive.prototype, 'chain', (original) => {
