@@ -61,6 +61,7 @@ const total = {
   moves: 0,
   rollCalls: 0,
   restores: 0,
+  recoveries: 0,
 };
 let saidAt = began;
 
@@ -73,6 +74,7 @@ function add(report: Report): void {
   total.leaseReads += report.leaseReads;
   total.rollCalls += report.rollCalls;
   total.restores += report.restores;
+  total.recoveries += report.recoveries;
   total.moves += report.moves;
   total.replaced += report.replaced;
 }
@@ -93,6 +95,7 @@ function status(): string {
     `${total.moves} moves`,
     `${total.rollCalls} roll calls`,
     `${total.restores} restores`,
+    `${total.recoveries} recoveries`,
     `${seconds.toFixed(1)} s`,
     `${(hours / coreHours).toFixed(0)} simulated hours a core-hour`,
   ].join(', ');

@@ -196,6 +196,7 @@ export class Peer {
     this.#world.sharing?.ended(this, death);
     if (death === 'kill' || this.sharesWith !== undefined) return;
     this.disk.powerFailure();
+    if (this.#world.archive !== undefined && this.hasDirectory) this.#world.archive.mayHaveForked = true;
     this.clocks.boot(this.#world.scheduler.now);
   }
 

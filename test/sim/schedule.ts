@@ -39,6 +39,8 @@ export interface Report {
   readonly rollCalls: number;
   /** Clusters that were founded with the data of an archive. */
   readonly restores: number;
+  /** The clusters with an archive that were recovered from a survivor. */
+  readonly recoveries: number;
   /** Messages that subscribers have received from shards that their process lacked. */
   readonly forwarded: number;
   /** Equal for equal seeds. */
@@ -178,6 +180,7 @@ export async function reportOf(seed: number, world: World, schedule: () => Promi
     recoveries: world.recoveries?.count ?? 0,
     rollCalls: (world.archive ?? world.deployment?.lineage)?.rollCalls ?? 0,
     restores: world.archive?.restores ?? 0,
+    recoveries: world.archive?.recoveries ?? 0,
     forwarded: world.messages?.forwarded ?? 0,
     hash: world.hash,
     failure,

@@ -55,6 +55,7 @@ export class Recovery {
         await recoverOn(name, (request) => this.#complete(request), { ignoreArchive });
         this.#world.trace(() => `${id} recovers its cluster`);
         this.#result = 'recovered';
+        this.#watch.recoveries++;
         return;
       } catch (error) {
         if (!(error instanceof HoldfastError)) throw error;

@@ -42,6 +42,10 @@ export class ArchiveWatch {
   readonly audit: Audit;
   /** The number of clusters that were founded with data. */
   restores = 0;
+  /** The number of recoveries that have succeeded. */
+  recoveries = 0;
+  /** Whether a directory was copied or has lost power. The archive can then get writes that the owner does not have. */
+  mayHaveForked = false;
   /** The number of roll calls that were won, in all shards. */
   rollCalls = 0;
   /** The clusters for which the operator has run `holdfast backups take-over`. */
@@ -119,6 +123,7 @@ export class ArchiveWatch {
   /** The directory of a running process has been copied. */
   copied(original: Peer, copy: Peer): void {
     this.#world.trace(() => `the directory of ${original.id} is copied to ${copy.id}`);
+    this.mayHaveForked = true;
     this.audit.forked(storeOf(original), storeOf(copy, clusterOf(original)), this.#termsOf(original));
   }
 
@@ -327,11 +332,21 @@ export class ArchiveWatch {
 
   event(peer: Peer, event: HostEvent): void {
     this.#world.trace(() => `${peer.id} reports ${JSON.stringify(event)}`);
+    if (event.event === 'backupFailed') this.#checkAlarm(peer, event.message);
     if (event.event !== 'role') return;
     const who = `${peer.id}/${event.shard}`;
     this.#roleSinceMs.set(who, this.#world.scheduler.now);
     this.#ledSinceMs.delete(who);
     if (event.role === 'leader') this.#checkStart(peer);
+  }
+
+  /** A false alarm repairs itself with a snapshot, so no other check would notice it. */
+  #checkAlarm(peer: Peer, message: string): void {
+    const isFalse =
+      message.includes('different copies of one archive') ||
+      (message.includes('another process has uploaded') && !this.mayHaveForked && this.rollCalls === 0) ||
+      (message.includes('an object is missing or damaged') && this.audit.losses.lastAtMs < 0);
+    this.#check(!isFalse, 'no false alarm', () => `${peer.id}: ${message}`);
   }
 
   /** B5: a single store does not serve if the archive has shown a restore or a rewind of its data since before its start. */
