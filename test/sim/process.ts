@@ -161,7 +161,8 @@ export class Process {
 
   start(founded: Founded, kept?: readonly KeptShard[]): void {
     void this.worker.begin(founded, kept).then(() => {
-      this.#hasBegun = true;
+      // B5: a process that has lost the race for the archive never starts its shards, and is faulted a moment later.
+      this.#hasBegun = this.worker.backups.report?.outdated === undefined;
     });
   }
 
