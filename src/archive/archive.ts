@@ -248,6 +248,20 @@ export class Archive {
     return stored === 'stored';
   }
 
+  /**
+   * B6: replaces the damaged object of a timeline with the content that the caller has read earlier. Only the run that has
+   * stored the newest status does so, because that status proves that the timeline is still its own. A restore between the
+   * deletion and the put is refused, as it was before.
+   */
+  async repairTimeline(archiveId: string, timeline: Timeline, runId: string): Promise<void> {
+    const objects = await this.open();
+    const { number } = timeline;
+    if (objects.id !== archiveId || (await objects.newestStatus(number))?.runId !== runId) return;
+    if ((await objects.timeline(number).catch(unlessDamaged)) !== undefined) return;
+    await this.#storage.delete([names.timeline(number)]);
+    await objects.putJson(names.timeline(number), timeline);
+  }
+
   /** Returns where the uploads of a shard continue. With `sample`, a damaged object among those counts as missing. */
   async chain(archiveId: string, { timeline, shard }: Place, sample?: Sample): Promise<Chain> {
     const objects = this.#objects(archiveId);

@@ -38,6 +38,11 @@ export function unlessDamaged(error: unknown): undefined {
 export const PUT_BACK_OR_REWIND =
   'Put the files back, or accept the loss with `holdfast backups rewind --latest`';
 
+/** Returns the error for a newest timeline that is damaged or lost. Without an earlier one, there is nothing to rewind to. */
+export function timelineError(text: string, hasEarlier: boolean): HoldfastError {
+  return archiveError(`${text}. ${hasEarlier ? PUT_BACK_OR_REWIND : 'Put it back, or use an empty archive'}`);
+}
+
 /** The objects of the archive with the id `id`. */
 export class Objects {
   readonly storage: ObjectStorage;
@@ -105,8 +110,13 @@ export class Objects {
 
   /** Returns the present timeline with the time at which it began, or undefined if the archive is empty. */
   async newestTimeline(): Promise<{ readonly timeline: Timeline; readonly storedAtMs: number } | undefined> {
-    const newest = numbered(await this.storage.list(folders.timelines)).at(-1);
-    return newest && { timeline: await this.timeline(newest.number), storedAtMs: newest.storedAtMs };
+    const all = numbered(await this.storage.list(folders.timelines));
+    const newest = all.at(-1);
+    if (newest === undefined) return undefined;
+    const timeline = await this.timeline(newest.number).catch((error) => {
+      throw codeOf(error) === 'ARCHIVE' ? timelineError(messageOf(error), all.length > 1) : error;
+    });
+    return { timeline, storedAtMs: newest.storedAtMs };
   }
 
   /**
@@ -121,12 +131,10 @@ export class Objects {
     return begun > present ? undefined : last;
   }
 
-  /** Returns the error for a result of {@link lostTimeline}. Without an earlier timeline, there is nothing to rewind to. */
+  /** Returns the error for a result of {@link lostTimeline}. */
   lostTimelineError(number: number, present: number): HoldfastError {
-    const remedy = present > 0 ? PUT_BACK_OR_REWIND : 'Put it back, or use an empty archive';
-    return archiveError(
-      `${this.to}/${names.timeline(number)} is missing, although the backups that it describes exist. ${remedy}`,
-    );
+    const text = `${this.to}/${names.timeline(number)} is missing, although the backups that it describes exist`;
+    return timelineError(text, present > 0);
   }
 
   /**

@@ -4,13 +4,7 @@ import type { RestorePoint } from '../log/archive-origin.js';
 import { nextRollCallTerm } from '../raft/generation.js';
 import { ShardHistory } from './history.js';
 import { folders, names, newestMark, numbered, objectsIn, type Timeline } from './layout.js';
-import {
-  archiveError,
-  type Objects,
-  PUT_BACK_OR_REWIND,
-  type StoredStatus,
-  unlessDamaged,
-} from './objects.js';
+import { archiveError, type Objects, type StoredStatus, timelineError, unlessDamaged } from './objects.js';
 import { startAt } from './restore-plan.js';
 import { timelineShape } from './shapes.js';
 import type { StoredObject } from './storage/storage.js';
@@ -79,10 +73,7 @@ export class Timelines {
       all.push({ timeline, storedAtMs, status: ofOwner });
     }
     const present = all.at(-1)?.timeline.number ?? 0;
-    if (damaged.has(highest))
-      damage = archiveError(
-        `${messageOf(damaged.get(highest))}. ${present > 0 ? PUT_BACK_OR_REWIND : 'Put it back'}`,
-      );
+    if (damaged.has(highest)) damage = timelineError(messageOf(damaged.get(highest)), present > 0);
     const lost = await objects.lostTimeline(highest);
     if (lost !== undefined) damage = objects.lostTimelineError(lost, present);
     if (present === 0)

@@ -1,9 +1,9 @@
 /** Who may write to an archive (rule B4), decided from real objects in a directory. */
-import { rmSync } from 'node:fs';
+import { appendFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Archive, type NewStatus } from '../../src/archive/archive.js';
-import { folders, NO_ENTRY, type Timeline } from '../../src/archive/layout.js';
+import { folders, NO_ENTRY, names, type Timeline } from '../../src/archive/layout.js';
 import { type Claimant, descends, grantIdOf, judge } from '../../src/archive/one-writer.js';
 import { openStorage } from '../../src/archive/storage/index.js';
 import { Timelines } from '../../src/archive/timelines.js';
@@ -175,6 +175,39 @@ it('a process that waits for the writer asks once per interval, and writes one p
   expect([ownership.verdict?.kind, ownership.watch.isWriterAlive]).toEqual(['wait', false]);
   await runUntil(35 * INTERVAL_MS, false);
   expect(ownership.verdict?.kind).toBe('restore');
+});
+
+it('the writer reports a damaged object of its timeline and repairs it, which no other run may do', async () => {
+  const { archive, archiveId, options, renew } = await ownedArchive();
+  await renew();
+  let nowMs = 0;
+  let ended = () => {};
+  const network = { founding: PRODUCTION, members: undefined, connected: new Map() };
+  const ownership = new Ownership({
+    archive,
+    options,
+    writer: WRITER,
+    clock: { now: () => nowMs },
+    network,
+    peers: new BackupPeers(network),
+    shards: () => undefined,
+    onEmpty() {},
+    onChange: () => ended(),
+  });
+  const read = () =>
+    new Promise<void>((resolve) => {
+      ended = resolve;
+      nowMs += 3 * INTERVAL_MS;
+      ownership.tick();
+    });
+  await read();
+  appendFileSync(join(options.to, names.timeline(1)), 'x');
+  await archive.repairTimeline(archiveId, timelineOf(1), 'another run');
+  await read();
+  expect(ownership.problem?.message).toMatch(/00000001 is damaged.* Put it back/);
+  await read();
+  expect(ownership.problem).toBeUndefined();
+  expect((await archive.plan())?.timeline).toEqual(timelineOf(1));
 });
 
 describe('a shard with entries 1 to 10 in term 1, and 11 to 20 in term 2', () => {

@@ -11,6 +11,7 @@ import {
   writerOf,
 } from '../../archive/one-writer.js';
 import type { CheckedBackupOptions } from '../../archive/options.js';
+import { codeOf } from '../../base/kinds.js';
 import type { FoundingRecord } from '../../log/identity.js';
 import { versionOf } from '../../raft/configuration.js';
 import type { Milliseconds } from '../../raft/types.js';
@@ -182,8 +183,9 @@ export class Ownership {
     const beganAtMs = clock.now();
     const { target, statusNumber: before = 0 } = this;
     const { statusNumber: seenByPeer = 0 } = peers.aheadOf(target, this.statusNumber) ?? {};
-    const look = await archive.look(clusterId).catch((error) => {
+    const look = await archive.look(clusterId).catch(async (error) => {
       this.watch.interrupt();
+      if (codeOf(error) === 'ARCHIVE') await this.#repairTimeline();
       throw error;
     });
     const writer = writerOf(look);
@@ -204,6 +206,14 @@ export class Ownership {
     if (!isWaiting || !this.watch.needsClock || options.readOnly) return;
     this.watch.setClock(await archive.now().catch(() => undefined));
     this.#judge();
+  }
+
+  /** Never rejects. The caller reports the damage in any case, and the next read shows whether it is gone. */
+  async #repairTimeline(): Promise<void> {
+    const { archive, writer } = this.#deps;
+    const [target, timeline] = [this.target, this.#look?.newest];
+    if (target === undefined || timeline === undefined) return;
+    await archive.repairTimeline(target.archiveId, timeline, writer.runId).catch(() => {});
   }
 
   #knowsRun(runId: string): boolean {
