@@ -1,7 +1,9 @@
 /** What a roll call learns from the archive (rule B6). The clock is manual, because these rules are about seconds and hours. */
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { Archive } from '../../src/archive/archive.js';
-import { NO_ENTRY, names } from '../../src/archive/layout.js';
+import { folders, NO_ENTRY, names } from '../../src/archive/layout.js';
 import { openStorage } from '../../src/archive/storage/index.js';
 import { FoundingCheck } from '../../src/cluster/backup/founding-check.js';
 import { BackupPeers } from '../../src/cluster/backup/peers.js';
@@ -94,6 +96,26 @@ describe('a roll call with an archive', () => {
     expect(decisions()).toEqual([false, false]);
     seen.nowMs += 6_000;
     expect(decisions()).toEqual([true, false]);
+  });
+
+  it('refuses an empty log if the objects that a status calls archived are lost', async () => {
+    using dir = temporaryDirectory();
+    const { check, archive } = await survivor(dir.path);
+    const objects = await archive.open();
+    const shards = [{ applied: SOME, archived: SOME }];
+    const status = {
+      name: 'a',
+      runId: 'run',
+      intervalMs: 1,
+      atMs: 1,
+      leaderlessMs: 0,
+      isClosed: false,
+      shards,
+    };
+    await archive.putStatus({ archiveId: objects.id, timeline: 1 }, status, { runs: [] });
+    rmSync(join(dir.path, folders.log({ timeline: 1, shard: 0 })), { recursive: true });
+    await expect.poll(() => check.isBehind(0, NO_ENTRY), PATIENT).toBeDefined();
+    expect(check.isBehind(0, NO_ENTRY)).toBe(true);
   });
 
   it('refuses an empty log right after it has allowed one with data', async () => {

@@ -221,7 +221,10 @@ export class FoundingCheck implements RollCallArchive {
     if (newest === undefined || !isOwn) return newestMark(start);
     const timeline = newest.number;
     if (damage !== undefined) throw archiveError(damage);
-    const chain = isEmpty ? await archive.chain(archiveId, { timeline, shard }) : undefined;
-    return newestMark(start, status?.shards[shard]?.due, chain?.tip);
+    const { due, archived } = status?.shards[shard] ?? {};
+    if (!isEmpty) return newestMark(start, due);
+    // If the objects are lost, only the status shows that the shard has had writes.
+    const { tip } = await archive.chain(archiveId, { timeline, shard });
+    return newestMark(start, due, archived, tip);
   }
 }
