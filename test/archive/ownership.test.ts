@@ -189,3 +189,13 @@ test('peers that use different copies of one archive report that', async () => {
   await expect.poll(problems, PATIENT).toContain('use different copies of one archive');
   await Promise.all(cluster.names.map((name) => cluster.stop(name)));
 });
+
+test('a member with backup.readOnly reports that its cluster uploads', async () => {
+  using archive = new TestArchive();
+  await using cluster = await TestCluster.open({ names: ['a', 'b'], durable: true, ...archive.options() });
+  await Promise.all(cluster.names.map((name) => cluster.stop(name)));
+  await Promise.all([cluster.start('a'), cluster.start('b', archive.options({ readOnly: true }))]);
+  const messages = () => archive.events.backupFailed.map(({ message }) => message).join();
+  await expect.poll(messages, PATIENT).toContain('but this process has backup.readOnly');
+  await Promise.all(cluster.names.map((name) => cluster.stop(name)));
+});

@@ -253,11 +253,13 @@ export class Backups {
     const { outdated } = report ?? {};
     if (outdated !== undefined && outdated.clusterId === network.founding?.clusterId)
       void this.#giveUp(outdated);
-    if (this.#archive !== undefined || settings.role !== 'member' || this.#told.state !== undefined) return;
+    if (this.uploads !== undefined || settings.role !== 'member' || this.#told.state !== undefined) return;
     const other = this.#peers.find(({ timeline }) => timeline !== undefined);
     if (other === undefined) return;
     this.#told.state = 'lacking';
-    const text = `peer ${other.name} has the option backup, but this process does not, so it could not restore the data`;
+    const text = settings.backup?.readOnly
+      ? `peer ${other.name} uploads to the archive, but this process has backup.readOnly. While it leads, nobody checks the backups or deletes the expired ones`
+      : `peer ${other.name} has the option backup, but this process does not, so it could not restore the data`;
     emit({ event: 'backupFailed', code: 'ARCHIVE', message: `${text}. Give all peers the same option` });
   }
 
@@ -304,6 +306,8 @@ export class Backups {
     const isAnyUploading = () => peers.isAnyAt('begun', 'uploading');
     await this.#until(deadlineMs, () => !peers.areAllClosing || !isAnyUploading());
     if (!peers.areAllClosing || isAnyUploading()) return undefined;
+    // B4: the store keeps running during a take-over. The last status would let an empty process take the archive meanwhile.
+    if (peers.hasStandby) return undefined;
     let isStored = this.uploads === undefined;
     void this.uploads?.putLastStatus().then(() => {
       isStored = true;

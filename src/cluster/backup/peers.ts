@@ -70,6 +70,13 @@ export class BackupPeers {
     return this.otherVoters?.every((id) => this.isClosing(id)) ?? false;
   }
 
+  /** Whether a process with the option `backup` waits for the lock of a directory, and will continue in place of its member. */
+  get hasStandby(): boolean {
+    return [...this.#network.connected].some(
+      ([id, { waiting }]) => waiting && this.#reports.get(id) !== undefined && !this.isClosing(id),
+    );
+  }
+
   isClosing(id: MemberId): boolean {
     return this.#reports.get(id)?.closing !== undefined;
   }
