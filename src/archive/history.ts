@@ -129,13 +129,18 @@ export class ShardHistory {
   /**
    * Yields the steps before `point`, the newest first. It continues behind a snapshot as long as there are log objects, and
    * ends where a link is missing.
+   *
+   * @param onIncomplete - Called for each snapshot that the walk skips because a part is missing.
    */
-  async *backwards(point: RestorePoint): AsyncGenerator<Step> {
+  async *backwards(
+    point: RestorePoint,
+    onIncomplete?: (snapshot: SnapshotObject) => void,
+  ): AsyncGenerator<Step> {
     for (let { timeline: number, end, index } = point; ; ) {
       const listed = await this.#list(number);
       const { start, logId } = listed.timeline;
       const isPassed = end.index <= index;
-      const snapshot = isPassed ? await this.#snapshotAt(listed, end) : undefined;
+      const snapshot = isPassed ? await this.#snapshotAt(listed, end, onIncomplete) : undefined;
       if (snapshot !== undefined) yield { ...snapshot, logId };
       const first = startOf(listed.timeline, this.shard);
       if (first === undefined || compareMarks(first, end) !== 0) {
@@ -253,10 +258,16 @@ export class ShardHistory {
   }
 
   /** An idle shard repairs a damaged snapshot by another one at the same entry, so the newest complete one counts. */
-  async #snapshotAt(listed: Listed, end: SnapshotMark): Promise<SnapshotObject | undefined> {
+  async #snapshotAt(
+    listed: Listed,
+    end: SnapshotMark,
+    onIncomplete?: (snapshot: SnapshotObject) => void,
+  ): Promise<SnapshotObject | undefined> {
     const candidates = listed.snapshots.filter((one) => compareMarks(one.end, end) === 0);
-    for (const snapshot of candidates.sort((left, right) => right.storedAtMs - left.storedAtMs))
+    for (const snapshot of candidates.sort((left, right) => right.storedAtMs - left.storedAtMs)) {
       if (await this.#hasParts(listed, snapshot)) return snapshot;
+      onIncomplete?.(snapshot);
+    }
     return undefined;
   }
 

@@ -2,7 +2,7 @@
 import type { RestoredStart, RestorePoint } from '../log/archive-origin.js';
 import { nextRollCallTerm } from '../raft/generation.js';
 import { ShardHistory } from './history.js';
-import { compareMarks, names, newestMark, type OwnerStatus, type Timeline } from './layout.js';
+import { compareMarks, names, newestMark, type OwnerStatus, type Place, type Timeline } from './layout.js';
 import { archiveError, type Objects, PUT_BACK_OR_REWIND } from './objects.js';
 
 /**
@@ -54,17 +54,30 @@ export function startAt(
   return { points, term: nextRollCallTerm(Math.max(usedTerm, newestMark(...marks).term)) };
 }
 
-async function incomplete(objects: Objects, history: ShardHistory, { number }: Timeline): Promise<Error> {
-  const where = `shard ${history.shard} in timeline ${number} of ${objects.to}`;
+/**
+ * Describes a chain that reaches no snapshot, and ends in the missing timeline `parent`. That timeline has most likely expired,
+ * because a snapshot had replaced it, so the text names the snapshot first.
+ */
+export function lostBaseText({ to }: Objects, { shard, timeline }: Place, parent: number): string {
+  const text = `shard ${shard} in timeline ${timeline} of ${to} has no complete snapshot, and the earlier ${names.timeline(parent)} has expired or is lost`;
+  return `${text}. Put back the snapshot with all its parts, or that timeline if it has not expired`;
+}
+
+async function incomplete(objects: Objects, history: ShardHistory, timeline: Timeline): Promise<Error> {
+  const [{ number, start }, { shard }] = [timeline, history];
+  const where = `shard ${shard} in timeline ${number} of ${objects.to}`;
   const good = await history.newestRestorable(number);
   if (good === undefined && history.missingTimeline !== undefined)
     return archiveError(
-      `${objects.to}/${names.timeline(history.missingTimeline)} is missing, and ${where} needs it. Put it back, or use another archive`,
+      `${lostBaseText(objects, { shard, timeline: number }, history.missingTimeline)}. Otherwise use another archive`,
     );
   if (good === undefined) {
+    // B6: `recover` and `take-over` replace the data of the previous timeline on purpose, so a restore does not fall back to it.
+    const cause =
+      start === 'snapshots' ? '. Its store may have stopped before it had uploaded the first one' : '';
     const remedy =
-      'Choose an earlier timeline with `holdfast backups list` and `holdfast backups rewind`, or use another archive';
-    return archiveError(`${where} has no complete snapshot. ${remedy}`);
+      'If the store still has its data, start it with that. Or choose an earlier timeline N with `holdfast backups list`, and run `holdfast backups rewind --timeline N --latest`. Or use another archive';
+    return archiveError(`${where} has no complete snapshot${cause}. ${remedy}`);
   }
   const times = (await history.stepsTo(good))?.map((step) => ('wallMs' in step ? step.wallMs : 0));
   const wallMs = times?.findLast((time) => time > 0);

@@ -4,17 +4,20 @@ import type { RestorePoint } from '../log/archive-origin.js';
 import { deleteAbandonedParts, type Lifetime } from './abandoned-parts.js';
 import { isBase, ShardHistory } from './history.js';
 import {
+  compareMarks,
   folders,
   type LogObject,
   names,
   newestMark,
   numbered,
+  type Place,
   partsIn,
   partsOf,
   type SnapshotObject,
   type Timeline,
 } from './layout.js';
 import { archiveError, type Objects, unlessDamaged } from './objects.js';
+import { lostBaseText } from './restore-plan.js';
 import type { StoredObject } from './storage/storage.js';
 
 /** How many timelines are read at the same time. */
@@ -152,10 +155,11 @@ export class Expiry {
     for (const { number } of lasting.filter(hasShard)) {
       const last = await history.newestRestorable(number);
       if (last === undefined && history.missingTimeline !== undefined)
-        throw this.#lostParent(number, history.missingTimeline);
-      // The parents of a damaged timeline stay too, because the operator may put the missing object back.
-      const point = last ?? (await history.tip(number));
-      if (point !== undefined) kept.push(point);
+        throw this.#lostBase({ timeline: number, shard: history.shard }, history.missingTimeline);
+      if (last !== undefined) kept.push(last);
+      // A newer state that is missing an object stays too, because the operator may put that object back.
+      const tip = await history.tip(number);
+      if (tip !== undefined && compareMarks(tip.end, newestMark(last?.end)) > 0) kept.push(tip);
     }
     for (const log of all)
       if (log.kind === 'log' && !isOld(log))
@@ -180,9 +184,10 @@ export class Expiry {
   }
 
   /** The operator may still put the object back, so nothing that it would make restorable may be deleted. */
-  #lostParent(timeline: number, parent: number): Error {
-    const text = `${this.#objects.to}/${names.timeline(parent)} is missing, although timeline ${timeline} needs it`;
-    return archiveError(`${text}. Put it back. No expired backup is deleted meanwhile`);
+  #lostBase(place: Place, parent: number): Error {
+    return archiveError(
+      `${lostBaseText(this.#objects, place, parent)}. No expired backup is deleted meanwhile`,
+    );
   }
 
   /** A timeline that began after the cutoff depends on old objects only through the state at its start. */
@@ -198,12 +203,17 @@ export class Expiry {
     const needed = new Set<string>();
     for (const point of points) {
       this.#inUse.add(point.timeline);
-      for await (const step of history.backwards(point)) {
+      let incomplete: SnapshotObject[] = [];
+      for await (const step of history.backwards(point, (snapshot) => incomplete.push(snapshot))) {
         this.#inUse.add(step.timeline);
         if ('name' in step && needed.has(step.name)) break;
         if ('name' in step) needed.add(step.name);
-        if (isBase(step)) break;
+        if (!isBase(step)) continue;
+        incomplete = [];
+        break;
       }
+      // The walk has reached no complete snapshot, so putting a part back may be the only way to restore this state.
+      for (const { name } of incomplete) needed.add(name);
     }
     return needed;
   }

@@ -6,6 +6,7 @@ import { ShardHistory } from '../../src/archive/history.js';
 import { names, OBJECT_BYTES } from '../../src/archive/layout.js';
 import { Timelines } from '../../src/archive/timelines.js';
 import { Backups, type BackupsDeps } from '../../src/cluster/backup/backups.js';
+import type { BackupReport } from '../../src/cluster/protocol.js';
 import { repetitions } from '../support/effort.js';
 import { DAY_MS, HOUR_MS, MemoryArchive, OPTIONS } from './in-memory.js';
 
@@ -27,6 +28,19 @@ function restorableIn({ objects, timeline }: MemoryArchive, number: number) {
 async function historyMs({ objects, storage, timeline }: MemoryArchive): Promise<number> {
   const [oldest] = await new ShardHistory(objects, 0).all(timeline.number);
   return storage.nowMs - (oldest?.storedAtMs ?? 0);
+}
+
+/** Returns the `Backups` of the only voter, with the uploads of `memory`. */
+function backupsOf({ archive, uploads, clock }: MemoryArchive, network: object): Backups {
+  const backups = new Backups({
+    settings: { backup: OPTIONS, role: 'member', shards: 1, self: { name: 'a' } },
+    clock,
+    network,
+    openArchive: () => ({ calls: archive, close: async () => {} }),
+    emit() {},
+    guard: (work: () => void) => work(),
+  } as unknown as BackupsDeps);
+  return Object.assign(backups, { uploads });
 }
 
 describe('the retention', () => {
@@ -105,6 +119,33 @@ describe('the retention', () => {
     await memory.newestState();
   });
 
+  it.each([
+    ['no other state', OWN_DATA],
+    ['only an older state', undefined],
+  ])('keeps a snapshot that is missing a part if there is %s', async (_, own) => {
+    const memory = new MemoryArchive(1);
+    const place = { timeline: 1, shard: 0 };
+    const facts = { end: { term: 5, index: 200 }, wallMs: 1, endCrc: 0, id: 7, parts: 1, sizeBytes: 1 };
+    memory.storage.refuses = (name) => name.includes('/parts/');
+    await memory.start(own);
+    await memory.objects.putJson(names.snapshot(place, facts), facts);
+    await memory.archive.prune(memory.target, OPTIONS.retentionMs, memory.storage.nowMs + 10 * DAY_MS);
+    memory.storage.refuses = () => false;
+    await memory.objects.put(names.part(place, facts.id, 0), Buffer.alloc(1));
+    expect((await memory.newestState()).points[0]?.end).toEqual(facts.end);
+  });
+
+  it('and a restore blame a lost snapshot, not the expired timeline that it had replaced', async () => {
+    const memory = await started(1);
+    const { archive, storage } = memory;
+    await memory.start();
+    await memory.work(20 * DAY_MS);
+    await storage.delete(storage.names(/\/snapshots\//));
+    const reason = /has no complete snapshot.* Put back the snapshot/;
+    await expect(memory.newestState()).rejects.toThrow(reason);
+    await expect(archive.prune(memory.target, OPTIONS.retentionMs, storage.nowMs)).rejects.toThrow(reason);
+  });
+
   it('leaves a history that ends at a deleted timeline readable', async () => {
     const memory = await started(1);
     await memory.start();
@@ -128,16 +169,8 @@ describe('a snapshot that fails', () => {
 
   it('because the store closes has its parts deleted before the archive is closed', async () => {
     const memory = await started(1);
-    const { archive, storage, uploads, clock } = memory;
-    const backups = new Backups({
-      settings: { backup: OPTIONS, role: 'member', shards: 1, self: { name: 'a' } },
-      clock,
-      network: { connected: new Map() },
-      openArchive: () => ({ calls: archive, close: async () => {} }),
-      emit() {},
-      guard: (work: () => void) => work(),
-    } as unknown as BackupsDeps);
-    Object.assign(backups, { uploads });
+    const { storage, uploads } = memory;
+    const backups = backupsOf(memory, { connected: new Map() });
     memory.snapshotBytes = 40 * OBJECT_BYTES;
     storage.nowMs += 4 * DAY_MS;
     uploads.tick();
@@ -229,6 +262,26 @@ describe('after many restarts with 16 shards', () => {
     const old = await costOf(memory, prune);
     expect(old.requests).toBeLessThanOrEqual(firstPrune.requests + 16);
   });
+});
+
+it.each([
+  ['keeps its lease for a standby that continues', undefined, false],
+  ['ends its lease if the standby closes too', 'begun', true],
+] as const)('a member that closes %s', async (_, closing, isClosed) => {
+  const memory = await started(1);
+  const connected = new Map([[2, { name: 'standby', waiting: { holder: 1, pid: 1 } }]]);
+  const backups = backupsOf(memory, { connected, members: { members: [], outgoing: [] } });
+  backups.heard(2, { closing } as BackupReport);
+  await backups.flush(10_000);
+  await backups.close();
+  expect(await memory.objects.newestStatus(1)).toMatchObject({ isClosed });
+});
+
+it('a restore does not fall back to the data that a timeline without its first snapshot has replaced', async () => {
+  const memory = await started(1);
+  memory.storage.refuses = (name) => name.includes('/parts/');
+  await memory.start(OWN_DATA);
+  await expect(memory.newestState()).rejects.toThrow(/uploaded the first one.*rewind --timeline N --latest/);
 });
 
 it('a store finds and repairs a damaged object within its first half hour', async () => {

@@ -216,8 +216,8 @@ export class Disasters {
     const site = this.siteOf(peer);
     this.#world.trace(() => `${peer.id} is faulted: ${code}: ${message}`);
     const isOutdated = /has newer writes than any surviving process|has just begun to use/.test(message);
-    // Without its snapshot, a chain can lead into a timeline that the retention has deleted, and the error then names that one.
-    const isLost = /is missing, and .* needs it/.test(message) && this.#watch.audit.losses.lastAtMs > 0;
+    // Without its snapshot, a chain can lead into a timeline that the retention has deleted.
+    const isLost = /has expired or is lost/.test(message) && this.#watch.audit.losses.lastAtMs > 0;
     const isRefused = (/backups rewind/.test(message) || isLost) && process?.network.founding === undefined;
     const isOvertaken =
       (/cannot be restored|has just begun to use/.test(message) && this.#isOvertaken(peer)) ||
