@@ -231,6 +231,7 @@ async function runRecover(
     return recoverPeerCommand({ ...options, peer: [peer] });
   }
   if (dir === undefined) command.error('error: name a stopped peer by <dir>, or a running one by --peer');
+  if (peer !== undefined) command.error('error: use only one of <dir> and --peer');
   if (file === undefined && (peers ?? shards ?? copies ?? limits) !== undefined)
     command.error('error: --peers, --shards, --copies and --limits need --rdb');
   if (file === undefined && options.skipUnsupported) command.error('error: --skip-unsupported needs --rdb');

@@ -98,6 +98,13 @@ describe('serve and status', () => {
     expect(stderr).toMatch(/^holdfast: FOREIGN: .*\n$/);
   });
 
+  it('refuse to recover a directory if --peer names a running peer too', { timeout: WITHIN_MS }, async () => {
+    expect(await run(['recover', 'data', '--peer', '127.0.0.1:1'])).toMatchObject({
+      exitCode: 2,
+      stderr: expect.stringContaining('only one of <dir> and --peer'),
+    });
+  });
+
   it.each(['status', 'members list', 'members add d', 'members remove d', 'upgrade', 'recover'])(
     'report that no process listens: %s',
     { timeout: WITHIN_MS },
