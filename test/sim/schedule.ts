@@ -33,14 +33,12 @@ export interface Report {
   readonly handOvers: number;
   /** Copies of shards that were placed on another member. */
   readonly moves: number;
-  /** Generations of shards that operators have begun. */
+  /** Generations of shards that operators have begun. With an archive, the successful calls of `recover()`. */
   readonly recoveries: number;
   /** Roll calls that were won, in all shards. */
   readonly rollCalls: number;
   /** Clusters that were founded with the data of an archive. */
   readonly restores: number;
-  /** The clusters with an archive that were recovered from a survivor. */
-  readonly recoveries: number;
   /** Messages that subscribers have received from shards that their process lacked. */
   readonly forwarded: number;
   /** Equal for equal seeds. */
@@ -177,10 +175,9 @@ export async function reportOf(seed: number, world: World, schedule: () => Promi
     takeOvers: world.sharing?.takeOvers ?? 0,
     handOvers: world.sharing?.handOvers ?? 0,
     moves: world.spread?.moves ?? 0,
-    recoveries: world.recoveries?.count ?? 0,
+    recoveries: world.archive?.recoveries ?? world.recoveries?.count ?? 0,
     rollCalls: (world.archive ?? world.deployment?.lineage)?.rollCalls ?? 0,
     restores: world.archive?.restores ?? 0,
-    recoveries: world.archive?.recoveries ?? 0,
     forwarded: world.messages?.forwarded ?? 0,
     hash: world.hash,
     failure,
