@@ -212,7 +212,7 @@ export class Expiry {
         incomplete = [];
         break;
       }
-      // The walk has reached no complete snapshot, so putting a part back may be the only way to restore this state.
+      // If the walk has reached no complete snapshot, putting a part back may be the only way to restore this state.
       for (const { name } of incomplete) needed.add(name);
     }
     return needed;

@@ -178,7 +178,7 @@ it('a process that waits for the writer asks once per interval, and writes one p
 });
 
 it('the writer reports a damaged object of its timeline and repairs it, which no other run may do', async () => {
-  const { archive, archiveId, options, renew } = await ownedArchive();
+  const { archive, archiveId, storage, options, renew } = await ownedArchive();
   await renew();
   let nowMs = 0;
   let ended = () => {};
@@ -203,6 +203,7 @@ it('the writer reports a damaged object of its timeline and repairs it, which no
   await read();
   appendFileSync(join(options.to, names.timeline(1)), 'x');
   await archive.repairTimeline(archiveId, timelineOf(1), 'another run');
+  vi.spyOn(storage, 'put').mockRejectedValueOnce(new Error('the bucket is full'));
   await read();
   expect(ownership.problem?.message).toMatch(/00000001 is damaged.* Put it back/);
   await read();

@@ -1,6 +1,7 @@
 /** Reads who owns the archive, and acts on the verdict of rule B4. */
 import type { ArchiveCalls, Target } from '../../archive/archive.js';
 import { names, STATUS_INTERVALS, type Timeline, type Writer } from '../../archive/layout.js';
+import { unlessDamaged } from '../../archive/objects.js';
 import {
   type Claimant,
   grantIdOf,
@@ -71,6 +72,8 @@ export class Ownership {
   #target: Target | undefined;
   /** Whether the last read has missed a status that a peer had seen before that read began. */
   #hasMissedStatus = false;
+  /** Whether a repair of the timeline's object has begun and not finished. */
+  #isRepairing = false;
 
   constructor(deps: OwnershipDeps) {
     this.#deps = deps;
@@ -183,9 +186,8 @@ export class Ownership {
     const beganAtMs = clock.now();
     const { target, statusNumber: before = 0 } = this;
     const { statusNumber: seenByPeer = 0 } = peers.aheadOf(target, this.statusNumber) ?? {};
-    const look = await archive.look(clusterId).catch(async (error) => {
+    const look = await this.#lookOrRepair(clusterId).catch((error) => {
       this.watch.interrupt();
-      if (codeOf(error) === 'ARCHIVE') await this.#repairTimeline();
       throw error;
     });
     const writer = writerOf(look);
@@ -208,12 +210,23 @@ export class Ownership {
     this.#judge();
   }
 
-  /** Never rejects. The caller reports the damage in any case, and the next read shows whether it is gone. */
+  /** Rejects with the damage even if it was repaired, so that it is reported. The next read shows whether it is gone. */
+  async #lookOrRepair(clusterId: string | undefined): Promise<Look> {
+    // A repair deletes the damaged object first. If its put has failed, a read would replace the only intact copy, in `#look`.
+    if (this.#isRepairing) await this.#repairTimeline();
+    return this.#deps.archive.look(clusterId).catch(async (error) => {
+      if (codeOf(error) === 'ARCHIVE') await this.#repairTimeline().catch(() => {});
+      throw error;
+    });
+  }
+
   async #repairTimeline(): Promise<void> {
     const { archive, writer } = this.#deps;
     const [target, timeline] = [this.target, this.#look?.newest];
-    if (target === undefined || timeline === undefined) return;
-    await archive.repairTimeline(target.archiveId, timeline, writer.runId).catch(() => {});
+    this.#isRepairing = true;
+    if (target !== undefined && timeline !== undefined)
+      await archive.repairTimeline(target.archiveId, timeline, writer.runId).catch(unlessDamaged);
+    this.#isRepairing = false;
   }
 
   #knowsRun(runId: string): boolean {
