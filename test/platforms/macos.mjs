@@ -37,7 +37,7 @@ function checkImports(addon) {
   console.log(`passed: ${resolved.length} imports from macOS, and ${unresolved.length} from Node-API`);
 }
 
-/** Zig's linker ignores the list of exports that rustc passes, so this addon exports more than one from Apple's linker. */
+/** Zig's linker ignores the list of exports that rustc passes, so extra exports are expected here. */
 function checkExports(addon, linuxAddon) {
   // Each name gets one leading underscore on macOS. Those with more are the linker's own.
   const names = findAll(
