@@ -74,11 +74,8 @@ export const limits = {
   copiesMax: 7,
   /** Size at which a segment file of the log is closed. */
   logSegmentBytes: 64 * MiB,
-  /**
-   * Size of a write to a log file, unless a single request is larger. A slow disk syncs it in some tens of
-   * milliseconds.
-   */
-  logBlockBytes: 2 * MiB,
+  /** The same with a small `snapshotLogBytes`. A single write can be this large. */
+  logSegmentBytesMin: 2 * MiB,
   /** Bytes that wait for the disk thread, for each shard. Above this, the leader accepts no more requests. */
   logQueueBytesMax: 128 * MiB,
   /** Interval of syncs with `fsync: 'everysec'`. */
@@ -152,8 +149,8 @@ assertRelation(
   2 * limits.linkPingMs < limits.linkSilenceMs,
   'two pings may be lost before a link is called silent',
 );
-assertRelation(limits.logBlockBytes <= limits.logSegmentBytes, 'logBlockBytes <= logSegmentBytes');
-assertRelation(limits.logBlockBytes < limits.logQueueBytesMax, 'logBlockBytes < logQueueBytesMax');
+assertRelation(limits.logSegmentBytesMin <= limits.logSegmentBytes, 'logSegmentBytesMin <= logSegmentBytes');
+assertRelation(limits.logSegmentBytesMin < limits.logQueueBytesMax, 'logSegmentBytesMin < logQueueBytesMax');
 assertRelation(
   limits.respBulkBytesMax < limits.respRequestBytesMax && limits.respRequestBytesMax < limits.frameBytesMax,
   'respBulkBytesMax < respRequestBytesMax < frameBytesMax',

@@ -27,7 +27,6 @@ const STARTS = {
   api: 'index.ts',
   peer: 'cluster/app/peer-engine.ts',
   shard: 'cluster/worker/worker.ts',
-  disk: 'log/disk-worker.ts',
   port: 'resp/server/worker.ts',
   endpoint: 'resp/server/endpoint.ts',
   cli: 'cli/run.ts',

@@ -5,7 +5,7 @@
 //! - [`structure`]: data structures; [`value`]: the data types.
 //! - [`keyspace`]: the hash table of keys, and the interface for commands, [`keyspace::Db`].
 //! - [`command`]: the commands; [`replica`]: applies the entries of a replicated log.
-//! - [`log`]: replicates and commits these entries.
+//! - [`log`]: replicates and commits these entries; [`disk`]: stores them in files.
 //! - [`script`]: runs scripts in Lua.
 //! - [`rdb`], [`resp`]: formats of files and messages.
 //! - [`platform`]: what differs between operating systems.
@@ -19,6 +19,7 @@ pub mod activity;
 mod binding;
 pub mod clock;
 pub mod command;
+pub mod disk;
 pub mod glob;
 mod heap;
 pub mod keyspace;
@@ -26,6 +27,7 @@ mod lazy_free;
 pub mod log;
 pub mod number;
 pub mod platform;
+pub mod queue;
 pub mod random;
 pub mod rdb;
 pub mod replica;

@@ -1,4 +1,4 @@
-//! The lock and the atomics of lock-free code. `native/loom` replaces them to check all interleavings.
+//! The locks and atomics of code that passes work between threads. `native/loom` replaces them to check all interleavings.
 
-pub(crate) use parking_lot::Mutex;
-pub(crate) use std::sync::atomic::{AtomicBool, Ordering};
+pub(crate) use parking_lot::{Condvar, Mutex};
+pub(crate) use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

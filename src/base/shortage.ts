@@ -35,6 +35,27 @@ export function shortageOf(error: unknown): Shortage | undefined {
   return undefined;
 }
 
+/** How often an operation is retried during a shortage. */
+export const SHORTAGE_RETRY_MS = 200;
+
+/**
+ * Runs `operation` again after each shortage.
+ *
+ * @param wait - Resolves after some time, to whether to try again.
+ */
+export async function retryDuringShortage<T>(
+  operation: () => Promise<T>,
+  wait: () => Promise<boolean>,
+): Promise<T> {
+  for (;;) {
+    try {
+      return await operation();
+    } catch (error) {
+      if (shortageOf(error) === undefined || !(await wait())) throw error;
+    }
+  }
+}
+
 /** Returns an error that {@link shortageOf} recognizes. Errors lose their causes on the way to another thread. */
 export function shortageError(shortage: Shortage): Error {
   const [code] = [...SHORTAGES].find(([, each]) => each === shortage) ?? [];

@@ -3,6 +3,7 @@
 import type { MessagePort } from 'node:worker_threads';
 import type { Target } from '../archive/archive.js';
 import type { ShardMarks } from '../archive/layout.js';
+import type { Durations } from '../base/histogram.js';
 import type { MemberReply, MemberRequest } from '../engine/member-requests.js';
 import type { ShardId } from '../engine/router.js';
 import type { StoreEvents } from '../events.js';
@@ -75,6 +76,8 @@ export interface WorkerCalls {
   takeOver(setup: WorkerSetup): Promise<Failure | undefined>;
   /** I7: this process is about to release the lock. Resolves when it has closed its files, and continues as a replica. */
   handOver(setup: WorkerSetup): Promise<void>;
+  /** The store is closing, so writes must fail during a shortage instead of waiting. Also handled during a take-over. */
+  stopWaiting(): void;
   /** I7: the differences to the other processes of the directory have changed. They are part of the status. */
   setOptionDifferences(differences: readonly string[]): void;
   /** I8: the file with the identity was deleted, and has to be written again. */
@@ -323,19 +326,14 @@ export interface WorkerSetup {
    * since then (rule E5). Most of that promise has passed when the threads have started and read their logs.
    */
   readonly lockedAtMs: number;
-  /**
-   * All shards in order, with the ids of their keyspaces. `disk` is the port to the disk thread, if there is
-   * a directory.
-   */
-  readonly shards: readonly {
-    readonly shard: ShardId;
-    readonly keyspace: number;
-    readonly disk: MessagePort | undefined;
-  }[];
+  /** All shards in order, with the ids of their keyspaces. */
+  readonly shards: readonly { readonly shard: ShardId; readonly keyspace: number }[];
   /** For each shard, until when the memory of this process is known to be complete, by the lease clock. */
   readonly freshness: Float64Array;
   /** The shared memory for the metrics, by shard. Without it, nothing is measured. */
   readonly timings?: readonly ShardTimings[];
+  /** The same for the syncs of all logs. */
+  readonly syncDurations?: Durations;
   /** The port to the worker for Redis clients, if there is one. */
   readonly respPort?: MessagePort | undefined;
   /** The port through which the worker calls the option `peers`, if that is a function. */

@@ -12,15 +12,14 @@ import { isLockTaken, lockUnlessTaken } from '../native/file-lock.js';
 import { OPEN_OR_CREATE } from '../platform/files.js';
 import { pidNamespace } from '../platform/system.js';
 import {
-  checkStillThere,
   enterDataDirectory,
   fileError,
   isStillThere,
+  movedError,
   type OpenFile,
   replaceFile,
 } from './durable-file.js';
 import { shardDirectory } from './identity.js';
-import { isLogOpen } from './log-watermark.js';
 
 const fileName = 'lock';
 /** The last line of the lock file. `openShared` helps only if the same thread has the lock. */
@@ -104,7 +103,7 @@ export class DirectoryLock {
     const errno = native.lockFile(this.#file.fd);
     if (isLockTaken(errno)) return false;
     if (errno !== 0) throw noLocks(this.#file.path, errno);
-    if (isLogOpen(shardDirectory(dir, 0))) return false;
+    if (native.logIsOpen(shardDirectory(dir, 0))) return false;
     this.#state = 'held';
     this.previousOptions = this.#readOptions();
     this.#writeNote();
@@ -118,7 +117,7 @@ export class DirectoryLock {
    * @throws HoldfastError `IO` if it was removed, moved or replaced. Another store may then have locked the new one.
    */
   checkDirectory(): void {
-    checkStillThere(this.#directory);
+    if (!isStillThere(this.#directory)) throw movedError(this.#directory.path);
   }
 
   /** Replaces a deleted lock file, so that other processes learn again who has the lock. Does nothing without the lock. */

@@ -1,90 +1,261 @@
-import { MessageChannel, type MessagePort, type Worker } from 'node:worker_threads';
-import type { Durations } from '../base/histogram.js';
-import { firstEvent } from '../base/wait.js';
+/**
+ * The shard worker's side of the native disk thread (`native/src/disk/`). Ordinary entries, terms and votes go from the native
+ * log to that thread and back without this module. It opens and closes logs, stores the marks of snapshots, and reports failures.
+ */
+import { addDuration, type Durations } from '../base/histogram.js';
+import type { Shortage } from '../base/shortage.js';
+import { type Deferred, deferred } from '../base/wait.js';
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
-import { startThread } from '../native/threads.js';
-import type { DiskControl, DiskNotice, DiskThreadData, FsyncMode } from './disk-protocol.js';
+import { native } from '../native/addon.js';
+import type { NativeDisk, NativeDiskEvent, NativeLogContent, NativeLogQueue } from '../native/addon-disk.js';
+import { listenForWakeUps } from '../native/wake-up-socket.js';
+import type { LogIndex, SnapshotMark } from '../raft/types.js';
+import { diskError, onLogFiles } from './disk-errors.js';
+import {
+  contentOf,
+  hasSnapshot,
+  type LogContent,
+  type LogLocation,
+  type LogRecord,
+  nativeOptions,
+  nativeRecord,
+  type WriteOptions,
+} from './log-content.js';
 
 /** Options of a {@link DiskThread}. */
-export interface DiskThreadOptions {
-  readonly fsync: FsyncMode;
-  /** Default: `everysecSyncMs`. */
-  readonly syncMs?: number;
-  /** Default: `logSegmentBytes`. */
-  readonly segmentBytes?: number;
-  /** Receives the time of each sync. */
-  readonly syncDurations?: Durations;
-  /** Called when writes begin to wait for a resource, and when they continue. */
-  readonly onFull?: (notice: DiskNotice) => void;
-  /** The thread ended unexpectedly. The log writers receive an error as well. */
-  readonly onError?: (error: HoldfastError) => void;
+export interface DiskThreadOptions extends WriteOptions {
+  /** The first shard of the store. Its native logs are woken when writes have finished. */
+  readonly keyspace?: number | undefined;
+  /** The time between two periodic syncs and checks of the logs. Default: `everysecSyncMs`. */
+  readonly tickMs?: number;
+  /** Default: `logQueueBytesMax`. */
+  readonly queueBytesMax?: number;
+  /** Receives the latency of the syncs. */
+  readonly syncDurations?: Durations | undefined;
+  /** Called when writes begin to wait for a resource, and with undefined when they continue. */
+  readonly onShortage?: (shortage: Shortage | undefined) => void;
+}
+
+/** A running native thread, and a function that ends it. */
+export interface Running {
+  readonly disk: NativeDisk;
+  stop(): void;
 }
 
 /**
- * The thread that writes the logs of all shards of a process. It does not use the thread pool of libuv, which
- * belongs to the application. A slow disk only delays acknowledgements.
+ * The thread that writes the logs of all shards of a process. It runs while any log is open. It does not belong to the thread
+ * pool of libuv, which the application needs. A slow disk only delays acknowledgements.
  */
 export class DiskThread {
-  /** Why the thread has ended unexpectedly. Final when {@link close} has resolved. */
-  failure: HoldfastError | undefined;
-  readonly #worker: Worker;
-  readonly #ended: Promise<void>;
-  readonly #stopWaiting = new Int32Array(new SharedArrayBuffer(4));
-  #closing = false;
+  protected readonly options: DiskThreadOptions;
+  readonly #logs = new Map<number, LogWriter>();
+  #running: Running | undefined;
+  #lastId = 0;
+  #isImpatient = false;
 
-  constructor({ fsync, syncMs, segmentBytes, syncDurations, onFull, onError }: DiskThreadOptions) {
-    const workerData: DiskThreadData = {
-      fsync,
-      syncMs: syncMs ?? limits.everysecSyncMs,
-      blockBytes: limits.logBlockBytes,
-      segmentBytes: segmentBytes ?? limits.logSegmentBytes,
-      syncDurations,
-      stopWaiting: this.#stopWaiting,
-    };
-    this.#worker = startThread(new URL('./disk-worker.js', import.meta.url), {
-      workerData,
-      name: 'holdfast-disk',
-    });
-    this.#ended = firstEvent(this.#worker, 'exit');
-    this.#worker.on('message', (notice: DiskNotice) => onFull?.(notice));
-    this.#worker.on('error', (error) => {
-      this.failure = new HoldfastError('FAULTED', `the disk thread failed: ${error}`, { cause: error });
-      onError?.(this.failure);
-    });
-  }
-
-  /** Whether {@link connect} can still be used. */
-  get isUsable(): boolean {
-    return !this.#closing && this.failure === undefined;
-  }
-
-  /** Returns a port for the `LogWriter` of one shard. It can be transferred to another thread. */
-  connect(): MessagePort {
-    if (this.#closing) throw new HoldfastError('CLOSED', 'the disk thread is closed');
-    const { port1, port2 } = new MessageChannel();
-    const serve: DiskControl = { type: 'serve', port: port2 };
-    this.#worker.postMessage(serve, [port2]);
-    return port1;
+  constructor(options: DiskThreadOptions) {
+    this.options = options;
   }
 
   /**
-   * Makes writes fail during a shortage, instead of waiting. On a full disk, closing the logs would otherwise
-   * never end.
+   * Opens an existing log. Rejects with the errors of `LogFile.open`.
+   *
+   * @param onError - Called once if a later write or sync fails. No further record becomes durable then.
    */
-  stopWaiting(): void {
-    Atomics.store(this.#stopWaiting, 0, 1);
-    Atomics.notify(this.#stopWaiting, 0);
+  async open(
+    location: LogLocation,
+    onError: (error: HoldfastError) => void,
+  ): Promise<{ writer: LogWriter; content: LogContent }> {
+    const { queueBytesMax = limits.logQueueBytesMax } = this.options;
+    const [id, options] = [++this.#lastId, nativeOptions(this.options)];
+    this.#running ??= this.start();
+    const { disk } = this.#running;
+    if (this.#isImpatient) disk.stopWaiting();
+    const writer = new LogWriter(disk.open(id, location, options, queueBytesMax), () => this.requested());
+    this.#logs.set(id, writer);
+    this.requested();
+    return { writer, content: await writer.start(location, onError) };
   }
 
-  /** Writes and syncs all queued records, closes the logs and ends the thread. Idempotent. */
-  close(): Promise<void> {
-    if (!this.#closing) {
-      this.#closing = true;
-      this.stopWaiting();
-      const end: DiskControl = { type: 'end' };
-      this.#worker.postMessage(end);
+  /** Makes writes fail during a shortage, instead of waiting. On a full disk, closing the logs would otherwise never end. */
+  stopWaiting(): void {
+    this.#isImpatient = true;
+    this.#running?.disk.stopWaiting();
+  }
+
+  /** Closes all logs without waiting for the end of a shortage. Logs can be opened again afterwards. */
+  async closeLogs(): Promise<void> {
+    this.#running?.disk.stopWaiting();
+    await Promise.all([...this.#logs.values()].map((writer) => writer.close()));
+  }
+
+  /** Moves the latencies of the recent syncs into the metrics. */
+  recordSyncs(): void {
+    const { syncDurations } = this.options;
+    for (const ms of this.#running?.disk.takeSyncDurations() ?? [])
+      if (syncDurations) addDuration(syncDurations, ms);
+  }
+
+  /** Starts the native thread. The simulator replaces this method and the next one. */
+  protected start(): Running {
+    const { keyspace, tickMs = limits.everysecSyncMs } = this.options;
+    const disk = onLogFiles(() => native.diskOpen(keyspace, tickMs));
+    let failure: HoldfastError | undefined;
+    const stopListening = listenForWakeUps(
+      () => disk.listen(),
+      () => this.takeEvents(),
+      (error) => {
+        failure = error;
+        this.#abort(error);
+      },
+    );
+    const stop = () => {
+      stopListening();
+      disk.close();
+    };
+    if (failure === undefined) return { disk, stop };
+    stop();
+    throw failure;
+  }
+
+  /** Called after each request from JavaScript, which has already woken the real thread. */
+  protected requested(): void {}
+
+  protected takeEvents(): void {
+    let events: NativeDiskEvent[] = [];
+    try {
+      events = onLogFiles(() => this.#running?.disk.takeEvents() ?? []);
+    } catch (error) {
+      this.#abort(error as HoldfastError);
     }
-    return this.#ended;
+    for (const event of events) this.#dispatch(event);
+    if (this.#logs.size === 0) this.#stop();
+  }
+
+  #dispatch(event: NativeDiskEvent): void {
+    const { log = 0 } = event;
+    if (event.event === 'shortage') this.options.onShortage?.(event.shortage);
+    else if (event.event === 'crashed')
+      this.#abort(
+        new HoldfastError('FAULTED', 'the disk thread has run out of memory or hit an internal error'),
+      );
+    else this.#logs.get(log)?.receive(event);
+    if (event.event === 'closed') this.#logs.delete(log);
+  }
+
+  /** No further event will arrive. The thread has exited before any log counts as closed, so the lock can be released then. */
+  #abort(error: HoldfastError): void {
+    const writers = [...this.#logs.values()];
+    this.#logs.clear();
+    for (const writer of writers) writer.fail(error);
+    this.#stop();
+    for (const writer of writers) writer.receive({ event: 'closed' });
+  }
+
+  #stop(): void {
+    this.recordSyncs();
+    this.#running?.stop();
+    this.#running = undefined;
+  }
+}
+
+/** The log of one shard on the disk thread. All requests take effect in their order, together with those of the native log. */
+export class LogWriter {
+  /** For the native log, which adds its own records. */
+  readonly queue: NativeLogQueue;
+  readonly #requested: () => void;
+  readonly #opened = deferred<NativeLogContent>();
+  readonly #closed = deferred();
+  /** The callers of {@link drained}, in order. */
+  readonly #waiting: Deferred[] = [];
+  #onError: ((error: HoldfastError) => void) | undefined;
+  #failure: HoldfastError | undefined;
+  /** Set by {@link close}: the number of the last request before it. */
+  #lastRequest: number | undefined;
+
+  constructor(queue: NativeLogQueue, requested: () => void) {
+    this.queue = queue;
+    this.#requested = requested;
+  }
+
+  /** Checks the content before any file changes, and resolves when all of it is durable. After an error, the log is closed. */
+  async start(location: LogLocation, onError: (error: HoldfastError) => void): Promise<LogContent> {
+    try {
+      const content = contentOf(await this.#opened.promise, location);
+      this.#request((queue) => queue.start(hasSnapshot(location.dir, content.mark)));
+      await this.drained();
+      // A failure can arrive together with the reply, and so before this function continues.
+      if (this.#failure !== undefined) throw this.#failure;
+      this.#onError = onError;
+      return content;
+    } catch (error) {
+      await this.close();
+      throw error;
+    }
+  }
+
+  /**
+   * Queues copies of records.
+   *
+   * @throws HoldfastError `CLOSED`, or the failure of this log.
+   */
+  append(records: readonly LogRecord[]): void {
+    this.#request((queue) => queue.append(records.map(nativeRecord)));
+  }
+
+  /** Queues the mark of the newest snapshot, whose file must already be durable. Throws like {@link append}. */
+  setMark(mark: SnapshotMark): void {
+    this.#request((queue) => queue.setMark(mark));
+  }
+
+  /** Queues a call of `LogFile.compact`. */
+  compact(index: LogIndex): void {
+    if (this.#failure === undefined && this.#lastRequest === undefined)
+      this.#request((queue) => queue.compact(index));
+  }
+
+  /** Resolves when all earlier requests are durable, and rejects if they never will be. */
+  async drained(): Promise<void> {
+    if (this.queue.finished() === this.queue.added()) return;
+    const done = deferred();
+    this.#request((queue) => queue.report());
+    this.#waiting.push(done);
+    return done.promise;
+  }
+
+  /** Resolves when all queued records are durable and the log is closed, or when that has failed. Idempotent. */
+  close(): Promise<void> {
+    if (this.#lastRequest === undefined) {
+      this.#lastRequest = this.queue.added();
+      this.queue.close();
+      this.#requested();
+    }
+    return this.#closed.promise;
+  }
+
+  /** Handles an event of this log. */
+  receive({ event, content, failure }: NativeDiskEvent): void {
+    if (content !== undefined) this.#opened.resolve(content);
+    else if (failure !== undefined) this.fail(diskError(failure));
+    else if (event === 'finished') this.#waiting.shift()?.resolve();
+    else if (event === 'closed') this.#closed.resolve();
+  }
+
+  /** No further request will finish. */
+  fail(error: HoldfastError): void {
+    if (this.#failure !== undefined) return;
+    this.#failure = error;
+    this.#opened.reject(error);
+    for (const waiting of this.#waiting.splice(0)) waiting.reject(error);
+    // While the log closes, an error matters only if queued records have not become durable.
+    if (this.#lastRequest === undefined || this.queue.finished() < this.#lastRequest) this.#onError?.(error);
+  }
+
+  #request(add: (queue: NativeLogQueue) => void): void {
+    if (this.#failure !== undefined) throw this.#failure;
+    if (this.#lastRequest !== undefined) throw new HoldfastError('CLOSED', 'the log is closed');
+    add(this.queue);
+    this.#requested();
   }
 }

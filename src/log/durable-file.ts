@@ -3,13 +3,12 @@
 import {
   closeSync,
   existsSync,
-  fdatasyncSync,
   fstatSync,
   fsyncSync,
   rmSync,
   statfsSync,
   statSync,
-  writevSync,
+  writeSync,
 } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { codeOf, messageOf } from '../base/kinds.js';
@@ -18,52 +17,10 @@ import { checkDataDirectory } from '../files/ownership.js';
 import { mkdirPrivateSync, openPrivateSync } from '../files/private-files.js';
 import { fsyncDirectorySync, isSameFile, renameSync } from '../platform/files.js';
 
-/** The operations on log files that determine what is durable. Tests replace them. */
-export interface Disk {
-  /** Creates an empty file, or truncates an existing one. Returns its descriptor. */
-  create(path: string): number;
-  /** Returns the number of bytes written, which can be less than the size of `pieces`. */
-  writev(fd: number, pieces: readonly Uint8Array[], position: number): number;
-  datasync(fd: number): void;
-  /** Runs another operation, such as a rename, and repeats it during a shortage. Default: it runs once. */
-  retrying?<T>(operation: () => T): T;
-}
-
-/**
- * Runs a single system call that changes nothing if it fails. If `disk` waits during a shortage, the call is
- * repeated in the same way.
- */
-export function onDisk<T>(disk: Disk, operation: () => T): T {
-  return disk.retrying === undefined ? operation() : disk.retrying(operation);
-}
-
-/** The file system of this machine. */
-export const realDisk: Disk = {
-  create: (path) => openPrivateSync(path, 'w+'),
-  writev: writevSync,
-  datasync: fdatasyncSync,
-};
-
-/** Writes all of `pieces`. */
-export function writeAll(disk: Disk, fd: number, pieces: readonly Uint8Array[], position: number): void {
-  let at = position;
-  let rest = pieces.filter(({ length }) => length > 0);
-  while (rest.length > 0) {
-    const count = disk.writev(fd, rest, at);
-    at += count;
-    rest = withoutFirst(rest, count);
-  }
-}
-
-/** Returns `pieces` without their first `count` bytes. */
-function withoutFirst(pieces: readonly Uint8Array[], count: number): Uint8Array[] {
-  let skip = count;
-  const rest: Uint8Array[] = [];
-  for (const piece of pieces) {
-    if (skip < piece.length) rest.push(piece.subarray(skip));
-    skip = Math.max(0, skip - piece.length);
-  }
-  return rest;
+/** Writes all of `bytes` at `position`. */
+export function writeAll(fd: number, bytes: Uint8Array, position: number): void {
+  for (let done = 0; done < bytes.length; )
+    done += writeSync(fd, bytes, done, bytes.length - done, position + done);
 }
 
 const REASONS: Readonly<Record<string, string>> = {
@@ -123,8 +80,8 @@ export function newerFormat(path: string, format: number): HoldfastError {
 }
 
 /** Makes the entries of a directory durable. */
-export function syncDirectory(path: string, disk: Disk = realDisk): void {
-  fsyncDirectorySync(path, (open) => onDisk(disk, open));
+export function syncDirectory(path: string): void {
+  fsyncDirectorySync(path);
 }
 
 /**
@@ -183,17 +140,12 @@ export function isStillThere({ path, fd }: OpenFile): boolean {
   return current !== undefined && isSameFile(current, fstatSync(fd));
 }
 
-/**
- * Checks that `path` still refers to the open file. Otherwise later writes would be lost when the file is closed.
- *
- * @throws HoldfastError `IO` if the file or one of its directories was removed, moved or replaced.
- */
-export function checkStillThere(file: OpenFile): void {
-  if (isStillThere(file)) return;
-  let lost = file.path;
+/** Creates the error for an open file that is no longer at `path`. Later writes would be lost when the file is closed. */
+export function movedError(path: string): HoldfastError {
+  let lost = path;
   while (!existsSync(dirname(lost))) lost = dirname(lost);
   const text = `${lost} was removed, moved or replaced while the store was open, so new writes would be lost`;
-  throw new HoldfastError(
+  return new HoldfastError(
     'IO',
     `${text}. Close the store, bring back the directory and open it again, or ${GO_ON}`,
   );
@@ -210,7 +162,7 @@ export function replaceFile(path: string, content: string | Uint8Array): void {
   try {
     const fd = openPrivateSync(temporary, 'w');
     try {
-      writeAll(realDisk, fd, [Buffer.from(content)], 0);
+      writeAll(fd, Buffer.from(content), 0);
       fsyncSync(fd);
     } finally {
       closeSync(fd);

@@ -8,10 +8,11 @@ import { createHash, randomBytes } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { codeOf } from '../base/kinds.js';
-import { shortageOf } from '../base/shortage.js';
+import { SHORTAGE_RETRY_MS, shortageOf } from '../base/shortage.js';
 import { clearTimeout, setTimeout } from '../base/timers.js';
 import { HoldfastError } from '../errors.js';
 import { native } from '../native/addon.js';
+import type { LogPosition } from '../native/addon-disk.js';
 import { checkLimits } from '../native/collection-limits.js';
 import { retryWhileBusySync } from '../platform/files.js';
 import { readBootId } from '../platform/system.js';
@@ -33,10 +34,8 @@ import {
   unlessCorrupt,
 } from './durable-file.js';
 import { versionError } from './entry-version.js';
-import { LogFile } from './log-file.js';
-import { type LogPosition, readWatermark } from './log-watermark.js';
+import { LogFile, readWatermark } from './log-file.js';
 import { lostName, moveLostFiles } from './lost-files.js';
-import { SHORTAGE_RETRY_MS } from './waiting-disk.js';
 
 /** The directory inside a data directory into which `holdfast recover` loads an RDB file. */
 export const RECOVERY_STAGING = 'recovering';

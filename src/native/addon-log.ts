@@ -3,6 +3,7 @@
 import type { NativeLog } from '../raft/native-log.js';
 import type { Limits } from '../raft/types.js';
 import type { NativeGroupTime } from './addon.js';
+import type { NativeLogQueue } from './addon-disk.js';
 
 /** What does not change while a shard is open. */
 export interface NativeLogOptions extends Omit<Limits, 'replayBytesMax' | 'joinReplayBytesMin' | 'readsMax'> {
@@ -17,8 +18,6 @@ export interface NativeLogOptions extends Omit<Limits, 'replayBytesMax' | 'joinR
   readonly heartbeatMs: number;
   /** How long a request may wait for its outcome. */
   readonly timeoutMs: number;
-  /** Whether the host writes entries to a disk. Otherwise each one counts as durable at once. */
-  readonly isStored: boolean;
   /** P1: whether a power failure can remove acknowledged entries. */
   readonly isUnsynced: boolean;
   /** H3: whether this process begins as a guest. */
@@ -98,10 +97,13 @@ export interface NativeShardLog extends NativeLog {
 
 /** The logs of all shards. After each {@link advance}, the host takes all frames, executing shards and reports. */
 export interface NativeLogs {
-  /** Returns a descriptor that becomes readable when a caller has requests. Throws `IO`. */
+  /** Returns a descriptor that becomes readable when a caller has requests, or when the disk has finished writes. Throws `IO`. */
   listen(): number;
-  /** Adds a shard with an empty log. `fields` receives each `Field` after each call. */
-  open(options: NativeLogOptions, fields: Float64Array): NativeShardLog;
+  /**
+   * Adds a shard with an empty log. `fields` receives each `Field` after each call. `queue` receives its entries, terms and
+   * votes. Without a queue, they count as durable immediately.
+   */
+  open(options: NativeLogOptions, fields: Float64Array, queue: NativeLogQueue | undefined): NativeShardLog;
   /** W4: closes a shard between two entries, and keeps the session of this process for {@link continueSuspended}. */
   suspend(shard: number): void;
   /**

@@ -10,6 +10,7 @@ import type { NativeActivity } from './addon-activity.js';
 import type { NativeBacklog } from './addon-backlog.js';
 import type { NativeBrowse } from './addon-browse.js';
 import type { CommandFact, KeyFlag } from './addon-commands.js';
+import type { NativeLogFiles } from './addon-disk.js';
 import type { NativeReplicatedLog } from './addon-log.js';
 import type {
   NativeRdbCheck,
@@ -339,6 +340,7 @@ export interface Native
     NativeBacklog,
     NativeBrowse,
     NativeReadLease,
+    NativeLogFiles,
     NativeReplicatedLog,
     NativeSpread,
     NativeSubscribers {
@@ -497,8 +499,6 @@ export interface Native
    * appending, and returns `EAGAIN` also if this descriptor holds the lock already.
    */
   lockFile(descriptor: number): number;
-  /** Syncs the data of open files at the same time, and blocks meanwhile. Returns 0 or a negative `errno` for each. */
-  syncFiles(descriptors: readonly number[]): number[];
   /** Whether the other side has closed a connected socket, even if the event loop has not noticed it yet. */
   isDisconnected(descriptor: number): boolean;
   /** Returns the number of file descriptors that this process may have at present (`ulimit -n`). */

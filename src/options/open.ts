@@ -5,7 +5,7 @@ import { join, sep } from 'node:path';
 import type { BackupOptions } from '../archive/options.js';
 import type { Logger, StoreEvents } from '../events.js';
 import type { Health } from '../health.js';
-import type { FsyncMode } from '../log/disk-protocol.js';
+import type { FsyncMode } from '../log/log-content.js';
 import { makeUpName } from '../log/made-up-name.js';
 import type { NativeMemoryLimit } from '../native/addon.js';
 import { native } from '../native/addon.js';

@@ -7,7 +7,6 @@ import {
   renameSync as renameOnceSync,
   rmSync,
   type Stats,
-  unlinkSync,
 } from 'node:fs';
 import { open, rename as renameOnce, stat, unlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -105,12 +104,6 @@ export async function unlinkOpenFile(path: string, aside: string): Promise<void>
   await retryWhileBusy(() => unlink(aside));
 }
 
-/** Like {@link unlinkOpenFile}. */
-export function unlinkOpenFileSync(path: string, aside: string): void {
-  if (isWindows) renameSync(path, aside);
-  retryWhileBusySync(() => unlinkSync(isWindows ? aside : path));
-}
-
 /** Removes a file that an earlier run has left. On Windows, it stays if another program still has it open. */
 export function removeLeftover(path: string): void {
   try {
@@ -142,11 +135,11 @@ export async function fsyncDirectory(path: string): Promise<void> {
   }
 }
 
-/** Like {@link fsyncDirectory}. `opening` runs the call that needs a free descriptor, and may repeat it. */
-export function fsyncDirectorySync(path: string, opening: (open: () => number) => number): void {
+/** Like {@link fsyncDirectory}. */
+export function fsyncDirectorySync(path: string): void {
   let fd: number | undefined;
   try {
-    fd = opening(() => openSync(path, DIRECTORY_FLAGS));
+    fd = openSync(path, DIRECTORY_FLAGS);
     fsyncSync(fd);
   } catch (error) {
     if (!isSyncDeclined(error)) throw error;

@@ -36,8 +36,6 @@ export class Election {
   /** E1: the leader that has timed out before this election, until it is heard again. Otherwise 0. */
   #silentLeader: MemberId = 0;
   readonly #votes = new Map<number, boolean>();
-  /** E2: the write that contains this peer's vote for itself. The vote counts when the write is durable. */
-  #ownVoteSeq = 0;
   #barrierUntil: Milliseconds = Number.NEGATIVE_INFINITY;
   #transfer = false;
   /** When the last message of this term's leader arrived. */
@@ -233,10 +231,9 @@ export class Election {
     this.#begin('vote');
     this.#transfer = transfer;
     this.#barrierUntil = Number.NEGATIVE_INFINITY;
-    this.#ownVoteSeq = core.output.nextSeq;
     const { index, term } = core.log.last;
     for (const to of core.peers) {
-      core.output.sendAfter(this.#ownVoteSeq, {
+      core.output.send({
         type: 'vote',
         from: core.id,
         to,
@@ -257,11 +254,10 @@ export class Election {
     this.#deadline = this.#timeout();
   }
 
-  /** Writes became durable. Counts this peer's own vote if it is among them. */
-  persisted(): VoteResult {
+  /** Counts this peer's own vote as soon as it is durable. */
+  countOwnVote(): VoteResult {
     const { id, output } = this.#core;
-    if (this.#phase !== 'vote' || this.#votes.has(id) || output.persistedSeq < this.#ownVoteSeq)
-      return 'pending';
+    if (this.#phase !== 'vote' || this.#votes.has(id) || !output.hardStateDurable) return 'pending';
     this.#deadline = this.#voteTimeout();
     return this.#granted(id, this.#promises.remaining);
   }

@@ -94,14 +94,6 @@ export class Log<Native extends NativeLog = NativeLog> {
     return this.native.append(now, entryKindCode(kind), data);
   }
 
-  /** Returns the entries that the host has not written yet, for the `Persist` with the number `seq`. */
-  takeUnsubmitted(seq: number): Entry[] {
-    const entries: Entry[] = [];
-    for (let index = this.native.submit(seq) + 1; index <= this.lastIndex; index++)
-      entries.push(this.entry(index));
-    return entries;
-  }
-
   /** Removes the entries up to `index`, which a snapshot covers. */
   compact(index: LogIndex): void {
     if (index <= this.base.index) return;

@@ -16,8 +16,8 @@ export const Field = {
   applied: 7,
   appliedTerm: 8,
   uncommittedBytes: 9,
-  /** 1 if {@link NativeLog.submit} has entries. */
-  hasUnsubmitted: 10,
+  /** The number of the newest request that the disk has finished. See {@link NativeLog.storeHardState}. */
+  finishedWrite: 10,
   /** The length of the next {@link NativeLog.takeConfigurations}. */
   configurationChanges: 11,
   /** On a follower: the highest index that is known to match the leader's log. */
@@ -101,10 +101,13 @@ export interface NativeLog {
   lowestIndexWithin(index: LogIndex, bytes: number): LogIndex;
   /** C1: returns the appended configurations, and without `data` the truncations, since the last call. */
   takeConfigurations(): { readonly index: LogIndex; readonly data?: Buffer }[];
-  /** Records that the write `seq` contains all entries that no earlier one has. Returns the index before them. */
-  submit(seq: number): LogIndex;
-  /** All writes up to `seq` are durable. */
-  persisted(now: Milliseconds, seq: number): void;
+  /**
+   * Queues the term and the vote for the disk, after all present entries and before all later ones. They are durable when
+   * `Field.finishedWrite` reaches the returned number, and the log then reports to the host.
+   */
+  storeHardState(term: Term, vote: MemberId): number;
+  /** Returns the latency of the slowest recent write, or the age of the oldest unfinished one if that is more. */
+  writeLatencyMs(now: Milliseconds): Milliseconds;
   commitAll(): void;
   /** P4: throws if this entry of the leader contradicts the committed part of the log. */
   checkCommitted(index: LogIndex, term: Term): void;

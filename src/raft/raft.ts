@@ -49,7 +49,7 @@ function adoptsTerm(message: Message): boolean {
  * Only this class changes roles and terms. The entries, their replication and their commit belong to the native `Log`.
  *
  * The class is a state machine without I/O or clock. Each input contains the time. After each input, the host
- * calls `ready()` until it returns undefined, and then advances the log. Several `Persist` may be in progress at the same time.
+ * calls `ready()` until it returns undefined, and then advances the log. The log also writes term and vote to the disk.
  *
  * After an `InvariantError` the object must not be used again.
  */
@@ -225,13 +225,6 @@ export class Raft {
     if (this.#leadership === undefined && this.#election.electable) this.#campaign(false);
   }
 
-  /** All writes up to the `Persist` with number `seq` are durable. */
-  persisted(now: Milliseconds, seq: number): void {
-    this.#advance(now);
-    this.#core.output.persisted(seq, this.#core.now);
-    this.#onVoteResult(this.#election.persisted());
-  }
-
   /** Whether the host has to call `ready()` when further entries are applied. It always does for a new term or configuration. */
   get awaitsApplied(): boolean {
     return this.#follower.awaitsApplied;
@@ -326,7 +319,7 @@ export class Raft {
     return this.#core.log.native.lowestIndexWithin(index, bytes);
   }
 
-  /** The last entry that the host has reported as durable. A leader can commit beyond it (rule R4). */
+  /** The last entry on the disk. A leader can commit beyond it (rule R4). */
   get durable(): LogIndex {
     return this.#core.log.durable;
   }
@@ -397,13 +390,13 @@ export class Raft {
   /** Returns the work that results from the inputs since the last call, or undefined if there is none. */
   ready(now: Milliseconds): Ready | undefined {
     this.#advance(now);
+    this.#onVoteResult(this.#election.countOwnVote());
     this.#recovery.update();
     this.#follower.updateFreshAt();
     this.#leadership?.flush();
     const { output } = this.#core;
     const leaseUntil = this.#leaseChange();
     const readLease = this.#follower.readLease.takeChange();
-    const persist = output.takePersist(this.#core.now);
     const messages = output.takeMessages();
     const reads = output.reads.length > 0 ? output.reads.splice(0) : output.reads;
     const snapshots = this.#leadership?.replication.takeSnapshots() ?? [];
@@ -411,11 +404,10 @@ export class Raft {
     const idle =
       leaseUntil === undefined &&
       readLease === undefined &&
-      persist === undefined &&
       messages.length + reads.length + snapshots.length === 0 &&
       status === undefined;
     if (idle) return undefined;
-    return { leaseUntil, readLease, messages, persist, reads: [...reads], snapshots, status };
+    return { leaseUntil, readLease, messages, reads: [...reads], snapshots, status };
   }
 
   /** Each input begins here, so that it sees the effects of the messages that the log has handled since the last one. */

@@ -287,17 +287,6 @@ export interface RaftOptions {
   readonly incomplete?: boolean;
 }
 
-/** Changes that must become durable together, in the order of `seq`. */
-export interface Persist {
-  /** The number to pass to `persisted(seq)`. Each `Persist` has the next number. */
-  readonly seq: number;
-  readonly hardState: HardState | undefined;
-  /** R1: entries to append. They replace all entries from `entries[0].index` on, in the same durable step. */
-  readonly entries: readonly Entry[];
-  /** Messages to send after this `Persist` is durable. */
-  readonly messages: readonly Message[];
-}
-
 /** The result of a `readIndex` call. */
 export interface ReadState {
   readonly id: number;
@@ -329,8 +318,6 @@ export interface Ready {
   readonly status: RaftStatus | undefined;
   /** Messages to send at once. */
   readonly messages: readonly Message[];
-  /** Changes to make durable, if any. */
-  readonly persist: Persist | undefined;
   readonly reads: readonly ReadState[];
   /** Followers that need a snapshot. The host sends one and calls `snapshotSent` or `snapshotFailed`. */
   readonly snapshots: readonly MemberId[];

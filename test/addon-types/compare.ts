@@ -43,9 +43,12 @@ interface Callable<Args extends unknown[], Result> {
 /** Classes of which only Rust creates instances. They are compared as the results of functions. */
 type Returned =
   | 'BacklogReader'
+  | 'Disk'
   | 'Forwarding'
   | 'Job'
   | 'LogCaller'
+  | 'LogFile'
+  | 'LogQueue'
   | 'Logs'
   | 'RdbNewFile'
   | 'RdbSnapshot'

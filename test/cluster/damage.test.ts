@@ -8,7 +8,7 @@ import { SnapshotStore } from '../../dist/cluster/snapshot/snapshot-store.js';
 import { storedConfiguration } from '../../dist/cluster/spread/offline.js';
 import { Identity, shardDirectory } from '../../dist/log/identity.js';
 import { LogFile } from '../../dist/log/log-file.js';
-import type { LogRecord } from '../../src/log/log-records.js';
+import type { LogRecord } from '../../src/log/log-content.js';
 import { testRoot } from '../log/directories.js';
 import { repetitions } from '../support/effort.js';
 

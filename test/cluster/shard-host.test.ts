@@ -2,7 +2,7 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { DivergenceError } from '../../src/cluster/comparison.js';
 import type { FromWorker } from '../../src/cluster/protocol.js';
-import { MemoryLog } from '../../src/cluster/shard/log-storage.js';
+import { LogStorage } from '../../src/cluster/shard/log-storage.js';
 import { LogBudget } from '../../src/cluster/snapshot/log-budget.js';
 import { ShardTransport } from '../../src/cluster/transport.js';
 import { native } from '../../src/native/addon.js';
@@ -27,9 +27,10 @@ function pass(peer: TestPeer, ms: number): void {
 
 /** A single voter, and a function that sets whether the queue of its disk is full. */
 async function leaderWithDisk() {
-  using append = vi.spyOn(MemoryLog.prototype, 'append');
   const peer = await TestPeer.leader({ voters: 1 });
-  const log = append.mock.contexts[0] as MemoryLog;
+  using bytes = vi.spyOn(LogStorage.prototype, 'bytes', 'get');
+  peer.host.status();
+  const log = bytes.mock.contexts[0] as LogStorage;
   const setFull = (full: boolean): void => {
     Object.assign(log, { full });
     peer.host.flush();

@@ -156,7 +156,7 @@ export class TestPeer {
       settings: { ...workerSettingsOf(checkOpenOptions(given)), shards, copies },
       runId: 'run',
       lockedAtMs,
-      shards: replicas.map((keyspace, shard) => ({ shard, keyspace, disk: undefined })),
+      shards: replicas.map((keyspace, shard) => ({ shard, keyspace })),
       freshness: new Float64Array(shards),
       lostData: false,
     };

@@ -13,8 +13,8 @@ import { startPrimary } from '../upstream/support.js';
 const LIMITED = ['sh', '-c', 'ulimit -n 256 && exec "$@"', 'sh'];
 const PATIENT = { timeout: 30_000 };
 /** Each write of this value fills a segment of the log. */
-const value = 'x'.repeat(limits.logBlockBytes);
-const smallLog = { snapshotLogBytes: limits.logBlockBytes, timeoutMs: 60_000 };
+const value = 'x'.repeat(limits.logSegmentBytesMin);
+const smallLog = { snapshotLogBytes: limits.logSegmentBytesMin, timeoutMs: 60_000 };
 const waiting = { full: true, lacks: 'descriptors' };
 
 function startProcess(): { peer: PeerProcess; root: string; dir: string } {

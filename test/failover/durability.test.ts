@@ -12,11 +12,11 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { crc32 } from 'node:zlib';
 import { open } from 'holdfast';
 import { describe, expect, test, vi } from 'vitest';
-import { realDisk } from '../../dist/log/durable-file.js';
 import { Identity } from '../../dist/log/identity.js';
-import { readWatermark, Watermark } from '../../dist/log/log-watermark.js';
+import { readWatermark } from '../../dist/log/log-file.js';
 import { archived } from '../archive/support.js';
 import { TestCluster, temporaryDirectory } from '../support/cluster.js';
 import { variants } from '../support/effort.js';
@@ -49,9 +49,14 @@ const damages: Readonly<Record<string, (path: string) => void>> = {
 /** Changes the start of the system in which the log was last written, as if the machine had lost power since. */
 function restartSystem(dir: string, { position, unsyncedBoot } = readWatermark(shardOf(dir))): void {
   expect(unsyncedBoot).toMatch(/^[0-9a-f]{32}$/);
-  const watermark = new Watermark(shardOf(dir), realDisk);
-  watermark.write({ position, unsyncedBoot: 'b'.repeat(32) });
-  watermark.close();
+  // `native/src/disk/watermark.rs` describes the format.
+  const path = join(shardOf(dir), 'watermark');
+  const file = readFileSync(path);
+  file.writeUInt32LE(position.crc, 4);
+  file.writeBigUInt64LE(BigInt(position.sequence), 8);
+  file.writeBigUInt64LE(BigInt(position.bytes), 16);
+  file.fill(0xbb, 24, 40).writeUInt32LE(crc32(file.subarray(0, 40)), 40);
+  writeFileSync(path, file);
 }
 
 describe('a store without peers', () => {

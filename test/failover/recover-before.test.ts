@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import { open } from 'holdfast';
 import { expect, test } from 'vitest';
 import { shardDirectory } from '../../dist/log/identity.js';
-import { segmentPath } from '../../dist/log/log-segment.js';
 import { run } from '../cli/run-cli.js';
 import { TestCluster, temporaryDirectory } from '../support/cluster.js';
 
@@ -30,7 +29,7 @@ test('a store opens again without the entry during which its process is killed',
 
   const identity = readFileSync(join(dir.path, 'identity'));
   // The list takes no lock, so a running peer could be about to rename this file.
-  const draft = `${segmentPath(shardDirectory(dir.path, 0), 9)}.tmp`;
+  const draft = join(shardDirectory(dir.path, 0), '0000000000000009.log.tmp');
   writeFileSync(draft, '');
   const { stdout } = await run(['recover', dir.path, '--name', 'a', '--list', '5']);
   expect(existsSync(draft)).toBe(true);

@@ -1,4 +1,4 @@
-import { closeSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readlinkSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach } from 'vitest';
@@ -30,10 +30,7 @@ export function openLog(dir: string, options: LogFileOptions): OpenedLog {
   return LogFile.open(dir, options);
 }
 
-/** Closes all files in `dir` that this process has open, as its end would. */
-export function closeFiles(dir: string): void {
-  for (const fd of readdirSync('/proc/self/fd')) {
-    const path = `/proc/self/fd/${fd}`;
-    if (existsSync(path) && readlinkSync(path).startsWith(`${dir}/`)) closeSync(Number(fd));
-  }
+/** Returns the path of a segment file. */
+export function segmentPath(dir: string, sequence: number): string {
+  return join(dir, `${String(sequence).padStart(16, '0')}.log`);
 }

@@ -11,8 +11,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
-import type { FsyncMode } from '../../src/log/disk-protocol.js';
-import { realDisk } from '../../src/log/durable-file.js';
+import * as durableFile from '../../src/log/durable-file.js';
 import {
   type FoundingRecord,
   Identity,
@@ -20,6 +19,7 @@ import {
   readName,
   shardDirectory,
 } from '../../src/log/identity.js';
+import type { FsyncMode } from '../../src/log/log-content.js';
 import { LogFile } from '../../src/log/log-file.js';
 import type { Entry } from '../../src/raft/types.js';
 import { emptyDirectory } from './directories.js';
@@ -63,19 +63,9 @@ function run(dir: string, { fsync, clean }: { fsync: FsyncMode; clean: boolean }
     const entry: Entry = { index: entries.length + 1, term: 0, kind: 'normal', data: Buffer.from('x') };
     log.append([{ type: 'entry', entry }]);
     if (clean) log.close();
-    else abandon(log);
+    else log.abandon();
   }
   identity.close(clean);
-}
-
-/** Releases the files of a log as a killed process does, without another write. */
-function abandon(log: LogFile): void {
-  using _ = vi.spyOn(realDisk, 'writev').mockImplementation(() => {
-    throw new Error('the process has been killed');
-  });
-  try {
-    log.close();
-  } catch {}
 }
 
 const readIfFile = (path: string) => (statSync(path).isFile() ? readFileSync(path, 'utf8') : undefined);
@@ -276,8 +266,8 @@ describe('identity', () => {
     const dir = founded();
     run(dir, { fsync: 'everysec', clean: false });
     const full = Object.assign(new Error('no space left on device'), { code: 'ENOSPC' });
-    using _ = vi.spyOn(realDisk, 'writev').mockImplementation(() => {
-      throw full;
+    using _ = vi.spyOn(durableFile, 'replaceFile').mockImplementation((path) => {
+      throw durableFile.fileError('write', path, full);
     });
     expect(open(dir).incomplete).toBe(false);
     expect(() => open(dir, { bootId: nextBoot })).toThrow(expect.objectContaining({ code: 'IO' }));

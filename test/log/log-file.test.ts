@@ -1,11 +1,13 @@
-import { closeSync, openSync, readdirSync, readFileSync, writevSync } from 'node:fs';
+import { closeSync, openSync, readdirSync, readFileSync } from 'node:fs';
+import { constants } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { type Disk, realDisk } from '../../src/log/durable-file.js';
+import type { LogRecord } from '../../src/log/log-content.js';
 import { LogFile, type LogFileOptions, type OpenedLog } from '../../src/log/log-file.js';
-import type { LogRecord } from '../../src/log/log-records.js';
+import type { TestDevice } from '../../src/native/addon-disk.js';
 import type { Entry, HardState, SnapshotMark } from '../../src/raft/types.js';
+import { realDevice } from '../support/devices.js';
 import { emptyDirectory, openLog } from './directories.js';
 import { entry, vote } from './records.js';
 
@@ -79,14 +81,11 @@ describe('log on disk', () => {
 
   it('takes writes that come in pieces', () => {
     const dir = emptyDirectory();
-    const disk: Disk = {
-      ...realDisk,
-      writev: (fd, pieces, position) => {
-        const first = pieces.find(({ length }) => length > 0) ?? Buffer.alloc(0);
-        return writevSync(fd, [first.subarray(0, 3)], position);
-      },
+    const device: TestDevice = {
+      ...realDevice,
+      write: (fd, bytes, offset, path) => realDevice.write(fd, bytes.subarray(0, 3), offset, path),
     };
-    const { log } = open(dir, { disk });
+    const { log } = open(dir, { device });
     log.append([vote(1, 2), entry(1, 1), entry(2, 1)]);
     log.close();
     expect(open(dir)).toMatchObject({
@@ -145,15 +144,14 @@ describe('log on disk', () => {
 
 describe('log on a failing disk', () => {
   it('reports a full disk, and stops', () => {
-    const device = openSync('/dev/full', 'w');
+    const devFull = openSync('/dev/full', 'w');
     let full = false;
-    const disk: Disk = {
-      ...realDisk,
-      writev: (fd, pieces, position) =>
-        full ? writevSync(device, pieces) : realDisk.writev(fd, pieces, position),
+    const device: TestDevice = {
+      ...realDevice,
+      write: (fd, ...rest) => realDevice.write(full ? devFull : fd, ...rest),
     };
     const dir = emptyDirectory();
-    const { log } = open(dir, { disk });
+    const { log } = open(dir, { device });
     full = true;
     expect(() => log.append([entry(1, 1)])).toThrow(
       expect.objectContaining({ code: 'IO', message: expect.stringMatching(/no space left on the device$/) }),
@@ -161,20 +159,14 @@ describe('log on a failing disk', () => {
     expect(() => log.sync()).toThrow(/no space left/);
     full = false;
     log.close();
-    closeSync(device);
+    closeSync(devFull);
     expect(open(dir).entries).toEqual([]);
   });
 
   it('never syncs again after a sync that failed (TD5)', () => {
     let syncs = -Infinity;
-    const disk: Disk = {
-      ...realDisk,
-      datasync: () => {
-        syncs += 1;
-        if (syncs === 2) throw Object.assign(new Error('EIO: i/o error, fdatasync'), { code: 'EIO' });
-      },
-    };
-    const { log } = open(emptyDirectory(), { disk });
+    const device: TestDevice = { ...realDevice, sync: () => (++syncs === 2 ? -constants.errno.EIO : 0) };
+    const { log } = open(emptyDirectory(), { device });
     syncs = 0;
     log.append([entry(1, 1)]);
     log.sync();

@@ -3,28 +3,23 @@ import { fstatSync, readdirSync, readFileSync, statSync, writeFileSync } from 'n
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { FsyncMode } from '../../src/log/disk-protocol.js';
-import { type Disk, realDisk } from '../../src/log/durable-file.js';
+import type { FsyncMode } from '../../src/log/log-content.js';
 import { LogFile, type LogFileOptions, type OpenedLog } from '../../src/log/log-file.js';
-import { closeFiles, emptyDirectory } from './directories.js';
+import type { TestDevice } from '../../src/native/addon-disk.js';
+import { realDevice } from '../support/devices.js';
+import { emptyDirectory } from './directories.js';
 
 /** A disk that simulates power failures. */
-class FragileDisk implements Disk {
+class FragileDisk implements TestDevice {
   /** Content of each file when it was last synced, by inode. */
   readonly #synced = new Map<number, Buffer>();
 
-  create(path: string): number {
-    return realDisk.create(path);
-  }
+  readonly write = realDevice.write;
 
-  writev(fd: number, pieces: readonly Uint8Array[], position: number): number {
-    return realDisk.writev(fd, pieces, position);
-  }
-
-  datasync(fd: number): void {
-    realDisk.datasync(fd);
+  readonly sync = (fd: number): number => {
     this.#synced.set(fstatSync(fd).ino, readFileSync(`/proc/self/fd/${fd}`));
-  }
+    return 0;
+  };
 
   /** Of each write that was not synced, all is lost, or nothing, or a part in the middle. */
   fail(dir: string, loss: Loss): void {
@@ -103,7 +98,7 @@ class Machine {
   }
 
   #reopen(): string[] {
-    closeFiles(this.#dir);
+    this.#log.abandon();
     const { log, entries }: OpenedLog = LogFile.open(this.#dir, this.#options());
     this.#log = log;
     return entries.map(({ data }) => String(data));
@@ -111,7 +106,7 @@ class Machine {
 
   #options(): LogFileOptions {
     const bootId = `${this.#boot + 1}`.padStart(32, '0');
-    return { shard: 0, clusterId, fsync: this.#fsync, segmentBytes: 400, disk: this.#disk, bootId };
+    return { shard: 0, clusterId, fsync: this.#fsync, segmentBytes: 400, device: this.#disk, bootId };
   }
 }
 

@@ -1,5 +1,5 @@
 /** Records for the logs of tests. */
-import type { LogRecord } from '../../src/log/log-records.js';
+import type { LogRecord } from '../../src/log/log-content.js';
 
 /** Returns the record of an entry. */
 export const entry = (

@@ -15,7 +15,7 @@ import {
   encodeSnapshotChunk,
   encodeSnapshotOffer,
 } from '../../src/net/codec/snapshot-codec.js';
-import { decodeChecked, steppedLog } from '../raft/stepped-log.js';
+import { decodeChecked, steppedLog, takeWrite } from '../raft/stepped-log.js';
 import { encodeFullMessage } from '../support/log-messages.js';
 import { append, heartbeat, heartbeatReply, message } from './messages.js';
 
@@ -46,11 +46,15 @@ describe('messages', () => {
   it('with entries reach the native log unchanged', () => {
     fc.assert(
       fc.property(append, (sent) => {
-        const { logs, log } = steppedLog({ id: sent.to, baseIndex: sent.prevIndex, baseTerm: sent.prevTerm });
+        const { logs, log, queue } = steppedLog({
+          id: sent.to,
+          baseIndex: sent.prevIndex,
+          baseTerm: sent.prevTerm,
+        });
         const frame = encodeFullMessage(0, sent);
         log.native.follow(sent.term, sent.from);
         expect(logs.receive(0, sent.from, frame, 0, frame.length)).toBe(frame.length);
-        expect(log.takeUnsubmitted(1)).toEqual(sent.entries);
+        expect(takeWrite(queue)?.entries ?? []).toEqual(sent.entries);
       }),
     );
   });

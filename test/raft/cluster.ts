@@ -12,7 +12,6 @@ import type {
   LogIndex,
   MemberId,
   Milliseconds,
-  Persist,
   ReadState,
   SnapshotMark,
   Timers,
@@ -24,7 +23,7 @@ import {
   packMessage,
   unpackMessage,
 } from '../support/log-messages.js';
-import { type SteppedLog, steppedLog } from './stepped-log.js';
+import { type SteppedLog, steppedLog, takeWrite, type Write } from './stepped-log.js';
 
 /** R10: how long the leader of a series of writes delays a commit index. */
 export const COMMIT_DELAY_MS = 2;
@@ -44,7 +43,7 @@ export interface Member extends SteppedLog {
   snapshot: SnapshotMark;
   entries: Entry[];
   /** Given out and not on disk yet. */
-  writes: Persist[];
+  writes: Write[];
   /** Contents of the batches that were applied, in order. */
   applied: string[];
   leaseUntil: Milliseconds;
@@ -126,7 +125,7 @@ export class Cluster {
     const { limits, draws = [0.5], leaseReads = false, unsynced = false } = this.#options;
     const timers = { ...TIMERS, ...this.#options.timers };
     const { index: baseIndex, term: baseTerm } = disk.snapshot;
-    const { logs, log } = steppedLog(
+    const { logs, log, queue } = steppedLog(
       {
         ...limits,
         id,
@@ -153,7 +152,7 @@ export class Cluster {
     };
     const partial = (core: Core) => new PartialHolding(core, { isOnRequest: true, isDropped: false });
     const raft = new Raft(options, undefined, this.#options.isSpread ? partial : undefined);
-    return { raft, logs, log };
+    return { raft, logs, log, queue };
   }
 
   /** The configuration at a snapshot, which is part of the snapshot. */
@@ -200,6 +199,9 @@ export class Cluster {
       logs.nextExecuting();
       if (member.autoApply && log.get(Field.executing) >= 0) this.#finishEntry(member);
       if (logs.nextReport() >= 0) this.#flush(member);
+      const write = takeWrite(member.queue);
+      if (write !== undefined) member.writes.push(write);
+      if (member.autoSync) this.#sync(member);
     } while (member.advanceAt === Number.NEGATIVE_INFINITY);
   }
 
@@ -213,10 +215,8 @@ export class Cluster {
       member.readLeaseUntil = ready.readLease?.until ?? member.readLeaseUntil;
       if (ready.readLease?.boundIndex !== undefined) member.bounds.push(ready.readLease.boundIndex);
       for (const message of ready.messages) this.#send(unpackMessage(message));
-      if (ready.persist !== undefined) member.writes.push(ready.persist);
       member.reads.push(...ready.reads);
       member.snapshots.push(...ready.snapshots);
-      if (member.autoSync) this.#sync(member);
     }
     member.log.set(Condition.reportsApplied, member.raft.awaitsApplied);
     member.advanceAt = Number.NEGATIVE_INFINITY;
@@ -236,12 +236,12 @@ export class Cluster {
   #sync(member: Member, writes = Number.POSITIVE_INFINITY): void {
     for (const write of member.writes.splice(0, writes)) {
       if (write.hardState !== undefined) member.hardState = write.hardState;
-      const first = write.entries[0];
-      if (first !== undefined) {
-        member.entries = member.entries.filter((entry) => entry.index < first.index).concat(write.entries);
+      for (const entry of write.entries) {
+        while ((member.entries.at(-1)?.index ?? 0) >= entry.index) member.entries.pop();
+        member.entries.push(entry);
       }
-      for (const message of write.messages) this.#send(unpackMessage(message));
-      member.raft.persisted(this.now, write.seq);
+      member.queue.finish(write.number);
+      member.advanceAt = Number.NEGATIVE_INFINITY;
     }
   }
 

@@ -18,15 +18,15 @@ function nativeQuorum(
   voters?: readonly MemberId[],
   outgoing: readonly MemberId[] = [],
 ): number {
-  const { logs, log } = steppedLog();
+  const { logs, log, queue } = steppedLog();
   const ids = durable.map((_, at) => at + 1);
   const fields = new Float64Array(ids.length * Object.keys(FollowerField).length);
   log.native.follow(1, 0);
   log.native.lead(0);
   log.native.setMembers(0, voters ?? ids, outgoing, ids.slice(1), fields);
   while (log.lastIndex < Math.max(...durable))
-    if (log.append(0, 'normal', new Uint8Array()) === durable[0]) log.native.submit(1);
-  log.native.persisted(0, 1);
+    if (log.append(0, 'normal', new Uint8Array()) === durable[0]) queue.finish(queue.added());
+  logs.advance(0, 0, true);
   const reply = {
     type: 'appendReply',
     to: 1,

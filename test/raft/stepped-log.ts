@@ -1,11 +1,12 @@
 import { parsing } from '../../src/cluster/shard/replicated-log.js';
 import { native } from '../../src/native/addon.js';
+import type { NativeLogQueue } from '../../src/native/addon-disk.js';
 import type { NativeLogOptions, NativeLogs, NativeShardLog } from '../../src/native/addon-log.js';
 import { decodeMessage } from '../../src/net/codec/message-codec.js';
 import type { Configuration } from '../../src/raft/configuration.js';
 import { LIMITS, TIMERS } from '../../src/raft/limits.js';
-import { Log } from '../../src/raft/log.js';
-import type { Entry } from '../../src/raft/types.js';
+import { entryOf, Log } from '../../src/raft/log.js';
+import type { Entry, HardState } from '../../src/raft/types.js';
 import { type FullMessage, unpackMessage } from '../support/log-messages.js';
 
 const DEFAULTS: NativeLogOptions = {
@@ -16,7 +17,6 @@ const DEFAULTS: NativeLogOptions = {
   baseTerm: 0,
   heartbeatMs: TIMERS.heartbeatMs,
   timeoutMs: 5_000,
-  isStored: true,
   isUnsynced: false,
   isGuest: false,
   // The first two bytes of any text count as a cluster version. If it were unknown, the log would leave the frame to the core.
@@ -29,6 +29,8 @@ const DEFAULTS: NativeLogOptions = {
 export interface SteppedLog {
   readonly logs: NativeLogs;
   readonly log: Log<NativeShardLog>;
+  /** What the log wants written. The test acts as the disk. */
+  readonly queue: NativeLogQueue;
 }
 
 /** Opens a native log that reads no real time. It has no replica, so its entries may contain any bytes. */
@@ -38,9 +40,31 @@ export function steppedLog(
   entries: readonly Entry[] = [],
 ): SteppedLog {
   const logs = native.logsOpen(undefined, true);
+  const queue = native.logQueueOpen();
   return {
     logs,
-    log: new Log((fields) => logs.open({ ...DEFAULTS, ...options }, fields), configuration, entries),
+    queue,
+    log: new Log((fields) => logs.open({ ...DEFAULTS, ...options }, fields, queue), configuration, entries),
+  };
+}
+
+/** The records that a log has queued in one step. */
+export interface Write {
+  /** The number of its last request. */
+  readonly number: number;
+  readonly hardState: HardState | undefined;
+  readonly entries: readonly Entry[];
+}
+
+/** Takes all records from the queue, or returns undefined if it has none. */
+export function takeWrite(queue: NativeLogQueue): Write | undefined {
+  const records = queue.takeRecords();
+  if (records.length === 0) return undefined;
+  const { hardState } = records.findLast((record) => record.hardState !== undefined) ?? {};
+  return {
+    number: queue.added(),
+    hardState,
+    entries: records.flatMap(({ entry }) => (entry ? entryOf(entry) : [])),
   };
 }
 

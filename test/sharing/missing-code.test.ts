@@ -1,5 +1,5 @@
 /** A deploy that runs `npm ci` removes the package for a moment, while its processes keep running. */
-import { cpSync, renameSync, rmSync, symlinkSync } from 'node:fs';
+import { cpSync, renameSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { freeAddress, temporaryDirectory } from '../support/cluster.js';
@@ -66,22 +66,4 @@ test('a process takes over and uploads to the archive without its package', asyn
   const restored = await start({ dir: join(root, 'restored') });
   expect(await restored.ask('call', 'GET', 'k')).toBe('new');
   await restored.kill();
-});
-
-test('errors name the file that the disk thread could not load, and the take-over follows when it is back', async () => {
-  const { root, start } = installation();
-  const file = 'dist/log/disk-worker.js';
-  const first = await start();
-  rmSync(join(root, file));
-  const second = await start({ timeoutMs: 1_000 });
-  await first.kill();
-
-  const cause = /the disk thread failed: .*disk-worker\.js/;
-  await vi.waitFor(async () => {
-    expect(await second.ask('failedTakeOvers')).toMatchObject([{ message: expect.stringMatching(cause) }]);
-  }, SOON);
-  await expect(second.ask('call', 'SET', 'k', 'v')).rejects.toThrow(cause);
-  await expect(start({ dir: join(root, 'other') })).rejects.toThrow(cause);
-  cpSync(join(ROOT, file), join(root, file));
-  await vi.waitFor(() => second.ask('call', 'SET', 'k', 'v'), SOON);
 });

@@ -3,8 +3,7 @@ import { VersionChanges } from '../../src/cluster/members/version-changes.js';
 import { Alarm } from '../../src/cluster/shard/alarm.js';
 import { StateMachine } from '../../src/cluster/shard/state-machine.js';
 import { ShardWorker } from '../../src/cluster/worker/shard-worker.js';
-import { LogFile } from '../../src/log/log-file.js';
-import { LogState } from '../../src/log/log-state.js';
+import { LogWriter } from '../../src/log/disk-thread.js';
 import { native } from '../../src/native/addon.js';
 import { ConfigurationHistory } from '../../src/raft/configuration.js';
 import { Delay } from '../../src/raft/delay.js';
@@ -15,7 +14,7 @@ import { Progress } from '../../src/raft/progress.js';
 import { quorumValue } from '../../src/raft/quorum.js';
 import { Raft } from '../../src/raft/raft.js';
 import { type LeaseState, Rules } from '../../src/raft/rules.js';
-import type { Milliseconds, SnapshotMark, Timers } from '../../src/raft/types.js';
+import type { Milliseconds, Timers } from '../../src/raft/types.js';
 import { ARCHIVE_DEFECTS } from './archive/breaks.js';
 import { type Defect, receives, replace, replaceGetter, rules } from './defect.js';
 import { EVENT_DEFECTS } from './events/breaks.js';
@@ -26,6 +25,7 @@ import { REPLAY_DEFECTS } from './replay-breaks.js';
 import { SCENARIOS } from './scenarios.js';
 import { SHARING_DEFECTS } from './sharing-breaks.js';
 import { SPREAD_DEFECTS } from './spread-breaks.js';
+import { switchOn } from './switches.js';
 
 /** Replies to heartbeats are sent before the disk has their term. */
 function earlyHeartbeatReplies(): () => void {
@@ -83,9 +83,11 @@ const defects = {
     text: 'E2: a restarted voter has forgotten its vote',
     symptom: /one vote per term/,
     install: () =>
-      replace(LogFile, 'open', (original) => (dir, options) => {
-        const opened = original.call(LogFile, dir, options);
-        return { ...opened, hardState: { ...opened.hardState, vote: 0 } };
+      replace(LogWriter.prototype, 'start', (original) => {
+        return async function (this: LogWriter, location, onError) {
+          const content = await original.call(this, location, onError);
+          return { ...content, hardState: { ...content.hardState, vote: 0 } };
+        };
       }),
     scenario: SCENARIOS.twoCandidates,
   },
@@ -134,12 +136,7 @@ const defects = {
   'snapshot-keeps-conflict': {
     text: 'S3: a snapshot is published without dropping the log that contradicts it',
     symptom: /log on disk/,
-    install: () =>
-      replace(LogState.prototype, 'matchTerm', () => {
-        return function (this: LogState, mark: SnapshotMark) {
-          return mark.index <= this.lastIndex;
-        };
-      }),
+    install: switchOn('markKeepsConflict'),
     scenario: SCENARIOS.snapshotWithinLog,
   },
   'install-refused-snapshot': {

@@ -8,12 +8,9 @@ import {
   readSync,
   statSync,
   writeSync,
-  writevSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import type { Disk as LogDisk } from '../../src/log/durable-file.js';
 import { shardDirectory } from '../../src/log/identity.js';
-import type { LogFile } from '../../src/log/log-file.js';
 import { DurableLog } from './durable-log.js';
 import type { Random } from './random.js';
 import type { World } from './world.js';
@@ -31,7 +28,7 @@ interface Write {
 export type Death = 'kill' | 'powerFailure';
 
 /** The disk of one host: real log files. Each write is in the page cache until its file is synced. */
-export class Disk implements LogDisk {
+export class Disk {
   readonly dir: string;
   readonly #random: Random;
   /** Mean time of a sync. */
@@ -40,7 +37,6 @@ export class Disk implements LogDisk {
   readonly #logs: readonly DurableLog[];
   /** By inode, also of processes that have ended. */
   readonly #unsynced = new Map<number, Write[]>();
-  #hasProcess = true;
 
   constructor(dir: string, { random, swarm }: Pick<World, 'random' | 'swarm'>) {
     this.dir = dir;
@@ -63,43 +59,19 @@ export class Disk implements LogDisk {
     return bytes / this.bytesPerMs + this.#random.between(0.2, 1.8) * this.syncMs;
   }
 
-  create(path: string): number {
-    this.#checkProcess();
-    const fd = openSync(path, 'w+');
-    this.#unsynced.delete(fstatSync(fd).ino);
-    return fd;
-  }
-
-  writev(fd: number, pieces: readonly Uint8Array[], position: number): number {
-    this.#checkProcess();
+  write(fd: number, bytes: Buffer, position: number): number {
     const { ino, size } = fstatSync(fd);
-    const bytes = pieces.reduce((sum, { length }) => sum + length, 0);
-    const before = Buffer.alloc(Math.max(0, Math.min(bytes, size - position)));
+    const before = Buffer.alloc(Math.max(0, Math.min(bytes.length, size - position)));
     readSync(fd, before, 0, before.length, position);
     const writes = this.#unsynced.get(ino) ?? [];
     this.#unsynced.set(ino, writes);
-    writes.push({ position, bytes, before, size });
-    return writevSync(fd, pieces, position);
+    writes.push({ position, bytes: bytes.length, before, size });
+    return writeSync(fd, bytes, 0, bytes.length, position);
   }
 
-  datasync(fd: number): void {
-    this.#checkProcess();
+  sync(fd: number): number {
     this.#unsynced.delete(fstatSync(fd).ino);
-  }
-
-  #checkProcess(): void {
-    if (!this.#hasProcess) throw new Error('the process has ended');
-  }
-
-  /** A process ends with these logs open. It writes and syncs nothing more. */
-  abandon(logs: readonly LogFile[]): void {
-    this.#hasProcess = false;
-    for (const log of logs) {
-      try {
-        log.close();
-      } catch {}
-    }
-    this.#hasProcess = true;
+    return 0;
   }
 
   /** Each file loses a random part of its writes that are not synced. */

@@ -1,5 +1,5 @@
-import { visitRecords } from '../../src/log/log-records.js';
 import type { Entry, HardState, LogIndex, SnapshotMark, Term } from '../../src/raft/types.js';
+import { recordsOf, type WrittenRecord } from '../support/devices.js';
 import { check } from './checkers/violation.js';
 
 /** What the log of one shard holds on a disk, for the checkers. Writes count after {@link synced}. */
@@ -8,7 +8,7 @@ export class DurableLog {
   mark: SnapshotMark = { index: 0, term: 0 };
   readonly #terms = new Map<LogIndex, Term>();
   #lastIndex: LogIndex = 0;
-  #written: (() => void)[] = [];
+  #written: WrittenRecord[] = [];
 
   /** A process has opened the log. */
   recover(recovered: {
@@ -29,33 +29,35 @@ export class DurableLog {
     }
   }
 
-  append(records: Uint8Array): void {
-    visitRecords(records, {
-      entry: (index, term) => void this.#written.push(() => this.#put(index, term)),
-      hardState: (hardState) => {
-        this.#written.push(() => {
-          this.hardState = hardState;
-        });
-      },
-      mark: () => {},
-    });
+  /** A block was written. */
+  append(block: Buffer): void {
+    for (const record of recordsOf(block)) this.#written.push(record);
   }
 
-  setMark(mark: SnapshotMark): void {
-    this.#written.push(() => {
-      const term = mark.index === this.mark.index ? this.mark.term : this.termAt(mark.index);
-      // Rule S3: a log that does not contain the last entry of the snapshot is dropped.
-      if (term !== mark.term) {
-        this.#terms.clear();
-        this.#lastIndex = mark.index;
-      }
-      this.mark = mark;
-    });
+  /** Whether a term or a vote is written but not synced. */
+  get hasUnsyncedHardState(): boolean {
+    return this.#written.some((record) => 'hardState' in record);
   }
 
   synced(): void {
-    for (const apply of this.#written) apply();
-    this.#written = [];
+    for (const record of this.#written.splice(0)) {
+      if ('entry' in record) this.#put(record.entry.index, record.entry.term);
+      else if ('hardState' in record) this.hardState = record.hardState;
+      else this.#setMark(record.snapshot, record.keepsLog);
+    }
+  }
+
+  /** Rule S3: a log that does not contain the last entry of the snapshot is dropped. */
+  #setMark(mark: SnapshotMark, keepsLog: boolean): void {
+    const term = mark.index === this.mark.index ? this.mark.term : this.termAt(mark.index);
+    const describe = () =>
+      `a snapshot at ${mark.index}/${mark.term} meets term ${term}, and keepsLog is ${keepsLog}`;
+    check(keepsLog === (term === mark.term), 'log on disk', describe);
+    if (!keepsLog) {
+      this.#terms.clear();
+      this.#lastIndex = mark.index;
+    }
+    this.mark = mark;
   }
 
   get lastIndex(): LogIndex {

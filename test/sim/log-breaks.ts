@@ -11,6 +11,7 @@ import { Rules } from '../../src/raft/rules.js';
 import type { MemberId } from '../../src/raft/types.js';
 import { encodeControl } from '../support/payloads.js';
 import { type Defect, eachLog, replace, replaceGetter, rules, together, withoutCondition } from './defect.js';
+import { VirtualDiskThread } from './disk-thread.js';
 import { Process } from './process.js';
 import { SCENARIOS } from './scenarios.js';
 import { only } from './swarm.js';
@@ -18,22 +19,15 @@ import { switchOn } from './switches.js';
 
 /** In this role, the log counts entries as durable when their write begins. */
 function durableAtOnce(role: 'leader' | 'follower'): () => () => void {
-  return eachLog(({ native }) => {
-    let present = 'follower';
-    replace(native, 'lead', (original) => (barrierUntil) => {
-      present = 'leader';
-      original.call(native, barrierUntil);
+  return () =>
+    replace(VirtualDiskThread.prototype, 'written', () => {
+      return function (this: VirtualDiskThread, { shard, writer: { queue }, durable }) {
+        const { worker } = this.process;
+        if (worker.host(shard)?.leads !== (role === 'leader') || durable.hasUnsyncedHardState) return;
+        queue.finish(queue.added());
+        worker.driver.advanceSoon();
+      };
     });
-    replace(native, 'follow', (original) => (term, leader) => {
-      present = 'follower';
-      original.call(native, term, leader);
-    });
-    replace(native, 'submit', (original) => (seq) => {
-      const before = original.call(native, seq);
-      if (present === role) native.persisted(0, seq);
-      return before;
-    });
-  });
 }
 
 type Ids = readonly MemberId[];

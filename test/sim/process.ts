@@ -12,7 +12,7 @@ import { checkOpenOptions, workerSettingsOf } from '../../src/options/open.js';
 import type { Configuration } from '../../src/raft/configuration.js';
 import type { MemberId, Message } from '../../src/raft/types.js';
 import { check } from './checkers/violation.js';
-import { DiskThread } from './disk-thread.js';
+import { VirtualDiskThread } from './disk-thread.js';
 import { ProcessEvents } from './events/process-events.js';
 import { ListedProcess } from './lists/listed-process.js';
 import { VirtualMailbox } from './mailbox.js';
@@ -60,7 +60,7 @@ export class Process {
   /** Its publisher and subscribers, in schedules with events. */
   readonly events: ProcessEvents | undefined;
   readonly #mailbox: VirtualMailbox;
-  #disk: DiskThread;
+  #disk: VirtualDiskThread | undefined;
   #files: VirtualSnapshotFiles;
   /** While the process is held back: continues each shard that has begun an entry. */
   #heldBack: (() => void)[] | undefined;
@@ -77,7 +77,6 @@ export class Process {
     this.startedAt = world.scheduler.now;
     const shards = Array.from({ length: world.swarm.shards }, (_, shard) => shard);
     this.freshness = new Float64Array(shards.length);
-    this.#disk = new DiskThread(this, peer, world.swarm.fsync);
     this.#files = new VirtualSnapshotFiles(this, peer.disk);
     this.events = world.messages && new ProcessEvents(world, world.messages, peer, this);
     this.replicas = shards.map((shard) => this.#newReplica(shard));
@@ -122,6 +121,7 @@ export class Process {
         versions: { oldest: 1, newest: peer.newest },
         raft: { rules: world.rules, limits: world.swarm.limits },
         logs: (replica) => native.logsOpen(replica, true),
+        disk: this.#newDisk,
         machine: (id) => this.replicas.find((replica) => replica.id === id) as VirtualStateMachine,
       } satisfies SpreadPlatform as Platform,
     );
@@ -180,13 +180,12 @@ export class Process {
     const previous = await this.worker.suspend();
     if (previous === undefined || this.#hasEnded) return;
     this.#files.end();
-    this.#disk.end();
+    this.#disk?.end();
     const peer = adopt();
     const founded = peer.adopt(this);
     this.#world.network.started(peer.id);
     this.#world.onRare(peer);
     this.#peer = peer;
-    this.#disk = new DiskThread(this, peer, this.#world.swarm.fsync);
     this.#files = new VirtualSnapshotFiles(this, peer.disk);
     this.network = this.#network();
     this.worker = new ShardWorker(
@@ -194,7 +193,7 @@ export class Process {
       this.network,
       (message) => this.after(0, 'io', () => this.#receive(message)),
       () => {},
-      { ...previous.platform, io: this.#files },
+      { ...previous.platform, io: this.#files, disk: this.#newDisk },
     );
     this.start(founded, previous.kept);
     this.#postponed = undefined;
@@ -211,6 +210,7 @@ export class Process {
     if (this.#hasEnded) return;
     if (this.#waiting === undefined) {
       work();
+      this.#disk?.serve();
       this.#checkAlarm();
       if (!this.#hasEnded) this.#mailbox.takeReplies();
       if (!this.#hasEnded) this.events?.stepped();
@@ -278,11 +278,16 @@ export class Process {
     this.worker.driver.stop();
     this.worker.driver.logs.close();
     this.#files.end();
-    this.#disk.end();
+    this.#disk?.end();
     this.events?.wakeUps.end();
     for (const handle of [...this.reads, ...this.linearizable, ...this.plain]) handle.release();
     for (const { id } of this.replicas) native.replicaClose(id);
   }
+
+  readonly #newDisk: Platform['disk'] = (options) => {
+    this.#disk = new VirtualDiskThread(this, this.#peer, options);
+    return this.#disk;
+  };
 
   #newReplica(shard: number): VirtualStateMachine {
     const { state } = this.#world.truths[shard] ?? {};
@@ -381,11 +386,7 @@ export class Process {
       },
       runId: this.#peer.runId,
       lockedAtMs: this.now,
-      shards: this.replicas.map(({ id }, shard) => ({
-        shard,
-        keyspace: id,
-        disk: this.#disk.connect(this.#peer.disk.log(shard)),
-      })),
+      shards: this.replicas.map(({ id }, shard) => ({ shard, keyspace: id })),
       freshness: this.freshness,
       lostData: false,
     };

@@ -156,7 +156,7 @@ export function crowdedFolders(files: readonly SourceFile[]): string[] {
 const RUST_LAYERS: readonly (readonly string[])[] = [
   ['platform'],
   ['clock', 'glob', 'random', 'status', 'sync', 'version'],
-  ['heap'],
+  ['heap', 'queue'],
   ['activity', 'lazy_free'],
   ['structure'],
   ['number', 'reply', 'value'],
@@ -166,6 +166,7 @@ const RUST_LAYERS: readonly (readonly string[])[] = [
   ['command'],
   ['replica'],
   ['log'],
+  ['disk'],
   ['binding'],
 ];
 const RUST_LAYER_OF = new Map(RUST_LAYERS.flatMap((modules, layer) => modules.map((name) => [name, layer])));

@@ -6,7 +6,7 @@ use holdfast::keyspace::Keyspace;
 use holdfast::keyspace::registry::{self, Registered};
 use holdfast::log::frames::{self, Frame, Message};
 use holdfast::log::{
-    AT_ONCE, AbandonCode, Call, Condition, Conditions, EntryKind, Fault, Index, Limits, Logs, Machine,
+    AT_ONCE, AbandonCode, Call, Condition, Conditions, DiskQueue, EntryKind, Fault, Index, Limits, Logs, Machine,
     Mailbox, Mark, Options, Room, ShardLog, Submission, Supply, Time, Voters,
 };
 use holdfast::replica::{EntryPayload, Outcome, Outcomes, Replica, SessionId, mark_entry};
@@ -110,7 +110,7 @@ impl Host {
             },
             heartbeat_ms: 50.0,
             timeout_ms: 5_000.0,
-            is_stored,
+            queue: is_stored.then(|| Arc::new(DiskQueue::new(u64::MAX, None))),
             is_unsynced,
             outcome_source: holdfast::log::OutcomeSource::new(is_guest),
             versions: version::OLDEST..=version::NEWEST,
@@ -256,8 +256,9 @@ impl Host {
             Step::Wait(root) => self.now += f64::from(u32::from(root).pow(3)) / 10.0,
             Step::NextTerm { leads } => self.next_term(leads)?,
             Step::Persist => {
-                self.log().entries.submit(number);
-                self.log().entries.persisted(number);
+                if let Some(queue) = self.log().entries.queue() {
+                    queue.finish(queue.added(), queue.queued_bytes());
+                }
             }
             Step::Compact => {
                 let entries = &mut self.log().entries;

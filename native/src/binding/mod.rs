@@ -11,6 +11,7 @@ mod calls;
 mod collection_limits;
 mod command_table;
 mod debug;
+mod disk;
 mod exports;
 mod files;
 mod log;

@@ -3,13 +3,15 @@
 
 /// One wrong rule. `SWITCHES` in `test/sim/switches.ts` has the same order.
 #[derive(Clone, Copy)]
-pub(super) enum Break {
+pub(crate) enum Break {
     /// Entries of an earlier term commit by count (rule R5).
     CommitOldTerm,
     /// An `append` truncates the uncommitted entries that it overlaps, equal or not (rule R1).
     TruncateWithoutCompare,
     /// `requests/own/spread.rs` accepts an outcome although an earlier one is missing.
     OutcomeAfterGap,
+    /// A log file keeps the entries after a snapshot that they contradict (rule S3).
+    MarkKeepsConflict,
 }
 
 #[cfg(feature = "breaks")]
@@ -20,12 +22,12 @@ thread_local! {
 
 impl Break {
     #[cfg(feature = "breaks")]
-    pub(super) fn is_on(self) -> bool {
+    pub(crate) fn is_on(self) -> bool {
         BROKEN.get() == Some(self as u32)
     }
 
     #[cfg(not(feature = "breaks"))]
-    pub(super) const fn is_on(self) -> bool {
+    pub(crate) const fn is_on(self) -> bool {
         false
     }
 }

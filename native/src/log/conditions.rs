@@ -13,7 +13,7 @@ pub enum Condition {
     Dropped,
     /// This process has a read lease, so it marks the keys of each new entry (rule F3).
     Marking,
-    /// The queue of the disk is full, so a leader appends no requests.
+    /// The queue of the disk is full, so a leader appends no requests. The log reports when this has to change.
     DiskFull,
     /// The host needs the state at a single index, so no further entry is started (rule S1).
     ApplyHeld,

@@ -130,9 +130,11 @@ impl<M: Machine> Logs<M> {
         }
     }
 
-    /// Makes one step in each shard that has work, and wakes the callers that have replies. Stops early when `is_late`.
+    /// Makes one step in each shard that has work, and wakes the disk thread and the callers that have replies.
+    /// Stops early when `is_late`.
     /// Returns when it has to be called again, unless another call comes first.
     pub fn advance(&mut self, time: Time, is_late: impl Fn() -> bool) -> Result<Ms, Fault> {
+        self.find_finished_writes();
         let (count, mut has_stepped) = (self.shards.len(), false);
         for shard in (self.first..count).chain(0..self.first) {
             if self.step_at[shard] > time.now {
@@ -146,8 +148,23 @@ impl<M: Machine> Logs<M> {
             }
             self.step(shard, time, &is_late)?;
         }
+        // The disk thread is woken after all steps, so that it can sync the writes of all shards together.
+        for log in self.shards.iter().flatten().filter(|log| log.is_writing()) {
+            log.entries.queue().inspect(|queue| queue.wake());
+        }
         self.mailbox.replies.iter().for_each(|queue| queue.wake());
         Ok(self.step_at.iter().copied().fold(NEVER, Ms::min))
+    }
+
+    /// Schedules a step for each shard whose disk has made progress. The notices are taken first: a write that finishes
+    /// after its shard was checked then wakes the host again.
+    fn find_finished_writes(&mut self) {
+        self.mailbox.finished_writes.take(&mut VecDeque::new());
+        for (log, step_at) in self.shards.iter().zip(&mut self.step_at) {
+            if log.as_ref().is_some_and(ShardLog::has_finished_writes) {
+                *step_at = AT_ONCE;
+            }
+        }
     }
 
     fn step(&mut self, shard: usize, time: Time, is_late: &impl Fn() -> bool) -> Result<(), Fault> {

@@ -5,9 +5,9 @@
 //!
 //! | This module | The host |
 //! |---|---|
-//! | entries, `match`, `next`, flow control; the durable, commit and applied index | term, vote, role, elections |
+//! | entries and their way to the disk, `match`, `next`, flow control; the durable, commit and applied index | term, vote, role, elections |
 //! | the session of this process, proposals, marks, outcomes, the group clock | promises, leases, grants, heartbeats |
-//! | the frames `propose`, `append` and `appendReply` | members, snapshots, files, connections |
+//! | the frames `propose`, `append` and `appendReply` | members, snapshots, connections |
 //!
 //! Nothing runs between two calls, so a vote sees a log that stands still. Only [`Logs::advance`] starts entries and
 //! produces frames. All other calls just record something, so the host can publish the end of a lease before
@@ -22,6 +22,7 @@ mod conditions;
 mod excerpt;
 pub mod frames;
 mod group_clock;
+mod log_queue;
 mod logs;
 mod machine;
 mod outbox;
@@ -31,17 +32,18 @@ mod receiving;
 mod requests;
 mod shard;
 mod spread;
+mod storing;
 
 pub use conditions::{Condition, Conditions};
 pub use excerpt::Excerpt;
 pub use group_clock::{GroupClock, Time};
+pub use log_queue::LogQueue;
 pub use logs::{AT_ONCE, Logs};
 pub use machine::{Machine, Room};
 pub use raft::{ConfigurationChange, Entries, Entry, EntryKind, Leader, Mark, Progress, Supply, Voters};
-pub use requests::{
-    AbandonCode, Abandoned, CALLERS, Call, Mailbox, OutcomeSource, Queue, ReadWait, Submission,
-};
+pub use requests::{AbandonCode, Abandoned, CALLERS, Call, Mailbox, OutcomeSource, ReadWait, Submission};
 pub use shard::{Options, ShardLog};
+pub use storing::{DiskQueue, DiskRequest, HardState, Record, StoredEntry};
 
 /// The index of a log entry. The first entry has index 1.
 pub type Index = u64;

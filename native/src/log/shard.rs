@@ -1,5 +1,5 @@
 //! The log of one shard: its parts, the commands of the host, and the order of the work in one step.
-//! `receiving.rs`, `proposing.rs` and `applying.rs` have the three stages of an entry.
+//! `receiving.rs`, `proposing.rs`, `storing.rs` and `applying.rs` have the stages of an entry.
 
 use super::applying::Applying;
 use super::frames::{Envelope, PROPOSE_REPLY, write_frame};
@@ -8,9 +8,10 @@ use super::proposing::Proposing;
 use super::raft::Follower;
 use super::receiving::Heard;
 use super::requests::{OwnRequests, Route};
+use super::storing::Storing;
 use super::{
-    AT_ONCE, Call, Condition, Conditions, Entries, Fault, GroupClock, Index, Leader, Limits, Machine,
-    Mailbox, Mark, MemberId, Ms, NEVER, OutcomeSource, Term, Time, invariant,
+    AT_ONCE, Call, Condition, Conditions, DiskQueue, Entries, Fault, GroupClock, Index, Leader, Limits,
+    Machine, Mailbox, Mark, MemberId, Ms, NEVER, OutcomeSource, Term, Time, invariant,
 };
 use crate::random::Rng;
 use crate::replica::Clocks;
@@ -35,8 +36,8 @@ pub struct Options {
     pub heartbeat_ms: Ms,
     /// How long a request may wait for its outcome.
     pub timeout_ms: Ms,
-    /// Whether the host writes entries to a disk, and reports when they are durable.
-    pub is_stored: bool,
+    /// The queue to the disk. Without one, the log is only in memory.
+    pub queue: Option<Arc<DiskQueue>>,
     /// Whether a power failure can remove acknowledged entries (rule P1).
     pub is_unsynced: bool,
     /// Where the outcomes of this process's requests come from at the start.
@@ -68,6 +69,8 @@ pub struct ShardLog<M> {
     pub own: OwnRequests,
     /// The requests of all processes, until this leader has appended them.
     pub proposing: Proposing,
+    /// The writes that are in flight, and how long recent ones took.
+    pub storing: Storing,
     /// Whether an entry is in progress.
     pub applying: Applying,
     /// Whether new requests of this process wait until the host has seen them, and has cleared this field.
@@ -85,7 +88,7 @@ impl<M: Machine> ShardLog<M> {
     pub(super) fn new(options: Options, machine: M, mailbox: Arc<Mailbox>) -> ShardLog<M> {
         let mut random = Rng::new(options.seed);
         ShardLog {
-            entries: Entries::new(options.base, options.is_stored),
+            entries: Entries::new(options.base, options.queue.clone()),
             machine,
             clock: GroupClock::default(),
             conditions: Conditions::default(),
@@ -99,6 +102,7 @@ impl<M: Machine> ShardLog<M> {
                 options.outcome_source.clone(),
             ),
             proposing: Proposing::new(random),
+            storing: Storing::default(),
             applying: Applying::default(),
             has_new_requests: false,
             term: 0,
@@ -188,6 +192,7 @@ impl<M: Machine> ShardLog<M> {
         is_late: &impl Fn() -> bool,
     ) -> Result<Ms, Fault> {
         let now = time.now;
+        self.note_finished_writes(now);
         // The leader waits for the acknowledgement, so the host sends it before this follower applies anything.
         if !self.send_replies(outbox) {
             self.commit(now)?;
@@ -200,6 +205,7 @@ impl<M: Machine> ShardLog<M> {
         if let Some(leader) = &mut self.leader {
             leader.send(now, &self.entries, &self.options, self.conditions, outbox);
         }
+        self.note_new_writes(now);
         Ok(self.next_step_at(now, outbox))
     }
 
@@ -254,7 +260,6 @@ impl<M: Machine> ShardLog<M> {
         std::mem::take(&mut self.has_report)
             || self.has_new_requests
             || self.applying.is_paused()
-            || self.entries.has_unsubmitted()
             || !self.own.session.abandoned.is_empty()
             || self
                 .leader

@@ -11,10 +11,14 @@ mod system;
 pub use system::clock::{
     awake_ns, boottime_ns, is_wall_synchronized, process_cpu_ns, thread_cpu_ns, wall_time,
 };
-pub use system::descriptors::{LOCK_IS_HELD, borrow_file, descriptor_limit, errno_of, is_disconnected};
+pub use system::descriptors::{
+    LOCK_IS_HELD, borrow_file, descriptor_limit, descriptor_of, errno_of, is_disconnected,
+    is_out_of_descriptors,
+};
 pub use system::files::{
-    Folder, drop_from_cache, hold_replaced, is_pipe, open_without_following, open_without_waiting, rename,
-    sync_all, sync_data, try_lock, try_lock_shared,
+    Folder, drop_from_cache, hold_replaced, is_at, is_busy, is_pipe, open_for_writing,
+    open_without_following, open_without_waiting, remove_open_file, rename, retry_while_busy, sync_all,
+    sync_data, try_lock, try_lock_shared, write_at,
 };
 pub use system::private::{copy_permissions, create_private, make_private};
 pub use system::process::{

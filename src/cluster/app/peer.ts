@@ -9,7 +9,6 @@ import type { MemberReply, MemberRequest } from '../../engine/member-requests.js
 import { type ShardId, shardOfSlot } from '../../engine/router.js';
 import { HoldfastError } from '../../errors.js';
 import { limits } from '../../limits.js';
-import type { DiskNotice } from '../../log/disk-protocol.js';
 import type { StoredIdentity } from '../../log/identity.js';
 import { type Argument, native } from '../../native/addon.js';
 import { type CheckedOptions, workerSettingsOf } from '../../options/open.js';
@@ -128,13 +127,11 @@ export class Peer {
 
   /** W3: this process has got the lock, and continues as the member. Resolves to the reason if it remains a replica. */
   async #takeOver(): Promise<Failure | undefined> {
-    const setup = this.#newSetup(true);
+    const setup = this.#newSetup();
     const failure = await this.worker.callWith(portsOf(setup), 'takeOver', setup);
     if (failure !== undefined) {
-      const cause = await this.threads.closeDiskAfter(failure);
-      this.worker.tell('declined', cause.message);
-      this.#restartDisk();
-      return cause;
+      this.worker.tell('declined', failure.message);
+      return failure;
     }
     this.#replicaName = undefined;
     this.worker.tell('caughtUp');
@@ -145,15 +142,8 @@ export class Peer {
 
   /** W7: continues as a replica, and closes the files, so that another process can take over. */
   async #handOver(member: StoredIdentity): Promise<void> {
-    const setup = { ...this.#newSetup(false), ...this.#asReplicaOf(member) };
+    const setup = { ...this.#newSetup(), ...this.#asReplicaOf(member) };
     await this.worker.callWith(portsOf(setup), 'handOver', setup);
-    await this.threads.disk?.close();
-    this.#restartDisk();
-  }
-
-  /** Prepares the next take-over, after the disk thread was closed to release the files. */
-  #restartDisk(): void {
-    if (!this.#isClosing && this.#failure === undefined) this.#startDisk();
   }
 
   /** W7: a faulted store may never be closed. It must not keep the other processes of its directory from continuing. */
@@ -246,7 +236,7 @@ export class Peer {
       await within(this.worker.call('drain'), limits.closeDrainMs).catch(() => {});
     const notTakenOver = await this.#directory?.takeOverDueVote(this.#options.closeTimeoutMs);
     // A take-over would otherwise last as long as a shortage of the disk.
-    if (this.#directory?.takingOver !== undefined) this.threads.disk?.stopWaiting();
+    if (this.#directory?.takingOver !== undefined) this.worker.tell('stopWaiting');
     await this.#directory?.takingOver;
     const beganAtMs = native.boottimeMs();
     const unsafe = this.hasLock ? await this.#leave() : notTakenOver;
@@ -269,19 +259,15 @@ export class Peer {
     return this.#stopping;
   }
 
-  /** Returns the setup of a run. `usesFiles`: whether the run writes the logs of a directory. */
-  #newSetup(usesFiles: boolean): WorkerSetup {
+  /** Returns the setup of a run. */
+  #newSetup(): WorkerSetup {
     const lockedAtMs = native.boottimeMs();
-    if (this.#directory !== undefined) this.#startDisk();
     return {
       settings: workerSettingsOf(this.#options),
       runId: newId(),
       lockedAtMs,
-      shards: this.shards.keyspaces.map((keyspace, shard) => ({
-        shard,
-        keyspace,
-        disk: usesFiles ? this.threads.disk?.connect() : undefined,
-      })),
+      shards: this.shards.keyspaces.map((keyspace, shard) => ({ shard, keyspace })),
+      syncDurations: this.threads.syncDurations,
       freshness: this.shards.freshness,
       timings: this.shards.timings,
       secret: this.#options.secret,
@@ -289,21 +275,6 @@ export class Peer {
       listPort: this.#options.listPeers && serveListPeers(this.#options.listPeers),
       lostData: false,
     };
-  }
-
-  /**
-   * W3: a process that waits for the lock starts the thread as well. A new thread reads its code from `node_modules`, which
-   * a deploy may be replacing at the very moment of the take-over.
-   */
-  #startDisk(): void {
-    // In a take-over, the logs report a thread that cannot start, and this process then remains a replica.
-    const onError = (error: HoldfastError) => this.hasLock && this.#fault(error);
-    const onFull = (notice: DiskNotice) => {
-      this.#event({ event: 'disk', ...notice });
-      this.#isDiskFull = notice.full;
-      if (notice.full) this.#directory?.limitTakeOver();
-    };
-    this.threads.startDisk({ onFull, onError });
   }
 
   /** Returns what the worker needs to follow `member`, which another process of the directory runs, as a replica. */
@@ -336,7 +307,7 @@ export class Peer {
   #startWorker(identity: StoredIdentity | undefined): void {
     if (identity !== undefined) this.#directory?.watch();
     const setup = {
-      ...this.#newSetup(this.#directory?.isLocked === true),
+      ...this.#newSetup(),
       ...(identity && this.#asReplicaOf(identity)),
       lostData: this.#deps.lostData,
     };
@@ -357,6 +328,8 @@ export class Peer {
   /** Events during `close()` are not reported. */
   #event(event: HostEvent): void {
     if (event.event === 'leader') this.shards.leaders[event.shard] = event.leader;
+    if (event.event === 'disk') this.#isDiskFull = event.full;
+    if (event.event === 'disk' && event.full) this.#directory?.limitTakeOver();
     if (event.event === 'archiveWait') this.#directory?.tellWait(event.wait);
     if (event.event === 'peer' && !event.up) this.#directory?.alert();
     if (!this.#hasEnded) this.#deps.onEvent(event);

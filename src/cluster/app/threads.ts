@@ -1,13 +1,11 @@
-/** Starts and stops the threads of a peer: the shard worker, and with a directory the disk thread. */
+/** Starts and stops the shard worker of a peer, which starts all further threads. */
 import { MessageChannel, type MessagePort, type Transferable, type Worker } from 'node:worker_threads';
 import { newDurations } from '../../base/histogram.js';
 import { deferred, firstEvent, within } from '../../base/wait.js';
 import { limits } from '../../limits.js';
-import { DISK_THREAD_ENDED } from '../../log/disk-protocol.js';
-import { DiskThread, type DiskThreadOptions } from '../../log/disk-thread.js';
 import { startThread } from '../../native/threads.js';
 import type { CheckedOptions } from '../../options/open.js';
-import type { Failure, FromWorker, WorkerSetup } from '../protocol.js';
+import type { FromWorker, WorkerSetup } from '../protocol.js';
 import type { WorkerLink } from './worker-link.js';
 
 /** How long the worker may take to stop, or to reply after the time limit of a step. */
@@ -15,11 +13,10 @@ const STOP_MS = 5_000;
 
 /** The threads of one peer. */
 export class Threads {
-  /** The shared memory in which the disk thread records durations. */
+  /** The shared memory in which the worker records the latency of syncs. */
   readonly syncDurations = newDurations();
   /** For the worker of the Redis clients: the port to the shard worker. */
   shardPort: MessagePort | undefined;
-  disk: DiskThread | undefined;
   readonly #options: CheckedOptions;
   readonly #link: WorkerLink;
   #worker: Worker | undefined;
@@ -35,17 +32,6 @@ export class Threads {
     return this.#worker !== undefined;
   }
 
-  /** Starts the disk thread, unless one is running. */
-  startDisk(owner: Pick<DiskThreadOptions, 'onFull' | 'onError'>): void {
-    if (this.disk?.isUsable) return;
-    const { fsync, snapshotLogBytes = limits.snapshotLogBytes, shards } = this.#options;
-    // Compaction removes only whole files. If they were much larger than a shard's part of `snapshotLogBytes`,
-    // most snapshots would free no space.
-    const partBytes = Math.ceil(snapshotLogBytes / shards);
-    const segmentBytes = Math.min(limits.logSegmentBytes, Math.max(limits.logBlockBytes, partBytes));
-    this.disk = new DiskThread({ ...owner, syncDurations: this.syncDurations, fsync, segmentBytes });
-  }
-
   /** The end of the worker is reported to `onNotice` as a fault, which the owner ignores if it has closed the store. */
   startWorker(setup: WorkerSetup, onNotice: (notice: FromWorker) => void): void {
     const channel = this.#options.resp && new MessageChannel();
@@ -59,8 +45,6 @@ export class Threads {
     const fault = (message: string) => onNotice({ type: 'fault', failure: { code: 'FAULTED', message } });
     this.#link.connect(worker, (notice) => {
       if (notice.type === 'stopped') this.#stopped.resolve();
-      else if (notice.type === 'fault' && notice.failure.message.includes(DISK_THREAD_ENDED))
-        void this.closeDiskAfter(notice.failure).then((failure) => onNotice({ ...notice, failure }));
       else onNotice(notice);
     });
     worker.on('error', (cause: Error) => fault(`a worker failed: ${cause.message}`));
@@ -71,19 +55,9 @@ export class Threads {
     this.#worker = worker;
   }
 
-  /** Closes the disk thread. If it has failed, returns its error instead of `failure`, which is only the consequence. */
-  async closeDiskAfter(failure: Failure): Promise<Failure> {
-    const { disk } = this;
-    await disk?.close();
-    const { code, message } = disk?.failure ?? failure;
-    return { code, message };
-  }
-
   /** Resolves when no thread uses the directory or the keys any more. */
   async stop(): Promise<void> {
-    this.disk?.stopWaiting();
     if (this.#worker !== undefined && this.#worker.threadId !== -1) await this.#stopWorker(this.#worker);
-    await this.disk?.close();
   }
 
   /**
@@ -91,6 +65,7 @@ export class Threads {
    * return only with the mount, and even `terminate` waits for them. So after {@link STOP_MS}, the notice `stopped` is sufficient.
    */
   async #stopWorker(worker: Worker): Promise<void> {
+    this.#link.tell('stopWaiting');
     this.#link.tell('stop');
     await within(firstEvent(worker, 'exit'), STOP_MS, { onLate: () => void worker.terminate() });
     await this.#stopped.promise;
@@ -98,8 +73,8 @@ export class Threads {
 }
 
 /** Returns the ports that have to be transferred with `setup`. */
-export function portsOf({ respPort, listPort, shards }: WorkerSetup): Transferable[] {
-  return [respPort, listPort, ...shards.map(({ disk }) => disk)].filter((port) => port !== undefined);
+export function portsOf({ respPort, listPort }: WorkerSetup): Transferable[] {
+  return [respPort, listPort].filter((port) => port !== undefined);
 }
 
 /** Waits for a step of `close()` that ends after `timeoutMs` by itself, and resolves to why it has failed. */

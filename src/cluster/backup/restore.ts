@@ -120,7 +120,7 @@ export class Restore {
   async fence(stored: StoredLog, { term }: RestoredStart): Promise<StoredLog> {
     if (stored.hardState.term >= term) return stored;
     const hardState = { term, vote: 0 };
-    stored.log.append({ seq: 0, hardState, entries: [], messages: [] });
+    stored.log.append([{ type: 'hardState', hardState }]);
     await stored.log.drained();
     return { ...stored, hardState };
   }

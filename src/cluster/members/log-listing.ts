@@ -5,8 +5,7 @@
 
 import { HoldfastError } from '../../errors.js';
 import { readFounding, shardDirectory } from '../../log/identity.js';
-import { recoverLog } from '../../log/log-recovery.js';
-import { readWatermark } from '../../log/log-watermark.js';
+import { LogFile } from '../../log/log-file.js';
 import type { Entry } from '../../raft/types.js';
 import { decodeArguments, decodeCommands } from '../../resp-codec/request-parser.js';
 import { requestsOf, timeOf } from '../entry-payload.js';
@@ -37,11 +36,9 @@ export function lastEntries(dir: string, count: number): ListedEntry[] {
   if (founding === undefined)
     throw new HoldfastError('NOT_FOUND', `${dir} contains no store: check the path`);
   return Array.from({ length: founding.shards }).flatMap((_, shard) => {
-    const log = shardDirectory(dir, shard);
-    const watermark = readWatermark(log).position;
-    const options = { dir: log, shard, clusterId: founding.logId, watermark, lossy: true };
+    const location = { dir: shardDirectory(dir, shard), shard, clusterId: founding.logId };
     const listed: ListedEntry[] = [];
-    for (const entry of recoverLog(options).entries.reverse()) {
+    for (const entry of LogFile.read(location, undefined).entries.toReversed()) {
       if (listed.length === count) break;
       listed.push(...listEntries(shard, [entry]));
     }

@@ -11,12 +11,13 @@ import { beyondRepair, unlessCorrupt } from '../../log/durable-file.js';
 import { checkLogEnd, type FoundingRecord, Identity, shardDirectory } from '../../log/identity.js';
 import { LogFile } from '../../log/log-file.js';
 import { readSalvage, type Salvaged, writeSalvage } from '../../log/log-salvage.js';
-import type { LogPosition } from '../../log/log-watermark.js';
 import { lostDirectory } from '../../log/lost-files.js';
 import { snapshotPath } from '../../log/snapshot-files.js';
 import { native } from '../../native/addon.js';
+import type { LogPosition } from '../../native/addon-disk.js';
 import { probePeer } from '../../net/status-client.js';
 import type { PeerCredentials } from '../../net/tls.js';
+import { readBootId } from '../../platform/system.js';
 import {
   type Configuration,
   encodeConfiguration,
@@ -163,8 +164,7 @@ async function readLog({ dir, shard, founding, closedAt, lost }: ReadLogOptions)
   const location = { dir: shardDirectory(dir, shard), shard, clusterId: founding.logId };
   const log = unlessCorrupt(() => {
     checkLogEnd(location.dir, closedAt);
-    const { entries, state } = LogFile.read(location.dir, location);
-    return { entries, mark: state.mark };
+    return LogFile.read(location, readBootId());
   });
   if (log && (log.mark.index === 0 || (await isIntact(snapshotPath(location.dir, log.mark))))) return log;
   const refuse = (reason: string) => beyondRepair(`${location.dir} is damaged or incomplete, and ${reason}`);

@@ -3,6 +3,7 @@ import { openArchive } from '../../archive/thread.js';
 import { addDuration, type Durations } from '../../base/histogram.js';
 import { codeOf } from '../../base/kinds.js';
 import { openPrivate } from '../../files/private-files.js';
+import { DiskThread, type DiskThreadOptions } from '../../log/disk-thread.js';
 import type { VersionRange } from '../../log/entry-version.js';
 import { removedPath } from '../../log/snapshot-files.js';
 import { native } from '../../native/addon.js';
@@ -73,6 +74,8 @@ export interface Platform {
   readonly archiveKeptBytesMax?: number | undefined;
   /** Returns the logs of the store that has `keyspace` as its first shard. */
   logs(keyspace: number | undefined): NativeLogs;
+  /** Returns the writer of the log files. It starts no thread before a log is opened. */
+  disk(options: DiskThreadOptions): DiskThread;
   /** Returns the state machine with this id. */
   machine(keyspace: number): StateMachine;
 }
@@ -103,6 +106,7 @@ export const processPlatform: Platform = {
   openArchive,
   directoryIdOf: directoryId,
   logs: (keyspace) => native.logsOpen(keyspace, false),
+  disk: (options) => new DiskThread(options),
   machine: (keyspace) => new StateMachine(keyspace),
 };
 

@@ -10,7 +10,6 @@ import type {
   MemberId,
   Message,
   Milliseconds,
-  Persist,
   RaftStatus,
   Ready,
   SnapshotMark,
@@ -86,10 +85,9 @@ export interface ShardHostDeps {
 }
 
 /**
- * One shard on one peer. Runs on the shard worker and never blocks. The native log handles ordinary writes, and the host
- * only passes their entries to the disk, if the peer has `dir`.
+ * One shard on one peer. Runs on the shard worker and never blocks. The native log handles ordinary writes without it.
  *
- *     messages, ticks, reports of the log  ->  Raft  ->  Ready: lease, messages, disk, reads  ->  the log advances
+ *     messages, ticks, reports of the log  ->  Raft  ->  Ready: lease, messages, reads  ->  the log advances
  */
 export class ShardHost {
   readonly shard: ShardId;
@@ -124,7 +122,6 @@ export class ShardHost {
       deps.kept?.observer ?? new Observer(deps.shard, (event) => deps.post({ type: 'event', event }));
     this.#longEntries = new LongEntries(deps);
     this.#seenApplied = this.applied;
-    deps.log.onDurable = (persist) => deps.guard(() => this.#durable(persist));
   }
 
   /** Whether this peer has caught up since it started. */
@@ -277,8 +274,6 @@ export class ShardHost {
 
   /** Applies no further entry until {@link releaseApply}. Resolves when none is being executed. */
   holdApply(): Promise<void> {
-    // The caller may wait for the disk next, which must then have all accepted entries (rule S3).
-    this.#deps.guard(() => this.flush());
     return this.#longEntries.hold();
   }
 
@@ -383,7 +378,7 @@ export class ShardHost {
 
   /**
    * Handles the reports of the log and the output of the Raft core until there is none. Must follow each use of the core.
-   * Handling the output can produce input, as when a log in memory reports a write as durable at once. Such a nested call
+   * Handling the output can produce input, as when a snapshot cannot be sent. Such a nested call
    * returns, and the outer loop takes the output in order.
    */
   flush(): void {
@@ -430,19 +425,11 @@ export class ShardHost {
     if (ready.readLease !== undefined) this.#readLease.publish(ready.readLease);
     if (ready.status !== undefined) this.#statusChanged(ready.status);
     for (const message of ready.messages) this.#deps.transport.message(message);
-    if (ready.persist !== undefined) this.#deps.log.append(ready.persist);
     if (ready.reads.length > 0) {
       this.#own.onReads(ready.reads);
       this.role.advanced(ready.reads);
     }
     for (const follower of ready.snapshots) this.#deps.sendSnapshot(follower);
-  }
-
-  #durable(persist: Persist): void {
-    if (this.#stopped) return;
-    for (const message of persist.messages) this.#deps.transport.message(message);
-    this.raft.persisted(this.#clock.now(), persist.seq);
-    this.flush();
   }
 
   /** Does what has waited for entries. The log pauses after each one that has to be seen before the next. */

@@ -6,6 +6,7 @@
 import { closeSync, openSync } from 'node:fs';
 import { devNull } from 'node:os';
 import { HoldfastError } from '../../errors.js';
+import type { DiskThread } from '../../log/disk-thread.js';
 import { fileError, freeBytesOf } from '../../log/durable-file.js';
 import { Identity, shardDirectory } from '../../log/identity.js';
 import { native } from '../../native/addon.js';
@@ -29,6 +30,7 @@ export interface Prepared {
 
 /** What {@link prepareTakeOver} needs from the run as a replica. */
 export interface RunningReplica {
+  readonly disk: DiskThread;
   /** Returns the log in memory, which still changes. */
   logOf(shard: number): ReplicatedLog | undefined;
   /** Receives the error of a log that has failed after it was opened. */
@@ -37,7 +39,7 @@ export interface RunningReplica {
 
 /**
  * Opens the identity and the logs in `dir`, and checks the address, the free space and the descriptors. After a rejection, the replica is
- * unchanged, and the caller has to call {@link closePorts}.
+ * unchanged, and the caller has to close the logs on `replica.disk`.
  *
  * @throws HoldfastError The errors of `Identity.open` and `LogFile.open`. `IO` for the other checks.
  */
@@ -59,27 +61,18 @@ export async function prepareTakeOver(
   return { identity, logs: opened.map(({ use }) => use) };
 }
 
-/** Closes the ports of a run that has ended or will never start. An open port would keep the thread alive. */
-export function closePorts({ shards, listPort }: WorkerSetup): void {
-  for (const { disk } of shards) disk?.close();
-  listPort?.close();
-}
-
 async function openLog(
   dir: string,
-  { shard, keyspace, disk: port }: WorkerSetup['shards'][number],
+  { shard, keyspace }: WorkerSetup['shards'][number],
   clusterId: string | undefined,
   replica: RunningReplica,
 ) {
-  if (port === undefined || clusterId === undefined)
+  if (clusterId === undefined)
     throw new HoldfastError('FOREIGN', `${dir} belongs to no cluster; open the store again`);
   let bytesAfter: BytesAfter = () => 0;
-  const { log, recovered } = await DiskLog.open(
-    { port, dir: shardDirectory(dir, shard), shard, clusterId, versions: native.clusterVersions },
-    (index) => bytesAfter(index),
-    replica.onLogError,
-  );
-  const stored = { log, ...recovered };
+  const location = { dir: shardDirectory(dir, shard), shard, clusterId, versions: native.clusterVersions };
+  const { writer, content } = await replica.disk.open(location, replica.onLogError);
+  const stored = { ...content, log: new DiskLog(writer, content.mark, (index) => bytesAfter(index)) };
   return {
     missingBytes: () => missingBytes(replica.logOf(shard), stored, keyspace),
     use(ofNewLog: BytesAfter): StoredLog {

@@ -45,8 +45,7 @@ export class TakeOver {
     refuseLostEntry(found, applied, kept.term);
     const stored = { ...found, hardState: this.hardStateOf(found.hardState, kept.term) };
     const { log, hardState } = stored;
-    const write = (entries: Entry[]) => log.append({ seq: 0, hardState: undefined, entries, messages: [] });
-    if (hardState !== found.hardState) log.append({ seq: 0, hardState, entries: [], messages: [] });
+    if (hardState !== found.hardState) log.append([{ type: 'hardState', hardState }]);
     if (stored.mark.index > applied.index) {
       await log.drained();
       return { stored, state: undefined };
@@ -60,7 +59,7 @@ export class TakeOver {
       await store.keepOnly(applied);
       return { stored: { ...stored, mark: applied, entries: [] }, state };
     }
-    for (const entry of missing) write([entry]);
+    log.append(missing.map((entry) => ({ type: 'entry', entry })));
     await log.drained();
     return { stored: { ...stored, entries: this.entriesAfter(stored.entries, missing) }, state };
   }

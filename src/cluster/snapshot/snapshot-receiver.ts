@@ -4,8 +4,8 @@
  */
 
 import { codeOf, messageOf } from '../../base/kinds.js';
+import { SHORTAGE_RETRY_MS } from '../../base/shortage.js';
 import { delay } from '../../base/wait.js';
-import { SHORTAGE_RETRY_MS } from '../../log/waiting-disk.js';
 import {
   encodeSnapshotAck,
   type SnapshotAck,

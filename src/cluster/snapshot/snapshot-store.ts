@@ -2,10 +2,10 @@
 import { dirname } from 'node:path';
 import { boolean, count, listOf, number, objectOf, optional, type Shape } from '../../base/json-shape.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
+import { retryDuringShortage } from '../../base/shortage.js';
 import { HoldfastError } from '../../errors.js';
 import { damaged, freeBytesOf } from '../../log/durable-file.js';
 import { SnapshotFiles } from '../../log/snapshot-files.js';
-import { retryDuringShortage } from '../../log/waiting-disk.js';
 import type { NativeSnapshot } from '../../native/addon.js';
 import { decodeJson } from '../../net/codec/json-body.js';
 import { CONFIGURATION } from '../../net/configuration-shapes.js';

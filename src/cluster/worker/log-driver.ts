@@ -1,6 +1,6 @@
 /**
  * Runs the native logs of all shards (`native/src/log/`): bytes go in, the logs advance, and bytes come out. The host of a
- * shard is called only when its log reports something, which for an ordinary write is only the entry for the disk, with `dir`.
+ * shard is called only when its log reports something, which an ordinary write never causes.
  */
 
 import type { ShardId } from '../../engine/router.js';
@@ -87,7 +87,7 @@ export class LogDriver {
     }
   }
 
-  /** Frames or requests have arrived. A lone write continues at once, and under load the events of a turn are gathered. */
+  /** Frames, requests or finished writes have arrived. A lone write continues at once, and under load the events of a turn are gathered. */
   wake(): void {
     const { alarm, clock } = this.#deps;
     alarm.changed();

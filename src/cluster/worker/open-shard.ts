@@ -1,4 +1,5 @@
 import type { ShardId } from '../../engine/router.js';
+import type { DiskThread } from '../../log/disk-thread.js';
 import { shardDirectory } from '../../log/identity.js';
 import type { NativeLogOptions } from '../../native/addon-log.js';
 import { firstConfiguration } from '../../raft/configuration.js';
@@ -36,7 +37,7 @@ export interface ShardDeps extends Omit<Founded, 'type'> {
   readonly shard: ShardId;
   /** The id of the keyspace and of its state machine. */
   readonly keyspace: number;
-  readonly disk: WorkerSetup['shards'][number]['disk'];
+  readonly disk: DiskThread;
   /** Rule W4: set if this process has just got or handed over the lock of its directory. */
   readonly kept: KeptShard | undefined;
   readonly network: Network;
@@ -201,7 +202,6 @@ function newLog(deps: ShardDeps, { stored, state, isRestored }: Loaded): Replica
     baseTerm: mark.term,
     heartbeatMs: founding.timers.heartbeatMs,
     timeoutMs: deps.setup.settings.timeoutMs,
-    isStored: log instanceof DiskLog,
     // After a roll call, too, a leader can lack entries that this process has applied (rule L6).
     isUnsynced: isUnsynced(deps) || founding.isDurable === false,
     isGuest: isSpread(deps),
@@ -211,7 +211,11 @@ function newLog(deps: ShardDeps, { stored, state, isRestored }: Loaded): Replica
   };
   const configuration = state?.configuration ?? firstConfiguration(founding, shard);
   if (kept !== undefined) driver.logs.suspend(shard);
-  const replicated = new Log((fields) => driver.logs.open(options, fields), configuration, entries);
+  const replicated = new Log(
+    (fields) => driver.logs.open(options, fields, log.queue),
+    configuration,
+    entries,
+  );
   if (kept !== undefined) driver.logs.continueSuspended(shard, clock.now());
   // X2: the snapshot may contain pending requests of this process, whose entries it will never apply.
   if (kept !== undefined && isRestored && state !== undefined)
@@ -295,13 +299,11 @@ function changesDeps(deps: ShardDeps, host: ShardHost): MemberChangesDeps & { re
 async function recover(deps: ShardDeps, dir: string | undefined, bytesAfter: BytesAfter): Promise<StoredLog> {
   const { disk, shard, founding, fault, kept } = deps;
   if (kept?.opened !== undefined) return kept.opened(bytesAfter);
-  if (dir === undefined || disk === undefined) {
+  if (dir === undefined) {
     const nothing = { index: 0, term: 0 };
     return { log: new MemoryLog(bytesAfter), hardState: { term: 0, vote: 0 }, mark: nothing, entries: [] };
   }
-  const options = { port: disk, dir, shard, clusterId: founding.logId, versions: deps.platform.versions };
-  const { log, recovered } = await DiskLog.open(options, bytesAfter, ({ code, message }) =>
-    fault({ code, message }),
-  );
-  return { log, ...recovered };
+  const location = { dir, shard, clusterId: founding.logId, versions: deps.platform.versions };
+  const { writer, content } = await disk.open(location, ({ code, message }) => fault({ code, message }));
+  return { log: new DiskLog(writer, content.mark, bytesAfter), ...content };
 }

@@ -1,6 +1,6 @@
 /**
  * The shards of a process. Opens them when the cluster exists, calls their ticks, and passes on
- * messages from the application, the peers and the disk.
+ * messages from the application and the peers.
  */
 
 import { codeOf } from '../../base/kinds.js';
@@ -8,6 +8,7 @@ import { delay } from '../../base/wait.js';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import type { ShardId } from '../../engine/router.js';
 import { HoldfastError, protocolError } from '../../errors.js';
+import type { DiskThread } from '../../log/disk-thread.js';
 import { FrameKind } from '../../net/codec/frame.js';
 import { decodeSnapshotOffer } from '../../net/codec/snapshot-codec.js';
 import { type Configuration, electorateOf } from '../../raft/configuration.js';
@@ -40,6 +41,7 @@ import type { ShardHost } from '../shard/shard-host.js';
 import type { KeptShard } from '../sharing/take-over.js';
 import { LogBudget } from '../snapshot/log-budget.js';
 import type { Network } from '../transport.js';
+import { diskOptionsOf } from './disk-options.js';
 import { LogDriver } from './log-driver.js';
 import { type OpenedShard, openShard } from './open-shard.js';
 import { shardStatusOf, storedOf, syncsFirst } from './shard-status.js';
@@ -56,7 +58,7 @@ const PERIODIC: ReadonlySet<Message['type']> = new Set(['heartbeat', 'heartbeatR
 export interface Suspended {
   /** By shard. */
   readonly kept: readonly KeptShard[];
-  /** Returns the same native logs, which have the sessions. */
+  /** Returns the same native logs, which have the sessions, and the same disk thread. */
   readonly platform: Platform;
 }
 
@@ -66,6 +68,7 @@ export class ShardWorker {
   takeOverFailure: string | undefined;
   readonly alarm: Alarm;
   readonly driver: LogDriver;
+  readonly disk: DiskThread;
   readonly backups: Backups;
   readonly #setup: WorkerSetup;
   readonly #network: Network;
@@ -109,6 +112,7 @@ export class ShardWorker {
       host: (shard) => this.host(shard),
       fail: (error) => this.fault(failureOf(error)),
     });
+    this.disk = platform.disk(diskOptionsOf(setup, post));
     this.backups = new Backups({
       ...platform,
       settings: setup.settings,
@@ -184,6 +188,7 @@ export class ShardWorker {
         post: (message) => this.#post(this.#located(message)),
         alarm: this.alarm,
         driver: this.driver,
+        disk: this.disk,
         budget: this.#budget,
         roles: () => [...this.#shards.values()].map(({ host }) => host.role),
         reports: this.#reports,
@@ -446,7 +451,8 @@ export class ShardWorker {
     await Promise.all(shards.map((opened) => opened.close()));
     const { logs } = this.driver;
     const { knownRuns } = this.backups;
-    return this.#faulted ? undefined : { kept, platform: { ...this.#platform, knownRuns, logs: () => logs } };
+    const platform = { ...this.#platform, knownRuns, logs: () => logs, disk: () => this.disk };
+    return this.#faulted ? undefined : { kept, platform };
   }
 
   /** Returns the read leases, and requests no further ones. The leader would otherwise wait for them after this run has ended. */
@@ -514,6 +520,7 @@ export class ShardWorker {
       else this.alarm.set(wakeAt);
     }
     if (maintains) this.host(0)?.role.maintained();
+    if (maintains) this.disk.recordSyncs();
     this.driver.advanceSoon();
   }
 

@@ -37,7 +37,7 @@ import type {
   WorkerSetup,
 } from '../protocol.js';
 import type { Platform } from '../shard/platform.js';
-import { closePorts, type Prepared, prepareTakeOver } from '../sharing/preparation.js';
+import { type Prepared, prepareTakeOver } from '../sharing/preparation.js';
 import { lastFeedRead } from '../snapshot/feed-use.js';
 import { spreadLayout } from '../spread/worker/spread-worker.js';
 import type { ConnectedPeer } from '../transport.js';
@@ -120,6 +120,7 @@ const stopListening = listenForWakeUps(
 
 const calls: WorkerCalls = {
   status: () => {
+    worker.disk.recordSyncs();
     const opened = openedStatus(peers);
     if (opened === undefined) throw new HoldfastError('NOT_READY', 'shard 0 is not open');
     return { ...opened, sendQueueBytes: network.queuedBytes };
@@ -134,6 +135,7 @@ const calls: WorkerCalls = {
   joined: awaitJoined,
   takeOver,
   handOver,
+  stopWaiting: () => worker.disk.stopWaiting(),
   setOptionDifferences: (differences) => {
     optionDifferences = differences;
   },
@@ -173,8 +175,8 @@ if (setup.respPort !== undefined) serve(setup.respPort, toRespWorker);
 function serve(from: MessagePort, caller: Caller): ThreadLink<WorkerCalls, ApplicationCalls> {
   const link = new ThreadLink<WorkerCalls, ApplicationCalls>((reply) => from.postMessage(reply), calls);
   const receive = (message: ToShard | LinkMessage): void => {
-    const isFault = 'name' in message && message.name === 'fault';
-    if (postponed !== undefined && !isFault) postponed.push(() => receive(message));
+    const isUrgent = 'name' in message && (message.name === 'fault' || message.name === 'stopWaiting');
+    if (postponed !== undefined && !isUrgent) postponed.push(() => receive(message));
     else if (!('type' in message)) link.receive(message);
     else {
       callers.accept(caller, message);
@@ -229,12 +231,14 @@ async function takeOver(next: WorkerSetup): Promise<Failure | undefined> {
   let prepared: Prepared;
   try {
     prepared = await prepareTakeOver(next.settings.dir ?? '', next, {
+      disk: worker.disk,
       logOf: (shard) => worker.logOf(shard),
       onLogError: (error) => isDeclined || worker.fault(failureOf(error)),
     });
   } catch (error) {
     isDeclined = true;
-    closePorts(next);
+    await worker.disk.closeLogs();
+    next.listPort?.close();
     return failureOf(error);
   }
   await continueAs(next, prepared);
@@ -250,6 +254,8 @@ async function handOver(next: WorkerSetup): Promise<void> {
   await worker.transferAll(HAND_OVER_STEP_MS);
   await worker.backups.uploadLastWrites(HAND_OVER_STEP_MS);
   await continueAs(next, undefined);
+  // After a fault, the logs are still open.
+  await worker.disk.closeLogs();
 }
 
 /**
@@ -263,7 +269,7 @@ async function continueAs(next: WorkerSetup, prepared: Prepared | undefined): Pr
     worker.endReadLeases();
     await network.close();
     const previous = await worker.suspend();
-    if (previous === undefined) closePorts(next);
+    if (previous === undefined) next.listPort?.close();
     else {
       setup = { ...next, respPort: setup.respPort };
       settings = setup.settings;
@@ -290,10 +296,12 @@ async function stop(): Promise<void> {
   hasEnded = true;
   closePreloadedArchive();
   const isClean = await worker.stop();
+  // A shard that has failed to open, or a take-over that was interrupted, can leave its log behind.
+  await worker.disk.closeLogs();
   await network.close();
   await servedTime?.close();
   identity?.close(isClean);
-  closePorts(setup);
+  setup.listPort?.close();
   setup.respPort?.close();
   post({ type: 'stopped' });
   port?.close();

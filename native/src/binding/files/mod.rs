@@ -9,4 +9,3 @@ pub(super) mod pipe;
 pub(super) mod rdb;
 pub(super) mod rdb_tools;
 pub(super) mod snapshot;
-pub(super) mod sync;

@@ -41,7 +41,7 @@ impl LogCaller {
     /// Returns a descriptor that becomes readable when there are replies.
     #[napi(catch_unwind)]
     pub fn listen(&self) -> Result<i32, Refused> {
-        listen(&self.mailbox.replies[self.caller])
+        listen(|wake| self.mailbox.replies[self.caller].set_wake(Some(wake())))
     }
 
     /// Copies the request chunk in the first `length` of `bytes` into the mailbox. Without memory for it, the earlier

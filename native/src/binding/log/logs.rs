@@ -1,11 +1,11 @@
 //! The calls that concern all shards of the worker: bytes in, a step, bytes out.
 
-use super::super::replica::shard;
+use super::super::disk::LogQueue;
 use super::super::runtime::guard::{Refused, finalize};
 use super::machine::ReplicaMachine;
 use super::raft::ShardLog;
 use super::state::{Shared, State, View};
-use super::{copied, listen};
+use super::{copied, listen, mailbox_of};
 use crate::clock::boottime_ns;
 use crate::lazy_free::drop_lazily;
 use crate::log::{self, Limits, Mailbox, Mark, Options, OutcomeSource, Time};
@@ -39,7 +39,6 @@ pub struct LogOptions {
     pub uncommitted_bytes_max: f64,
     pub heartbeat_ms: f64,
     pub timeout_ms: f64,
-    pub is_stored: bool,
     pub is_unsynced: bool,
     pub is_guest: bool,
     pub oldest_version: u32,
@@ -64,7 +63,7 @@ impl From<LogOptions> for Options {
             },
             heartbeat_ms: options.heartbeat_ms,
             timeout_ms: options.timeout_ms,
-            is_stored: options.is_stored,
+            queue: None,
             is_unsynced: options.is_unsynced,
             outcome_source: OutcomeSource::new(options.is_guest),
             versions: options.oldest_version as u16..=options.newest_version as u16,
@@ -84,7 +83,7 @@ pub struct Logs {
 /// A terminated worker cannot call `close`, and the callers keep the mailbox with its socket.
 impl Drop for Logs {
     fn drop(&mut self) {
-        self.mailbox.requests.set_wake(None);
+        self.stop_listening();
     }
 }
 
@@ -93,8 +92,7 @@ impl Drop for Logs {
 pub fn logs_open(replica: Option<u32>, is_stepped: bool) -> Result<Logs, Refused> {
     // The caller is the shard worker, which applies the entries of these logs.
     reset_float_mode();
-    let first = replica.map(shard).transpose()?;
-    let mailbox = first.map(|shard| shard.mailbox.clone()).unwrap_or_default();
+    let mailbox = mailbox_of(replica)?;
     let (logs, views) = (log::Logs::new(mailbox.clone()), Default::default());
     let shared = Shared(Rc::new(Some(State { logs, views }).into()));
     Ok(Logs {
@@ -104,17 +102,32 @@ pub fn logs_open(replica: Option<u32>, is_stepped: bool) -> Result<Logs, Refused
     })
 }
 
+impl Logs {
+    fn stop_listening(&self) {
+        self.mailbox.requests.set_wake(None);
+        self.mailbox.finished_writes.set_wake(None);
+    }
+}
+
 #[napi]
 impl Logs {
-    /// Returns a descriptor that becomes readable when there are requests.
+    /// Returns a descriptor that becomes readable when there are requests or finished writes.
     #[napi(catch_unwind)]
     pub fn listen(&self) -> Result<i32, Refused> {
-        listen(&self.mailbox.requests)
+        listen(|wake| {
+            self.mailbox.requests.set_wake(Some(wake()));
+            self.mailbox.finished_writes.set_wake(Some(wake()));
+        })
     }
 
     /// See [`log::Logs::open`].
     #[napi(catch_unwind)]
-    pub fn open(&self, options: LogOptions, fields: Float64Array) -> Result<ShardLog, Refused> {
+    pub fn open(
+        &self,
+        options: LogOptions,
+        fields: Float64Array,
+        queue: Option<&LogQueue>,
+    ) -> Result<ShardLog, Refused> {
         let machine = ReplicaMachine {
             replica: options.replica,
             is_stepped: self.is_stepped,
@@ -122,7 +135,14 @@ impl Logs {
         };
         let (shard, followers) = (options.shard as u16, None);
         self.shared.with(|state| {
-            state.logs.open(options.into(), machine);
+            let queue = queue.map(|queue| queue.queue.clone());
+            state.logs.open(
+                Options {
+                    queue,
+                    ..options.into()
+                },
+                machine,
+            );
             state.views.insert(shard, View { fields, followers });
             Ok(ShardLog::new(self.shared.clone(), shard))
         })
@@ -237,7 +257,7 @@ impl Logs {
     /// Frees all logs, and closes the socket of [`Logs::listen`].
     #[napi(catch_unwind)]
     pub fn close(&self) {
-        self.mailbox.requests.set_wake(None);
+        self.stop_listening();
         self.shared.0.take();
     }
 }

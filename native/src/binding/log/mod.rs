@@ -9,12 +9,17 @@ mod requests;
 mod spread;
 mod state;
 
-use super::replica::{FAULTED, IO};
+pub(super) use raft::{LogEntry, kind_of, mark};
+pub(super) use state::closed;
+
+use super::replica::{FAULTED, IO, shard};
 use super::runtime::guard::Refused;
-use crate::log::{Fault, Queue};
+use crate::log::{Fault, Mailbox};
 use crate::platform::{Waker, into_descriptor};
+use crate::queue::Wake;
 use napi::Env;
 use napi::bindgen_prelude::BufferSlice;
+use std::sync::Arc;
 
 impl From<Fault> for Refused {
     fn from(fault: Fault) -> Refused {
@@ -38,8 +43,15 @@ pub fn logs_break(rule: Option<u32>) {
     crate::log::breaks::BROKEN.set(rule);
 }
 
-/// Lets `queue` wake the calling thread, and returns the descriptor that its event loop has to read.
-fn listen<T>(queue: &Queue<T>) -> Result<i32, Refused> {
+/// Returns the mailbox of the store that has `replica` as its first shard, or an unconnected one.
+pub(super) fn mailbox_of(replica: Option<u32>) -> Result<Arc<Mailbox>, Refused> {
+    let first = replica.map(shard).transpose()?;
+    Ok(first.map(|shard| shard.mailbox.clone()).unwrap_or_default())
+}
+
+/// Returns a descriptor that the event loop of the calling thread has to read. `connect` can create any number of functions
+/// that make it readable.
+pub(super) fn listen(connect: impl FnOnce(&dyn Fn() -> Wake)) -> Result<i32, Refused> {
     let opened = Waker::new().and_then(|(waker, end)| Ok((waker, into_descriptor(end)?)));
     let (waker, descriptor) = opened.map_err(|error| {
         Refused::new(
@@ -47,12 +59,16 @@ fn listen<T>(queue: &Queue<T>) -> Result<i32, Refused> {
             format!("cannot open a socket between the threads of the store: {error}"),
         )
     })?;
-    queue.set_wake(Some(Box::new(move || waker.wake())));
+    let waker = Arc::new(waker);
+    connect(&|| {
+        let waker = waker.clone();
+        Box::new(move || waker.wake())
+    });
     Ok(descriptor)
 }
 
 /// Returns a copy in memory of JavaScript.
-fn copied<'env>(env: &Env, bytes: &[u8]) -> Result<BufferSlice<'env>, Refused> {
+pub(super) fn copied<'env>(env: &Env, bytes: &[u8]) -> Result<BufferSlice<'env>, Refused> {
     BufferSlice::copy_from(env, bytes)
         .map_err(|error| Refused::new(FAULTED, format!("the log needs a Buffer: {error}")))
 }

@@ -6,7 +6,8 @@ use super::copied;
 use super::state::{Shard, Shared, closed};
 use crate::lazy_free::drop_lazily;
 use crate::log::{
-    Conditions, Entries, Entry, EntryKind, Excerpt, Fault, Leader, Mark, MemberId, Progress, Supply, Voters,
+    Conditions, Entries, Entry, EntryKind, Excerpt, Fault, HardState, Leader, Mark, MemberId, Progress,
+    Supply, Voters,
 };
 use crate::replica::MalformedPayload;
 use napi::Env;
@@ -57,7 +58,12 @@ pub struct ConfigurationChange<'env> {
 }
 
 impl<'env> LogEntry<'env> {
-    fn new(env: &Env, mark: Mark, kind: EntryKind, data: &[u8]) -> Result<LogEntry<'env>, Refused> {
+    pub(in crate::binding) fn new(
+        env: &Env,
+        mark: Mark,
+        kind: EntryKind,
+        data: &[u8],
+    ) -> Result<LogEntry<'env>, Refused> {
         Ok(LogEntry {
             index: mark.index as f64,
             term: mark.term as f64,
@@ -74,12 +80,12 @@ pub(super) fn malformed(MalformedPayload { offset, expected }: MalformedPayload)
     )
 }
 
-fn mark(index: f64, term: f64) -> Mark {
+pub fn mark(index: f64, term: f64) -> Mark {
     let (index, term) = (index as u64, term as u64);
     Mark { index, term }
 }
 
-fn kind_of(code: u32) -> Result<EntryKind, Refused> {
+pub fn kind_of(code: u32) -> Result<EntryKind, Refused> {
     EntryKind::from_code(code as u8)
         .ok_or_else(|| Refused::new(FAULTED, format!("{code} is no kind of entry")))
 }
@@ -240,16 +246,14 @@ impl ShardLog {
     }
 
     #[napi(catch_unwind)]
-    pub fn submit(&self, seq: f64) -> Result<f64, Refused> {
-        self.run(|log| log.entries.submit(seq as u64) as f64)
+    pub fn store_hard_state(&self, term: f64, vote: f64) -> Result<f64, Refused> {
+        let (term, vote) = (term as u64, vote as u64);
+        self.run(|log| log.store_hard_state(HardState { term, vote }) as f64)
     }
 
     #[napi(catch_unwind)]
-    pub fn persisted(&self, now: f64, seq: f64) -> Result<(), Refused> {
-        self.attempt(|log| {
-            log.entries.persisted(seq as u64);
-            log.commit(now)
-        })
+    pub fn write_latency_ms(&self, now: f64) -> Result<f64, Refused> {
+        self.read(|log| log.storing.latency_ms(now))
     }
 
     #[napi(catch_unwind)]

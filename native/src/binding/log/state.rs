@@ -90,7 +90,7 @@ fn fields_of(log: &Shard) -> [f64; 26] {
         entries.applied() as f64,
         term(entries.applied()),
         entries.uncommitted_bytes() as f64,
-        entries.has_unsubmitted().into(),
+        log.storing.finished as f64,
         entries.configuration_changes.len() as f64,
         log.follower.matched as f64,
         log.heard.count as f64,

@@ -3,7 +3,7 @@
 use crate::heap;
 use crate::log::breaks::Break;
 use crate::log::frames::ReceivedEntry;
-use crate::log::{Fault, Index, Term, invariant};
+use crate::log::{DiskQueue, Fault, Index, Record, StoredEntry, Term, invariant};
 use std::collections::VecDeque;
 use std::collections::vec_deque::Iter;
 use std::sync::Arc;
@@ -73,18 +73,11 @@ pub struct ConfigurationChange {
     pub data: Option<Arc<[u8]>>,
 }
 
-/// A write of the host that is not durable yet. A truncation lowers `last`.
-#[derive(Debug)]
-struct Write {
-    seq: u64,
-    last: Index,
-}
-
 /// The entries after the last compaction.
 ///
 /// ```text
-/// base.index <= durable <= submitted <= last_index
-/// base.index <= applied <= commit    <= last_index
+/// base.index <= durable <= last_index
+/// base.index <= applied <= commit <= last_index
 /// ```
 #[derive(Debug)]
 pub struct Entries {
@@ -92,12 +85,10 @@ pub struct Entries {
     /// The value of [`Entry::end`] at the base.
     base_end: u64,
     list: VecDeque<Entry>,
-    /// Whether the host writes the entries to a disk. Otherwise each one counts as durable at once.
-    is_stored: bool,
-    /// The highest index that the host was given to write.
-    submitted: Index,
-    durable: Index,
-    writes: VecDeque<Write>,
+    /// Receives each new entry. Without a queue, an entry counts as durable immediately.
+    queue: Option<Arc<DiskQueue>>,
+    /// For each entry after the durable index, the number of the request that writes it.
+    writes: VecDeque<u64>,
     commit: Index,
     applied: Index,
     /// The changes that the host has not taken yet, in order.
@@ -106,14 +97,12 @@ pub struct Entries {
 
 impl Entries {
     /// Creates an empty log after a snapshot, of which the content is applied.
-    pub fn new(base: Mark, is_stored: bool) -> Entries {
+    pub fn new(base: Mark, queue: Option<Arc<DiskQueue>>) -> Entries {
         Entries {
             base,
             base_end: 0,
             list: VecDeque::new(),
-            is_stored,
-            submitted: base.index,
-            durable: base.index,
+            queue,
             writes: VecDeque::new(),
             commit: base.index,
             applied: base.index,
@@ -133,7 +122,7 @@ impl Entries {
 
     /// The highest index on the disk (rule R7).
     pub fn durable(&self) -> Index {
-        self.durable
+        self.last_index() - self.writes.len() as u64
     }
 
     /// The highest index that is known to be committed.
@@ -166,8 +155,25 @@ impl Entries {
         self.list.range(position(index)..position(last))
     }
 
-    /// Adds an entry, and returns its index.
+    /// Adds an entry, queues it for the disk, and returns its index.
     pub fn append(&mut self, term: Term, kind: EntryKind, data: &[u8]) -> Index {
+        let data = self.push(term, kind, data);
+        let index = self.last_index();
+        if let Some(queue) = &self.queue {
+            let mark = Mark { index, term };
+            let record = Record::Entry(StoredEntry { mark, kind, data });
+            self.writes.push_back(queue.add_record(record));
+        }
+        index
+    }
+
+    /// Adds an entry that was read from the disk at the start. No other entry may have been appended yet.
+    pub fn append_recovered(&mut self, term: Term, kind: EntryKind, data: &[u8]) {
+        assert!(self.writes.is_empty(), "recovered entries come first");
+        self.push(term, kind, data);
+    }
+
+    fn push(&mut self, term: Term, kind: EntryKind, data: &[u8]) -> Arc<[u8]> {
         // The standard library would abort the host's process. Unwinding only faults the store.
         heap::check();
         if self.list.try_reserve(1).is_err() {
@@ -183,19 +189,10 @@ impl Entries {
         self.list.push_back(Entry {
             term,
             kind,
-            data,
+            data: data.clone(),
             end,
         });
-        if !self.is_stored {
-            self.count_as_durable(index);
-        }
-        index
-    }
-
-    /// Adds an entry that the host has read from its disk at the start.
-    pub fn append_recovered(&mut self, term: Term, kind: EntryKind, data: &[u8]) {
-        let index = self.append(term, kind, data);
-        self.count_as_durable(index);
+        data
     }
 
     /// Counts the entries as applied that the state machine has from `previous`, an earlier log of this process. This
@@ -209,11 +206,6 @@ impl Entries {
         invariant(is_stored, "W5: the log contains the last applied entry")?;
         self.applied = index;
         self.commit_to(index)
-    }
-
-    fn count_as_durable(&mut self, index: Index) {
-        self.submitted = self.submitted.max(index);
-        self.durable = self.durable.max(index);
     }
 
     /// Adds an entry of the leader that follows a matching one (rule R1). Returns whether it is new. An equal entry is
@@ -255,22 +247,14 @@ impl Entries {
         Err(Fault::lost_commit("R1: a committed entry is never replaced"))
     }
 
+    /// Suppose that entry 7 is being written when a new leader replaces it. The end of that write must not make index
+    /// 7 count as durable, because the disk has the old entry. So the write is forgotten with its entry (rule R7).
     fn truncate(&mut self, index: Index) {
         let last = index - 1;
+        self.writes.truncate(last.saturating_sub(self.durable()) as usize);
         self.list.truncate((last - self.base.index) as usize);
         self.configuration_changes
             .push(ConfigurationChange { index, data: None });
-        self.forget_writes_after(last);
-    }
-
-    /// Suppose that entry 7 is being written when a new leader replaces it. The end of that write must not make index
-    /// 7 count as durable, because the disk has the old entry (rule R7).
-    fn forget_writes_after(&mut self, last: Index) {
-        self.submitted = self.submitted.min(last);
-        self.durable = self.durable.min(last);
-        for write in &mut self.writes {
-            write.last = write.last.min(last);
-        }
     }
 
     /// Returns the last entry at or before `other` with a term that is not higher, or else the base (rule R2). Terms
@@ -281,25 +265,14 @@ impl Entries {
         self.term(index).map_or(self.base, |term| Mark { index, term })
     }
 
-    /// Whether the host has entries to write.
-    pub fn has_unsubmitted(&self) -> bool {
-        self.submitted < self.last_index()
+    /// The queue to the disk, if this log is stored.
+    pub fn queue(&self) -> Option<&DiskQueue> {
+        self.queue.as_deref()
     }
 
-    /// Records that the host's write with the number `seq` contains all new entries. Returns the index before them.
-    pub fn submit(&mut self, seq: u64) -> Index {
-        let last = self.last_index();
-        if self.has_unsubmitted() {
-            self.writes.push_back(Write { seq, last });
-        }
-        std::mem::replace(&mut self.submitted, last)
-    }
-
-    /// All writes up to `seq` are durable.
-    pub fn persisted(&mut self, seq: u64) {
-        while let Some(write) = self.writes.pop_front_if(|write| write.seq <= seq) {
-            self.durable = self.durable.max(write.last);
-        }
+    /// The disk has finished all requests up to the number `finished`.
+    pub fn count_finished(&mut self, finished: u64) {
+        while self.writes.pop_front_if(|write| *write <= finished).is_some() {}
     }
 
     /// Raises the commit index. A lower `index` has no effect.
@@ -351,7 +324,8 @@ impl Entries {
         };
         let kept = self.list.split_off((index - self.base.index) as usize);
         (self.base, self.base_end) = (Mark { index, term }, end);
-        self.count_as_durable(index);
+        // The snapshot makes the removed entries durable, even if the writes of some are still in flight.
+        self.writes.drain(..self.writes.len().saturating_sub(kept.len()));
         Ok(std::mem::replace(&mut self.list, kept))
     }
 
@@ -369,8 +343,7 @@ impl Entries {
             "S3: a committed entry is never dropped",
         )?;
         (self.base, self.commit) = (mark, mark.index);
-        self.forget_writes_after(mark.index);
-        self.count_as_durable(mark.index);
+        self.writes.clear();
         Ok(std::mem::take(&mut self.list))
     }
 }

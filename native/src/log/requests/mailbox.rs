@@ -6,9 +6,8 @@
 //! ```
 
 use super::ReadWait;
+use crate::queue::Queue;
 use crate::replica::Outcome;
-use parking_lot::Mutex;
-use std::collections::VecDeque;
 
 /// The threads that send requests: that of the application, and the worker for Redis clients.
 pub const CALLERS: usize = 2;
@@ -41,68 +40,13 @@ pub enum Call {
     Read(ReadWait),
 }
 
-type Wake = Box<dyn Fn() + Send>;
-
-/// A queue with one receiving thread. Adding and waking are separate, so that a sender can gather a batch. The receiver
-/// may take the items before it is woken, so they do not depend on the sender's event loop.
-pub struct Queue<T> {
-    state: Mutex<State<T>>,
-    /// Has its own lock, because the woken thread may run at once, and then needs `state`.
-    wake: Mutex<Option<Wake>>,
-}
-
-struct State<T> {
-    items: VecDeque<T>,
-    /// Whether a wake-up is under way, after which the receiver will take all items.
-    is_woken: bool,
-}
-
-impl<T> Default for Queue<T> {
-    fn default() -> Queue<T> {
-        let (items, is_woken) = (VecDeque::new(), false);
-        Queue {
-            state: Mutex::new(State { items, is_woken }),
-            wake: Mutex::new(None),
-        }
-    }
-}
-
-impl<T> Queue<T> {
-    /// Sets the function that wakes the receiver, or removes it.
-    pub fn set_wake(&self, wake: Option<Wake>) {
-        *self.wake.lock() = wake;
-    }
-
-    /// Adds items without those of another thread between them.
-    pub fn add(&self, items: impl IntoIterator<Item = T>) {
-        self.state.lock().items.extend(items);
-    }
-
-    /// Wakes the receiver if items wait and no wake-up is under way.
-    pub fn wake(&self) {
-        let mut state = self.state.lock();
-        if state.items.is_empty() || std::mem::replace(&mut state.is_woken, true) {
-            return;
-        }
-        drop(state);
-        if let Some(wake) = &*self.wake.lock() {
-            wake();
-        }
-    }
-
-    /// Moves all items to the end of `taken`.
-    pub fn take(&self, taken: &mut VecDeque<T>) {
-        let mut state = self.state.lock();
-        state.is_woken = false;
-        taken.append(&mut state.items);
-    }
-}
-
 /// The queues of one store.
 #[derive(Default)]
 pub struct Mailbox {
     /// For the shard worker.
     pub requests: Queue<Call>,
+    /// Also for the shard worker: the disk thread has finished writes. Each `LogQueue` says which ones.
+    pub finished_writes: Queue<()>,
     /// Blocks of replies for each caller.
     pub replies: [Queue<Vec<u8>>; CALLERS],
 }

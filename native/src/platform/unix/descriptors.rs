@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::io;
 use std::mem::ManuallyDrop;
-use std::os::fd::FromRawFd;
+use std::os::fd::{AsRawFd, FromRawFd};
 
 /// The number that Node.js has for `EAGAIN`.
 pub const LOCK_IS_HELD: i32 = -libc::EAGAIN;
@@ -18,6 +18,16 @@ const CLOSED: i16 = libc::POLLHUP;
 /// Returns the negative number that Node.js has for `error`. An error that is not from the system counts as `EIO`.
 pub fn errno_of(error: &io::Error) -> i32 {
     -error.raw_os_error().unwrap_or(libc::EIO)
+}
+
+/// Whether the process or the system has no free descriptor.
+pub fn is_out_of_descriptors(error: &io::Error) -> bool {
+    matches!(error.raw_os_error(), Some(libc::EMFILE | libc::ENFILE))
+}
+
+/// Returns the descriptor by which Node.js can use `file` while it is open.
+pub fn descriptor_of(file: &File) -> io::Result<i32> {
+    Ok(file.as_raw_fd())
 }
 
 /// Returns the file of a descriptor that Node.js has opened, and will close.

@@ -3,7 +3,7 @@
 use std::fs::{self, File, Metadata, TryLockError};
 use std::io;
 use std::os::fd::AsRawFd;
-use std::os::unix::fs::{FileTypeExt, OpenOptionsExt};
+use std::os::unix::fs::{FileExt, FileTypeExt, MetadataExt, OpenOptionsExt};
 use std::path::Path;
 
 /// Opens a file for reading. Unlike [`File::open`], it does not wait for a writer if `path` is a pipe.
@@ -18,6 +18,42 @@ pub fn open_without_waiting(path: &Path) -> io::Result<File> {
 pub fn open_without_following(path: &Path) -> io::Result<File> {
     let flags = libc::O_NOFOLLOW | libc::O_NONBLOCK;
     File::options().read(true).custom_flags(flags).open(path)
+}
+
+/// Opens an existing file for reading and writing, but never the target of a symbolic link.
+pub fn open_for_writing(path: &Path) -> io::Result<File> {
+    let flags = libc::O_NOFOLLOW;
+    File::options()
+        .read(true)
+        .write(true)
+        .custom_flags(flags)
+        .open(path)
+}
+
+/// Writes at `offset`, and returns the number of bytes written.
+pub fn write_at(file: &File, bytes: &[u8], offset: u64) -> io::Result<usize> {
+    file.write_at(bytes, offset)
+}
+
+/// Whether `path` refers to the open `file`.
+pub fn is_at(file: &File, path: &Path) -> io::Result<bool> {
+    let (open, named) = (file.metadata()?, fs::metadata(path)?);
+    Ok((open.dev(), open.ino()) == (named.dev(), named.ino()))
+}
+
+/// Returns false, because only Windows lets another program block the use of a file.
+pub fn is_busy(_: &io::Error) -> bool {
+    false
+}
+
+/// Runs `operation` once. See [`is_busy`].
+pub fn retry_while_busy<T>(mut operation: impl FnMut() -> io::Result<T>) -> io::Result<T> {
+    operation()
+}
+
+/// Removes a file that a reader may have open.
+pub fn remove_open_file(path: &Path, _aside: &Path) -> io::Result<()> {
+    fs::remove_file(path)
 }
 
 /// Whether an open file with this metadata is a pipe.

@@ -41,6 +41,16 @@ pub fn errno_of(error: &io::Error) -> i32 {
     unsafe { libuv::<c_int, c_int>(c"uv_translate_sys_error").map_or(UV_EIO, |translate| translate(code)) }
 }
 
+/// Whether the process has no free handle.
+pub fn is_out_of_descriptors(error: &io::Error) -> bool {
+    error.raw_os_error() == Some(ERROR_TOO_MANY_OPEN_FILES as i32)
+}
+
+/// Fails, because Node.js can only use a handle that it owns. Only the simulated disks of tests need this function.
+pub fn descriptor_of(_: &File) -> io::Result<i32> {
+    Err(io::ErrorKind::Unsupported.into())
+}
+
 /// Returns the file of a descriptor that Node.js has opened, and will close.
 ///
 /// # Errors

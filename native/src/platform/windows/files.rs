@@ -2,15 +2,15 @@
 
 use super::check;
 use std::fs::{self, File, Metadata, TryLockError};
-use std::os::windows::fs::OpenOptionsExt;
+use std::os::windows::fs::{FileExt, OpenOptionsExt};
 use std::os::windows::io::AsRawHandle;
 use std::path::Path;
 use std::time::Duration;
 use std::{io, thread};
 use windows_sys::Win32::Foundation::{ERROR_ACCESS_DENIED, ERROR_LOCK_VIOLATION, ERROR_SHARING_VIOLATION};
 use windows_sys::Win32::Storage::FileSystem::{
-    FILE_FLAG_OPEN_REPARSE_POINT, FILE_TYPE_PIPE, GetFileType, LOCKFILE_EXCLUSIVE_LOCK,
-    LOCKFILE_FAIL_IMMEDIATELY, LockFileEx,
+    BY_HANDLE_FILE_INFORMATION, FILE_FLAG_OPEN_REPARSE_POINT, FILE_TYPE_PIPE, GetFileInformationByHandle,
+    GetFileType, LOCKFILE_EXCLUSIVE_LOCK, LOCKFILE_FAIL_IMMEDIATELY, LockFileEx,
 };
 use windows_sys::Win32::System::IO::OVERLAPPED;
 
@@ -18,8 +18,8 @@ use windows_sys::Win32::System::IO::OVERLAPPED;
 /// through other handles, so the byte is far beyond the end of any file.
 const LOCKED_OFFSET_HIGH: u32 = 1 << 30;
 
-const RENAME_ATTEMPTS: u32 = 40;
-const RENAME_PAUSE: Duration = Duration::from_millis(50);
+const BUSY_ATTEMPTS: u32 = 40;
+const BUSY_PAUSE: Duration = Duration::from_millis(50);
 
 /// Opens a file for reading. Windows does not wait for a writer if `path` is a pipe.
 pub fn open_without_waiting(path: &Path) -> io::Result<File> {
@@ -30,6 +30,63 @@ pub fn open_without_waiting(path: &Path) -> io::Result<File> {
 pub fn open_without_following(path: &Path) -> io::Result<File> {
     let flags = FILE_FLAG_OPEN_REPARSE_POINT;
     File::options().read(true).custom_flags(flags).open(path)
+}
+
+/// Opens an existing file for reading and writing, but never the target of a symbolic link.
+pub fn open_for_writing(path: &Path) -> io::Result<File> {
+    let flags = FILE_FLAG_OPEN_REPARSE_POINT;
+    File::options()
+        .read(true)
+        .write(true)
+        .custom_flags(flags)
+        .open(path)
+}
+
+/// Writes at `offset`, and returns the number of bytes written.
+pub fn write_at(file: &File, bytes: &[u8], offset: u64) -> io::Result<usize> {
+    file.seek_write(bytes, offset)
+}
+
+/// Whether `path` refers to the open `file`.
+pub fn is_at(file: &File, path: &Path) -> io::Result<bool> {
+    // A handle without any access does not conflict with the sharing mode of another program.
+    let named = File::options().access_mode(0).open(path)?;
+    Ok(id_of(file)? == id_of(&named)?)
+}
+
+fn id_of(file: &File) -> io::Result<[u32; 3]> {
+    let mut facts = BY_HANDLE_FILE_INFORMATION::default();
+    // SAFETY: `file` keeps the handle open, and `facts` outlives the call.
+    check(unsafe { GetFileInformationByHandle(file.as_raw_handle(), &mut facts) })?;
+    Ok([
+        facts.dwVolumeSerialNumber,
+        facts.nFileIndexHigh,
+        facts.nFileIndexLow,
+    ])
+}
+
+/// Whether another program may be the reason for `error`. Virus scanners and the search index open new files for a
+/// moment, in a mode that forbids writes and renames.
+pub fn is_busy(error: &io::Error) -> bool {
+    matches!(code_of(error), ERROR_ACCESS_DENIED | ERROR_SHARING_VIOLATION)
+}
+
+/// Retries `operation` for two seconds while its file [is busy](is_busy), and blocks the thread meanwhile.
+pub fn retry_while_busy<T>(mut operation: impl FnMut() -> io::Result<T>) -> io::Result<T> {
+    for _ in 1..BUSY_ATTEMPTS {
+        match operation() {
+            Err(error) if is_busy(&error) => thread::sleep(BUSY_PAUSE),
+            result => return result,
+        }
+    }
+    operation()
+}
+
+/// Removes a file that a reader may have open. Windows can keep the name of such a file until the reader closes it, and
+/// fails each use of that name meanwhile. So the file is first renamed to `aside`, which the caller's listings ignore.
+pub fn remove_open_file(path: &Path, aside: &Path) -> io::Result<()> {
+    rename(path, aside)?;
+    retry_while_busy(|| fs::remove_file(aside))
 }
 
 /// Whether an open file with this metadata is a pipe.
@@ -81,18 +138,9 @@ pub fn drop_from_cache(_: &File, _offset: u64, _bytes: u64) {}
 
 /// Renames a file, and replaces the file at `to` atomically. On NTFS, both may be open in Node.js or in the addon.
 ///
-/// Virus scanners and the search index open new files for a moment, in a mode that forbids renames. So this function
-/// tries for two seconds, and only background threads may call it.
+/// This function can block for two seconds (see [`retry_while_busy`]), so only background threads may call it.
 pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
-    for _ in 1..RENAME_ATTEMPTS {
-        match fs::rename(from, to) {
-            Err(error) if matches!(code_of(&error), ERROR_ACCESS_DENIED | ERROR_SHARING_VIOLATION) => {
-                thread::sleep(RENAME_PAUSE);
-            }
-            result => return result,
-        }
-    }
-    fs::rename(from, to)
+    retry_while_busy(|| fs::rename(from, to))
 }
 
 /// Returns `None`, because file systems other than NTFS refuse to replace an open file.

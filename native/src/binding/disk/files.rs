@@ -1,0 +1,246 @@
+//! Blocking access to a log, for the start of a store and for the tools that work on a stopped one.
+
+use super::super::log::{closed, mark};
+use super::super::runtime::guard::{Refused, finalize, guarded};
+use super::values::{
+    LogContent, LogHardState, LogLocation, LogMark, LogPosition, LogWriteOptions, NewEntry, NewRecord,
+    TestDevice, on_device, or_throw, parse_id, parse_records, string_of,
+};
+use crate::disk::{self, Content, Device, Error, SystemDevice};
+use napi::Env;
+use napi_derive::napi;
+use std::path::Path;
+
+finalize!(LogFile);
+
+/// See [`disk::LogFile`].
+#[napi(custom_finalize)]
+pub struct LogFile {
+    /// `None` once it is closed.
+    file: Option<disk::LogFile>,
+    content: Content,
+}
+
+#[napi(catch_unwind)]
+pub fn log_file_create(
+    env: &Env,
+    location: LogLocation,
+    device: Option<TestDevice<'_>>,
+) -> Result<(), Refused> {
+    let location = location.parse()?;
+    guarded(|| {
+        or_throw(
+            env,
+            on_device(device, |device| disk::LogFile::create(device, &location)),
+        )
+    })
+}
+
+#[napi(catch_unwind)]
+pub fn log_file_open(env: &Env, location: LogLocation, options: LogWriteOptions) -> Result<LogFile, Refused> {
+    let (file, content) =
+        guarded(|| or_throw(env, disk::LogFile::open(location.parse()?, options.parse()?)))?;
+    Ok(LogFile {
+        file: Some(file),
+        content,
+    })
+}
+
+impl LogFile {
+    fn run(
+        &mut self,
+        env: &Env,
+        device: Option<TestDevice<'_>>,
+        work: impl FnOnce(&mut disk::LogFile, &mut dyn Device) -> Result<(), Error>,
+    ) -> Result<(), Refused> {
+        let file = self.file.as_mut().ok_or_else(closed)?;
+        guarded(|| or_throw(env, on_device(device, |device| work(file, device))))
+    }
+}
+
+#[napi]
+impl LogFile {
+    #[napi(catch_unwind)]
+    pub fn take_content<'env>(&mut self, env: &'env Env) -> Result<LogContent<'env>, Refused> {
+        guarded(|| LogContent::new(env, std::mem::take(&mut self.content)))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn last_index(&self) -> Result<f64, Refused> {
+        Ok(self.file.as_ref().ok_or_else(closed)?.last_index() as f64)
+    }
+
+    #[napi(catch_unwind)]
+    pub fn start(
+        &mut self,
+        env: &Env,
+        has_snapshot: bool,
+        device: Option<TestDevice<'_>>,
+    ) -> Result<(), Refused> {
+        self.run(env, device, |file, device| file.start(device, has_snapshot))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn append(
+        &mut self,
+        env: &Env,
+        records: Vec<NewRecord>,
+        device: Option<TestDevice<'_>>,
+    ) -> Result<(), Refused> {
+        let records = guarded(|| parse_records(records))?;
+        self.run(env, device, |file, device| file.append(device, records))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn set_mark(
+        &mut self,
+        env: &Env,
+        at: LogMark,
+        device: Option<TestDevice<'_>>,
+    ) -> Result<(), Refused> {
+        self.run(env, device, |file, device| {
+            file.set_mark(device, mark(at.index, at.term))
+        })
+    }
+
+    /// The conversion turns Infinity into `Index::MAX`.
+    #[napi(catch_unwind)]
+    pub fn compact(&mut self, env: &Env, index: f64, device: Option<TestDevice<'_>>) -> Result<(), Refused> {
+        self.run(env, device, |file, device| file.compact(device, index as u64))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn sync(&mut self, env: &Env, device: Option<TestDevice<'_>>) -> Result<(), Refused> {
+        self.run(env, device, disk::LogFile::sync)
+    }
+
+    #[napi(catch_unwind)]
+    pub fn sync_watermark(&mut self, env: &Env, device: Option<TestDevice<'_>>) -> Result<(), Refused> {
+        self.run(env, device, disk::LogFile::sync_watermark)
+    }
+
+    #[napi(catch_unwind)]
+    pub fn close(&mut self, env: &Env, device: Option<TestDevice<'_>>) -> Result<(), Refused> {
+        let result = self
+            .file
+            .is_some()
+            .then(|| self.run(env, device, disk::LogFile::close));
+        self.abandon();
+        result.unwrap_or(Ok(()))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn abandon(&mut self) {
+        self.file = None;
+    }
+}
+
+#[napi(catch_unwind)]
+pub fn log_read<'env>(
+    env: &'env Env,
+    location: LogLocation,
+    boot_id: Option<String>,
+) -> Result<LogContent<'env>, Refused> {
+    let (location, boot) = (location.parse()?, boot_id.as_deref().map(parse_id).transpose()?);
+    guarded(|| LogContent::new(env, or_throw(env, disk::read_log(&location, boot))?))
+}
+
+#[napi(object)]
+pub struct LogWatermark {
+    pub position: LogPosition,
+    pub unsynced_boot: Option<String>,
+}
+
+#[napi(catch_unwind)]
+pub fn log_watermark(env: &Env, dir: String) -> Result<LogWatermark, Refused> {
+    let watermark = or_throw(env, disk::read_watermark(Path::new(&dir)))?;
+    let (position, unsynced_boot) = (watermark.position.into(), watermark.unsynced_boot.map(disk::hex));
+    Ok(LogWatermark {
+        position,
+        unsynced_boot,
+    })
+}
+
+#[napi(catch_unwind)]
+pub fn log_is_open(dir: String) -> bool {
+    disk::is_log_open(Path::new(&dir))
+}
+
+#[napi(catch_unwind)]
+pub fn log_has_records(env: &Env, dir: String) -> Result<bool, Refused> {
+    or_throw(env, disk::has_records(Path::new(&dir)))
+}
+
+#[napi(object)]
+pub struct LogPaths {
+    pub segments: Vec<String>,
+    pub watermark: Option<String>,
+}
+
+#[napi(catch_unwind)]
+pub fn log_paths(env: &Env, dir: String) -> Result<LogPaths, Refused> {
+    let (segments, watermark) = or_throw(env, disk::log_files(Path::new(&dir)))?;
+    let segments = segments.iter().map(|path| string_of(path)).collect();
+    Ok(LogPaths {
+        segments,
+        watermark: watermark.as_deref().map(string_of),
+    })
+}
+
+#[napi(object, object_from_js = false)]
+pub struct LogSalvage<'env> {
+    pub content: LogContent<'env>,
+    pub missing_bytes: f64,
+}
+
+#[napi(catch_unwind)]
+pub fn log_read_salvage<'env>(
+    env: &'env Env,
+    location: LogLocation,
+    snapshot: LogMark,
+    closed_at: Option<LogPosition>,
+) -> Result<Option<LogSalvage<'env>>, Refused> {
+    let (location, snapshot) = (location.parse()?, mark(snapshot.index, snapshot.term));
+    guarded(|| {
+        let Some(salvaged) = or_throw(
+            env,
+            disk::read_salvage(&location, snapshot, closed_at.map(Into::into)),
+        )?
+        else {
+            return Ok(None);
+        };
+        let (content, missing_bytes) = (
+            LogContent::new(env, salvaged.content)?,
+            salvaged.missing_bytes as f64,
+        );
+        Ok(Some(LogSalvage {
+            content,
+            missing_bytes,
+        }))
+    })
+}
+
+#[napi(catch_unwind)]
+pub fn log_write_salvage(
+    env: &Env,
+    location: LogLocation,
+    hard_state: LogHardState,
+    snapshot: LogMark,
+    entries: Vec<NewEntry>,
+) -> Result<(), Refused> {
+    guarded(|| {
+        let content = Content {
+            hard_state: hard_state.into(),
+            mark: mark(snapshot.index, snapshot.term),
+            entries: entries
+                .into_iter()
+                .map(NewEntry::parse)
+                .collect::<Result<_, _>>()?,
+            dropped_bytes: 0,
+        };
+        or_throw(
+            env,
+            disk::write_salvage(&mut SystemDevice, &location.parse()?, content),
+        )
+    })
+}

@@ -1,0 +1,114 @@
+//! The host's requests for one log on the disk thread.
+
+use super::super::log::{LogEntry, mark};
+use super::super::runtime::guard::{Refused, finalize, guarded};
+use super::values::{LogHardState, LogMark, NewRecord, parse_records};
+use crate::log::{DiskQueue, DiskRequest, Record};
+use napi::Env;
+use napi_derive::napi;
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+finalize!(LogQueue);
+
+/// See [`DiskQueue`].
+#[napi(custom_finalize)]
+pub struct LogQueue {
+    pub(in crate::binding) queue: Arc<DiskQueue>,
+}
+
+#[napi(object, object_from_js = false)]
+pub struct TakenRecord<'env> {
+    pub hard_state: Option<LogHardState>,
+    pub entry: Option<LogEntry<'env>>,
+}
+
+#[napi(catch_unwind)]
+pub fn log_queue_open() -> LogQueue {
+    LogQueue {
+        queue: Arc::new(DiskQueue::new(u64::MAX, None)),
+    }
+}
+
+impl LogQueue {
+    fn request(&self, request: DiskRequest) {
+        self.queue.add(request, 0);
+        self.queue.wake();
+    }
+}
+
+#[napi]
+impl LogQueue {
+    #[napi(catch_unwind)]
+    pub fn start(&self, has_snapshot: bool) {
+        self.request(DiskRequest::Start { has_snapshot });
+    }
+
+    #[napi(catch_unwind)]
+    pub fn append(&self, records: Vec<NewRecord>) -> Result<(), Refused> {
+        for record in guarded(|| parse_records(records))? {
+            self.queue.add_record(record);
+        }
+        self.queue.wake();
+        Ok(())
+    }
+
+    #[napi(catch_unwind)]
+    pub fn set_mark(&self, at: LogMark) {
+        self.request(DiskRequest::SetMark(mark(at.index, at.term)));
+    }
+
+    /// The conversion turns Infinity into `Index::MAX`.
+    #[napi(catch_unwind)]
+    pub fn compact(&self, index: f64) {
+        self.request(DiskRequest::Compact(index as u64));
+    }
+
+    #[napi(catch_unwind)]
+    pub fn report(&self) {
+        self.request(DiskRequest::Report);
+    }
+
+    #[napi(catch_unwind)]
+    pub fn close(&self) {
+        self.request(DiskRequest::Close);
+    }
+
+    #[napi(catch_unwind)]
+    pub fn added(&self) -> f64 {
+        self.queue.added() as f64
+    }
+
+    #[napi(catch_unwind)]
+    pub fn finished(&self) -> f64 {
+        self.queue.finished() as f64
+    }
+
+    #[napi(catch_unwind)]
+    pub fn is_full(&self) -> bool {
+        self.queue.is_full()
+    }
+
+    #[napi(catch_unwind)]
+    pub fn take_records<'env>(&self, env: &'env Env) -> Result<Vec<TakenRecord<'env>>, Refused> {
+        let (mut requests, mut taken) = (VecDeque::new(), Vec::new());
+        self.queue.take(&mut requests);
+        for request in requests {
+            let (hard_state, entry) = match request {
+                DiskRequest::Append(Record::HardState(state)) => (Some(state.into()), None),
+                DiskRequest::Append(Record::Entry(entry)) => (
+                    None,
+                    Some(LogEntry::new(env, entry.mark, entry.kind, &entry.data)?),
+                ),
+                _ => continue,
+            };
+            taken.push(TakenRecord { hard_state, entry });
+        }
+        Ok(taken)
+    }
+
+    #[napi(catch_unwind)]
+    pub fn finish(&self, number: f64) {
+        self.queue.finish(number as u64, 0);
+    }
+}

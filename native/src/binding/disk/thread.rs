@@ -1,0 +1,158 @@
+//! The disk thread of a store, as its shard worker sees it.
+
+use super::super::log::{closed, listen, mailbox_of};
+use super::super::replica::IO;
+use super::super::runtime::guard::{Refused, finalize, guarded};
+use super::LogQueue;
+use super::values::{DiskFailure, LogContent, LogLocation, LogWriteOptions, TestDevice};
+use crate::disk::{DiskThread, Event, Shared, Shortage, Writer};
+use napi::Env;
+use napi_derive::napi;
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+finalize!(Disk);
+
+enum Runner {
+    /// Only kept for its end, which also comes when a worker is terminated.
+    Thread(#[allow(dead_code)] DiskThread),
+    /// The simulator calls each step.
+    Stepped(Writer),
+    Closed,
+}
+
+/// See [`Writer`].
+#[napi(custom_finalize)]
+pub struct Disk {
+    shared: Arc<Shared>,
+    runner: Runner,
+}
+
+#[napi(object, object_from_js = false)]
+#[derive(Default)]
+pub struct DiskEvent<'env> {
+    pub event: String,
+    pub log: Option<u32>,
+    pub content: Option<LogContent<'env>>,
+    pub failure: Option<DiskFailure>,
+    pub shortage: Option<String>,
+}
+
+impl<'env> DiskEvent<'env> {
+    fn new(env: &Env, event: Event) -> Result<DiskEvent<'env>, Refused> {
+        let named = |event: &str, log| DiskEvent {
+            event: event.into(),
+            log,
+            ..DiskEvent::default()
+        };
+        let name_of = |shortage| match shortage {
+            Shortage::Space => "space".into(),
+            Shortage::Descriptors => "descriptors".into(),
+            Shortage::Memory => "memory".into(),
+        };
+        Ok(match event {
+            Event::Opened(log, content) => DiskEvent {
+                content: Some(LogContent::new(env, content)?),
+                ..named("opened", Some(log))
+            },
+            Event::Finished(log) => named("finished", Some(log)),
+            Event::Failed(log, error) => DiskEvent {
+                failure: Some(error.into()),
+                ..named("failed", Some(log))
+            },
+            Event::Closed(log) => named("closed", Some(log)),
+            Event::Shortage(shortage) => DiskEvent {
+                shortage: shortage.map(name_of),
+                ..named("shortage", None)
+            },
+            Event::Crashed => named("crashed", None),
+        })
+    }
+}
+
+#[napi(catch_unwind)]
+pub fn disk_open(replica: Option<u32>, tick_ms: Option<f64>) -> Result<Disk, Refused> {
+    let shared = Arc::new(Shared::new(mailbox_of(replica)?));
+    let runner = match tick_ms.map(|ms| DiskThread::start(shared.clone(), Duration::from_secs_f64(ms / 1e3)))
+    {
+        Some(Ok(thread)) => Runner::Thread(thread),
+        Some(Err(error)) => return Err(Refused::new(IO, format!("cannot start the disk thread: {error}"))),
+        None => Runner::Stepped(Writer::new(shared.clone())),
+    };
+    Ok(Disk { shared, runner })
+}
+
+impl Disk {
+    fn step<T>(&mut self, step: impl FnOnce(&mut Writer) -> T) -> Result<T, Refused> {
+        match &mut self.runner {
+            Runner::Stepped(writer) => guarded(|| Ok(step(writer))),
+            Runner::Thread(_) | Runner::Closed => Err(closed()),
+        }
+    }
+}
+
+#[napi]
+impl Disk {
+    #[napi(catch_unwind)]
+    pub fn listen(&self) -> Result<i32, Refused> {
+        listen(|wake| self.shared.events.set_wake(Some(wake())))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn open(
+        &self,
+        log: u32,
+        location: LogLocation,
+        options: LogWriteOptions,
+        queue_bytes_max: f64,
+    ) -> Result<LogQueue, Refused> {
+        let queue = self
+            .shared
+            .open(log, location.parse()?, options.parse()?, queue_bytes_max as u64);
+        Ok(LogQueue { queue })
+    }
+
+    #[napi(catch_unwind)]
+    pub fn take_events<'env>(&self, env: &'env Env) -> Result<Vec<DiskEvent<'env>>, Refused> {
+        let mut events = VecDeque::new();
+        self.shared.events.take(&mut events);
+        guarded(|| {
+            events
+                .into_iter()
+                .map(|event| DiskEvent::new(env, event))
+                .collect()
+        })
+    }
+
+    #[napi(catch_unwind)]
+    pub fn take_sync_durations(&self) -> Vec<f64> {
+        std::mem::take(&mut self.shared.sync_durations.lock())
+    }
+
+    #[napi(catch_unwind)]
+    pub fn stop_waiting(&self) {
+        self.shared.stop_waiting();
+    }
+
+    #[napi(catch_unwind)]
+    pub fn close(&mut self) {
+        self.runner = Runner::Closed;
+        self.shared.events.set_wake(None);
+    }
+
+    #[napi(catch_unwind)]
+    pub fn write(&mut self, mut device: TestDevice<'_>) -> Result<bool, Refused> {
+        self.step(|writer| writer.write(&mut device))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn settle(&mut self, mut device: TestDevice<'_>) -> Result<(), Refused> {
+        self.step(|writer| writer.settle(&mut device))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn tick(&mut self, mut device: TestDevice<'_>) -> Result<(), Refused> {
+        self.step(|writer| writer.tick(&mut device))
+    }
+}

@@ -1,0 +1,250 @@
+//! Converts between the values of [`crate::disk`] and plain objects.
+
+use super::super::log::{copied, kind_of, mark};
+use super::super::runtime::guard::Refused;
+use crate::disk::{self, Content, Error, Id, Location, OpenFile, Position, SystemDevice, WriteOptions};
+use crate::log::{HardState, Record, StoredEntry};
+use crate::{heap, platform};
+use napi::Env;
+use napi::bindgen_prelude::{Buffer, BufferSlice, FnArgs, Function, Uint8Array};
+use napi_derive::napi;
+use std::io;
+use std::path::Path;
+
+/// The size from which a pack takes no further entry. A whole log may not fit into one Buffer.
+const PACK_BYTES: usize = 16 * 1024 * 1024;
+
+#[napi(object)]
+pub struct LogLocation {
+    pub dir: String,
+    pub shard: u32,
+    pub cluster_id: String,
+}
+
+impl LogLocation {
+    pub fn parse(self) -> Result<Location, Refused> {
+        let (dir, shard, cluster) = (self.dir.into(), self.shard as u16, parse_id(&self.cluster_id)?);
+        Ok(Location { dir, shard, cluster })
+    }
+}
+
+pub fn parse_id(digits: &str) -> Result<Id, Refused> {
+    let id = u128::from_str_radix(digits, 16).map(u128::to_be_bytes);
+    id.map_err(|_| {
+        Refused::new(
+            "FAULTED",
+            format!("{digits} is not an id of 32 hexadecimal digits"),
+        )
+    })
+}
+
+#[napi(object)]
+pub struct LogWriteOptions {
+    pub is_unsynced: bool,
+    pub segment_bytes: f64,
+    pub boot_id: String,
+}
+
+impl LogWriteOptions {
+    pub fn parse(self) -> Result<WriteOptions, Refused> {
+        Ok(WriteOptions {
+            is_unsynced: self.is_unsynced,
+            segment_bytes: self.segment_bytes as u64,
+            boot: parse_id(&self.boot_id)?,
+        })
+    }
+}
+
+#[napi(object)]
+pub struct LogPosition {
+    pub sequence: f64,
+    pub bytes: f64,
+    pub crc: u32,
+}
+
+impl From<Position> for LogPosition {
+    fn from(Position { sequence, bytes, crc }: Position) -> LogPosition {
+        let (sequence, bytes) = (sequence as f64, bytes as f64);
+        LogPosition { sequence, bytes, crc }
+    }
+}
+
+impl From<LogPosition> for Position {
+    fn from(LogPosition { sequence, bytes, crc }: LogPosition) -> Position {
+        let (sequence, bytes) = (sequence as u64, bytes as u64);
+        Position { sequence, bytes, crc }
+    }
+}
+
+#[napi(object)]
+pub struct LogMark {
+    pub index: f64,
+    pub term: f64,
+}
+
+#[napi(object)]
+pub struct LogHardState {
+    pub term: f64,
+    pub vote: f64,
+}
+
+impl From<HardState> for LogHardState {
+    fn from(HardState { term, vote }: HardState) -> LogHardState {
+        let (term, vote) = (term as f64, vote as f64);
+        LogHardState { term, vote }
+    }
+}
+
+impl From<LogHardState> for HardState {
+    fn from(LogHardState { term, vote }: LogHardState) -> HardState {
+        let (term, vote) = (term as u64, vote as u64);
+        HardState { term, vote }
+    }
+}
+
+#[napi(object, object_to_js = false)]
+pub struct NewEntry {
+    pub index: f64,
+    pub term: f64,
+    pub kind: u32,
+    pub data: Uint8Array,
+}
+
+impl NewEntry {
+    pub fn parse(self) -> Result<StoredEntry, Refused> {
+        heap::check();
+        let (mark, kind, data) = (
+            mark(self.index, self.term),
+            kind_of(self.kind)?,
+            self.data[..].into(),
+        );
+        Ok(StoredEntry { mark, kind, data })
+    }
+}
+
+#[napi(object, object_to_js = false)]
+pub struct NewRecord {
+    pub hard_state: Option<LogHardState>,
+    pub entry: Option<NewEntry>,
+}
+
+pub fn parse_records(records: Vec<NewRecord>) -> Result<Vec<Record>, Refused> {
+    let mut parsed = Vec::new();
+    for NewRecord { hard_state, entry } in records {
+        parsed.extend(hard_state.map(|state| Record::HardState(state.into())));
+        parsed.extend(entry.map(NewEntry::parse).transpose()?.map(Record::Entry));
+    }
+    Ok(parsed)
+}
+
+#[napi(object, object_from_js = false)]
+pub struct LogContent<'env> {
+    pub hard_state: LogHardState,
+    pub mark: LogMark,
+    pub packs: Vec<BufferSlice<'env>>,
+    pub dropped_bytes: f64,
+}
+
+impl<'env> LogContent<'env> {
+    /// Packs the entries, because a call of Node-API for each one would take seconds for a long log.
+    pub fn new(env: &Env, content: Content) -> Result<LogContent<'env>, Refused> {
+        let (mut packs, mut pack, mut entries) = (Vec::new(), Vec::new(), content.entries.into_iter());
+        while let Some(StoredEntry { mark, kind, data }) = entries.next() {
+            heap::reserve(&mut pack, size_of::<StoredEntry>() + data.len());
+            pack.extend(mark.term.to_le_bytes());
+            pack.push(kind as u8);
+            pack.extend((data.len() as u32).to_le_bytes());
+            pack.extend_from_slice(&data);
+            if pack.len() >= PACK_BYTES || entries.len() == 0 {
+                packs.push(copied(env, &pack)?);
+                pack.clear();
+            }
+        }
+        let (index, term) = (content.mark.index as f64, content.mark.term as f64);
+        Ok(LogContent {
+            hard_state: content.hard_state.into(),
+            mark: LogMark { index, term },
+            packs,
+            dropped_bytes: content.dropped_bytes as f64,
+        })
+    }
+}
+
+#[napi(object)]
+pub struct DiskFailure {
+    pub failure: String,
+    pub path: String,
+    pub text: String,
+    pub number: f64,
+}
+
+impl From<Error> for DiskFailure {
+    fn from(error: Error) -> DiskFailure {
+        let (failure, path, text, number) = match error {
+            Error::Corrupt { path, offset, reason } => ("corrupt", path, reason, offset as f64),
+            Error::NewerFormat(path, format) => ("newerFormat", path, String::new(), format.into()),
+            Error::Foreign(path, owners) => ("foreign", path, owners, 0.0),
+            Error::Io(verb, path, error) => ("io", path, verb.into(), platform::errno_of(&error).into()),
+            Error::Moved(path) => ("moved", path, String::new(), 0.0),
+            Error::InUse(path) => ("inUse", path, String::new(), 0.0),
+            Error::Invalid(path, reason) => ("invalid", path, reason, 0.0),
+        };
+        let (failure, path) = (failure.into(), string_of(&path));
+        DiskFailure {
+            failure,
+            path,
+            text,
+            number,
+        }
+    }
+}
+
+pub fn string_of(path: &Path) -> String {
+    path.to_string_lossy().into()
+}
+
+/// Throws an error as a [`DiskFailure`]. Node-API keeps the first exception of a call, so the result only ends the call.
+pub fn or_throw<T>(env: &Env, result: Result<T, Error>) -> Result<T, Refused> {
+    result.map_err(|error| {
+        let message = format!("{error:?}");
+        drop(env.throw(DiskFailure::from(error)));
+        Refused::new("IO", message)
+    })
+}
+
+/// The simulated disk of a test.
+#[napi(object, object_to_js = false)]
+pub struct TestDevice<'env> {
+    pub write: Function<'env, FnArgs<(i32, Buffer, f64, String)>, i32>,
+    pub sync: Function<'env, FnArgs<(i32, String)>, i32>,
+}
+
+impl disk::Device for TestDevice<'_> {
+    fn write(&mut self, OpenFile { file, path }: &OpenFile, bytes: &[u8], offset: u64) -> io::Result<usize> {
+        let args = (
+            platform::descriptor_of(file)?,
+            bytes.into(),
+            offset as f64,
+            string_of(path),
+        );
+        count_or_error(self.write.call(args.into()))
+    }
+
+    fn sync(&mut self, OpenFile { file, path }: &OpenFile) -> io::Result<()> {
+        let args = (platform::descriptor_of(file)?, string_of(path));
+        count_or_error(self.sync.call(args.into())).map(drop)
+    }
+}
+
+fn count_or_error(result: napi::Result<i32>) -> io::Result<usize> {
+    let number = result.map_err(|error| io::Error::other(error.reason.clone()))?;
+    usize::try_from(number).map_err(|_| io::Error::from_raw_os_error(-number))
+}
+
+/// Runs `work` with the device of a test, or else with the real one.
+pub fn on_device<T>(device: Option<TestDevice<'_>>, work: impl FnOnce(&mut dyn disk::Device) -> T) -> T {
+    match device {
+        Some(mut device) => work(&mut device),
+        None => work(&mut SystemDevice),
+    }
+}

@@ -1,0 +1,344 @@
+//! The open log of one shard. All calls block, and come from one thread.
+
+use super::block::{Change, encode_block};
+use super::device::{Device, OpenFile, change_directory};
+use super::error::{Context, Error, Result, SYNC};
+use super::recovery::{Repairs, Tail, recover};
+use super::segment::{Header, Segment, create_segment, draft_path, remove_leftover, segment_path};
+use super::state::LogState;
+use super::watermark::WatermarkFile;
+use super::{Content, Id, Location, Position, Watermark, read_watermark};
+use crate::log::{Index, Mark, Record};
+use crate::platform;
+use std::io::{self, ErrorKind};
+
+/// How a log is written.
+#[derive(Clone, Copy, Debug)]
+pub struct WriteOptions {
+    /// Whether commands are acknowledged before they are synced, as with `everysec`.
+    pub is_unsynced: bool,
+    /// The size at which a segment is closed.
+    pub segment_bytes: u64,
+    /// The current start of the operating system.
+    pub boot: Id,
+}
+
+/// The files of one log.
+///
+/// After an error, each further call returns the same error. Only a shortage can be cleared, by [`LogFile::resume`]. Each
+/// operation is written so that it can then run again from its start. Dropping a `LogFile` writes nothing, like a crash.
+pub struct LogFile {
+    location: Location,
+    options: WriteOptions,
+    tail: Tail,
+    /// The last segment.
+    file: OpenFile,
+    watermark: WatermarkFile,
+    /// The log is durable up to here.
+    synced: Position,
+    /// Set until [`LogFile::start`] has succeeded.
+    repairs: Option<Repairs>,
+    failure: Option<Error>,
+    /// Whether even [`LogFile::close`] must write nothing: a sync has failed, or another store may use the directory.
+    is_abandoned: bool,
+}
+
+impl LogFile {
+    /// Creates an empty log in an existing directory, and makes it durable. Replaces a log that was never used.
+    pub fn create(device: &mut dyn Device, location: &Location) -> Result<()> {
+        let (header, _, position) = Header::encode(location, &LogState::default(), Position::default());
+        let watermark = Watermark {
+            position,
+            unsynced_boot: None,
+        };
+        // The watermark comes first, because `create_segment` syncs the directory and so makes both names durable.
+        let _lock = WatermarkFile::replace(device, &location.dir, watermark)?;
+        create_segment(device, &location.dir, position.sequence, &header).map(drop)
+    }
+
+    /// Locks and reads a log. No file changes before [`LogFile::start`], so the caller can still refuse the content.
+    pub fn open(location: Location, options: WriteOptions) -> Result<(LogFile, Content)> {
+        // A missing watermark must be reported as damage, and not as a file that cannot be opened.
+        read_watermark(&location.dir)?;
+        let watermark = WatermarkFile::open(&location.dir)?;
+        let (content, tail, repairs) = recover(&location, Some(options.boot))?;
+        let log = LogFile {
+            file: OpenFile::open(segment_path(&location.dir, tail.end.sequence))?,
+            synced: tail.end,
+            repairs: Some(repairs),
+            failure: None,
+            is_abandoned: false,
+            location,
+            options,
+            tail,
+            watermark,
+        };
+        Ok((log, content))
+    }
+
+    /// Makes all content durable, including writes that the last run did not sync, and removes what a crash has left.
+    ///
+    /// Without the snapshot of the mark, old segments stay, because `holdfast recover` needs them to continue an older one.
+    pub fn start(&mut self, device: &mut dyn Device, has_snapshot: bool) -> Result<()> {
+        self.attempt(|log| {
+            let Some(repairs) = &log.repairs else {
+                return Ok(());
+            };
+            if has_snapshot {
+                repairs
+                    .leftovers
+                    .iter()
+                    .try_for_each(|path| remove_leftover(path))?;
+            }
+            // The last run may have stopped between the rename of a new segment and the sync of the directory. A power
+            // failure would then remove the segment with all later writes.
+            if repairs.is_segment_new {
+                change_directory(&log.location.dir, &log.file.file, || Ok(()))?;
+            }
+            log.rewrite_end(device, repairs)?;
+            // With `everysec`, the boot id must be on the disk before the first unsynced write is acknowledged. Otherwise
+            // a start after a power failure would take the log for complete (rule P2).
+            log.store_watermark(device, log.unsynced_boot())?;
+            log.repairs = None;
+            Ok(())
+        })
+    }
+
+    /// The last run may have stopped after a failed sync. The kernel then regards the pages as written, and recovery has
+    /// read them from the page cache, although they are not on the disk. Another sync would skip them, so they are written
+    /// again. The bytes do not change, so this needs no space, and a crash meanwhile does no harm.
+    fn rewrite_end(
+        &self,
+        device: &mut dyn Device,
+        Repairs {
+            unsynced, is_torn, ..
+        }: &Repairs,
+    ) -> Result<()> {
+        if unsynced.is_empty() && !is_torn {
+            return Ok(());
+        }
+        let end = self.tail.end.bytes;
+        self.file.truncate(end)?;
+        self.file
+            .write_all(device, unsynced, end - unsynced.len() as u64)?;
+        self.file.sync(device)
+    }
+
+    /// The index of the last entry, or that of the mark.
+    pub fn last_index(&self) -> Index {
+        self.tail.state.last_index
+    }
+
+    /// Writes records as one block, so that a crash keeps either all or none of them. Durable after [`LogFile::sync`].
+    pub fn append(
+        &mut self,
+        device: &mut dyn Device,
+        records: impl IntoIterator<Item = Record>,
+    ) -> Result<()> {
+        let changes: Vec<_> = records.into_iter().map(Change::Raft).collect();
+        self.attempt(|log| log.write_block(device, &changes))
+    }
+
+    /// Writes the mark of the newest snapshot, which must already be durable (rule S2). If the log does not contain the last
+    /// entry of the snapshot, the same record removes all entries (rule S3). Durable after [`LogFile::sync`].
+    pub fn set_mark(&mut self, device: &mut dyn Device, mark: Mark) -> Result<()> {
+        let keeps_log = self.tail.state.contains(mark);
+        self.attempt(|log| log.write_block(device, &[Change::Snapshot { mark, keeps_log }]))
+    }
+
+    /// Nothing moves until the whole block is written. While a write waits for disk space, the previous blocks are synced,
+    /// and the watermark must not include this one.
+    fn write_block(&mut self, device: &mut dyn Device, changes: &[Change]) -> Result<()> {
+        if changes.is_empty() {
+            return Ok(());
+        }
+        assert!(self.repairs.is_none(), "a log is started before it is written");
+        if self.tail.end.bytes >= self.options.segment_bytes {
+            self.start_segment(device)?;
+        }
+        let (mut state, mut max_index) = (self.tail.state.clone(), 0);
+        for change in changes {
+            state
+                .apply(change)
+                .map_err(|reason| Error::Invalid(self.file.path.clone(), reason))?;
+            if let Change::Raft(Record::Entry(entry)) = change {
+                max_index = max_index.max(entry.mark.index);
+            }
+        }
+        let (tail, mut block) = (&mut self.tail, Vec::new());
+        let crc = encode_block(&mut block, tail.key, tail.end.crc, changes);
+        self.file.write_all(device, &block, tail.end.bytes)?;
+        (tail.state, tail.end.crc) = (state, crc);
+        tail.end.bytes += block.len() as u64;
+        if let Some(segment) = tail.segments.last_mut() {
+            segment.max_index = segment.max_index.max(max_index);
+        }
+        Ok(())
+    }
+
+    fn start_segment(&mut self, device: &mut dyn Device) -> Result<()> {
+        // The new header records where this segment ends. Recovery accepts an incomplete write only in the last segment,
+        // so this one must be durable before the next one exists.
+        self.sync(device)?;
+        let (header, key, end) = Header::encode(&self.location, &self.tail.state, self.tail.end);
+        self.file = create_segment(device, &self.location.dir, end.sequence, &header)?;
+        self.tail.segments.push(Segment {
+            sequence: end.sequence,
+            max_index: 0,
+        });
+        (self.tail.key, self.tail.end, self.synced) = (key, end, end);
+        self.advance_watermark(device)
+    }
+
+    /// Returns the file that [`LogFile::sync`] would sync now, if any.
+    pub fn unsynced(&self) -> Option<&OpenFile> {
+        (self.synced != self.tail.end && self.failure.is_none()).then_some(&self.file)
+    }
+
+    /// Makes all previous writes durable, and then moves the watermark to the end of the log.
+    pub fn sync(&mut self, device: &mut dyn Device) -> Result<()> {
+        let result = self.unsynced().map_or(Ok(()), |file| device.sync(file));
+        self.finish_sync(device, result)
+    }
+
+    /// Like [`LogFile::sync`], for a caller that has just synced [`LogFile::unsynced`] itself, with this result.
+    pub fn finish_sync(&mut self, device: &mut dyn Device, result: io::Result<()>) -> Result<()> {
+        self.attempt(|log| {
+            result.trying_to(SYNC, &log.file.path)?;
+            log.synced = log.tail.end;
+            log.advance_watermark(device)
+        })
+    }
+
+    /// A file system with copy-on-write needs space even for the watermark. The synced writes need not wait for that space,
+    /// because the watermark may lag. [`LogFile::sync_watermark`] catches up.
+    fn advance_watermark(&mut self, device: &mut dyn Device) -> Result<()> {
+        let watermark = Watermark {
+            position: self.synced,
+            unsynced_boot: self.unsynced_boot(),
+        };
+        match self.watermark.write(device, watermark) {
+            Err(error) if error.shortage().is_some() => Ok(()),
+            result => result,
+        }
+    }
+
+    /// Makes the watermark durable. After a power failure, recovery then recognizes damage at the end of the log, instead
+    /// of dropping it as an incomplete write.
+    pub fn sync_watermark(&mut self, device: &mut dyn Device) -> Result<()> {
+        self.attempt(|log| log.store_watermark(device, log.unsynced_boot()))
+    }
+
+    fn store_watermark(&mut self, device: &mut dyn Device, unsynced_boot: Option<Id>) -> Result<()> {
+        self.watermark.write(
+            device,
+            Watermark {
+                position: self.synced,
+                unsynced_boot,
+            },
+        )?;
+        self.watermark.sync(device)
+    }
+
+    fn unsynced_boot(&self) -> Option<Id> {
+        self.options.is_unsynced.then_some(self.options.boot)
+    }
+
+    /// Fails if the log was removed from its directory. Writes to the open file would still succeed and be acknowledged,
+    /// but the next start would not find them.
+    pub fn check_directory(&mut self) -> Result<()> {
+        self.attempt(|log| {
+            let OpenFile { file, path } = &log.file;
+            let is_there = match platform::is_at(file, path) {
+                Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {
+                    Ok(false)
+                }
+                result => result.trying_to("find", path),
+            };
+            let error = match is_there {
+                Ok(true) => return Ok(()),
+                Ok(false) => Error::Moved(path.clone()),
+                // A shortage proves nothing about the file, and the next check follows in a second.
+                Err(error) if error.shortage().is_some() => return Ok(()),
+                Err(error) => error,
+            };
+            log.is_abandoned = true;
+            Err(error)
+        })
+    }
+
+    /// Removes the segments that contain only entries up to `index` and up to the mark. Term and vote remain, because each
+    /// header contains them. The newest segment stays, unless `index` is `Index::MAX`.
+    pub fn compact(&mut self, device: &mut dyn Device, index: Index) -> Result<()> {
+        self.attempt(|log| match index {
+            Index::MAX => log.erase(device),
+            _ => log.remove_segments(device, index.min(log.tail.state.mark.index)),
+        })
+    }
+
+    /// Removes all entries from the files, unless one follows the mark. Otherwise the newest segment would stay until it is
+    /// full, which never happens in a log that receives no further entries.
+    fn erase(&mut self, device: &mut dyn Device) -> Result<()> {
+        if self.last_index() > self.tail.state.mark.index {
+            return Ok(());
+        }
+        // A segment can also contain truncated entries after the mark. The older ones go first, in case the disk is full.
+        self.remove_segments(device, Index::MAX)?;
+        if self.tail.segments.iter().all(|segment| segment.max_index == 0) {
+            return Ok(());
+        }
+        self.start_segment(device)?;
+        self.remove_segments(device, Index::MAX)
+    }
+
+    /// Removes the oldest segments that have no entry after `up_to`, but never the newest one.
+    fn remove_segments(&mut self, device: &mut dyn Device, up_to: Index) -> Result<()> {
+        let is_obsolete = |segments: &[Segment]| segments.len() > 1 && segments[0].max_index <= up_to;
+        if !is_obsolete(&self.tail.segments) {
+            return Ok(());
+        }
+        // Recovery needs the segment of the watermark, and all entries after the mark. If a power failure kept the removal
+        // but lost the newest mark or watermark, the log would be refused as damaged. So both are synced first.
+        self.sync(device)?;
+        self.sync_watermark(device)?;
+        let (dir, segments) = (&self.location.dir, &mut self.tail.segments);
+        change_directory(dir, &self.file.file, || {
+            while is_obsolete(segments) {
+                let (path, aside) = (
+                    segment_path(dir, segments[0].sequence),
+                    draft_path(dir, segments[0].sequence),
+                );
+                platform::remove_open_file(&path, &aside).trying_to("remove", &path)?;
+                segments.remove(0);
+            }
+            Ok(())
+        })
+    }
+
+    /// Syncs the log and records a clean end. The caller then drops the log. The data of a failed write is not part of it.
+    pub fn close(&mut self, device: &mut dyn Device) -> Result<()> {
+        if self.is_abandoned || self.repairs.is_some() {
+            return Ok(());
+        }
+        self.failure = None;
+        self.check_directory()?;
+        self.sync(device)?;
+        // All writes are durable now. Without the boot id, a later reboot does not count as a loss.
+        self.attempt(|log| log.store_watermark(device, None))
+    }
+
+    /// Clears the last error if it was a shortage, so that the caller can retry the operation.
+    pub fn resume(&mut self) {
+        self.failure.take_if(|error| error.shortage().is_some());
+    }
+
+    /// After a failed sync, the log is never synced again, because the kernel can drop the data and then report success.
+    /// The next start reads the log anew.
+    fn attempt(&mut self, operation: impl FnOnce(&mut LogFile) -> Result<()>) -> Result<()> {
+        if self.failure.is_none() {
+            self.failure = operation(self).err();
+            self.is_abandoned |= matches!(self.failure, Some(Error::Io(SYNC, ..)));
+        }
+        self.failure.clone().map_or(Ok(()), Err)
+    }
+}

@@ -1,0 +1,64 @@
+//! The thread that runs a [`Writer`]. It has no other work, because even a write to the page cache can block for seconds,
+//! and heartbeats must continue meanwhile (rule G4).
+
+use super::{Event, Shared, SystemDevice, Writer};
+use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
+
+/// How often a request is retried during a shortage.
+const RETRY_INTERVAL: Duration = Duration::from_millis(200);
+
+/// A running disk thread. Dropping it closes the remaining logs, and blocks until the thread has exited.
+pub struct DiskThread {
+    shared: Arc<Shared>,
+    thread: Option<JoinHandle<()>>,
+}
+
+impl DiskThread {
+    /// Starts the thread. `tick_interval` is the time between two calls of [`Writer::tick`].
+    pub fn start(shared: Arc<Shared>, tick_interval: Duration) -> io::Result<DiskThread> {
+        let own = shared.clone();
+        let thread = thread::Builder::new()
+            .name("holdfast-disk".into())
+            .spawn(move || {
+                if catch_unwind(AssertUnwindSafe(|| run(&own, tick_interval))).is_err() {
+                    own.report(Event::Crashed);
+                }
+            })?;
+        Ok(DiskThread {
+            shared,
+            thread: Some(thread),
+        })
+    }
+}
+
+impl Drop for DiskThread {
+    fn drop(&mut self) {
+        self.shared.end();
+        drop(self.thread.take().map(JoinHandle::join));
+    }
+}
+
+fn run(shared: &Arc<Shared>, tick_interval: Duration) {
+    let (mut writer, device) = (Writer::new(shared.clone()), &mut SystemDevice);
+    let mut tick_at = Instant::now() + tick_interval;
+    while !writer.has_ended() {
+        let has_worked = writer.write(device);
+        writer.settle(device);
+        let now = Instant::now();
+        if now >= tick_at {
+            writer.tick(device);
+            tick_at = now + tick_interval;
+        } else if !has_worked && !writer.has_ended() {
+            let pause_max = if writer.is_waiting() {
+                RETRY_INTERVAL
+            } else {
+                tick_interval
+            };
+            shared.signal.wait(pause_max.min(tick_at - now));
+        }
+    }
+}

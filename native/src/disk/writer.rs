@@ -1,0 +1,207 @@
+//! Writes the logs of all shards of a process in rounds: one write for each log, then all syncs at the same time, and then
+//! the acknowledgements.
+
+use super::shard_writer::ShardWriter;
+use super::{Content, Device, Error, Location, Shortage, WriteOptions};
+use crate::log::{DiskQueue, Mailbox, Ms};
+use crate::queue::{Queue, Signal};
+use parking_lot::Mutex;
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Instant;
+
+/// The number of measured syncs that wait for the host. Further ones are not recorded.
+const DURATIONS_MAX: usize = 65_536;
+
+/// The number by which the host knows a log.
+pub type LogId = u32;
+
+/// A request to open a log.
+pub struct Opening {
+    /// Names the log in each [`Event`].
+    pub id: LogId,
+    /// Its files.
+    pub location: Location,
+    /// How they are written.
+    pub options: WriteOptions,
+    /// Its further requests.
+    pub queue: Arc<DiskQueue>,
+}
+
+/// What the host has to know. Ordinary writes cause no event.
+#[derive(Debug)]
+pub enum Event {
+    /// The log is locked and read, and waits for `DiskRequest::Start`.
+    Opened(LogId, Content),
+    /// All requests up to the next `DiskRequest::Report` are finished.
+    Finished(LogId),
+    /// No further request will finish. Only [`Event::Closed`] can follow.
+    Failed(LogId, Error),
+    /// The files are closed.
+    Closed(LogId),
+    /// Writes have begun to wait for a resource, or with `None` they continue.
+    Shortage(Option<Shortage>),
+    /// The thread has panicked or run out of memory, and has dropped all logs.
+    Crashed,
+}
+
+/// What the host and the [`Writer`] share, besides the queue of each log.
+#[derive(Default)]
+pub struct Shared {
+    /// For the host.
+    pub events: Queue<Event>,
+    /// The duration of each round of syncs, until the host takes them for the metrics.
+    pub sync_durations: Mutex<Vec<Ms>>,
+    pub(super) signal: Arc<Signal>,
+    openings: Queue<Opening>,
+    /// Receives a notice when requests have finished.
+    mailbox: Arc<Mailbox>,
+    is_impatient: AtomicBool,
+    is_ending: AtomicBool,
+}
+
+impl Shared {
+    /// Creates the state for the logs that use `mailbox`.
+    pub fn new(mailbox: Arc<Mailbox>) -> Shared {
+        Shared {
+            mailbox,
+            ..Shared::default()
+        }
+    }
+
+    /// Asks for a log to be opened, and returns the queue for its requests.
+    pub fn open(
+        &self,
+        id: LogId,
+        location: Location,
+        options: WriteOptions,
+        bytes_max: u64,
+    ) -> Arc<DiskQueue> {
+        let signal = self.signal.clone();
+        let queue = Arc::new(DiskQueue::new(bytes_max, Some(Box::new(move || signal.raise()))));
+        self.openings.add([Opening {
+            id,
+            location,
+            options,
+            queue: queue.clone(),
+        }]);
+        self.signal.raise();
+        queue
+    }
+
+    /// Makes writes fail during a shortage, instead of waiting. On a full disk, closing the logs would otherwise never end.
+    pub fn stop_waiting(&self) {
+        self.is_impatient.store(true, Ordering::Release);
+        self.signal.raise();
+    }
+
+    /// Closes each log after its queued requests, without waiting for a shortage.
+    pub(super) fn end(&self) {
+        self.is_ending.store(true, Ordering::Release);
+        self.stop_waiting();
+    }
+
+    pub(super) fn waits(&self) -> bool {
+        !self.is_impatient.load(Ordering::Acquire)
+    }
+
+    pub(super) fn report(&self, event: Event) {
+        self.events.add([event]);
+        self.events.wake();
+    }
+}
+
+/// The work of the disk thread. Its caller alternates [`Writer::write`] and [`Writer::settle`], and calls
+/// [`Writer::tick`] once a second, but never between those two.
+pub struct Writer {
+    shared: Arc<Shared>,
+    logs: Vec<ShardWriter>,
+    /// The last reported shortage.
+    shortage: Option<Shortage>,
+    is_ending: bool,
+}
+
+impl Writer {
+    /// Creates a writer without logs.
+    pub fn new(shared: Arc<Shared>) -> Writer {
+        Writer {
+            shared,
+            logs: Vec::new(),
+            shortage: None,
+            is_ending: false,
+        }
+    }
+
+    /// Opens new logs, and makes one write in each log that has requests. Returns false if there was nothing to do.
+    pub fn write(&mut self, device: &mut dyn Device) -> bool {
+        // The flag is read before the queues, so every request that was added before it is still carried out.
+        self.is_ending = self.shared.is_ending.load(Ordering::Acquire);
+        let mut openings = VecDeque::new();
+        self.shared.openings.take(&mut openings);
+        let mut has_worked = !openings.is_empty();
+        let open = |opening| ShardWriter::open(opening, self.shared.clone());
+        self.logs.extend(openings.into_iter().map(open));
+        for log in &mut self.logs {
+            has_worked |= log.write(device, self.is_ending);
+        }
+        self.logs.retain(|log| !log.is_closed);
+        let shortage = self.logs.iter().find_map(|log| log.shortage);
+        if std::mem::replace(&mut self.shortage, shortage) != shortage {
+            self.shared.report(Event::Shortage(shortage));
+        }
+        has_worked
+    }
+
+    /// Syncs the writes that need it, acknowledges all writes, and wakes the shard worker.
+    pub fn settle(&mut self, device: &mut dyn Device) {
+        self.sync(device, ShardWriter::awaits_sync);
+        let mut has_finished = false;
+        for log in &mut self.logs {
+            has_finished |= log.acknowledge();
+        }
+        if has_finished {
+            let notices = &self.shared.mailbox.finished_writes;
+            notices.add([()]);
+            notices.wake();
+        }
+    }
+
+    /// Syncs all logs, and checks that they are still in their directories.
+    pub fn tick(&mut self, device: &mut dyn Device) {
+        self.sync(device, |_| true);
+        self.logs.iter_mut().for_each(|log| log.tick(device));
+    }
+
+    /// Whether a request waits for a resource, so that [`Writer::write`] has to be called again after a pause.
+    pub fn is_waiting(&self) -> bool {
+        self.shortage.is_some()
+    }
+
+    /// Whether the host has ended the writer, and all logs are closed.
+    pub fn has_ended(&self) -> bool {
+        self.is_ending && self.logs.is_empty()
+    }
+
+    /// Syncs the chosen logs at the same time, so that their writes wait for the disk once instead of once for each shard.
+    fn sync(&mut self, device: &mut dyn Device, is_chosen: fn(&ShardWriter) -> bool) {
+        let is_due = |log: &&mut ShardWriter| is_chosen(log) && log.unsynced().is_some();
+        let due: Vec<_> = self.logs.iter_mut().filter(is_due).collect();
+        if due.is_empty() {
+            return;
+        }
+        let (files, started_at): (Vec<_>, _) = (
+            due.iter().filter_map(|log| log.unsynced()).collect(),
+            Instant::now(),
+        );
+        let results = device.sync_together(&files);
+        let mut durations = self.shared.sync_durations.lock();
+        if durations.len() < DURATIONS_MAX {
+            durations.push(started_at.elapsed().as_secs_f64() * 1e3);
+        }
+        drop(durations);
+        for (log, result) in due.into_iter().zip(results) {
+            log.finish_sync(device, result);
+        }
+    }
+}

@@ -1,0 +1,187 @@
+/**
+ * The log files and the disk thread (`native/src/disk/`). A function that fails because of a file throws a
+ * {@link NativeDiskFailure}.
+ */
+
+import type { Shortage } from '../base/shortage.js';
+import type { NativeEntry } from '../raft/native-log.js';
+import type { HardState, SnapshotMark } from '../raft/types.js';
+
+/** Where the log of a shard is, and what its files must match. */
+export interface NativeLogLocation {
+  readonly dir: string;
+  readonly shard: number;
+  /** 32 hexadecimal digits. */
+  readonly clusterId: string;
+}
+
+/** How a log is written. */
+export interface NativeWriteOptions {
+  /** Whether commands are acknowledged before they are synced, as with `everysec`. */
+  readonly isUnsynced: boolean;
+  /** The size at which a segment is closed. */
+  readonly segmentBytes: number;
+  /** The current start of the operating system, as 32 hexadecimal digits. */
+  readonly bootId: string;
+}
+
+/** A position in a log: the end of a block or of a segment header. */
+export interface LogPosition {
+  /** The sequence number of the segment. */
+  readonly sequence: number;
+  /** The offset in the segment. */
+  readonly bytes: number;
+  /** The CRC of the block or header that ends at the position. */
+  readonly crc: number;
+}
+
+/** The content of the file `watermark` of a log. */
+export interface Watermark {
+  /** The log is durable at least up to here. */
+  readonly position: LogPosition;
+  /**
+   * With `everysec`, the start of the operating system in which the log was written. After a reboot, acknowledged writes
+   * after `position` can be missing. Undefined if all acknowledged writes are durable.
+   */
+  readonly unsyncedBoot?: string;
+}
+
+/** An entry to write, with the number of its kind. */
+export type NativeNewEntry = Omit<NativeEntry, 'data'> & { readonly data: Uint8Array };
+
+/** A term and a vote, or an entry. */
+export interface NativeRecord<Entry = NativeNewEntry> {
+  readonly hardState?: HardState;
+  readonly entry?: Entry;
+}
+
+/** The content of a log. */
+export interface NativeLogContent {
+  readonly hardState: HardState;
+  readonly mark: SnapshotMark;
+  /** The entries after the mark, each as `u64 term, u8 kind, u32 length, data`. */
+  readonly packs: readonly Buffer[];
+  readonly droppedBytes: number;
+}
+
+/** `Error` in `native/src/disk/error.rs` describes each kind. */
+export interface NativeDiskFailure {
+  readonly failure: 'corrupt' | 'newerFormat' | 'foreign' | 'io' | 'moved' | 'inUse' | 'invalid';
+  readonly path: string;
+  /** The reason, or for `io` the verb of the operation. */
+  readonly text: string;
+  /** The offset of the damage, the format, or the negative `errno`. */
+  readonly number: number;
+}
+
+/** Replaces the writes and syncs of a log in a test. Each function returns a negative `errno` if it fails. Not on Windows. */
+export interface TestDevice {
+  /** Returns the number of bytes written, which can be less than all. */
+  readonly write: (this: void, fd: number, bytes: Buffer, offset: number, path: string) => number;
+  readonly sync: (this: void, fd: number, path: string) => number;
+}
+
+/** A locked log. All methods block. `LogFile` in `native/src/disk/log_file.rs` describes them. */
+export interface NativeLogFile {
+  takeContent(): NativeLogContent;
+  lastIndex(): number;
+  start(hasSnapshot: boolean, device?: TestDevice): void;
+  append(records: readonly NativeRecord[], device?: TestDevice): void;
+  setMark(mark: SnapshotMark, device?: TestDevice): void;
+  compact(index: number, device?: TestDevice): void;
+  sync(device?: TestDevice): void;
+  syncWatermark(device?: TestDevice): void;
+  close(device?: TestDevice): void;
+  /** Closes the files without a write or a sync. */
+  abandon(): void;
+}
+
+/** The requests for one log on the disk thread. `DiskRequest` in `native/src/log/storing.rs` describes them. No method blocks. */
+export interface NativeLogQueue {
+  start(hasSnapshot: boolean): void;
+  append(records: readonly NativeRecord[]): void;
+  setMark(mark: SnapshotMark): void;
+  compact(index: number): void;
+  /** Requests the event `finished`. */
+  report(): void;
+  close(): void;
+  /** Returns the number of the newest request. Each record counts as one. */
+  added(): number;
+  /** Returns the number of the newest finished request. */
+  finished(): number;
+  isFull(): boolean;
+  /** For a test that acts as the disk: removes the queued records. */
+  takeRecords(): NativeRecord<NativeEntry>[];
+  /** For such a test: the requests up to this number are finished. */
+  finish(number: number): void;
+}
+
+/** `Event` in `native/src/disk/writer.rs` describes each kind. */
+export interface NativeDiskEvent {
+  readonly event: 'opened' | 'finished' | 'failed' | 'closed' | 'shortage' | 'crashed';
+  readonly log?: number;
+  readonly content?: NativeLogContent;
+  readonly failure?: NativeDiskFailure;
+  readonly shortage?: Shortage;
+}
+
+/** The writer of the logs of one store. */
+export interface NativeDisk {
+  /** Returns a descriptor that becomes readable when there are events. Throws `IO`. */
+  listen(): number;
+  /** Begins to lock and read a log. Its events have the number `log`. */
+  open(
+    log: number,
+    location: NativeLogLocation,
+    options: NativeWriteOptions,
+    queueBytesMax: number,
+  ): NativeLogQueue;
+  takeEvents(): NativeDiskEvent[];
+  /** Returns the milliseconds of each round of syncs since the last call. */
+  takeSyncDurations(): number[];
+  /** Makes writes fail during a shortage, instead of waiting. */
+  stopWaiting(): void;
+  /** Closes the remaining logs, and blocks until the thread has exited. Without a thread, it drops them like a crash. */
+  close(): void;
+  /** Without a thread: makes one write in each log with requests. Returns false if there was nothing to do. */
+  write(device: TestDevice): boolean;
+  /** Without a thread: syncs and acknowledges these writes. */
+  settle(device: TestDevice): void;
+  /** Without a thread: does the work that is due every `tickMs`. */
+  tick(device: TestDevice): void;
+}
+
+/** The functions for log files. */
+export interface NativeLogFiles {
+  /**
+   * Starts a disk thread for the store that has `keyspace` as its first shard. Every `tickMs`, it syncs all logs and checks
+   * their directories. Without `tickMs` there is no thread, and the simulator calls each step. Throws `IO`.
+   */
+  diskOpen(keyspace: number | undefined, tickMs: number | undefined): NativeDisk;
+  /** Returns a queue without a disk, for tests. */
+  logQueueOpen(): NativeLogQueue;
+  /** Creates an empty log in an existing directory. */
+  logFileCreate(location: NativeLogLocation, device?: TestDevice): void;
+  /** Locks and reads a log, and changes no file. */
+  logFileOpen(location: NativeLogLocation, options: NativeWriteOptions): NativeLogFile;
+  /** Reads a log without its lock. Without `bootId`, any of the writes after the watermark may be missing. */
+  logRead(location: NativeLogLocation, bootId: string | undefined): NativeLogContent;
+  logWatermark(dir: string): Watermark;
+  logIsOpen(dir: string): boolean;
+  logHasRecords(dir: string): boolean;
+  /** Returns the existing files of a log. */
+  logPaths(dir: string): { readonly segments: string[]; readonly watermark?: string };
+  /** Returns the intact entries that continue `snapshot`. `closedAt` is the end of the log at the last clean shutdown. */
+  logReadSalvage(
+    location: NativeLogLocation,
+    snapshot: SnapshotMark,
+    closedAt: LogPosition | undefined,
+  ): { readonly content: NativeLogContent; readonly missingBytes: number } | null;
+  /** Replaces a log in one durable step. */
+  logWriteSalvage(
+    location: NativeLogLocation,
+    hardState: HardState,
+    snapshot: SnapshotMark,
+    entries: readonly NativeNewEntry[],
+  ): void;
+}
