@@ -3,6 +3,9 @@
 /** How much a run measures. `tiny` only shows that a question works: its figures mean nothing. */
 export type Size = 'tiny' | 'quick' | 'default' | 'full';
 
+/** When a write reaches the disk: never, within a second, or before it is acknowledged. */
+export type Persistence = 'memory' | 'everysec' | 'always';
+
 /** A store in one configuration. */
 export interface System {
   /** Unique for each configuration, such as "holdfast, log on disk". The first word selects the colour. */
@@ -12,6 +15,8 @@ export interface System {
   readonly setup: string;
   /** What an acknowledged write is worth, in about 40 characters, such as "in memory on 2 of 3 peers". */
   readonly acknowledged: string;
+  /** holdfast is only compared with rivals that have the same value. Absent if all systems of a question are alike. */
+  readonly persistence?: Persistence;
   /** Set if the system is no store, and only helps to judge the other rows. It never counts as a rival. */
   readonly isReference?: boolean;
 }

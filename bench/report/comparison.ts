@@ -117,20 +117,29 @@ export interface Standing {
   readonly verdict: Verdict;
 }
 
-/** Compares the first configuration of holdfast in each group, and not its best one, with the best rival. */
+/** Returns whether a bar is a configuration of holdfast. */
+export const isOwn = ({ system }: Bar): boolean => system.name.startsWith('holdfast');
+
+/** Returns the bars that `own` may be compared with: the rivals in its group that have the same persistence. */
+export const rivalsOf = (own: Bar, rows: readonly Bar[]): Bar[] =>
+  rows.filter((bar) => isAlike(own, bar) && !isOwn(bar) && bar.system.isReference !== true);
+
+const isAlike = (one: Bar, other: Bar): boolean =>
+  one.group === other.group && one.system.persistence === other.system.persistence;
+
+/** For each group and persistence, compares the first configuration of holdfast, not its best one, with the best rival. */
 export function standingsIn({ rows, quantity }: Bars): Standing[] {
   if (quantity.better === undefined) return [];
-  const isOwn = ({ system }: Bar) => system.name.startsWith('holdfast');
   const merit = ({ samples }: Bar) => median(samples) ** (quantity.better === 'higher' ? 1 : -1);
-  return [...byGroup(rows)].flatMap(([group, bars]) => {
-    const own = bars.find(isOwn);
-    const rivals = bars.filter((bar) => !isOwn(bar) && bar.system.isReference !== true);
-    const [rival] = rivals.sort((a, b) => merit(b) - merit(a));
-    if (own === undefined || rival === undefined) return [];
+  const isFirst = (own: Bar) => own === rows.find((bar) => isOwn(bar) && isAlike(own, bar));
+  return rows.filter(isFirst).flatMap((own) => {
+    const [rival] = rivalsOf(own, rows).sort((a, b) => merit(b) - merit(a));
+    if (rival === undefined) return [];
     const advantage = merit(own) / merit(rival);
     if (!(advantage > 0 && Number.isFinite(advantage))) return [];
     const bySamples = verdictOf(rival.samples, own.samples, quantity);
     const isLevel = bySamples !== 'too few samples' && Math.max(advantage, 1 / advantage) < LEVEL;
-    return [{ group, quantity, own, rival, advantage, verdict: isLevel ? 'within the spread' : bySamples }];
+    const verdict = isLevel ? 'within the spread' : bySamples;
+    return [{ group: own.group ?? '', quantity, own, rival, advantage, verdict }];
   });
 }

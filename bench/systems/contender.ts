@@ -1,7 +1,7 @@
 /** What the cluster questions need to know about a system. holdfast and each rival implement it. */
 import type { ChildProcess } from 'node:child_process';
 import type { Address } from '../../test/support/rivals/hosts.js';
-import type { System } from '../harness/result.js';
+import type { Persistence, System } from '../harness/result.js';
 import type { Connection } from './clients/client.js';
 import type { Site } from './site.js';
 
@@ -21,6 +21,16 @@ export interface Servers {
   restore(machine: string): Promise<void>;
 }
 
+/** A contender must state its persistence, so that the report never compares a synced write with one in memory. */
+export type Description = System & { readonly persistence: Persistence };
+
+/** How each persistence reads in the name of a system, and in what an acknowledged write is worth. */
+export const STORED: Readonly<Record<Persistence, string>> = {
+  memory: 'in memory',
+  everysec: 'synced within a second',
+  always: 'synced to disk',
+};
+
 /** A system in one configuration. */
 export interface Contender {
   /** Whether the data is in the application processes, so that a fault of the store is a fault of the application. */
@@ -30,7 +40,7 @@ export interface Contender {
   /** How often the system checks that its leader lives. The pause after a fault depends on the phase of this timer. */
   readonly heartbeatMs: number;
   /** Returns the description for the rows of a cluster on `machines` machines. */
-  describe(machines: number): System;
+  describe(machines: number): Description;
   /** Returns why the system cannot run here, or undefined if it can. */
   unavailable(): string | undefined;
   /** Starts the servers with {@link Site.spawn}, and resolves when they could survive a fault. */

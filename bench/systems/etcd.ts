@@ -59,6 +59,7 @@ export const etcd: Contender = {
     version: version() ?? '',
     setup: `a member on each machine, heartbeat ${HEARTBEAT_MS} ms, election timeout ${ELECTION_MS} ms, pre-vote; etcd3`,
     acknowledged: `synced to disk on ${majorityOf(machines)} of ${machines} members`,
+    persistence: 'always',
   }),
   unavailable: () => (version() === undefined ? 'install etcd on the PATH (Debian: etcd-server)' : undefined),
   start,

@@ -2,24 +2,34 @@
 import type { OpenOptions } from 'holdfast';
 import { TIMERS } from '../../src/raft/limits.js';
 import { holdfastVersion } from '../harness/machine.js';
-import { type Contender, majorityOf, type Servers } from './contender.js';
+import type { Persistence } from '../harness/result.js';
+import { type Contender, majorityOf, type Servers, STORED } from './contender.js';
 import type { Site } from './site.js';
 
-async function configure(site: Site, onDisk: boolean, shared: OpenOptions): Promise<Servers> {
+/** How each persistence reads in the setup, after "default options". */
+const DISK_SETUP: Readonly<Record<Persistence, string>> = {
+  memory: '',
+  everysec: ", dir and fsync: 'everysec'",
+  always: ' and dir',
+};
+
+const diskOptions = (site: Site, persistence: Persistence): OpenOptions =>
+  persistence === 'memory' ? {} : { dir: site.newDirectory(), fsync: persistence };
+
+async function configure(site: Site, persistence: Persistence, shared: OpenOptions): Promise<Servers> {
   const [peerAddress, address] = [await site.newAddresses(), await site.newAddresses()];
   const peers = Object.fromEntries(
     site.names.map((name) => [name, `${peerAddress(name).host}:${peerAddress(name).port}`]),
   );
-  const directories = new Map(site.names.map((name) => [name, onDisk ? site.newDirectory() : undefined]));
+  const disks = new Map(site.names.map((name) => [name, diskOptions(site, persistence)]));
   return {
     connection(name) {
-      const dir = directories.get(name);
       const options: OpenOptions = {
         name,
         peers,
         ...shared,
         insecure: true,
-        ...(dir !== undefined && { dir }),
+        ...disks.get(name),
         ...(site.needs.port && { resp: address(name) }),
       };
       return { kind: 'holdfast', options };
@@ -30,46 +40,47 @@ async function configure(site: Site, onDisk: boolean, shared: OpenOptions): Prom
   };
 }
 
-/** Returns holdfast in memory, or with a log that is synced before each acknowledgement. */
-export function holdfast(onDisk: boolean, shards = 1): Contender {
+/** Returns holdfast with a peer in each application process. */
+export function holdfast(persistence: Persistence, shards = 1): Contender {
   const sharded = shards === 1 ? '' : `, ${shards} shards`;
   return {
     isEmbedded: true,
     hasDataTypes: true,
     heartbeatMs: TIMERS.heartbeatMs,
     describe: (machines) => ({
-      name: `holdfast, ${onDisk ? 'synced to disk' : 'in memory'}${sharded}`,
+      name: `holdfast, ${STORED[persistence]}${sharded}`,
       version: holdfastVersion(),
-      setup: `a peer in each application process, with default options${onDisk ? ' and dir' : ''}${sharded}`,
-      acknowledged: `${onDisk ? 'synced to disk' : 'in memory'} on ${majorityOf(machines)} of ${machines} peers`,
+      setup: `a peer in each application process, with default options${DISK_SETUP[persistence]}${sharded}`,
+      acknowledged: `${STORED[persistence]} on ${majorityOf(machines)} of ${machines} peers`,
+      persistence,
     }),
     unavailable: () => undefined,
-    start: (site) => configure(site, onDisk, { shards }),
+    start: (site) => configure(site, persistence, { shards }),
   };
 }
 
 /** Returns holdfast in memory, with a secret, which encrypts the connections between the peers. */
 export function holdfastWithSecret(): Contender {
-  const plain = holdfast(false);
+  const plain = holdfast('memory');
   return {
     ...plain,
     describe(machines) {
       const { name, setup, ...rest } = plain.describe(machines);
       return { ...rest, name: `${name}, encrypted`, setup: `${setup} and secret` };
     },
-    start: (site) => configure(site, false, { secret: 'the secret of the benchmark' }),
+    start: (site) => configure(site, 'memory', { secret: 'the secret of the benchmark' }),
   };
 }
 
 /** Returns holdfast in memory, with a directory as its archive. */
 export function holdfastWithBackup(): Contender {
-  const plain = holdfast(false);
+  const plain = holdfast('memory');
   return {
     ...plain,
     describe(machines) {
       const { name, setup, ...rest } = plain.describe(machines);
       return { ...rest, name: `${name}, with backup`, setup: `${setup} and backup.to, which is a directory` };
     },
-    start: (site) => configure(site, false, { backup: { to: site.newDirectory() } }),
+    start: (site) => configure(site, 'memory', { backup: { to: site.newDirectory() } }),
   };
 }

@@ -6,34 +6,37 @@ import { withSentinel } from './sentinel.js';
 
 /** Each system in each configuration that a question uses. */
 export const CONTENDERS = {
-  holdfast: holdfast(false),
-  holdfastOnDisk: holdfast(true),
-  holdfastWith4Shards: holdfast(false, 4),
-  holdfastWith16Shards: holdfast(false, 16),
+  holdfast: holdfast('memory'),
+  holdfastOnDisk: holdfast('always'),
+  holdfastWith4Shards: holdfast('memory', 4),
+  holdfastWith16Shards: holdfast('memory', 16),
   holdfastWithBackup: holdfastWithBackup(),
   holdfastWithSecret: holdfastWithSecret(),
-  redis: withSentinel('Redis', 'primary'),
-  redisWithWait: withSentinel('Redis', 'replicas'),
-  redisOnDisk: withSentinel('Redis', 'disk'),
-  redisOnDiskWithoutWait: withSentinel('Redis', 'ownDisk'),
+  redis: withSentinel({ brand: 'Redis', persistence: 'memory' }),
+  redisWithWait: withSentinel({ brand: 'Redis', persistence: 'memory', usesWait: true }),
+  redisOnDisk: withSentinel({ brand: 'Redis', persistence: 'always', usesWait: true }),
+  redisOnDiskWithoutWait: withSentinel({ brand: 'Redis', persistence: 'always' }),
   redisCluster: redisCluster(1),
   redisClusterWith3Copies: redisCluster(2),
-  valkey: withSentinel('Valkey', 'primary'),
+  valkey: withSentinel({ brand: 'Valkey', persistence: 'memory' }),
   etcd,
 };
 
 /** A key of {@link CONTENDERS}. */
 export type ContenderName = keyof typeof CONTENDERS;
 
-/** The systems as an application would usually run them. */
+/** The systems as an application would usually run them. Each configuration of holdfast has its counterpart in Redis. */
 export const USUAL: readonly ContenderName[] = [
   'holdfast',
   'holdfastOnDisk',
   'redis',
-  'valkey',
+  'redisOnDiskWithoutWait',
   'redisCluster',
   'etcd',
 ];
+
+/** The systems of a full run. */
+export const USUAL_AND_VALKEY: readonly ContenderName[] = [...USUAL, 'valkey'];
 
 /** The two systems of a short run. */
 export const MAIN_PAIR: readonly ContenderName[] = ['holdfast', 'redis'];

@@ -97,6 +97,7 @@ export const redisCluster = (replicaCount: number): Contender => ({
     version: serverOf('Redis')?.version ?? '',
     setup: `${machines} masters with ${replicaCount === 1 ? 'a replica' : `${replicaCount} replicas`} each, no persistence, cluster-node-timeout ${DOWN_AFTER_MS}; ioredis, auto-pipelining under high load`,
     acknowledged: "in one master's memory; a failover can lose it",
+    persistence: 'memory',
   }),
   unavailable: () => missingProgram('Redis'),
   start: (site) => start(site, replicaCount),

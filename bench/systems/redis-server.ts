@@ -1,5 +1,7 @@
-/** What Redis with Sentinel, Valkey and Redis Cluster have in common: the programs, and their timeout. */
+/** What Redis with Sentinel, Valkey and Redis Cluster have in common: the programs, their persistence and their timeout. */
 import { kindOf, pathOf, redisVersion, toolOf } from '../../test/support/redis.js';
+import { IN_MEMORY } from '../../test/support/rivals/redis-server.js';
+import type { Persistence } from '../harness/result.js';
 
 /** After this silence, a primary counts as failed. The defaults are 30 s for Sentinel and 15 s for a cluster. */
 export const DOWN_AFTER_MS = 1_000;
@@ -21,3 +23,11 @@ export function missingProgram(brand: Brand): string | undefined {
   if (serverOf(brand) === undefined) return `install ${brand.toLowerCase()}-server on the PATH`;
   return toolOf('cli') === undefined ? 'install redis-cli or valkey-cli on the PATH' : undefined;
 }
+
+/** Returns the lines of the configuration file for `persistence`. */
+export const settingsFor = (persistence: Persistence): string[] =>
+  persistence === 'memory' ? IN_MEMORY : [...IN_MEMORY, 'appendonly yes', `appendfsync ${persistence}`];
+
+/** Returns how {@link settingsFor} reads in the setup of a system. */
+export const describeSettings = (persistence: Persistence): string =>
+  persistence === 'memory' ? 'no persistence' : `appendfsync ${persistence}`;

@@ -1,48 +1,49 @@
 /** Redis or Valkey with Sentinel: a primary on the first machine, replicas on the others, and a Sentinel on each. */
-import { IN_MEMORY, type RedisServer } from '../../test/support/rivals/redis-server.js';
+import type { RedisServer } from '../../test/support/rivals/redis-server.js';
 import { GROUP, type GroupAddresses, startSentinelGroup } from '../../test/support/rivals/sentinel.js';
-import type { System } from '../harness/result.js';
-import { type Contender, majorityOf, type Servers } from './contender.js';
-import { type Brand, DOWN_AFTER_MS, missingProgram, serverOf } from './redis-server.js';
+import type { Persistence } from '../harness/result.js';
+import { type Contender, type Description, majorityOf, type Servers } from './contender.js';
+import {
+  type Brand,
+  DOWN_AFTER_MS,
+  describeSettings,
+  missingProgram,
+  serverOf,
+  settingsFor,
+} from './redis-server.js';
 import type { Site } from './site.js';
 
 /** A Sentinel pings the primary this often. */
 const PING_MS = 1_000;
 
-/**
- * What a write waits for. `primary` is the usual way to run Redis. With `replicas`, each `SET` is followed by a `WAIT`
- * for a majority. With `disk`, all servers also sync their append-only file before they reply. With `ownDisk`, they
- * sync in the same way, but there is no `WAIT`.
- */
-export type WaitsFor = 'primary' | 'replicas' | 'disk' | 'ownDisk';
+/** The configuration of a group. */
+interface Variant {
+  readonly brand: Brand;
+  /** The same on the primary and on the replicas. */
+  readonly persistence: Persistence;
+  /** Whether each `SET` is followed by a `WAIT` for a majority. Most applications do not use `WAIT`. */
+  readonly usesWait?: boolean;
+}
 
-const syncs = (waitsFor: WaitsFor): boolean => waitsFor === 'disk' || waitsFor === 'ownDisk';
-const usesWait = (waitsFor: WaitsFor): boolean => waitsFor === 'disk' || waitsFor === 'replicas';
-
-function startGroup(
-  site: Site,
-  brand: Brand,
-  waitsFor: WaitsFor,
-  at: GroupAddresses,
-): Promise<RedisServer[]> {
+function startGroup(site: Site, { brand, persistence }: Variant, at: GroupAddresses): Promise<RedisServer[]> {
   return startSentinelGroup(site, at, {
     path: serverOf(brand)?.path,
-    settings: syncs(waitsFor) ? [...IN_MEMORY, 'appendonly yes', 'appendfsync always'] : IN_MEMORY,
+    settings: settingsFor(persistence),
     downAfterMs: DOWN_AFTER_MS,
     failoverTimeoutMs: 2 * DOWN_AFTER_MS,
     staggerMs: site.needs.faults ? PING_MS / site.names.length : 0,
   });
 }
 
-async function start(site: Site, brand: Brand, waitsFor: WaitsFor): Promise<Servers> {
+async function start(site: Site, variant: Variant): Promise<Servers> {
   const at = { data: await site.newAddresses(), sentinel: await site.newAddresses() };
-  let servers = await startGroup(site, brand, waitsFor, at);
+  let servers = await startGroup(site, variant, at);
   return {
     connection: (machine) => ({
       kind: 'sentinel',
       name: GROUP,
       sentinels: [machine, ...site.names.filter((name) => name !== machine)].map(at.sentinel),
-      replicasToWaitFor: usesWait(waitsFor) ? majorityOf(site.names.length) - 1 : 0,
+      replicasToWaitFor: variant.usesWait ? majorityOf(site.names.length) - 1 : 0,
       needs: site.needs,
     }),
     address: at.data,
@@ -50,41 +51,48 @@ async function start(site: Site, brand: Brand, waitsFor: WaitsFor): Promise<Serv
     async primary() {
       for (const server of servers)
         if ((await server.call('role')).startsWith('master')) return server.machine;
-      throw new Error(`no server of ${brand} is the primary`);
+      throw new Error(`no server of ${variant.brand} is the primary`);
     },
     // Sentinel needs about ten seconds to turn a former primary into a replica. A new group is ready sooner.
     async restore() {
       await site.killServers();
-      servers = await startGroup(site, brand, waitsFor, at);
+      servers = await startGroup(site, variant, at);
     },
   };
 }
 
-function describe(brand: Brand, waitsFor: WaitsFor, machines: number): System {
+/** For each persistence: its part of the name, and where a write is when the primary acknowledges it. */
+const WORDING: Readonly<Record<Persistence, { feature?: string; onPrimary: string }>> = {
+  memory: { onPrimary: "in the primary's memory" },
+  everysec: { feature: 'fsync every second', onPrimary: 'on the primary, synced within a second' },
+  always: { feature: 'fsync', onPrimary: 'synced on the primary' },
+};
+
+function describe({ brand, persistence, usesWait }: Variant, machines: number): Description {
+  const { feature, onPrimary } = WORDING[persistence];
+  const features = [usesWait && 'WAIT', feature].filter(Boolean).join(' and ');
   const copies = `${majorityOf(machines)} of ${machines}`;
-  const [variant, acknowledged] = {
-    primary: ['with Sentinel', "in the primary's memory; a failover can lose it"],
-    replicas: ['with WAIT, Sentinel', `in memory on ${copies}; a failover can lose it`],
-    disk: ['with WAIT and fsync, Sentinel', `synced on the primary, copies on ${copies}`],
-    ownDisk: ['with fsync, Sentinel', 'synced on the primary; a failover can lose it'],
-  }[waitsFor];
-  const storage = syncs(waitsFor) ? 'appendfsync always' : 'no persistence';
+  const afterWait =
+    persistence === 'memory'
+      ? `in memory on ${copies}; a failover can lose it`
+      : `${onPrimary}, copies on ${copies}`;
   return {
-    name: `${brand} ${variant} (waits ${DOWN_AFTER_MS / 1_000} s)`,
+    name: `${brand} with ${features && `${features}, `}Sentinel (waits ${DOWN_AFTER_MS / 1_000} s)`,
     version: serverOf(brand)?.version ?? '',
-    setup: `a server and a Sentinel on each machine, ${storage}, down-after-milliseconds ${DOWN_AFTER_MS}; ioredis${usesWait(waitsFor) ? '' : ', auto-pipelining under high load'}`,
-    acknowledged: acknowledged ?? '',
+    setup: `a server and a Sentinel on each machine, ${describeSettings(persistence)}, down-after-milliseconds ${DOWN_AFTER_MS}; ioredis${usesWait ? '' : ', auto-pipelining under high load'}`,
+    acknowledged: usesWait ? afterWait : `${onPrimary}; a failover can lose it`,
+    persistence,
   };
 }
 
 /** Returns Redis or Valkey with Sentinel. */
-export function withSentinel(brand: Brand, waitsFor: WaitsFor): Contender {
+export function withSentinel(variant: Variant): Contender {
   return {
     isEmbedded: false,
     hasDataTypes: true,
     heartbeatMs: PING_MS,
-    describe: (machines) => describe(brand, waitsFor, machines),
-    unavailable: () => missingProgram(brand),
-    start: (site) => start(site, brand, waitsFor),
+    describe: (machines) => describe(variant, machines),
+    unavailable: () => missingProgram(variant.brand),
+    start: (site) => start(site, variant),
   };
 }

@@ -8,6 +8,7 @@ import { type Phase, slowestMs, slowestRate } from '../../bench/questions/cluste
 import { OwnKeys } from '../../bench/questions/resharding/data.js';
 import type { Client, DataTypes } from '../../bench/systems/clients/client.js';
 import { openPeer } from '../../bench/systems/clients/holdfast.js';
+import { CONTENDERS, USUAL } from '../../bench/systems/index.js';
 import { SeededRandom } from '../support/random.js';
 
 const write = (key: string, sentMs: number, acknowledgedMs?: number): Journal => [
@@ -55,6 +56,14 @@ describe('the verdict on a fault', () => {
       [0.15, 10],
     ]);
   });
+});
+
+test('the applications run on Redis with each persistence that they use for holdfast', () => {
+  const persistences = (brand: string) =>
+    new Set(
+      USUAL.filter((name) => name.startsWith(brand)).map((name) => CONTENDERS[name].describe(3).persistence),
+    );
+  expect(persistences('redis')).toEqual(persistences('holdfast'));
 });
 
 describe('the load', () => {

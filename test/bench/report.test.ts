@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseHTML } from 'linkedom';
 import { expect, onTestFinished, test } from 'vitest';
-import type { Figure } from '../../bench/harness/result.js';
+import type { Bar, Figure, Persistence } from '../../bench/harness/result.js';
 import { quantile } from '../../bench/harness/statistics.js';
 import { SYSTEMS } from '../../bench/questions/process/systems.js';
 import { changesBetween, describeComparison, standingsIn } from '../../bench/report/comparison.js';
@@ -123,6 +123,25 @@ test('the overview compares the first configuration of holdfast with the best ri
     { advantage: 0.5, rival: { system: { name: 'etcd' } } },
   ]);
   expect(documentOf(resultOf(bars(samples)))).toContain('4× worse');
+});
+
+const stored = (name: string, persistence: Persistence, sample: number): Bar => ({
+  system: { ...system(name), persistence },
+  samples: [sample],
+});
+
+test('holdfast is compared for each persistence, and only with rivals that have the same one', () => {
+  const rows = [
+    stored('holdfast, in memory', 'memory', 2),
+    stored('holdfast, everysec', 'everysec', 4),
+    stored('holdfast, always', 'always', 8),
+    stored('Redis, in memory', 'memory', 1),
+    stored('Redis, always', 'always', 16),
+  ];
+  expect(standingsIn({ ...bars({}), rows })).toMatchObject([
+    { own: rows[0], rival: rows[3], advantage: 0.5 },
+    { own: rows[2], rival: rows[4], advantage: 2 },
+  ]);
 });
 
 test('the addon that stores nothing is never the best rival', () => {

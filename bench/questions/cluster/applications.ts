@@ -1,7 +1,7 @@
 /** The questions about whole applications in three processes. */
 import type { Question } from '../../harness/question.js';
 import type { Size } from '../../harness/result.js';
-import { type ContenderName, MAIN_PAIR, USUAL } from '../../systems/index.js';
+import { type ContenderName, MAIN_PAIR, USUAL, USUAL_AND_VALKEY } from '../../systems/index.js';
 import { available, type Turn, takeTurns } from './contenders.js';
 import { ApplicationFigures, COMMON_METHOD, type Plan, type Subject } from './measure-application.js';
 
@@ -11,13 +11,13 @@ interface Extent extends Plan {
   readonly rounds?: number;
 }
 
-const TINY: Extent = { contenders: USUAL, seconds: 0.1, samples: 1 };
+const TINY: Extent = { contenders: USUAL_AND_VALKEY, seconds: 0.1, samples: 1 };
 
 const EXTENTS: Readonly<Record<Size, Extent>> = {
   tiny: TINY,
   quick: { contenders: MAIN_PAIR, seconds: 0.5, samples: 1 },
   default: { contenders: USUAL, warmUpSeconds: 0.6, seconds: 0.4, samples: 2 },
-  full: { contenders: USUAL, warmUpSeconds: 4, seconds: 1, samples: 3, stepSeconds: 0.5 },
+  full: { contenders: USUAL_AND_VALKEY, warmUpSeconds: 4, seconds: 1, samples: 3, stepSeconds: 0.5 },
 };
 
 interface Definition extends Omit<Question, 'run'>, Subject {
@@ -60,12 +60,19 @@ export const typicalRequest = define({
   application: 'mostlyReads',
   perSecond: 170,
   needsDataTypes: false,
-  seconds: { quick: 17, default: 67, full: 195 },
+  seconds: { quick: 17, default: 67, full: 230 },
   extents: {
     tiny: { ...TINY, stepSeconds: 0.1 },
     quick: { contenders: MAIN_PAIR, warmUpSeconds: 2, seconds: 0.6, samples: 2, stepSeconds: 0.25 },
     default: { contenders: USUAL, warmUpSeconds: 2, seconds: 0.6, samples: 3, stepSeconds: 0.35 },
-    full: { contenders: USUAL, warmUpSeconds: 4, seconds: 1, samples: 3, stepSeconds: 0.5, rounds: 2 },
+    full: {
+      contenders: USUAL_AND_VALKEY,
+      warmUpSeconds: 4,
+      seconds: 1,
+      samples: 3,
+      stepSeconds: 0.5,
+      rounds: 2,
+    },
   },
 });
 
@@ -79,7 +86,7 @@ const sessions = define({
   application: 'sessions',
   perSecond: 150,
   needsDataTypes: false,
-  seconds: { quick: 8, default: 29, full: 95 },
+  seconds: { quick: 8, default: 29, full: 115 },
 });
 
 const cart = define({
@@ -91,7 +98,7 @@ const cart = define({
   application: 'cart',
   perSecond: 150,
   needsDataTypes: true,
-  seconds: { quick: 7, default: 22, full: 85 },
+  seconds: { quick: 7, default: 22, full: 100 },
 });
 
 const leaderboard = define({
@@ -103,7 +110,7 @@ const leaderboard = define({
   application: 'leaderboard',
   perSecond: 150,
   needsDataTypes: true,
-  seconds: { quick: 7, default: 22, full: 85 },
+  seconds: { quick: 7, default: 22, full: 100 },
 });
 
 const push = define({
@@ -115,7 +122,7 @@ const push = define({
   application: 'push',
   perSecond: 150,
   needsDataTypes: true,
-  seconds: { quick: 7, default: 22, full: 85 },
+  seconds: { quick: 7, default: 22, full: 100 },
 });
 
 const jobQueue = define({
@@ -127,7 +134,7 @@ const jobQueue = define({
   application: 'jobQueue',
   perSecond: 50,
   needsDataTypes: true,
-  seconds: { quick: 9, default: 27, full: 85 },
+  seconds: { quick: 9, default: 27, full: 100 },
 });
 
 /** Five further applications. */
@@ -146,7 +153,7 @@ const MIX_EXTENTS: Readonly<Record<Size, Extent>> = {
   tiny: TINY,
   quick: { contenders: MAIN_PAIR, seconds: 0.2, samples: 1 },
   default: { contenders: USUAL, seconds: 0.3, samples: 1 },
-  full: { contenders: USUAL, seconds: 0.6, samples: 3 },
+  full: { contenders: USUAL_AND_VALKEY, seconds: 0.6, samples: 3 },
 };
 
 /** The mixes of YCSB. */
@@ -157,7 +164,7 @@ export const ycsb: Question = {
     'The mixes follow the workloads A to F of YCSB, on 10,000 records that are strings of 1,000 bytes. For the scans ' +
     'of E, all systems but etcd keep the keys in a sorted set. All mixes run in the same processes, ' +
     `so only A has cold figures. ${COMMON_METHOD}`,
-  seconds: { quick: 11, default: 51, full: 180 },
+  seconds: { quick: 11, default: 51, full: 210 },
   async run(context) {
     const extent = MIX_EXTENTS[context.size];
     const figures = new ApplicationFigures(context, extent, '150 requests/s, or 50 in mix E');

@@ -5,12 +5,18 @@ import type { Context, Question } from '../../harness/question.js';
 import type { Size, System } from '../../harness/result.js';
 import type { Contender } from '../../systems/contender.js';
 import { Deployment } from '../../systems/deployment.js';
-import { MAIN_PAIR, USUAL } from '../../systems/index.js';
+import { type ContenderName, MAIN_PAIR, USUAL, USUAL_AND_VALKEY } from '../../systems/index.js';
 import { available, nameOf } from './contenders.js';
 import { type Fault, type Outcome, runFault } from './faults.js';
 import { cost, latency } from './figures.js';
 import type { Verdict } from './verdict.js';
 
+const SYSTEMS: Readonly<Record<Size, readonly ContenderName[]>> = {
+  tiny: USUAL_AND_VALKEY,
+  quick: MAIN_PAIR,
+  default: USUAL,
+  full: USUAL_AND_VALKEY,
+};
 const FAULTS: Readonly<Record<Size, number>> = { tiny: 1, quick: 1, default: 5, full: 5 };
 /** A full run has this many kills and cuts of holdfast, because a rare long pause would hide among five. */
 const MANY_FAULTS = 100;
@@ -98,7 +104,7 @@ async function run(context: Context, fault: Fault): Promise<void> {
       'they need Linux with user namespaces, ip, nft and a C compiler',
     );
   }
-  const contenders = available(context, context.size === 'quick' ? MAIN_PAIR : USUAL);
+  const contenders = available(context, SYSTEMS[context.size]);
   const hasMany = context.size === 'full' && (fault === 'kill' || fault === 'cut');
   const countFor = ({ isEmbedded }: Contender) =>
     hasMany && isEmbedded ? MANY_FAULTS : FAULTS[context.size];
@@ -161,6 +167,6 @@ export const availability: readonly Question[] = [
     'What happens when I deploy my application?',
     'Each application process in turn closes its connection and is replaced. With holdfast, this restarts each peer. ' +
       'The servers of the other systems are not affected.',
-    { quick: 8, default: 75, full: 90 },
+    { quick: 8, default: 75, full: 105 },
   ),
 ];

@@ -21,7 +21,7 @@ interface Extent {
 }
 
 const PAIR: readonly ContenderName[] = ['holdfast', 'redisWithWait'];
-const ALL: readonly ContenderName[] = [...PAIR, 'etcd'];
+const ALL: readonly ContenderName[] = [...PAIR, 'holdfastOnDisk', 'etcd'];
 
 const EXTENTS: Readonly<Record<Size, Extent>> = {
   tiny: { contenders: ALL, warmUpSeconds: 0.1, seconds: 0.1, samples: 1 },
@@ -38,7 +38,7 @@ export const peers: Question = {
     `Each machine runs an application process. First they share ${TOTAL_PER_SECOND} requests/s with three reads, of ` +
     'which every tenth also writes. Then one process on a follower makes one write at a time, which waits for a ' +
     'majority in each system. All machines are processes on this computer, so larger clusters also compete for its cores.',
-  seconds: { default: 29, full: 125 },
+  seconds: { default: 29, full: 165 },
   async run(context) {
     const { contenders, warmUpSeconds, seconds, samples } = EXTENTS[context.size];
     const quantity = latency('median latency');

@@ -120,7 +120,7 @@ const QUEUE_EXTENTS: Readonly<
   tiny: { contenders: WITH_VALKEY, jobs: 100, samples: 1 },
   quick: { contenders: MAIN_PAIR, jobs: 1_000, samples: 1 },
   default: { contenders: MAIN_PAIR, jobs: 1_500, samples: 3 },
-  full: { contenders: [...WITH_VALKEY, 'holdfastOnDisk'], jobs: 4_000, samples: 3 },
+  full: { contenders: [...WITH_VALKEY, 'holdfastOnDisk', 'redisOnDiskWithoutWait'], jobs: 4_000, samples: 3 },
 };
 
 /** The throughput of BullMQ in one of the three processes. */
@@ -130,7 +130,7 @@ export const queueThroughput: Question = {
   method:
     `One of three processes fills a queue, and then empties it with jobs that do nothing, both with ${JOBS_AT_A_TIME} ` +
     'jobs at a time. The first pass warms it up. Redis has no follower: its client is remote in both rows.',
-  seconds: { quick: 7, default: 17, full: 80 },
+  seconds: { quick: 7, default: 17, full: 100 },
   async run(context) {
     const { contenders, jobs, samples } = QUEUE_EXTENTS[context.size];
     const title = `Jobs per second, ${JOBS_AT_A_TIME} at a time`;
