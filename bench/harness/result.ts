@@ -56,6 +56,8 @@ export interface Bars extends Captioned {
   readonly quantity: Quantity;
   /** Whether the worst sample is printed beside the median, as for the pauses after faults. */
   readonly worst?: boolean;
+  /** Whether the terminal repeats the rows of holdfast at the end of a run, with their ratios to the other rows. */
+  readonly summarize?: boolean;
   readonly rows: readonly Bar[];
 }
 

@@ -4,6 +4,7 @@ import type { Question } from '../harness/question.js';
 import type { Answer, Figure, Result } from '../harness/result.js';
 import { byFigure, CHANGE_HEADS, cellsOf, changesBetween, describeComparison } from './comparison.js';
 import { describeQuantity, formatDuration, nameWithUnit } from './format.js';
+import { RATIO_HEADS, ratiosIn } from './ratios.js';
 import { circumstancesOf, numbersOf, systemsIn, warningsOf } from './summary.js';
 
 const EDGES = ['top', 'bottom', 'left', 'right'].flatMap((edge) => [edge, `${edge}-mid`]);
@@ -69,12 +70,14 @@ export function answerText({ id, title, seconds, figures, missing, failures }: A
   return parts.filter((part) => part !== '').join('\n\n');
 }
 
-/** Returns the systems with their versions and settings, the warnings, and the names of the failed questions. */
+/** Returns the systems with their versions and settings, the ratios, the warnings, and the names of the failed questions. */
 export function closingText(result: Result): string {
   const systems = systemsIn(result).map(({ name, version = '', setup }) => [name, version, setup]);
+  const ratios = ratiosIn(result);
   const failed = result.answers.filter(({ failures }) => failures.length > 0).map(({ id }) => id);
   return [
     ...(systems.length > 0 ? ['\n== Systems\n', columns(systems, true)] : []),
+    ...(ratios.length > 0 ? ['\n== Ratios\n', columns([RATIO_HEADS, ...ratios], true)] : []),
     '',
     ...warningsOf(result),
     ...(failed.length > 0 ? [`Measurements failed in: ${failed.join(', ')}`] : []),

@@ -59,6 +59,30 @@ export function holdfast(persistence: Persistence, shards = 1): Contender {
   };
 }
 
+/**
+ * Returns holdfast in a single process. With `dir`, the store has no peers. In memory, it is a cluster of one peer,
+ * because a store with neither `dir` nor peers bypasses the log, and would not show how fast a log can be.
+ */
+export function singleHoldfast(persistence: Persistence): Contender {
+  const isInMemory = persistence === 'memory';
+  return {
+    ...holdfast(persistence),
+    describe: () => ({
+      name: `holdfast, one process, ${STORED[persistence]}`,
+      version: holdfastVersion(),
+      setup: `${isInMemory ? 'a cluster of one peer' : 'a store without peers'}, with default options${DISK_SETUP[persistence]}`,
+      acknowledged: `${STORED[persistence]} on one machine`,
+      persistence,
+    }),
+    async start(site) {
+      const servers = await configure(site, 'memory', {});
+      if (isInMemory) return servers;
+      const options = diskOptions(site, persistence);
+      return { ...servers, connection: () => ({ kind: 'holdfast', options }) };
+    },
+  };
+}
+
 /** Returns holdfast in memory, with a secret, which encrypts the connections between the peers. */
 export function holdfastWithSecret(): Contender {
   const plain = holdfast('memory');

@@ -1,13 +1,16 @@
 /** The systems that the cluster questions compare. */
 import { etcd } from './etcd.js';
-import { holdfast, holdfastWithBackup, holdfastWithSecret } from './holdfast.js';
+import { holdfast, holdfastWithBackup, holdfastWithSecret, singleHoldfast } from './holdfast.js';
 import { redisCluster } from './redis-cluster.js';
 import { withSentinel } from './sentinel.js';
+import { singleRedis } from './single-redis.js';
+import { sqlite } from './sqlite.js';
 
 /** Each system in each configuration that a question uses. */
 export const CONTENDERS = {
   holdfast: holdfast('memory'),
   holdfastOnDisk: holdfast('always'),
+  holdfastEverysec: holdfast('everysec'),
   holdfastWith4Shards: holdfast('memory', 4),
   holdfastWith16Shards: holdfast('memory', 16),
   holdfastWithBackup: holdfastWithBackup(),
@@ -16,10 +19,19 @@ export const CONTENDERS = {
   redisWithWait: withSentinel({ brand: 'Redis', persistence: 'memory', usesWait: true }),
   redisOnDisk: withSentinel({ brand: 'Redis', persistence: 'always', usesWait: true }),
   redisOnDiskWithoutWait: withSentinel({ brand: 'Redis', persistence: 'always' }),
+  redisEverysec: withSentinel({ brand: 'Redis', persistence: 'everysec' }),
   redisCluster: redisCluster(1),
   redisClusterWith3Copies: redisCluster(2),
   valkey: withSentinel({ brand: 'Valkey', persistence: 'memory' }),
   etcd,
+  singleHoldfast: singleHoldfast('memory'),
+  singleHoldfastEverysec: singleHoldfast('everysec'),
+  singleHoldfastOnDisk: singleHoldfast('always'),
+  singleRedis: singleRedis('memory'),
+  singleRedisEverysec: singleRedis('everysec'),
+  singleRedisOnDisk: singleRedis('always'),
+  sqliteNormal: sqlite('everysec'),
+  sqliteFull: sqlite('always'),
 };
 
 /** A key of {@link CONTENDERS}. */

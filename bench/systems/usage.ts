@@ -37,9 +37,15 @@ export function watchWriteCalls(pids: readonly number[]): () => number | null {
   return () => (Number.isNaN(before) ? null : total() - before);
 }
 
-/** Returns the resident memory of the processes together, in MB. */
-export function residentMb(pids: readonly number[]): number | null {
+function memoryMb(field: 'VmRSS' | 'RssAnon', pids: readonly number[]): number | null {
   if (!HAS_USAGE) return null;
-  const kibibytes = (pid: number) => Number(/^VmRSS:\s*(\d+)/m.exec(read(`/proc/${pid}/status`))?.[1]);
+  const line = new RegExp(`^${field}:\\s*(\\d+)`, 'm');
+  const kibibytes = (pid: number) => Number(line.exec(read(`/proc/${pid}/status`))?.[1]);
   return (pids.reduce((sum, pid) => sum + kibibytes(pid), 0) * 1_024) / 1e6;
 }
+
+/** Returns the resident memory of the processes together, in MB. */
+export const residentMb = (pids: readonly number[]): number | null => memoryMb('VmRSS', pids);
+
+/** Like {@link residentMb}, without mapped files such as the code of Node.js, which all processes share. */
+export const anonymousMb = (pids: readonly number[]): number | null => memoryMb('RssAnon', pids);

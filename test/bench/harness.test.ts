@@ -145,6 +145,24 @@ test.runIf(IS_LONG)('the questions about the console have figures', async () => 
   expect(run.files()).toEqual([]);
 });
 
+test.runIf(IS_LONG)('the questions about dir end with a figure for holdfast in each row', async () => {
+  const names = [
+    'dir-cpu',
+    'dir-single',
+    'dir-sets-always',
+    'dir-cart-everysec',
+    'dir-idle',
+    'dir-light',
+    'start',
+  ];
+  const run = start(SUITE, '--tiny', ...names);
+  expect(await run.code, run.output.stdout).toBe(0);
+  const [, ratios] = run.output.stdout.split('== Ratios');
+  for (const { id } of select(suite, names, 'tiny'))
+    expect(ratios).toMatch(new RegExp(`^ +${id} .* (memory|everysec|always) +\\d`, 'm'));
+  expect(run.files()).toEqual([]);
+});
+
 test.runIf(IS_LONG)('the questions about one process have figures for holdfast and for a Map', async () => {
   const asked = repetitions(processQuestions.slice(1, 3), processQuestions);
   const run = start(SUITE, '--tiny', ...asked.map(({ id }) => id));

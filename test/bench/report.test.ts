@@ -13,6 +13,7 @@ import { answersByOutcome, conclusionOf, verdictOn } from '../../bench/report/co
 import { documentOf } from '../../bench/report/document.js';
 import { readResult, writeReport } from '../../bench/report/files.js';
 import { formatNumber } from '../../bench/report/format.js';
+import { closingText } from '../../bench/report/text.js';
 import { bars, resultOf, system } from './fixtures/results.js';
 
 const ms = { name: 'latency', unit: 'ms', better: 'lower', log: true } as const;
@@ -142,6 +143,21 @@ test('holdfast is compared for each persistence, and only with rivals that have 
     { own: rows[0], rival: rows[3], advantage: 0.5 },
     { own: rows[2], rival: rows[4], advantage: 2 },
   ]);
+});
+
+test('a run ends with the ratios to the rivals of the same persistence, and to holdfast in memory', () => {
+  const rows = [
+    stored('holdfast, in memory', 'memory', 2),
+    stored('holdfast, always', 'always', 8),
+    stored('Redis, in memory', 'memory', 1),
+    stored('Redis with fsync', 'always', 16),
+    stored('SQLite, FULL', 'always', 10),
+  ];
+  const figure = { ...bars({}), rows };
+  const text = closingText(resultOf({ ...figure, summarize: true }));
+  expect(text).toMatch(/memory +2 ms +2× Redis$/m);
+  expect(text).toMatch(/always +8 ms +0.5× Redis, 0.8× SQLite, 4× in memory$/m);
+  expect(closingText(resultOf(figure))).not.toContain('Ratios');
 });
 
 test('the addon that stores nothing is never the best rival', () => {

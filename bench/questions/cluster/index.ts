@@ -3,6 +3,7 @@ import type { Question } from '../../harness/question.js';
 import { applications, typicalRequest, ycsb } from './applications.js';
 import { availability } from './availability.js';
 import { backup } from './backup.js';
+import { directoryQuestions } from './directory.js';
 import { peers } from './peers.js';
 import { readsBesideScripts, writesBesideReaders } from './reads-and-writes.js';
 import { port, queueThroughput } from './redis-clients.js';
@@ -26,6 +27,7 @@ export const clusterQuestions: readonly Question[] = [
   readsBesideScripts,
   port,
   peers,
+  ...directoryQuestions,
   start,
   sharedDirectory,
   backup,

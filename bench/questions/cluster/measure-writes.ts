@@ -1,6 +1,10 @@
 /** What the questions about writes share: their durations, the warm-up, and the table of costs. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { clockMs } from '../../applications/load.js';
 import type { Context } from '../../harness/question.js';
 import type { Size, System } from '../../harness/result.js';
+import type { Deployment } from '../../systems/deployment.js';
+import { watchCpu } from '../../systems/usage.js';
 import { cost, table } from './figures.js';
 import { type Phase, perRequest, requestsIn, type Workload } from './workload.js';
 
@@ -47,6 +51,22 @@ export async function warmSamples<T>(context: Context, run: (seconds: number) =>
 export async function warmUpEntries(context: Context, workload: Workload): Promise<number> {
   const seconds = DURATIONS[context.size].entriesSecondsMax;
   return requestsIn([await workload.run({ inFlight: 1, requests: WARM_UP_WRITES, seconds })]);
+}
+
+/** Returns samples of the cores that all processes use. It skips the duration of one sample first. */
+export async function sampleCores(
+  { pids }: Deployment,
+  { seconds, samples }: Pick<Durations, 'seconds' | 'samples'>,
+): Promise<number[]> {
+  const cores: number[] = [];
+  // The compiler and the collector of V8 continue for a moment after a start or a load.
+  await sleep(1_000 * seconds);
+  while (cores.length < samples) {
+    const [cpuMs, startMs] = [watchCpu(pids), clockMs()];
+    await sleep(1_000 * seconds);
+    cores.push((cpuMs() ?? Number.NaN) / (clockMs() - startMs));
+  }
+  return cores;
 }
 
 /** Returns a function that adds a row to the table of what a write costs. */

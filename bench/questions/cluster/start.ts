@@ -10,24 +10,35 @@ import { kill } from '../../../test/support/program.js';
 import { until } from '../../../test/support/until.js';
 import { expectEqual } from '../../applications/application.js';
 import { fill, valueFor } from '../../applications/data.js';
-import { holdfastVersion } from '../../harness/machine.js';
 import type { Question } from '../../harness/question.js';
-import type { Size, System } from '../../harness/result.js';
+import type { Size } from '../../harness/result.js';
 import type { Entry } from '../../systems/clients/client.js';
+import type { Contender } from '../../systems/contender.js';
+import { CONTENDERS } from '../../systems/index.js';
 import { serverOf } from '../../systems/redis-server.js';
+import { nameOf } from './contenders.js';
 import { bars, cost } from './figures.js';
 
 const CHECKOUT = fileURLToPath(new URL('../../..', import.meta.url));
 const KEYS = 1_000;
 const SAMPLES: Readonly<Record<Size, number>> = { tiny: 1, quick: 2, default: 5, full: 10 };
-const ACKNOWLEDGED = 'synced to the disk of one machine';
 
 /** The times of one start. */
 interface Start {
-  readonly importMs: number;
+  readonly importMs?: number;
   readonly openMs: number;
   /** The number of keys that it has found. */
   readonly keys: number;
+}
+
+/** A store whose start is measured. */
+interface Starter {
+  readonly contender: Contender;
+  /** Writes the keys to a log in `dir`. */
+  fill(dir: string): Promise<void>;
+  start(dir: string): Promise<Start>;
+  /** Measures the import of the client, if `start` does not. */
+  importMs?(): Promise<number>;
 }
 
 /** Both programs run in a new process without a loader of TypeScript, and print their part of a {@link Start}. */
@@ -51,22 +62,21 @@ async function runProgram<Printed>(program: string, ...args: string[]): Promise<
 
 const entryOf = (at: number): Entry => [`item:${at}`, valueFor(`item:${at}`, 100)];
 
-/** Writes the keys to a log in `dir`. Returns a function that measures a start with this log. */
-async function prepareHoldfast(dir: string): Promise<() => Promise<Start>> {
-  // The process of each question loads this file, and only this question needs the package itself.
-  const { open } = await import('holdfast');
-  await using store = await open({ dir });
-  await fill(KEYS, entryOf, (entries) => Promise.all(entries.map((entry) => store.set(...entry))));
-  return () => runProgram(START_HOLDFAST, dir);
-}
+const HOLDFAST: Starter = {
+  contender: CONTENDERS.singleHoldfastOnDisk,
+  async fill(dir) {
+    // The process of each question loads this file, and only this question needs the package itself.
+    const { open } = await import('holdfast');
+    await using store = await open({ dir });
+    await fill(KEYS, entryOf, (entries) => Promise.all(entries.map((entry) => store.set(...entry))));
+  },
+  start: (dir) => runProgram(START_HOLDFAST, dir),
+};
 
 /** Starts a server on the append-only file in `dir`, and calls `use` as soon as it serves the data. */
-async function withServer<T>(
-  program: string,
-  dir: string,
-  use: (redis: Redis, openMs: number) => Promise<T>,
-) {
+async function withServer<T>(dir: string, use: (redis: Redis, openMs: number) => Promise<T>) {
   const port = await freePort();
+  const program = serverOf('Redis')?.path ?? '';
   const settings = ['--dir', dir, '--save', '', '--appendonly', 'yes', '--appendfsync', 'always'];
   const redis = new Redis({
     port,
@@ -89,53 +99,53 @@ async function withServer<T>(
   }
 }
 
-/** Like {@link prepareHoldfast}, for a server and its client. */
-async function prepareRedis(program: string, dir: string): Promise<() => Promise<Start>> {
-  await withServer(program, dir, (redis) =>
-    fill(KEYS, entryOf, (entries) => Promise.all(entries.map((entry) => redis.set(...entry)))),
-  );
-  return async () => ({
-    ...(await runProgram<Pick<Start, 'importMs'>>(IMPORT_IOREDIS)),
-    ...(await withServer(program, dir, async (redis, openMs) => ({ openMs, keys: await redis.dbsize() }))),
-  });
-}
+const REDIS: Starter = {
+  contender: CONTENDERS.singleRedisOnDisk,
+  fill: (dir) =>
+    withServer(dir, (redis) =>
+      fill(KEYS, entryOf, (entries) => Promise.all(entries.map((entry) => redis.set(...entry)))),
+    ),
+  start: (dir) => withServer(dir, async (redis, openMs) => ({ openMs, keys: await redis.dbsize() })),
+  importMs: async () => (await runProgram<{ importMs: number }>(IMPORT_IOREDIS)).importMs,
+};
 
-/** The time to import the package and to open a store with a log. */
+/** The time to import the package and to open a store. */
 export const start: Question = {
   id: 'start',
   title: 'How much time does the store add to the start of my process?',
   method:
-    'A new process imports the package, opens a store without peers on a log of 1,000 writes, and reads from it. For ' +
-    'Redis, a new process imports ioredis, and redis-server starts on an append-only file with the same writes.',
-  seconds: { quick: 3, default: 7, full: 10 },
+    'A new process imports the package, opens a store without peers, and reads from it. The store is empty, or was closed with a log ' +
+    'of 1,000 writes. For Redis, a new process imports ioredis, and redis-server starts with the same data.',
+  seconds: { quick: 4, default: 10, full: 16 },
   async run(context) {
-    const add = bars(context, { id: 'time', title: 'Time to start', quantity: cost('time', 'ms') });
-    const measure = (system: System, prepare: (dir: string) => Promise<() => Promise<Start>>) =>
-      context.attempt(system.name, async () => {
-        context.progress(system.name);
-        const startOnce = await prepare(mkdtempSync(join(context.scratch, 'data-')));
-        for (let sample = 0; sample < SAMPLES[context.size]; sample++) {
-          const { importMs, openMs, keys } = await startOnce();
-          expectEqual('the number of keys after the start', keys, KEYS);
-          add(system, 'import', importMs);
-          add(system, 'open with a log, until the first read', openMs);
-        }
-      });
-    const setup = 'a store with dir and without peers';
-    await measure(
-      {
-        name: 'holdfast, one process with a log',
-        version: holdfastVersion(),
-        setup,
-        acknowledged: ACKNOWLEDGED,
-      },
-      prepareHoldfast,
-    );
-    const server = serverOf('Redis');
-    if (server === undefined) return context.missing('Redis', 'install redis-server on the PATH');
-    const redis = { name: 'Redis, one server with a log', setup: 'appendfsync always; ioredis' };
-    await measure({ ...redis, version: server.version, acknowledged: ACKNOWLEDGED }, (dir) =>
-      prepareRedis(server.path, dir),
-    );
+    const add = bars(context, {
+      id: 'time',
+      title: 'Time to start',
+      quantity: cost('time', 'ms'),
+      summarize: true,
+    });
+    const newDirectory = () => mkdtempSync(join(context.scratch, 'data-'));
+    const measure = async (starter: Starter): Promise<void> => {
+      const system = starter.contender.describe(1);
+      const filled = newDirectory();
+      await starter.fill(filled);
+      for (let sample = 0; sample < SAMPLES[context.size]; sample++) {
+        const { importMs, openMs, keys } = await starter.start(filled);
+        expectEqual('the number of keys after the start', keys, KEYS);
+        add(system, 'import', importMs ?? (await starter.importMs?.()) ?? Number.NaN);
+        add(system, 'open with a log, until the first read', openMs);
+        add(
+          system,
+          'open an empty directory, until the first read',
+          (await starter.start(newDirectory())).openMs,
+        );
+      }
+    };
+    for (const starter of [HOLDFAST, REDIS]) {
+      const [name, reason] = [nameOf(starter.contender), starter.contender.unavailable()];
+      context.progress(name);
+      if (reason === undefined) await context.attempt(name, () => measure(starter));
+      else context.missing(name, reason);
+    }
   },
 };

@@ -1,17 +1,14 @@
 /** The questions about writes: one at a time, and many from all processes. */
 
-import { setTimeout as sleep } from 'node:timers/promises';
-import { clockMs } from '../../applications/load.js';
 import type { Context, Question } from '../../harness/question.js';
 import type { Deployment } from '../../systems/deployment.js';
 import { type ContenderName, MAIN_PAIR } from '../../systems/index.js';
-import { watchCpu } from '../../systems/usage.js';
 import { available, type Turn, takeTurns } from './contenders.js';
 import { bars, cost, latency, rate, table } from './figures.js';
 import {
   DURATIONS,
-  type Durations,
   MANY_CALLERS,
+  sampleCores,
   warmSamples,
   warmUpEntries,
   writeCosts,
@@ -150,19 +147,6 @@ const SHARDED = {
   '16 shards': 'holdfastWith16Shards',
 } as const;
 
-/** Returns samples of the cores that all processes use without requests. */
-async function idleCores({ pids }: Deployment, { seconds, samples }: Durations): Promise<number[]> {
-  const cores: number[] = [];
-  // The compiler and the collector of V8 continue for a moment after a load.
-  await sleep(1_000 * seconds);
-  while (cores.length < samples) {
-    const [cpuMs, startMs] = [watchCpu(pids), clockMs()];
-    await sleep(1_000 * seconds);
-    cores.push((cpuMs() ?? Number.NaN) / (clockMs() - startMs));
-  }
-  return cores;
-}
-
 /** The throughput of writes and the cost of an idle cluster, against the number of shards. */
 export const shardedWrites: Question = {
   id: 'write-shards',
@@ -192,7 +176,7 @@ export const shardedWrites: Question = {
           const phases = await warmSamples(context, (seconds) =>
             workload.run({ inFlight: MANY_CALLERS, seconds }),
           );
-          const cores = await idleCores(deployment, DURATIONS[context.size]);
+          const cores = await sampleCores(deployment, DURATIONS[context.size]);
           await workload.check();
           for (const group of groups) {
             addTotal(deployment.system, group, ...phases.map(totalRate));

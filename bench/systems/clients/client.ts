@@ -14,6 +14,19 @@ export interface SentinelConnection {
   readonly needs: Needs;
 }
 
+/** How a process reaches a single Redis server. */
+export interface ServerConnection {
+  readonly kind: 'server';
+  readonly address: Address;
+}
+
+/** How a process opens a database of SQLite. */
+export interface SqliteConnection {
+  readonly kind: 'sqlite';
+  readonly path: string;
+  readonly synchronous: 'NORMAL' | 'FULL';
+}
+
 /** How a process reaches a Redis Cluster. */
 export interface ClusterConnection {
   readonly kind: 'cluster';
@@ -32,6 +45,8 @@ export interface EtcdConnection {
 export type Connection =
   | { readonly kind: 'holdfast'; readonly options: OpenOptions }
   | SentinelConnection
+  | ServerConnection
+  | SqliteConnection
   | ClusterConnection
   | EtcdConnection;
 

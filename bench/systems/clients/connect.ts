@@ -8,6 +8,10 @@ export async function connect(connection: Connection): Promise<Client> {
       return (await import('./holdfast.js')).openPeer(connection.options);
     case 'sentinel':
       return (await import('./redis.js')).connectToPrimary(connection);
+    case 'server':
+      return (await import('./redis.js')).connectToServer(connection);
+    case 'sqlite':
+      return (await import('./sqlite.js')).openDatabase(connection);
     case 'cluster':
       return (await import('./redis.js')).connectToCluster(connection);
     case 'etcd':

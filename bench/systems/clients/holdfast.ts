@@ -46,7 +46,8 @@ export async function openPeer(options: OpenOptions): Promise<Client> {
     count: (key) => store.incr(key),
     countOf: async (key) => Number(await store.get(key)),
     leads: async () => (await store.status()).shards[0]?.role === 'leader',
-    isSettled: () => store.safeToStop(),
+    // A single process never has a peer that could take over, so it is ready when `open()` has resolved.
+    isSettled: async () => Object.keys(options.peers ?? {}).length <= 1 || store.safeToStop(),
     close: () => store.close(),
   };
 }

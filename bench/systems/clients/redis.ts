@@ -7,6 +7,7 @@ import {
   type Entry,
   ORDER_KEY,
   type SentinelConnection,
+  type ServerConnection,
 } from './client.js';
 
 /** A client tries again after this delay, for as long as a failover takes. */
@@ -100,6 +101,12 @@ function clientOf(redis: Redis | Cluster, another: () => Redis | Cluster): Clien
     isSettled: async () => (await redis.ping()) === 'PONG',
     close: async () => redis.disconnect(),
   };
+}
+
+/** Connects to a single server. */
+export function connectToServer({ address }: ServerConnection): Client {
+  const create = () => quiet(new Redis({ ...address, maxRetriesPerRequest: null }));
+  return clientOf(create(), create);
 }
 
 /** Connects to the primary that the Sentinels name, and follows their failovers. */

@@ -1,0 +1,45 @@
+/** SQLite inside a single application process, through `node:sqlite`. */
+import { isBuiltin } from 'node:module';
+import { join } from 'node:path';
+import type { Persistence } from '../harness/result.js';
+import type { Contender } from './contender.js';
+
+/**
+ * The closest counterpart of each persistence. With a write-ahead log, `FULL` syncs each commit. `NORMAL` syncs only
+ * at a checkpoint, which follows every 1,000 pages instead of every second.
+ */
+const MODES = {
+  everysec: { synchronous: 'NORMAL', acknowledged: 'in a file, synced at the next checkpoint' },
+  always: { synchronous: 'FULL', acknowledged: 'synced to disk on one machine' },
+} as const;
+
+/** Returns SQLite with a write-ahead log. */
+export function sqlite(persistence: Exclude<Persistence, 'memory'>): Contender {
+  const { synchronous, acknowledged } = MODES[persistence];
+  return {
+    isEmbedded: true,
+    hasDataTypes: false,
+    heartbeatMs: Number.POSITIVE_INFINITY,
+    describe: () => ({
+      name: `SQLite, synchronous=${synchronous}`,
+      version: process.versions.sqlite ?? '',
+      setup:
+        'node:sqlite, WAL, prepared statements, a transaction for each write; a sync blocks the event loop',
+      acknowledged,
+      persistence,
+    }),
+    unavailable: () =>
+      isBuiltin('node:sqlite') ? undefined : 'use Node.js 22.13 or later, which has node:sqlite',
+    async start(site) {
+      const path = join(site.newDirectory(), 'data.sqlite');
+      return {
+        connection: () => ({ kind: 'sqlite', path, synchronous }),
+        address() {
+          throw new TypeError('SQLite has no server');
+        },
+        processes: () => [],
+        restore: async () => {},
+      };
+    },
+  };
+}
