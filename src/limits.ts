@@ -74,7 +74,7 @@ export const limits = {
   copiesMax: 7,
   /** Size at which a segment file of the log is closed. */
   logSegmentBytes: 64 * MiB,
-  /** The same with a small `snapshotLogBytes`. A single write can be this large. */
+  /** Size at which a segment file is closed if `snapshotLogBytes` is small. A single write can be this large. */
   logSegmentBytesMin: 2 * MiB,
   /** Bytes that wait for the disk thread, for each shard. Above this, the leader accepts no more requests. */
   logQueueBytesMax: 128 * MiB,

@@ -332,7 +332,7 @@ export interface WorkerSetup {
   readonly freshness: Float64Array;
   /** The shared memory for the metrics, by shard. Without it, nothing is measured. */
   readonly timings?: readonly ShardTimings[];
-  /** The same for the syncs of all logs. */
+  /** The shared memory for the latency of syncs. */
   readonly syncDurations?: Durations;
   /** The port to the worker for Redis clients, if there is one. */
   readonly respPort?: MessagePort | undefined;

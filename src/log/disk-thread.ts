@@ -37,7 +37,7 @@ export interface DiskThreadOptions extends WriteOptions {
   readonly onShortage?: (shortage: Shortage | undefined) => void;
 }
 
-/** A running native thread, and a function that ends it. */
+/** A running native thread, and a function that stops it. */
 export interface Running {
   readonly disk: NativeDisk;
   stop(): void;
@@ -52,7 +52,8 @@ export class DiskThread {
   readonly #logs = new Map<number, LogWriter>();
   #running: Running | undefined;
   #lastId = 0;
-  #isImpatient = false;
+  #waitsForResources = true;
+  #shortage: Shortage | undefined;
 
   constructor(options: DiskThreadOptions) {
     this.options = options;
@@ -71,7 +72,7 @@ export class DiskThread {
     const [id, options] = [++this.#lastId, nativeOptions(this.options)];
     this.#running ??= this.start();
     const { disk } = this.#running;
-    if (this.#isImpatient) disk.stopWaiting();
+    if (!this.#waitsForResources) disk.stopWaiting();
     const writer = new LogWriter(disk.open(id, location, options, queueBytesMax), () => this.requested());
     this.#logs.set(id, writer);
     this.requested();
@@ -80,7 +81,7 @@ export class DiskThread {
 
   /** Makes writes fail during a shortage, instead of waiting. On a full disk, closing the logs would otherwise never end. */
   stopWaiting(): void {
-    this.#isImpatient = true;
+    this.#waitsForResources = false;
     this.#running?.disk.stopWaiting();
   }
 
@@ -135,7 +136,7 @@ export class DiskThread {
 
   #dispatch(event: NativeDiskEvent): void {
     const { log = 0 } = event;
-    if (event.event === 'shortage') this.options.onShortage?.(event.shortage);
+    if (event.event === 'shortage') this.#setShortage(event.shortage);
     else if (event.event === 'crashed')
       this.#abort(
         new HoldfastError('FAULTED', 'the disk thread has run out of memory or hit an internal error'),
@@ -157,6 +158,12 @@ export class DiskThread {
     this.recordSyncs();
     this.#running?.stop();
     this.#running = undefined;
+    this.#setShortage(undefined);
+  }
+
+  #setShortage(shortage: Shortage | undefined): void {
+    if (shortage !== this.#shortage) this.options.onShortage?.(shortage);
+    this.#shortage = shortage;
   }
 }
 
@@ -165,14 +172,14 @@ export class LogWriter {
   /** For the native log, which adds its own records. */
   readonly queue: NativeLogQueue;
   readonly #requested: () => void;
-  readonly #opened = deferred<NativeLogContent>();
+  /** Cleared when the content has arrived, which can be large. */
+  #opened: Deferred<NativeLogContent> | undefined;
   readonly #closed = deferred();
   /** The callers of {@link drained}, in order. */
   readonly #waiting: Deferred[] = [];
   #onError: ((error: HoldfastError) => void) | undefined;
   #failure: HoldfastError | undefined;
-  /** Set by {@link close}: the number of the last request before it. */
-  #lastRequest: number | undefined;
+  #isClosing = false;
 
   constructor(queue: NativeLogQueue, requested: () => void) {
     this.queue = queue;
@@ -182,7 +189,9 @@ export class LogWriter {
   /** Checks the content before any file changes, and resolves when all of it is durable. After an error, the log is closed. */
   async start(location: LogLocation, onError: (error: HoldfastError) => void): Promise<LogContent> {
     try {
+      this.#opened = deferred();
       const content = contentOf(await this.#opened.promise, location);
+      this.#opened = undefined;
       this.#request((queue) => queue.start(hasSnapshot(location.dir, content.mark)));
       await this.drained();
       // A failure can arrive together with the reply, and so before this function continues.
@@ -211,8 +220,7 @@ export class LogWriter {
 
   /** Queues a call of `LogFile.compact`. */
   compact(index: LogIndex): void {
-    if (this.#failure === undefined && this.#lastRequest === undefined)
-      this.#request((queue) => queue.compact(index));
+    if (this.#failure === undefined && !this.#isClosing) this.#request((queue) => queue.compact(index));
   }
 
   /** Resolves when all earlier requests are durable, and rejects if they never will be. */
@@ -226,8 +234,8 @@ export class LogWriter {
 
   /** Resolves when all queued records are durable and the log is closed, or when that has failed. Idempotent. */
   close(): Promise<void> {
-    if (this.#lastRequest === undefined) {
-      this.#lastRequest = this.queue.added();
+    if (!this.#isClosing) {
+      this.#isClosing = true;
       this.queue.close();
       this.#requested();
     }
@@ -236,7 +244,7 @@ export class LogWriter {
 
   /** Handles an event of this log. */
   receive({ event, content, failure }: NativeDiskEvent): void {
-    if (content !== undefined) this.#opened.resolve(content);
+    if (content !== undefined) this.#opened?.resolve(content);
     else if (failure !== undefined) this.fail(diskError(failure));
     else if (event === 'finished') this.#waiting.shift()?.resolve();
     else if (event === 'closed') this.#closed.resolve();
@@ -246,15 +254,16 @@ export class LogWriter {
   fail(error: HoldfastError): void {
     if (this.#failure !== undefined) return;
     this.#failure = error;
-    this.#opened.reject(error);
+    this.#opened?.reject(error);
+    // While the log closes, an error matters only if records or a mark have not become durable.
+    const isLoss = this.queue.queuedBytes() > 0 || this.#waiting.length > 0;
     for (const waiting of this.#waiting.splice(0)) waiting.reject(error);
-    // While the log closes, an error matters only if queued records have not become durable.
-    if (this.#lastRequest === undefined || this.queue.finished() < this.#lastRequest) this.#onError?.(error);
+    if (!this.#isClosing || isLoss) this.#onError?.(error);
   }
 
   #request(add: (queue: NativeLogQueue) => void): void {
     if (this.#failure !== undefined) throw this.#failure;
-    if (this.#lastRequest !== undefined) throw new HoldfastError('CLOSED', 'the log is closed');
+    if (this.#isClosing) throw new HoldfastError('CLOSED', 'the log is closed');
     add(this.queue);
     this.#requested();
   }

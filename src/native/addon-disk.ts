@@ -109,6 +109,8 @@ export interface NativeLogQueue {
   added(): number;
   /** Returns the number of the newest finished request. */
   finished(): number;
+  /** Returns the size of the records that are not finished. */
+  queuedBytes(): number;
   isFull(): boolean;
   /** For a test that acts as the disk: removes the queued records. */
   takeRecords(): NativeRecord<NativeEntry>[];
@@ -141,13 +143,13 @@ export interface NativeDisk {
   takeSyncDurations(): number[];
   /** Makes writes fail during a shortage, instead of waiting. */
   stopWaiting(): void;
-  /** Closes the remaining logs, and blocks until the thread has exited. Without a thread, it drops them like a crash. */
+  /** Closes the remaining logs without their queued requests, and blocks until the thread has exited. Without a thread, it drops them like a crash. */
   close(): void;
   /** Without a thread: makes one write in each log with requests. Returns false if there was nothing to do. */
   write(device: TestDevice): boolean;
   /** Without a thread: syncs and acknowledges these writes. */
   settle(device: TestDevice): void;
-  /** Without a thread: does the work that is due every `tickMs`. */
+  /** Without a thread: does the work that is due every `tickMs`, and lets the next `write` retry after a shortage. */
   tick(device: TestDevice): void;
 }
 

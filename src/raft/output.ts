@@ -59,10 +59,9 @@ export class Output {
   /** Returns the messages that may leave now, and lets the log send its own once the term is durable. */
   takeMessages(): Message[] {
     const finished = this.#log.get(Field.finishedWrite);
-    for (let held = this.#held[0]; held !== undefined && held.write <= finished; held = this.#held[0]) {
-      this.#messages.push(held.message);
-      this.#held.shift();
-    }
+    const released = this.#held.findIndex(({ write }) => write > finished);
+    for (const { message } of this.#held.splice(0, released < 0 ? this.#held.length : released))
+      this.#messages.push(message);
     this.#log.set(Condition.termUnsynced, !this.hardStateDurable);
     const messages = this.#messages;
     if (messages.length > 0) this.#messages = [];

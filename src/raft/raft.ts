@@ -526,7 +526,7 @@ export class Raft {
     else this.#becomeLeader();
   }
 
-  /** E2: starts a new term and votes for this peer, in one record. */
+  /** E2: starts a new term and votes for this peer. */
   #campaign(transfer: boolean): void {
     this.#becomeFollower(this.#core.term + 1, 0);
     this.#core.role = 'candidate';

@@ -201,7 +201,8 @@ describe('the disk thread', () => {
         globalThis.thread = new DiskThread({ fsync: 'everysec' });
         const { writer } = await thread.open(workerData, () => {});
         writer.append([{ type: 'entry', entry: { index: 1, term: 1, kind: 'normal', data: Buffer.from('kept') } }]);
-        parentPort.postMessage('queued');
+        await writer.drained();
+        parentPort.postMessage('written');
       });`;
     const worker = new Worker(program, { eval: true, workerData: { dir, shard: 0, clusterId } });
     await once(worker, 'message');

@@ -22,6 +22,7 @@ const PASSING = {
   EMFILE: 'descriptors',
   ENFILE: 'descriptors',
   ENOMEM: 'memory',
+  ENOBUFS: 'memory',
 };
 type Code = keyof typeof constants.errno;
 
@@ -92,6 +93,9 @@ test.each(Object.entries(PASSING))(
     }
     expect([disk.shortages, unfinished()]).toEqual([[shortage], 2]);
     disk.fails = () => undefined;
+    disk.run();
+    expect(unfinished(), 'the retry waits for its time').toBe(2);
+    disk.tick();
     disk.run();
     expect([disk.shortages, unfinished(), errors]).toEqual([[shortage, undefined], 0, []]);
     expect(LogFile.read({ dir, shard: 0, clusterId }, undefined).entries).toHaveLength(2);

@@ -73,7 +73,7 @@ pub struct OpenFile {
 }
 
 impl OpenFile {
-    /// Opens an existing file. A symbolic link is refused (rule I8).
+    /// Opens an existing file. Except on Windows, a symbolic link is refused (rule I8).
     pub(super) fn open(path: PathBuf) -> Result<OpenFile> {
         let file =
             platform::retry_while_busy(|| platform::open_for_writing(&path)).trying_to("open", &path)?;
@@ -122,4 +122,28 @@ pub fn change_directory(dir: &Path, file: &File, change: impl FnOnce() -> Result
 /// Reads a whole file.
 pub fn read_file(path: &Path) -> io::Result<Vec<u8>> {
     platform::retry_while_busy(|| fs::read(path))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Linux refuses to sync a device such as `/dev/null`.
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn each_file_gets_the_result_of_its_own_sync() {
+        let named = |file| OpenFile {
+            file,
+            path: PathBuf::new(),
+        };
+        let (good, bad) = (
+            named(tempfile::tempfile().unwrap()),
+            named(File::open("/dev/null").unwrap()),
+        );
+        let results = SystemDevice.sync_together(&[&good, &bad, &good]);
+        assert_eq!(
+            results.iter().map(io::Result::is_ok).collect::<Vec<_>>(),
+            [true, false, true]
+        );
+    }
 }

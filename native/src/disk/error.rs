@@ -63,7 +63,7 @@ impl Error {
         match self {
             Error::Io(verb, _, error) if *verb != SYNC => match error.kind() {
                 ErrorKind::StorageFull | ErrorKind::QuotaExceeded => Some(Shortage::Space),
-                ErrorKind::OutOfMemory => Some(Shortage::Memory),
+                _ if platform::is_out_of_memory(error) => Some(Shortage::Memory),
                 _ => platform::is_out_of_descriptors(error).then_some(Shortage::Descriptors),
             },
             _ => None,

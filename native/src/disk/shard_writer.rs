@@ -40,6 +40,8 @@ pub struct ShardWriter {
     unacknowledged: Unacknowledged,
     /// Why the first request waits.
     pub shortage: Option<Shortage>,
+    /// Whether the next write may retry that request.
+    pub may_retry: bool,
     is_started: bool,
     /// Whether anything was written since the last [`ShardWriter::tick`].
     is_busy: bool,
@@ -70,6 +72,7 @@ impl ShardWriter {
             finished: 0,
             unacknowledged: Unacknowledged::default(),
             shortage: None,
+            may_retry: false,
             is_started: false,
             is_busy: false,
             has_failed: false,
@@ -91,7 +94,10 @@ impl ShardWriter {
     /// one is durable, which lets recovery tell an incomplete write from damage.
     pub fn write(&mut self, device: &mut dyn Device, is_ending: bool) -> bool {
         self.queue.take(&mut self.requests);
-        if self.has_failed {
+        if is_ending {
+            self.requests.push_back(DiskRequest::Close);
+        }
+        if self.has_failed || is_ending {
             self.block.clear();
             self.requests
                 .retain(|request| matches!(request, DiskRequest::Close));
@@ -99,10 +105,11 @@ impl ShardWriter {
         if self.block.is_empty() {
             self.gather_block();
         }
-        if is_ending && self.requests.is_empty() {
-            self.requests.push_back(DiskRequest::Close);
-        }
         if self.block.is_empty() && self.requests.is_empty() {
+            self.shortage = None;
+            return false;
+        }
+        if !std::mem::take(&mut self.may_retry) && self.shortage.is_some() && self.shared.waits() {
             return false;
         }
         self.shortage = self.carry_out_or_wait(device);

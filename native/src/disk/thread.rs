@@ -44,7 +44,7 @@ impl Drop for DiskThread {
 
 fn run(shared: &Arc<Shared>, tick_interval: Duration) {
     let (mut writer, device) = (Writer::new(shared.clone()), &mut SystemDevice);
-    let mut tick_at = Instant::now() + tick_interval;
+    let (mut tick_at, mut retry_at) = (Instant::now() + tick_interval, Instant::now());
     while !writer.has_ended() {
         let has_worked = writer.write(device);
         writer.settle(device);
@@ -52,13 +52,16 @@ fn run(shared: &Arc<Shared>, tick_interval: Duration) {
         if now >= tick_at {
             writer.tick(device);
             tick_at = now + tick_interval;
+        } else if writer.is_waiting() && now >= retry_at {
+            writer.allow_retry();
+            retry_at = now + RETRY_INTERVAL;
         } else if !has_worked && !writer.has_ended() {
-            let pause_max = if writer.is_waiting() {
-                RETRY_INTERVAL
+            let wake_at = if writer.is_waiting() {
+                retry_at.min(tick_at)
             } else {
-                tick_interval
+                tick_at
             };
-            shared.signal.wait(pause_max.min(tick_at - now));
+            shared.signal.wait(wake_at - now);
         }
     }
 }

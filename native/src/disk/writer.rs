@@ -57,7 +57,7 @@ pub struct Shared {
     openings: Queue<Opening>,
     /// Receives a notice when requests have finished.
     mailbox: Arc<Mailbox>,
-    is_impatient: AtomicBool,
+    fails_on_shortage: AtomicBool,
     is_ending: AtomicBool,
 }
 
@@ -92,18 +92,18 @@ impl Shared {
 
     /// Makes writes fail during a shortage, instead of waiting. On a full disk, closing the logs would otherwise never end.
     pub fn stop_waiting(&self) {
-        self.is_impatient.store(true, Ordering::Release);
+        self.fails_on_shortage.store(true, Ordering::Release);
         self.signal.raise();
     }
 
-    /// Closes each log after its queued requests, without waiting for a shortage.
+    /// Closes each log, and drops its queued requests. They are not acknowledged, and `process.exit()` must not wait for them.
     pub(super) fn end(&self) {
         self.is_ending.store(true, Ordering::Release);
         self.stop_waiting();
     }
 
     pub(super) fn waits(&self) -> bool {
-        !self.is_impatient.load(Ordering::Acquire)
+        !self.fails_on_shortage.load(Ordering::Acquire)
     }
 
     pub(super) fn report(&self, event: Event) {
@@ -135,7 +135,6 @@ impl Writer {
 
     /// Opens new logs, and makes one write in each log that has requests. Returns false if there was nothing to do.
     pub fn write(&mut self, device: &mut dyn Device) -> bool {
-        // The flag is read before the queues, so every request that was added before it is still carried out.
         self.is_ending = self.shared.is_ending.load(Ordering::Acquire);
         let mut openings = VecDeque::new();
         self.shared.openings.take(&mut openings);
@@ -173,7 +172,13 @@ impl Writer {
         self.logs.iter_mut().for_each(|log| log.tick(device));
     }
 
-    /// Whether a request waits for a resource, so that [`Writer::write`] has to be called again after a pause.
+    /// Lets the next [`Writer::write`] retry the requests that wait for a resource. A failing attempt can be expensive, so
+    /// it is not repeated in each round of the other logs.
+    pub fn allow_retry(&mut self) {
+        self.logs.iter_mut().for_each(|log| log.may_retry = true);
+    }
+
+    /// Whether a request waits for a resource, so that [`Writer::allow_retry`] has to be called after a pause.
     pub fn is_waiting(&self) -> bool {
         self.shortage.is_some()
     }

@@ -1,4 +1,4 @@
-//! The hand-over between the shard worker and the disk thread, for one log. `native/loom` checks its interleavings.
+//! The queue from the shard worker to the disk thread, for one log. `native/loom` checks its interleavings.
 
 use crate::queue::{Queue, Wake};
 use crate::sync::{AtomicU64, Ordering};

@@ -138,7 +138,8 @@ impl<M: Machine> ShardLog<M> {
         if finished == storing.finished {
             return;
         }
-        // A leader's own disk counts towards the quorum like the reply of a follower (rule R4).
+        // The host holds messages back until the term and the vote are durable. And a host that waits for replies also
+        // waits for its own disk, which counts towards the quorum like a follower (rule R4).
         self.has_report |= (storing.finished + 1..=finished).contains(&storing.hard_state)
             || self.conditions.has(Condition::ReportsReplies);
         storing.finished = finished;
@@ -150,7 +151,7 @@ impl<M: Machine> ShardLog<M> {
         self.entries.count_finished(finished);
     }
 
-    /// Starts the stopwatch for the requests since the last step.
+    /// Records the start time of the requests since the last step.
     pub(super) fn note_new_writes(&mut self, now: Ms) {
         let Some(queue) = self.entries.queue() else {
             return;

@@ -13,7 +13,7 @@ pub use system::clock::{
 };
 pub use system::descriptors::{
     LOCK_IS_HELD, borrow_file, descriptor_limit, descriptor_of, errno_of, is_disconnected,
-    is_out_of_descriptors,
+    is_out_of_descriptors, is_out_of_memory,
 };
 pub use system::files::{
     Folder, drop_from_cache, hold_replaced, is_at, is_busy, is_pipe, open_for_writing,

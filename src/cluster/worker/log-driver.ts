@@ -1,6 +1,6 @@
 /**
  * Runs the native logs of all shards (`native/src/log/`): bytes go in, the logs advance, and bytes come out. The host of a
- * shard is called only when its log reports something, which an ordinary write never causes.
+ * shard is called only when its log reports something, which an ordinary write does only if the host waits for it.
  */
 
 import type { ShardId } from '../../engine/router.js';
@@ -150,7 +150,7 @@ export class LogDriver {
     const wakeAt = logs.advance(now, clock.wall(), clock.isWallAccepted(), leavesRequests);
     this.#isDue = wakeAt === Number.NEGATIVE_INFINITY;
     if (!this.#isDue) alarm.set(wakeAt);
-    // The frames leave first, so that the followers write an entry while the leader does (rule R4).
+    // The frames leave before any host runs, so that the followers write an entry while the leader does (rule R4).
     for (let peer = logs.nextReceiver(); peer !== 0; peer = logs.nextReceiver()) this.#send(now, peer);
     for (let shard = logs.nextExecuting(); shard >= 0; shard = logs.nextExecuting())
       host(shard)?.awaitEntry();

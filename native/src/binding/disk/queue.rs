@@ -85,6 +85,11 @@ impl LogQueue {
     }
 
     #[napi(catch_unwind)]
+    pub fn queued_bytes(&self) -> f64 {
+        self.queue.queued_bytes() as f64
+    }
+
+    #[napi(catch_unwind)]
     pub fn is_full(&self) -> bool {
         self.queue.is_full()
     }

@@ -15,7 +15,7 @@ use std::time::Duration;
 finalize!(Disk);
 
 enum Runner {
-    /// Only kept for its end, which also comes when a worker is terminated.
+    /// Dropping it joins the thread, which also happens when a worker is terminated.
     Thread(#[allow(dead_code)] DiskThread),
     /// The simulator calls each step.
     Stepped(Writer),
@@ -153,6 +153,9 @@ impl Disk {
 
     #[napi(catch_unwind)]
     pub fn tick(&mut self, mut device: TestDevice<'_>) -> Result<(), Refused> {
-        self.step(|writer| writer.tick(&mut device))
+        self.step(|writer| {
+            writer.tick(&mut device);
+            writer.allow_retry();
+        })
     }
 }

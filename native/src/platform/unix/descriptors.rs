@@ -25,6 +25,11 @@ pub fn is_out_of_descriptors(error: &io::Error) -> bool {
     matches!(error.raw_os_error(), Some(libc::EMFILE | libc::ENFILE))
 }
 
+/// Whether the kernel has no memory for a call.
+pub fn is_out_of_memory(error: &io::Error) -> bool {
+    error.kind() == io::ErrorKind::OutOfMemory || error.raw_os_error() == Some(libc::ENOBUFS)
+}
+
 /// Returns the descriptor by which Node.js can use `file` while it is open.
 pub fn descriptor_of(file: &File) -> io::Result<i32> {
     Ok(file.as_raw_fd())

@@ -46,6 +46,11 @@ pub fn is_out_of_descriptors(error: &io::Error) -> bool {
     error.raw_os_error() == Some(ERROR_TOO_MANY_OPEN_FILES as i32)
 }
 
+/// Whether the kernel has no memory for a call.
+pub fn is_out_of_memory(error: &io::Error) -> bool {
+    error.kind() == io::ErrorKind::OutOfMemory
+}
+
 /// Fails, because Node.js can only use a handle that it owns. Only the simulated disks of tests need this function.
 pub fn descriptor_of(_: &File) -> io::Result<i32> {
     Err(io::ErrorKind::Unsupported.into())

@@ -32,14 +32,10 @@ pub fn open_without_following(path: &Path) -> io::Result<File> {
     File::options().read(true).custom_flags(flags).open(path)
 }
 
-/// Opens an existing file for reading and writing, but never the target of a symbolic link.
+/// Opens an existing file for reading and writing. Windows has no flag that refuses a symbolic link, but restricts who can
+/// create one.
 pub fn open_for_writing(path: &Path) -> io::Result<File> {
-    let flags = FILE_FLAG_OPEN_REPARSE_POINT;
-    File::options()
-        .read(true)
-        .write(true)
-        .custom_flags(flags)
-        .open(path)
+    File::options().read(true).write(true).open(path)
 }
 
 /// Writes at `offset`, and returns the number of bytes written.
