@@ -1,5 +1,5 @@
 /** `holdfast recover`: makes a new cluster of one surviving peer, or of an RDB file. */
-import { rmSync, statSync } from 'node:fs';
+import { existsSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { lastEntries } from '../cluster/members/log-listing.js';
 import {
@@ -22,6 +22,9 @@ import { printLine } from './common/output.js';
 import { entryTable, tableOf } from './common/table.js';
 import { consistencyRows } from './rdb/consistency.js';
 import { unsupportedLines } from './rdb/unsupported.js';
+
+/** Exists in the staging directory while its store is being moved into the data directory. */
+const MOVING = 'moving';
 
 /** Options of `holdfast recover`. */
 export interface RecoverCommandOptions extends CredentialFlags, SurvivorArchiveFlags {
@@ -86,6 +89,27 @@ function salvageLine({ shard, salvage }: RecoveredShard): string[] {
   ];
 }
 
+/** Moves the store out of the staging directory, and removes that. A peer refuses to start for as long as it exists. */
+function moveStore(staging: string, dir: string): void {
+  mkdirPrivateSync(join(staging, MOVING));
+  syncDirectory(staging);
+  for (const name of storeFiles(staging)) renameSync(join(staging, name), join(dir, name));
+  syncDirectory(dir);
+  // The staging directory and its marker must disappear in one step, or neither a start nor a repetition would work.
+  const done = `${staging}.done`;
+  rmSync(done, { recursive: true, force: true });
+  renameSync(staging, done);
+  syncDirectory(dir);
+  rmSync(done, { recursive: true });
+}
+
+/** Deletes the files that an interrupted {@link moveStore} has left in `dir`. Without the marker, they are somebody's data. */
+function removePartialMove(staging: string, dir: string): void {
+  if (!existsSync(join(staging, MOVING))) return;
+  for (const name of storeFiles(dir)) rmSync(join(dir, name), { recursive: true });
+  syncDirectory(dir);
+}
+
 async function ofRdbFile(
   peer: RecoverOptions,
   path: string,
@@ -97,6 +121,7 @@ async function ofRdbFile(
   const removeStaging = () => rmSync(dir, { recursive: true, force: true });
   const lock = DirectoryLock.acquire(peer.dir);
   try {
+    removePartialMove(dir, peer.dir);
     if (storeFiles(peer.dir).length > 0)
       throw new HoldfastError(
         'NOT_EMPTY',
@@ -117,10 +142,7 @@ async function ofRdbFile(
     for (const line of unsupportedLines(unsupported)) printLine(line);
     for (const row of consistencyRows(loaded)) printLine(row.join(': '));
     await recoverCluster({ ...peer, dir, members, copies });
-    for (const name of storeFiles(dir)) renameSync(join(dir, name), join(peer.dir, name));
-    syncDirectory(peer.dir);
-    removeStaging();
-    syncDirectory(peer.dir);
+    moveStore(dir, peer.dir);
     const written = statSync(path).mtime.toISOString();
     const skipped = moduleData === 0 ? '' : ` Records of modules that were skipped: ${moduleData}.`;
     return `Loaded ${keys} keys of ${path}, last modified ${written}.${skipped} Writes that the file lacks are lost.`;

@@ -94,14 +94,25 @@ test('changes no log if another one is damaged', TIMEOUT, async () => {
   expect(await recover(cluster, 'a')).toEqual(await recover(cluster, 'a', copy));
 });
 
-test('an RDB file becomes a new cluster when no peer is left', TIMEOUT, async () => {
+/** Kills `recover --rdb` when it has moved the first shard out of its staging directory. */
+const KILL_IN_MOVE = `
+  import fs from 'node:fs';
+  import { syncBuiltinESMExports } from 'node:module';
+  const { renameSync } = fs;
+  fs.renameSync = (from, to) => {
+    renameSync(from, to);
+    if (/recovering.shard-\\d$/.test(from)) process.kill(process.pid, 'SIGKILL');
+  };
+  syncBuiltinESMExports();`;
+
+test('an RDB file becomes a new cluster when no peer is left, even after a kill', TIMEOUT, async () => {
   await using cluster = await TestCluster.open({ durable: true, shards: 2 });
   const saved = `${cluster.dir('a')}.rdb`;
   await Promise.all(['k1', 'k2', 'k3'].map((key) => cluster.store('b').set(key, key)));
   await cluster.store('b').save(saved);
   const peers = cluster.names.map((name) => `${name}=${cluster.address(name)}`).join();
-  const restore = (file = saved) =>
-    run(['recover', cluster.dir('a'), '--name', 'a', '--rdb', file, '--peers', peers, '--shards', '2']);
+  const restore = (file = saved, env = {}) =>
+    run(['recover', cluster.dir('a'), '--name', 'a', '--rdb', file, '--peers', peers, '--shards', '2'], env);
   const destroy = async (name: string) => {
     await cluster.stop(name);
     rmSync(cluster.dir(name), { recursive: true });
@@ -113,6 +124,9 @@ test('an RDB file becomes a new cluster when no peer is left', TIMEOUT, async ()
   });
   await Promise.all(['b', 'c'].map(destroy));
   expect((await restore(`${saved}.missing`)).stderr).toContain('ENOENT');
+  await expect(cluster.start('a')).rejects.toThrow('`holdfast recover --rdb` has not finished');
+  await restore(saved, { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(KILL_IN_MOVE)}` });
+  expect(readdirSync(cluster.dir('a')).filter((name) => name.startsWith('shard-'))).toHaveLength(1);
   await expect(cluster.start('a')).rejects.toThrow('`holdfast recover --rdb` has not finished');
   expect(await restore()).toMatchObject({ exitCode: 0, stdout: expect.stringContaining('Loaded 3 keys') });
   expect(await restore()).toMatchObject({ exitCode: 1, stderr: expect.stringContaining('contains a store') });
