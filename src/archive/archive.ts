@@ -32,6 +32,8 @@ import { ARCHIVE_IDENTITY } from './shapes.js';
 import type { ObjectStorage } from './storage/storage.js';
 
 const FORMAT = 1;
+const PUT_ID_BACK =
+  'This object never changes, so put it back from any copy of the archive, or from an older version in the bucket. Otherwise give all peers an empty location as backup.to: a store that still has its data uploads it there';
 
 /** A timeline in a certain archive. */
 export interface Target {
@@ -109,7 +111,10 @@ export class Archive {
   async open(): Promise<Objects> {
     const { to } = this.#options;
     const root = this.#objects('');
-    const read = () => root.findJson(names.archive, ARCHIVE_IDENTITY);
+    const read = () =>
+      root.findJson(names.archive, ARCHIVE_IDENTITY).catch((error) => {
+        throw codeOf(error) === 'ARCHIVE' ? archiveError(`${messageOf(error)}. ${PUT_ID_BACK}`) : error;
+      });
     const found = (await read()) ?? (await this.#create(root).then(read));
     if (found === undefined) throw new HoldfastError('IO', `${to}/${names.archive} has disappeared`);
     if (found.format === FORMAT) return this.#objects(found.id);
@@ -123,7 +128,7 @@ export class Archive {
     // Another process can have created both since this one has looked.
     if (timelines.length > 0 && (await root.find(names.archive)) === undefined)
       throw archiveError(
-        `${root.to}/${names.archive} is missing, so the archive cannot be read. Put it back, or use another archive`,
+        `${root.to}/${names.archive} is missing, so the archive cannot be read. ${PUT_ID_BACK}`,
       );
     if (timelines.length > 0) return;
     this.#checkMayBeEmpty();

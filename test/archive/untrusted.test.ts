@@ -218,6 +218,7 @@ describe('JSON with a valid checksum', () => {
     await objects.storage.delete([names.archive]);
     await new Objects(objects.storage, to, '').putJson(names.archive, null);
     await expect(archive.open()).rejects.toMatchObject(refusal('archive-id is damaged'));
+    await expect(archive.open()).rejects.toThrow(/put it back from any copy.* empty location as backup.to/);
   });
 
   /** Returns the path of each value inside `value`. */
