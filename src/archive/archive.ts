@@ -44,6 +44,7 @@ export interface Target {
 /** The result of {@link Archive.plan}: what a new cluster starts with. */
 export interface Plan {
   readonly origin: ArchiveOrigin;
+  /** The timeline that is restored. Undefined if the archive is empty. */
   readonly timeline: Timeline | undefined;
 }
 
@@ -191,9 +192,10 @@ export class Archive {
     if (judged !== undefined && !isSame) return undefined;
     const restored = timeline && (await newestState(objects, timeline, status));
     const claim = judged && { timeline: present + 1, afterStatus: status?.number ?? 0 };
+    const source = restored?.skippedTimeline && restored.points[0]?.timeline;
     return {
       origin: { archiveId: objects.id, ...(restored && { restored }), ...(claim && { claim }) },
-      timeline,
+      timeline: source ? await objects.timeline(source) : timeline,
     };
   }
 
@@ -239,16 +241,17 @@ export class Archive {
   async #fence(objects: Objects, { number, owner }: Timeline, afterStatus: number): Promise<boolean> {
     if (owner === undefined) return false;
     const { clusterId: runId, intervalMs } = owner;
-    const previous = await objects.newestStatus(number - 1).catch(unlessDamaged);
+    let isDamaged = false;
+    const previous = await objects.newestStatus(number - 1).catch((error) => {
+      isDamaged = true;
+      return unlessDamaged(error);
+    });
     if (previous?.runId === runId) return true;
     const { name = owner.name, atMs = 0, isClosed = false, shards = [] } = previous ?? {};
     const renewedAtMs = previous?.renewedAtMs ?? previous?.storedAtMs;
     const status = { name, intervalMs, runId, atMs, renewedAtMs, leaderlessMs: 0, isClosed, shards };
-    const stored = await this.#storeStatus(
-      objects,
-      number - 1,
-      { runs: [], number: afterStatus },
-      () => status,
+    const stored = await this.#storeStatus(objects, number - 1, { runs: [], number: afterStatus }, () =>
+      isDamaged || previous?.hasLostMarks ? { ...status, hasLostMarks: true } : status,
     );
     return stored === 'stored';
   }

@@ -45,6 +45,8 @@ export interface Timeline
   readonly owner?: Writer & { readonly clusterId: string };
   /** What precedes the first objects: no keys, a state of an earlier timeline, or data that only snapshots can bring. */
   readonly start: 'empty' | 'snapshots' | RestoredStart;
+  /** With `snapshots`: the owner's highest term when the timeline began. No other object shows it before the first status. */
+  readonly term?: number | undefined;
 }
 
 /** How far a shard had come when a status was stored. */
@@ -63,6 +65,8 @@ export interface OwnerStatus extends Writer {
   readonly atMs: number;
   /** Set if a new cluster has repeated the previous status to end its lease: when that one was stored. */
   readonly renewedAtMs?: number | undefined;
+  /** Set if the status that a new cluster had to repeat was missing or damaged. Empty `shards` then prove nothing. */
+  readonly hasLostMarks?: boolean | undefined;
   /** For how long the writer has known no leader of shard 0. */
   readonly leaderlessMs: number;
   /** Whether the whole cluster has closed, so that a successor need not wait, unless it has seen the cluster at work. */
@@ -128,6 +132,11 @@ export function newestMark(...marks: (SnapshotMark | undefined)[]): SnapshotMark
 export function startOf({ start }: Pick<Timeline, 'start'>, shard: number): SnapshotMark | undefined {
   if (start === 'snapshots') return undefined;
   return start === 'empty' ? NO_ENTRY : restoredMark(start, shard);
+}
+
+/** Returns the term in which a timeline has begun. */
+export function firstTermOf({ start, term = 0 }: Timeline): number {
+  return typeof start === 'string' ? term : start.term;
 }
 
 /** Numbers have a fixed width, so that the order of the names is that of the numbers. */

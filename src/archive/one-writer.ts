@@ -168,6 +168,8 @@ export function writerOf({ newest, status }: Pick<Look, 'newest' | 'status'>): W
 /** Whether a cluster has closed, and `start` has all of its entries. Each of its peers stores such a status, some of them late. */
 function endsAt(status: StoredStatus | undefined, start: Timeline['start']): boolean {
   if (!hasClosed(status) || typeof start === 'string') return false;
+  // The marks of a skipped timeline are not comparable with the points. It must still be without a first snapshot.
+  if (start.skippedTimeline !== undefined) return status.shards.some(({ archived }) => archived.index === 0);
   return status.shards.every(({ archived }, shard) => {
     const end = start.points[shard]?.end;
     return end !== undefined && compareMarks(archived, end) <= 0;

@@ -2,20 +2,102 @@
 import type { RestoredStart, RestorePoint } from '../log/archive-origin.js';
 import { nextRollCallTerm } from '../raft/generation.js';
 import { ShardHistory } from './history.js';
-import { compareMarks, names, newestMark, type OwnerStatus, type Place, type Timeline } from './layout.js';
-import { archiveError, type Objects, PUT_BACK_OR_REWIND } from './objects.js';
+import {
+  compareMarks,
+  firstTermOf,
+  names,
+  newestMark,
+  type OwnerStatus,
+  type Place,
+  type Timeline,
+} from './layout.js';
+import { archiveError, type Objects, PUT_BACK_OR_REWIND, unlessDamaged } from './objects.js';
+
+/** The timeline whose newest state a restore loads. */
+export interface Source {
+  readonly timeline: Timeline;
+  readonly status: OwnerStatus | undefined;
+  /** The highest term in the later timelines, which the restore skips. */
+  readonly skippedTerm: number;
+}
 
 /**
- * Returns the newest state of each shard.
+ * Returns what a cluster without data starts with. `present` is the newest timeline.
  *
  * @param status - The newest status. It must have been read before this call, or it could name objects that arrive later.
  * @throws HoldfastError `ARCHIVE` if a shard lacks an object, or ends before an entry that the status demands.
  */
 export async function newestState(
   objects: Objects,
-  timeline: Timeline,
+  present: Timeline,
   status: OwnerStatus | undefined,
 ): Promise<RestoredStart> {
+  const source = await sourceOf(objects, present, status);
+  const points = await completeTips(objects, source.timeline, source.status);
+  const start = startAt(points, source.status, source.skippedTerm);
+  return source.timeline === present ? start : { ...start, skippedTimeline: present.number };
+}
+
+/**
+ * B6: skips the timelines that have never had a first snapshot of every shard. Such a timeline has never been a backup, and a
+ * crash just before it began would have restored its predecessor too. Returns `present` if there is nothing to fall back to.
+ */
+export async function sourceOf(
+  objects: Objects,
+  present: Timeline,
+  status: OwnerStatus | undefined,
+): Promise<Source> {
+  const own: Source = { timeline: present, status, skippedTerm: 0 };
+  let source: Source | undefined = own;
+  while (source !== undefined && (await wasNeverComplete(objects, source)))
+    source = await predecessorOf(objects, source).catch(unlessDamaged);
+  return source === undefined || source.status?.hasLostMarks ? own : source;
+}
+
+/**
+ * A missing snapshot alone proves nothing, because it may have been lost. So the status must say that the shard has uploaded
+ * nothing, and the shard must have no log object either, since those only follow a snapshot.
+ */
+async function wasNeverComplete(objects: Objects, { timeline, status }: Source): Promise<boolean> {
+  if (timeline.start !== 'snapshots' || status?.hasLostMarks) return false;
+  const unpromised = ShardHistory.ofShards(objects, timeline.shards).filter(
+    ({ shard }) => newestMark(status?.shards[shard]?.archived).index === 0,
+  );
+  const tips = await Promise.all(unpromised.map((history) => history.tip(timeline.number)));
+  return tips.includes(undefined);
+}
+
+/**
+ * Returns undefined if the previous timeline has the data of another store, as after a `take-over` from a stranger. An
+ * application must not come back with that data. Each restore, recovery and rewind keeps the hash secret.
+ */
+async function predecessorOf(objects: Objects, skipped: Source): Promise<Source | undefined> {
+  const { number, hashSecret, shards } = skipped.timeline;
+  const timeline = await objects.timeline(number - 1);
+  if (timeline.hashSecret !== hashSecret || timeline.shards !== shards) return undefined;
+  const status = await objects.newestStatus(timeline.number);
+  const tips = await Promise.all(
+    ShardHistory.ofShards(objects, shards).map((history) => history.tip(number)),
+  );
+  const applied = (skipped.status?.shards ?? []).map((marks) => marks.applied);
+  const { term } = newestMark(...applied, ...tips.map((tip) => tip?.end));
+  return {
+    timeline,
+    status,
+    skippedTerm: Math.max(skipped.skippedTerm, firstTermOf(skipped.timeline), term),
+  };
+}
+
+/**
+ * Returns the newest state of each shard in one timeline.
+ *
+ * @throws HoldfastError `ARCHIVE` if a shard is missing an object, or ends before an entry that the status demands.
+ */
+export async function completeTips(
+  objects: Objects,
+  timeline: Timeline,
+  status: OwnerStatus | undefined,
+): Promise<RestorePoint[]> {
   const points: RestorePoint[] = [];
   const histories = ShardHistory.ofShards(objects, timeline.shards);
   const tips = await Promise.all(histories.map((history) => completeTip(history, timeline.number, status)));
@@ -24,7 +106,7 @@ export async function newestState(
     if (tip === undefined) throw await incomplete(objects, history, timeline);
     points.push(tip);
   }
-  return startAt(points, status);
+  return points;
 }
 
 /** B6: returns the newest state of a shard, or undefined if it lacks an object or an entry that `status` demands. */
@@ -72,9 +154,10 @@ async function incomplete(objects: Objects, history: ShardHistory, timeline: Tim
       `${lostBaseText(objects, { shard, timeline: number }, history.missingTimeline)}. Otherwise use another archive`,
     );
   if (good === undefined) {
-    // B6: `recover` and `take-over` replace the data of the previous timeline on purpose, so a restore does not fall back to it.
     const cause =
-      start === 'snapshots' ? '. Its store may have stopped before it had uploaded the first one' : '';
+      start === 'snapshots'
+        ? '. Either that snapshot is lost, or the store stopped before uploading it and has no usable earlier backup here'
+        : '';
     const remedy =
       'If the store still has its data, start it with that. Or choose an earlier timeline N with `holdfast backups list`, and run `holdfast backups rewind --timeline N --latest`. Or use another archive';
     return archiveError(`${where} has no complete snapshot${cause}. ${remedy}`);

@@ -5,6 +5,7 @@ import { deleteAbandonedParts, type Lifetime } from './abandoned-parts.js';
 import { isBase, ShardHistory } from './history.js';
 import {
   compareMarks,
+  firstTermOf,
   folders,
   type LogObject,
   names,
@@ -237,10 +238,9 @@ export class Expiry {
   async #withHighestTerm(timelines: readonly Dated[]): Promise<Dated | undefined> {
     let highest: { readonly timeline: Dated; readonly term: number } | undefined;
     for (const timeline of timelines) {
-      const { number, start } = timeline;
-      const status = await this.#objects.newestStatus(number).catch(unlessDamaged);
+      const status = await this.#objects.newestStatus(timeline.number).catch(unlessDamaged);
       const applied = newestMark(...(status?.shards ?? []).map((marks) => marks.applied));
-      const term = Math.max(applied.term, typeof start === 'string' ? 0 : start.term);
+      const term = Math.max(applied.term, firstTermOf(timeline));
       if (term >= (highest?.term ?? 0)) highest = { timeline, term };
     }
     return highest?.timeline;

@@ -3,9 +3,9 @@ import { messageOf } from '../base/kinds.js';
 import type { RestorePoint } from '../log/archive-origin.js';
 import { nextRollCallTerm } from '../raft/generation.js';
 import { ShardHistory } from './history.js';
-import { folders, names, newestMark, numbered, objectsIn, type Timeline } from './layout.js';
+import { firstTermOf, folders, names, newestMark, numbered, objectsIn, type Timeline } from './layout.js';
 import { archiveError, type Objects, type StoredStatus, timelineError, unlessDamaged } from './objects.js';
-import { startAt } from './restore-plan.js';
+import { sourceOf, startAt } from './restore-plan.js';
 import { timelineShape } from './shapes.js';
 import type { StoredObject } from './storage/storage.js';
 
@@ -22,6 +22,8 @@ export class Timelines {
   /** The readable timelines, the oldest first. */
   readonly all: readonly StoredTimeline[];
   readonly present: StoredTimeline;
+  /** The timeline that a restore loads. It is an earlier one while `present` is missing its first snapshots (rule B6). */
+  readonly source: StoredTimeline;
   /** Why nobody can tell whether `present` has the newest state: its status is damaged, or a later timeline is damaged or lost. */
   readonly damage: unknown;
   /** The errors of the damaged timelines before `present`, by their numbers. They matter only for states that depend on them. */
@@ -32,6 +34,7 @@ export class Timelines {
   private constructor(
     objects: Objects,
     all: readonly StoredTimeline[],
+    source: number,
     next: number,
     damage: unknown,
     damagedEarlier: ReadonlyMap<number, unknown>,
@@ -42,6 +45,7 @@ export class Timelines {
     this.#next = next;
     this.damage = damage;
     this.damagedEarlier = damagedEarlier;
+    this.source = this.get(source);
   }
 
   /** @throws HoldfastError `ARCHIVE` if the archive has no timeline. */
@@ -79,11 +83,14 @@ export class Timelines {
     if (present === 0)
       throw damage ?? archiveError(`${objects.to} contains no backups yet. Check its spelling`);
     const earlier = new Map([...damaged].filter(([number]) => number < present));
-    return new Timelines(objects, all, (lost ?? highest) + 1, damage, earlier);
+    const { timeline, status } = all.at(-1) as StoredTimeline;
+    const source =
+      damage === undefined ? (await sourceOf(objects, timeline, status)).timeline.number : present;
+    return new Timelines(objects, all, source, (lost ?? highest) + 1, damage, earlier);
   }
 
-  /** Returns the timeline with this number, or the present one for undefined. */
-  get(number = this.present.timeline.number): StoredTimeline {
+  /** Returns the timeline with this number, or {@link source} for undefined. */
+  get(number = this.source.timeline.number): StoredTimeline {
     const found = this.all.find(({ timeline }) => timeline.number === number);
     if (found !== undefined) return found;
     throw (
@@ -119,6 +126,7 @@ export class Timelines {
   async #highestTerm(): Promise<number> {
     let highest = newestMark();
     for (const { timeline, status } of this.all) {
+      highest = newestMark(highest, { term: firstTermOf(timeline), index: 0 });
       for (const history of this.historiesOf(timeline)) {
         const tip = await history.tip(timeline.number);
         highest = newestMark(highest, tip?.end, status?.shards[history.shard]?.applied);

@@ -1,5 +1,5 @@
 /** What a founding record says about the archive from which its cluster has started (rules B1 to B9). */
-import { count, listOf, objectOf } from '../base/json-shape.js';
+import { count, listOf, objectOf, optional } from '../base/json-shape.js';
 import type { LogIndex, SnapshotMark, Term } from '../raft/types.js';
 import { MARK } from './mark-shape.js';
 
@@ -18,12 +18,15 @@ export interface RestoredStart {
   readonly points: readonly RestorePoint[];
   /** The first term of a generation that the archive has not used. */
   readonly term: Term;
+  /** The newest timeline, if the points are in an earlier one because it never had its first snapshots (rule B6). */
+  readonly skippedTimeline?: number | undefined;
 }
 
 /** The shape of a {@link RestoredStart}, in a founding record or in a timeline. */
 export const RESTORED_START = objectOf<RestoredStart>({
   points: listOf(objectOf<RestorePoint>({ timeline: count, end: MARK, index: count })),
   term: count,
+  skippedTimeline: optional(count),
 });
 
 /** The state of the archive at the founding. */

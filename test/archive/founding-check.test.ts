@@ -118,6 +118,15 @@ describe('a roll call with an archive', () => {
     expect(check.isBehind(0, NO_ENTRY)).toBe(true);
   });
 
+  it('refuses an empty log in a timeline that still waits for its first snapshots', async () => {
+    using dir = temporaryDirectory();
+    const { check, archive } = await survivor(dir.path);
+    const objects = await archive.open();
+    await objects.putTimeline({ ...(await objects.timeline(1)), number: 2, start: 'snapshots' });
+    await expect.poll(() => check.isBehind(0, NO_ENTRY), PATIENT).toBeDefined();
+    expect(check.isBehind(0, NO_ENTRY)).toBe(true);
+  });
+
   it('refuses an empty log right after it has allowed one with data', async () => {
     using dir = temporaryDirectory();
     const { check, seen } = await survivor(dir.path);

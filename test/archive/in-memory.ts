@@ -122,19 +122,27 @@ export class MemoryArchive {
   }
 
   /** Starts a cluster in the next timeline, with the newest state or with data of its own, and uploads its first entry. */
-  async start(own?: SnapshotMark): Promise<void> {
+  async start(own?: SnapshotMark, { isStranger = false } = {}): Promise<void> {
     this.objects ??= await this.archive.open();
     const shards = this.#shards;
     const founding = foundingOf([], { shards, timers: TIMERS, limits: {}, version: 1, isDurable: false });
-    const { clusterId, limits, version, hashSecret, logId } = founding;
+    const { clusterId, limits, version, logId } = founding;
+    const { hashSecret } = isStranger ? founding : (this.timeline ?? founding);
     const writer = { name: 'a', runId: clusterId, intervalMs: OPTIONS.intervalMs };
     const owner = { ...writer, clusterId };
     const start = own ? 'snapshots' : this.timeline ? await this.newestState() : 'empty';
     const number = (this.timeline?.number ?? 0) + 1;
-    this.timeline = { number, owner, start, shards, limits, version, hashSecret, logId };
+    this.timeline = { number, owner, start, term: own?.term, shards, limits, version, hashSecret, logId };
     await this.objects.putTimeline(this.timeline);
     const { target } = this;
-    const ownership = { target, prunable: target, problem: undefined, isInDoubt: false, invalidate() {} };
+    const ownership = {
+      target,
+      prunable: target,
+      problem: undefined,
+      isInDoubt: false,
+      beginsWithSnapshots: own !== undefined,
+      invalidate() {},
+    };
     const callbacks = { onFork: () => {}, onChange: () => uploads.tick() };
     const { archive, clock } = this;
     const uploads: Uploads = new Uploads({

@@ -1,8 +1,9 @@
 /** A store that starts without data comes back from its archive, or says why it does not. */
 import { appendFileSync, copyFileSync, existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { open, type Store } from 'holdfast';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { run } from '../cli/run-cli.js';
 import { freePeers, TestCluster, temporaryDirectory } from '../support/cluster.js';
 import { IS_LONG, variants } from '../support/effort.js';
 import { PeerProcess, ProcessCluster } from '../support/processes.js';
@@ -34,6 +35,27 @@ async function fill(archive: TestArchive): Promise<string> {
 }
 
 describe('a restore', () => {
+  test('brings the previous timeline back if a recovered store is lost before its first snapshot', async () => {
+    using archive = new TestArchive();
+    using dir = temporaryDirectory();
+    await using first = await archive.open({ dir: dir.path, name: 'a' });
+    await first.set('k', 'archived');
+    await first.close();
+    expect(await run(['recover', dir.path])).toMatchObject({ exitCode: 0 });
+    // A file in the place of this folder makes every snapshot fail.
+    const parts = join(archive.path, 'history/00000002/shard-0/parts');
+    mkdirSync(dirname(parts), { recursive: true });
+    appendFileSync(parts, '');
+    await using recovered = await archive.open({ dir: dir.path, name: 'a', closeTimeoutMs: 1 });
+    await expect.poll(async () => (await recovered.status()).backup?.timeline, PATIENT).toBe(2);
+    await recovered.set('k', 'lost');
+    await recovered.close();
+    expect(readFileSync(join(archive.path, 'timelines/00000002'), 'utf8')).toMatch(/"term":[1-9]/);
+    await using restored = await archive.open();
+    expect(await restored.get('k')).toBe('archived');
+    expect(archive.events.restore.at(-1)).toMatchObject({ timeline: 1, skippedTimeline: 2, isDone: true });
+  });
+
   test.each(variants([true], [false]))(
     'brings a single store back, through several timelines; with dir: %s',
     async (durable) => {

@@ -277,13 +277,6 @@ it.each([
   expect(await memory.objects.newestStatus(1)).toMatchObject({ isClosed });
 });
 
-it('a restore does not fall back to the data that a timeline without its first snapshot has replaced', async () => {
-  const memory = await started(1);
-  memory.storage.refuses = (name) => name.includes('/parts/');
-  await memory.start(OWN_DATA);
-  await expect(memory.newestState()).rejects.toThrow(/uploaded the first one.*rewind --timeline N --latest/);
-});
-
 it('a store finds and repairs a damaged object within its first half hour', async () => {
   const memory = await started(1);
   const [name = ''] = memory.storage.names(/\/log\//);

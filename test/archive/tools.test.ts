@@ -54,6 +54,38 @@ test('a search says up to which time it has searched, and how old its match is',
   expect(await output(() => listCommand(to, { command: 'DEL' }))).toMatch(RegExp(covered));
 });
 
+test('the tools skip a timeline without its first snapshots, as a restore does', async () => {
+  const { to, objects, archive } = await threeObjects();
+  await objects.putTimeline({ ...TIMELINE, number: 2, start: 'snapshots', term: 1_000_000_001 });
+  expect((await archive.plan())?.origin.restored).toMatchObject({ skippedTimeline: 2 });
+  const skips = 'Timeline 2, .* A restore skips all its writes, and loads timeline 1';
+  expect(await output(() => verifyCommand(to, {}))).toMatch(RegExp(`^sound: .*${skips}.*exit 0`, 's'));
+  expect(await output(() => listCommand(to, {}))).toMatch(RegExp(`can be restored.*${skips}`, 's'));
+  expect(await output(() => rewindCommand(to, {}))).toContain('--timeline 1 --latest');
+  expect((await objects.timeline(3)).start).toMatchObject({ term: 2_000_000_000 });
+});
+
+test('a rewind can be repeated, wherever it was interrupted', async () => {
+  const { to, objects } = await threeObjects();
+  const rewind = () => output(() => rewindCommand(to, { before: new Map([[0, 2]]) }));
+  // A rewind stores this status, and then its timeline.
+  await objects.put(names.status(2, 0), new Uint8Array());
+  expect(await rewind()).toContain('Timeline 2 begins with this state');
+  expect(await rewind()).toContain('Timeline 2 already begins with this state');
+});
+
+test('take-over refuses an id that no store can use', async () => {
+  const { to, objects } = await threeObjects();
+  const takeOver = (cluster: string) => output(() => takeOverCommand(to, { cluster }));
+  const ofStranger = grantIdOf({ newest: TIMELINE }, 'b'.repeat(32));
+  const ofCopy = grantIdOf({ newest: TIMELINE }, TIMELINE.owner?.clusterId ?? '');
+  await expect(takeOver(ofStranger.replace('b', 'c'))).rejects.toThrow('is mistyped');
+  await objects.putTimeline({ ...TIMELINE, number: 2, start: 'snapshots' });
+  await expect(takeOver(ofCopy)).rejects.toThrow('was valid only for timeline 1');
+  expect(await objects.storage.list('grants/')).toEqual([]);
+  expect(await takeOver(ofStranger)).toContain('may now upload');
+});
+
 test('an archive covers no time after its last upload, even if the last entry claims to', async () => {
   const { to } = await archiveOf([['SET a 1', 10, 36_500 * DAY]]);
   const [, until = ''] = /covers the time until (\S+)/.exec(await output(() => listCommand(to, {}))) ?? [];

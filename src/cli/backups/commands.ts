@@ -145,7 +145,7 @@ export async function rewindCommand(archive: string | undefined, flags: MomentFl
             ]
           : []),
         `Timeline ${number} begins with this state. A restore will not include any later write.`,
-        `To undo this before the old backups expire, run: holdfast backups rewind ${archiveArguments({ ...flags, to: timelines.objects.to })} --timeline ${timelines.present.timeline.number} --latest`,
+        `To undo this before the old backups expire, run: holdfast backups rewind ${archiveArguments({ ...flags, to: timelines.objects.to })} --timeline ${timelines.source.timeline.number} --latest`,
         ...(mayRun(timelines.present) ? [running] : []),
         'Now stop all peers, and then start them with empty directories. They will restore this state.',
       ];

@@ -102,7 +102,10 @@ export class Opening {
     const text = `the store was restored from timeline ${first.timeline} of ${this.#options.backup?.to}, ${until}`;
     const advice =
       "Writes that had not been uploaded are lost. Listen to the event 'restore' to silence this warning";
-    process.emitWarning(`${text}. ${advice}`, { code: 'HOLDFAST_RESTORED' });
+    const skipped = first.skippedTimeline
+      ? `. Timeline ${first.skippedTimeline} was skipped, because its store was lost before it had uploaded its first snapshots`
+      : '';
+    process.emitWarning(`${text}${skipped}. ${advice}`, { code: 'HOLDFAST_RESTORED' });
   }
 
   /** Ends this attempt, so that the next one begins. It has no effect on an open store. */

@@ -225,6 +225,8 @@ export class FoundingCheck implements RollCallArchive {
     if (!isEmpty) return newestMark(start, due);
     // If the objects are lost, only the status shows that the shard has had writes.
     const { tip } = await archive.chain(archiveId, { timeline, shard });
-    return newestMark(start, due, archived, tip);
+    // A timeline that begins with snapshots has had data, even before the first upload.
+    const first = newest.start === 'snapshots' ? { index: 1, term: 0 } : undefined;
+    return newestMark(start, first, due, archived, tip);
   }
 }

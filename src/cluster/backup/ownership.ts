@@ -15,7 +15,7 @@ import type { CheckedBackupOptions } from '../../archive/options.js';
 import { codeOf } from '../../base/kinds.js';
 import type { FoundingRecord } from '../../log/identity.js';
 import { versionOf } from '../../raft/configuration.js';
-import type { Milliseconds } from '../../raft/types.js';
+import type { Milliseconds, Term } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 import type { Failure } from '../protocol.js';
 import type { Network } from '../transport.js';
@@ -35,6 +35,8 @@ export interface OwnShards {
   readonly areLoaded: boolean;
   /** Whether each shard has had a leader. */
   readonly haveBeenLed: boolean;
+  /** The highest term of any shard. */
+  readonly term: Term;
   descendsFrom: Claimant['descendsFrom'];
   /** Stores the status that follows the one with the number `after`, whoever has written that one. */
   resume(target: Target, after: number): Promise<unknown>;
@@ -97,6 +99,11 @@ export class Ownership {
   /** The timeline that this cluster writes to. It remains the same object for as long as that is so. */
   get target(): Target | undefined {
     return this.verdict?.kind === 'write' ? this.#target : undefined;
+  }
+
+  /** B6: whether a restore skips the present timeline until each shard has a snapshot in it. */
+  get beginsWithSnapshots(): boolean {
+    return this.#look?.newest?.start === 'snapshots';
   }
 
   /** The number of the newest status in {@link target}. Undefined if that status is damaged. */
@@ -296,6 +303,7 @@ export class Ownership {
       number: (look.newest?.number ?? 0) + 1,
       owner: { ...writer, clusterId },
       start,
+      ...(start === 'snapshots' && { term: this.#deps.shards()?.term }),
       version: members === undefined ? founding.version : versionOf(members),
       shards,
       limits,

@@ -26,6 +26,8 @@ const PROGRESS_MS = 1_000;
 /** How long a process that cannot start by itself listens for a leader before it gives up. Leaders report twice a second. */
 export const LISTEN_MS = 2_000;
 
+type RestoreEvent = Extract<HostEvent, { event: 'restore' }>;
+
 /** Dependencies of a {@link Restore}. */
 export interface RestoreDeps {
   /** Undefined if this process lacks the option `backup`. */
@@ -142,7 +144,7 @@ export class Restore {
     }
   }
 
-  async #load(empty: EmptyShard, { points }: RestoredStart): Promise<MachineState> {
+  async #load(empty: EmptyShard, { points, skippedTimeline }: RestoredStart): Promise<MachineState> {
     const { shard, founding, machine, store } = empty;
     const { archive, clock, signal } = this.#deps;
     const [point, archiveId] = [points[shard], founding.origin?.archiveId ?? ''];
@@ -153,13 +155,14 @@ export class Restore {
       (await this.#persist(empty, () => archive.calls.stepsTo(archiveId, shard, point)));
     this.#totalBytes += bytesOf(steps);
     const get = (name: string) => this.#persist(empty, () => archive.calls.get(archiveId, name));
+    const source = { shard, timeline: point.timeline, ...(skippedTimeline && { skippedTimeline }) };
     const onProgress = (bytes: number) => {
       signal.throwIfAborted();
       this.#doneBytes += bytes;
-      if (clock.now() - this.#reportedAtMs >= PROGRESS_MS) this.#report(shard, point.timeline, false);
+      if (clock.now() - this.#reportedAtMs >= PROGRESS_MS) this.#report(source, false);
     };
     const state = await new Replay(steps, { machine, io: store.io, clock, get, onProgress }).run();
-    this.#report(shard, point.timeline, true, state.time.wallMs);
+    this.#report(source, true, state.time.wallMs);
     return state;
   }
 
@@ -205,12 +208,15 @@ export class Restore {
     this.#deps.onChange();
   }
 
-  #report(shard: ShardId, timeline: number, isDone: boolean, wallMs = 0): void {
+  #report(
+    source: Pick<RestoreEvent, 'shard' | 'timeline' | 'skippedTimeline'>,
+    isDone: boolean,
+    wallMs = 0,
+  ): void {
     this.#reportedAtMs = this.#deps.clock.now();
     this.#deps.emit({
       event: 'restore',
-      shard,
-      timeline,
+      ...source,
       isDone,
       doneBytes: this.#doneBytes,
       totalBytes: this.#totalBytes,

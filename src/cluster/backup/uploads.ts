@@ -1,11 +1,11 @@
 /** The uploads of all shards of a process, the statuses of its cluster, and the retention. */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { StatusResult, Target } from '../../archive/archive.js';
+import type { NewStatus, StatusResult, Target } from '../../archive/archive.js';
 import { NO_ENTRY, type ShardMarks, STATUS_INTERVALS, type Writer } from '../../archive/layout.js';
 import { SILENT_INTERVALS } from '../../archive/one-writer.js';
 import type { ShardId } from '../../engine/router.js';
-import type { LogIndex, Milliseconds } from '../../raft/types.js';
+import type { LogIndex, Milliseconds, Term } from '../../raft/types.js';
 import type { BackupStatus } from '../../status/status.js';
 import type { Clock } from '../clock.js';
 import type { ShardBackup } from '../protocol.js';
@@ -43,8 +43,17 @@ export interface UploadsDeps extends Omit<UploaderDeps, 'hasRoomFor' | 'isInDoub
   readonly archiveKeptBytesMax?: number | undefined;
   /** Undefined for a replica, which only repeats what the leaders report. */
   readonly ownership:
-    | Pick<Ownership, 'target' | 'prunable' | 'problem' | 'isInDoubt' | 'invalidate'>
+    | Pick<Ownership, 'target' | 'prunable' | 'problem' | 'isInDoubt' | 'invalidate' | 'beginsWithSnapshots'>
     | undefined;
+}
+
+/** The timeline for which a process stores the statuses, and when the next status and the next deletion are due. */
+interface Duty {
+  readonly target: Target;
+  statusAtMs: Milliseconds;
+  pruneAtMs: Milliseconds;
+  /** Whether the timeline begins with snapshots, and this process has not yet seen one of every shard. */
+  awaitsSnapshots: boolean;
 }
 
 /** The work of an owner. Whoever uploads shard 0 also stores the statuses, and its leader deletes the expired objects. */
@@ -56,8 +65,7 @@ export class Uploads implements OwnShards {
   #uploaders: readonly Uploader[] = [];
   readonly #status: Task;
   readonly #pruning: Task;
-  /** The timeline for which this process stores the statuses now, and when the next one and the next deletion are due. */
-  #duty: { readonly target: Target; statusAtMs: Milliseconds; pruneAtMs: Milliseconds } | undefined;
+  #duty: Duty | undefined;
   readonly #retentionClock: RetentionClock;
   #hasPruned = false;
   #isClosing = false;
@@ -122,6 +130,11 @@ export class Uploads implements OwnShards {
     return uploaders.length > 0 && uploaders.every((uploader) => uploader.hasBeenLed);
   }
 
+  get term(): Term {
+    const ofLeaders = this.#uploaders.map((uploader) => uploader.status().applied.term);
+    return Math.max(0, ...ofLeaders, ...this.shards.map(({ host }) => host.raft.term));
+  }
+
   /** B8: whether a shard still has to upload a snapshot that spares the next start a walk through several timelines. */
   get isShorteningChain(): boolean {
     return this.#uploaders.some((uploader) => uploader.isShorteningChain);
@@ -140,8 +153,12 @@ export class Uploads implements OwnShards {
       return;
     }
     const periodMs = STATUS_INTERVALS * options.intervalMs;
-    if (this.#duty?.target !== target) this.#duty = { target, statusAtMs: now, pruneAtMs: now + periodMs };
+    if (this.#duty?.target !== target) {
+      const awaitsSnapshots = ownership?.beginsWithSnapshots === true;
+      this.#duty = { target, statusAtMs: now, pruneAtMs: now + periodMs, awaitsSnapshots };
+    }
     const duty = this.#duty;
+    this.#announceSnapshots(duty);
     if (now >= duty.statusAtMs && uploaders[0]?.isUploading)
       this.#status.start(async () => {
         // An unknown run can be a new member whose report is about to arrive, so the next attempt comes early.
@@ -165,15 +182,31 @@ export class Uploads implements OwnShards {
       });
   }
 
+  /**
+   * B6: makes the next status due as soon as every shard has its first snapshot. Until a status says so, a restore cannot tell a
+   * lost snapshot from one that was never uploaded, and would go back to the previous timeline.
+   */
+  #announceSnapshots(duty: Duty): void {
+    if (!duty.awaitsSnapshots || this.#status.isRunning) return;
+    duty.awaitsSnapshots = this.#marksIn(duty.target).some(({ archived }) => archived.index === 0);
+    if (!duty.awaitsSnapshots) duty.statusAtMs = Number.NEGATIVE_INFINITY;
+  }
+
+  #marksIn(target: Target): NewStatus['shards'] {
+    return (
+      this.#uploaders
+        .map((one) => one.status())
+        // Before a resume, this process repeats the marks of its leader, which may upload to another archive.
+        .map((shard) => ({
+          applied: shard.applied,
+          archived: isDeepStrictEqual(shard.target, target) ? shard.archived : NO_ENTRY,
+        }))
+    );
+  }
+
   async #putStatus(target: Target, isClosed: boolean, after?: number): Promise<StatusResult> {
     const { archive, writer, peers, clock, ownership } = this.#deps;
-    const shards = this.#uploaders
-      .map((one) => one.status())
-      // Before a resume, this process repeats the marks of its leader, which may upload to another archive.
-      .map((shard) => ({
-        applied: shard.applied,
-        archived: isDeepStrictEqual(shard.target, target) ? shard.archived : NO_ENTRY,
-      }));
+    const shards = this.#marksIn(target);
     const leaderlessMs = this.#shards.get(0)?.host.raft.leader ? 0 : Math.floor(clock.now() - this.#ledAtMs);
     const status = { ...writer, atMs: Math.floor(clock.wall()), leaderlessMs, isClosed, shards };
     const result = await archive.putStatus(target, status, {

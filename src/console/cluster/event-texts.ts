@@ -52,8 +52,8 @@ const TEXTS: { readonly [E in keyof StoreEvents]: (detail: StoreEvents[E][0]) =>
   backup: ({ to }) => `Uploads to ${to} are working`,
   backupFailed: ({ message }) => `Uploads to the archive are failing: ${message}`,
   emptyArchive: ({ message }) => message,
-  restore: ({ shard, isDone, lastEntryAt }) =>
-    `Shard ${shard} ${isDone ? 'was restored' : 'is being restored'} from the archive${lastEntryAt ? `, up to ${lastEntryAt}` : ''}`,
+  restore: ({ shard, isDone, lastEntryAt, skippedTimeline }) =>
+    `Shard ${shard} ${isDone ? 'was restored' : 'is being restored'} from the archive${lastEntryAt ? `, up to ${lastEntryAt}` : ''}${skippedTimeline ? `, without the incomplete timeline ${skippedTimeline}` : ''}`,
   snapshotFailed: ({ shard, message }) => `A snapshot of shard ${shard} has failed: ${message}`,
   slowEntry: ({ shard, index }) => `The writes of shard ${shard} wait for the slow log entry ${index}`,
   shutdown: ({ client }) => `${client} has sent SHUTDOWN`,

@@ -19,7 +19,7 @@ import type { CheckedBackupOptions } from '../../../src/archive/options.js';
 import { newestState } from '../../../src/archive/restore-plan.js';
 import { OWNER_STATUS } from '../../../src/archive/shapes.js';
 import { entriesOf } from '../../../src/cluster/backup/replay.js';
-import type { RestorePoint } from '../../../src/log/archive-origin.js';
+import type { RestoredStart, RestorePoint } from '../../../src/log/archive-origin.js';
 import type { FoundingRecord } from '../../../src/log/identity.js';
 import type { SnapshotMark, Term } from '../../../src/raft/types.js';
 import { check } from '../checkers/violation.js';
@@ -44,6 +44,8 @@ export interface Finding {
   readonly writer: Store | undefined;
   /** By shard: the newest state. Undefined while a timeline lacks its first snapshot. */
   readonly tips: readonly (RestorePoint | undefined)[];
+  /** B6: the timeline that a restore has to load. Undefined with `isShort`. */
+  readonly source: number | undefined;
   /** B6: whether a founding has to be refused, because committed writes have not arrived or are lost. */
   readonly isShort: boolean;
   /** By shard: whether a lost object keeps a restore from reaching the newest state, or what the status calls archived. */
@@ -277,14 +279,12 @@ export class Audit {
       tips.push(tip);
       isDamaged.push(!isComplete || compareMarks(newestMark(tip?.end), archived) < 0);
     }
-    const isShort =
-      isDamaged.includes(true) ||
-      tips.some(
-        (tip, shard) =>
-          tip === undefined || compareMarks(tip.end, newestMark(status?.shards[shard]?.due)) < 0,
-      );
-    const refusal = await newestState(objects, timeline, status).then(() => undefined, String);
+    const source = await this.#expectedSource(objects, timeline);
+    const isShort = source === undefined;
+    const restored = await newestState(objects, timeline, status).catch(String);
+    const refusal = typeof restored === 'string' ? restored : undefined;
     check((refusal !== undefined) === isShort, 'right refusal', () => refusal ?? 'due writes are given up');
+    if (typeof restored !== 'string') this.#checkSource(restored, timeline, source);
     const writer = this.#writers.get(timeline.number)?.at(-1);
     this.findings.push({
       atMs: this.#world.scheduler.now,
@@ -292,10 +292,46 @@ export class Audit {
       status,
       writer,
       tips,
+      source,
       isShort,
       isDamaged,
     });
     await this.#checkRestorable();
+  }
+
+  /** B6: returns the timeline that a restore has to load without an operator, or undefined if it has to be refused. */
+  async #expectedSource(objects: Objects, timeline: Timeline): Promise<number | undefined> {
+    const { number, shards, hashSecret } = timeline;
+    // The retention deletes the statuses of an expired timeline just before the timeline.
+    const status = await objects.newestStatus(number).catch(() => null);
+    if (status === null) return undefined;
+    let [isComplete, isUnstarted] = [true, false];
+    for (const history of ShardHistory.ofShards(objects, shards)) {
+      const tip = await history.tip(number);
+      const { archived = NO_ENTRY, due } = status?.shards[history.shard] ?? {};
+      isUnstarted ||= tip === undefined && archived.index === 0;
+      isComplete &&=
+        tip !== undefined &&
+        compareMarks(tip.end, newestMark(archived, due)) >= 0 &&
+        (await history.stepsTo(tip)) !== undefined;
+    }
+    if (!isUnstarted) return isComplete ? number : undefined;
+    const previous = this.#timelines.get(number - 1);
+    return previous?.hashSecret === hashSecret ? this.#expectedSource(objects, previous) : undefined;
+  }
+
+  /** B6 and B7: all shards come from one timeline. If that is an earlier one, the restore says so, and reuses no later term. */
+  #checkSource(restored: RestoredStart, present: Timeline, source: number | undefined): void {
+    const skipped = source === present.number ? undefined : present.number;
+    const isRight =
+      restored.points.every(({ timeline }) => timeline === source) &&
+      restored.skippedTimeline === skipped &&
+      (skipped === undefined || restored.term > (present.term ?? Number.POSITIVE_INFINITY));
+    check(
+      isRight,
+      'no silent rollback',
+      () => `a restore of timeline ${source} is ${JSON.stringify(restored)}`,
+    );
   }
 
   /** Unless its object is lost, the newest state never goes back, and has all that the status calls archived. */

@@ -1,7 +1,7 @@
 /** Deliberate defects in the uploads, the ownership, the restore and the retention. */
 import { Archive, type Plan } from '../../../src/archive/archive.js';
 import { ShardHistory } from '../../../src/archive/history.js';
-import { Objects, unlessDamaged } from '../../../src/archive/objects.js';
+import { archiveError, Objects, unlessDamaged } from '../../../src/archive/objects.js';
 import { startAt } from '../../../src/archive/restore-plan.js';
 import { Expiry } from '../../../src/archive/retention.js';
 import { Admission } from '../../../src/cluster/backup/admission.js';
@@ -225,6 +225,19 @@ export const ARCHIVE_DEFECTS = {
         };
       }),
     swarm: narrowed({ retentionMs: 64_000, weights: { loseObject: 1, loseSite: 0.4 } }, SINGLE),
+  },
+  'restore-needs-first-snapshots': {
+    text: 'B6: a restore is refused while the present timeline is missing its first snapshots',
+    symptom: /right refusal/,
+    install: () =>
+      replace(Archive.prototype, 'plan', (original) => {
+        return async function (this: Archive, judged) {
+          const plan = await original.call(this, judged);
+          if (plan?.origin.restored?.skippedTimeline === undefined) return plan;
+          throw archiveError('a shard has no complete snapshot');
+        };
+      }),
+    swarm: narrowed({ weights: { takeOver: 1 } }, SINGLE),
   },
   'restore-without-fence': {
     text: 'B7: the processes of a restored cluster do not enter a new generation',

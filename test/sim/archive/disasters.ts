@@ -136,6 +136,11 @@ export class Disasters {
     // A running writer would only delete the grant.
     this.#troubles.crash(this.#runningWith(peer), 'powerFailure');
     this.grant(clusterId).catch((error) => this.#world.failed(error));
+    // B6: the site is sometimes lost before its first snapshots, and has to come back without an operator.
+    if (random.chance(0.3))
+      scheduler.after(random.between(0, untilMs - scheduler.now), () => {
+        if (!this.#world.isCalm && this.pending === 0) this.lose(this.siteOf(peer));
+      });
   }
 
   /**
@@ -263,7 +268,7 @@ export class Disasters {
   }
 
   /**
-   * `holdfast backups rewind --latest`, in an earlier timeline if the present one is missing a first snapshot. If lost objects
+   * `holdfast backups rewind --latest`, in an earlier timeline if the present one has no state in some shard. If lost objects
    * have left nothing to rewind to, the operator puts them back.
    */
   async #rewind(): Promise<void> {

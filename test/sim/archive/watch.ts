@@ -3,7 +3,14 @@
  * which know only one cluster with one history.
  */
 import { Archive, type Plan } from '../../../src/archive/archive.js';
-import { compareMarks, newestMark, objectsIn, partsIn, type Timeline } from '../../../src/archive/layout.js';
+import {
+  compareMarks,
+  newestMark,
+  type OwnerStatus,
+  objectsIn,
+  partsIn,
+  type Timeline,
+} from '../../../src/archive/layout.js';
 import { SILENT_INTERVALS, writerOf } from '../../../src/archive/one-writer.js';
 import type { OpenArchive } from '../../../src/archive/thread.js';
 import { codeOf, messageOf } from '../../../src/base/kinds.js';
@@ -33,6 +40,12 @@ const OPEN_SNAPSHOTS_MAX = 4;
 const CHECK_REQUESTS = 100;
 /** B2: the longest pause after a failed snapshot, in intervals. */
 const BACKOFF_INTERVALS = 12;
+
+/** Returns the newest timeline that a plan has seen. */
+const presentOf = ({ origin, timeline }: Plan) => origin.restored?.skippedTimeline ?? timeline?.number;
+
+const hasAllShards = (status: OwnerStatus, { shards }: Timeline) =>
+  status.shards.filter(({ archived }) => archived.index > 0).length === shards;
 
 /** The archive of one schedule, with its checkers. */
 export class ArchiveWatch {
@@ -179,15 +192,24 @@ export class ArchiveWatch {
       throw error;
     });
     if (result !== undefined) this.#checkPromise(peer, result, findings[seen]);
-    const isTaken = result !== undefined && result.timeline?.number === findings[seen]?.timeline.number;
+    const isTaken = result !== undefined && presentOf(result) === findings[seen]?.timeline.number;
     const text = () => `${peer.id} may found a cluster, while ${owner?.id} has the archive`;
     this.#check(owner === undefined || owner !== this.#livingOwner || !isTaken, 'living owner', text);
     return result;
   }
 
   /** B6: a restore reaches all that the status had promised before the restore was planned. */
-  #checkPromise(peer: Peer, { origin, timeline }: Plan, before: Finding | undefined): void {
-    if (before?.status === undefined || before.timeline.number !== timeline?.number) return;
+  #checkPromise(peer: Peer, plan: Plan, before: Finding | undefined): void {
+    if (before?.status === undefined || before.timeline.number !== presentOf(plan)) return;
+    const { origin } = plan;
+    if (origin.restored?.skippedTimeline !== undefined) {
+      this.#world.trace(() => `${peer.id} skips timeline ${before.timeline.number}`);
+      const isUnpromised =
+        before.timeline.start === 'snapshots' && !hasAllShards(before.status, before.timeline);
+      const text = () => `${peer.id} skips timeline ${before.timeline.number}, which has been complete`;
+      this.#check(isUnpromised, 'no silent rollback', text);
+      return;
+    }
     for (const [shard, { archived, due }] of before.status.shards.entries()) {
       const [end, promised] = [newestMark(origin.restored?.points[shard]?.end), newestMark(archived, due)];
       const text = () => `${peer.id} restores shard ${shard} up to ${textOf(end)}, not ${textOf(promised)}`;

@@ -48,7 +48,7 @@ export class ArchivedShard {
     this.history = history;
   }
 
-  /** Returns all shards of the timeline with this number, or of the present one. */
+  /** Returns all shards of the timeline with this number, or of the one that a restore loads. */
   static allOf(timelines: Timelines, number: number | undefined): ArchivedShard[] {
     const end = timelines.get(number);
     return timelines.historiesOf(end.timeline).map((history) => new ArchivedShard(timelines, end, history));

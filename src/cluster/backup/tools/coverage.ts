@@ -24,6 +24,15 @@ export function agedText(ms: number): string {
 
 /** Says until when the archive has the writes of all `shards`, and whether the cluster can have made later ones. */
 export async function coverageText(shards: readonly ArchivedShard[]): Promise<string> {
+  const { end, timelines } = shards[0] as ArchivedShard;
+  const { present, source } = timelines;
+  const text = await timelineCoverageText(shards);
+  if (end !== source || source === present) return text;
+  const skipped = `Timeline ${present.timeline.number}, begun at ${agedText(present.storedAtMs)}, does not have a first snapshot of every shard yet`;
+  return `${text} ${skipped}. A restore skips all its writes, and loads timeline ${source.timeline.number}.`;
+}
+
+async function timelineCoverageText(shards: readonly ArchivedShard[]): Promise<string> {
   const { timeline, status, storedAtMs } = (shards[0] as ArchivedShard).end;
   if (timeline.owner === undefined)
     return `Timeline ${timeline.number} was begun by a rewind at ${agedText(storedAtMs)}, and has no writes of its own.`;

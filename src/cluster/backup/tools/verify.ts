@@ -3,7 +3,7 @@ import { Archive } from '../../../archive/archive.js';
 import { isBase, type Step } from '../../../archive/history.js';
 import { type LogObject, partsOf, type SnapshotObject } from '../../../archive/layout.js';
 import type { Objects } from '../../../archive/objects.js';
-import { newestState } from '../../../archive/restore-plan.js';
+import { completeTips } from '../../../archive/restore-plan.js';
 import type { Timelines } from '../../../archive/timelines.js';
 import { codeOf, messageOf } from '../../../base/kinds.js';
 import { shortageOf } from '../../../base/shortage.js';
@@ -86,7 +86,7 @@ export class Verification {
   async #restore(shards: readonly ArchivedShard[]): Promise<void> {
     const { end } = shards[0] as ArchivedShard;
     if (end === this.#timelines.present && this.#timelines.damage !== undefined) throw this.#timelines.damage;
-    const { points } = await newestState(this.#objects, end.timeline, end.status);
+    const points = await completeTips(this.#objects, end.timeline, end.status);
     const { storage, to, id } = this.#objects;
     const archive = new Archive(storage, { to, mustExist: true, readOnly: true });
     for (const shard of shards) {
