@@ -179,11 +179,25 @@ function endsAt(status: StoredStatus | undefined, start: Timeline['start']): boo
 /**
  * Returns the id that `holdfast backups take-over --cluster` needs for a cluster. Two copies of a directory have one cluster
  * id, so between them the id also names the timeline that is to end. A repeated command then cannot help a later copy.
+ * The archive does not know the clusters that may ask, so only check digits can expose a mistyped id.
  */
 export function grantIdOf(look: Pick<Look, 'newest'>, clusterId: string): string {
-  if (look.newest?.owner?.clusterId !== clusterId) return clusterId;
-  return createHash('sha256').update(`${clusterId}/${look.newest.number}`).digest('hex').slice(0, 32);
+  if (look.newest?.owner?.clusterId !== clusterId) return withCheckDigits(clusterId);
+  return withCheckDigits(sha256(`${clusterId}/${look.newest.number}`));
 }
+
+/** Whether {@link grantIdOf} can have returned this id. */
+export function isGrantId(id: string): boolean {
+  return id === withCheckDigits(id);
+}
+
+/** Replaces the last 8 of 32 hexadecimal digits. */
+function withCheckDigits(id: string): string {
+  const digits = id.slice(0, 24);
+  return `${digits}${sha256(digits).slice(0, 8)}`;
+}
+
+const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');
 
 /** The first entry of a term in the history of a shard. See {@link ShardMarks.applied} for `crc`. */
 export type TermStart = SnapshotMark & { readonly crc?: number | undefined };

@@ -4,8 +4,14 @@ import { join, relative } from 'node:path';
 import { describe, expect, test, vi } from 'vitest';
 import { Archive } from '../../dist/archive/archive.js';
 import { names } from '../../dist/archive/layout.js';
+import { grantIdOf } from '../../dist/archive/one-writer.js';
 import { Timelines } from '../../dist/archive/timelines.js';
-import { exportCommand, rewindCommand, verifyCommand } from '../../dist/cli/backups/commands.js';
+import {
+  exportCommand,
+  rewindCommand,
+  takeOverCommand,
+  verifyCommand,
+} from '../../dist/cli/backups/commands.js';
 import { listCommand } from '../../dist/cli/backups/list.js';
 import { ArchivedShard } from '../../dist/cluster/backup/tools/archived-shard.js';
 import { positionsAt } from '../../dist/cluster/backup/tools/moments.js';

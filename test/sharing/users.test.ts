@@ -17,6 +17,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { type OpenOptions, open } from 'holdfast';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { grantIdOf } from '../../dist/archive/one-writer.js';
 import { openStorage } from '../../dist/archive/storage/index.js';
 import { temporaryDirectory } from '../support/cluster.js';
 import { PeerProcess } from '../support/processes.js';
@@ -142,7 +143,8 @@ describe.runIf(process.getuid?.() === 0)('another user (needs root)', () => {
     const service = await openAs(SERVICE, { backup: { to } });
     await service.ask('call', 'SET', 'k', 'v');
     await service.ask('close');
-    await expect(cli('backups', 'take-over', to, '--cluster', 'a'.repeat(32))).rejects.toThrow(refusal);
+    const id = grantIdOf({ newest: undefined }, 'a'.repeat(32));
+    await expect(cli('backups', 'take-over', to, '--cluster', id)).rejects.toThrow(refusal);
     expect(ownersIn(to)).toEqual(new Set([SERVICE]));
   });
 });

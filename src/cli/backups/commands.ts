@@ -1,6 +1,6 @@
 /** `holdfast backups export`, `verify`, `rewind` and `take-over`. */
-import { PUT_BACK_OR_REWIND, unlessDamaged } from '../../archive/objects.js';
-import { grantIdOf } from '../../archive/one-writer.js';
+import { archiveError, PUT_BACK_OR_REWIND, unlessDamaged } from '../../archive/objects.js';
+import { grantIdOf, isGrantId } from '../../archive/one-writer.js';
 import { archiveArguments } from '../../archive/options.js';
 import type { Timelines } from '../../archive/timelines.js';
 import { messageOf } from '../../base/kinds.js';
@@ -16,12 +16,15 @@ import {
 } from '../../cluster/backup/tools/moments.js';
 import { Verification, type Verified } from '../../cluster/backup/tools/verify.js';
 import { systemIo } from '../../cluster/shard/platform.js';
-import { EXIT } from '../common/failure.js';
+import { EXIT, UsageError } from '../common/failure.js';
 import { printLine } from '../common/output.js';
 import { printable } from '../common/printable.js';
 import { tableOf } from '../common/table.js';
 import { counted } from '../rdb/run.js';
 import { type ArchiveFlags, mayRun, withArchive } from './run.js';
+
+const RESTART_EMPTY =
+  'Now stop all peers, and then start them with empty directories. They will restore this state.';
 
 /** The flags that name a moment. */
 export interface MomentFlags extends ArchiveFlags {
@@ -112,6 +115,17 @@ function damageOf({ damage }: Timelines): string[] {
   return damage === undefined ? [] : [`Ignored: ${messageOf(damage).replace(PUT_BACK_OR_REWIND, '').trim()}`];
 }
 
+/**
+ * Whether the present timeline is a rewind to just before these entries. An interrupted command may have stored it already.
+ * The entries are then no longer in the history, and repeating the command would fail to find them.
+ */
+function isRewoundBefore({ present }: Timelines, { before, timeline }: MomentFlags): boolean {
+  const { owner, start } = present.timeline;
+  if (before === undefined || timeline !== undefined || owner !== undefined || typeof start === 'string')
+    return false;
+  return [...before].every(([shard, index]) => start.points[shard]?.index === index - 1);
+}
+
 /** Begins a timeline at a moment, and prints what is given up. */
 export async function rewindCommand(archive: string | undefined, flags: MomentFlags): Promise<void> {
   const lines = await withArchive(
@@ -121,6 +135,12 @@ export async function rewindCommand(archive: string | undefined, flags: MomentFl
     async (timelines, { signal }) => {
       const moment = momentOf(flags) ?? 'latest';
       const shards = ArchivedShard.allOf(timelines, flags.timeline);
+      if (isRewoundBefore(timelines, flags))
+        return [
+          await positionTable(await positionsAt(shards, 'newest')),
+          `Timeline ${timelines.present.timeline.number} already begins with this state, so nothing was changed.`,
+          RESTART_EMPTY,
+        ];
       const positions: Position[] = [];
       for (const position of await positionsAt(shards, moment))
         positions.push(await intact(position, moment === 'latest', signal));
@@ -147,11 +167,26 @@ export async function rewindCommand(archive: string | undefined, flags: MomentFl
         `Timeline ${number} begins with this state. A restore will not include any later write.`,
         `To undo this before the old backups expire, run: holdfast backups rewind ${archiveArguments({ ...flags, to: timelines.objects.to })} --timeline ${timelines.source.timeline.number} --latest`,
         ...(mayRun(timelines.present) ? [running] : []),
-        'Now stop all peers, and then start them with empty directories. They will restore this state.',
+        RESTART_EMPTY,
       ];
     },
   );
   printLine(lines.join('\n'));
+}
+
+/** Throws if no store could use a grant for this id, because the operator would wait for its uploads in vain. */
+function refuseUselessGrant({ all, present }: Timelines, id: string): void {
+  const remedy = 'Copy the command from the latest error of the store, or from `holdfast status`';
+  if (!isGrantId(id))
+    throw new UsageError(`--cluster ${id} is mistyped, or is not the id from a take-over command. ${remedy}`);
+  const ended = all.find(
+    ({ timeline: newest }) =>
+      newest !== present.timeline && id === grantIdOf({ newest }, newest.owner?.clusterId ?? ''),
+  );
+  if (ended !== undefined)
+    throw archiveError(
+      `--cluster ${id} was valid only for timeline ${ended.timeline.number}, which has ended. If the store still reports an error: ${remedy}`,
+    );
 }
 
 /** Allows a cluster to begin the next timeline. */
@@ -160,8 +195,10 @@ export async function takeOverCommand(
   flags: ArchiveFlags & { cluster: string },
 ): Promise<void> {
   const lines = await withArchive('reading', archive, { ...flags, acceptsLoss: true }, async (timelines) => {
-    if (timelines.present.timeline.owner?.clusterId === flags.cluster)
+    const { clusterId } = timelines.present.timeline.owner ?? {};
+    if (clusterId && [clusterId, grantIdOf({ newest: undefined }, clusterId)].includes(flags.cluster))
       return [`Cluster ${flags.cluster} already owns the archive.`];
+    refuseUselessGrant(timelines, flags.cluster);
     const number = await timelines.grant(flags.cluster);
     const { name } = timelines.present.status ?? timelines.present.timeline.owner ?? {};
     const { timeline: newest } = timelines.present;
