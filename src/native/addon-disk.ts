@@ -153,8 +153,12 @@ export interface NativeDisk {
   tick(device: TestDevice): void;
 }
 
-/** The functions for log files. */
+/** The functions for log files, and for the log objects of the archive. */
 export interface NativeLogFiles {
+  /** Returns an LZ4 block without a header or a checksum. Throws `OOM`. */
+  lz4Compress(content: Uint8Array): Buffer;
+  /** Returns null unless `bytes` is a valid LZ4 block whose content has exactly `size` bytes. Throws `OOM`. */
+  lz4Decompress(bytes: Uint8Array, size: number): Buffer | null;
   /**
    * Starts a disk thread for the store that has `keyspace` as its first shard. Every `tickMs`, it syncs all logs and checks
    * their directories. Without `tickMs` there is no thread, and the simulator calls each step. Throws `IO`.
