@@ -1,27 +1,21 @@
-//! Lock-free protocols of `native/src`, checked in all interleavings that the memory model allows.
+//! The protocols between threads in `native/src`, checked in all interleavings that the memory model allows.
 
 #[cfg(test)]
-mod sync {
-    pub(crate) use loom::sync::atomic::{AtomicBool, Ordering};
-
-    /// A mutex with the interface of `parking_lot`.
-    #[derive(Debug)]
-    pub(crate) struct Mutex<T>(loom::sync::Mutex<T>);
-
-    impl<T> Mutex<T> {
-        pub(crate) fn new(value: T) -> Mutex<T> {
-            Mutex(loom::sync::Mutex::new(value))
-        }
-
-        pub(crate) fn lock(&self) -> loom::sync::MutexGuard<'_, T> {
-            self.0.lock().expect("no panic")
-        }
-    }
-}
+mod disk_thread;
+#[cfg(test)]
+mod sync;
 
 #[cfg(test)]
 #[path = "../../src/keyspace/blocking/ready_queue.rs"]
 mod ready_queue;
+
+#[cfg(test)]
+#[path = "../../src/queue.rs"]
+mod queue;
+
+#[cfg(test)]
+#[path = "../../src/log/log_queue.rs"]
+mod log_queue;
 
 #[cfg(test)]
 mod tests {
@@ -77,7 +71,7 @@ mod tests {
 
     /// Runs all interleavings with at most `preemptions` preemptions. More of them take minutes and find
     /// nothing else.
-    fn model(preemptions: usize, run: impl Fn() + Send + Sync + 'static) {
+    pub(crate) fn model(preemptions: usize, run: impl Fn() + Send + Sync + 'static) {
         let mut builder = loom::model::Builder::new();
         builder.preemption_bound = Some(preemptions);
         builder.check(run);
