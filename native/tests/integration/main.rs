@@ -2,6 +2,7 @@
 //!
 //! They are one program, because each further program would compile the shared modules and link the crate again.
 
+mod disk;
 mod hammer;
 mod instant;
 #[cfg(holdfast_system_heap)]
