@@ -58,9 +58,11 @@ impl Watermark {
 
     fn of(mut fields: Fields<'_>) -> Option<Watermark> {
         let (_, crc, sequence, bytes) = (fields.u16()?, fields.u32()?, fields.count()?, fields.count()?);
-        Some(Watermark {
+        let unsynced_boot = Some(fields.array()?).filter(|boot| *boot != Id::default());
+        // The writer overwrites the file in place, so further bytes would stay and invalidate the next checksum.
+        fields.0.is_empty().then_some(Watermark {
             position: Position { sequence, bytes, crc },
-            unsynced_boot: Some(fields.array()?).filter(|boot| *boot != Id::default()),
+            unsynced_boot,
         })
     }
 }

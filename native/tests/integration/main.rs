@@ -5,6 +5,7 @@
 mod disk;
 mod hammer;
 mod instant;
+mod log_files;
 #[cfg(holdfast_system_heap)]
 mod race;
 mod replay;
