@@ -63,6 +63,10 @@ impl Run {
             for change in block.changes(path)? {
                 match change {
                     Change::Raft(Record::Entry(entry)) => {
+                        // Recovery refuses a gap even between valid blocks, so the result must not contain one.
+                        if entry.mark.index > self.last_index.saturating_add(1) {
+                            self.restart(Index::MAX, finished);
+                        }
                         self.last_index = entry.mark.index;
                         replace_from(&mut self.entries, entry);
                     }

@@ -1,7 +1,8 @@
 //! Log files with correct checksums and wrong content, which the fuzz target `log_files` also generates.
 
-use holdfast::disk::read_log;
-use holdfast::disk::{Error, Location, LogFile, SystemDevice};
+use holdfast::disk::{Content, Error, Location, LogFile, SystemDevice};
+use holdfast::disk::{read_log, read_salvage, write_salvage};
+use holdfast::log::{EntryKind, Mark, StoredEntry};
 use std::fs;
 use tempfile::TempDir;
 
@@ -26,4 +27,25 @@ fn a_watermark_with_further_bytes_is_refused() {
     let result = read_log(&location, None);
     let is_malformed = matches!(&result, Err(Error::Corrupt { reason, .. }) if reason.contains("malformed"));
     assert!(is_malformed, "{result:?}");
+}
+
+#[test]
+fn a_salvage_ends_at_a_gap_between_valid_blocks() {
+    let dir = TempDir::new().unwrap();
+    let location = location_in(&dir);
+    let entries = [1, 2, 5].map(|index| StoredEntry {
+        mark: Mark { index, term: 1 },
+        kind: EntryKind::Noop,
+        data: [].into(),
+    });
+    let with_gap = Content {
+        entries: entries.to_vec(),
+        ..Content::default()
+    };
+    write_salvage(&mut SystemDevice, &location, with_gap).unwrap();
+    assert!(read_log(&location, None).is_err());
+    let salvaged = read_salvage(&location, Mark::default(), None).unwrap().unwrap();
+    assert!(salvaged.missing_bytes > 0);
+    write_salvage(&mut SystemDevice, &location, salvaged.content).unwrap();
+    assert_eq!(read_log(&location, None).unwrap().entries, entries[..2]);
 }
