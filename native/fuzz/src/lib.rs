@@ -1,6 +1,7 @@
 //! Code that the fuzz targets share.
 
 pub mod blob;
+pub mod log_files;
 pub mod log_frames;
 pub mod memory;
 pub mod rdb;

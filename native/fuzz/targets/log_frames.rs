@@ -6,8 +6,8 @@ use holdfast::keyspace::Keyspace;
 use holdfast::keyspace::registry::{self, Registered};
 use holdfast::log::frames::{self, Frame, Message};
 use holdfast::log::{
-    AT_ONCE, AbandonCode, Call, Condition, Conditions, DiskQueue, EntryKind, Fault, Index, Limits, Logs, Machine,
-    Mailbox, Mark, Options, Room, ShardLog, Submission, Supply, Time, Voters,
+    AT_ONCE, AbandonCode, Call, Condition, Conditions, DiskQueue, EntryKind, Fault, Index, Limits, Logs,
+    Machine, Mailbox, Mark, Options, Room, ShardLog, Submission, Supply, Time, Voters,
 };
 use holdfast::replica::{EntryPayload, Outcome, Outcomes, Replica, SessionId, mark_entry};
 use holdfast::version;
