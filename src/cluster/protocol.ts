@@ -328,7 +328,7 @@ export interface WorkerSetup {
   readonly lockedAtMs: number;
   /** All shards in order, with the ids of their keyspaces. */
   readonly shards: readonly { readonly shard: ShardId; readonly keyspace: number }[];
-  /** For each shard, until when the memory of this process is known to be complete, by the lease clock. */
+  /** For each shard, until when the memory of this process is known to be complete, by the lease clock. See `freshness.ts`. */
   readonly freshness: Float64Array;
   /** The shared memory for the metrics, by shard. Without it, nothing is measured. */
   readonly timings?: readonly ShardTimings[];

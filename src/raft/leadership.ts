@@ -120,12 +120,16 @@ export class Leadership {
     if (this.#reads.roundOpen) this.#reads.confirm(this.replication.quorumRound);
   }
 
-  /** The time of the next tick. Timeouts of several heartbeats are checked with each heartbeat. */
+  /**
+   * The time of the next tick. Timeouts of several heartbeats are checked with each heartbeat. A leader without followers skips
+   * its heartbeats (rule E14). When a follower appears, one is overdue, so `#notePause` excludes the idle time from the timeouts.
+   */
   get wakeAt(): Milliseconds {
-    const { barrierUntil } = this.lease;
+    const { barrierUntil, isAlone } = this.lease;
+    const heartbeatAt = isAlone ? Number.POSITIVE_INFINITY : this.#heartbeatAt;
     // When the barrier ends, the waiting entries can commit, but no message arrives to trigger that.
     const barrierAt = barrierUntil > this.#tickedAt ? barrierUntil : Number.POSITIVE_INFINITY;
-    return Math.min(this.#heartbeatAt, barrierAt, this.#grants.wakeAt, this.#transferEndsAt);
+    return Math.min(heartbeatAt, barrierAt, this.#grants.wakeAt, this.#transferEndsAt);
   }
 
   get #transferEndsAt(): Milliseconds {

@@ -54,6 +54,7 @@ export class Lease {
   #supported = false;
   /** Like `#base`, but later by the pauses of this thread, during which it could not ask for support (G4). */
   #waitingSince: Milliseconds;
+  #isAlone = false;
 
   constructor(core: Core, noopIndex: LogIndex, barrierUntil: Milliseconds) {
     this.#core = core;
@@ -61,6 +62,20 @@ export class Lease {
     this.barrierUntil = barrierUntil;
     this.#base = core.now;
     this.#waitingSince = core.now;
+  }
+
+  /** E14: whether this leader is the only voter and no process is connected, so that its lease has no end. */
+  get isAlone(): boolean {
+    return this.#isAlone;
+  }
+
+  /** Called with the number of followers. The first one turns the unlimited lease into an ordinary one that starts now. */
+  setFollowers(count: number): void {
+    if (this.#isAlone) {
+      this.#supported = true;
+      this.#base = this.#waitingSince = this.#core.now;
+    }
+    this.#isAlone = count === 0;
   }
 
   /**
@@ -71,6 +86,8 @@ export class Lease {
    * somewhere between the two, so a lease that counted from a late reply could outlast the promise.
    */
   extend(ackedAt: (id: MemberId) => Milliseconds): void {
+    // The time since the last call would count as the delay of a round.
+    if (this.#isAlone) return;
     const { configuration, rules, id, now, delay, timers } = this.#core;
     const sentAt = (voter: MemberId) => (voter === id ? now : ackedAt(voter));
     const base = quorumOf(configuration, sentAt, (times) => rules.leaseBase(times));
@@ -98,6 +115,7 @@ export class Lease {
 
   /** When the support of a majority ends. Reads also need the other conditions of {@link until}. */
   get supportedUntil(): Milliseconds {
+    if (this.#isAlone) return Number.POSITIVE_INFINITY;
     const length = this.#core.rules.leaseLength(this.#core.timers);
     return this.#supported ? this.#base + length : Number.NEGATIVE_INFINITY;
   }
@@ -114,7 +132,7 @@ export class Lease {
   /** E10, C11: for how long this leader has run without new support since the end of its lease. */
   get overdueMs(): Milliseconds {
     const { now, rules, timers } = this.#core;
-    return now - this.#waitingSince - rules.leaseLength(timers);
+    return this.#isAlone ? 0 : now - this.#waitingSince - rules.leaseLength(timers);
   }
 
   /**
@@ -129,7 +147,7 @@ export class Lease {
     return this.#core.now >= this.barrierUntil;
   }
 
-  /** E8: the end of the lease, which each read compares with its clock. 0 if there is no lease. */
+  /** E8: the end of the lease, which each read compares with its clock. 0 if there is no lease, Infinity under E14. */
   get until(): Milliseconds {
     const { relinquished, barrierUntil, noopIndex } = this;
     const view = { relinquished, barrierUntil, noopIndex, applied: this.#core.applied };

@@ -382,9 +382,10 @@ export class Raft {
     return this.#leadership?.replication.status() ?? [];
   }
 
-  /** Section 2.6.4: this peer has applied every write acknowledged before this time of its own clock. */
+  /** Section 2.6.4: this peer has applied every write acknowledged before this time of its own clock. Infinity under E14. */
   get freshAt(): Milliseconds {
-    return this.#follower.freshAt;
+    const leaseUntil = this.#reportedLeaseUntil;
+    return leaseUntil === Number.POSITIVE_INFINITY ? leaseUntil : this.#follower.freshAt;
   }
 
   /** Returns the work that results from the inputs since the last call, or undefined if there is none. */

@@ -51,6 +51,7 @@ export class Replication {
     log.native.setMembers(now, votersOf(configuration), configuration.outgoing, ids, fields);
     log.native.setVersion(versionOf(configuration));
     this.#voters = peers;
+    this.#lease.setFollowers(ids.length);
     this.#progress = new Map(ids.map((id) => [id, this.#progress.get(id) ?? new Progress(id)]));
     for (const [at, progress] of [...this.all].entries())
       progress.fields = fields.subarray(at * FOLLOWER_FIELDS);

@@ -156,7 +156,7 @@ export class Client {
   /** `staleness()` is an upper limit of the age. Reads are refused until all earlier writes are applied (TL14). */
   #localRead(shard: number, key: string): void {
     const { startedAt, freshness } = this.#process;
-    const freshAt = this.#process.realTime(freshness[shard] ?? 0);
+    const freshAt = Math.min(this.#process.realTime(freshness[shard] ?? 0), this.#world.scheduler.now);
     this.#read('local', shard, key, Math.max(startedAt, freshAt));
   }
 

@@ -306,7 +306,8 @@ export class Process {
       memory: () => memoryOf(this.#world, shard),
       onLease: (untilMs, begins) => {
         if (this.#peer.isNeighbour) return;
-        state?.leased(term(), this.realTime(untilMs));
+        // No read lease may rely on the unlimited lease of rule E14.
+        if (Number.isFinite(untilMs)) state?.leased(term(), this.realTime(untilMs));
         if (begins) this.#readAll(shard);
       },
       onReadLease: (untilMs) => {

@@ -2,6 +2,7 @@ import type { ShardId } from '../../engine/router.js';
 import { native } from '../../native/addon.js';
 import type { CheckedOptions } from '../../options/open.js';
 import type { MemberId } from '../../raft/types.js';
+import { limitFreshness, stalenessOf } from '../freshness.js';
 import { newTimings, type ShardTimings } from '../timings.js';
 
 /** The shards in the memory of this process, and what the application's thread knows of them without asking the worker. */
@@ -36,13 +37,14 @@ export class LocalShards {
   /** Returns the greatest possible age of `shards` in milliseconds, or Infinity if it is unknown. */
   staleness(shards: readonly ShardId[]): number {
     const freshMs = Math.min(...shards.map((shard) => this.freshness[shard] ?? 0));
-    return freshMs === 0 ? Number.POSITIVE_INFINITY : Math.max(0, native.boottimeMs() - freshMs);
+    return stalenessOf(freshMs, native.boottimeMs()) ?? Number.POSITIVE_INFINITY;
   }
 
   /** Refuses all further reads from the memory. A worker that has failed may not have revoked its leases itself. */
   revokeLeases(): void {
-    for (const id of this.keyspaces) {
+    for (const [shard, id] of this.keyspaces.entries()) {
       native.replicaSetLease(id, 0);
+      limitFreshness(this.freshness, shard, native.boottimeMs());
       native.replicaSetReady(id, false);
     }
   }

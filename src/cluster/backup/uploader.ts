@@ -306,7 +306,7 @@ export class Uploader {
   /** This process has applied every write that was acknowledged before this time (section 2.6.4). Undefined if unknown. */
   get #currentAtMs(): Milliseconds | undefined {
     const { freshAt } = this.#shard.host.raft;
-    return freshAt > 0 ? freshAt : undefined;
+    return freshAt > 0 ? Math.min(freshAt, this.#shard.clock.now()) : undefined;
   }
 
   #continue(chain: OwnChain): void {

@@ -19,6 +19,7 @@ import type { Clock } from '../clock.js';
 import type { DigestReport } from '../comparison.js';
 import type { SessionId } from '../entry-payload.js';
 import { heirOf, votersStatus, withoutReplicas } from '../followers.js';
+import { limitFreshness } from '../freshness.js';
 import type { CallerId, HostStatus, PostFromShard } from '../protocol.js';
 import type { ShardTransport } from '../transport.js';
 import type { Alarm } from './alarm.js';
@@ -363,7 +364,7 @@ export class ShardHost {
   /** Stops this host and ends its leases, but leaves the pending calls and the local reads to the next one. */
   suspend(): KeptCalls {
     this.#stopped = true;
-    this.#deps.machine.publishLease(0);
+    this.#publishLease(0);
     this.#deps.machine.publishReadLease(0);
     return { barriers: this.#own.barriers, observer: this.observer, isReady: this.ready };
   }
@@ -418,8 +419,7 @@ export class ShardHost {
     // The lease comes first. A leader that resigns must stop serving leased reads before a vote or
     // `timeoutNow` leaves (rule E10).
     if (ready.leaseUntil !== undefined) {
-      this.#leaseUntilMs = ready.leaseUntil;
-      this.#deps.machine.publishLease(ready.leaseUntil);
+      this.#publishLease(ready.leaseUntil);
       this.role.observeReadiness();
     }
     if (ready.readLease !== undefined) this.#readLease.publish(ready.readLease);
@@ -486,8 +486,15 @@ export class ShardHost {
     this.observer.heard(message.term, now);
   }
 
+  #publishLease(untilMs: Milliseconds): void {
+    this.#leaseUntilMs = untilMs;
+    this.#deps.machine.publishLease(untilMs);
+    limitFreshness(this.#deps.freshness, this.shard, this.#clock.now());
+  }
+
   /** Publishes for the application's thread how old the memory of this shard is at most (section 2.6.4). */
   #publishFreshness(): void {
+    if (this.#stopped) return;
     const { freshness } = this.#deps;
     freshness[this.shard] = Math.max(freshness[this.shard] ?? 0, this.raft.freshAt);
   }

@@ -10,6 +10,7 @@ import { native } from '../../native/addon.js';
 import { type Member, revisionOf, withOnlyVoter } from '../../raft/configuration.js';
 import { hasQuorum } from '../../raft/quorum.js';
 import type { MemberId } from '../../raft/types.js';
+import { stalenessOf } from '../freshness.js';
 import { recoveredFounding } from '../members/founding.js';
 import { READING_ARCHIVE } from '../members/member-changes.js';
 import type { Membership } from '../members/membership.js';
@@ -97,8 +98,8 @@ export function recoverSurvivor(survivor: Survivor, request: LeaderlessRequest):
   // voter of the previous cluster, beside its other members.
   identity?.refound(recovered, members);
   const configuration = { ...previous, members, revision: revisionOf(previous) + 1 };
-  const freshMs = Math.min(...setup.freshness);
+  const stalenessMs = stalenessOf(Math.min(...setup.freshness), native.boottimeMs());
   network.recovered(recovered, configuration);
   worker.recover(configuration);
-  return { done: true, ...(freshMs > 0 && { stalenessMs: Math.ceil(native.boottimeMs() - freshMs) }) };
+  return { done: true, ...(stalenessMs !== undefined && { stalenessMs: Math.ceil(stalenessMs) }) };
 }

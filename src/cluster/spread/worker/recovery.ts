@@ -14,6 +14,7 @@ import { generationOf, startOf } from '../../../raft/spread/generation.js';
 import type { MemberId } from '../../../raft/types.js';
 import type { Backups } from '../../backup/backups.js';
 import { type Clock, processClock } from '../../clock.js';
+import { stalenessOf } from '../../freshness.js';
 import { READING_ARCHIVE, waiting } from '../../members/member-changes.js';
 import type { MembershipDeps } from '../../members/membership.js';
 import type { HostStatus, WorkerSetup } from '../../protocol.js';
@@ -145,9 +146,8 @@ async function surveyAll(survivor: Survivor, members: Configuration): Promise<Su
 function surveyOf({ self, setup, membership, network, worker }: Survivor): Survey {
   const shards = worker.status().flatMap(({ shard, term, logEnd }) => {
     if (logEnd === undefined) return [];
-    const freshMs = setup.freshness[shard] ?? 0;
-    const stalenessMs = freshMs > 0 ? Math.ceil(native.boottimeMs() - freshMs) : undefined;
-    return { ...logEnd, shard, term, stalenessMs };
+    const stalenessMs = stalenessOf(setup.freshness[shard] ?? 0, native.boottimeMs());
+    return { ...logEnd, shard, term, stalenessMs: stalenessMs && Math.ceil(stalenessMs) };
   });
   const connected = [...network.connected.values()]
     .filter(({ id, role }) => role !== 'replica' && membership.sharesCluster(id))
