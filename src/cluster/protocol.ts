@@ -7,7 +7,7 @@ import type { Durations } from '../base/histogram.js';
 import type { MemberReply, MemberRequest } from '../engine/member-requests.js';
 import type { ShardId } from '../engine/router.js';
 import type { StoreEvents } from '../events.js';
-import type { FoundingRecord, StoredIdentity } from '../log/identity.js';
+import type { FoundingRecord, SettledTerms, StoredIdentity } from '../log/identity.js';
 import type { NativeAbandoned } from '../native/addon-log.js';
 import type { TlsMaterial } from '../net/tls.js';
 import type { WorkerSettings } from '../options/open.js';
@@ -110,6 +110,7 @@ export interface Founded {
   readonly self: MemberId;
   /** Rule E5: whether this incarnation ran before. */
   readonly restarted: boolean;
+  readonly settledTerms?: SettledTerms;
   /** Rule D3: whether the system has not restarted since the last run. */
   readonly isSameBoot: boolean;
   /** Rule P2: whether the logs may lack their last second. */

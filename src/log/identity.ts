@@ -22,7 +22,7 @@ import {
   memberIdOf,
   type PlacementTable,
 } from '../raft/configuration.js';
-import type { Timers } from '../raft/types.js';
+import type { Term, Timers } from '../raft/types.js';
 import type { ArchiveOrigin } from './archive-origin.js';
 import {
   beyondRepair,
@@ -81,6 +81,9 @@ export interface FoundingRecord {
   readonly recovery?: FirstShardRecovery;
 }
 
+/** Rule E15: by shard, the term that a process led without open promises when it closed, or null. */
+export type SettledTerms = readonly (Term | null)[];
+
 /** Options of {@link Identity.open}. */
 export interface IdentityOptions {
   /** The name of the peer in the list of peers. */
@@ -120,6 +123,8 @@ interface IdentityRecord {
   readonly version?: number;
   /** The end of each log at the last clean shutdown. */
   readonly ends: readonly LogPosition[];
+  /** Only present between a clean shutdown and the next start. */
+  readonly settledTerms?: SettledTerms | undefined;
   /** The id of the system start in which the directory was last opened. */
   readonly bootId: string;
   /** Why the directory must not be used any more: acknowledged data is missing. */
@@ -156,6 +161,8 @@ export class Identity {
   readonly restarted: boolean;
   /** Rule D3: whether the system has not restarted since the last run. */
   readonly isSameBoot: boolean;
+  /** Rule E15: empty unless the last run was closed cleanly. */
+  readonly settledTerms: SettledTerms;
   readonly #path: string;
   #record: IdentityRecord;
   /** Set while `#record` has a change that the file lacks. */
@@ -167,6 +174,7 @@ export class Identity {
     this.#record = record;
     this.restarted = found !== undefined;
     this.isSameBoot = found?.bootId === record.bootId;
+    this.settledTerms = found?.settledTerms ?? [];
   }
 
   /**
@@ -194,7 +202,7 @@ export class Identity {
     const { name } = options;
     const made = newRecord({ name, incarnation: randomBytes(16).toString('hex'), bootId });
     const incomplete = found !== undefined && isIncomplete(dir, found, bootId);
-    const record: IdentityRecord = { ...(found ?? made), name, bootId, incomplete };
+    const record: IdentityRecord = { ...(found ?? made), name, bootId, incomplete, settledTerms: undefined };
     try {
       writeRecord(path, record);
     } catch (error) {
@@ -374,7 +382,7 @@ export class Identity {
    * a shortage, the previous ends remain, which are still valid. Changes nothing if the directory was removed
    * or belongs to another store now. Idempotent.
    */
-  close(clean: boolean): void {
+  close(clean: boolean, settledTerms?: SettledTerms): void {
     if (this.#closed) return;
     this.#closed = true;
     clearTimeout(this.#retry);
@@ -384,7 +392,7 @@ export class Identity {
       if (readRecord(this.#path)?.incarnation !== this.incarnation) return;
       const dir = dirname(this.#path);
       const ends = shardsOf(founding).map((shard) => readWatermark(shardDirectory(dir, shard)).position);
-      writeRecord(this.#path, { ...this.#record, ends });
+      writeRecord(this.#path, { ...this.#record, ends, settledTerms });
     } catch (error) {
       if (shortageOf(error) === undefined) throw error;
     }

@@ -16,9 +16,11 @@ export class Promises {
    */
   readonly #forgottenUntil: Milliseconds;
 
-  constructor(core: Core, { restarted, startedAt = core.now }: RaftOptions) {
+  constructor(core: Core, { restarted, settledTerm, startedAt = core.now }: RaftOptions) {
     this.#core = core;
-    this.#forgottenUntil = restarted ? startedAt + core.timers.leaseMs : Number.NEGATIVE_INFINITY;
+    const isSettled = settledTerm !== undefined && core.rules.isSettled(core.term, settledTerm);
+    this.#forgottenUntil =
+      restarted && !isSettled ? startedAt + core.timers.leaseMs : Number.NEGATIVE_INFINITY;
   }
 
   /** E4: promises support for `leaseMs` after a message of the leader that was accepted at the time `at`. */

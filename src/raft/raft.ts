@@ -364,6 +364,12 @@ export class Raft {
     return this.#leadership !== undefined;
   }
 
+  /** E15: returns the term if this peer leads it and has no open promise. The host must have stopped for good. */
+  settledTerm(now: Milliseconds): Term | undefined {
+    this.#advance(now);
+    return this.leads && this.#promises.remaining === 0 ? this.#core.term : undefined;
+  }
+
   status(): RaftStatus {
     const { id, role, term, leader, commit, applied, log } = this.#core;
     const barrierUntil = Math.max(0, this.#leadership?.lease.barrierUntil ?? 0);

@@ -36,6 +36,14 @@ export class Rules {
   }
 
   /**
+   * E15: whether a restarted voter is certainly free of promises. It has ended a run as the leader of `settledTerm`, without any.
+   * A later run cannot lead that term or follow a leader in it, so it must store a higher term before it promises anything.
+   */
+  isSettled(storedTerm: Term, settledTerm: Term): boolean {
+    return storedTerm === settledTerm;
+  }
+
+  /**
    * Returns the end of the commit barrier that results from one vote (rule E6). The voter has measured
    * `remaining` with its own clock, which may run slow while that of the candidate runs fast. The factor
    * covers both.

@@ -281,6 +281,8 @@ export interface RaftOptions {
   readonly restarted: boolean;
   /** E5: a time at which the earlier runs had certainly ended. Default: `now`. */
   readonly startedAt?: Milliseconds;
+  /** E15: the `Raft.settledTerm` with which any earlier run has ended. */
+  readonly settledTerm?: Term | undefined;
   /** P1: whether the host reports normal entries as durable before they are synced. Default: false. */
   readonly unsynced?: boolean;
   /** P2: whether `log` may lack acknowledged entries, after a power failure. Default: false. */

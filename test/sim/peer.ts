@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import type { Founded } from '../../src/cluster/protocol.js';
 import type { ShardHost } from '../../src/cluster/shard/shard-host.js';
 import { HoldfastError } from '../../src/errors.js';
-import { Identity, shardDirectory } from '../../src/log/identity.js';
+import { Identity, type SettledTerms, shardDirectory } from '../../src/log/identity.js';
 import type { PeerRole } from '../../src/net/handshake.js';
 import { electorateOf } from '../../src/raft/configuration.js';
 import type { Raft } from '../../src/raft/raft.js';
@@ -66,6 +66,8 @@ export class Peer {
   /** Its data is lost, and another process has its name. */
   isGone = false;
   #runs = 0;
+  /** E15: every other run records these at its end. The runs in between leave the old record, as they do on a full disk. */
+  #settledTerms: SettledTerms = [];
   /** By shard: the members in the log of the last process that has ended. */
   #membersAtEnd: readonly (Members | undefined)[] = [];
   /** By shard: the terms in that log, if it was only in memory. */
@@ -117,13 +119,11 @@ export class Peer {
 
   /** Starts a process, unless it refuses to run without a log that was lost. */
   start(): void {
-    const { founding } = this.#world;
     const identity = this.#identity();
     if (identity === undefined) return;
-    identity.found(founding);
-    const { restarted, isSameBoot, incomplete } = identity;
+    const founded = this.#found(identity);
     this.#world.releases.install(this);
-    this.newProcess().start({ type: 'founded', founding, self: this.id, restarted, isSameBoot, incomplete });
+    this.newProcess().start(founded);
   }
 
   /** Creates a process. Its shards open when it belongs to a cluster. */
@@ -135,13 +135,18 @@ export class Peer {
 
   /** W4: makes a process that has got or handed over the lock the next run of this peer. Returns what it finds in the directory. */
   adopt(process: Process): Founded {
-    const { founding } = this.#world;
-    const identity = this.#identity() as Identity;
-    identity.found(founding);
-    const { restarted, isSameBoot, incomplete } = identity;
+    const founded = this.#found(this.#identity() as Identity);
     this.#runs++;
     this.process = process;
-    return { type: 'founded', founding, self: this.id, restarted, isSameBoot, incomplete };
+    return founded;
+  }
+
+  #found(identity: Identity): Founded {
+    const { founding } = this.#world;
+    identity.found(founding);
+    const { restarted, isSameBoot, incomplete } = identity;
+    const settledTerms = this.#settledTerms;
+    return { type: 'founded', founding, self: this.id, restarted, settledTerms, isSameBoot, incomplete };
   }
 
   #identity(): Identity | undefined {
@@ -185,6 +190,7 @@ export class Peer {
       this.#termsAtEnd = this.process.replicas.map((_, shard) => copyTerms(this.host(shard)?.raft));
     this.#membersAtEnd = Array.from({ length: this.#world.swarm.shards }, (_, shard) => this.members(shard));
     this.#servedBeforeMs = this.servedMs;
+    if (this.#runs % 2 === 1) this.#settledTerms = this.process?.worker.settledTerms() ?? this.#settledTerms;
     this.process = undefined;
   }
 

@@ -238,6 +238,7 @@ function newRaft(deps: ShardDeps, { stored, state }: Loaded, parts: Pick<RaftOpt
     random: () => clock.random32() / 2 ** 32,
     now: clock.now(),
     restarted: deps.restarted,
+    settledTerm: deps.settledTerms?.[deps.shard] ?? undefined,
     startedAt: deps.setup.lockedAtMs,
     unsynced: isUnsynced(deps),
     incomplete: deps.incomplete,

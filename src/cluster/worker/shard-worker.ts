@@ -9,6 +9,7 @@ import type { MemberReply, MemberRequest } from '../../engine/member-requests.js
 import type { ShardId } from '../../engine/router.js';
 import { HoldfastError, protocolError } from '../../errors.js';
 import type { DiskThread } from '../../log/disk-thread.js';
+import type { SettledTerms } from '../../log/identity.js';
 import { FrameKind } from '../../net/codec/frame.js';
 import { decodeSnapshotOffer } from '../../net/codec/snapshot-codec.js';
 import { type Configuration, electorateOf } from '../../raft/configuration.js';
@@ -473,6 +474,13 @@ export class ShardWorker {
     for (const { host } of this.#shards.values()) host.stop();
     await Promise.all([...this.#shards.values()].map((opened) => opened.close()));
     return !this.#faulted;
+  }
+
+  /** E15: returns what lets the next run skip its commit barriers. Only valid after {@link stop}. */
+  settledTerms(): SettledTerms {
+    if (this.#faulted) return [];
+    const now = this.#platform.clock.now();
+    return this.#setup.shards.map(({ shard }) => this.host(shard)?.raft.settledTerm(now) ?? null);
   }
 
   /** An invariant is broken or the disk failed. Revokes the leases, then informs the application's thread. */

@@ -300,7 +300,7 @@ async function stop(): Promise<void> {
   await worker.disk.closeLogs();
   await network.close();
   await servedTime?.close();
-  identity?.close(isClean);
+  identity?.close(isClean, worker.settledTerms());
   setup.listPort?.close();
   setup.respPort?.close();
   post({ type: 'stopped' });
@@ -319,7 +319,7 @@ function start(previous?: Suspended): { worker: ShardWorker; network: Sockets; b
   if (dir !== undefined && identity !== undefined)
     servedTime = new ServedTime(dir, identity.incarnation, () => deps.isServing());
   const restarted = identity?.founding !== undefined;
-  const { isSameBoot = previous !== undefined, incomplete = false } = identity ?? {};
+  const { isSameBoot = previous !== undefined, incomplete = false, settledTerms = [] } = identity ?? {};
   const incarnation = identity?.incarnation ?? newId();
   const id = memberIdOf(incarnation);
   const deps: MembershipDeps = {
@@ -356,7 +356,7 @@ function start(previous?: Suspended): { worker: ShardWorker; network: Sockets; b
   const worker = new ShardWorker(setup, network, post, onFault, previous?.platform ?? layout.platform);
   const started = (founding: FoundingRecord): Promise<void> => {
     checkTimers(founding, settings.givenTimers);
-    founded = { type: 'founded', founding, self: id, restarted, isSameBoot, incomplete };
+    founded = { type: 'founded', founding, self: id, restarted, settledTerms, isSameBoot, incomplete };
     network.membersChanged();
     post(founded);
     return worker.begin(founded, previous?.kept);
