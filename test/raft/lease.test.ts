@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { TIMERS } from '../../src/raft/limits.js';
 import { Rules } from '../../src/raft/rules.js';
-import { between, Cluster, from, ofType, without } from './cluster.js';
+import { between, Cluster, configurationOf, from, ofType, without } from './cluster.js';
 
 const LEASE_MS = new Rules().leaseLength(TIMERS);
 
@@ -224,6 +224,54 @@ describe('hand-over', () => {
     cluster.deliver(without(1));
     expect(cluster.raft(2).status()).toMatchObject({ role: 'leader', term: 3 });
     expect(cluster.raft(2).status().barrierUntil).toBeGreaterThan(cluster.now);
+  });
+});
+
+describe('a sole voter without followers (E14)', () => {
+  const HOUR_MS = 3_600_000;
+
+  /** Peer 1 has led for an hour without a single call. Peer 2 is not connected. */
+  function asleep(): Cluster {
+    const cluster = new Cluster({ peers: 1, replicas: 1 });
+    cluster.disconnect(2);
+    cluster.elect(1);
+    cluster.run(100);
+    cluster.pass(HOUR_MS, []);
+    return cluster;
+  }
+
+  it('needs no tick to serve leased reads and to stay fresh', () => {
+    const cluster = asleep();
+    expect(cluster.raft(1).wakeAt).toBe(Number.POSITIVE_INFINITY);
+    expect(cluster.leased(1)).toBe(true);
+    expect(cluster.raft(1).freshAt).toBeGreaterThanOrEqual(cluster.now);
+  });
+
+  it('has an ordinary lease while a process is connected', () => {
+    const cluster = asleep();
+    cluster.connect(2);
+    expect(cluster.member(1).leaseUntil).toBeCloseTo(cluster.now + LEASE_MS);
+    expect(cluster.raft(1).freshAt).toBe(cluster.now);
+    cluster.run(200);
+    expect(cluster.raft(2).freshAt).toBeGreaterThan(cluster.now - 200);
+    cluster.disconnect(2);
+    expect(cluster.member(1).leaseUntil).toBe(Number.POSITIVE_INFINITY);
+  });
+
+  it('loses its lease if a new voter does not reply', () => {
+    const cluster = asleep();
+    cluster.do(1, (raft) => raft.change(cluster.now, configurationOf([1, 2], [1])));
+    expect(cluster.member(1).leaseUntil).toBeCloseTo(cluster.now + LEASE_MS);
+  });
+
+  it('does not count its idle time towards any timeout', () => {
+    const cluster = asleep();
+    cluster.member(1).autoSync = false;
+    cluster.propose(1, 'x');
+    cluster.connect(2);
+    cluster.run(200);
+    expect(cluster.raft(1).status()).toMatchObject({ role: 'leader', term: 1 });
+    expect(cluster.raft(1).electionTimeoutMs).toBe(TIMERS.electionTimeoutMs);
   });
 });
 

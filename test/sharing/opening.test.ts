@@ -26,6 +26,28 @@ vi.setConfig({ testTimeout: 60_000 });
 const run = promisify(execFile);
 const DIST = new URL('../../dist/', import.meta.url);
 
+describe('the only process', () => {
+  test('waits for no lease after a clean close (E15)', async () => {
+    using dir = temporaryDirectory();
+    const timers = { leaseMs: 60_000, electionTimeoutMs: 120_000 };
+    for (const run of [1, 2, 3]) {
+      await using store = await open({ dir: dir.path, shards: 2, timers, openTimeoutMs: 30_000 });
+      expect(await store.incr('runs')).toBe(run);
+    }
+  });
+
+  test('is never stale while it is alone, and has ordinary leases while another process follows (E14)', async () => {
+    await using workers = new Workers();
+    await using store = await open({ dir: workers.dir });
+    await store.set('k', 'v');
+    expect([store.local.staleness(), store.leased.get('k')]).toEqual([0, 'v']);
+    const second = await workers.start();
+    expect(store.local.staleness()).toBeGreaterThan(0);
+    await workers.end(second, 'kill');
+    await vi.waitFor(() => expect(store.local.staleness()).toBe(0), SOON);
+  });
+});
+
 describe('a second process', () => {
   test('reads from its own memory under a read lease, through a private socket with a path of any length', async () => {
     await using workers = new Workers({}, 'long'.repeat(40));

@@ -4,7 +4,9 @@ import { Barriers } from '../../src/cluster/shard/barriers.js';
 import { ShardHost } from '../../src/cluster/shard/shard-host.js';
 import { TakeOver } from '../../src/cluster/sharing/take-over.js';
 import { ShardWorker } from '../../src/cluster/worker/shard-worker.js';
-import { type Defect, replace } from './defect.js';
+import { Lease } from '../../src/raft/lease.js';
+import { Raft } from '../../src/raft/raft.js';
+import { type Defect, replace, replaceGetter, rules } from './defect.js';
 
 const SINGLE = { peers: 1, sharing: { waiting: 2, noticeMs: 1, isGentle: false } } as const;
 
@@ -18,6 +20,38 @@ export const SHARING_DEFECTS = {
           return original.call(this, kept === undefined ? founded : { ...founded, restarted: false }, kept);
         };
       }),
+    flavour: 'sharing',
+    swarm: SINGLE,
+  },
+  'unlimited-lease-with-followers': {
+    text: 'E14: the lease of a sole voter stays unlimited when a process connects',
+    symptom: /lease exclusivity|read lease/,
+    install: () => {
+      const unlimited = new WeakSet<Lease>();
+      return replaceGetter(Lease.prototype, 'supportedUntil', (until, lease) => {
+        if (lease.isAlone) unlimited.add(lease);
+        return unlimited.has(lease) ? Number.POSITIVE_INFINITY : until;
+      });
+    },
+    flavour: 'sharing',
+    swarm: SINGLE,
+  },
+  'settled-despite-grants': {
+    text: 'E15: a leader records its term as settled while its read leases still run',
+    symptom: /lease exclusivity|read lease/,
+    install: () =>
+      replace(Raft.prototype, 'settledTerm', () => {
+        return function (this: Raft) {
+          return this.leads ? this.term : undefined;
+        };
+      }),
+    flavour: 'sharing',
+    swarm: SINGLE,
+  },
+  'settled-in-later-term': {
+    text: 'E15: the record of a clean close still counts after a later run has led',
+    symptom: /lease exclusivity|read lease/,
+    rules: rules({ isSettled: () => true }),
     flavour: 'sharing',
     swarm: SINGLE,
   },
