@@ -24,13 +24,13 @@ export const SHARING_DEFECTS = {
     swarm: SINGLE,
   },
   'unlimited-lease-with-followers': {
-    text: 'E14: the lease of a sole voter stays unlimited when a process connects',
+    text: 'E14: the lease of a sole voter stays much longer than a promise when a process connects',
     symptom: /lease exclusivity|read lease/,
     install: () => {
       const unlimited = new WeakSet<Lease>();
       return replaceGetter(Lease.prototype, 'supportedUntil', (until, lease) => {
         if (lease.isAlone) unlimited.add(lease);
-        return unlimited.has(lease) ? Number.POSITIVE_INFINITY : until;
+        return unlimited.has(lease) ? until + 60_000 : until;
       });
     },
     flavour: 'sharing',

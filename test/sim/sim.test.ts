@@ -108,6 +108,11 @@ describe('simulated clusters', UNTIMED, () => {
     expect(await runSchedule(1, options)).toEqual(first);
   });
 
+  it('let a sole voter gain followers and other voters (E14)', async () => {
+    const options = { flavour: 'lifeCycles', swarm: { peers: 1 } } as const;
+    expect(explain(await search(1, repetitions(1, 6), options), 'lifeCycles')).toBe('nothing');
+  });
+
   it('keep working while processes open and close in any timing (C12 to C14)', async () => {
     expect(explain(await search(1, repetitions(1, 6), { flavour: 'lifeCycles' }), 'lifeCycles')).toBe(
       'nothing',
