@@ -73,6 +73,17 @@ export const SCENARIOS = {
       await stage.wait(300);
     },
   },
+  /** A sole voter gains a follower that reads, and restarts while that follower hears nothing. */
+  lateHolder: {
+    swarm: { peers: 1, readers: { thinkMs: 30, writeShare: 0.02 } },
+    async play(stage, a) {
+      stage.world.join('holder');
+      await stage.wait(1_000);
+      stage.allow(among(a));
+      await stage.restart(a);
+      await stage.wait(400);
+    },
+  },
   /** A new leader hands over while the lease of the previous one still runs. */
   earlyHandOver: {
     async play(stage, _, b, c) {

@@ -7,6 +7,7 @@ import { ShardWorker } from '../../src/cluster/worker/shard-worker.js';
 import { Lease } from '../../src/raft/lease.js';
 import { Raft } from '../../src/raft/raft.js';
 import { type Defect, replace, replaceGetter, rules } from './defect.js';
+import { SCENARIOS } from './scenarios.js';
 
 const SINGLE = { peers: 1, sharing: { waiting: 2, noticeMs: 1, isGentle: false } } as const;
 
@@ -30,11 +31,10 @@ export const SHARING_DEFECTS = {
       const unlimited = new WeakSet<Lease>();
       return replaceGetter(Lease.prototype, 'supportedUntil', (until, lease) => {
         if (lease.isAlone) unlimited.add(lease);
-        return unlimited.has(lease) ? until + 60_000 : until;
+        return unlimited.has(lease) ? until + 1_000 : until;
       });
     },
-    flavour: 'sharing',
-    swarm: SINGLE,
+    scenario: SCENARIOS.lateHolder,
   },
   'settled-despite-grants': {
     text: 'E15: a leader records its term as settled while its read leases still run',
