@@ -13,7 +13,6 @@ import { clearTimeout, setTimeout } from '../base/timers.js';
 import { HoldfastError } from '../errors.js';
 import { native } from '../native/addon.js';
 import type { LogPosition } from '../native/addon-disk.js';
-import { checkLimits } from '../native/collection-limits.js';
 import { retryWhileBusySync } from '../platform/files.js';
 import { readBootId } from '../platform/system.js';
 import {
@@ -34,14 +33,12 @@ import {
   unlessCorrupt,
 } from './durable-file.js';
 import { versionError } from './entry-version.js';
+import { differingLimit, type FoundingLimits } from './founding-limits.js';
 import { LogFile, readWatermark } from './log-file.js';
 import { lostName, moveLostFiles } from './lost-files.js';
 
 /** The directory inside a data directory into which `holdfast recover` loads an RDB file. */
 export const RECOVERY_STAGING = 'recovering';
-
-/** Limits for the encodings of collections, by name. */
-export type FoundingLimits = Readonly<Record<string, number>>;
 
 /** The founding record: what the peers agreed on when the cluster was founded. Only `historyId` is added later. */
 export interface FoundingRecord {
@@ -588,17 +585,4 @@ function refuseForeign(dir: string, record: IdentityRecord, options: IdentityOpt
 /** Describes the option `copies` in an error. */
 export function copiesText(copies: number | undefined): string {
   return copies === undefined ? 'full copies' : `copies: ${copies}`;
-}
-
-/**
- * Returns the first limit of this process (`right`) that differs, or undefined. A limit that an earlier release
- * lacks has its default there. A limit that only a later release has is compared by that release.
- */
-export function differingLimit(
-  other: FoundingLimits,
-  right: FoundingLimits,
-): { name: string; left: number | undefined; right: number | undefined } | undefined {
-  const left: FoundingLimits = { ...checkLimits(undefined), ...other };
-  const name = Object.keys(right).find((name) => left[name] !== right[name]);
-  return name === undefined ? undefined : { name, left: left[name], right: right[name] };
 }

@@ -12,7 +12,8 @@
 import { shortageOf } from '../../base/shortage.js';
 import { HoldfastError } from '../../errors.js';
 import { versionError } from '../../log/entry-version.js';
-import { copiesText, differingLimit, type FoundingLimits, type FoundingRecord } from '../../log/identity.js';
+import { differingLimit, type FoundingLimits } from '../../log/founding-limits.js';
+import { copiesText, type FoundingRecord } from '../../log/identity.js';
 import { type ClusterFacts, type Hello, type Served, zeroId } from '../../net/handshake.js';
 import type { LinkPeer, Refusal } from '../../net/link.js';
 import { isNew, type Member, memberIdOf } from '../../raft/configuration.js';
