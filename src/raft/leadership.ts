@@ -2,7 +2,7 @@ import { type Configuration, checkChange, encodeConfiguration, votersOf } from '
 import type { Core } from './core.js';
 import { Grants } from './grants.js';
 import { Lease, type Promises } from './lease.js';
-import { LATE_MS, MIN_BYTES_PER_MS } from './limits.js';
+import { ALONE_MS, LATE_MS, MIN_BYTES_PER_MS } from './limits.js';
 import { Condition, Field } from './native-log.js';
 import type { Reads } from './reads.js';
 import { Replication } from './replication.js';
@@ -120,16 +120,17 @@ export class Leadership {
     if (this.#reads.roundOpen) this.#reads.confirm(this.replication.quorumRound);
   }
 
-  /**
-   * The time of the next tick. Timeouts of several heartbeats are checked with each heartbeat. A leader without followers skips
-   * its heartbeats (rule E14). When a follower appears, one is overdue, so `#notePause` excludes the idle time from the timeouts.
-   */
+  /** The time of the next tick. Timeouts of several heartbeats are checked with each heartbeat. */
   get wakeAt(): Milliseconds {
-    const { barrierUntil, isAlone } = this.lease;
-    const heartbeatAt = isAlone ? Number.POSITIVE_INFINITY : this.#heartbeatAt;
+    const { barrierUntil } = this.lease;
     // When the barrier ends, the waiting entries can commit, but no message arrives to trigger that.
     const barrierAt = barrierUntil > this.#tickedAt ? barrierUntil : Number.POSITIVE_INFINITY;
-    return Math.min(heartbeatAt, barrierAt, this.#grants.wakeAt, this.#transferEndsAt);
+    return Math.min(this.#heartbeatDueAt, barrierAt, this.#grants.wakeAt, this.#transferEndsAt);
+  }
+
+  /** A leader without followers postpones its heartbeats (rule E14). When a follower appears, one is due immediately. */
+  get #heartbeatDueAt(): Milliseconds {
+    return this.#heartbeatAt + (this.lease.isAlone ? ALONE_MS.tick : 0);
   }
 
   get #transferEndsAt(): Milliseconds {
@@ -173,7 +174,7 @@ export class Leadership {
    */
   #notePause(): void {
     const { now } = this.#core;
-    const pausedMs = now - Math.max(this.#heartbeatAt, this.#tickedAt);
+    const pausedMs = now - Math.max(this.#heartbeatDueAt, this.#tickedAt);
     if (pausedMs <= LATE_MS) return;
     this.lease.paused(pausedMs);
     if (this.#commitMovedAt < now) this.#commitMovedAt = Math.min(now, this.#commitMovedAt + pausedMs);

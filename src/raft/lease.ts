@@ -1,5 +1,6 @@
 import { quorumOf } from './configuration.js';
 import type { Core } from './core.js';
+import { ALONE_MS } from './limits.js';
 import type { LogIndex, MemberId, Milliseconds, RaftOptions } from './types.js';
 
 /**
@@ -66,18 +67,20 @@ export class Lease {
     this.#waitingSince = core.now;
   }
 
-  /** E14: whether this leader is the only voter and no process is connected, so that its lease has no end. */
+  /** E14: whether this leader is the only voter and no process is connected, so that it ticks rarely and has a long lease. */
   get isAlone(): boolean {
     return this.#isAlone;
   }
 
-  /** Called with the number of followers. The first one turns the unlimited lease into an ordinary one that starts now. */
+  /** Called with the number of followers. The first one turns the long lease into an ordinary one that starts now. */
   setFollowers(count: number): void {
-    if (this.#isAlone) {
-      this.#supported = true;
-      this.#base = this.#waitingSince = this.#core.now;
-    }
+    if (this.#isAlone) this.#renewAlone();
     this.#isAlone = count === 0;
+  }
+
+  #renewAlone(): void {
+    this.#supported = true;
+    this.#base = this.#waitingSince = this.#core.now;
   }
 
   /**
@@ -88,8 +91,11 @@ export class Lease {
    * somewhere between the two, so a lease that counted from a late reply could outlast the promise.
    */
   extend(ackedAt: (id: MemberId) => Milliseconds): void {
-    // The time since the last call would count as the delay of a round.
-    if (this.#isAlone) return;
+    // The long time between the ticks of a lone leader must not count as the delay of a round (rule E13).
+    if (this.#isAlone) {
+      this.#renewAlone();
+      return;
+    }
     const { configuration, rules, id, now, delay, timers } = this.#core;
     const sentAt = (voter: MemberId) => (voter === id ? now : ackedAt(voter));
     const base = quorumOf(configuration, sentAt, (times) => rules.leaseBase(times));
@@ -117,8 +123,7 @@ export class Lease {
 
   /** When the support of a majority ends. Reads also need the other conditions of {@link until}. */
   get supportedUntil(): Milliseconds {
-    if (this.#isAlone) return Number.POSITIVE_INFINITY;
-    const length = this.#core.rules.leaseLength(this.#core.timers);
+    const length = this.#core.rules.leaseLength(this.#core.timers) + (this.#isAlone ? ALONE_MS.lease : 0);
     return this.#supported ? this.#base + length : Number.NEGATIVE_INFINITY;
   }
 
@@ -149,7 +154,7 @@ export class Lease {
     return this.#core.now >= this.barrierUntil;
   }
 
-  /** E8: the end of the lease, which each read compares with its clock. 0 if there is no lease, Infinity under E14. */
+  /** E8: the end of the lease, which each read compares with its clock. 0 if there is no lease. */
   get until(): Milliseconds {
     const { relinquished, barrierUntil, noopIndex } = this;
     const view = { relinquished, barrierUntil, noopIndex, applied: this.#core.applied };

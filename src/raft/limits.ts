@@ -64,3 +64,6 @@ export function checkTimers(timers: Timers): void {
   invariant(timers.electionTimeoutMs >= timers.leaseMs, 'timers: electionTimeoutMs is at least leaseMs');
   invariant(timers.stepDownMs > 0, 'timers: stepDownMs is positive');
 }
+
+/** E14: how much later a leader without followers ticks, and how much longer its lease lasts. */
+export const ALONE_MS = { tick: 1_000, lease: 2_000 } as const;

@@ -388,10 +388,12 @@ export class Raft {
     return this.#leadership?.replication.status() ?? [];
   }
 
-  /** Section 2.6.4: this peer has applied every write acknowledged before this time of its own clock. Infinity under E14. */
+  /** Section 2.6.4: this peer has applied every write acknowledged before this time of its own clock. Under E14, that is the end of the lease. */
   get freshAt(): Milliseconds {
-    const leaseUntil = this.#reportedLeaseUntil;
-    return leaseUntil === Number.POSITIVE_INFINITY ? leaseUntil : this.#follower.freshAt;
+    return Math.max(
+      this.#follower.freshAt,
+      this.#leadership?.lease.isAlone ? this.#reportedLeaseUntil : Number.NEGATIVE_INFINITY,
+    );
   }
 
   /** Returns the work that results from the inputs since the last call, or undefined if there is none. */

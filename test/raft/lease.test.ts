@@ -228,23 +228,35 @@ describe('hand-over', () => {
 });
 
 describe('a sole voter without followers (E14)', () => {
-  const HOUR_MS = 3_600_000;
-
-  /** Peer 1 has led for an hour without a single call. Peer 2 is not connected. */
+  /** Peer 1 has led for some seconds without a single call. Peer 2 is not connected. */
   function asleep(): Cluster {
     const cluster = new Cluster({ peers: 1, replicas: 1 });
     cluster.disconnect(2);
     cluster.elect(1);
-    cluster.run(100);
-    cluster.pass(HOUR_MS, []);
+    cluster.run(5_500);
     return cluster;
   }
 
-  it('needs no tick to serve leased reads and to stay fresh', () => {
+  it('ticks once a second, and serves leased reads and stays fresh in between', () => {
     const cluster = asleep();
-    expect(cluster.raft(1).wakeAt).toBe(Number.POSITIVE_INFINITY);
-    expect(cluster.leased(1)).toBe(true);
-    expect(cluster.raft(1).freshAt).toBeGreaterThanOrEqual(cluster.now);
+    const { wakeAt, freshAt } = cluster.raft(1);
+    expect(wakeAt - cluster.now).toBeGreaterThan(4 * TIMERS.heartbeatMs);
+    expect(Math.min(cluster.member(1).leaseUntil, freshAt)).toBeGreaterThan(wakeAt);
+  });
+
+  it('loses its lease while its thread is blocked, because no key expires meanwhile', () => {
+    const cluster = asleep();
+    cluster.pass(3_000, []);
+    expect(cluster.leased(1)).toBe(false);
+    expect(cluster.raft(1).freshAt).toBeLessThan(cluster.now);
+  });
+
+  it('resigns if its disk hangs (E10)', () => {
+    const cluster = asleep();
+    cluster.member(1).autoSync = false;
+    cluster.propose(1, 'x');
+    cluster.run(20_000);
+    expect(cluster.raft(1).leads).toBe(false);
   });
 
   it('has an ordinary lease while a process is connected', () => {
@@ -255,7 +267,7 @@ describe('a sole voter without followers (E14)', () => {
     cluster.run(200);
     expect(cluster.raft(2).freshAt).toBeGreaterThan(cluster.now - 200);
     cluster.disconnect(2);
-    expect(cluster.member(1).leaseUntil).toBe(Number.POSITIVE_INFINITY);
+    expect(cluster.member(1).leaseUntil).toBeGreaterThan(cluster.now + 1_000);
   });
 
   it('loses its lease if a new voter does not reply', () => {

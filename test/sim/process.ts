@@ -306,8 +306,9 @@ export class Process {
       memory: () => memoryOf(this.#world, shard),
       onLease: (untilMs, begins) => {
         if (this.#peer.isNeighbour) return;
-        // No read lease may rely on the unlimited lease of rule E14.
-        if (Number.isFinite(untilMs)) state?.leased(term(), this.realTime(untilMs));
+        // No read lease may rely on the long lease of rule E14.
+        if (this.worker.host(shard)?.raft.followers().length !== 0)
+          state?.leased(term(), this.realTime(untilMs));
         if (begins) this.#readAll(shard);
       },
       onReadLease: (untilMs) => {

@@ -24,14 +24,14 @@ export const SHARING_DEFECTS = {
     flavour: 'sharing',
     swarm: SINGLE,
   },
-  'unlimited-lease-with-followers': {
+  'long-lease-with-followers': {
     text: 'E14: the lease of a sole voter stays much longer than a promise when a process connects',
     symptom: /lease exclusivity|read lease/,
     install: () => {
-      const unlimited = new WeakSet<Lease>();
+      const wasAlone = new WeakSet<Lease>();
       return replaceGetter(Lease.prototype, 'supportedUntil', (until, lease) => {
-        if (lease.isAlone) unlimited.add(lease);
-        return unlimited.has(lease) ? until + 1_000 : until;
+        if (lease.isAlone) wasAlone.add(lease);
+        return wasAlone.has(lease) ? until + 1_000 : until;
       });
     },
     scenario: SCENARIOS.lateHolder,

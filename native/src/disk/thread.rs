@@ -52,7 +52,8 @@ fn run(shared: &Arc<Shared>, tick_interval: Duration) {
         if now >= tick_at {
             writer.tick(device);
             tick_at = now + tick_interval;
-        } else if writer.is_waiting() && now >= retry_at {
+        }
+        if writer.is_waiting() && now >= retry_at {
             writer.allow_retry();
             retry_at = now + RETRY_INTERVAL;
         } else if !has_worked && !writer.has_ended() {

@@ -256,7 +256,7 @@ export class Peer {
   /** Stops the threads that use the directory, and then releases its lock. Idempotent. */
   #stopThreads(): Promise<void> {
     this.#stopping ??= this.threads.stop().then(() => {
-      // A worker that was terminated can leave an unlimited lease behind (rule E14).
+      // A worker that was terminated can leave a long lease behind (rule E14).
       this.shards.revokeLeases();
       this.#directory?.release();
     });

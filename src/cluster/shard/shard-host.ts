@@ -145,10 +145,10 @@ export class ShardHost {
     if (this.#stopped) return;
     const now = this.#observe();
     this.raft.tick(now);
+    if (this.raft.isInContact) this.observer.heard(this.raft.term, now);
     this.#retryAtMs = Number.POSITIVE_INFINITY;
     this.#own.tick(now, this.observer.silentMs(now));
     this.role.tick(now);
-    if (this.raft.isInContact) this.observer.heard(this.raft.term, now);
     this.#recordCommits();
     this.#digests.propose();
     this.#digests.reportLosses();
